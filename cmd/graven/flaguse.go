@@ -115,7 +115,10 @@ func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 		switch value := f.Value.String(); {
 		case !global, !f.Changed, value == "", f.Name == "output" && value == "text":
 		case listsFlag(use.always+" config no-color", f.Name):
-		case f.Name == "actor" && a.Conf.Sign != "" && listsFlag(use.always, "sign") && listsFlag(use.local, f.Name):
+		case f.Name == "actor" && remote && listsFlag(use.always, "sign") && listsFlag(use.local, f.Name):
+			if a.Conf.Sign == "" {
+				a.Talk("note: --actor has no effect with --server, unless --sign is given too")
+			}
 		case listsFlag(use.local, f.Name) && !remote, listsFlag(use.remote, f.Name) && remote:
 		case f.Name == "log-key" && !remote && listsFlag(use.remote, f.Name):
 			a.Conf.CheckLogKey = true

@@ -134,7 +134,7 @@ func (d *Desk) May(a Action, prefix []byte) (*graven.Vault, error) {
 		})
 		return nil, fmt.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
 	case len(prefix) == 0:
-		return nil, fmt.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
+		return nil, fmt.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too, as every proof of a record or of the past does", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 	}
 	return nil, fmt.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 }

@@ -76,7 +76,11 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 	if s.unverified {
 		return do(ctx, s)
 	}
-	return on(&sqlview.Ledger{Client: s.remote.Client, Context: ctx})
+	err = on(&sqlview.Ledger{Client: s.remote.Client, Context: ctx})
+	if errors.Is(err, graven.ErrDenied) && !strings.Contains(err.Error(), "append-only") {
+		return cli.WithHint(err, "Verified queries and loads require the role read. If the vault's policy requires signatures, stop the server and write with --store.")
+	}
+	return err
 }
 
 func notify(a *cli.App, severity string, what *sqlstate.Error) {

@@ -184,7 +184,7 @@ func firstKey(ctx context.Context, a *cli.App, o client.Options, settled string)
 	case !a.Conf.TrustFirstKey:
 		return "", cli.WithHint(
 			cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server),
-			"Run graven key on the server's machine to print it, then pass it once with --log-key VKEY or @FILE.\n"+
+			"Run graven key --vault "+a.Conf.Vault+" on the server's machine to print it, then pass it once with --log-key VKEY or @FILE.\n"+
 				"Or use --trust-first-key to accept, without verification, the key that the server reports now.",
 		)
 	}
@@ -285,7 +285,7 @@ func Answered(err error) error {
 	case errors.As(err, &stranger):
 		return cli.WithHint(stranger, "Pass the CA that signed the server's certificate with --server-ca FILE.")
 	case errors.As(err, &unreachable):
-		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; a write with an --id is safe to repeat.")
+		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only if it had an --id.")
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
 		return &AnsweredError{err.Error(), graven.ErrBusy}
@@ -303,6 +303,9 @@ func Answered(err error) error {
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
 		return cli.WithHint(&AnsweredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
 	case connect.CodePermissionDenied:
+		if text := said.Message(); strings.Contains(text, "the vault policy") || strings.Contains(text, "denied: actor ") { // only the advice differs
+			return &AnsweredError{text, graven.ErrDenied}
+		}
 		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant")
 	}
 	for _, d := range said.Details() {
@@ -325,7 +328,7 @@ func proxyAnswered(page *proxy.Error) error {
 	case status == http.StatusRequestEntityTooLarge:
 		kind = graven.ErrLimit
 	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway:
-		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; a write with an --id is safe to repeat."
+		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; it is safe to repeat only if it had an --id."
 	}
 	return cli.WithHint(&AnsweredError{page.Error(), kind}, advice)
 }
