@@ -134,7 +134,7 @@ func (r *Register) load() map[string]Entry {
 		}
 		e.File, e.What = strings.ToValidUTF8(e.File, "?"), strings.ToValidUTF8(e.What, "?")
 		if _, logged := r.seen[name]; !logged {
-			r.log.Error("the vault is damaged; graven status lists the affected keys", "finding", e.String(), "found_by", e.By, "found_at", e.Time)
+			r.log.Error("the vault is damaged; graven status --vault NAME lists the affected keys", "finding", e.String(), "found_by", e.By, "found_at", e.Time)
 		}
 		entries[name] = e
 	}
@@ -188,6 +188,9 @@ type Pass struct {
 
 // Begin must be called before a check reads anything. The check can clear only the entries that exist now.
 func (r *Register) Begin(from Source) Pass { return Pass{r, from, r.List()} }
+
+// Known returns how many entries there were when the check began.
+func (p Pass) Known() int { return len(p.before) }
 
 // Record adds the findings of a check, and reports whether it was clean. If the check could not open a file, none are
 // added, because the others may only follow from that.

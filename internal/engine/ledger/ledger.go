@@ -99,6 +99,7 @@ type Notes struct {
 	Found     []string       // what it met and left as it is
 	Remade    []base.Finding // derived files that it made again
 	Missing   []string       // folders that lack derived files
+	Absent    []record.Block // sealed blocks whose files it did not find; recovery may have rebuilt them
 }
 
 // Owner is the live vault that a [Ledger] belongs to. Any goroutine may call its methods.

@@ -208,6 +208,9 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 		if errors.Is(err, block.ErrMissing) && rec.Number != nil {
 			l.Startup.Missed = append(l.Startup.Missed, rec) // its open file may still be there
 		}
+		if errors.Is(err, block.ErrMissing) {
+			l.Notes.Absent = append(l.Notes.Absent, rec)
+		}
 		// The record holds the file's hash: a file that says that it is of
 		// another vault or version is not the file that was recorded.
 		for _, met := range []error{block.ErrDamaged, block.ErrMissing, block.ErrWrongVault, block.ErrUnknownVersion} {

@@ -60,6 +60,7 @@ func Open(c Config) (*Vault, error) {
 	if err := v.open(c.Alone); err != nil {
 		return nil, errors.Join(v.ledger.Damaged(err), v.closeRooms())
 	}
+	v.rememberAbsentBlocks()
 	v.start()
 	v.damage.Clear(func(e damage.Entry) bool { // this also logs the entries
 		return slices.ContainsFunc(v.ledger.Notes.Remade, func(f base.Finding) bool { return f.File == e.File })

@@ -7,7 +7,9 @@ import (
 	"strings"
 	"sync"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/storage/block"
 	"graven/merkle"
 	"graven/record"
 )
@@ -21,6 +23,17 @@ func (v *Vault) ReportDamage(from damage.Source, err error) {
 		v.damage.Add(from, w.Size(), damage.FindingOf(err, v.ledger.Startup.Longer))
 	}
 	v.replica.tellDamage(err)
+}
+
+// rememberAbsentBlocks records the sealed blocks that startup has neither found nor rebuilt. A replica or a mirror may
+// still be fetching them.
+func (v *Vault) rememberAbsentBlocks() {
+	if v.replica.shared != nil || v.mirror != "" {
+		return
+	}
+	for _, rec := range v.ledger.Notes.Absent {
+		v.ledger.Blocks.CheckSealed(rec, func(d *block.Damage) { v.ReportDamage(damage.Source{By: "startup"}, base.WrapDamage(d)) })
+	}
 }
 
 const (

@@ -18,6 +18,9 @@ func (c *checker) remember(pass damage.Pass, err error) {
 	}
 	clean := pass.Record(c.report.Size, slices.Concat(c.chunked, c.report.Findings, c.unreachable))
 	if !clean || err != nil || c.opts.Quick || c.progress.skipped > 0 || c.archive.skipped || c.archive.unread > 0 {
+		if clean && pass.Known() > 0 {
+			c.report.Notes = append(c.report.Notes, "the vault has known damage, which only a full check or a repair clears; see graven status --vault "+c.report.Vault)
+		}
 		return
 	}
 	if c.live != nil || c.mark != nil {
