@@ -3,10 +3,13 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"maps"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -16,6 +19,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -24,6 +28,8 @@ import (
 	"graven/internal/testkit/anchortest"
 	"graven/local"
 	"graven/server"
+	"graven/sql"
+	"graven/sql/wire"
 )
 
 const fixtureToken = "0123456789abcdef0123456789abcdef"
@@ -220,7 +226,7 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 	store, err := local.Open(t.Context(), filepath.Join(dir, "served"), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1, ScrubPeriod: -1})
 	cli.Must(err)
 	schedule := timestamps.NewSchedule(timestamps.ScheduleOptions{})
-	handler, err := server.New(store, server.Options{Token: fixtureToken, Timestamps: schedule, Anchors: anchors.NewService(anchors.Options{})})
+	handler, err := server.New(store, server.Options{Token: fixtureToken, SQLSession: fixtureSession, Timestamps: schedule, Anchors: anchors.NewService(anchors.Options{})})
 	cli.Must(err)
 	var mu sync.Mutex
 	seen := map[string]bool{}
@@ -230,8 +236,12 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 			body, _ = io.ReadAll(r.Body)
 			r.Body = io.NopCloser(bytes.NewReader(body))
 		}
+		uri := r.URL.RequestURI()
+		if session, _, found := strings.Cut(uri, "/sessions/"); found { // its id is random, and its writes show in the log
+			uri, body = session, nil
+		}
 		mu.Lock()
-		seen[fmt.Sprintln(r.Method, r.URL.RequestURI(), r.Header["Graven-Consistency"], r.Header["Graven-Purpose"], r.Header["Graven-Case"], string(body))] = true
+		seen[fmt.Sprintln(r.Method, uri, r.Header["Graven-Consistency"], r.Header["Graven-Purpose"], r.Header["Graven-Case"], string(body))] = true
 		mu.Unlock()
 		if strings.HasPrefix(r.URL.Path, "/cluster") { // enough of a node for the cluster commands
 			fmt.Fprint(w, `{"nodes":[{"id":1,"name":"n"}],"vaults":[{"name":"main"}],"self":{"id":2,"name":"m","address":"127.0.0.1:2"}}`)
@@ -246,4 +256,16 @@ func serveFixture(t *testing.T, dir string) (url string, stop func() string) {
 		cli.Must(store.Close())
 		return strings.Join(slices.Sorted(maps.Keys(seen)), "")
 	}
+}
+
+// fixtureSession is the [server.Options.SQLSession] of serveFixture, for a caller who may write all tables.
+func fixtureSession(ctx context.Context, guest *server.Guest, conn net.Conn) {
+	wire.New(wire.Options{Logger: slog.Default()}).ServeTunnel(ctx, conn, guest.Vault(), func() (*wire.Guest, error) {
+		v, actor, err := guest.Enter(ctx, true)
+		if err != nil {
+			return nil, err
+		}
+		db, err := sql.Open(sql.Vault{Vault: v}, sql.Options{Rand: rand.Reader, Now: time.Now, Name: guest.Vault()})
+		return &wire.Guest{DB: db, Actor: actor, May: func(context.Context, sql.Need) error { return nil }}, err
+	})
 }
