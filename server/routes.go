@@ -176,5 +176,4 @@ func (s *Server) dataRoutes() []routes.Route {
 			Body: routes.InJSON("HealthCheckRequest"), Status: "200", Gives: routes.InJSON("HealthCheckResponse"), Open: true,
 		},
 	}
-
 }
