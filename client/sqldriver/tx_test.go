@@ -224,12 +224,16 @@ func TestSameRowsOnBothSides(t *testing.T) {
 type old struct {
 	sql.Vault
 	at atomic.Uint64
+	// stale counts the old views. It catches up after view number last.
+	stale, last atomic.Uint64
 }
 
 func (o *old) View() sql.View {
 	w := o.Vault.View()
 	if at := o.at.Load(); at > 0 {
-		w, _ = w.At(at)
+		if w, _ = w.At(at); o.stale.Add(1) == o.last.Load() {
+			o.at.Store(0)
+		}
 	}
 	return w
 }
@@ -247,7 +251,7 @@ func TestTransactionBeginsBehindWhatIsKnown(t *testing.T) {
 	if _, err := db.Begin(); !errors.Is(err, client.ErrLie) {
 		t.Errorf("a transaction begins in the past: %v", err)
 	}
-	time.AfterFunc(20*time.Millisecond, func() { o.at.Store(0) }) // a replica that is behind comes after
+	o.last.Store(o.stale.Swap(0) / 2) // a replica that catches up after half of the attempts
 	tx, err := db.Begin()
 	if err != nil {
 		t.Fatal(err)

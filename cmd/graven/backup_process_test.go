@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"graven/internal/testkit/proctest"
@@ -16,13 +17,14 @@ import (
 // pattern names it. It reports whether it was killed before its end.
 func killAt(t *testing.T, cmd *exec.Cmd, pattern string) bool {
 	t.Helper()
-	p := proctest.Start(t, cmd)
-	for !p.Ended() {
-		if found, _ := filepath.Glob(pattern); len(found) > 0 {
-			p.Kill()
-		}
+	status := proctest.SignalWhen(t, cmd, syscall.SIGKILL, func() bool {
+		found, _ := filepath.Glob(pattern)
+		return len(found) > 0
+	})
+	if status.Exited() && status.ExitStatus() != 0 {
+		t.Fatalf("%v failed with exit code %d", cmd, status.ExitStatus())
 	}
-	return !p.ProcessState.Success()
+	return status.Signaled()
 }
 
 // files lists the files below a directory, without what it may keep.
@@ -50,7 +52,7 @@ func files(t *testing.T, dir string, but ...string) (names []string) {
 // TestKillBackup: kill -9 while a backup, a restore and a repair are under way.
 // The next one goes well, and nothing is left over.
 func TestKillBackup(t *testing.T) {
-	// Not parallel: other tests would delay the signals.
+	t.Parallel()
 	dir := t.TempDir()
 	store, target, twin := filepath.Join(dir, "store"), filepath.Join(dir, "copy"), filepath.Join(dir, "twin")
 	mustRun(t, store, "init")

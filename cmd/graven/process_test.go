@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
@@ -62,27 +63,20 @@ func parseReceipt(t *testing.T, line string) receipt {
 
 // importUntil starts an import and sends a signal after some receipts. It
 // returns all receipts that were printed.
-func importUntil(t *testing.T, store, dir string, receipts int, signal os.Signal) (got []receipt, state *os.ProcessState) {
+func importUntil(t *testing.T, store, dir string, receipts int, signal syscall.Signal) (got []receipt, state syscall.WaitStatus) {
 	t.Helper()
 	cmd := command(t, store, "import", dir, "--prefix", "r/")
-	out, err := cmd.StdoutPipe()
+	out, err := os.Create(filepath.Join(t.TempDir(), "receipts"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	lines := bufio.NewScanner(out)
-	for lines.Scan() {
+	defer out.Close()
+	cmd.Stdout = out
+	state = proctest.SignalWhen(t, cmd, signal, func() bool { return bytes.Count(readFile(t, out.Name()), []byte("\n")) >= receipts })
+	for lines := bufio.NewScanner(bytes.NewReader(readFile(t, out.Name()))); lines.Scan(); {
 		got = append(got, parseReceipt(t, lines.Text()))
-		if len(got) == receipts {
-			if err := cmd.Process.Signal(signal); err != nil {
-				t.Fatal(err)
-			}
-		}
 	}
-	_ = cmd.Wait() // it was killed
-	return got, cmd.ProcessState
+	return got, state
 }
 
 // holds checks that every receipt names a size and root of the log as it is.
@@ -111,7 +105,7 @@ func holds(t *testing.T, store string, receipts []receipt) {
 // TestKill: kill -9 at several moments of an import. The store opens, checks,
 // and holds what every receipt said; the next import goes on.
 func TestKill(t *testing.T) {
-	// Not parallel: other tests would delay the signals.
+	t.Parallel()
 	dir := sourceTree(t, 3000)
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")
@@ -122,7 +116,7 @@ func TestKill(t *testing.T) {
 		if len(got) < after {
 			t.Fatalf("%d receipts, then %v", len(got), state)
 		}
-		if !state.Success() {
+		if state.Signaled() {
 			kills++
 		}
 		all = append(all, got...)
@@ -161,14 +155,14 @@ func sameExport(t *testing.T, store, dir, prefix string, more ...string) {
 // TestInterrupt: a first signal ends an import between two transactions; what
 // was acknowledged is there, nothing is torn, and the next import goes on.
 func TestInterrupt(t *testing.T) {
-	// Not parallel: other tests would delay the signals.
+	t.Parallel()
 	dir := sourceTree(t, 1200)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		store := filepath.Join(t.TempDir(), "store")
 		mustRun(t, store, "init")
 		got, state := importUntil(t, store, dir, 1, signal)
-		if want := 128 + int(signal); state.ExitCode() != want {
-			t.Errorf("%v: exit code %d, want %d", signal, state.ExitCode(), want)
+		if want := 128 + int(signal); state.ExitStatus() != want {
+			t.Errorf("%v: exit code %d, want %d", signal, state.ExitStatus(), want)
 		}
 		holds(t, store, got)
 		head := strings.Split(mustRun(t, store, "checkpoint"), "\n")

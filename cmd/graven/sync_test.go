@@ -23,7 +23,7 @@ import (
 // TestKillSync: kill -9 at several moments of syncs. The next sync goes on, nothing
 // is lost or left over, and in the end the mirror has its source's bytes.
 func TestKillSync(t *testing.T) {
-	// Not parallel: other tests would delay the signals.
+	t.Parallel()
 	dir := sourceTree(t, 1500)
 	from, to := filepath.Join(t.TempDir(), "from"), filepath.Join(t.TempDir(), "to")
 	mustRun(t, from, "init")
