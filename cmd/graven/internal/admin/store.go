@@ -180,6 +180,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if len(st.Damage) > 0 {
 					out["damage"] = damageJSON(st.Damage)
 				}
+				noteOtherDamage(a)
 				out["scrub"] = scrubJSON(st.Scrub)
 				if why := notWritable(st); why != "" {
 					out["not_writable"] = why

@@ -298,22 +298,17 @@ func (e *firstOf) Unwrap() error { return e.first }
 func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, o syncOptions) (r transport.Report, err error) {
 	var source graven.Source
 	if from.dir != "" {
-		store, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), graven.Options{ReadOnly: true, LockWait: a.Conf.LockWait})
-		if err != nil {
-			return r, adviseStore(err)
+		stored := &syncSource{a: a, dir: from.dir, name: name}
+		if err := stored.open(ctx); err != nil {
+			return r, err
 		}
-		defer store.Close() // it was only read
-		v, err := store.Vault(ctx, name)
-		if err == nil {
-			err = target.Unlock(ctx, a, store, name) // a slow line must keep no writer out
+		defer stored.close()
+		if to.server != "" && o.vkey != "" {
+			if err := checkSourceKey(stored.vault, o.vkey); err != nil {
+				return r, fmt.Errorf("%v: %w", from, err)
+			}
 		}
-		if err == nil && to.server != "" && o.vkey != "" {
-			err = checkSourceKey(v, o.vkey)
-		}
-		if err != nil {
-			return r, fmt.Errorf("%v: %w", from, err)
-		}
-		source = v
+		source = stored
 	} else if from.server != "" {
 		if source, err = target.Reach(a, from.server, name); err != nil {
 			return r, err
