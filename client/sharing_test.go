@@ -337,8 +337,11 @@ func TestSharedReceiptIsVerified(t *testing.T) {
 func TestCommitsWithoutAStream(t *testing.T) {
 	for name, f := range map[string]func(http.ResponseWriter, *http.Request, http.Handler){
 		"an older server": func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-			r.Header.Set("Graven-Unknown", "calls")
+			r.Header.Del("Graven-Stream")
 			next.ServeHTTP(w, r)
+		},
+		"a server that refuses the header": func(w http.ResponseWriter, _ *http.Request, _ http.Handler) {
+			w.WriteHeader(http.StatusBadRequest)
 		},
 		"a proxy that speaks HTTP/1 to the server": func(w http.ResponseWriter, r *http.Request, next http.Handler) {
 			r.ProtoMajor = 1
