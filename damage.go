@@ -2,12 +2,14 @@ package graven
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
+	"graven/internal/fsx"
 )
 
 // Damage is a finding that a vault remembers until [Store.Repair] replaces the file, or a full check finds it intact.
@@ -56,4 +58,9 @@ func (v *Vault) ExtendCheck(scope string, r *Report) (end func(complete bool)) {
 			pass.Clear(r.Size)
 		}
 	}
+}
+
+// HasKnownDamage reports whether [Vault.Damage] would list anything for the vault in a folder, without opening the vault.
+func HasKnownDamage(folder Disk) bool {
+	return len(damage.New("", fsx.NewDir(folder, nil), nil, slog.New(slog.DiscardHandler)).List()) > 0
 }

@@ -5,14 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"path/filepath"
-	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/engine/damage"
-	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/record"
@@ -70,15 +66,14 @@ func noteOtherDamage(a *cli.App) {
 	if a.Conf.Server != "" {
 		return
 	}
-	disk, err := osfs.Open(filepath.Join(a.Conf.Store, vaultdir.VaultsName))
+	disk, err := osfs.Open(filepath.Join(a.Conf.Store, "vaults"))
 	if err != nil {
 		return
 	}
 	defer disk.Close()
 	vaults, _ := disk.ReadDir(".") // the status is about one vault, which has opened
 	for _, v := range vaults {
-		register := damage.New(v.Name, fsx.NewDir(fsx.Under(disk, v.Name), nil), time.Now, slog.New(slog.DiscardHandler))
-		if v.Name != a.Conf.Vault && graven.CheckName(v.Name) == nil && len(register.List()) > 0 {
+		if v.Name != a.Conf.Vault && graven.CheckName(v.Name) == nil && graven.HasKnownDamage(fsx.Under(disk, v.Name)) {
 			a.Talk("warning: vault %q has known damage; see it with: graven status --vault %[1]s", v.Name)
 		}
 	}
