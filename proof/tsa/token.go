@@ -81,6 +81,9 @@ func Parse(der []byte) (*Token, error) {
 	if err != nil {
 		return nil, invalid("%w", err)
 	}
+	for i, cert := range signed.Certificates {
+		signed.Certificates[i] = withPSSKey(cert)
+	}
 	info, err := signed.Info()
 	switch {
 	case err != nil:
@@ -125,7 +128,7 @@ func (c Chain) Expires() time.Time {
 func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	options := x509.VerifyOptions{Roots: x509.NewCertPool(), CurrentTime: t.Time, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageTimeStamping}}
 	for _, root := range roots {
-		options.Roots.AddCert(root)
+		options.Roots.AddCert(withPSSKey(root))
 	}
 	options.Intermediates = x509.NewCertPool()
 	for _, cert := range t.signed.Certificates {
@@ -140,6 +143,9 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	}
 	if err == nil && len(roots) > 1 {
 		chain, err = longestChain(chain[0], options)
+	}
+	if err == nil {
+		err = t.checkPSSKeys(chain)
 	}
 	switch {
 	case err != nil && t.unread != nil:
