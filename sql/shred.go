@@ -54,6 +54,12 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 			}
 		}
 	}
+	if report != nil && request.DataSubject != "" {
+		warnings, err := earlierRows(v.View(), report)
+		if report.Warnings = append(report.Warnings, warnings...); err != nil {
+			report.Warnings = append(report.Warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
+		}
+	}
 	return report, err
 }
 

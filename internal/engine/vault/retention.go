@@ -57,7 +57,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	}
 	tx := &retain.Tx{
 		Actor: r.actor, Class: c.ledger.ClassName(r.class), DefaultClass: c.ledger.Genesis.Class, Ops: r.Ops, Wide: wide, Time: c.clock.trusted,
-		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, Bindings: r.bindings,
+		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, Bindings: r.bindings, New: true,
 	}
 	next, err := known.Judge(c.ledger.FactsBefore(tip.Next), tx)
 	if err == nil && (r.retention || tip.Policy.LacksLocks(r.Ops)) {

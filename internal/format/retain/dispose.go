@@ -183,10 +183,9 @@ func (t *Target) Values(log Log, defaultClass string) iter.Seq2[Use, error] {
 
 // Standing is what decides whether one value may be disposed of.
 type Standing struct {
-	Shredded bool             // its data key is destroyed, so nothing else matters
-	Expired  bool             // it is a user's value that has outlived the period of its class
-	Closed   bool             // its class takes no more values
-	Rules    []retention.Rule // the periods and holds that still cover it
+	Protection      // with only the rules that still bind
+	Expired    bool // it is a user's value that has outlived the period of its class
+	Closed     bool // its class takes no more values
 }
 
 // Free reports whether the value may be disposed of.
@@ -195,42 +194,29 @@ func (s *Standing) Free() bool { return s.Shredded || s.Expired && s.Closed && l
 // Appraiser finds the standing of values at one time. It is for one goroutine.
 type Appraiser struct {
 	*Reader
-	now  time.Time
-	keys map[string]keyStanding // by their names
-}
-
-type keyStanding struct {
-	pseudonym string
-	shredded  bool
+	now     time.Time
+	assumed map[encryption.KeyID]bool
 }
 
 // Appraiser returns one for a time from [Reader.Now]. The data keys in assumed count as shredded.
 func (r *Reader) Appraiser(now time.Time, assumed ...encryption.KeyID) *Appraiser {
-	a := &Appraiser{Reader: r, now: now, keys: map[string]keyStanding{}}
+	a := &Appraiser{Reader: r, now: now, assumed: map[encryption.KeyID]bool{}}
 	for _, id := range assumed {
-		a.keys[id.Name()] = keyStanding{shredded: true}
+		a.assumed[id] = true
 	}
 	return a
 }
 
 // Standing appraises one value.
 func (a *Appraiser) Standing(u Use) (Standing, error) {
-	key, known := a.keys[u.Op.Enc]
-	if id, err := encryption.ParseName(u.Op.Enc); !known && err == nil {
-		b, marker, err := MarkerOf(a.log, id)
-		if err != nil {
-			return Standing{}, err
-		}
-		key = keyStanding{b.Pseudonym, marker.Seq != 0 && !marker.Live}
-		a.keys[u.Op.Enc] = key
+	p, err := a.Protection(u)
+	s := Standing{Protection: p}
+	if p.Shredded || a.assumed[p.DataKey] {
+		s.Shredded, s.Rules = u.Op.Kind == record.OpAppend || u.Op.Space != record.SpaceSystem, nil
+		return s, err
 	}
-	if key.shredded {
-		return Standing{Shredded: u.Op.Kind == record.OpAppend || u.Op.Space != record.SpaceSystem}, nil
-	}
-	u.Pseudonym = key.pseudonym
-	rules, err := a.Rules(u)
-	s := Standing{Rules: AppendBinding(nil, rules, a.now)}
-	if c := a.classes.Get(u.Class); c != nil && c.Expires() && IsUsers(u.Op) {
+	s.Rules = AppendBinding(nil, p.Rules, a.now)
+	if c := a.classes.Get(p.Class); c != nil && c.Expires() && IsUsers(u.Op) {
 		s.Closed = c.Closed
 		s.Expired = !slices.ContainsFunc(s.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
 	}
@@ -351,15 +337,11 @@ func (j *factJudge) disposal(c change) error {
 		}
 		targets = append(targets, t)
 	}
-	reader, err := NewReader(j.log, j.before)
+	now, err := j.now()
 	if err != nil {
 		return err
 	}
-	now, err := reader.Now(j.tx.Time)
-	if err != nil {
-		return err
-	}
-	refusals, err := reader.Appraiser(now).Refusals(targets, j.tx.DefaultClass)
+	refusals, err := j.reader.Appraiser(now).Refusals(targets, j.tx.DefaultClass)
 	if refusal := cmp.Or(refusals...); refusal != nil {
 		return refusal
 	}

@@ -10,7 +10,8 @@
 // is used. So the marker's history leads to every value under the key, at a cost that does not depend on the size of the
 // log. Shredding deletes the marker.
 //
-// [Classes.Judge] decides about the next transaction. A [Reader] explains what keeps a value.
+// [Classes.Judge] decides about the next transaction. [Reader.Protection] says what a stored value is, which class and
+// data subject it has, and what keeps it.
 //
 // # Invariants
 //

@@ -53,6 +53,8 @@ type Tx struct {
 	// Bindings is set by the vault that writes the transaction. It has the data keys of the ops in the order of their
 	// first use. The rule then leaves the markers to the vault, see [Unmarked].
 	Bindings []Binding
+	// New is set by the vault that writes the transaction. It must then destroy no companion of a value that is kept.
+	New bool
 }
 
 // Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or

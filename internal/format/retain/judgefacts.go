@@ -294,6 +294,7 @@ func (j *factJudge) now() (now time.Time, err error) {
 		if j.reader, err = NewReader(j.log, j.before); err != nil {
 			return now, err
 		}
+		j.reader.recorded = !j.tx.New
 	}
 	return j.reader.Now(j.tx.Time)
 }

@@ -90,21 +90,6 @@ func (r *Reader) versionRules(u *Use) (rules []retention.Rule, err error) {
 	return rules, err
 }
 
-// described returns the op of the value that an object's metadata describes, because both are kept equally long. For any
-// other value it returns the value's own op.
-func (r *Reader) described(u *Use) (*record.Op, error) {
-	if !r.perKey || !u.Op.IsObjectMeta() {
-		return u.Op, nil
-	}
-	ops, err := r.log.Ops(u.Seq)
-	for i := range ops {
-		if op := &ops[i]; op.Kind == record.OpPut && op.Space == record.SpaceUser && slices.Equal(op.Key, u.Op.Key) {
-			return op, nil
-		}
-	}
-	return u.Op, err
-}
-
 // lock judges a new, changed or removed lock.
 func (j *factJudge) lock(c change) error {
 	version, err := parseScope(strings.TrimPrefix(c.key, LockPrefix))

@@ -33,11 +33,16 @@ type Reader struct {
 	perKey bool
 	// locks is set if some version has ever had a lock, or a hold of S3.
 	locks bool
+	// recorded selects the rule of docs/format.md §26.4 alone, by which a transaction in a log is valid. It does not keep a
+	// custody record or a lane's receipt with its key, and release 0.2.0 destroyed those by it.
+	recorded bool
+	keys     map[string]dataKey // by their names
+	written  written            // of the record that was looked up last
 }
 
 // NewReader reads the holds of a log. classes are those that are in force at its end.
 func NewReader(log Log, classes Classes) (*Reader, error) {
-	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]retention.Rule{}, used: map[string]bool{}}
+	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]retention.Rule{}, used: map[string]bool{}, keys: map[string]dataKey{}}
 	if err := r.readHolds(); err != nil {
 		return nil, err
 	}
@@ -117,7 +122,7 @@ func holdRule(matter string, s retention.Scope, seq uint64) retention.Rule {
 
 // userKey returns the key by which prefixes and keys select a value. It is empty outside the users' key space.
 func (u *Use) userKey() string {
-	if u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
+	if u.Op.Kind.WritesKey() && u.Op.Space == record.SpaceUser {
 		return string(u.Op.Key)
 	}
 	return ""
@@ -156,11 +161,8 @@ func (r *Reader) covering(prefix string, u *Use) (facts []Fact, scopes []retenti
 	return facts, scopes, nil
 }
 
-// Rules returns all periods and holds that cover a value, those that have ended included.
-func (r *Reader) Rules(u Use) (rules []retention.Rule, err error) {
-	if u.Op, err = r.described(&u); err != nil {
-		return nil, err
-	}
+// rules returns all periods and holds whose scope selects a value, those that have ended included.
+func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 	if rules, err = r.versionRules(&u); err != nil {
 		return nil, err
 	}
@@ -282,11 +284,11 @@ func (r *Reader) Obstacles(b Binding, now time.Time) ([]retention.Rule, error) {
 		if err != nil {
 			return nil, err
 		}
-		rules, err := r.Rules(u)
+		p, err := r.Protection(u)
 		if err != nil {
 			return nil, err
 		}
-		if found = AppendBinding(found, rules, now); !r.perKey && len(r.stamping) == 0 {
+		if found = AppendBinding(found, p.Rules, now); !r.perKey && len(r.stamping) == 0 {
 			break // the same rules cover all values, and by the host's clock the newest is kept longest
 		}
 	}

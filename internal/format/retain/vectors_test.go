@@ -13,18 +13,19 @@ import (
 	"testing"
 	"time"
 
+	"graven/proof/custody"
 	"graven/record"
 )
 
 type vectorTx struct {
 	Day, After int
 	Class      string
-	Wide       bool
+	Wide, New  bool
 	Ops        []struct {
-		Fact, Key, Enc string
-		Value          *string
-		N              uint64
-		Metadata       bool
+		Fact, Key, Enc    string
+		Value             *string
+		N                 uint64
+		Metadata, Custody bool
 	}
 }
 
@@ -84,7 +85,7 @@ func (m *memoryLog) add(kind string, at time.Time, members string) {
 }
 
 func (m *memoryLog) apply(v vectorTx) (err error) {
-	tx := &Tx{Class: cmp.Or(v.Class, "main"), DefaultClass: "main", Wide: v.Wide, Time: time.Date(2030, 1, 1+v.Day, 0, 0, 0, 0, time.UTC)}
+	tx := &Tx{Class: cmp.Or(v.Class, "main"), DefaultClass: "main", Wide: v.Wide, New: v.New, Time: time.Date(2030, 1, 1+v.Day, 0, 0, 0, 0, time.UTC)}
 	tx.Value = func(op int) ([]byte, error) { return m.values[tx.Ops[op].Value], nil }
 	for range v.After {
 		m.add(record.KindCommit, tx.Time, "")
@@ -100,6 +101,9 @@ func (m *memoryLog) apply(v vectorTx) (err error) {
 			op = record.Op{Kind: record.OpPut, Space: record.SpaceUser, Key: []byte(o.Key), Size: 100, Enc: o.Enc, N: o.N}
 			if o.Metadata {
 				op.Space, op.Type = record.SpaceObject, record.TypeObjectMeta
+			}
+			if o.Custody {
+				op.Kind, op.Type, op.Key = record.OpAppend, custody.RecordType(op.Key), nil
 			}
 			members += fmt.Sprintf(`,"enc":%q`, o.Enc)
 		}
@@ -121,6 +125,8 @@ func (m *memoryLog) apply(v vectorTx) (err error) {
 func TestVectors(t *testing.T) { checkVectors(t, "retention/rules.json") }
 
 func TestLockVectors(t *testing.T) { checkVectors(t, "s3/locks.json") }
+
+func TestCompanionVectors(t *testing.T) { checkVectors(t, "retention/companions.json") }
 
 func checkVectors(t *testing.T, name string) {
 	text, err := os.ReadFile("../../../testdata/format/" + name)

@@ -123,7 +123,7 @@ func (s *keepSurvey) addVersions(key string, before uint64) error {
 		if errors.Is(err, base.ErrNotFound) {
 			return nil
 		}
-		if err == nil && e.Live && e.Seq < before {
+		if err == nil && e.Seq < before { // a delete may have a companion
 			err = s.addRecords(e.Seq, e.Seq)
 		}
 		if err != nil {
@@ -150,9 +150,9 @@ func (s *keepSurvey) addValue(u retain.Use) error {
 	if err != nil {
 		return err
 	}
-	keep := backupwire.Keep{Needed: u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceSystem}
+	keep := backupwire.Keep{Needed: !standing.Shredded && (standing.Kind == retain.Structure || standing.Kind == retain.Unknown)}
 	for _, rule := range standing.Rules {
-		keep = keep.Add(s.keepOf(rule, u))
+		keep = keep.Add(keepOf(rule, s.classes.Get(standing.Class), u.Time))
 	}
 	if keep == (backupwire.Keep{}) {
 		return nil
@@ -171,16 +171,16 @@ func (s *keepSurvey) addValue(u retain.Use) error {
 
 // keepOf translates a rule that still binds. A period that has not started ends no earlier than if it had started with
 // the write.
-func (s *keepSurvey) keepOf(rule retention.Rule, u retain.Use) (keep backupwire.Keep) {
+func keepOf(rule retention.Rule, class *retention.Class, written time.Time) (keep backupwire.Keep) {
 	until := rule.Until
-	switch class := s.classes.Get(u.Class); {
+	switch {
 	case !until.IsZero():
 	case rule.Kind != retention.ByPeriod:
 		return backupwire.Keep{Hold: true}
 	case class.Keep.Unlimited:
-		until = u.Time.AddDate(unlimitedYears, 0, 0)
+		until = written.AddDate(unlimitedYears, 0, 0)
 	default:
-		until, keep.Hold = class.Keep.End(u.Time), class.FromEvent
+		until, keep.Hold = class.Keep.End(written), class.FromEvent
 	}
 	if rule.Mode == retention.Governance {
 		keep.Governance = until

@@ -8,10 +8,8 @@ import (
 	"unicode/utf8"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/record"
-	"graven/record/encryption"
 	"graven/record/retention"
 )
 
@@ -21,10 +19,12 @@ type plan struct {
 	report *retention.Report
 	free   []retain.Binding // of report.Shredded, in its order
 	listed uint64           // the newest record that lists a key of the subject
+	// written has the subject's keys and rows, each with the records of the versions that the report covers.
+	written map[spacedKey]map[uint64]bool
 }
 
 func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, err error) {
-	p = &plan{}
+	p = &plan{written: map[spacedKey]map[uint64]bool{}}
 	if p.state, err = a.read(); err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (p *plan) addSubject(ctx context.Context, class string) error {
 			p.add(b, k)
 			continue
 		}
-		k.Seq, k.Rules = marker.Seq, nil
+		k.Seq = marker.Seq
 		p.report.Earlier = append(p.report.Earlier, k)
 	}
 	return nil
@@ -123,57 +123,25 @@ func (p *plan) describe(ctx context.Context, b retain.Binding, onlyExpired bool)
 		if err != nil {
 			return k, false, err
 		}
-		rules, err := p.reader.Rules(u)
+		value, err := p.reader.Protection(u)
 		if err != nil {
 			return k, false, err
 		}
-		k.Rules = retain.AppendBinding(k.Rules, rules, p.now)
+		k.Rules = retain.AppendBinding(k.Rules, value.Rules, p.now)
 		if onlyExpired && slices.ContainsFunc(k.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod }) {
 			return k, false, nil
+		}
+		if !onlyExpired {
+			p.noteWritten(u)
 		}
 		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Op.Size
 		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
 			if key := keyText(u.Op.Key); !slices.Contains(k.Keys, key) {
 				k.Keys = append(k.Keys, key)
-				if !onlyExpired {
-					p.noteClearText(u.Op.Key)
-				}
 			}
 		}
 	}
 	return k, true, nil
-}
-
-// noteClearText warns if a key of the subject also has a version that was written without encryption. It looks at the
-// newest versions only, and is silent about those that it cannot read.
-func (p *plan) noteClearText(key []byte) {
-	left := 20
-	for e, err := range p.view.History(key) {
-		if left--; err != nil || left < 0 {
-			return
-		}
-		if !e.Live || !p.isClearText(e) {
-			continue
-		}
-		warning := fmt.Sprintf("record %d wrote the key %q without encryption, so that version cannot be shredded", e.Seq, keyText(key))
-		if len(p.report.Warnings) < retention.MaxListed && !slices.Contains(p.report.Warnings, warning) {
-			p.report.Warnings = append(p.report.Warnings, warning)
-		}
-		return
-	}
-}
-
-func (p *plan) isClearText(e ledger.Entry) bool {
-	value, err := p.view.StoredValue(e)
-	if err != nil {
-		return false
-	}
-	header := make([]byte, min(value.Size(), encryption.Overhead))
-	if n, _ := value.ReadAt(header, 0); n < len(header) {
-		return false
-	}
-	_, encrypted, err := p.view.IsEncrypted(header)
-	return err == nil && !encrypted
 }
 
 // keyText returns a key as JSON can carry it.

@@ -46,27 +46,24 @@ func (s *state) version(e ledger.Entry) (retention.Version, error) {
 	if err != nil {
 		return retention.Version{}, err
 	}
-	v := retention.Version{Seq: e.Seq, N: e.N, Written: u.Time, Class: u.Class, Rules: []retention.Rule{}}
-	if id, err := encryption.ParseName(u.Op.Enc); err == nil {
-		b, _, err := retain.MarkerOf(s.view.Facts(), id)
-		if err != nil {
-			return v, err
-		}
-		if v.DataKey = id.String(); b.Pseudonym != retain.NoSubject {
-			v.Pseudonym, u.Pseudonym = b.Pseudonym, b.Pseudonym
-		}
-		if v.Erased, err = s.view.Ledger().DataKeys.Shredded(id); err != nil || v.Erased != nil {
+	p, err := s.reader.Protection(u)
+	v := retention.Version{Seq: e.Seq, N: e.N, Written: u.Time, Class: p.Class, Pseudonym: p.Pseudonym, Rules: []retention.Rule{}}
+	if err != nil {
+		return v, err
+	}
+	if p.DataKey != (encryption.KeyID{}) {
+		v.DataKey = p.DataKey.String()
+		if v.Erased, err = s.view.Ledger().DataKeys.Shredded(p.DataKey); err != nil || v.Erased != nil {
 			return v, err
 		}
 	}
 	if v.Erased, err = s.view.Disposed(u); err != nil || v.Erased != nil {
 		return v, err
 	}
-	rules, err := s.reader.Rules(u)
-	v.Rules = append(v.Rules, rules...)
-	v.Kept = slices.ContainsFunc(rules, func(r retention.Rule) bool { return r.Binds(s.now) })
-	v.Until = lastEnd(rules)
-	return v, err
+	v.Rules = append(v.Rules, p.Rules...)
+	v.Kept = slices.ContainsFunc(p.Rules, func(r retention.Rule) bool { return r.Binds(s.now) })
+	v.Until = lastEnd(p.Rules)
+	return v, nil
 }
 
 // lastEnd returns when the last period ends, or zero if one has no end. Holds are no periods.

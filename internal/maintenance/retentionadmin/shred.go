@@ -59,7 +59,7 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Waiting = append(p.report.Waiting, p.report.Shredded[done:]...)
 			p.report.Shredded = p.report.Shredded[:done]
 		}
-		p.report.Pending, p.report.Warnings = a.pending(ctx, p.report), append(p.report.Warnings, a.Warnings()...)
+		p.report.Pending, p.report.Warnings = a.pending(ctx, p.report), append(p.readable(ctx), a.Warnings()...)
 		return p.report, err
 	}
 }

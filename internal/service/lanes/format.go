@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -20,7 +21,7 @@ const version = 1
 
 // Prefix begins the keys in which home keeps its records of lanes. They are users' keys, because a client of a server
 // can write no others. No lane may write them.
-const Prefix = ".graven-lanes/"
+const Prefix = retain.LanePrefix
 
 // Provisional is added to the number of a lane's record where it appears among the numbers of home's records.
 const Provisional = 1_000_000_000_000
@@ -34,10 +35,10 @@ const (
 // Folders under Prefix.
 const (
 	lanesFolder     = Prefix + "lanes/"
-	receiptsFolder  = Prefix + "merged/"
+	receiptsFolder  = retain.LaneReceipts
 	conflictsFolder = Prefix + "conflicts/"
 	valuesFolder    = Prefix + "values/"
-	resolvedFolder  = Prefix + "resolved/"
+	resolvedFolder  = retain.LaneResolutions
 )
 
 const jsonType = "application/json"

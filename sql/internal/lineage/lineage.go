@@ -80,6 +80,20 @@ func Read(w tables.View, t *tables.Table, catalogs Catalogs) (*Lineage, error) {
 	return l, nil
 }
 
+// LastUsed finds the newest earlier definition of t that matches and had rows. It returns the record that replaced that
+// definition, or 0.
+func LastUsed(w tables.View, t *tables.Table, catalogs Catalogs, match func(*tables.Table) bool) (uint64, error) {
+	eras, err := readEras(w, t.Identity(), catalogs)
+	for i := len(eras) - 2; i >= 0 && err == nil; i-- {
+		if e := eras[i]; match(e.table) {
+			if used, err := hasRows(e.end, e.table, true); used || err != nil {
+				return eras[i+1].since, err
+			}
+		}
+	}
+	return 0, err
+}
+
 // readEras returns the committed definitions of a table, the oldest first.
 func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err error) {
 	for {

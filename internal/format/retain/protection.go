@@ -1,0 +1,180 @@
+package retain
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"graven/proof/custody"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// Kind says what a stored value is.
+type Kind int
+
+// The kinds of values.
+const (
+	Unknown    Kind = iota // in a key space that this release does not define
+	KeyVersion             // a version of a user's key, which may be an S3 object
+	Appended               // a value without a key
+	Row                    // a version of a row, or an entry of an index
+	Structure              // needed to read others: the system space, definitions of tables, deletes of S3 versions
+
+	// Companions belong to versions of keys in the same transaction, and are kept for as long as those.
+
+	ObjectMeta // the headers and tags of an S3 object
+	Custody    // the proof of where a fetched value came from
+	LaneOrigin // a lane's signed record, or the resolution that took its side
+)
+
+// The keys under which home keeps the origin of a lane's writes (docs/format.md §35.2).
+const (
+	LanePrefix      = ".graven-lanes/"
+	LaneReceipts    = LanePrefix + "merged/"
+	LaneResolutions = LanePrefix + "resolved/"
+)
+
+// KindOf returns the kind of an op's value.
+func KindOf(op *record.Op) Kind {
+	under := func(prefix string) bool { return bytes.HasPrefix(op.Key, []byte(prefix)) }
+	switch {
+	case op.Kind == record.OpAppend && strings.HasPrefix(op.Type, custody.RecordTypePrefix):
+		return Custody
+	case op.Kind == record.OpAppend:
+		return Appended
+	case op.Space == record.SpaceUser && (under(LaneReceipts) || under(LaneResolutions)):
+		return LaneOrigin
+	case op.Space == record.SpaceUser:
+		return KeyVersion
+	case op.IsObjectMeta():
+		return ObjectMeta
+	case op.Space == record.SpaceSystem, op.Space == record.SpaceHidden, op.Space == record.SpaceSQL && under("/"):
+		return Structure
+	case op.Space == record.SpaceSQL:
+		return Row
+	}
+	return Unknown
+}
+
+// Protection is what a stored value is, and what keeps it.
+type Protection struct {
+	Kind Kind
+	// Class is that of the value's data key. It is that of the transaction only for a value in clear text.
+	Class string
+	// DataKey is zero for a value in clear text. Pseudonym is empty unless the value has a data subject.
+	DataKey   encryption.KeyID
+	Pseudonym string
+	// Shredded is set if the data key is destroyed. There are no rules then.
+	Shredded bool
+	// Rules are the periods, locks and holds that cover the value, including those that have ended.
+	Rules []retention.Rule
+}
+
+// Protection is the one answer for shredding, disposal, the locks of an archive and reports.
+func (r *Reader) Protection(u Use) (Protection, error) {
+	key, err := r.dataKey(u.Op.Enc)
+	p := Protection{Kind: KindOf(u.Op), Class: cmp.Or(key.Class, u.Class), DataKey: key.ID, Shredded: key.shredded}
+	if key.Pseudonym != NoSubject {
+		p.Pseudonym = key.Pseudonym
+	}
+	if err != nil || p.Shredded {
+		return p, err
+	}
+	u.Class, u.Pseudonym = p.Class, p.Pseudonym
+	selected, err := r.selectedAs(&u, p.Kind)
+	if err != nil {
+		return p, err
+	}
+	for _, u.Op = range selected {
+		rules, err := r.rules(u)
+		if err != nil {
+			return p, err
+		}
+		p.Rules = append(p.Rules, rules...)
+	}
+	if len(selected) > 1 {
+		slices.SortFunc(p.Rules, func(a, b retention.Rule) int {
+			return cmp.Or(cmp.Compare(a.Seq, b.Seq), strings.Compare(a.Text, b.Text))
+		})
+		p.Rules = slices.Compact(p.Rules)
+	}
+	return p, nil
+}
+
+// maxDataKeys bounds the markers that a [Reader] remembers.
+const maxDataKeys = 1 << 16
+
+// dataKey is what the marker of a data key says.
+type dataKey struct {
+	Binding
+	shredded bool
+}
+
+// dataKey looks up the key that an op names. It returns the zero value for a value in clear text.
+func (r *Reader) dataKey(name string) (dataKey, error) {
+	if key, known := r.keys[name]; known || name == "" {
+		return key, nil
+	}
+	id, err := encryption.ParseName(name)
+	if err != nil {
+		return dataKey{}, nil // it is no data key of this rule
+	}
+	if len(r.keys) >= maxDataKeys {
+		clear(r.keys)
+	}
+	b, marker, err := MarkerOf(r.log, id)
+	if err == nil {
+		r.keys[name] = dataKey{b, marker.Seq != 0 && !marker.Live}
+	}
+	return r.keys[name], err
+}
+
+// selectedAs returns the ops by whose keys and versions the rules select a value.
+func (r *Reader) selectedAs(u *Use, kind Kind) ([]*record.Op, error) {
+	own := []*record.Op{u.Op}
+	if !r.perKey || kind < ObjectMeta || r.recorded && kind != ObjectMeta {
+		return own, nil
+	}
+	if r.written.seq != u.Seq {
+		ops, err := r.log.Ops(u.Seq)
+		if err != nil {
+			return nil, err
+		}
+		r.written = writtenBy(u.Seq, ops)
+	}
+	switch kind {
+	case LaneOrigin:
+		return r.written.all, nil // the receipt is one of them
+	case Custody:
+		if op := r.written.puts[u.Op.Type]; op != nil {
+			return append(own, op), nil
+		}
+	case ObjectMeta:
+		if op := r.written.puts[custody.RecordType(u.Op.Key)]; op != nil {
+			return []*record.Op{op}, nil
+		}
+	}
+	return own, nil
+}
+
+// written is the versions of users' keys that one transaction has written.
+type written struct {
+	seq  uint64
+	all  []*record.Op          // deletes included, because they have an origin too
+	puts map[string]*record.Op // by the media type with which a custody record names their key
+}
+
+func writtenBy(seq uint64, ops []record.Op) written {
+	w := written{seq: seq, puts: map[string]*record.Op{}}
+	for i := range ops {
+		if op := &ops[i]; op.Kind.WritesKey() && op.Space == record.SpaceUser {
+			if w.all = append(w.all, op); op.Kind == record.OpPut {
+				w.puts[custody.RecordType(op.Key)] = op
+			}
+		}
+	}
+	return w
+}

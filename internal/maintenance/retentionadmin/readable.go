@@ -1,0 +1,118 @@
+package retentionadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"graven/internal/format/retain"
+	"graven/record"
+)
+
+// maxReadable bounds the versions that a report names one by one. It counts the others.
+const maxReadable = 1000
+
+// spacedKey is a key of any key space.
+type spacedKey struct {
+	space byte
+	key   string
+}
+
+// noteWritten remembers that the report covers a value of the subject.
+func (p *plan) noteWritten(u retain.Use) {
+	if kind := retain.KindOf(u.Op); kind != retain.KeyVersion && kind != retain.Row && kind != retain.Unknown {
+		return
+	}
+	k := spacedKey{u.Op.Space, string(u.Op.Key)}
+	if p.written[k] == nil {
+		p.written[k] = map[uint64]bool{}
+	}
+	p.written[k][u.Seq] = true
+}
+
+// readable names the other versions of the subject's keys and rows, unless they are erased. An error must not prevent
+// an erasure, so it becomes a warning too.
+func (p *plan) readable(ctx context.Context) []string {
+	warnings, more, err := p.findReadable(ctx)
+	if more > 0 {
+		warnings = append(warnings, fmt.Sprintf("%d more versions of the subject's keys and rows stay readable", more))
+	}
+	if err != nil {
+		warnings = append(warnings, fmt.Sprintf("other versions of the subject's keys and rows may stay readable, because the search for them failed: %v", err))
+	}
+	return warnings
+}
+
+func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, err error) {
+	records, err := p.otherRecords(ctx)
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, seq := range slices.Backward(records) {
+		for u, err := range retain.Values(p.view.Facts(), p.view.Ledger().Genesis.Class, nil, seq, seq) {
+			if err = errors.Join(err, ctx.Err()); err != nil {
+				return warnings, more, err
+			}
+			if covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]; covered == nil || covered[seq] {
+				continue
+			}
+			switch why, err := p.whyReadable(u); {
+			case err != nil:
+				return warnings, more, err
+			case why == "":
+			case len(warnings) == maxReadable:
+				more++
+			default:
+				warnings = append(warnings, fmt.Sprintf("record %d wrote %s %s", seq, valueName(u.Op), why))
+			}
+		}
+	}
+	return warnings, more, nil
+}
+
+// otherRecords returns, in order, the records that wrote a version of the subject's keys which the report does not cover.
+func (p *plan) otherRecords(ctx context.Context) ([]uint64, error) {
+	records := map[uint64]bool{}
+	for k, covered := range p.written {
+		for e, err := range p.view.In(k.space).History([]byte(k.key)) {
+			if err = errors.Join(err, ctx.Err()); err != nil {
+				return nil, err
+			}
+			if e.Live && !covered[e.Seq] {
+				records[e.Seq] = true
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(records)), nil
+}
+
+// whyReadable returns the end of the warning about a value, or "" if the value is erased.
+func (p *plan) whyReadable(u retain.Use) (string, error) {
+	value, err := p.reader.Protection(u)
+	if err != nil || value.Shredded {
+		return "", err
+	}
+	switch disposed, err := p.view.Disposed(u); {
+	case err != nil || disposed != nil:
+		return "", err
+	case u.Op.Enc == "":
+		return "without encryption, so that version cannot be shredded", nil
+	case value.Pseudonym == "":
+		return "without a data subject, so that version stays readable", nil
+	case value.Pseudonym != p.report.Pseudonym:
+		return "for another data subject, so that version stays readable", nil
+	}
+	return fmt.Sprintf("in class %q, which this request leaves out, so that version stays readable", value.Class), nil
+}
+
+func valueName(op *record.Op) string {
+	switch retain.KindOf(op) {
+	case retain.KeyVersion:
+		return fmt.Sprintf("the key %q", keyText(op.Key))
+	case retain.Row:
+		return fmt.Sprintf("the row with the stored key %q", keyText(op.Key))
+	}
+	return fmt.Sprintf("the key %q of space %02x", keyText(op.Key), op.Space)
+}
