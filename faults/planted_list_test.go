@@ -840,8 +840,8 @@ var planted = []row{
 	},
 	{
 		"the archive does not extend the locks of earlier objects", "internal/service/archive TestOutageDuringABackup", "internal/service/archive/locks.go",
-		`if p.wanted(part.Lock, part.Key, f.Group) == part.Lock {`,
-		`if BUG || p.wanted(part.Lock, part.Key, f.Group) == part.Lock {`,
+		`if p.wanted(*part, f.Group) == *part {`,
+		`if BUG || p.wanted(*part, f.Group) == *part {`,
 	},
 	{
 		"a block is evicted before it has its stub", "internal/maintenance/evict TestCrashDuringEviction", "internal/storage/block/evict.go",

@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"graven"
@@ -27,6 +28,9 @@ type Archive struct {
 	bucket Bucket
 	place  Place
 	now    func() time.Time
+
+	keepsMu sync.Mutex
+	keeps   map[string]knownKeep // by vault
 }
 
 // New returns the archive at a place of a bucket. It makes no request.
@@ -34,7 +38,7 @@ func New(bucket Bucket, place Place, o Options) *Archive {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Archive{bucket, place, o.Now}
+	return &Archive{bucket: bucket, place: place, now: o.Now, keeps: map[string]knownKeep{}}
 }
 
 // Begin adds vaults to the archive's list, and returns the archive of each. names[0] goes to the top if no vault is
@@ -62,7 +66,10 @@ func (a *Archive) Begin(ctx context.Context, names []string, ids map[string]stri
 	}
 	vaults := map[string]*Vault{}
 	for _, name := range names {
-		vaults[name] = &Vault{Archive: a, name: name, dir: s.folder(name)}
+		v := &Vault{Archive: a, name: name, dir: s.folder(name)}
+		if vaults[name] = v; v.readsOf() != "" {
+			v.parent = s.folder(v.readsOf())
+		}
 	}
 	return vaults, nil
 }

@@ -52,6 +52,23 @@ type Lock struct {
 	Hold  bool           `json:"hold,omitempty"`
 }
 
+// Locking is how a bucket is set up for Object Lock.
+type Locking struct {
+	Enabled bool
+	Unread  bool // the permission to read the settings is missing, so Enabled is a guess
+	// The default retention, if Mode is set. An upload with a lock of its own does not get it.
+	Mode        retention.Mode
+	Years, Days int
+}
+
+// Default returns the lock that an upload gets at a time if it asks for none.
+func (l Locking) Default(at time.Time) Lock {
+	if l.Mode == "" {
+		return Lock{}
+	}
+	return Lock{Mode: l.Mode, Until: at.UTC().AddDate(l.Years, 0, l.Days)}
+}
+
 // PutOptions describe a new object.
 type PutOptions struct {
 	Size  int64
@@ -78,8 +95,8 @@ type Bucket interface {
 	// Delete removes a version for good. It never overrides a lock.
 	Delete(ctx context.Context, o Object) error
 
-	// CanLock reports whether the bucket has Object Lock.
-	CanLock(ctx context.Context) (bool, error)
+	// Locking returns the bucket's settings for Object Lock.
+	Locking(ctx context.Context) (Locking, error)
 	// Lock returns the lock that a version has now.
 	Lock(ctx context.Context, o Object) (Lock, error)
 	// Retain sets the mode and date of a lock. Replacing a lock in governance mode with one in compliance mode requires

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/backupwire"
 	"graven/internal/service/lanes"
 )
 
@@ -56,9 +57,10 @@ type followed struct {
 	succeeded time.Time
 	failures  uint64
 
-	archived *Vault    // nil until the archive lists it
-	checked  time.Time // when the bucket was last asked, without an error
-	failure  string    // the error that was logged last
+	archived  *Vault          // nil until the archive lists it
+	checked   time.Time       // when the bucket was last asked, without an error
+	inherited backupwire.Keep // of a read ledger at that time
+	failure   string          // the error that was logged last
 }
 
 // Follow starts archiving. Close the Follower before the store.
@@ -164,8 +166,8 @@ func (f *Follower) refresh(ctx context.Context, names []string) (failed map[stri
 }
 
 func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous bool) error {
-	now := f.archive.now()
-	if continuous && v.failure == "" && v.size == v.vault.View().Size() && now.Sub(v.checked).Abs() < idleEvery {
+	now, inherited := f.archive.now(), v.archived.inheritance().Keep
+	if continuous && v.failure == "" && v.inherited == inherited && v.size == v.vault.View().Size() && now.Sub(v.checked).Abs() < idleEvery {
 		return nil
 	}
 	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
@@ -175,7 +177,7 @@ func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous boo
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if v.size = max(v.size, report.Before); err == nil || errors.Is(err, ErrNotLocked) {
-		v.size, v.checked = report.Size, now
+		v.size, v.checked, v.inherited = report.Size, now, inherited
 	}
 	return err
 }

@@ -71,6 +71,8 @@ type part struct {
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 	Lock   Lock   `json:"lock,omitzero"` // as far as the archive has set it
+	// Floor is the date of a lock in governance mode that a shorter one in compliance mode has replaced. It needs version 2.
+	Floor time.Time `json:"floor,omitzero"`
 }
 
 func sealedName(hash string) string { return sealedFolder + hash[:2] + "/" + hash + ".blk" }
@@ -113,8 +115,17 @@ func (x *index) objects() map[Object]*part {
 	return all
 }
 
+func (x *index) hasFloors() bool {
+	return x != nil && slices.ContainsFunc(x.Files, func(f file) bool {
+		return slices.ContainsFunc(f.Parts, func(p part) bool { return !p.Floor.IsZero() })
+	})
+}
+
 func (x *index) text() ([]byte, error) {
-	public := *x
+	public, version := *x, 1
+	if x.hasFloors() {
+		version = 2
+	}
 	public.Files = slices.Clone(x.Files)
 	for i := range public.Files {
 		public.Files[i].dropTail()
@@ -124,7 +135,7 @@ func (x *index) text() ([]byte, error) {
 		return nil, err
 	}
 	body = append(body, '\n')
-	text := append(fmt.Appendf(nil, "%s1 %x\n", indexMagic, sha256.Sum256(body)), body...)
+	text := append(fmt.Appendf(nil, "%s%d %x\n", indexMagic, version, sha256.Sum256(body)), body...)
 	if len(text) > maxIndex {
 		return nil, fmt.Errorf("%w: the index of the archive would have %d bytes, but can have at most %d", graven.ErrUnsupported, len(text), maxIndex)
 	}
@@ -144,8 +155,8 @@ func readIndex(r io.Reader) (*index, error) {
 	switch {
 	case head == nil:
 		return nil, fmt.Errorf("%w: it does not begin with %q, a version and a hash", graven.ErrDamaged, indexMagic)
-	case head[1] != "1":
-		return nil, fmt.Errorf("%w: it has version %s, but this program supports only version 1", graven.ErrUnsupported, head[1])
+	case head[1] != "1" && head[1] != "2":
+		return nil, fmt.Errorf("%w: it has version %s, but this program supports only versions 1 and 2", graven.ErrUnsupported, head[1])
 	}
 	body, err := io.ReadAll(in)
 	if err != nil {

@@ -33,8 +33,19 @@ func TestIndexVectors(t *testing.T) {
 	if x.key() != "index/00000000000000000014-00000000000000000001.txt" || len(log.Parts) != 2 || log.resumed() == nil || !log.Parts[0].Lock.Hold {
 		t.Errorf("%s has the log %+v", x.key(), log)
 	}
-	if _, err := readIndex(bytes.NewReader(vector(t, "index-2-unknown.txt"))); !errors.Is(err, graven.ErrUnsupported) {
+	if _, err := readIndex(bytes.NewReader(vector(t, "index-3-unknown.txt"))); !errors.Is(err, graven.ErrUnsupported) {
 		t.Errorf("a later version: %v", err)
+	}
+}
+
+func TestIndexWithAFloor(t *testing.T) {
+	text := vector(t, "index-2.txt")
+	x, err := readIndex(bytes.NewReader(text))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if again, err := x.text(); err != nil || !bytes.Equal(again, text) || x.Files[0].Parts[0].Floor.Year() != 2046 {
+		t.Errorf("the index is written differently: %v\n%s", err, again)
 	}
 }
 

@@ -33,22 +33,27 @@ const (
 
 // locker is the state of a pass for its locks.
 type locker struct {
-	all     backupwire.Keep // covers every value of the vault
-	canLock bool
+	all      backupwire.Keep // covers every value of the vault
+	settings Locking         // zero if nothing needs a lock
 
 	failureMu sync.Mutex
 	failure   error // the first lock that the bucket refused
 }
 
-func (p *pass) prepareLocks() (err error) {
-	for _, keep := range p.next.Keeps {
-		p.all = p.all.Add(keep)
+func (p *pass) prepareLocks() error {
+	inherited, err := p.inherit()
+	if err != nil {
+		return err
 	}
-	if now := p.now(); !p.all.Hold && !p.all.Compliance.After(now) && !p.all.Governance.After(now) {
+	p.all = p.next.longest().Add(inherited)
+	if now := p.now(); !p.all.Hold && !p.all.Compliance.After(now) && !p.all.Governance.After(now) && !p.last.hasFloors() {
 		return nil
 	}
-	if p.canLock, err = p.bucket.CanLock(p.ctx); err == nil && !p.canLock {
+	switch p.settings, err = p.bucket.Locking(p.ctx); {
+	case err == nil && !p.settings.Enabled:
 		p.failure = fmt.Errorf("%w: the vault has retention periods or holds, but the bucket %q does not have Object Lock", graven.ErrDenied, p.place.Bucket)
+	case p.settings.Unread && p.listing != nil:
+		p.note("the bucket's default retention cannot be read, so the ledger's locks replace it; allow s3:GetBucketObjectLockConfiguration")
 	}
 	return err
 }
@@ -60,40 +65,52 @@ func (p *pass) lockFailure() error {
 	return fmt.Errorf("%w: %w", ErrNotLocked, p.failure)
 }
 
-// wanted returns the lock that an object must have, if it has the given one now.
+// wanted returns an object with the lock that it must have. The object is never protected for less time than it is now.
 //
-// A version has only one date. If a period in governance mode ends after one in compliance mode, a hold stands in for
+// A version has only one date. If a lock in governance mode must end after one in compliance mode, a hold stands in for
 // it until the first has ended.
-func (p *pass) wanted(have Lock, key, group string) Lock {
-	if !p.canLock {
-		have.Hold = false
-		return have
+func (p *pass) wanted(o part, group string) part {
+	if !p.settings.Enabled {
+		o.Lock.Hold = false
+		return o
 	}
-	keep, now := p.next.Keeps[group], p.now()
-	shared := group == "" || keep.Needed
+	keep, now, have := p.next.Keeps[group], p.now(), o.Lock
+	shared := group == "" || keep.Needed || p.readsOf() != ""
 	if shared {
 		keep = p.all
 	}
-	mode, end := retention.Governance, keep.Governance
+	mode, end := retention.Governance, later(keep.Governance, o.Floor)
 	if keep.Compliance.After(now) {
 		mode, end = retention.Compliance, keep.Compliance
 	}
 	need, grant := end, end
-	if shared || !isFinal(key) {
+	if shared || !isFinal(o.Key) {
 		grant = end.Add(min(end.Sub(now)/slackFraction, maxSlack))
 	}
-	if p.continuous && !isFinal(key) {
-		need, grant = slices.MinFunc([]time.Time{need, now.Add(shortLock / 2)}, time.Time.Compare), slices.MinFunc([]time.Time{grant, now.Add(shortLock)}, time.Time.Compare)
+	if p.continuous && !isFinal(o.Key) {
+		need, grant = earlier(need, now.Add(shortLock/2)), earlier(grant, now.Add(shortLock))
 	}
-	want := have
+	// The date that the object has, or is owed, fits into the new lock unless that would make it irrevocable for longer.
+	if o.Floor = later(o.Floor, have.Until); mode == retention.Governance || !o.Floor.After(wholeSecond(end.Add(maxSlack))) {
+		need, grant = later(need, o.Floor), later(grant, o.Floor)
+	}
 	fixed := have.Mode == retention.Compliance && have.Until.After(now) // it cannot leave that mode
 	if end.After(now) && (have.Mode != mode || have.Until.Before(need)) && (mode == retention.Compliance || !fixed) {
-		grant = slices.MaxFunc([]time.Time{grant, now.Add(minLock)}, time.Time.Compare)
-		want.Mode, want.Until = mode, grant.Add(time.Second-1).Truncate(time.Second).UTC()
+		o.Lock.Mode, o.Lock.Until = mode, wholeSecond(later(grant, now.Add(minLock)))
 	}
-	want.Hold = keep.Hold || want.Mode == retention.Compliance && keep.Governance.After(now) && keep.Governance.After(keep.Compliance)
-	return want
+	covered := later(now, o.Lock.Until)
+	if !o.Floor.After(covered) {
+		o.Floor = time.Time{}
+	}
+	o.Lock.Hold = keep.Hold || !o.Floor.IsZero() || o.Lock.Mode == retention.Compliance && keep.Governance.After(later(covered, keep.Compliance))
+	return o
 }
+
+func later(a, b time.Time) time.Time   { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }
+func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
+
+// wholeSecond rounds up to what a bucket stores.
+func wholeSecond(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second).UTC() }
 
 // relock extends the locks of all objects of the new index, and places their holds.
 func (p *pass) relock() error {
@@ -108,7 +125,7 @@ func (p *pass) relock() error {
 				actual.Hold = actual.Hold && part.Lock.Hold // another hold is not the archive's to release
 				part.Lock = actual
 			}
-			if p.wanted(part.Lock, part.Key, f.Group) == part.Lock {
+			if p.wanted(*part, f.Group) == *part {
 				continue
 			}
 			select {
@@ -130,50 +147,47 @@ func (p *pass) relock() error {
 
 // relockIndex extends the lock of the newest index.
 func (p *pass) relockIndex() error {
-	self := part{Object: p.last.Object, Lock: p.lastLock}
-	if p.canLock && self.Lock.Until.IsZero() {
-		actual, err := p.bucket.Lock(p.ctx, p.dir.full(self.Object))
-		if err != nil {
-			return p.refused(err)
-		}
-		self.Lock.Mode, self.Lock.Until = actual.Mode, actual.Until
+	if p.wanted(p.self, "") == p.self {
+		return nil
 	}
-	err := p.raise(&self, "")
-	p.lastLock = self.Lock
-	return err
+	return p.raise(&p.self, "")
 }
 
 // raise strengthens the lock of an object as far as needed, and notes the result in it. A hold that is no longer needed is
 // only dropped from the note; see [pass.release]. It returns only errors that end the backup.
 func (p *pass) raise(part *part, group string) error {
-	o, want := p.dir.full(part.Object), p.wanted(part.Lock, part.Key, group)
-	var err error
-	if want.Hold && !part.Lock.Hold {
+	if !p.settings.Enabled {
+		*part = p.wanted(*part, group)
+		return nil
+	}
+	o := p.dir.full(part.Object)
+	actual, err := p.bucket.Lock(p.ctx, o) // the bucket's owner, or an interrupted backup, may have changed it
+	if err != nil {
+		return p.refused(err)
+	}
+	if actual.Mode == retention.Compliance && part.Lock.Mode == retention.Governance {
+		part.Floor = later(part.Floor, part.Lock.Until)
+	}
+	if !actual.Until.IsZero() {
+		part.Lock.Mode, part.Lock.Until = actual.Mode, actual.Until
+	}
+	have, want := part.Lock, p.wanted(*part, group)
+	switch {
+	case !want.Lock.Hold || have.Hold:
+	case actual.Hold:
+		want.Lock.Hold = slices.Contains(p.pending, part.Object) // another hold is not the archive's to release
+	default:
 		err = p.bucket.Hold(p.ctx, o, true)
+		part.Lock.Hold = err == nil
+	}
+	if err == nil && (want.Lock.Mode != have.Mode || !want.Lock.Until.Equal(have.Until)) {
+		override := have.Mode == retention.Governance && want.Lock.Mode == retention.Compliance && have.Until.After(p.now())
+		err = p.bucket.Retain(p.ctx, o, want.Lock, override)
 	}
 	if err == nil {
-		part.Lock.Hold = want.Hold
-	}
-	if err == nil && want != part.Lock {
-		err = p.retain(o, part.Lock, want)
-		if errors.Is(err, graven.ErrDenied) { // the bucket's default, or an interrupted backup, may have set another lock
-			if actual, readErr := p.bucket.Lock(p.ctx, o); readErr == nil && (actual.Mode != part.Lock.Mode || !actual.Until.Equal(part.Lock.Until)) {
-				actual.Hold = part.Lock.Hold
-				if want, err = p.wanted(actual, part.Key, group), nil; want.Mode != actual.Mode || !want.Until.Equal(actual.Until) {
-					err = p.retain(o, actual, want)
-				}
-				want.Hold = part.Lock.Hold
-			}
-		}
-		if err == nil {
-			part.Lock = want
-		}
+		*part = want
 	}
 	return p.refused(err)
-}
-
-func (p *pass) retain(o Object, have, want Lock) error {
-	return p.bucket.Retain(p.ctx, o, want, have.Mode == retention.Governance && want.Mode == retention.Compliance && have.Until.After(p.now()))
 }
 
 // refused remembers that the bucket has refused to change a lock. It returns other errors.
@@ -184,46 +198,5 @@ func (p *pass) refused(err error) error {
 	p.failureMu.Lock()
 	defer p.failureMu.Unlock()
 	p.failure = cmp.Or(p.failure, err)
-	return nil
-}
-
-// releasable returns the objects on which the archive has placed a hold that the new index does not need.
-func (p *pass) releasable() (list []Object) {
-	if !p.released {
-		list = slices.Clone(p.last.Release)
-	}
-	if p.lastLock.Hold {
-		list = append(list, p.last.Object)
-	}
-	for _, f := range p.last.Files {
-		for _, part := range f.Parts {
-			if part.Lock.Hold {
-				list = append(list, part.Object)
-			}
-		}
-	}
-	now := p.next.objects()
-	return slices.DeleteFunc(list, func(o Object) bool { return now[o] != nil && now[o].Lock.Hold })
-}
-
-// release carries out the releases that the newest index lists. They come after the index, so an index never claims a hold
-// that is gone.
-func (p *pass) release() error {
-	if p.released {
-		return nil
-	}
-	done, now := true, p.last.objects()
-	for _, o := range p.last.Release {
-		if now[o] != nil && now[o].Lock.Hold || o == p.last.Object {
-			continue
-		}
-		if err := p.bucket.Hold(p.ctx, p.dir.full(o), false); err != nil && !errors.Is(err, ErrNoObject) {
-			if err := p.refused(err); err != nil {
-				return err
-			}
-			done = false
-		}
-	}
-	p.released = done
 	return nil
 }

@@ -285,7 +285,14 @@ func (p *pass) takeText(name, text string) error {
 
 // put uploads an object with the lock of a group.
 func (p *pass) put(key, group string, body io.Reader, size int64, ifNew bool) (part, error) {
-	sum, lock := sha256.New(), p.wanted(Lock{}, key, group)
-	o, err := p.bucket.Put(p.ctx, p.dir.prefix+key, io.TeeReader(body, sum), PutOptions{Size: size, Lock: lock, IfNew: ifNew})
-	return part{Object{key, o.Version}, size, hex.EncodeToString(sum.Sum(nil)), lock}, err
+	sum, given := sha256.New(), p.settings.Default(p.now())
+	stored := p.wanted(part{Object: Object{Key: key}, Size: size, Lock: given}, group)
+	o := PutOptions{Size: size, IfNew: ifNew}
+	if stored.Lock != given { // otherwise the bucket applies its default itself
+		stored.Lock.Until = wholeSecond(stored.Lock.Until)
+		o.Lock = stored.Lock
+	}
+	put, err := p.bucket.Put(p.ctx, p.dir.prefix+key, io.TeeReader(body, sum), o)
+	stored.Version, stored.SHA256 = put.Version, hex.EncodeToString(sum.Sum(nil))
+	return stored, err
 }

@@ -32,14 +32,15 @@ const (
 // Vault is the archive of one vault. It is safe for concurrent use.
 type Vault struct {
 	*Archive
-	name string
-	dir  folder
+	name   string
+	dir    folder
+	parent folder // of a read ledger: that of its vault
 
-	mu       sync.Mutex // held during a backup; guards what follows
-	last     stored     // the newest backup
-	lastLock Lock       // of its index
-	released bool       // the holds of last.Release are released
-	audited  time.Time  // zero if last must be read again
+	mu      sync.Mutex // held during a backup; guards what follows
+	last    stored     // the newest backup
+	self    part       // the lock of its index
+	pending []Object   // the holds of last.Release that are not released yet
+	audited time.Time  // zero if last must be read again
 }
 
 // Backup uploads what the archive lacks, brings the locks up to date, and deletes what is no longer needed. It has the
@@ -123,6 +124,7 @@ func (p *pass) run(from graven.BackupSource) error {
 	if err := p.commit(); err != nil {
 		return err
 	}
+	p.remember(p.name, p.last.longest())
 	if err := p.release(); err != nil {
 		return err
 	}
@@ -167,6 +169,9 @@ func (p *pass) commit() error {
 		p.next.Generation, p.next.Release = last.Generation+1, p.releasable()
 	}
 	text, err := p.next.text()
+	if err == nil {
+		err = p.announceReleases()
+	}
 	if err != nil {
 		return err
 	}
@@ -174,7 +179,7 @@ func (p *pass) commit() error {
 	if err != nil {
 		return err
 	}
-	p.last, p.lastLock, p.released = stored{p.next, Listed{Object: self.Object}}, self.Lock, false
+	p.last, p.self, p.pending = stored{p.next, Listed{Object: self.Object}}, self, slices.Clone(p.next.Release)
 	return nil
 }
 
@@ -187,7 +192,10 @@ func (p *pass) audit() error {
 	if last.index == nil && len(notes) > 0 {
 		return fmt.Errorf("%w: %s; the archive may be longer or of another history, so keep it and use another prefix", ErrIndex, notes[0])
 	}
-	p.last, p.lastLock, p.released, p.report.Notes = last, Lock{}, false, notes
+	p.last, p.self, p.report.Notes = last, part{Object: last.Object}, notes
+	if err := p.readPending(); err != nil {
+		return err
+	}
 	if p.listing, err = p.dir.list(p.ctx, ""); err != nil {
 		return err
 	}
@@ -252,8 +260,8 @@ func (p *pass) auditFiles() error {
 	if len(hidden) > 0 {
 		p.note("overwritten or hidden by a delete marker: %s; a restore reads the right versions, but a plain download does not", some(hidden))
 	}
-	if p.last.file(manifestFile) != nil { // the index was uploaded with the same hold
-		p.lastLock.Hold = p.last.file(manifestFile).Parts[0].Lock.Hold
+	if f := p.last.file(manifestFile); f != nil { // the index was uploaded with the same hold
+		p.self.Lock.Hold, p.self.Floor = f.Parts[0].Lock.Hold, f.Parts[0].Floor
 	}
 	return nil
 }

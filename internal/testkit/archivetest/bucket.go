@@ -33,6 +33,8 @@ type Bucket struct {
 	Now func() time.Time
 	// Plain switches versioning and Object Lock off.
 	Plain bool
+	// Settings has the default retention.
+	Settings archive.Locking
 	// Before is called with the name and the key of each request, and its error is the request's. After is called for
 	// a change that has been made, and its error stands for a lost reply. Either may be nil.
 	Before, After func(request, key string) error
@@ -47,7 +49,7 @@ func New(now func() time.Time) *Bucket { return &Bucket{Now: now} }
 
 // Clone returns a copy without Before and After.
 func (b *Bucket) Clone() *Bucket {
-	c := &Bucket{Now: b.Now, Plain: b.Plain}
+	c := &Bucket{Now: b.Now, Plain: b.Plain, Settings: b.Settings}
 	b.Each(func(v *Version) {
 		own := *v
 		c.versions, c.ids = append(c.versions, &own), b.ids
@@ -152,6 +154,9 @@ func (b *Bucket) Put(ctx context.Context, key string, body io.Reader, o archive.
 		if err := b.checkLock(o.Lock); err != nil {
 			return err
 		}
+		if o.Lock == (archive.Lock{}) {
+			o.Lock = b.Settings.Default(b.Now())
+		}
 		v := &Version{Object: archive.Object{Key: key}, Data: data, Lock: o.Lock}
 		b.add(v)
 		stored = v.Object
@@ -224,9 +229,11 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 	})
 }
 
-// CanLock implements [archive.Bucket].
-func (b *Bucket) CanLock(ctx context.Context) (bool, error) {
-	return !b.Plain, b.do(ctx, "CanLock", "", false, func() error { return nil })
+// Locking implements [archive.Bucket].
+func (b *Bucket) Locking(ctx context.Context) (archive.Locking, error) {
+	l := b.Settings
+	l.Enabled = !b.Plain
+	return l, b.do(ctx, "Locking", "", false, func() error { return nil })
 }
 
 // Lock implements [archive.Bucket].

@@ -154,17 +154,22 @@ func (b *bucket) Delete(ctx context.Context, o archive.Object) error {
 	return b.failure(ctx, "deleting", o.Key, err)
 }
 
-func (b *bucket) CanLock(ctx context.Context) (bool, error) {
+func (b *bucket) Locking(ctx context.Context) (l archive.Locking, err error) {
 	out, err := b.api.GetObjectLockConfiguration(ctx, &s3.GetObjectLockConfigurationInput{Bucket: &b.name})
 	switch status, code, _ := answer(err); {
-	case err == nil:
-		return out.ObjectLockConfiguration != nil && out.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled, nil
 	case code == "ObjectLockConfigurationNotFoundError", status == http.StatusNotImplemented:
-		return false, nil
+		return l, nil
 	case code == "AccessDenied": // the first locked upload will tell
-		return true, nil
+		return archive.Locking{Enabled: true, Unread: true}, nil
+	case err != nil || out.ObjectLockConfiguration == nil:
+		return l, b.failure(ctx, "reading the lock settings of", "", err)
 	}
-	return false, b.failure(ctx, "reading the lock settings of", "", err)
+	l.Enabled = out.ObjectLockConfiguration.ObjectLockEnabled == types.ObjectLockEnabledEnabled
+	if rule := out.ObjectLockConfiguration.Rule; rule != nil && rule.DefaultRetention != nil {
+		d := rule.DefaultRetention
+		l.Mode, l.Years, l.Days = retention.Mode(strings.ToLower(string(d.Mode))), int(aws.ToInt32(d.Years)), int(aws.ToInt32(d.Days))
+	}
+	return l, nil
 }
 
 func (b *bucket) Lock(ctx context.Context, o archive.Object) (archive.Lock, error) {

@@ -1,0 +1,94 @@
+package archive
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"time"
+)
+
+// A legal hold does not say who placed it. So the archive notes its own holds in the index, and releases each only once:
+// a hold that appears afterwards is someone else's. The object releaseFile says whether the newest index's releases are
+// still to be done. It has the key of the first index for which they are, or releasedText.
+const (
+	releaseFile  = "releasing.txt"
+	releasedText = "none\n"
+)
+
+// readPending finds the releases that an interrupted backup has left.
+func (p *pass) readPending() error {
+	if p.pending = nil; p.last.index == nil || len(p.last.Release) == 0 {
+		return nil
+	}
+	body, _, err := p.bucket.Get(p.ctx, p.dir.full(Object{Key: releaseFile}), 0, -1)
+	if errors.Is(err, ErrNoObject) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer body.Close()
+	text, err := io.ReadAll(io.LimitReader(body, 100))
+	if from := strings.TrimSpace(string(text)); indexKey.MatchString(from) && from <= p.last.key() {
+		p.pending = slices.Clone(p.last.Release)
+	}
+	return err
+}
+
+func (p *pass) putReleaseFile(text string) error {
+	_, err := p.bucket.Put(p.ctx, p.dir.prefix+releaseFile, strings.NewReader(text), PutOptions{Size: int64(len(text))})
+	return err
+}
+
+// announceReleases precedes the upload of the new index. After a crash between the two, the announcement names a later
+// index than the newest, and has no effect.
+func (p *pass) announceReleases() error {
+	if len(p.next.Release) == 0 || len(p.pending) > 0 {
+		return nil
+	}
+	return p.putReleaseFile(p.next.key() + "\n")
+}
+
+// releasable returns the objects on which the archive has placed a hold that the new index does not need. An object that
+// leaves the index keeps a hold that stands in for its floor, because no later backup would restore that lock.
+func (p *pass) releasable() []Object {
+	list, now := slices.Clone(p.pending), p.next.objects()
+	add := func(o Object, held bool, floor time.Time) {
+		if held && (now[o] != nil || !floor.After(p.now())) {
+			list = append(list, o)
+		}
+	}
+	add(p.last.Object, p.self.Lock.Hold, p.self.Floor)
+	for _, f := range p.last.Files {
+		for _, part := range f.Parts {
+			add(part.Object, part.Lock.Hold, part.Floor)
+		}
+	}
+	return slices.DeleteFunc(list, func(o Object) bool { return now[o] != nil && now[o].Lock.Hold })
+}
+
+// release carries out the releases that the newest index lists. They come after the index, so an index never claims a hold
+// that is gone.
+func (p *pass) release() error {
+	if len(p.pending) == 0 {
+		return nil
+	}
+	var refused []Object
+	now := p.last.objects()
+	for _, o := range p.pending {
+		if now[o] != nil && now[o].Lock.Hold || o == p.last.Object {
+			continue
+		}
+		if err := p.bucket.Hold(p.ctx, p.dir.full(o), false); err != nil && !errors.Is(err, ErrNoObject) {
+			if err := p.refused(err); err != nil {
+				return err
+			}
+			refused = append(refused, o)
+		}
+	}
+	if p.pending = refused; len(refused) > 0 {
+		return nil
+	}
+	return p.putReleaseFile(releasedText)
+}
