@@ -72,6 +72,12 @@ func OriginOf(w Reader, key []byte) (*Origin, error) {
 	if e.Seq >= Provisional {
 		return nil, fmt.Errorf("the merge of key %q: %w: its newest version is provisional", key, graven.ErrNotFound)
 	}
+	return OriginOfVersion(w, e)
+}
+
+// OriginOfVersion is [OriginOf] for any version in home's log.
+func OriginOfVersion(w Reader, e graven.Entry) (*Origin, error) {
+	key := e.Key
 	ops, err := w.Ops(e.Seq)
 	if err != nil {
 		return nil, err

@@ -43,13 +43,13 @@ func historyCommand(a *cli.App) *cobra.Command {
 			}
 			l := a.Listing("key", "seq", "n", "time", "actor", "deleted", "value", "size", "type")
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
-				n := 0
+				n, authors := 0, &authors{a: a, view: w}
 				for e, err := range w.History(key) {
 					if err == nil {
 						err = cmd.Context().Err()
 					}
 					if err == nil {
-						err = printVersion(l, w, e)
+						err = printVersion(l, w, e, authors)
 					}
 					if err != nil {
 						return err
@@ -68,7 +68,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 }
 
 // printVersion prints one version of a key. The actor is last, so that the other columns keep their places.
-func printVersion(l *cli.Listing, w target.View, e graven.Entry) error {
+func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *authors) error {
 	item, r, err := describeWithRecord(w, e)
 	var tx *record.Tx
 	if r != nil {
@@ -85,10 +85,14 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry) error {
 	if name != "" {
 		who = "  " + cli.OneLine(cli.FormatActor(name))
 	}
+	origin := authors.of(e, tx)
 	if !e.Live {
 		out := map[string]any{"key": item.Key, "seq": item.Seq, "n": item.N, "time": item.Time, "deleted": true}
 		if actor != nil {
 			out["actor"] = actor
+		}
+		if origin != nil {
+			out["origin"] = origin
 		}
 		if item.Provisional {
 			out["provisional"] = true
@@ -99,8 +103,9 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry) error {
 	}
 	out := struct {
 		listed
-		Actor *string `json:"actor,omitempty"`
-	}{item, actor}
+		Actor  *string     `json:"actor,omitempty"`
+		Origin *laneAuthor `json:"origin,omitempty"`
+	}{item, actor, origin}
 	return l.Print(out, func(o io.Writer) {
 		fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s%s\n", item.Seq, item.N, item.Size, item.when(), item.ID, who)
 	}, item.Key, item.Seq, item.N, item.Time, name, false, item.ID, item.Size, item.Type)

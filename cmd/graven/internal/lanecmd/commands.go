@@ -38,7 +38,7 @@ func Commands(a *cli.App) []*cobra.Command {
 // withHomeView runs fn with home, or on a device with its copy of home. lane is nil at home.
 func withHomeView(ctx context.Context, a *cli.App, fn func(w lanes.Reader, lane *lanes.Lane) error) error {
 	if a.Conf.Server != "" {
-		return target.WithView(ctx, a, "", func(w target.View) error { return fn(reader{w}, nil) })
+		return target.WithView(ctx, a, "", func(w target.View) error { return fn(target.LaneReader{View: w}, nil) })
 	}
 	return target.WithLaneOrVault(ctx, a, true,
 		func(l *lanes.Lane) error { return fn(lanes.Stored{View: l.Mirror.View()}, l) },

@@ -76,7 +76,7 @@ func (h *home) View(ctx context.Context) (lanes.Reader, error) {
 	if err := h.ledger.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	return reader{h.ledger.View()}, ctx.Err()
+	return target.LaneReader{View: h.ledger.View()}, ctx.Err()
 }
 
 // Commit implements [lanes.Home].
@@ -116,10 +116,3 @@ func (h *home) Commit(ctx context.Context, b *lanes.Batch) (uint64, error) {
 	}
 	return r.Seq, nil
 }
-
-// reader is a view as a [lanes.Reader].
-type reader struct{ target.View }
-
-func (r reader) Record(seq uint64) ([]byte, error) { return target.OneRecord(r.View, seq) }
-
-func (r reader) Open(e graven.Entry) (lanes.Value, error) { return r.Value(e) }

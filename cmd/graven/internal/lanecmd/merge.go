@@ -78,7 +78,7 @@ type arrival struct {
 
 func (m *merge) run(ctx context.Context, h *home) error {
 	m.home = h
-	homeID, err := lanes.VaultID(reader{h.ledger.View()})
+	homeID, err := lanes.VaultID(target.LaneReader{View: h.ledger.View()})
 	if err != nil {
 		return err
 	}

@@ -100,7 +100,7 @@ func originCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
-				o, err := lanes.OriginOf(reader{w}, key)
+				o, err := lanes.OriginOf(target.LaneReader{View: w}, key)
 				if errors.Is(err, graven.ErrNotFound) {
 					return cli.WithHint(err, "See the key's versions with graven history KEY, and choose one with --at SEQ.")
 				}

@@ -1,0 +1,15 @@
+package target
+
+import (
+	"graven"
+	"graven/internal/service/lanes"
+)
+
+// LaneReader is a view as a [lanes.Reader].
+type LaneReader struct{ View }
+
+// Record implements [lanes.Reader].
+func (r LaneReader) Record(seq uint64) ([]byte, error) { return OneRecord(r.View, seq) }
+
+// Open implements [lanes.Reader].
+func (r LaneReader) Open(e graven.Entry) (lanes.Value, error) { return r.Value(e) }
