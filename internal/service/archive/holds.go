@@ -2,10 +2,8 @@ package archive
 
 import (
 	"errors"
-	"io"
 	"slices"
 	"strings"
-	"time"
 )
 
 // A legal hold does not say who placed it. So the archive notes its own holds in the index, and releases each only once:
@@ -21,23 +19,10 @@ func (p *pass) readPending() error {
 	if p.pending = nil; p.last.index == nil || len(p.last.Release) == 0 {
 		return nil
 	}
-	body, _, err := p.bucket.Get(p.ctx, p.dir.full(Object{Key: releaseFile}), 0, -1)
-	if errors.Is(err, ErrNoObject) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	text, err := io.ReadAll(io.LimitReader(body, 100))
+	text, err := p.readSmall(Object{Key: releaseFile})
 	if from := strings.TrimSpace(string(text)); indexKey.MatchString(from) && from <= p.last.key() {
 		p.pending = slices.Clone(p.last.Release)
 	}
-	return err
-}
-
-func (p *pass) putReleaseFile(text string) error {
-	_, err := p.bucket.Put(p.ctx, p.dir.prefix+releaseFile, strings.NewReader(text), PutOptions{Size: int64(len(text))})
 	return err
 }
 
@@ -47,25 +32,27 @@ func (p *pass) announceReleases() error {
 	if len(p.next.Release) == 0 || len(p.pending) > 0 {
 		return nil
 	}
-	return p.putReleaseFile(p.next.key() + "\n")
+	return p.putUnlocked(releaseFile, []byte(p.next.key()+"\n"))
 }
 
-// releasable returns the objects on which the archive has placed a hold that the new index does not need. An object that
-// leaves the index keeps a hold that stands in for its floor, because no later backup would restore that lock.
-func (p *pass) releasable() []Object {
+// releasable returns the objects on which the archive has placed a hold that the new index does not need. Those that are
+// owed a lock keep their holds for now.
+func (p *pass) releasable() (list []Object, owed []part) {
 	list, now := slices.Clone(p.pending), p.next.objects()
-	add := func(o Object, held bool, floor time.Time) {
-		if held && (now[o] != nil || !floor.After(p.now())) {
-			list = append(list, o)
-		}
-	}
-	add(p.last.Object, p.self.Lock.Hold, p.self.Floor)
+	parts := []part{p.self}
 	for _, f := range p.last.Files {
-		for _, part := range f.Parts {
-			add(part.Object, part.Lock.Hold, part.Floor)
+		parts = append(parts, f.Parts...)
+	}
+	for _, part := range parts {
+		switch {
+		case !part.Lock.Hold:
+		case now[part.Object] == nil && part.Floor.After(p.now()):
+			owed = append(owed, part)
+		default:
+			list = append(list, part.Object)
 		}
 	}
-	return slices.DeleteFunc(list, func(o Object) bool { return now[o] != nil && now[o].Lock.Hold })
+	return slices.DeleteFunc(list, func(o Object) bool { return now[o] != nil && now[o].Lock.Hold }), owed
 }
 
 // release carries out the releases that the newest index lists. They come after the index, so an index never claims a hold
@@ -90,5 +77,5 @@ func (p *pass) release() error {
 	if p.pending = refused; len(refused) > 0 {
 		return nil
 	}
-	return p.putReleaseFile(releasedText)
+	return p.putUnlocked(releaseFile, []byte(releasedText))
 }

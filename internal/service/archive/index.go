@@ -51,7 +51,9 @@ type index struct {
 	Manifest   string                     `json:"manifest"`
 	Keeps      map[string]backupwire.Keep `json:"keeps,omitempty"`
 	Files      []file                     `json:"files"`
-	Release    []Object                   `json:"release,omitempty"` // holds to release once this index is stored
+	// Floor is that of this index's own object, which then has a hold.
+	Floor   time.Time `json:"floor,omitzero"`
+	Release []Object  `json:"release,omitempty"` // holds to release once this index is stored
 }
 
 // file is a file of the backup folder.
@@ -71,7 +73,7 @@ type part struct {
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 	Lock   Lock   `json:"lock,omitzero"` // as far as the archive has set it
-	// Floor is the date of a lock in governance mode that a shorter one in compliance mode has replaced. It needs version 2.
+	// Floor is the date of the lock in governance mode that must follow the present one in compliance mode. It needs version 2.
 	Floor time.Time `json:"floor,omitzero"`
 }
 
@@ -116,9 +118,9 @@ func (x *index) objects() map[Object]*part {
 }
 
 func (x *index) hasFloors() bool {
-	return x != nil && slices.ContainsFunc(x.Files, func(f file) bool {
+	return x != nil && (!x.Floor.IsZero() || slices.ContainsFunc(x.Files, func(f file) bool {
 		return slices.ContainsFunc(f.Parts, func(p part) bool { return !p.Floor.IsZero() })
-	})
+	}))
 }
 
 func (x *index) text() ([]byte, error) {
@@ -198,12 +200,15 @@ func (x *index) check() error {
 			return fmt.Errorf("the parts of %s have %d bytes, expected %d", f.Name, at, f.Size)
 		}
 	}
-	if i := slices.IndexFunc(x.Release, func(o Object) bool {
-		return !isOwn(strings.TrimPrefix(o.Key, pieceFolder)) && !indexKey.MatchString(o.Key)
-	}); i >= 0 {
+	if i := slices.IndexFunc(x.Release, func(o Object) bool { return !isReleasable(o.Key) }); i >= 0 {
 		return fmt.Errorf("%q is not an object of the vault", x.Release[i].Key)
 	}
 	return nil
+}
+
+// isReleasable reports whether a key is that of a file, a piece or an index.
+func isReleasable(key string) bool {
+	return isOwn(strings.TrimPrefix(key, pieceFolder)) || indexKey.MatchString(key)
 }
 
 // isOwn reports whether an archive can have a file of this name. No secret can.

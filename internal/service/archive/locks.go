@@ -84,7 +84,7 @@ func (p *pass) wanted(o part, group string) part {
 		mode, end = retention.Compliance, keep.Compliance
 	}
 	need, grant := end, end
-	if shared || !isFinal(o.Key) {
+	if (shared || !isFinal(o.Key)) && !end.Equal(o.Floor) {
 		grant = end.Add(min(end.Sub(now)/slackFraction, maxSlack))
 	}
 	if p.continuous && !isFinal(o.Key) {
@@ -97,6 +97,9 @@ func (p *pass) wanted(o part, group string) part {
 	fixed := have.Mode == retention.Compliance && have.Until.After(now) // it cannot leave that mode
 	if end.After(now) && (have.Mode != mode || have.Until.Before(need)) && (mode == retention.Compliance || !fixed) {
 		o.Lock.Mode, o.Lock.Until = mode, wholeSecond(later(grant, now.Add(minLock)))
+	}
+	if fixed && mode == retention.Governance && o.Floor.Before(need) {
+		o.Floor = wholeSecond(grant)
 	}
 	covered := later(now, o.Lock.Until)
 	if !o.Floor.After(covered) {
@@ -150,7 +153,10 @@ func (p *pass) relockIndex() error {
 	if p.wanted(p.self, "") == p.self {
 		return nil
 	}
-	return p.raise(&p.self, "")
+	held := p.self.Lock.Hold // only the next index can release it
+	err := p.raise(&p.self, "")
+	p.self.Lock.Hold = p.self.Lock.Hold || held
+	return err
 }
 
 // raise strengthens the lock of an object as far as needed, and notes the result in it. A hold that is no longer needed is
@@ -174,8 +180,11 @@ func (p *pass) raise(part *part, group string) error {
 	have, want := part.Lock, p.wanted(*part, group)
 	switch {
 	case !want.Lock.Hold || have.Hold:
+	case actual.Hold && slices.Contains(p.pending, part.Object):
+	case actual.Hold && want.Lock.Until.Before(have.Until):
+		err = fmt.Errorf("%w: %s keeps its longer lock in governance mode until someone else's legal hold on it is released", graven.ErrDenied, o.Key)
 	case actual.Hold:
-		want.Lock.Hold = slices.Contains(p.pending, part.Object) // another hold is not the archive's to release
+		want.Lock.Hold = false // that hold is not the archive's to release
 	default:
 		err = p.bucket.Hold(p.ctx, o, true)
 		part.Lock.Hold = err == nil

@@ -172,3 +172,51 @@ func TestARefusedReleaseIsTriedAgain(t *testing.T) {
 		t.Errorf("%s is still held", f.held()[0].Key)
 	}
 }
+
+func TestReplacedObjectsGetTheirLocksBack(t *testing.T) {
+	for class, settings := range map[retention.Mode]archive.Locking{
+		retention.Compliance: {Mode: retention.Governance, Days: 40}, retention.Governance: {Mode: retention.Compliance, Days: 2},
+	} {
+		f := newFixture(t)
+		f.bucket.Settings = settings
+		f.Class("main", map[retention.Mode]string{retention.Compliance: "2d", retention.Governance: "40d"}[class], class, false)
+		for i := range 3 {
+			f.put(fmt.Sprint(i), "", 10)
+			f.backup()
+		}
+		first, want := f.under("index/")[0].Key, archive.Lock{Mode: retention.Governance, Until: f.Clock.Now().Add(40 * day)}
+		f.Clock.Pass(4 * day)
+		if !f.under("index/")[0].Lock.Hold {
+			t.Errorf("%s: the first index has lost its hold", class)
+		}
+		f.backup()
+		f.expectLock("the first index", f.under("index/")[0].Lock, want)
+		f.expectLock("the first checkpoint", f.under("checkpoint")[0].Lock, want)
+		f.bucket.Settings = archive.Locking{}
+		for i := range 9 {
+			f.Clock.Pass(15 * day)
+			f.put(fmt.Sprint("later", i), "", 10)
+			f.backup()
+		}
+		if f.under("index/")[0].Key == first || len(f.under("owed/")) > 0 || len(f.held()) > 0 {
+			t.Errorf("%s: %s, %d reminders and %d holds are left", class, f.under("index/")[0].Key, len(f.under("owed/")), len(f.held()))
+		}
+	}
+}
+
+func TestTheOwnersHoldStandsInForNothing(t *testing.T) {
+	f := newFixture(t)
+	f.Class("main", "10y", retention.Governance, false)
+	f.put("scan", "", 9000)
+	f.backup()
+	block := f.holding("scan")[0]
+	f.Must(f.bucket.Hold(ctx, block.Object, true))
+	f.override("main", "2d", retention.Compliance)
+	if _, err := f.tryBackup(graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+		t.Errorf("under the owner's hold: %v", err)
+	}
+	f.Must(f.bucket.Hold(ctx, block.Object, false))
+	f.expectLock("without the owner's hold, the block", f.lockOf("scan"), block.Lock)
+	f.backup()
+	f.expectLock("after the next backup, the block", f.lockOf("scan"), archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(2 * day), Hold: true})
+}

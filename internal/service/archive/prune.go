@@ -73,8 +73,8 @@ func (p *pass) oldObjects() (list []Object, err error) {
 	}
 	// A later backup uses what this one does, or what was uploaded after it.
 	then, now := base.objects(), p.last.objects()
-	for _, l := range p.listing {
-		own := indexKey.MatchString(l.Key) || l.Key == releaseFile && !l.Current || isOwn(strings.TrimPrefix(l.Key, pieceFolder))
+	for i, l := range p.listing {
+		own := isReleasable(l.Key) || l.Key == releaseFile && !l.Current || isSpent(p.listing, i)
 		if own && !isFinal(l.Key) && l.Written.Before(base.Written) && then[l.Object] == nil && now[l.Object] == nil && l.Object != p.last.Object &&
 			(l.Version != "" || p.last.file(l.Key) == nil) { // without a version, the key has been written again since
 			list = append(list, l.Object)

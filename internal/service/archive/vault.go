@@ -128,6 +128,9 @@ func (p *pass) run(from graven.BackupSource) error {
 	if err := p.release(); err != nil {
 		return err
 	}
+	if err := p.settleOwed(); err != nil {
+		return err
+	}
 	if err := p.prune(earlier); err != nil {
 		return err
 	}
@@ -160,14 +163,17 @@ func (p *pass) commit() error {
 	if err := p.next.check(); err != nil {
 		return unexpected("%v", err)
 	}
+	var owed []part
 	if last := p.last.index; last != nil {
-		p.next.Generation, p.next.Release = last.Generation, last.Release
+		p.next.Generation, p.next.Release, p.next.Floor = last.Generation, last.Release, last.Floor
 		old, _ := json.Marshal(last) // it was encoded or decoded before
 		if now, err := json.Marshal(p.next); err != nil || bytes.Equal(old, now) {
 			return cmp.Or(err, p.relockIndex())
 		}
-		p.next.Generation, p.next.Release = last.Generation+1, p.releasable()
+		p.next.Generation++
+		p.next.Release, owed = p.releasable()
 	}
+	p.next.Floor = p.wanted(part{Object: Object{Key: p.next.key()}, Lock: p.settings.Default(p.now())}, "").Floor
 	text, err := p.next.text()
 	if err == nil {
 		err = p.announceReleases()
@@ -180,7 +186,7 @@ func (p *pass) commit() error {
 		return err
 	}
 	p.last, p.self, p.pending = stored{p.next, Listed{Object: self.Object}}, self, slices.Clone(p.next.Release)
-	return nil
+	return p.remind(owed)
 }
 
 // audit reads the newest index, and compares it with the bucket.
@@ -261,7 +267,7 @@ func (p *pass) auditFiles() error {
 		p.note("overwritten or hidden by a delete marker: %s; a restore reads the right versions, but a plain download does not", some(hidden))
 	}
 	if f := p.last.file(manifestFile); f != nil { // the index was uploaded with the same hold
-		p.self.Lock.Hold, p.self.Floor = f.Parts[0].Lock.Hold, f.Parts[0].Floor
+		p.self.Lock.Hold, p.self.Floor = f.Parts[0].Lock.Hold || !p.last.Floor.IsZero(), p.last.Floor
 	}
 	return nil
 }
