@@ -37,6 +37,17 @@ func withPSSKey(cert *x509.Certificate) *x509.Certificate {
 	return &usable
 }
 
+// hasUnusualPSS reports whether another certificate has signed this one with parameters that package x509 does not accept.
+func hasUnusualPSS(cert *x509.Certificate) bool {
+	var signed struct {
+		Content   asn1.RawValue
+		Algorithm pkix.AlgorithmIdentifier
+	}
+	_, err := asn1.Unmarshal(cert.Raw, &signed)
+	return err == nil && signed.Algorithm.Algorithm.Equal(rsaPSSID) && cert.SignatureAlgorithm == x509.UnknownSignatureAlgorithm &&
+		!slices.Equal(cert.RawIssuer, cert.RawSubject)
+}
+
 // checkPSSKeys refuses a chain in which a restricted key has made another kind of signature.
 func (t *Token) checkPSSKeys(chain Chain) error {
 	signedWithPSS := t.usesPSS()

@@ -31,11 +31,13 @@ func TestRootWithAPSSKey(t *testing.T) {
 		t.Fatal("the root has an ordinary key")
 	}
 	onBothPaths(t, func(t *testing.T, a *tsatest.Authority) {
+		salt := byte(32)
 		// The authority's own root becomes an intermediate.
 		verifyUnder := func(trusted *x509.Certificate, algorithm x509.SignatureAlgorithm) (Chain, error) {
 			token, template := must(ask(a)), *a.Root
 			template.SignatureAlgorithm = algorithm
 			der := must(x509.CreateCertificate(rand.Reader, &template, root, a.Root.PublicKey, key))
+			der = bytes.ReplaceAll(der, []byte{0xa2, 3, 2, 1, 32}, []byte{0xa2, 3, 2, 1, salt})
 			token.signed.Certificates = append(token.signed.Certificates, must(x509.ParseCertificate(der)))
 			return token.Verify([]*x509.Certificate{trusted}, start)
 		}
@@ -46,5 +48,8 @@ func TestRootWithAPSSKey(t *testing.T) {
 		refused(t, err, "only for RSASSA-PSS")
 		_, err = verifyUnder(pssRoot(other), x509.SHA256WithRSAPSS)
 		refused(t, err, "unknown authority")
+		salt = 20
+		_, err = verifyUnder(root, x509.SHA256WithRSAPSS)
+		refused(t, err, "a salt as long as the hash")
 	})
 }

@@ -150,6 +150,8 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 	switch {
 	case err != nil && t.unread != nil:
 		return nil, invalid("%w; one of its certificates cannot be read: %w", err, t.unread)
+	case errors.As(err, new(x509.UnknownAuthorityError)) && slices.ContainsFunc(t.signed.Certificates, hasUnusualPSS):
+		return nil, invalid("%w; an RSASSA-PSS signature on a certificate must use SHA-256, SHA-384 or SHA-512, and a salt as long as the hash", err)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return nil, invalid("%w; it needs the certificate of %s among the trusted roots", err, t.missingIssuer())
 	case err != nil:
