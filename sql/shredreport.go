@@ -21,22 +21,62 @@ func earlierRows(w *graven.View, report *retention.Report) (warnings []string, e
 	}
 	catalogs := func(w tables.View) (*tables.Catalog, error) { return tables.ReadCatalog(tables.NewReader(w, false)) }
 	view := tables.Stored(w).In(record.SpaceSQL)
-	catalog, err := catalogs(view)
+	newest, err := newestDefinitions(view)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range slices.Sorted(maps.Keys(catalog.Tables)) {
-		t := catalog.Tables[name]
+	for _, identity := range slices.Sorted(maps.Keys(newest)) {
+		t := newest[identity]
 		if !classes[t.Class] {
 			continue
 		}
-		until, err := lineage.LastUsed(view, t, catalogs, func(was *tables.Table) bool { return was.Subject != t.Subject })
+		then, err := view.At(t.seq)
+		if err != nil {
+			return warnings, err
+		}
+		until, err := lineage.LastUsed(then, t.Table, catalogs, func(was *tables.Table) bool { return was.Subject != t.Subject })
 		if err != nil {
 			return warnings, err
 		}
 		if until != 0 {
-			warnings = append(warnings, fmt.Sprintf("table %q had rows before record %d gave it its data subject column; those versions stay readable in its history", name, until))
+			warnings = append(warnings, fmt.Sprintf("table %q had rows before record %d gave it its data subject column; those versions stay readable in its history", t.Name, until))
 		}
 	}
 	return warnings, nil
+}
+
+// tableVersion is a definition with the record that wrote it.
+type tableVersion struct {
+	*tables.Table
+	seq uint64
+}
+
+// newestDefinitions returns the last definition of every table by its identity, dropped tables included.
+func newestDefinitions(w tables.View) (map[int64]tableVersion, error) {
+	newest := map[int64]tableVersion{}
+	for name, err := range w.List(graven.Query{Prefix: []byte(tables.TablePrefix), Deleted: true}) {
+		if err != nil {
+			return nil, err
+		}
+		for e, err := range w.History(name.Key) {
+			if err != nil {
+				return nil, err
+			}
+			if !e.Live {
+				continue
+			}
+			text, err := w.Bytes(e)
+			if err != nil {
+				return nil, err
+			}
+			t, err := tables.ReadTable(text)
+			if err != nil {
+				return nil, err
+			}
+			if e.Seq > newest[t.Identity()].seq {
+				newest[t.Identity()] = tableVersion{t, e.Seq}
+			}
+		}
+	}
+	return newest, nil
 }

@@ -10,7 +10,7 @@ func TestTheErasureReportNamesReadableRows(t *testing.T) {
 	const encrypt = ` SET (class = 'customers', data_subject = 'who')`
 	for _, text := range []string{
 		`CREATE TABLE first (id int PRIMARY KEY, who text)`, `INSERT INTO first VALUES (1, 'ada')`,
-		`ALTER TABLE first` + encrypt, `ALTER TABLE first RENAME TO late`,
+		`ALTER TABLE first` + encrypt, `ALTER TABLE first RENAME TO late`, `DROP TABLE late`, `CREATE TABLE late (id int)`,
 		`CREATE TABLE early (id int PRIMARY KEY, who text)`, `ALTER TABLE early` + encrypt,
 		`INSERT INTO early VALUES (7, 'adda'), (8, 'bob')`, `UPDATE early SET who = 'ada' WHERE id = 7`,
 	} {

@@ -114,6 +114,20 @@ func (f factLog) Ops(seq uint64) ([]record.Op, error) {
 	return ops, err
 }
 
+// UserValue implements [retain.Users].
+func (f factLog) UserValue(key string) (retain.Use, error) {
+	v, _, err := f.ledger.Index.At(append([]byte{record.SpaceUser}, key...), f.next-1)
+	if err != nil || !v.Live {
+		return retain.Use{}, f.ledger.Damaged(err)
+	}
+	for u, err := range retain.Values(f, f.ledger.Genesis.Class, nil, v.Seq, v.Seq) {
+		if err != nil || u.Op.Space == record.SpaceUser && string(u.Op.Key) == key {
+			return u, err
+		}
+	}
+	return retain.Use{}, fmt.Errorf("%w: the index names record %d for key %q, but it does not put that key", base.ErrDamaged, v.Seq, key)
+}
+
 // ReadRetention returns known, or reads the facts if known is nil.
 func ReadRetention(log retain.Log, known *Retention) (*Retention, error) {
 	if known != nil {

@@ -88,6 +88,10 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 	if err != nil {
 		return p, err
 	}
+	resolved, err := r.resolutionRules(u.Op, p.Kind)
+	if err != nil {
+		return p, err
+	}
 	for _, u.Op = range selected {
 		rules, err := r.rules(u)
 		if err != nil {
@@ -95,13 +99,34 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 		}
 		p.Rules = append(p.Rules, rules...)
 	}
-	if len(selected) > 1 {
+	if p.Rules = append(p.Rules, resolved...); len(selected) > 1 || len(resolved) > 0 {
 		slices.SortFunc(p.Rules, func(a, b retention.Rule) int {
 			return cmp.Or(cmp.Compare(a.Seq, b.Seq), strings.Compare(a.Text, b.Text))
 		})
 		p.Rules = slices.Compact(p.Rules)
 	}
 	return p, nil
+}
+
+// Users is a [Log] that can look up the keys of users, as that of a vault can.
+type Users interface {
+	// UserValue returns the present value of a key. Its Op is nil if there is none.
+	UserValue(key string) (Use, error)
+}
+
+// resolutionRules returns, for the receipt of a lane's conflict, what keeps the later record that resolved it.
+func (r *Reader) resolutionRules(op *record.Op, kind Kind) ([]retention.Rule, error) {
+	users, can := r.log.(Users)
+	name, isReceipt := bytes.CutPrefix(op.Key, []byte(LaneReceipts))
+	if kind != LaneOrigin || !isReceipt || !can || r.recorded {
+		return nil, nil
+	}
+	resolution, err := users.UserValue(LaneResolutions + string(name))
+	if err != nil || resolution.Op == nil {
+		return nil, err
+	}
+	p, err := r.Protection(resolution)
+	return p.Rules, err
 }
 
 // maxDataKeys bounds the markers that a [Reader] remembers.

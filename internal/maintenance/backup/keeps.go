@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -152,7 +153,7 @@ func (s *keepSurvey) addValue(u retain.Use) error {
 	}
 	keep := backupwire.Keep{Needed: !standing.Shredded && (standing.Kind == retain.Structure || standing.Kind == retain.Unknown)}
 	for _, rule := range standing.Rules {
-		keep = keep.Add(keepOf(rule, s.classes.Get(standing.Class), u.Time))
+		keep = keep.Add(keepOf(rule, s.classes.Get(rule.Scope.Value), u.Time))
 	}
 	if keep == (backupwire.Keep{}) {
 		return nil
@@ -166,6 +167,13 @@ func (s *keepSurvey) addValue(u retain.Use) error {
 		group = numberedGroup(u.Class, number)
 	}
 	s.keeps[group] = s.keeps[group].Add(keep)
+	if name, is := bytes.CutPrefix(u.Op.Key, []byte(retain.LaneResolutions)); is && standing.Kind == retain.LaneOrigin {
+		receipt, err := s.log.(retain.Users).UserValue(retain.LaneReceipts + string(name)) // it is in an earlier record
+		if err != nil || receipt.Op == nil {
+			return err
+		}
+		return s.addValue(receipt)
+	}
 	return nil
 }
 

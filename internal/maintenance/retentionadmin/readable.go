@@ -64,6 +64,9 @@ func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, e
 			case why == "":
 			case len(warnings) == maxReadable:
 				more++
+			case retain.KindOf(u.Op) == retain.Row:
+				why += `; the same goes for earlier copies of it under other keys`
+				fallthrough
 			default:
 				warnings = append(warnings, fmt.Sprintf("record %d wrote %s %s", seq, valueName(u.Op), why))
 			}

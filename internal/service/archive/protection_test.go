@@ -100,3 +100,19 @@ func TestAReadLedgerIsLockedLikeItsVault(t *testing.T) {
 		expect(false)
 	}
 }
+
+// The receipt of a conflict is in an earlier record than the value, and may have another class.
+func TestAReceiptIsKeptWithItsResolution(t *testing.T) {
+	f := newFixture(t)
+	f.Class("deeds", "unlimited", retention.Governance, false)
+	f.put(".graven-lanes/merged/a/1", "", 9000)
+	f.backup()
+	tx := &graven.Tx{Class: "deeds"}
+	tx.Put([]byte("deed"), graven.Bytes(nil), graven.PutOptions{})
+	tx.Put([]byte(".graven-lanes/resolved/a/1"), graven.Bytes(nil), graven.PutOptions{})
+	f.commit(tx)
+	f.backup()
+	f.changed(f.Vault.Retention().PlaceHold(ctx, "case", retention.Scope{Kind: retention.OfKey, Value: "deed"}, by))
+	f.backup()
+	f.expectLock("the receipt", f.lockOf(".graven-lanes/merged/a/1"), archive.Lock{Mode: retention.Governance, Until: f.Clock.Now().AddDate(100, 0, 0), Hold: true})
+}
