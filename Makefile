@@ -48,9 +48,14 @@ lint: ## go vet, then linters and type checkers on new files; .ci/install-linter
 quick: ## before every commit: make test without the tests in .ci/slow-tests
 	$(TEST) $(TESTFLAGS) -short -skip "^($$(grep ^Test .ci/slow-tests | paste -sd '|' -))\$$" $(PACKAGES)
 
+# SWEEPS=later leaves the sweeps out, for a run in which make test-faults follows.
 .PHONY: test
 test: ## every functional test and a seeded sample of each fault sweep; needs only Go
+ifeq ($(SWEEPS),later)
+	@sweeps=$$($(GO) run ./internal/testkit/tally/sweeps) && $(TEST) $(TESTFLAGS) -short -skip "$$sweeps" -timeout 30m $(PACKAGES)
+else
 	@$(TALLY) $(TEST) $(TESTFLAGS) -short -timeout 30m $(PACKAGES) && $(TABLE) -sample "$$GRAVEN_TALLY"
+endif
 
 # BROWSER_TALLY names the GRAVEN_TALLY of a make browser that has already run, which is then not repeated.
 .PHONY: test-faults
@@ -69,10 +74,10 @@ test-concurrent: ## the concurrent tests of the server and SQL under the race de
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 20m -run "$$($(GO) run ./internal/testkit/tally/sweeps -concurrent $(CONCURRENT))" $(CONCURRENT)
 
 .PHONY: test-release
-test-release: ## before a release: packages, the Helm chart, old S3 clients and the build for ARM; needs what .ci/run installs
+test-release: ## before a release: packages, the Helm chart, old S3 clients, the build for ARM and the largest sweeps; needs what .ci/run installs
 	.ci/install-helm
 	$(MAKE) test-packages test-chart interop GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run TestBuildsElsewhere .
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run '^(TestBuildsElsewhere|TestFlippedBits|TestScale|TestScaleSingles)$$' . ./internal/maintenance/scrub ./internal/tests/e2e
 
 .PHONY: test-race
 test-race: ## the tests of make test under the race detector; needs a C compiler

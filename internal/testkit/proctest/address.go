@@ -24,7 +24,7 @@ var ports struct {
 // with the same number reserves it against other test processes.
 func Address(t testing.TB) string {
 	t.Helper()
-	const first, count = 20000, 12000
+	const first, count = 26000, 6000
 	ports.Lock()
 	defer ports.Unlock()
 	for ports.tried < count {

@@ -61,7 +61,10 @@ func TestScale(t *testing.T) {
 func BenchmarkScale(b *testing.B) { speed.Run(b, liveAtScale) }
 
 func liveAtScale(t testing.TB) {
-	keys := cmp.Or(*scaleFlag, tally.Cases(50_000, 1_000_000, 10_000_000))
+	keys := cmp.Or(*scaleFlag, tally.RareCases(50_000, 200_000, 1_000_000, 10_000_000))
+	if speed.Measured(t) && *scaleFlag == 0 {
+		keys = max(keys, 1_000_000)
+	}
 	dir := filepath.Join(t.TempDir(), "store")
 	load := scaleLife(t, dir, "load", 0, keys)
 	if disk := float64(diskUsed(t, dir)) / float64(keys) / scalePayload; disk > 3.3 {
@@ -115,12 +118,12 @@ func scaleRates(t testing.TB, dir string, keys int) (added int) {
 
 // TestScaleSingles loads entries, one a transaction, from 64 goroutines.
 func TestScaleSingles(t *testing.T) {
-	keys := cmp.Or(*scaleFlag, tally.Cases(30_000, 1_000_000, 1_000_000))
+	keys := cmp.Or(*scaleFlag, tally.RareCases(30_000, 30_000, 1_000_000, 1_000_000))
 	dir := filepath.Join(t.TempDir(), "store")
 	load := scaleLife(t, dir, "single", 0, keys)
 	disk := float64(diskUsed(t, dir)) / float64(keys) / scalePayload
 	t.Logf("%d keys: loaded %s/s; disk: %.2f times the payload", keys, load["rate"], disk)
-	if !testing.Short() && disk > 3.8 {
+	if keys >= 1_000_000 && disk > 3.8 {
 		t.Errorf("the store takes %.2f times the payload, wanted at most 3.8", disk)
 	}
 	vault := filepath.Join(dir, "vaults", "main")
