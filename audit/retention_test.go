@@ -31,7 +31,7 @@ var officer = retention.Change{Actor: "officer", Reason: "a test"}
 // keeping is a ledger with an honest history of retention.
 type keeping struct {
 	*ledger
-	keys map[string]retain.Binding // by the key of a value
+	keys map[string]retain.DataKey // by the key of a value
 }
 
 func (l *ledger) setClass(name, keep string) {
@@ -69,10 +69,10 @@ func newKeeping(t *testing.T) keeping {
 		}
 		l.putIn("people", "carol", "other/1")
 	}
-	k := keeping{l, map[string]retain.Binding{}}
+	k := keeping{l, map[string]retain.DataKey{}}
 	for _, key := range []string{"trade/1", "held/1", "gone/1", "free/1"} {
 		v := must(admin.Show(ctx, []byte(key)))[0]
-		k.keys[key] = retain.Binding{ID: must(encryption.ParseKeyID(v.DataKey)), Class: v.Class, Pseudonym: cmp.Or(v.Pseudonym, retain.NoSubject)}
+		k.keys[key] = retain.DataKey{ID: must(encryption.ParseKeyID(v.DataKey)), Class: v.Class, Pseudonym: cmp.Or(v.Pseudonym, retain.NoSubject)}
 	}
 	must(admin.ReleaseHold(ctx, "case-18", nil, officer))
 	must(admin.Shred(ctx, retention.ShredRequest{DataSubject: "dave", Change: officer}))

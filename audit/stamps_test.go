@@ -27,7 +27,7 @@ type stamped struct {
 }
 
 func newStamped(t *testing.T) *stamped {
-	l := &stamped{keeping: keeping{newLedger(t), map[string]retain.Binding{}}}
+	l := &stamped{keeping: keeping{newLedger(t), map[string]retain.DataKey{}}}
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(t.Context(), l.vault, "alice"))
 	authority := tsatest.New(func() time.Time { return time.Now().Add(l.ahead) })
 	site := httptest.NewServer(authority)
@@ -48,7 +48,7 @@ func (l *stamped) stampAt(ahead time.Duration) {
 func (l *stamped) putPerson(name string) {
 	l.putIn("people", name, name)
 	v := must(l.vault.Retention().Show(l.t.Context(), []byte(name)))[0]
-	l.keys[name] = retain.Binding{ID: must(encryption.ParseKeyID(v.DataKey)), Class: v.Class, Pseudonym: v.Pseudonym}
+	l.keys[name] = retain.DataKey{ID: must(encryption.ParseKeyID(v.DataKey)), Class: v.Class, Pseudonym: v.Pseudonym}
 }
 
 // By the host's clock every value here is free after a second, so only the stamps can forbid a shred.

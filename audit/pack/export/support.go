@@ -67,7 +67,7 @@ func (s *support) set() (set layout.Set, err error) {
 
 // marker is a version of the marker of a data key.
 type marker struct {
-	retain.Binding
+	retain.DataKey
 	seq uint64
 }
 
@@ -81,23 +81,23 @@ type markers struct {
 func (m *markers) DefaultClass() string { return m.log.defaultClass }
 
 // Marker finds the newest version of a marker before the record. It is close by, so the next entries share it.
-func (m *markers) Marker(id encryption.KeyID) (retain.Binding, error) {
+func (m *markers) Marker(id encryption.KeyID) (retain.DataKey, error) {
 	if last := len(m.used) - 1; last >= 0 && m.used[last].ID == id {
 		return m.used[last].Binding, nil
 	}
 	view, err := m.log.view.At(m.seq)
 	if err != nil {
-		return retain.Binding{}, err
+		return retain.DataKey{}, err
 	}
 	for e, err := range view.In(record.SpaceSystem).List(graven.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Limit: 1}) {
 		if err != nil {
-			return retain.Binding{}, err
+			return retain.DataKey{}, err
 		}
 		b, err := retain.ParseMarker(string(e.Key))
 		m.used = append(m.used, marker{b, e.Seq})
 		return b, err
 	}
-	return retain.Binding{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", graven.ErrDamaged, m.seq, id)
+	return retain.DataKey{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", graven.ErrDamaged, m.seq, id)
 }
 
 // erasures finds the records that erased values.

@@ -14,7 +14,7 @@ import (
 // support is what the supporting records of a part say. It implements [layout.Facts].
 type support struct {
 	defaultClass string
-	markers      map[encryption.KeyID]retain.Binding
+	markers      map[encryption.KeyID]retain.DataKey
 	shreds       map[string]uint64          // the record that put each key of a shred
 	disposals    map[uint64][]retain.Target // by the record that put them
 	values       map[record.ID][]retain.Use // the puts and appends
@@ -26,7 +26,7 @@ func readSupport(p *layout.Part) (*support, error) {
 		return nil, errors.New("its support does not begin with record 0")
 	}
 	s := &support{
-		defaultClass: genesis.Class, markers: map[encryption.KeyID]retain.Binding{}, shreds: map[string]uint64{},
+		defaultClass: genesis.Class, markers: map[encryption.KeyID]retain.DataKey{}, shreds: map[string]uint64{},
 		disposals: map[uint64][]retain.Target{}, values: map[record.ID][]retain.Use{},
 	}
 	blocks, disposals := map[uint64]*record.Block{}, map[record.ID]retain.Disposal{}
@@ -69,7 +69,7 @@ func readSupport(p *layout.Part) (*support, error) {
 
 func (s *support) DefaultClass() string { return s.defaultClass }
 
-func (s *support) Marker(id encryption.KeyID) (retain.Binding, error) {
+func (s *support) Marker(id encryption.KeyID) (retain.DataKey, error) {
 	b, has := s.markers[id]
 	if !has {
 		return b, fmt.Errorf("it lacks the marker of the data key %v", id)

@@ -111,7 +111,7 @@ func NeededBatches(log retain.Log) (needed []datakeys.BatchID, err error) {
 	}
 	needed = append(needed, datakeys.BatchOf(id))
 	for f, err := range log.Facts(retain.MarkerPrefix) { // in the order of their ids
-		var b retain.Binding
+		var b retain.DataKey
 		if err == nil {
 			b, err = retain.ParseMarker(f.Key)
 		}

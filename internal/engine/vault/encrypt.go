@@ -154,7 +154,7 @@ type encrypter struct {
 	vault      *Vault
 	plain, tx  *Tx // the same until a value is encrypted
 	pseudonyms map[string]string
-	bound      map[encryption.KeyID]retain.Binding // the bindings of tx; nil if it has a single op
+	bound      map[encryption.KeyID]retain.DataKey // the data keys of tx; nil if it has a single op
 	staged     []Content                           // values that became too large for the transaction
 }
 
@@ -195,10 +195,10 @@ func (e *encrypter) encrypt(ctx context.Context, i int, classes retain.Classes, 
 		tx := *e.plain
 		tx.ops, tx.contents = slices.Clone(tx.ops), slices.Clone(tx.contents)
 		if e.tx = &tx; len(tx.ops) > 1 {
-			e.bound = map[encryption.KeyID]retain.Binding{}
+			e.bound = map[encryption.KeyID]retain.DataKey{}
 		}
 	}
-	b := retain.Binding{Class: class}
+	b := retain.DataKey{Class: class}
 	if b.Pseudonym, err = e.pseudonym(subject); err != nil {
 		return err
 	}
@@ -230,7 +230,7 @@ func (e *encrypter) encrypt(ctx context.Context, i int, classes retain.Classes, 
 		return fmt.Errorf("%w: one staged value cannot belong to two data subjects; stage it once for each", base.ErrInvalid)
 	}
 	if !used {
-		e.tx.bindings = append(e.tx.bindings, b)
+		e.tx.dataKeys = append(e.tx.dataKeys, b)
 	}
 	if e.bound != nil {
 		e.bound[b.ID] = b

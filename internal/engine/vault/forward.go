@@ -34,12 +34,12 @@ type forwarded struct {
 	Staged   map[int]block.Uploaded `json:"staged,omitempty"`   // values that went ahead, by op
 
 	Retention bool             `json:"retention,omitempty"`
-	Bindings  []retain.Binding `json:"bindings,omitempty"`
+	DataKeys  []retain.DataKey `json:"bindings,omitempty"`
 }
 
 // forward lets the leader commit a request, and waits until this replica has it.
 func (rep *replication) forward(ctx context.Context, r *Request) (*Receipt, error) {
-	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, Bindings: r.bindings}
+	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys}
 	var blocks []record.Block
 	for i := range r.Ops {
 		if r.absentOK[i] {
@@ -131,7 +131,7 @@ func (r *replication) unforward(text []byte) (*Tx, error) {
 	if err := json.Unmarshal(first, &head); err != nil {
 		return nil, err
 	}
-	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class, retention: head.Retention, bindings: head.Bindings}
+	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class, retention: head.Retention, dataKeys: head.DataKeys}
 	if head.Sig != nil {
 		tx.Sign = func(record.VaultID, record.ID) (record.Sig, error) { return *head.Sig, nil }
 	}

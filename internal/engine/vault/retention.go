@@ -57,7 +57,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	}
 	tx := &retain.Tx{
 		Actor: r.actor, Class: c.ledger.ClassName(r.class), DefaultClass: c.ledger.Genesis.Class, Ops: r.Ops, Wide: wide, Time: c.clock.trusted,
-		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, Bindings: r.bindings, New: true,
+		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, DataKeys: r.dataKeys, New: true,
 	}
 	next, err := known.Judge(c.ledger.FactsBefore(tip.Next), tx)
 	if err == nil && (r.retention || tip.Policy.LacksLocks(r.Ops)) {
@@ -92,10 +92,10 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 
 // markUses writes the markers that a request's data keys need, directly before its record.
 func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err error) {
-	if len(r.bindings) == 0 || len(r.bindings) == 1 && !wide && r.bindings[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window {
+	if len(r.dataKeys) == 0 || len(r.dataKeys) == 1 && !wide && r.dataKeys[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window {
 		return false, nil // a shred begins its group, so that marker is still live
 	}
-	keys, err := retain.Unmarked(c.ledger.FactsBefore(c.ledger.Tip.Next), r.bindings, wide, c.ledger.Tip.Time)
+	keys, err := retain.Unmarked(c.ledger.FactsBefore(c.ledger.Tip.Next), r.dataKeys, wide, c.ledger.Tip.Time)
 	if err != nil || len(keys) == 0 {
 		return false, refusedByRule(err)
 	}
@@ -104,8 +104,8 @@ func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err
 	for _, key := range keys {
 		tx.Put([]byte(key), Bytes(nil), PutOptions{})
 	}
-	if err = c.sequenceOwn(g, tx); err == nil && len(r.bindings) == 1 {
-		g.marked, g.markedAt = r.bindings[0], c.ledger.Tip.Next-1
+	if err = c.sequenceOwn(g, tx); err == nil && len(r.dataKeys) == 1 {
+		g.marked, g.markedAt = r.dataKeys[0], c.ledger.Tip.Next-1
 	}
 	return err == nil, err
 }

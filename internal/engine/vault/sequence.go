@@ -42,7 +42,7 @@ type group struct {
 	errands   []*Errand                   // of snapshots
 
 	clockRead time.Time      // when the clock was last compared for it
-	marked    retain.Binding // a data key whose marker is in this group,
+	marked    retain.DataKey // a data key whose marker is in this group,
 	markedAt  uint64         // in this record
 
 	defaultLock *retain.Default // at the tip; nil until a put needs it

@@ -127,7 +127,7 @@ type Tx struct {
 	retention bool             // see AllowFacts
 	encrypts  bool             // a value asks for encryption
 	own       bool             // the vault's own bookkeeping, which the committer writes
-	bindings  []retain.Binding // the data keys of the ops, each once
+	dataKeys  []retain.DataKey // the data keys of the ops, each once
 
 	ops      []record.Op
 	contents contents // of ops[i]; the zero Content for deletes and conditions
@@ -242,7 +242,7 @@ type Request struct {
 	forgotten uint64
 
 	own, retention bool // as in its Tx
-	bindings       []retain.Binding
+	dataKeys       []retain.DataKey
 
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
 	Done    chan requestDone // buffered 1
@@ -281,7 +281,7 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	r := &Request{
 		actor: tx.Actor, id: tx.ID, class: tx.Class,
 		Ops: tx.ops, Contents: tx.contents, absentOK: tx.absentOK,
-		own: tx.own, retention: tx.retention, bindings: tx.bindings,
+		own: tx.own, retention: tx.retention, dataKeys: tx.dataKeys,
 		Done: make(chan requestDone, 1),
 	}
 	if r.class == v.ledger.Genesis.Class {

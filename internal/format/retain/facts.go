@@ -79,34 +79,34 @@ func OnlyBookkeeping(ops []record.Op) bool {
 // NoSubject takes the place of the pseudonym for a data key without a data subject.
 const NoSubject = "none"
 
-// Binding is what a data key is for.
-type Binding struct {
+// DataKey names a data key, with its class and its data subject.
+type DataKey struct {
 	ID        encryption.KeyID
 	Class     string
 	Pseudonym string // or [NoSubject]
 }
 
 // Marker returns the key of the data key's marker.
-func (b Binding) Marker() string {
+func (b DataKey) Marker() string {
 	return MarkerPrefix + b.ID.String() + "/" + b.Class + "/" + b.Pseudonym
 }
 
 // Listing returns the key that lists the data key under its subject. first is the time of its first use.
-func (b Binding) Listing(first time.Time) string {
+func (b DataKey) Listing(first time.Time) string {
 	return fmt.Sprintf("%s%s/%s/%012d/%v", SubjectPrefix, b.Pseudonym, b.Class, max(0, first.Unix()), b.ID)
 }
 
-// ParseMarker reads what [Binding.Marker] writes.
-func ParseMarker(key string) (Binding, error) {
+// ParseMarker reads what [DataKey.Marker] writes.
+func ParseMarker(key string) (DataKey, error) {
 	parts := strings.Split(strings.TrimPrefix(key, MarkerPrefix), "/")
 	if len(parts) != 3 {
-		return Binding{}, fmt.Errorf("a marker must name a data key, a class and a pseudonym")
+		return DataKey{}, fmt.Errorf("a marker must name a data key, a class and a pseudonym")
 	}
-	return parseBinding(parts[0], parts[1], parts[2])
+	return parseDataKey(parts[0], parts[1], parts[2])
 }
 
-// ParseListing reads what [Binding.Listing] writes.
-func ParseListing(key string) (b Binding, first time.Time, err error) {
+// ParseListing reads what [DataKey.Listing] writes.
+func ParseListing(key string) (b DataKey, first time.Time, err error) {
 	parts := strings.Split(strings.TrimPrefix(key, SubjectPrefix), "/")
 	if len(parts) != 4 || len(parts[2]) != 12 {
 		return b, first, fmt.Errorf("a listing must name a pseudonym, a class, a time and a data key")
@@ -115,12 +115,12 @@ func ParseListing(key string) (b Binding, first time.Time, err error) {
 	if err != nil {
 		return b, first, err
 	}
-	b, err = parseBinding(parts[3], parts[1], parts[0])
+	b, err = parseDataKey(parts[3], parts[1], parts[0])
 	return b, time.Unix(int64(seconds), 0), err
 }
 
-func parseBinding(id, class, pseudonym string) (b Binding, err error) {
-	b = Binding{Class: class, Pseudonym: pseudonym}
+func parseDataKey(id, class, pseudonym string) (b DataKey, err error) {
+	b = DataKey{Class: class, Pseudonym: pseudonym}
 	if b.ID, err = encryption.ParseKeyID(id); err != nil {
 		return b, err
 	}

@@ -50,9 +50,9 @@ type Tx struct {
 	Time time.Time
 	// Value returns the value of an op that puts a fact.
 	Value func(op int) ([]byte, error)
-	// Bindings is set by the vault that writes the transaction. It has the data keys of the ops in the order of their
+	// DataKeys is set by the vault that writes the transaction. It has the data keys of the ops in the order of their
 	// first use. The rule then leaves the markers to the vault, see [Unmarked].
-	Bindings []Binding
+	DataKeys []DataKey
 	// New is set by the vault that writes the transaction. It must then destroy no companion of a value that is kept.
 	New bool
 }
@@ -92,8 +92,8 @@ func IsUsers(op *record.Op) bool {
 
 // judgeValues checks that the values of a transaction are encrypted as their class demands, and reports whether any is.
 func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
-	class, given := s.Get(tx.Class), tx.Bindings
-	known := map[string]Binding{}
+	class, given := s.Get(tx.Class), tx.DataKeys
+	known := map[string]DataKey{}
 	for i := range tx.Ops {
 		op := &tx.Ops[i]
 		switch {
@@ -111,7 +111,7 @@ func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
 		b, seen := known[op.Enc]
 		switch id, _ := encryption.ParseName(op.Enc); {
 		case seen:
-		case tx.Bindings == nil:
+		case tx.DataKeys == nil:
 			if b, err = marked(log, tx, op.Enc); err != nil {
 				return false, err
 			}
@@ -129,11 +129,11 @@ func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
 	return encrypted, nil
 }
 
-// marked returns the binding of a data key whose marker allows the next record to use it.
-func marked(log Log, tx *Tx, name string) (Binding, error) {
+// marked returns a data key whose marker allows the next record to use it.
+func marked(log Log, tx *Tx, name string) (DataKey, error) {
 	id, err := encryption.ParseName(name)
 	if err != nil {
-		return Binding{}, breach("%v", err)
+		return DataKey{}, breach("%v", err)
 	}
 	b, marker, err := MarkerOf(log, id)
 	switch {
@@ -153,8 +153,8 @@ func licenses(marker Fact, seq uint64, wide bool) bool {
 
 // Unmarked returns the facts that must be put, in one transaction, directly before a transaction that uses the given
 // data keys. now is the time of the records.
-func Unmarked(log Log, bindings []Binding, wide bool, now time.Time) (keys []string, err error) {
-	for _, b := range bindings {
+func Unmarked(log Log, dataKeys []DataKey, wide bool, now time.Time) (keys []string, err error) {
+	for _, b := range dataKeys {
 		name := b.Marker()
 		marker, err := log.Fact(name)
 		switch {

@@ -19,7 +19,7 @@ type factJudge struct {
 	before, after Classes
 	encrypted     bool                     // the transaction has encrypted values
 	written       map[string]record.OpKind // its facts
-	listed        map[Binding]bool         // the data keys that it lists under their subjects
+	listed        map[DataKey]bool         // the data keys that it lists under their subjects
 	marked        map[encryption.KeyID]bool
 	reader        *Reader // made when it is needed
 }
@@ -33,7 +33,7 @@ type change struct {
 }
 
 func (j *factJudge) run() (Classes, error) {
-	j.listed, j.marked = map[Binding]bool{}, map[encryption.KeyID]bool{}
+	j.listed, j.marked = map[DataKey]bool{}, map[encryption.KeyID]bool{}
 	for i := range j.tx.Ops {
 		if op := &j.tx.Ops[i]; IsFact(op) {
 			j.written[string(op.Key)] = op.Kind

@@ -67,10 +67,10 @@ func first(log Log, prefix string) (Fact, error) { return log.FirstFact(prefix, 
 
 // MarkerOf returns the newest version of a data key's marker, and what it says. The version is deleted if the key was
 // shredded, and the zero value if the key was never used.
-func MarkerOf(log Log, id encryption.KeyID) (Binding, Fact, error) {
+func MarkerOf(log Log, id encryption.KeyID) (DataKey, Fact, error) {
 	f, err := first(log, MarkerPrefix+id.String()+"/")
 	if err != nil || f.Seq == 0 {
-		return Binding{}, f, err
+		return DataKey{}, f, err
 	}
 	b, err := ParseMarker(f.Key)
 	return b, f, err
@@ -86,7 +86,7 @@ type Use struct {
 }
 
 // Uses yields the values under a data key, from the newest record to the oldest.
-func Uses(log Log, b Binding) iter.Seq2[Use, error] {
+func Uses(log Log, b DataKey) iter.Seq2[Use, error] {
 	name := b.ID.Name()
 	named, wide := []byte(`"enc":"`+name+`"`), []byte(`,"wide":{`) // a record has one spelling
 	return func(yield func(Use, error) bool) {

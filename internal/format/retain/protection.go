@@ -134,7 +134,7 @@ const maxDataKeys = 1 << 16
 
 // dataKey is what the marker of a data key says.
 type dataKey struct {
-	Binding
+	DataKey
 	shredded bool
 }
 

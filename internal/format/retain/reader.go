@@ -278,7 +278,7 @@ func (r *Reader) Now(now time.Time) (time.Time, error) {
 
 // Obstacles returns the rules that forbid shredding a data key at a time from [Reader.Now]. Of each period it returns
 // the latest end.
-func (r *Reader) Obstacles(b Binding, now time.Time) ([]retention.Rule, error) {
+func (r *Reader) Obstacles(b DataKey, now time.Time) ([]retention.Rule, error) {
 	var found []retention.Rule
 	for u, err := range Uses(r.log, b) {
 		if err != nil {

@@ -17,7 +17,7 @@ import (
 type plan struct {
 	*state
 	report *retention.Report
-	free   []retain.Binding // of report.Shredded, in its order
+	free   []retain.DataKey // of report.Shredded, in its order
 	listed uint64           // the newest record that lists a key of the subject
 	// written has the subject's keys and rows, each with the records of the versions that the report covers.
 	written map[spacedKey]map[uint64]bool
@@ -104,7 +104,7 @@ func (p *plan) addExpired(ctx context.Context, class string) error {
 	return nil
 }
 
-func (p *plan) add(b retain.Binding, k retention.KeyReport) {
+func (p *plan) add(b retain.DataKey, k retention.KeyReport) {
 	if len(k.Rules) > 0 {
 		p.report.Blocked = append(p.report.Blocked, k)
 		return
@@ -114,7 +114,7 @@ func (p *plan) add(b retain.Binding, k retention.KeyReport) {
 
 // describe counts the values under a data key, and finds what keeps them. With onlyExpired, it gives up at the first
 // value whose class still keeps it.
-func (p *plan) describe(ctx context.Context, b retain.Binding, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
+func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
 	k = retention.KeyReport{DataKey: b.ID.String(), Class: b.Class, Keys: []string{}}
 	for u, err := range retain.Uses(p.view.Facts(), b) {
 		if err == nil {

@@ -228,7 +228,7 @@ type Selected struct {
 type Facts interface {
 	DefaultClass() string
 	// Marker returns what the marker of a data key says.
-	Marker(id encryption.KeyID) (retain.Binding, error)
+	Marker(id encryption.KeyID) (retain.DataKey, error)
 }
 
 // Select decides whether an op is an entry. Call it for the ops up to the position, in the order of the log.
