@@ -21,7 +21,7 @@ import (
 type Tx struct {
 	Actor string // who writes, in up to 256 bytes
 	ID    string // an idempotency id: committing the same request with it again returns the first receipt
-	Class string // the class of the values; empty means the vault's default
+	Class string // the class of the values; empty means that of each value's binding, or else the vault's default
 
 	// Sign signs the request for Actor, and may be nil. Commit calls it once, with the vault's id and the request's
 	// digest; see [proof.MessageSigner]. The vault's policy says who must sign, and with which keys.
@@ -37,6 +37,13 @@ type Tx struct {
 	// is queued, or is passed to a cluster's leader.
 	Queued func()
 
+	// Reason says why the transaction is written, and may be empty. It becomes the last op; see [record.TypeReason].
+	Reason string
+
+	// FixedClass keeps Class in the record, for a caller that compares the record with its request. Otherwise a
+	// transaction without a class gets the one to which all its values are bound. Their protection is the same.
+	FixedClass bool
+
 	ops vault.Tx
 }
 
@@ -46,7 +53,10 @@ func (t *Tx) engine() *vault.Tx {
 	}
 	tx := t.ops
 	tx.Actor, tx.ID, tx.Class, tx.Sign, tx.DataSubject = t.Actor, t.ID, t.Class, t.Sign, t.DataSubject
-	tx.Queued = t.Queued
+	tx.Queued, tx.FixedClass = t.Queued, t.FixedClass
+	if t.Reason != "" && t.Len() > 0 {
+		tx.Explain(t.Reason)
+	}
 	return &tx
 }
 
@@ -135,8 +145,18 @@ func (v *Vault) Stage(ctx context.Context, r io.Reader) (Content, error) {
 
 // StageFor reads a value of any size from r. Up to the vault's value limit it stays in memory. A longer one is written
 // to disk and synced, with the memory of one chunk. Use the result in one transaction of that class, or discard it.
+//
+// While a prefix is bound to an encrypted class, the disk gets only ciphertext. If the value then turns out to need no
+// encryption, its commit writes it a second time.
 func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Content, error) {
 	c, err := v.engine().StageFor(ctx, r, class)
+	return Content(c), public(err)
+}
+
+// StageKey is [Vault.StageFor] for the value of a known key, or for an appended one if key is empty. It stages the value
+// as the key's binding demands, which saves the second write.
+func (v *Vault) StageKey(ctx context.Context, r io.Reader, class string, key []byte) (Content, error) {
+	c, err := v.engine().StageKey(ctx, r, class, key)
 	return Content(c), public(err)
 }
 
@@ -220,8 +240,9 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 func (v *Vault) Admits(tx *Tx) error { return public(v.engine().Admits(tx.engine())) }
 
 // CheckFiling returns the error that [Vault.Commit] would return because of the transaction's class or data subject, and
-// reports whether the class is encrypted. It ignores the ops. Call it before [Vault.StageFor], so that a value that was
-// meant to be encrypted never reaches the disk in clear text. [Vault.Admits] includes this check.
+// reports whether a value would be encrypted. It reads only the keys of the ops; without ops it answers for the class.
+// Call it before [Vault.StageFor], so that a value that was meant to be encrypted never reaches the disk in clear text.
+// [Vault.Admits] includes this check.
 func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
 	return publicResult(v.engine().CheckFiling(tx.engine()))
 }
@@ -242,6 +263,10 @@ type Receipt struct {
 	Checkpoint []byte      // the signed note over Size and Root
 	Replayed   bool        // the transaction was a retry, and this is its first receipt again
 
+	// Warnings name values without a binding that have less protection than the previous version of their key, or than
+	// the default class gives. The transaction is committed all the same. There are at most six.
+	Warnings []string
+
 	view *View
 }
 
@@ -251,7 +276,7 @@ func receiptOf(r *vault.Receipt, err error) (*Receipt, error) {
 	}
 	return &Receipt{
 		Seq: r.Seq, Size: r.Size, Root: r.Root, Time: r.Time, Commit: r.Commit, Checkpoint: r.Checkpoint, Replayed: r.Replayed,
-		view: (*View)(r.View()),
+		Warnings: r.Warnings, view: (*View)(r.View()),
 	}, public(err)
 }
 

@@ -165,12 +165,12 @@ func (l factLog) Value(f retain.Fact) ([]byte, error) {
 	return l.fetch(f.Seq, i, op)
 }
 
-// fetch returns the verified value of an op that puts a fact.
+// fetch returns the verified value of an op that puts a fact or the definition of a table.
 func (l factLog) fetch(seq uint64, i int, op *record.Op) ([]byte, error) {
 	w := &l.round.retention
 	text, ok := w.past.values.items[op.Value]
 	if !ok {
-		if op.Size > retain.MaxFact {
+		if op.Size > retain.MaxFact && op.Space == record.SpaceSystem || op.Size > 64<<20 { // no value in one piece is longer
 			return nil, &retain.Breach{Text: fmt.Sprintf("the fact %q of record %d is too long", op.Key, seq)}
 		}
 		value := l.round.client.ValueOf(l.ctx, seq, i, op)
@@ -181,7 +181,7 @@ func (l factLog) fetch(seq uint64, i int, op *record.Op) ([]byte, error) {
 		}
 		w.past.values.put(op.Value, text, len(text)+len(op.Value))
 	}
-	if key := string(op.Key); strings.HasPrefix(key, retain.ClassPrefix) {
+	if key := string(op.Key); strings.HasPrefix(key, retain.ClassPrefix) || strings.HasPrefix(key, retain.BindPrefix) {
 		if w.Classes == nil {
 			w.Classes = map[string]string{}
 		}

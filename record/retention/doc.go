@@ -3,7 +3,8 @@
 //
 // # Model
 //
-// Every transaction has a class. A [Class] says how long its values are kept and whether they are encrypted. A [Hold]
+// Every value has a class: that of its [Binding], or else the one that its write names.
+// A [Class] says how long its values are kept and whether they are encrypted. A [Hold]
 // keeps the values of a [Scope] until it is released. Shredding destroys a data key, and with it every value that the key
 // encrypts. Disposal then removes whole blocks from the disk.
 //

@@ -41,7 +41,7 @@ type Manager interface {
 type Change struct {
 	Actor  string `json:"-"` // a server uses the caller's name instead
 	Reason string `json:"reason,omitempty"`
-	// Override lets [Manager.SetClass] weaken a class in governance mode. It requires a reason.
+	// Override lets [Manager.SetClass] weaken a class in governance mode, and a [Binder] a binding. It requires a reason.
 	Override bool `json:"override,omitempty"`
 	// Sign signs the change for Actor in an embedded vault, as [graven.Tx.Sign] does. It may be nil.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error) `json:"-"`
@@ -81,6 +81,7 @@ type Overview struct {
 	Now      time.Time `json:"now"`
 	Keyring  Keyring   `json:"keyring"`
 	Warnings []string  `json:"warnings,omitempty"`
+	Bindings []Binding `json:"bindings,omitempty"`
 }
 
 // Keyring describes the data keys of a vault on one machine.

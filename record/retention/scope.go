@@ -25,6 +25,11 @@ const (
 	OfDataSubject ScopeKind = "data-subject"
 	// OfPseudonym selects the same by the subject's pseudonym, which is a keyed hash of its name in 32 hex digits.
 	OfPseudonym ScopeKind = "pseudonym"
+	// OfTable selects all versions of the rows of a SQL table, also after it is renamed, rewritten or dropped, and those of
+	// later tables with its name. The name has no quotes, and begins with "SCHEMA." outside the schema public.
+	OfTable ScopeKind = "table"
+	// OfDates narrows another scope to the values that were written within a range of time; see [Scope.During].
+	OfDates ScopeKind = "dates"
 )
 
 // Limits in bytes.
@@ -42,6 +47,9 @@ type Scope struct {
 
 // String returns the scope for people.
 func (s Scope) String() string {
+	if inner, dates := s.Dates(); !dates.IsZero() {
+		return fmt.Sprintf("%v, written %v", inner, dates)
+	}
 	if s == (Scope{Kind: OfPrefix}) {
 		return "the whole vault"
 	}
@@ -59,7 +67,7 @@ func (s Scope) Check() error {
 		if !pseudonym.MatchString(s.Value) {
 			return fmt.Errorf("the pseudonym %.40q must be 32 lower-case hex digits", s.Value)
 		}
-	case OfKey, OfDataSubject:
+	case OfKey, OfDataSubject, OfTable:
 		if s.Value == "" {
 			return fmt.Errorf("the %s must not be empty", strings.ReplaceAll(string(s.Kind), "-", " "))
 		}
@@ -67,9 +75,13 @@ func (s Scope) Check() error {
 		if err := s.checkVersion(); err != nil {
 			return err
 		}
+	case OfDates:
+		if err := s.checkDates(); err != nil {
+			return err
+		}
 	case OfPrefix:
 	default:
-		return fmt.Errorf("the kind of scope %.40q must be %s, %s, %s, %s or %s", s.Kind, OfClass, OfPrefix, OfKey, OfVersion, OfDataSubject)
+		return fmt.Errorf("the kind of scope %.40q must be %s, %s, %s, %s, %s, %s or %s", s.Kind, OfClass, OfPrefix, OfKey, OfVersion, OfTable, OfDates, OfDataSubject)
 	}
 	if len(s.Value) > MaxScope || !utf8.ValidString(s.Value) {
 		return fmt.Errorf("the %s %.40q must be at most %d bytes of UTF-8", s.Kind, s.Value, MaxScope)

@@ -86,6 +86,9 @@ func (k *DataKeys) Pseudonym(subject string) (string, error) {
 
 var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
+// SameSubject reports whether two names have the same pseudonym.
+func SameSubject(a, b string) bool { return a == b || canonicalSubject(a) == canonicalSubject(b) }
+
 // canonicalSubject gives one spelling to the names that programs spell differently. SQL prints a UUID in lower case, and
 // macOS decomposes accents. A hold in the other spelling would protect nothing.
 func canonicalSubject(subject string) string {

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"iter"
@@ -120,12 +121,21 @@ func (f factLog) UserValue(key string) (retain.Use, error) {
 	if err != nil || !v.Live {
 		return retain.Use{}, f.ledger.Damaged(err)
 	}
-	for u, err := range retain.Values(f, f.ledger.Genesis.Class, nil, v.Seq, v.Seq) {
-		if err != nil || u.Op.Space == record.SpaceUser && string(u.Op.Key) == key {
+	return f.use([]byte(key), v.Seq)
+}
+
+// UseOf returns a live version of a user's key, with the class of its transaction.
+func (w *View) UseOf(e Entry) (retain.Use, error) {
+	return factLog{w.ledger, w.pos + 1}.use(e.Key, e.Seq)
+}
+
+func (f factLog) use(key []byte, seq uint64) (retain.Use, error) {
+	for u, err := range retain.Values(f, f.ledger.Genesis.Class, nil, seq, seq) {
+		if err != nil || u.Op.Space == record.SpaceUser && bytes.Equal(u.Op.Key, key) {
 			return u, err
 		}
 	}
-	return retain.Use{}, fmt.Errorf("%w: the index names record %d for key %q, but it does not put that key", base.ErrDamaged, v.Seq, key)
+	return retain.Use{}, fmt.Errorf("%w: the index names record %d for key %q, but it does not put that key", base.ErrDamaged, seq, key)
 }
 
 // ReadRetention returns known, or reads the facts if known is nil.
@@ -159,7 +169,7 @@ func (w *View) Retention() (*Retention, error) {
 // Judge applies the rule to a transaction, and returns the facts after it.
 func (r *Retention) Judge(log retain.Log, tx *retain.Tx) (*Retention, error) {
 	classes, err := r.Classes.Judge(log, tx)
-	if err != nil || !retain.HasFacts(tx.Ops) {
+	if err != nil || !retain.HasFacts(tx.Ops) && len(tx.TableMarkers) == 0 {
 		return r, err
 	}
 	next := &Retention{Classes: classes, Jumped: r.Jumped, Behind: r.Behind}
@@ -202,8 +212,8 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 	if known != nil && known.unknown {
 		return known, nil
 	}
-	if p.LacksLocks(ops) {
-		return nil, fmt.Errorf("%w: record %d needs the feature %s, which its policy does not list", base.ErrDamaged, seq, retain.LocksFeature)
+	if p.LacksFeature(ops) {
+		return nil, fmt.Errorf("%w: record %d needs the feature %s, which its policy does not list", base.ErrDamaged, seq, retain.FeatureFor(ops))
 	}
 	log := l.FactsBefore(seq)
 	next, err := ReadRetention(log, known)

@@ -156,16 +156,13 @@ const FeatureAppendOnly = "append-only/1"
 
 // KnowsFeature reports whether this program applies a feature that a policy lists.
 func KnowsFeature(f string) bool {
-	return f == FeatureAppendOnly || f == retain.Feature || f == retain.LocksFeature || f == stampkeys.Feature || slices.Contains(logscan.KnownFeatures, f)
+	return f == FeatureAppendOnly || len(retain.FeaturesUpTo(f)) > 0 || f == stampkeys.Feature || slices.Contains(logscan.KnownFeatures, f)
 }
 
 // With returns the document with a feature and some classes added, and whether it lacked any of them.
 func (p *Policy) With(feature string, classes []string) (doc record.Policy, changed bool) {
 	doc = p.Policy
-	doc.Features = append(slices.Clone(p.Features), feature)
-	if feature == retain.LocksFeature { // it extends that one
-		doc.Features = append(doc.Features, retain.Feature)
-	}
+	doc.Features = append(slices.Concat(p.Features, retain.FeaturesUpTo(feature)), feature)
 	doc.Features = slices.Compact(slices.Sorted(slices.Values(doc.Features)))
 	doc.Classes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Classes, classes))))
 	return doc, len(doc.Features) != len(p.Features) || len(doc.Classes) != len(p.Classes)
@@ -174,9 +171,9 @@ func (p *Policy) With(feature string, classes []string) (doc record.Policy, chan
 // Retains reports whether the rule of package [retain] is in force.
 func (p *Policy) Retains() bool { return slices.Contains(p.Features, retain.Feature) }
 
-// LacksLocks reports whether a transaction needs [retain.LocksFeature], and the policy does not list it.
-func (p *Policy) LacksLocks(ops []record.Op) bool {
-	return !slices.Contains(p.Features, retain.LocksFeature) && retain.FeatureFor(ops) == retain.LocksFeature
+// LacksFeature reports whether the policy does not list the feature of retention that a transaction needs.
+func (p *Policy) LacksFeature(ops []record.Op) bool {
+	return !slices.Contains(p.Features, retain.FeatureFor(ops))
 }
 
 func (p *Policy) ProtectsTables() bool { return slices.Contains(p.Features, FeatureAppendOnly) }

@@ -57,7 +57,8 @@ func (c *committer) noteTransaction(g *group, r *Request, seq uint64) {
 // answerRetry answers a transaction with encrypted values whose idempotency id may be in use. Each attempt has other
 // ciphertext, so the committer takes a retry for another request. If the first record has the same plaintext, the answer
 // is its receipt. Otherwise it is refusal.
-func (v *Vault) answerRetry(ctx context.Context, tx *Tx, refusal error) (*Receipt, error) {
+func (e *encrypter) answerRetry(ctx context.Context, refusal error) (*Receipt, error) {
+	v, tx := e.vault, e.plain
 	if conflict, is := errors.AsType[*base.ConflictError](refusal); is && conflict.ID != "" {
 		if _, err := v.Await(ctx, conflict.Seq); err != nil { // a replica may not have the record yet
 			return nil, errors.Join(refusal, err)
@@ -67,10 +68,13 @@ func (v *Vault) answerRetry(ctx context.Context, tx *Tx, refusal error) (*Receip
 	if err != nil || !used {
 		return nil, cmp.Or(err, refusal)
 	}
-	w := v.View()
-	same, err := w.HasRequest(seq, tx.Class, tx.ops, func(op int) ledger.Plaintext {
+	w, class := v.View(), tx.Class
+	if _, first, err := w.Transaction(seq); err == nil && class == "" && !tx.FixedClass && e.classes.EverBound() {
+		class = first.Class // the bindings of that time have chosen it
+	}
+	same, err := w.HasRequest(seq, class, tx.ops, func(op int) ledger.Plaintext {
 		c := tx.contents[op]
-		return ledger.Plaintext{ID: c.ID(), Size: c.Size(), Subject: cmp.Or(cmp.Or(c.secret, &secret{}).subject, tx.DataSubject)}
+		return ledger.Plaintext{ID: c.ID(), Size: c.Size(), Subject: e.filings[op].subject}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w; its values could not be compared: %v", refusal, err)

@@ -20,6 +20,7 @@ type Receipt struct {
 	Commit     []byte      // the commit line, record Size-1
 	Checkpoint []byte      // signed note over Size and Root
 	Replayed   bool        // the answer to a retry: the first receipt again
+	Warnings   []string    // which values have less protection than their writer may expect
 
 	view *ledger.View
 }

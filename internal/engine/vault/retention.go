@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -55,18 +56,35 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	if !tip.Policy.Retains() {
 		known = &ledger.Retention{}
 	}
-	tx := &retain.Tx{
-		Actor: r.actor, Class: c.ledger.ClassName(r.class), DefaultClass: c.ledger.Genesis.Class, Ops: r.Ops, Wide: wide, Time: c.clock.trusted,
-		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, DataKeys: r.dataKeys, New: true,
-	}
+	tx := c.vault.forRule(r, wide, c.clock.trusted)
 	next, err := known.Judge(c.ledger.FactsBefore(tip.Next), tx)
-	if err == nil && (r.retention || tip.Policy.LacksLocks(r.Ops)) {
+	if err == nil && (r.retention || tip.Policy.LacksFeature(r.Ops)) {
 		before := tip.Next
 		if err = c.allowClasses(g, retain.FeatureFor(r.Ops), next, known); err == nil && tip.Next != before { // the classes name their records
 			next, err = known.Judge(c.ledger.FactsBefore(tip.Next), tx)
 		}
 	}
+	r.tableMarkers = tx.TableMarkers
 	return next, refusedByRule(err)
+}
+
+// forRule describes a request to the rule.
+func (v *Vault) forRule(r *Request, wide bool, now time.Time) *retain.Tx {
+	return &retain.Tx{
+		Actor: r.actor, Class: v.ledger.ClassName(r.class), DefaultClass: v.ledger.Genesis.Class, Ops: r.Ops, Wide: wide, Time: now,
+		Value: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }, DataKeys: r.dataKeys, New: true,
+		Pseudonym: v.ledger.DataKeys.Pseudonym,
+	}
+}
+
+// JudgeFacts returns what the rule says now about a transaction of facts. It writes nothing.
+func (v *Vault) JudgeFacts(tx *Tx) error {
+	w := v.View()
+	facts, err := w.Retention()
+	if err == nil {
+		_, err = facts.Judge(w.Facts(), v.forRule(&Request{actor: tx.Actor, Ops: tx.ops, Contents: tx.contents}, false, v.Clock().Trusted()))
+	}
+	return refusedByRule(err)
 }
 
 func refusedByRule(err error) error {
@@ -87,16 +105,21 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 			classes = append(classes, class.Name)
 		}
 	}
-	return c.extendPolicy(g, feature, "--retention", classes...)
+	flag := "--retention"
+	if feature == retain.ProtectionFeature {
+		flag = "--protection"
+	}
+	return c.extendPolicy(g, feature, flag, classes...)
 }
 
-// markUses writes the markers that a request's data keys need, directly before its record.
+// markUses writes the markers that a request's data keys and tables need, directly before its record.
 func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err error) {
-	if len(r.dataKeys) == 0 || len(r.dataKeys) == 1 && !wide && r.dataKeys[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window {
+	if len(r.tableMarkers) == 0 && (len(r.dataKeys) == 0 || len(r.dataKeys) == 1 && !wide && r.dataKeys[0] == g.marked && c.ledger.Tip.Next <= g.markedAt+retain.Window) {
 		return false, nil // a shred begins its group, so that marker is still live
 	}
 	keys, err := retain.Unmarked(c.ledger.FactsBefore(c.ledger.Tip.Next), r.dataKeys, wide, c.ledger.Tip.Time)
-	if err != nil || len(keys) == 0 {
+	marksOne := len(r.dataKeys) == 1 && len(keys) > 0
+	if keys = append(keys, r.tableMarkers...); err != nil || len(keys) == 0 {
 		return false, refusedByRule(err)
 	}
 	slices.Sort(keys)
@@ -104,7 +127,7 @@ func (c *committer) markUses(g *group, r *Request, wide bool) (written bool, err
 	for _, key := range keys {
 		tx.Put([]byte(key), Bytes(nil), PutOptions{})
 	}
-	if err = c.sequenceOwn(g, tx); err == nil && len(r.dataKeys) == 1 {
+	if err = c.sequenceOwn(g, tx); err == nil && marksOne {
 		g.marked, g.markedAt = r.dataKeys[0], c.ledger.Tip.Next-1
 	}
 	return err == nil, err

@@ -102,6 +102,9 @@ func (c Content) Chunks() *record.ID {
 		return nil
 	}
 	list := c.upload.List
+	if c.provisional() {
+		list = *c.secret.plainChunks
+	}
 	return &list
 }
 
@@ -121,6 +124,9 @@ type Tx struct {
 	// DataSubject is whom the values are about, if their class is encrypted.
 	DataSubject string
 
+	// FixedClass keeps Class in the record, also if all values are bound to another one.
+	FixedClass bool
+
 	// Queued, if it is set, is called when the transaction is in the committer's queue.
 	Queued func()
 
@@ -134,6 +140,7 @@ type Tx struct {
 	absentOK []bool   // of ops[i]: a delete may meet an absent key
 	space    *byte    // of the keys of what is added next; nil: users'
 	keys     []byte   // see keep
+	invalid  error    // why it cannot be committed
 }
 
 // PutOptions are the optional parts of a put.
@@ -185,6 +192,15 @@ func (t *Tx) Append(c Content, mediaType string) {
 	t.Add(ValueOp(record.Op{Kind: record.OpAppend, Type: mediaType}, c), c, false)
 }
 
+// Explain appends the reason for the transaction. It leaves the ops of copies of t unchanged.
+func (t *Tx) Explain(reason string) {
+	if err := record.CheckReason(reason); err != nil {
+		t.invalid = fmt.Errorf("%w: %w", base.ErrInvalid, err)
+	}
+	t.ops, t.contents, t.absentOK = slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.absentOK)
+	t.Append(Bytes([]byte(reason)), record.TypeReason)
+}
+
 // Delete ends the life of key. Its history stays.
 func (t *Tx) Delete(key []byte, o DeleteOptions) {
 	t.Add(record.Op{Kind: record.OpDelete, Space: t.spaceNow(), Key: t.keep(key), If: o.If}, Content{}, o.AllowAbsent)
@@ -214,6 +230,9 @@ func (t *Tx) condition(op record.Op) {
 
 func ValueOp(op record.Op, c Content) record.Op {
 	op.Value, op.Size, op.Chunks = c.id, c.size, c.Chunks()
+	if c.provisional() {
+		op.Value, op.Size = c.ID(), c.Size()
+	}
 	return op
 }
 
@@ -243,6 +262,8 @@ type Request struct {
 
 	own, retention bool // as in its Tx
 	dataKeys       []retain.DataKey
+
+	tableMarkers []string // that must precede it; set by the committer
 
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
 	Done    chan requestDone // buffered 1
@@ -277,6 +298,9 @@ type draftError interface {
 func (v *Vault) Encode(tx *Tx) (*Request, error) {
 	if tx == nil || len(tx.ops) == 0 {
 		return nil, fmt.Errorf("%w: a transaction needs at least one op", base.ErrInvalid)
+	}
+	if tx.invalid != nil {
+		return nil, tx.invalid
 	}
 	r := &Request{
 		actor: tx.Actor, id: tx.ID, class: tx.Class,
@@ -355,7 +379,7 @@ func (v *Vault) Admits(tx *Tx) error {
 			return err
 		}
 	}
-	r, err := v.Encode(tx)
+	r, err := v.Encode(v.withoutBoundValues(tx))
 	if err == nil && slices.ContainsFunc(tx.ops, func(op record.Op) bool { return retain.IsUsers(&op) }) {
 		_, err = v.CheckFiling(tx)
 	}

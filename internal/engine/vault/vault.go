@@ -198,17 +198,7 @@ func (v *Vault) Stage(ctx context.Context, r io.Reader) (Content, error) {
 // chunk block on disk, synced, with the memory of one chunk. Use the Content in
 // one transaction of that class, or Discard it.
 func (v *Vault) StageFor(ctx context.Context, r io.Reader, class string) (Content, error) {
-	if err := v.Writable(); err != nil {
-		return Content{}, err
-	}
-	head, err := io.ReadAll(io.LimitReader(r, int64(v.ledger.Genesis.ValueLimit)+1))
-	if err != nil {
-		return Content{}, err
-	}
-	if uint64(len(head)) <= v.ledger.Genesis.ValueLimit {
-		return Bytes(head), nil
-	}
-	return v.stageLarge(ctx, head, r, v.ledger.ClassName(class))
+	return v.stageAny(ctx, r, v.ledger.ClassName(class), nil, false)
 }
 
 // StageBytes is StageFor of bytes that are in memory, and stay as they are until the

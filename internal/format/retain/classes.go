@@ -8,9 +8,11 @@ import (
 	"graven/record/retention"
 )
 
-// Classes are the classes with rules at one position of a log. The zero value has none.
+// Classes are the classes with rules at one position of a log, and what they are bound to. The zero value has none.
 type Classes struct {
 	byName map[string]classFact
+	bound  bindings
+	tables tableNames
 }
 
 type classFact struct {
@@ -34,11 +36,24 @@ func ReadClasses(log Log) (Classes, error) {
 		}
 		set.byName[n.Class.Name] = classFact{n.Class, f.Seq}
 	}
-	return set, nil
+	var err error
+	if set.bound, err = readBindings(log); err == nil {
+		set.tables, err = readTableNames(log)
+	}
+	return set, err
 }
 
 // Get returns the rules of a class, or nil. Do not change them.
 func (s Classes) Get(name string) *retention.Class { return s.byName[name].Class }
+
+// IsZero reports whether no class has rules.
+func (s Classes) IsZero() bool { return len(s.byName) == 0 }
+
+// Encrypts reports whether a class is encrypted.
+func (s Classes) Encrypts(name string) bool {
+	c := s.Get(name)
+	return c != nil && c.Encrypt
+}
 
 // All returns copies of all classes, sorted by name.
 func (s Classes) All() []retention.Class {
@@ -54,7 +69,7 @@ func (s Classes) All() []retention.Class {
 
 // with returns the set with one class added or replaced.
 func (s Classes) with(c *retention.Class, seq uint64) Classes {
-	next := Classes{byName: map[string]classFact{}}
+	next := Classes{map[string]classFact{}, s.bound, s.tables}
 	maps.Copy(next.byName, s.byName)
 	next.byName[c.Name] = classFact{c, seq}
 	return next

@@ -217,7 +217,7 @@ func (a *Appraiser) Standing(u Use) (Standing, error) {
 	}
 	s.Rules = AppendBinding(nil, p.Rules, a.now)
 	if c := a.classes.Get(p.Class); c != nil && c.Expires() && IsUsers(u.Op) {
-		s.Closed = c.Closed
+		s.Closed = c.Closed && p.Class == u.Class // a bound value may be in the blocks of the default class, which stays open
 		s.Expired = !slices.ContainsFunc(s.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
 	}
 	return s, err

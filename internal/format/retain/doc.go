@@ -10,6 +10,9 @@
 // is used. So the marker's history leads to every value under the key, at a cost that does not depend on the size of the
 // log. Shredding deletes the marker.
 //
+// A binding gives a class to the later values of a prefix or a table. The writer cannot choose another one, and the class
+// of the transaction then only says which blocks hold the bytes.
+//
 // [Classes.Judge] decides about the next transaction. [Reader.Protection] says what a stored value is, which class and
 // data subject it has, and what keeps it.
 //

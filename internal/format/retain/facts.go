@@ -15,9 +15,6 @@ import (
 	"graven/record/retention"
 )
 
-// Feature is the policy feature that puts the rule into force. Programs that do not know it open the vault read-only.
-const Feature = "retention/1"
-
 // The keys of facts, and their prefixes.
 const (
 	Prefix        = "retention/"
@@ -68,7 +65,7 @@ func IsBookkeeping(op *record.Op) bool {
 	}
 	key := string(op.Key)
 	return key == ClockBehindKey ||
-		op.Kind == record.OpPut && (key == ClockJumpKey || strings.HasPrefix(key, MarkerPrefix) || strings.HasPrefix(key, SubjectPrefix))
+		op.Kind == record.OpPut && (key == ClockJumpKey || strings.HasPrefix(key, MarkerPrefix) || strings.HasPrefix(key, SubjectPrefix) || strings.HasPrefix(key, TablePrefix))
 }
 
 // OnlyBookkeeping reports whether a transaction has nothing else. The policy allows it whoever may write.
@@ -136,7 +133,7 @@ func ScopeText(s retention.Scope) string { return string(s.Kind) + ":" + s.Value
 func parseScope(text string) (retention.Scope, error) {
 	kind, value, ok := strings.Cut(text, ":")
 	s := retention.Scope{Kind: retention.ScopeKind(kind), Value: value}
-	if !ok || s.Kind == retention.OfDataSubject {
+	if inner, _ := s.Dates(); !ok || inner.Kind == retention.OfDataSubject {
 		return s, fmt.Errorf("%.60q is not a scope of the ledger", text)
 	}
 	return s, s.Check()
@@ -159,14 +156,15 @@ func ParseHoldKey(key string) (matter string, s retention.Scope, err error) {
 
 // Note is the value of every fact that has one. Each kind of fact uses some of the fields.
 type Note struct {
-	V       int              `json:"v"`
-	Class   *retention.Class `json:"class,omitempty"`
-	Mode    retention.Mode   `json:"mode,omitempty"`
-	Until   time.Time        `json:"until,omitzero"`
-	From    time.Time        `json:"from,omitzero"` // the time that the vault expected
-	To      time.Time        `json:"to,omitzero"`   // the time that the host's clock showed
-	DataKey string           `json:"dataKey,omitempty"`
-	Reason  string           `json:"reason,omitempty"`
+	V       int                `json:"v"`
+	Class   *retention.Class   `json:"class,omitempty"`
+	Binding *retention.Binding `json:"binding,omitempty"`
+	Mode    retention.Mode     `json:"mode,omitempty"`
+	Until   time.Time          `json:"until,omitzero"`
+	From    time.Time          `json:"from,omitzero"` // the time that the vault expected
+	To      time.Time          `json:"to,omitzero"`   // the time that the host's clock showed
+	DataKey string             `json:"dataKey,omitempty"`
+	Reason  string             `json:"reason,omitempty"`
 }
 
 // Encode returns the note as one line of JSON.

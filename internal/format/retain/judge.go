@@ -48,18 +48,26 @@ type Tx struct {
 	Wide                bool
 	// Time is the record's time. A writer passes an earlier one if it trusts its clock less.
 	Time time.Time
-	// Value returns the value of an op that puts a fact.
+	// Value returns the value of an op that puts a fact or the definition of a table.
 	Value func(op int) ([]byte, error)
 	// DataKeys is set by the vault that writes the transaction. It has the data keys of the ops in the order of their
 	// first use. The rule then leaves the markers to the vault, see [Unmarked].
 	DataKeys []DataKey
 	// New is set by the vault that writes the transaction. It must then destroy no companion of a value that is kept.
 	New bool
+	// Pseudonym returns that of a data subject. It is nil without the keyring, and any subject then counts as the right one.
+	Pseudonym func(subject string) (string, error)
+	// TableMarkers is set by [Classes.Judge] for a new transaction. The vault must put these facts before it.
+	TableMarkers []string
 }
 
 // Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or
 // one of the log.
 func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
+	s, err := s.judgeDefinitions(tx)
+	if err != nil {
+		return s, err
+	}
 	encrypted, err := s.judgeValues(log, tx)
 	if err != nil {
 		return s, err
@@ -93,14 +101,22 @@ func IsUsers(op *record.Op) bool {
 // judgeValues checks that the values of a transaction are encrypted as their class demands, and reports whether any is.
 func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
 	class, given := s.Get(tx.Class), tx.DataKeys
+	mixed := s.EverBound() && tx.Class == tx.DefaultClass // bound values and their companions have classes of their own
 	known := map[string]DataKey{}
 	for i := range tx.Ops {
 		op := &tx.Ops[i]
-		switch {
-		case !op.HasValue():
+		if !op.HasValue() {
 			continue
+		}
+		binding := s.BindingOf(op)
+		switch {
 		case class != nil && class.Closed:
-			return false, breach("class %q is closed, and takes no more values", tx.Class)
+			return false, errClosed(tx.Class)
+		case op.Enc == "" && binding != nil:
+			if err := s.judgeBound(tx, op, binding, DataKey{}); err != nil {
+				return false, err
+			}
+			continue
 		case op.Enc == "" && class != nil && class.Encrypt && IsUsers(op):
 			return false, &Breach{Text: fmt.Sprintf("op %d is not encrypted, but class %q requires that", i, tx.Class), Stale: true}
 		case op.Enc == "":
@@ -121,7 +137,12 @@ func (s Classes) judgeValues(log Log, tx *Tx) (encrypted bool, err error) {
 			b, given = given[0], given[1:]
 		}
 		known[op.Enc] = b
-		if own := s.Get(b.Class); own == nil || !own.Encrypt || own.Closed || IsUsers(op) && b.Class != tx.Class {
+		if binding != nil {
+			if err := s.judgeBound(tx, op, binding, b); err != nil {
+				return false, err
+			}
+		}
+		if own := s.Get(b.Class); own == nil || !own.Encrypt || own.Closed || IsUsers(op) && b.Class != tx.Class && !mixed {
 			return false, breach("op %d is encrypted for class %q, which must be an open, encrypted class, and for a user's value the class of the transaction", i, b.Class)
 		}
 		encrypted = true

@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -74,6 +75,8 @@ func (j *factJudge) judge(c change) error {
 		return j.hold(c)
 	case under(LockPrefix):
 		return j.lock(c)
+	case under(BindPrefix):
+		return j.binding(c)
 	case under(MarkerPrefix):
 		return j.marker(c)
 	case c.key == ClockJumpKey || c.key == ClockBehindKey:
@@ -82,6 +85,8 @@ func (j *factJudge) judge(c change) error {
 		return c.malformed("it cannot be deleted")
 	case under(SubjectPrefix):
 		return j.listing(c)
+	case under(TablePrefix):
+		return j.tableMarker(c)
 	case under(ShredPrefix):
 		return j.shred(c)
 	case under(DisposePrefix), c.key == DisposalKey:
@@ -118,6 +123,9 @@ func (j *factJudge) note(c change) (Note, error) {
 	n, err := ParseNote(text)
 	if err == nil && n.Mode != "" && !strings.HasPrefix(c.key, LockPrefix) {
 		err = errors.New("only a lock has a mode")
+	}
+	if err == nil && n.Binding != nil && !strings.HasPrefix(c.key, BindPrefix) {
+		err = errors.New("it is no binding")
 	}
 	if err != nil {
 		return n, c.malformed(err)
@@ -201,16 +209,28 @@ func (j *factJudge) hold(c change) error {
 	if err != nil {
 		return err
 	}
-	return needsReason(n)
+	return cmp.Or(needsReason(n), j.tracked(c, s))
+}
+
+// undated returns the scope of an extension or an event, whose key has a prefix.
+func (j *factJudge) undated(c change, prefix string) (retention.Scope, error) {
+	s, err := parseScope(strings.TrimPrefix(c.key, prefix))
+	switch {
+	case err != nil:
+		return s, c.malformed(err)
+	case s.Kind == retention.OfDates:
+		return s, breach("only a hold can have a range of dates")
+	}
+	return s, j.tracked(c, s)
 }
 
 func (j *factJudge) extension(c change, n Note) error {
-	s, err := parseScope(strings.TrimPrefix(c.key, UntilPrefix))
-	if err == nil && n.Until.IsZero() {
-		err = errors.New("it has no time")
-	}
+	s, err := j.undated(c, UntilPrefix)
 	if err != nil {
-		return c.malformed(err)
+		return err
+	}
+	if n.Until.IsZero() {
+		return c.malformed("it has no time")
 	}
 	if !c.last.Live {
 		return nil
@@ -223,9 +243,9 @@ func (j *factJudge) extension(c change, n Note) error {
 }
 
 func (j *factJudge) event(c change) error {
-	s, err := parseScope(strings.TrimPrefix(c.key, EventPrefix))
+	s, err := j.undated(c, EventPrefix)
 	if err != nil {
-		return c.malformed(err)
+		return err
 	}
 	if c.last.Seq != 0 {
 		return breach("record %d already has the event for %v", c.last.Seq, s)

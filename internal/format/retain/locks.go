@@ -9,29 +9,6 @@ import (
 	"graven/record/retention"
 )
 
-// LocksFeature extends [Feature] with locks, scopes of single versions, and the encrypted metadata of objects. Programs
-// that do not know it open the vault read-only.
-const LocksFeature = "locks/1"
-
-// FeatureFor returns the feature that a transaction needs in a vault with retention: [Feature] or [LocksFeature].
-func FeatureFor(ops []record.Op) string {
-	for i := range ops {
-		if op := &ops[i]; op.IsObjectMeta() && op.Enc != "" || IsFact(op) && namesVersion(string(op.Key)) {
-			return LocksFeature
-		}
-	}
-	return Feature
-}
-
-// namesVersion reports whether the scope of a fact is a version.
-func namesVersion(key string) bool {
-	kind, scope, _ := strings.Cut(strings.TrimPrefix(key, Prefix), "/")
-	if kind == "hold" {
-		_, scope, _ = strings.Cut(scope, "/")
-	}
-	return kind != "release" && strings.HasPrefix(scope, string(retention.OfVersion)+":")
-}
-
 // LockPrefix begins the keys of locks, which end with the scope of one version.
 const LockPrefix = Prefix + "lock/"
 

@@ -28,7 +28,11 @@ const (
 	ObjectMeta // the headers and tags of an S3 object
 	Custody    // the proof of where a fetched value came from
 	LaneOrigin // a lane's signed record, or the resolution that took its side
+	Reason     // why the transaction was written; it also belongs to rows and appended values
 )
+
+// IsCompanion reports whether values of this kind describe others.
+func (k Kind) IsCompanion() bool { return k >= ObjectMeta }
 
 // The keys under which home keeps the origin of a lane's writes (docs/format.md §35.2).
 const (
@@ -43,6 +47,8 @@ func KindOf(op *record.Op) Kind {
 	switch {
 	case op.Kind == record.OpAppend && strings.HasPrefix(op.Type, custody.RecordTypePrefix):
 		return Custody
+	case op.IsReason():
+		return Reason
 	case op.Kind == record.OpAppend:
 		return Appended
 	case op.Space == record.SpaceUser && (under(LaneReceipts) || under(LaneResolutions)):
@@ -62,7 +68,7 @@ func KindOf(op *record.Op) Kind {
 // Protection is what a stored value is, and what keeps it.
 type Protection struct {
 	Kind Kind
-	// Class is that of the value's data key. It is that of the transaction only for a value in clear text.
+	// Class is that of the value's data key. For a value in clear text it is that of its binding, or else of its transaction.
 	Class string
 	// DataKey is zero for a value in clear text. Pseudonym is empty unless the value has a data subject.
 	DataKey   encryption.KeyID
@@ -76,14 +82,13 @@ type Protection struct {
 // Protection is the one answer for shredding, disposal, the locks of an archive and reports.
 func (r *Reader) Protection(u Use) (Protection, error) {
 	key, err := r.dataKey(u.Op.Enc)
-	p := Protection{Kind: KindOf(u.Op), Class: cmp.Or(key.Class, u.Class), DataKey: key.ID, Shredded: key.shredded}
+	p := Protection{Kind: KindOf(u.Op), Class: r.classes.classOf(u, key.DataKey), DataKey: key.ID, Shredded: key.shredded}
 	if key.Pseudonym != NoSubject {
 		p.Pseudonym = key.Pseudonym
 	}
 	if err != nil || p.Shredded {
 		return p, err
 	}
-	u.Class, u.Pseudonym = p.Class, p.Pseudonym
 	selected, err := r.selectedAs(&u, p.Kind)
 	if err != nil {
 		return p, err
@@ -93,11 +98,18 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 		return p, err
 	}
 	for _, u.Op = range selected {
-		rules, err := r.rules(u)
+		if p.Kind != ObjectMeta { // metadata is filed as its object is
+			if key, err = r.dataKey(u.Op.Enc); err != nil {
+				return p, err
+			}
+		}
+		rules, err := r.rules(Use{u.Seq, u.Time, u.Op, r.classes.classOf(u, key.DataKey), key.Pseudonym})
 		if err != nil {
 			return p, err
 		}
-		p.Rules = append(p.Rules, rules...)
+		if len(rules) > len(p.Rules) || !slices.Equal(rules, p.Rules[len(p.Rules)-len(rules):]) { // most neighbours have the same
+			p.Rules = append(p.Rules, rules...)
+		}
 	}
 	if p.Rules = append(p.Rules, resolved...); len(selected) > 1 || len(resolved) > 0 {
 		slices.SortFunc(p.Rules, func(a, b retention.Rule) int {
@@ -106,6 +118,27 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 		p.Rules = slices.Compact(p.Rules)
 	}
 	return p, nil
+}
+
+// classOf returns the class of a value whose Class is that of its transaction. key is zero for one in clear text.
+func (s Classes) classOf(u Use, key DataKey) string {
+	if key.Class != "" {
+		return key.Class
+	}
+	if b := s.bindingAt(u.Op, u.Seq); b != nil {
+		return b.Class
+	}
+	return u.Class
+}
+
+// FilingOf is the class, data key and pseudonym of [Reader.Protection], for a caller that needs no rules. For a value in
+// clear text, only the class is set.
+func (s Classes) FilingOf(log Log, u Use) (key DataKey, err error) {
+	if id, unknown := encryption.ParseName(u.Op.Enc); unknown == nil {
+		key, _, err = MarkerOf(log, id)
+	}
+	key.Class = s.classOf(u, key)
+	return key, err
 }
 
 // Users is a [Log] that can look up the keys of users, as that of a vault can.
@@ -160,7 +193,8 @@ func (r *Reader) dataKey(name string) (dataKey, error) {
 // selectedAs returns the ops by whose keys and versions the rules select a value.
 func (r *Reader) selectedAs(u *Use, kind Kind) ([]*record.Op, error) {
 	own := []*record.Op{u.Op}
-	if !r.perKey || kind < ObjectMeta || r.recorded && kind != ObjectMeta {
+	alike := !r.perKey && !r.classes.EverBound() && kind != Reason // a companion then has the rules of its record anyway
+	if alike || !kind.IsCompanion() || r.recorded && kind != ObjectMeta {
 		return own, nil
 	}
 	if r.written.seq != u.Seq {
@@ -173,6 +207,8 @@ func (r *Reader) selectedAs(u *Use, kind Kind) ([]*record.Op, error) {
 	switch kind {
 	case LaneOrigin:
 		return r.written.all, nil // the receipt is one of them
+	case Reason:
+		return slices.Concat(r.written.all, r.written.others), nil // and so is the reason
 	case Custody:
 		if op := r.written.puts[u.Op.Type]; op != nil {
 			return append(own, op), nil
@@ -187,9 +223,10 @@ func (r *Reader) selectedAs(u *Use, kind Kind) ([]*record.Op, error) {
 
 // written is the versions of users' keys that one transaction has written.
 type written struct {
-	seq  uint64
-	all  []*record.Op          // deletes included, because they have an origin too
-	puts map[string]*record.Op // by the media type with which a custody record names their key
+	seq    uint64
+	all    []*record.Op          // deletes included, because they have an origin too
+	others []*record.Op          // rows and appended values
+	puts   map[string]*record.Op // by the media type with which a custody record names their key
 }
 
 func writtenBy(seq uint64, ops []record.Op) written {
@@ -199,6 +236,8 @@ func writtenBy(seq uint64, ops []record.Op) written {
 			if w.all = append(w.all, op); op.Kind == record.OpPut {
 				w.puts[custody.RecordType(op.Key)] = op
 			}
+		} else if _, isRow := TableOf(op); op.Kind == record.OpAppend || isRow && op.Kind.WritesKey() {
+			w.others = append(w.others, op)
 		}
 	}
 	return w

@@ -16,7 +16,7 @@ import (
 type Reader struct {
 	log     Log
 	classes Classes
-	holds   map[retention.Scope][]retention.Rule
+	holds   map[retention.Scope][]hold // by their scopes without dates
 	// prefixes are the held key prefixes.
 	prefixes []string
 	// used has the prefixes of extensions and events, up to the kind of their scope, under which a fact exists.
@@ -29,7 +29,7 @@ type Reader struct {
 		from, to uint64
 		time     time.Time
 	}
-	// perKey is set if some rule depends on the key of a value.
+	// perKey is set if some rule depends on the key or the date of a value.
 	perKey bool
 	// locks is set if some version has ever had a lock, or a hold of S3.
 	locks bool
@@ -40,9 +40,14 @@ type Reader struct {
 	written  written            // of the record that was looked up last
 }
 
+type hold struct {
+	retention.Rule
+	dates retention.Dates
+}
+
 // NewReader reads the holds of a log. classes are those that are in force at its end.
 func NewReader(log Log, classes Classes) (*Reader, error) {
-	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]retention.Rule{}, used: map[string]bool{}, keys: map[string]dataKey{}}
+	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]hold{}, used: map[string]bool{}, keys: map[string]dataKey{}}
 	if err := r.readHolds(); err != nil {
 		return nil, err
 	}
@@ -53,7 +58,7 @@ func NewReader(log Log, classes Classes) (*Reader, error) {
 	r.locks = r.locks || lock.Seq != 0
 	r.perKey = r.perKey || r.locks
 	for _, prefix := range []string{UntilPrefix, EventPrefix} {
-		for _, kind := range []retention.ScopeKind{retention.OfClass, retention.OfPseudonym, retention.OfKey, retention.OfVersion, retention.OfPrefix} {
+		for _, kind := range []retention.ScopeKind{retention.OfClass, retention.OfPseudonym, retention.OfKey, retention.OfVersion, retention.OfPrefix, retention.OfTable} {
 			f, err := first(log, prefix+string(kind)+":")
 			if err != nil {
 				return nil, err
@@ -80,7 +85,7 @@ func history(log Log, key string) (versions []Fact, err error) {
 }
 
 func byKey(kind retention.ScopeKind) bool {
-	return kind == retention.OfKey || kind == retention.OfVersion || kind == retention.OfPrefix
+	return kind == retention.OfKey || kind == retention.OfVersion || kind == retention.OfPrefix || kind == retention.OfTable
 }
 
 // readHolds reads all holds except those under [VersionHolds].
@@ -105,11 +110,13 @@ func (r *Reader) addHold(f Fact) error {
 	if err != nil {
 		return breach("the fact %q: %v", f.Key, err)
 	}
+	rule := holdRule(matter, s, f.Seq)
+	s, dates := s.Dates()
 	if s.Kind == retention.OfPrefix && r.holds[s] == nil {
 		r.prefixes = append(r.prefixes, s.Value)
 	}
-	r.perKey = r.perKey || byKey(s.Kind)
-	r.holds[s] = append(r.holds[s], holdRule(matter, s, f.Seq))
+	r.perKey = r.perKey || byKey(s.Kind) || !dates.IsZero()
+	r.holds[s] = append(r.holds[s], hold{rule, dates})
 	return nil
 }
 
@@ -129,18 +136,22 @@ func (u *Use) userKey() string {
 }
 
 // scopes returns those that select a value, except for prefixes.
-func (u *Use) scopes() []retention.Scope {
+func (r *Reader) scopes(u *Use) []retention.Scope {
 	key := u.userKey()
 	scopes := []retention.Scope{{Kind: retention.OfClass, Value: u.Class}, {Kind: retention.OfPseudonym, Value: u.Pseudonym}, {Kind: retention.OfKey, Value: key}}
 	if key != "" {
 		scopes = append(scopes, retention.VersionScope(u.Op.Key, u.Op.N))
+	}
+	table, _ := TableOf(u.Op)
+	for _, name := range r.classes.tables[table] {
+		scopes = append(scopes, tableScope(name))
 	}
 	return scopes
 }
 
 // covering returns the extensions or the events whose scope selects a value.
 func (r *Reader) covering(prefix string, u *Use) (facts []Fact, scopes []retention.Scope, err error) {
-	candidates := u.scopes()
+	candidates := r.scopes(u)
 	if key := u.userKey(); r.used[prefix+string(retention.OfPrefix)] {
 		for n := range min(len(key), retention.MaxScope) + 1 {
 			candidates = append(candidates, retention.Scope{Kind: retention.OfPrefix, Value: key[:n]})
@@ -187,13 +198,17 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 			Text: fmt.Sprintf("record %d keeps %v until %s", f.Seq, scopes[i], timeText(n.Until)),
 		})
 	}
-	for _, s := range u.scopes() {
-		rules = append(rules, r.holds[s]...)
-	}
-	key := u.userKey()
+	scopes, key := r.scopes(&u), u.userKey()
 	for _, prefix := range r.prefixes {
 		if strings.HasPrefix(key, prefix) {
-			rules = append(rules, r.holds[retention.Scope{Kind: retention.OfPrefix, Value: prefix}]...)
+			scopes = append(scopes, retention.Scope{Kind: retention.OfPrefix, Value: prefix})
+		}
+	}
+	for _, s := range scopes {
+		for _, h := range r.holds[s] {
+			if h.dates.Contains(u.Time) {
+				rules = append(rules, h.Rule)
+			}
 		}
 	}
 	return rules, nil

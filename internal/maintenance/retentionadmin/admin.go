@@ -5,6 +5,7 @@
 package retentionadmin
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -63,6 +64,14 @@ func (f *facts) note(key string, n retain.Note, cond *record.Cond) {
 	f.Put([]byte(key), vault.Bytes(text), vault.PutOptions{Type: "application/json", If: cond})
 }
 
+// override adds the fact that lets the transaction weaken a rule, if the change asks for it.
+func (f *facts) override(by retention.Change) {
+	if by.Override {
+		f.err = cmp.Or(f.err, needsReason(by, "an override"))
+		f.note(retain.OverrideKey, retain.Note{Reason: by.Reason}, nil)
+	}
+}
+
 func (a *Admin) commit(ctx context.Context, f *facts) (uint64, error) {
 	if f.err != nil {
 		return 0, f.err
@@ -87,7 +96,7 @@ func (a *Admin) Overview(context.Context) (*retention.Overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &retention.Overview{Classes: s.facts.All(), Clock: s.clock(), Now: s.now, Warnings: a.Warnings()}
+	o := &retention.Overview{Classes: s.facts.All(), Clock: s.clock(), Now: s.now, Warnings: a.Warnings(), Bindings: s.facts.Bindings()}
 	for f, err := range s.list(retain.HoldPrefix) {
 		if err != nil {
 			return nil, err
@@ -111,11 +120,8 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 	}
 	f := a.newFacts(by)
 	f.note(retain.ClassPrefix+c.Name, retain.Note{Class: &c, Reason: by.Reason}, nil)
-	if by.Override {
-		if err := needsReason(by, "an override"); err != nil {
-			return 0, err
-		}
-		f.note(retain.OverrideKey, retain.Note{Reason: by.Reason}, nil)
+	if f.override(by); f.err != nil {
+		return 0, f.err
 	}
 	known, err := a.vault.View().Facts().Fact(retain.PseudonymKey)
 	if err != nil {
@@ -136,6 +142,7 @@ func (a *Admin) stored(s retention.Scope) (_ retention.Scope, err error) {
 	if err := s.Check(); err != nil {
 		return s, invalid(err)
 	}
+	s, dates := s.Dates()
 	switch s.Kind {
 	case retention.OfDataSubject:
 		s.Kind = retention.OfPseudonym
@@ -143,7 +150,7 @@ func (a *Admin) stored(s retention.Scope) (_ retention.Scope, err error) {
 	case retention.OfClass:
 		err = a.knowsClass(s.Value)
 	}
-	return s, err
+	return s.During(dates), err
 }
 
 func (a *Admin) knowsClass(name string) error {
@@ -166,6 +173,7 @@ func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, 
 	}
 	f := a.newFacts(by)
 	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
+	f.track(a.vault.View(), s)
 	return a.commit(ctx, f)
 }
 
@@ -184,6 +192,7 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 	}
 	f := a.newFacts(by)
 	f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
+	f.track(a.vault.View(), s)
 	return a.commit(ctx, f)
 }
 

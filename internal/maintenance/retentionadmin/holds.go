@@ -32,6 +32,7 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	}
 	f := a.newFacts(by)
 	f.note(key, retain.Note{Reason: by.Reason}, nil)
+	f.track(a.vault.View(), stored)
 	return a.commit(ctx, f)
 }
 

@@ -1,16 +1,11 @@
 package retentionadmin
 
 import (
-	"bytes"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
-	"graven/internal/format/retain"
-	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -42,7 +37,7 @@ func (a *Admin) Show(ctx context.Context, key []byte) ([]retention.Version, erro
 }
 
 func (s *state) version(e ledger.Entry) (retention.Version, error) {
-	u, err := s.useOf(e)
+	u, err := s.view.UseOf(e)
 	if err != nil {
 		return retention.Version{}, err
 	}
@@ -77,25 +72,4 @@ func lastEnd(rules []retention.Rule) (end time.Time) {
 		}
 	}
 	return end
-}
-
-// useOf returns a version with the class of its transaction.
-func (s *state) useOf(e ledger.Entry) (u retain.Use, err error) {
-	line, tx, err := s.view.Transaction(e.Seq)
-	if err != nil {
-		return u, err
-	}
-	ops, _, err := s.view.Ledger().OpsOf(line, e.Seq, tx)
-	if err != nil {
-		return u, err
-	}
-	i := slices.IndexFunc(ops, func(op record.Op) bool {
-		return op.Kind == record.OpPut && op.Space == record.SpaceUser && bytes.Equal(op.Key, e.Key)
-	})
-	if i < 0 {
-		return u, fmt.Errorf("%w: the index names record %d for key %s, but it does not put that key", base.ErrDamaged, e.Seq, base.KeyText(e.Key))
-	}
-	u = retain.Use{Seq: e.Seq, Op: &ops[i], Class: s.view.Ledger().ClassName(tx.Class)}
-	u.Time, err = s.view.TimeOf(e.Seq)
-	return u, err
 }

@@ -1,0 +1,67 @@
+package ledger
+
+import (
+	"bytes"
+	"fmt"
+
+	"graven/internal/engine/base"
+	"graven/internal/format/retain"
+	"graven/internal/storage/index"
+	"graven/record"
+)
+
+// Predecessors finds the values that one record has replaced. A lookup reads one op of a wide transaction, and does not
+// check it against the tree, so the result is good only for advice. It is for one goroutine.
+type Predecessors struct {
+	view   *View
+	before uint64
+	seq    uint64 // of tx, which was read last
+	tx     *record.Tx
+}
+
+// Predecessors returns those of the record seq.
+func (w *View) Predecessors(seq uint64) *Predecessors { return &Predecessors{view: w, before: seq} }
+
+// Of returns the last earlier value of a user's key, also if it was deleted since. It has the class of its transaction,
+// and no time. Its Op is nil if there is none.
+func (p *Predecessors) Of(key []byte) (retain.Use, error) {
+	l, stored := p.view.ledger, append([]byte{record.SpaceUser}, key...)
+	v := index.Version{Seq: p.before}
+	for !v.Live {
+		var found bool
+		var err error
+		if v, found, err = l.Index.At(stored, v.Seq-1); err != nil || !found {
+			return retain.Use{}, l.Damaged(err)
+		}
+	}
+	op, err := p.op(v)
+	if err != nil {
+		return retain.Use{}, err
+	}
+	if !bytes.Equal(op.Key, key) {
+		return retain.Use{}, fmt.Errorf("%w: op %d of record %d is not the one that the index names", base.ErrDamaged, v.Op, v.Seq)
+	}
+	return retain.Use{Seq: v.Seq, Op: &op, Class: l.ClassName(p.tx.Class)}, nil
+}
+
+func (p *Predecessors) op(v index.Version) (record.Op, error) {
+	if p.seq != v.Seq {
+		_, tx, err := p.view.Transaction(v.Seq)
+		if err != nil {
+			return record.Op{}, err
+		}
+		p.seq, p.tx = v.Seq, tx
+	}
+	if int(v.Op) < len(p.tx.Ops) {
+		return p.tx.Ops[v.Op], nil
+	}
+	l := p.view.ledger
+	places, lines := l.locateOps(v.Seq)
+	if places == nil {
+		var err error
+		if lines, err = p.view.OpLines(v.Seq); err != nil {
+			return record.Op{}, err
+		}
+	}
+	return record.ParseOp(l.lineAt(places, lines, int(v.Op)))
+}

@@ -1,0 +1,177 @@
+package vault
+
+// Every way of writing ends here, where each value gets its class and its data subject. The committer then judges the
+// result by the rule that verifiers apply too.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
+	"graven/proof/custody"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// filing is how a value is stored. It is the zero value for one that the vault leaves as it is.
+type filing struct {
+	class, subject string
+	bound          bool // a binding has decided it
+}
+
+// filings returns the filing of each op. With an error, they are still what the ops ask for.
+func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err error) {
+	list = make([]filing, len(tx.ops))
+	for i := range tx.ops {
+		op, asked := &tx.ops[i], cmp.Or(tx.contents[i].secret, &secret{})
+		f := filing{class: cmp.Or(asked.class, v.ledger.ClassName(tx.Class)), subject: cmp.Or(asked.subject, tx.DataSubject)}
+		switch b := classes.BindingOf(op); {
+		case b != nil && retain.IsUsers(op):
+			var refusal error
+			if list[i], refusal = v.bound(classes, b, op.Key, f); refusal != nil && err == nil {
+				err = &base.OpError{Op: i, Err: refusal}
+			}
+		case b != nil && op.Kind == record.OpDelete && op.Space == record.SpaceUser: // for its reason
+			list[i] = filing{b.Class, cmp.Or(b.SubjectIn(op.Key), f.subject), true}
+		case retain.IsUsers(op) || op.HasValue() && tx.contents[i].mustEncrypt():
+			list[i], list[i].bound = f, b != nil
+		}
+	}
+	if classes.EverBound() && v.ledger.ClassName(tx.Class) == v.ledger.Genesis.Class {
+		fileCompanions(classes, tx, list)
+	}
+	return list, err
+}
+
+// bound applies a binding to what a writer has asked for. key is empty for an appended value.
+func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, asked filing) (filing, error) {
+	inKey := b.SubjectIn(key)
+	f := filing{b.Class, cmp.Or(asked.subject, inKey), true}
+	switch err := classes.Admits(b, asked.class, v.ledger.Genesis.Class); {
+	case err != nil:
+		return f, refusedByRule(err)
+	case b.SubjectSegment != 0 && len(key) > 0 && inKey == "":
+		return f, fmt.Errorf("%w: %v, but key %s has no such segment", base.ErrDenied, b, base.KeyText(key))
+	case inKey != "" && !ledger.SameSubject(inKey, f.subject):
+		return f, fmt.Errorf("%w: %v, so key %s cannot have another data subject; name none", base.ErrDenied, b, base.KeyText(key))
+	case b.NeedsSubject() && f.subject == "":
+		return f, fmt.Errorf("%w: %v, but the write names none", base.ErrDenied, b)
+	}
+	return f, nil
+}
+
+// fileCompanions gives a custody record the filing of its key, and a reason that of the bound values which it explains.
+// A reason that concerns several data subjects belongs to none.
+func fileCompanions(classes retain.Classes, tx *Tx, list []filing) {
+	if !slices.ContainsFunc(tx.ops, func(op record.Op) bool { return op.Kind == record.OpAppend && retain.KindOf(&op).IsCompanion() }) {
+		return
+	}
+	byType := map[string]filing{}
+	for i, f := range list {
+		if !f.bound {
+			continue
+		}
+		byType[custody.RecordType(tx.ops[i].Key)] = f
+		switch first, found := byType[record.TypeReason]; {
+		case !found || classes.Encrypts(f.class) && !classes.Encrypts(first.class):
+			byType[record.TypeReason] = f
+		case classes.Encrypts(f.class) && f.subject != first.subject:
+			byType[record.TypeReason] = filing{first.class, "", true}
+		}
+	}
+	for i := range tx.ops {
+		if op := &tx.ops[i]; op.Kind == record.OpAppend && retain.KindOf(op).IsCompanion() {
+			f, found := byType[op.Type]
+			if b := classes.KeyBinding(nil); !found && b != nil {
+				f = filing{b.Class, list[i].subject, true}
+			}
+			if class := classes.Get(f.class); class != nil && !class.Closed && (class.Encrypt || !classes.Encrypts(list[i].class)) {
+				list[i] = f
+			}
+		}
+	}
+}
+
+// boundClass returns the class that the transaction itself can get, or "". Its values then share blocks only with their
+// own class, so that disposal can free them.
+func boundClass(classes retain.Classes, tx *Tx, list []filing) (class string) {
+	if tx.Class != "" || tx.FixedClass || tx.retention || !classes.EverBound() {
+		return ""
+	}
+	for i, f := range list {
+		switch op, staged := &tx.ops[i], tx.contents[i].upload; {
+		case !op.HasValue():
+		case !f.bound || !retain.IsUsers(op) || class != "" && class != f.class:
+			return ""
+		case staged != nil && staged.Class != f.class && classes.Encrypts(f.class):
+			return "" // it has a block of its own, which shredding frees in any class
+		default:
+			class = f.class
+		}
+	}
+	return class
+}
+
+// CheckFiling refuses the class or the data subject of a transaction if its commit would, and reports whether a value is
+// encrypted. It reads only the keys of the ops, so it can be called before a value is staged. Without a value of a user,
+// it allows what some key may allow.
+func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
+	facts, err := v.View().Retention()
+	if err != nil {
+		return false, err
+	}
+	name := v.ledger.ClassName(tx.Class)
+	list, refusal := v.filings(facts.Classes, tx)
+	err = cmp.Or(v.knowsClass(name), refusal)
+	if !slices.ContainsFunc(tx.ops, func(op record.Op) bool { return retain.IsUsers(&op) }) {
+		list = []filing{{class: name, subject: tx.DataSubject}}
+		if name == v.ledger.Genesis.Class && facts.BindsEncryption() {
+			list[0].subject = ""
+		}
+	}
+	for _, f := range list {
+		if encrypted = encrypted || facts.Encrypts(f.class); err == nil && f.subject != "" && !facts.Encrypts(f.class) {
+			return false, errNotEncrypted(f.class)
+		}
+	}
+	if class := facts.Get(name); err == nil && class != nil && class.Closed {
+		err = fmt.Errorf("%w: class %q is closed, and takes no more values", base.ErrDenied, name)
+	}
+	if err != nil && tx.ID != "" {
+		if _, retry, err := v.Used(tx.Actor, tx.ID); retry || err != nil { // the rules may have allowed the first attempt
+			return encrypted, err
+		}
+	}
+	return encrypted, err
+}
+
+func (v *Vault) knowsClass(name string) error {
+	if allowed := v.View().Policy().Classes; name != v.ledger.Genesis.Class && !slices.Contains(allowed, name) {
+		return fmt.Errorf("%w: class %.70q: the vault policy allows only %q", base.ErrInvalid, name, allowed)
+	}
+	return nil
+}
+
+func errNotEncrypted(class string) error {
+	return fmt.Errorf("%w: class %q is not encrypted, so its values cannot have a data subject; name a class that encrypts", base.ErrInvalid, class)
+}
+
+// withoutBoundValues returns a transaction whose limits can be checked before it is filed. A bound value may be staged
+// for another class than the transaction has so far, so an empty one takes its place.
+func (v *Vault) withoutBoundValues(tx *Tx) *Tx {
+	facts, err := v.View().Retention()
+	if tx == nil || err != nil || !facts.EverBound() {
+		return tx
+	}
+	checked := *tx
+	checked.contents = slices.Clone(tx.contents)
+	for i := range tx.ops {
+		if tx.contents[i].vault == v && facts.BindingOf(&tx.ops[i]) != nil {
+			checked.contents[i] = Bytes(nil)
+		}
+	}
+	return &checked
+}

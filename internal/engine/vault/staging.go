@@ -1,0 +1,124 @@
+package vault
+
+// A large value reaches the disk before its transaction exists. If a binding may yet demand its encryption, it is staged
+// as provisional ciphertext. The commit then keeps that, or stages the value again in clear text.
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+
+	"graven/internal/engine/base"
+	"graven/internal/storage/block"
+	"graven/record"
+	"graven/record/encryption"
+)
+
+// StageKey is [Vault.StageFor] for the value of a known key, or for an appended one if key is empty. That saves a second
+// pass over a large value in a vault with bindings.
+func (v *Vault) StageKey(ctx context.Context, r io.Reader, class string, key []byte) (Content, error) {
+	return v.stageAny(ctx, r, v.ledger.ClassName(class), key, true)
+}
+
+// stageAny keeps a small value in memory, and writes a large one to a chunk block. key counts only if it is known.
+func (v *Vault) stageAny(ctx context.Context, r io.Reader, class string, key []byte, known bool) (Content, error) {
+	if err := v.Writable(); err != nil {
+		return Content{}, err
+	}
+	head, err := io.ReadAll(io.LimitReader(r, int64(v.ledger.Genesis.ValueLimit)+1))
+	if err != nil {
+		return Content{}, err
+	}
+	if uint64(len(head)) <= v.ledger.Genesis.ValueLimit {
+		return Bytes(head), nil
+	}
+	facts, err := v.View().Retention()
+	if err != nil {
+		return Content{}, err
+	}
+	provisional := !known && facts.BindsEncryption()
+	if b := facts.KeyBinding(key); known && b != nil {
+		if err := facts.Admits(b, class, v.ledger.Genesis.Class); err == nil && !facts.Encrypts(b.Class) {
+			class = b.Class
+		}
+		provisional = facts.Encrypts(b.Class)
+	}
+	r = io.MultiReader(bytes.NewReader(head), r)
+	if encrypts := facts.Encrypts(class); encrypts || provisional {
+		return v.stageEncrypted(ctx, r, class, !encrypts)
+	}
+	return v.stageClear(ctx, r, class)
+}
+
+// stageEncrypted gives the value a data key of its own, because its subject is not known yet.
+func (v *Vault) stageEncrypted(ctx context.Context, r io.Reader, class string, provisional bool) (Content, error) {
+	data, err := v.ledger.DataKeys.Fresh(ctx)
+	if err != nil {
+		return Content{}, err
+	}
+	key, err := data.NewValueKey(v.ledger.Host.Rand)
+	if err != nil {
+		return Content{}, err
+	}
+	sum, chunks := sha256.New(), block.NewLister(v.ledger.Genesis.ChunkSize)
+	if provisional {
+		r = io.TeeReader(r, chunks)
+	}
+	c, err := v.stage(ctx, key.Encrypter(io.TeeReader(r, sum)), class)
+	if err != nil {
+		return Content{}, err
+	}
+	c.secret = &secret{key: &key.KeyID, valueKey: &key, plainID: record.ID(sum.Sum(nil)), plainSize: c.size - encryption.Overhead}
+	if provisional {
+		c.secret.plainChunks = new(chunks.Finish(c.secret.plainID))
+	}
+	return c, nil
+}
+
+func (v *Vault) stageClear(ctx context.Context, r io.Reader, class string) (Content, error) {
+	head, err := io.ReadAll(io.LimitReader(r, encryption.Overhead))
+	if err == nil {
+		err = v.refuseCiphertext(head)
+	}
+	if err != nil {
+		return Content{}, err
+	}
+	return v.stage(ctx, io.MultiReader(bytes.NewReader(head), r), class)
+}
+
+func (v *Vault) stage(ctx context.Context, r io.Reader, class string) (Content, error) {
+	up, err := v.upload(ctx, r, class)
+	if err != nil {
+		return Content{}, err
+	}
+	return Content{id: up.Whole, size: up.Size, upload: up, vault: v, use: &block.Use{}}, nil
+}
+
+// restage copies a staged value to a chunk block of a class. With decrypt, the copy is in clear text.
+func (v *Vault) restage(ctx context.Context, c Content, class string, decrypt bool) (again Content, err error) {
+	if c.vault != v || !c.use.Take() {
+		return again, fmt.Errorf("%w: the value was discarded, or staged in another vault", base.ErrInvalid)
+	}
+	defer contents{c}.release(false)
+	err = v.ledger.Blocks.ReadUpload(*c.upload, func(r io.Reader) (err error) {
+		if !decrypt {
+			again, err = v.stage(ctx, r, class)
+			again.secret = c.secret
+		} else if r, err = c.secret.valueKey.Decrypter(r); err == nil {
+			again, err = v.stageClear(ctx, r, class)
+		}
+		return err
+	})
+	return again, err
+}
+
+// refuseCiphertext keeps the vault's own ciphertext from being stored as a plain value, which a read would decrypt.
+func (v *Vault) refuseCiphertext(value []byte) error {
+	id, is, err := v.View().IsEncrypted(value)
+	if err == nil && is {
+		err = fmt.Errorf("%w: the value is ciphertext under this vault's data key %v; store its plaintext, or put it into an encrypted class", base.ErrInvalid, id)
+	}
+	return err
+}

@@ -1,0 +1,92 @@
+package vault
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
+	"graven/record"
+)
+
+// maxWarnings bounds those of one receipt, so that they fit into the header of a response.
+const maxWarnings = 5
+
+// warnings says which values of a committed transaction have less protection than the previous version of their key, or
+// than the default class gives. A bound value has what an administrator chose, and gets none.
+func (e *encrypter) warnings(seq uint64) (list []string) {
+	if e.classes.IsZero() {
+		return nil
+	}
+	before := e.vault.View().Predecessors(seq)
+	for i := range e.tx.ops {
+		op, f := &e.tx.ops[i], e.filings[i]
+		if !op.HasValue() || f.bound {
+			continue
+		}
+		var text string
+		switch retain.KindOf(op) {
+		case retain.KeyVersion:
+			text = cmp.Or(e.belowPrevious(op.Key, f, before), e.belowDefault(f.class))
+		case retain.Appended:
+			text = e.belowDefault(f.class)
+		case retain.Row:
+			text = e.rowWarning(op, f)
+		}
+		switch {
+		case text == "" || slices.Contains(list, text):
+		case len(list) == maxWarnings:
+			return append(list, `more values of this write have less protection than before; "graven retention coverage" lists what is unprotected`)
+		default:
+			list = append(list, text)
+		}
+	}
+	return list
+}
+
+func (e *encrypter) belowDefault(class string) string {
+	if how := e.classes.Weaker(class, e.vault.ledger.Genesis.Class); how != "" {
+		return "the write has less protection than the default class gives: " + how
+	}
+	return ""
+}
+
+func (e *encrypter) rowWarning(op *record.Op, f filing) string {
+	_, isRow := retain.TableOf(op)
+	switch {
+	case !isRow || e.classes.BindingOf(op) != nil:
+	case op.Enc != "":
+		return e.belowDefault(f.class)
+	case e.classes.Encrypts(e.vault.ledger.Genesis.Class):
+		return `the rows are not encrypted and can never be erased, because an encrypted default class does not cover tables; ` +
+			`bind a class to the table with "graven retention bind CLASS --table TABLE"`
+	}
+	return ""
+}
+
+func (e *encrypter) belowPrevious(key []byte, f filing, before *ledger.Predecessors) string {
+	u, err := before.Of(key)
+	var was retain.DataKey
+	if err == nil && u.Op != nil {
+		was, err = e.classes.FilingOf(e.vault.View().Facts(), u)
+	}
+	if err != nil {
+		return fmt.Sprintf("the protection of key %.80s cannot be compared with that of its previous version: %v", base.KeyText(key), err)
+	}
+	how := e.classes.KeepsLess(f.class, was.Class)
+	switch pseudonym, _ := e.pseudonym(f.subject); { // it was computed for the commit
+	case was.Pseudonym != "" && !e.classes.Encrypts(f.class):
+		how = e.classes.Weaker(f.class, was.Class)
+	case was.Pseudonym == "" || was.Pseudonym == retain.NoSubject || was.Pseudonym == pseudonym:
+	case f.subject == "":
+		how = "it has no data subject, so erasing that person leaves it readable"
+	default:
+		how = "it has another data subject, so erasing the earlier one leaves it readable"
+	}
+	if how == "" {
+		return ""
+	}
+	return fmt.Sprintf("key %.80s has less protection than its previous version: %s", base.KeyText(key), how)
+}

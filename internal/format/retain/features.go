@@ -1,0 +1,56 @@
+package retain
+
+import (
+	"slices"
+	"strings"
+
+	"graven/record"
+	"graven/record/retention"
+)
+
+// The features of a policy that put the rule into force. Each extends those before it. A program that does not know one
+// opens the vault read-only.
+const (
+	// Feature has classes, holds, encryption and erasure.
+	Feature = "retention/1"
+	// LocksFeature adds locks, scopes of single versions, and the encrypted metadata of objects.
+	LocksFeature = "locks/1"
+	// ProtectionFeature adds bindings, and scopes of tables and dates.
+	ProtectionFeature = "protection/1"
+)
+
+// FeaturesUpTo returns a feature after those that it extends. It is empty unless the feature is one of this package.
+func FeaturesUpTo(feature string) []string {
+	all := []string{Feature, LocksFeature, ProtectionFeature}
+	return all[:slices.Index(all, feature)+1]
+}
+
+// FeatureFor returns the feature that a transaction needs in a vault with retention.
+func FeatureFor(ops []record.Op) string {
+	feature := Feature
+	for i := range ops {
+		op := &ops[i]
+		if op.IsObjectMeta() && op.Enc != "" {
+			feature = LocksFeature
+		}
+		if !IsFact(op) {
+			continue
+		}
+		switch key := string(op.Key); {
+		case strings.HasPrefix(key, BindPrefix), strings.HasPrefix(key, TablePrefix), hasScope(key, retention.OfTable), hasScope(key, retention.OfDates):
+			return ProtectionFeature
+		case hasScope(key, retention.OfVersion):
+			feature = LocksFeature
+		}
+	}
+	return feature
+}
+
+// hasScope reports whether the key of a fact ends with a scope of some kind.
+func hasScope(key string, of retention.ScopeKind) bool {
+	kind, scope, _ := strings.Cut(strings.TrimPrefix(key, Prefix), "/")
+	if kind == "hold" {
+		_, scope, _ = strings.Cut(scope, "/")
+	}
+	return kind != "release" && strings.HasPrefix(scope, string(of)+":")
+}
