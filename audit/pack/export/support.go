@@ -83,7 +83,7 @@ func (m *markers) DefaultClass() string { return m.log.defaultClass }
 // Marker finds the newest version of a marker before the record. It is close by, so the next entries share it.
 func (m *markers) Marker(id encryption.KeyID) (retain.DataKey, error) {
 	if last := len(m.used) - 1; last >= 0 && m.used[last].ID == id {
-		return m.used[last].Binding, nil
+		return m.used[last].DataKey, nil
 	}
 	view, err := m.log.view.At(m.seq)
 	if err != nil {
