@@ -10,6 +10,8 @@ import (
 	"sort"
 	"time"
 
+	"connectrpc.com/connect"
+
 	"graven/internal/service/signedwire"
 	"graven/proof"
 	"graven/record"
@@ -21,11 +23,15 @@ import (
 type Tx struct {
 	// ID is the idempotency id. Empty: the client makes one.
 	ID string
-	// Class is the retention class of the values; empty means the vault's default. Stage values with [Client.StageFor].
+	// Class is the retention class of the values; empty means that of each value's binding, or else the vault's default.
+	// Stage values with [Client.StageFor].
 	Class string
 	// DataSubject names the person whom the values are about, so that [Retention.Shred] can erase them. The class must
 	// be encrypted. The ledger has only a pseudonym, so a receipt proves that the values are encrypted, but not for whom.
 	DataSubject string
+	// Reason says why the transaction is written, and may be empty. It becomes the last op, so it is verified and signed
+	// with the others; see [record.TypeReason].
+	Reason string
 
 	ops      []record.Op
 	contents []Content // of each op
@@ -130,6 +136,9 @@ type Receipt struct {
 	Replayed bool
 	// Proof is the file that shows it to others.
 	Proof []byte
+	// Warnings name values that have less protection than the previous version of their key, or than the default class
+	// gives. They are the server's claim, and are not verified.
+	Warnings []string
 }
 
 // Commit commits a transaction, and returns when it is proven that it is in the log. What may
@@ -153,6 +162,10 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	if t.ID == "" {
 		t.ID = rand.Text()
 	}
+	t, err := t.withReason()
+	if err != nil {
+		return nil, err
+	}
 	known := c.memory.newest().Size
 	expecting := signedwire.Expect(ctx, signedwire.Expected{ID: &t.ID, Class: t.Class, Accepts: t.isDraft})
 	a, err := c.sendCommit(expecting, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known, Class: t.Class, DataSubject: t.DataSubject})
@@ -167,6 +180,19 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 		_ = c.Discard(ctx, v) // the transaction has it; what the server does not hear it finds out in an hour
 	}
 	return r, nil
+}
+
+// withReason returns the transaction with its reason as the last op. It leaves t unchanged, for another attempt.
+func (t *Tx) withReason() (*Tx, error) {
+	if t.Reason == "" || t.Len() == 0 {
+		return t, nil
+	}
+	if err := record.CheckReason(t.Reason); err != nil {
+		return nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	full := *t
+	full.ops, full.contents, full.sent = slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.sent)
+	return full.Append(Bytes([]byte(t.Reason)), record.TypeReason), nil
 }
 
 // receipt verifies that the log has the transaction, as it was asked for.
@@ -193,7 +219,7 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	if err := t.sameOps(&claim, tx, ops); err != nil {
 		return nil, err
 	}
-	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed, Proof: []byte(a.Proof)}
+	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed, Proof: []byte(a.Proof), Warnings: a.Warnings}
 	if !a.Replayed {
 		return out, nil
 	}

@@ -81,6 +81,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	defer l.s.charge(d.who, -ops)
 	by := d.author(ctx)
 	b := &builder{s: l.s, desk: d, vault: v, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
+	b.tx.FixedClass = r.Prove || by.Sign != nil
 	receipt, err := b.commit(ctx, r)
 	if errors.Is(err, uploads.ErrEnded) {
 		err = b.happened(err)
@@ -100,7 +101,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	}
 	out := &ledgerpb.CommitResponse{
 		Seq: receipt.Seq, Size: receipt.Size, Root: receipt.Root.String(), Time: timestamppb.New(receipt.Time),
-		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed,
+		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed, Warnings: receipt.Warnings,
 	}
 	if r.Prove {
 		out.Encrypted, err = l.s.encryptedOps(ctx, v, receipt.Seq)
@@ -135,7 +136,7 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 		if ranges > maxRanges {
 			return nil, fmt.Errorf("ops[%d]: %w", i, &graven.LimitError{Field: "requireUnchanged", Value: uint64(ranges), Limit: maxRanges})
 		}
-		if err := b.add(ctx, op); err != nil {
+		if err := b.add(ctx, op, i == len(ops)-1 && slices.ContainsFunc(ops[:i], writes)); err != nil {
 			return nil, fmt.Errorf("ops[%d]: %w", i, err)
 		}
 	}
@@ -236,8 +237,8 @@ func (b *builder) target(a action, text string, raw []byte, c *ledgerpb.Conditio
 	return v, key, cond, err
 }
 
-// add adds an op to the transaction.
-func (b *builder) add(ctx context.Context, op *ledgerpb.Op) error {
+// add adds an op to the transaction. concludes is set for the last op, if another one writes.
+func (b *builder) add(ctx context.Context, op *ledgerpb.Op, concludes bool) error {
 	tx := b.tx
 	switch op := op.GetOp().(type) {
 	case *ledgerpb.Op_Put:
@@ -257,7 +258,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op) error {
 		}
 		tx.Delete(key, graven.DeleteOptions{If: cond, AllowAbsent: op.Delete.AllowAbsent})
 	case *ledgerpb.Op_Append:
-		v, err := b.desk.May(write, nil)
+		v, err := b.mayAppend(op.Append, concludes)
 		if err != nil {
 			return err
 		}

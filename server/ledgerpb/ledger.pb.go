@@ -275,7 +275,7 @@ type CommitRequest struct {
 	// Answer with a proof that the record is in the log.
 	Prove     bool   `protobuf:"varint,4,opt,name=prove,proto3" json:"prove,omitempty"`
 	KnownSize uint64 `protobuf:"varint,5,opt,name=known_size,json=knownSize,proto3" json:"known_size,omitempty"`
-	Class     string `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"` // retention class of the values; empty: the vault's default
+	Class     string `protobuf:"bytes,6,opt,name=class,proto3" json:"class,omitempty"` // retention class of the values; empty: that of each value's binding, or else the vault's default
 	// The person whom the values are about, so that Shred can erase them. The class must be encrypted.
 	DataSubject   string `protobuf:"bytes,7,opt,name=data_subject,json=dataSubject,proto3" json:"data_subject,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -794,7 +794,8 @@ func (x *Delete) GetAllowAbsent() bool {
 	return false
 }
 
-// Append records a value without a key.
+// Append records a value without a key. As the last op, with the type text/vnd.graven.reason, it says
+// why the others are written: in up to 4,096 bytes of UTF-8, and with no right beyond theirs.
 type Append struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Value:
@@ -1247,7 +1248,10 @@ type CommitResponse struct {
 	Consistency string                 `protobuf:"bytes,8,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// With a proof: how each encrypted value was stored, so that its plaintext can be checked
 	// against the record.
-	Encrypted     []*EncryptedOp `protobuf:"bytes,9,rep,name=encrypted,proto3" json:"encrypted,omitempty"`
+	Encrypted []*EncryptedOp `protobuf:"bytes,9,rep,name=encrypted,proto3" json:"encrypted,omitempty"`
+	// Values without a binding that have less protection than the previous version of their key, or
+	// than the default class gives. The transaction is committed all the same.
+	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1341,6 +1345,13 @@ func (x *CommitResponse) GetConsistency() string {
 func (x *CommitResponse) GetEncrypted() []*EncryptedOp {
 	if x != nil {
 		return x.Encrypted
+	}
+	return nil
+}
+
+func (x *CommitResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -6760,7 +6771,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x0e\n" +
 	"\x02op\x18\x04 \x01(\rR\x02op\x12\x0e\n" +
 	"\x02id\x18\x05 \x01(\tR\x02id\x12\x10\n" +
-	"\x03seq\x18\x06 \x01(\x04R\x03seq\"\xa4\x02\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seq\"\xc0\x02\n" +
 	"\x0eCommitResponse\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -6772,7 +6783,9 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\breplayed\x18\x06 \x01(\bR\breplayed\x12\x14\n" +
 	"\x05proof\x18\a \x01(\tR\x05proof\x12 \n" +
 	"\vconsistency\x18\b \x01(\tR\vconsistency\x124\n" +
-	"\tencrypted\x18\t \x03(\v2\x16.graven.v1.EncryptedOpR\tencrypted\"h\n" +
+	"\tencrypted\x18\t \x03(\v2\x16.graven.v1.EncryptedOpR\tencrypted\x12\x1a\n" +
+	"\bwarnings\x18\n" +
+	" \x03(\tR\bwarnings\"h\n" +
 	"\vEncryptedOp\x12\x0e\n" +
 	"\x02op\x18\x01 \x01(\rR\x02op\x12\x1b\n" +
 	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\x12\x14\n" +
