@@ -183,7 +183,7 @@ func (p *pass) raise(part *part, group string) error {
 	case !want.Lock.Hold || have.Hold:
 	case actual.Hold && slices.Contains(p.pending, part.Object):
 	case actual.Hold && want.Lock.Until.Before(have.Until):
-		err = fmt.Errorf("%w: %s keeps its longer lock in governance mode until someone else's legal hold on it is released", graven.ErrDenied, o.Key)
+		err = fmt.Errorf("%w: %s keeps its longer lock in governance mode until you release its legal hold, which someone else or an interrupted backup has placed", graven.ErrDenied, o.Key)
 	case actual.Hold:
 		want.Lock.Hold = false // that hold is not the archive's to release
 	default:

@@ -1,8 +1,10 @@
 package archive_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"testing"
 	"time"
 
@@ -219,4 +221,48 @@ func TestTheOwnersHoldStandsInForNothing(t *testing.T) {
 	f.expectLock("without the owner's hold, the block", f.lockOf("scan"), block.Lock)
 	f.backup()
 	f.expectLock("after the next backup, the block", f.lockOf("scan"), archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(2 * day), Hold: true})
+}
+
+// noHolds is a bucket for credentials without s3:PutObjectLegalHold.
+type noHolds struct{ archive.Bucket }
+
+func (b noHolds) Hold(context.Context, archive.Object, bool) error { return graven.ErrDenied }
+
+func (b noHolds) Put(ctx context.Context, key string, body io.Reader, o archive.PutOptions) (archive.Object, error) {
+	if o.Lock.Hold {
+		return archive.Object{}, graven.ErrDenied
+	}
+	return b.Bucket.Put(ctx, key, body, o)
+}
+
+func TestWithoutTheRightToHoldTheDataIsArchived(t *testing.T) {
+	f := newFixture(t)
+	f.bucket.Settings = archive.Locking{Mode: retention.Governance, Years: 10}
+	f.Class("main", "2d", retention.Compliance, false)
+	f.put("scan", "", 9000)
+	limited := archive.New(noHolds{f.bucket}, place, archive.Options{Now: f.Clock.Now})
+	vaults, err := limited.Begin(ctx, []string{"main"}, map[string]string{"main": f.Vault.ID().String()})
+	f.Must(err)
+	if _, err := vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{}); !errors.Is(err, archive.ErrNotLocked) {
+		t.Fatalf("without the right: %v", err)
+	}
+	f.mustRestore(f.bucket)
+	f.expectLock("without the right, the block", f.lockOf("scan"), f.bucket.Settings.Default(f.Clock.Now()))
+	f.backup()
+	f.expectLock("with it, the block", f.lockOf("scan"), archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().Add(2 * day), Hold: true})
+}
+
+func TestBoundValuesAreLockedByTheirClass(t *testing.T) {
+	f := newFixture(t)
+	f.Class("trades", "1y", retention.Compliance, false)
+	f.put("t/before", "", 9000)
+	f.changed(f.Vault.Retention().Bind(ctx, retention.Binding{Class: "trades", Scope: retention.Scope{Kind: retention.OfPrefix, Value: "t/"}}, by))
+	f.backup()
+	f.put("t/refiled", "", 9000)
+	f.put("t/in the default class", "main", 9000)
+	f.backup()
+	f.expectLock("a value from before the binding", f.lockOf("t/before"), archive.Lock{})
+	for _, key := range []string{"t/refiled", "t/in the default class"} {
+		f.expectLock(key, f.lockOf(key), archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().AddDate(1, 0, 0)})
+	}
 }

@@ -14,6 +14,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/internal/format/backupwire"
@@ -283,16 +284,35 @@ func (p *pass) takeText(name, text string) error {
 	return nil
 }
 
+// errHoldRefused means that an upload with a legal hold was denied. The backup begins again, and uploads without holds.
+var errHoldRefused = errors.New("the upload has a legal hold, which requires s3:PutObjectLegalHold")
+
+// uploaded returns an object with the lock that its upload sets. given is the bucket's default.
+func (p *pass) uploaded(key, group string, given Lock) part {
+	o := p.wanted(part{Object: Object{Key: key}, Lock: given}, group)
+	if !p.withoutHolds || !o.Lock.Hold {
+		return o
+	}
+	_ = p.refused(fmt.Errorf("%w: %s: %w", graven.ErrDenied, key, errHoldRefused))
+	if o.Lock.Hold, o.Floor = false, (time.Time{}); o.Lock.Until.Before(given.Until) {
+		o.Lock = given // nothing would stand in for it
+	}
+	return o
+}
+
 // put uploads an object with the lock of a group.
 func (p *pass) put(key, group string, body io.Reader, size int64, ifNew bool) (part, error) {
 	sum, given := sha256.New(), p.settings.Default(p.now())
-	stored := p.wanted(part{Object: Object{Key: key}, Size: size, Lock: given}, group)
+	stored := p.uploaded(key, group, given)
 	o := PutOptions{Size: size, IfNew: ifNew}
 	if stored.Lock != given { // otherwise the bucket applies its default itself
 		stored.Lock.Until = wholeSecond(stored.Lock.Until)
 		o.Lock = stored.Lock
 	}
 	put, err := p.bucket.Put(p.ctx, p.dir.prefix+key, io.TeeReader(body, sum), o)
-	stored.Version, stored.SHA256 = put.Version, hex.EncodeToString(sum.Sum(nil))
+	if o.Lock.Hold && errors.Is(err, graven.ErrDenied) {
+		err = fmt.Errorf("%w: %w", errHoldRefused, err)
+	}
+	stored.Size, stored.Version, stored.SHA256 = size, put.Version, hex.EncodeToString(sum.Sum(nil))
 	return stored, err
 }

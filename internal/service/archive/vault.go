@@ -59,9 +59,12 @@ func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.B
 		return p.report, fmt.Errorf("%w: signing keys are never uploaded", graven.ErrInvalid)
 	}
 	err := p.run(from)
-	if errors.Is(err, errTaken) {
+	for errors.Is(err, errTaken) && !p.overwrite || errors.Is(err, errHoldRefused) && !p.withoutHolds {
 		v.audited = time.Time{}
-		p = &pass{Vault: v, ctx: ctx, options: o, continuous: continuous, overwrite: true, report: &graven.BackupReport{Vault: v.name}}
+		p = &pass{
+			Vault: v, ctx: ctx, options: o, continuous: continuous, report: &graven.BackupReport{Vault: v.name},
+			overwrite: p.overwrite || errors.Is(err, errTaken), withoutHolds: p.withoutHolds || errors.Is(err, errHoldRefused),
+		}
 		err = p.run(from)
 	}
 	if err != nil && !errors.Is(err, ErrNotLocked) {
@@ -87,11 +90,12 @@ func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, l
 // pass is one backup of a vault.
 type pass struct {
 	*Vault
-	ctx        context.Context
-	options    graven.BackupOptions
-	continuous bool
-	overwrite  bool // uploads have no condition
-	report     *graven.BackupReport
+	ctx          context.Context
+	options      graven.BackupOptions
+	continuous   bool
+	overwrite    bool // uploads have no condition
+	withoutHolds bool // uploads have no legal hold
+	report       *graven.BackupReport
 
 	listing []Listed          // of the vault's folder; nil unless this pass has audited it
 	lacks   map[string]bool   // files of the last backup that are missing or damaged
@@ -173,7 +177,7 @@ func (p *pass) commit() error {
 		p.next.Generation++
 		p.next.Release, owed = p.releasable()
 	}
-	p.next.Floor = p.wanted(part{Object: Object{Key: p.next.key()}, Lock: p.settings.Default(p.now())}, "").Floor
+	p.next.Floor = p.uploaded(p.next.key(), "", p.settings.Default(p.now())).Floor
 	text, err := p.next.text()
 	if err == nil {
 		err = p.announceReleases()
