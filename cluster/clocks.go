@@ -28,13 +28,15 @@ const comparisonLasts = 10 * time.Second
 type peerClock struct {
 	Now     time.Time `json:"now"`
 	Vouched time.Time `json:"vouched,omitzero"` // the time by its anchor, if its clock is steady
+	// Protection says that it knows [graven.FeatureProtection], which release 0.2.0 does not.
+	Protection bool `json:"protection,omitempty"`
 
 	node groups.NodeID
 }
 
 func serveClock(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
 	now := engine(v).Clock()
-	c := peerClock{Now: now.Now}
+	c := peerClock{Now: now.Now, Protection: true}
 	if now.Steady() {
 		c.Vouched = now.Expected
 	}
@@ -63,10 +65,11 @@ func (e *elder) followClock(v *graven.Vault) error {
 
 // comparison is this node's clock, and those of the other voters that answered.
 type comparison struct {
-	own    time.Time
-	peers  []peerClock
-	voters int
-	old    []groups.NodeID // run a release without retention
+	own     time.Time
+	peers   []peerClock
+	voters  int
+	old     []groups.NodeID // run a release without retention
+	unbound []groups.NodeID // run release 0.2.0, which has retention but no bindings
 }
 
 func (r *replica) compareClocks(own time.Time) (*comparison, error) {
@@ -85,6 +88,9 @@ func (r *replica) compareClocks(own time.Time) (*comparison, error) {
 	asked.Wait()
 	c := &comparison{own: own, voters: len(members.Voters)}
 	for i, peer := range all {
+		if errs[i] == nil && clocks[i].node != 0 && !clocks[i].Protection {
+			c.unbound = append(c.unbound, peer)
+		}
 		if errors.Is(errs[i], errOldRelease) {
 			c.old = append(c.old, peer)
 		} else if errs[i] == nil && clocks[i].node != 0 && slices.Contains(members.Voters, peer) {

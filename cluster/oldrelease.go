@@ -24,15 +24,18 @@ func commitRoute(tx []byte) string {
 }
 
 // Upgraded implements [graven/internal/engine/clockwatch.Peers]. A node of release 0.1.0 does not answer with its clock.
-func (r *replica) Upgraded() error {
+func (r *replica) Upgraded(features ...string) error {
 	c, err := r.compareClocks(time.Time{})
+	if err == nil && slices.Contains(features, graven.FeatureProtection) {
+		c.old = append(c.old, c.unbound...)
+	}
 	if err == nil && len(c.old) > 0 {
 		return r.shard.node.needsUpgrade(c.old...)
 	}
 	return err
 }
 
-// needsUpgrade returns the refusal of a new feature while nodes run release 0.1.0.
+// needsUpgrade returns the refusal of a new feature while nodes run an earlier release.
 func (n *Node) needsUpgrade(ids ...groups.NodeID) error {
 	p, _, _ := n.directory.snapshot()
 	var names []string

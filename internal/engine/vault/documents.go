@@ -71,8 +71,12 @@ func (rep *replication) enactAsLeader(ctx context.Context, p *proof.Proposal) (*
 		return nil, err
 	}
 	had := rep.ledger.View().Policy().Features
-	if r.authority != nil || r.policy != nil && slices.ContainsFunc(r.policy.Features, func(f string) bool { return !slices.Contains(had, f) }) {
-		if err := rep.vault.ClockWatch().PeersUpgraded(); err != nil {
+	var features []string
+	if r.policy != nil {
+		features = r.policy.Features
+	}
+	if r.authority != nil || slices.ContainsFunc(features, func(f string) bool { return !slices.Contains(had, f) }) {
+		if err := rep.vault.ClockWatch().PeersUpgraded(features...); err != nil {
 			return nil, err
 		}
 	}

@@ -15,7 +15,7 @@ func (c *committer) extendPolicy(g *group, feature, flag string, classes ...stri
 	if !changed {
 		return nil
 	}
-	if err := c.clock.watch.PeersUpgraded(); err != nil {
+	if err := c.clock.watch.PeersUpgraded(doc.Features...); err != nil {
 		return err
 	}
 	r, err := c.vault.EncodePolicy(doc, now.Number)
