@@ -22,10 +22,10 @@ type vectorTx struct {
 	Class      string
 	Wide, New  bool
 	Ops        []struct {
-		Fact, Key, Enc    string
-		Value             *string
-		N                 uint64
-		Metadata, Custody bool
+		Fact, Key, SQL, Enc string
+		Value               *string
+		N                   uint64
+		Metadata, Custody   bool
 	}
 }
 
@@ -105,6 +105,10 @@ func (m *memoryLog) apply(v vectorTx) (err error) {
 			if o.Custody {
 				op.Kind, op.Type, op.Key = record.OpAppend, custody.RecordType(op.Key), nil
 			}
+			members += fmt.Sprintf(`,"enc":%q`, o.Enc)
+		}
+		if o.SQL != "" {
+			op.Kind, op.Space, op.Key, op.Size, op.Enc = record.OpPut, record.SpaceSQL, []byte(o.SQL), cmp.Or(op.Size, 100), o.Enc
 			members += fmt.Sprintf(`,"enc":%q`, o.Enc)
 		}
 		tx.Ops = append(tx.Ops, op)
