@@ -178,8 +178,12 @@ func TestLoadKilled(t *testing.T) {
 		_, out, _ := s.run(nil, "sql", "-o", "csv", "SELECT count(*) AS a, count(DISTINCT n) AS b FROM t")
 		return out
 	}
+	want := fmt.Sprintf("a,b\r\n%d,%[1]d\r\n", rows)
 	for range 4 {
 		before := count()
+		if before == want {
+			break
+		}
 		cmd := command(t, s.dir, words...)
 		cli.Must(cmd.Start())
 		for tries := 0; tries < 300; tries++ {
@@ -190,7 +194,7 @@ func TestLoadKilled(t *testing.T) {
 		killAndWait(cmd)
 	}
 	s.wantRun("", words, cli.ExitOK)
-	if got, want := count(), fmt.Sprintf("a,b\r\n%d,%[1]d\r\n", rows); got != want {
+	if got := count(); got != want {
 		t.Errorf("got %q, expected %q", got, want)
 	}
 }

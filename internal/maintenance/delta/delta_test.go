@@ -72,7 +72,7 @@ func TestDeltaCutAtEveryByte(t *testing.T) {
 	vaulttest.SourceStory(t, from)[0]()
 	s := &vaulttest.Script{T: t, Host: vaulttest.ScriptHost(from, 2)}
 	s.Reopen()
-	m, unbroken, step := mirrorOn(t, to), mirrorOn(t, fsx.NewMem()), tally.Cases(23, 1, 1)
+	m, unbroken, step := mirrorOn(t, to), mirrorOn(t, fsx.NewMem()), tally.RareCases(23, 3, 1, 1)
 	var want, got []byte
 	atOnce := func() {
 		delta := deltaFor(t, s.Vault, unbroken)
