@@ -18,6 +18,8 @@ type alteration struct {
 	using map[int]string // by column number: the expression over was that gives each row its new value
 	fresh []int          // the numbers of new columns in which each row gets a value of its own
 	typed []int          // the numbers of the columns that have an ALTER TYPE subcommand
+
+	boundEncrypted bool // a binding encrypts the table
 }
 
 // alterPasses is the order in which PostgreSQL runs subcommands, whatever their order in the statement.
@@ -51,7 +53,7 @@ func inPasses(t *tables.Table, written []syntax.Change) (list []syntax.Change) {
 }
 
 // alter changes the definition of a table.
-func (d *definer) alter(st *syntax.Alter) error {
+func (d *definer) alter(st *syntax.Alter) (err error) {
 	old := d.catalog.Tables[st.Table.Name]
 	if old == nil {
 		if !slices.ContainsFunc(st.Changes, func(c syntax.Change) bool { return c.What != "" }) { // OWNER TO has no effect
@@ -69,6 +71,9 @@ func (d *definer) alter(st *syntax.Alter) error {
 		if err := a.change(t, c); err != nil {
 			return err
 		}
+	}
+	if a.boundEncrypted, err = d.applyBinding(old, t); err != nil {
+		return err
 	}
 	if err := errors.Join(d.needed(t, old.Name), a.unboundCheck(t, d.verify(t))); err != nil {
 		return err

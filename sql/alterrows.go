@@ -13,7 +13,7 @@ import (
 
 // rewrites reports whether the statement gives the rows other keys or other stored values.
 func (d *alteration) rewrites(t *tables.Table) bool {
-	return len(d.using) > 0 || len(d.fresh) > 0 || !slices.Equal(d.was.Primary, t.Primary) || reencrypts(d.was, t)
+	return len(d.using) > 0 || len(d.fresh) > 0 || !slices.Equal(d.was.Primary, t.Primary) || reencrypts(d.was, t) || len(d.exposedColumns(t)) > 0
 }
 
 // finish saves the new definition and makes the rows agree with it. It reads them only if they might not.
@@ -26,7 +26,9 @@ func (d *alteration) finish(t *tables.Table) (err error) {
 		}
 	}
 	if rewrite {
-		err = d.rewrite(t)
+		if err = d.rewrite(t); err == nil && d.boundEncrypted && reencrypts(d.was, t) {
+			err = d.reader.Abandon(d.was) // the transaction's earlier rows must not be stored as they were
+		}
 	} else {
 		err = d.keepRows(t)
 	}

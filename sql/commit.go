@@ -40,6 +40,9 @@ func (s *Session) submit(ctx context.Context, r *tables.Reader) error {
 
 // record commits the permanent writes of a reader to the ledger.
 func (s *Session) record(ctx context.Context, r *tables.Reader) error {
+	if err := r.Readmit(); err != nil {
+		return err
+	}
 	if r.WritesVersion2() {
 		// These errors have written nothing, and may come from the additional keys alone.
 		err := s.recordInPlace(ctx, r)

@@ -101,7 +101,10 @@ func (s *Session) definer(ctx context.Context, r *tables.Reader) (d *definer, en
 func (d *definer) save(prefix, name string, doc any) error {
 	if t, is := doc.(*tables.Table); is {
 		t.Public = slices.DeleteFunc(slices.Clone(t.Public), func(n int) bool { return t.ByNumber(n) == nil })
-		if err := cmp.Or(t.Known(), checkEncryption(t)); err != nil {
+		if err := cmp.Or(t.Known(), d.session.db.checkBinding(t), checkEncryption(t)); err != nil {
+			return err
+		}
+		if err := d.reader.Fills(t); err != nil {
 			return err
 		}
 	}
@@ -250,6 +253,9 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 		return err
 	}
 	if err := d.setOptions(t, st.Options); err != nil {
+		return err
+	}
+	if _, err := d.applyBinding(&tables.Table{}, t); err != nil {
 		return err
 	}
 	if err := d.save(tables.TablePrefix, t.Name, t); err != nil {

@@ -165,6 +165,7 @@ func (s *Session) tellClearText(was, t *tables.Table) {
 	if !t.Encrypted() {
 		return
 	}
+	s.tellClearDefaults(was, t)
 	var names []string
 	changed := was == nil || reencrypts(was, t)
 	for _, c := range t.Columns {

@@ -113,6 +113,9 @@ func (d *alteration) rewrite(t *tables.Table) (err error) {
 	if err != nil {
 		return err
 	}
+	for _, c := range d.exposedColumns(t) {
+		c.Missing = nil
+	}
 	var given, sources []int // places in t that are not fresh, and the place of each in was or -1
 	for i, c := range t.Columns {
 		if !slices.Contains(d.fresh, c.Number) {

@@ -267,7 +267,7 @@ func (s *Session) reader(watched bool) (*tables.Reader, error) {
 		watched = false
 	}
 	r := tables.NewReader(w, watched)
-	r.Outlet = outlet{s}
+	r.Outlet, r.Admit = outlet{s}, s.admitRows
 	return r, nil
 }
 

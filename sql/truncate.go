@@ -39,6 +39,9 @@ func (d *definer) truncate(st *syntax.Truncate) error {
 			return err
 		}
 		t = t.Clone()
+		if _, err := d.applyBinding(d.catalog.Tables[t.Name], t); err != nil {
+			return err
+		}
 		if err := d.renumber(t); err != nil {
 			return err
 		}

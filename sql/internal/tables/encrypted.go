@@ -71,6 +71,15 @@ func (t *Table) secretOf(row []any) (*secret, error) {
 	return s, nil
 }
 
+// SubjectOf returns the data subject of a row, or "" if the table has no subject column.
+func (t *Table) SubjectOf(row []any) (string, error) {
+	s, err := t.secretOf(row)
+	if err != nil {
+		return "", err
+	}
+	return s.subject, nil
+}
+
 // PutRow writes a row. Every row must be written this way, because [Reader.Put] does not encrypt.
 func (r *Reader) PutRow(t *Table, key []byte, row []any) (err error) {
 	w := Write{Text: t.EncodeRow(row)}
@@ -78,18 +87,17 @@ func (r *Reader) PutRow(t *Table, key []byte, row []any) (err error) {
 		if w.secret, err = t.secretOf(row); err != nil {
 			return err
 		}
-		if r.encrypted == nil {
-			r.encrypted = map[int64]*Table{}
-		}
-		r.encrypted[t.Number] = t
+	}
+	if err := r.Fills(t); err != nil {
+		return err
 	}
 	return r.put(key, &w)
 }
 
 // secretAgain returns how to encrypt an earlier value of a key that the transaction has written.
 func (r *Reader) secretAgain(key, text []byte) (*secret, error) {
-	t := r.encrypted[numberOf(key)]
-	if t == nil || IndexOf(string(key)) != string(t.RowPrefix(0)) {
+	t := r.Filled[numberOf(key)]
+	if t == nil || !t.Encrypted() || IndexOf(string(key)) != string(t.RowPrefix(0)) {
 		return nil, nil
 	}
 	members, err := t.decodeRow(text)

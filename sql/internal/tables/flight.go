@@ -68,6 +68,9 @@ func (r *Reader) launch(batch []keyed) error {
 	if err := r.land(maxFlights - 1); err != nil || len(batch) == 0 {
 		return err
 	}
+	if r.early.err = r.Readmit(); r.early.err != nil {
+		return r.early.err
+	}
 	out := r.Outlet
 	ctx, cancel := context.WithCancel(context.WithoutCancel(out.Context()))
 	f := &flight{batch: batch, cancel: cancel, done: make(chan struct{})}

@@ -28,7 +28,7 @@ type keyValue struct {
 // nil if they cannot be such a part, and the series must then end.
 func (s *Series) Cut(ctx context.Context, r *Reader, stage Stager) *graven.Tx {
 	keys, ok := s.changed(r)
-	if !ok {
+	if !ok || r.Readmit() != nil {
 		return nil
 	}
 	if s.sent == nil {
