@@ -25,10 +25,13 @@ var _ anchoring.Manager = (*Anchors)(nil)
 // Anchors returns the administration of the vault's anchors.
 func (c *Client) Anchors() *Anchors { return &Anchors{c} }
 
-// call sends a request once, and decodes the answer. body may be nil.
 func (a *Anchors) call(ctx context.Context, method, rest string, body []byte, answer any) error {
-	path := "/anchoring/" + a.c.vault + rest
-	response, err := a.c.line.ask(ctx, method, path, bytes.NewReader(body), int64(len(body)), "Content-Type", "application/json")
+	return a.c.callJSON(ctx, method, "/anchoring/"+a.c.vault+rest, body, answer)
+}
+
+// callJSON sends a request once, and decodes the answer. body may be nil.
+func (c *Client) callJSON(ctx context.Context, method, path string, body []byte, answer any) error {
+	response, err := c.line.ask(ctx, method, path, bytes.NewReader(body), int64(len(body)), "Content-Type", "application/json")
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ import (
 // Retention administers the retention classes, legal holds and erasure of a server's vault. It implements
 // [retention.Manager], which documents the methods. It is safe for concurrent use.
 //
-// It proves the record of each change, the classes, the holds, and the shreds in a report. The rest is unverified:
+// It proves the record of each change, the classes, the bindings, the holds, and the shreds in a report. The rest is unverified:
 // what [Retention.Show] explains, what blocks a shred, the number of holds, the clock and the keyring.
 //
 // A refusal has the code [connect.CodePermissionDenied]. If the rules refuse and not the caller's grant, it also
@@ -45,7 +45,7 @@ func (c *Client) Retention() *Retention {
 	}
 }
 
-// Overview returns the classes. With the role audit it also describes the keyring.
+// Overview returns the classes and their bindings. With the role audit it also describes the keyring.
 func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 	a, err := r.reads.GetRetention(ctx, connect.NewRequest(&ledgerpb.GetRetentionRequest{Vault: r.c.vault}))
 	if err != nil {
@@ -60,6 +60,9 @@ func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 			return nil, err
 		}
 		o.Classes = append(o.Classes, *f.note.Class)
+	}
+	if o.Bindings, err = r.bindings(ctx); err != nil {
+		return nil, err
 	}
 	return o, nil
 }
@@ -94,28 +97,29 @@ func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retentio
 	q := &ledgerpb.SetClassRequest{Vault: r.c.vault, Class: retentionwire.Class(c), Reason: by.Reason, Override: by.Override}
 	c.Officers = slices.Compact(slices.Sorted(slices.Values(c.Officers)))
 	class := putsNote(named(retain.ClassPrefix+c.Name), retain.Note{Class: &c, Reason: by.Reason})
-	ctx = signedwire.ExpectOnly(ctx, class, func(op record.Op) bool {
-		return c.Encrypt && puts(retain.PseudonymKey)(op) || by.Override && putsNote(named(retain.OverrideKey), retain.Note{Reason: by.Reason})(op)
-	})
+	ctx = signedwire.ExpectOnly(ctx, class, overrides(by), func(op record.Op) bool { return c.Encrypt && puts(retain.PseudonymKey)(op) })
 	return change(ctx, r, r.changes.SetClass, q, class)
 }
 
 // Extend keeps the values of a scope at least until a time.
 func (r *Retention) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
 	q := &ledgerpb.ExtendRetentionRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Until: timestamppb.New(until), Reason: by.Reason}
-	return change(ctx, r, r.changes.ExtendRetention, q, putsNote(scoped(retain.UntilPrefix, s), retain.Note{Until: until, Reason: by.Reason}))
+	fact := putsNote(scoped(retain.UntilPrefix, s), retain.Note{Until: until, Reason: by.Reason})
+	return change(expectScoped(ctx, s, fact), r, r.changes.ExtendRetention, q, fact)
 }
 
 // Event starts the periods that wait for an event, for the values of a scope.
 func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
 	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason}
-	return change(ctx, r, r.changes.RecordEvent, q, putsNote(scoped(retain.EventPrefix, s), retain.Note{Reason: by.Reason}))
+	fact := putsNote(scoped(retain.EventPrefix, s), retain.Note{Reason: by.Reason})
+	return change(expectScoped(ctx, s, fact), r, r.changes.RecordEvent, q, fact)
 }
 
 // PlaceHold keeps the values of a scope until the matter is released.
 func (r *Retention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
 	q := &ledgerpb.PlaceHoldRequest{Vault: r.c.vault, Matter: matter, Scope: retentionwire.Scope(s), Reason: by.Reason}
-	return change(ctx, r, r.changes.PlaceHold, q, putsNote(scoped(retain.HoldPrefix+matter+"/", s), retain.Note{Reason: by.Reason}))
+	fact := putsNote(scoped(retain.HoldPrefix+matter+"/", s), retain.Note{Reason: by.Reason})
+	return change(expectScoped(ctx, s, fact), r, r.changes.PlaceHold, q, fact)
 }
 
 // ReleaseHold ends a matter's hold on one scope, or on all its scopes if s is nil.
@@ -145,7 +149,11 @@ func change[Request any](ctx context.Context, r *Retention, send func(context.Co
 	if err != nil {
 		return 0, err
 	}
-	seq := a.Msg.Seq
+	return r.proveChange(ctx, a.Msg.Seq, known, expected)
+}
+
+// proveChange checks the record that a server names for a change, which was sent when the log had known records.
+func (r *Retention) proveChange(ctx context.Context, seq, known uint64, expected []func(record.Op) bool) (uint64, error) {
 	if seq < known {
 		return 0, lie(fmt.Errorf("the change is said to be record %d, but the log had %d records before it was sent", seq, known))
 	}
@@ -165,10 +173,11 @@ func named(want string) func(key string) bool { return func(key string) bool { r
 
 // scoped accepts the key of a fact about a scope. Only the server knows the pseudonym of a data subject.
 func scoped(prefix string, s retention.Scope) func(key string) bool {
-	if s.Kind != retention.OfDataSubject {
+	inner, dates := s.Dates()
+	if inner.Kind != retention.OfDataSubject {
 		return named(prefix + retain.ScopeText(s))
 	}
-	prefix += retain.ScopeText(retention.Scope{Kind: retention.OfPseudonym})
+	prefix += retain.ScopeText(retention.Scope{Kind: retention.OfPseudonym}.During(dates))
 	return func(key string) bool { return strings.HasPrefix(key, prefix) }
 }
 

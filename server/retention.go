@@ -87,26 +87,33 @@ func (l *retentionService) author(ctx context.Context, m changeRequest) (v *grav
 	if err != nil {
 		return nil, by, err
 	}
-	class, _ := m.(*ledgerpb.SetClassRequest)
+	weakening, can := m.(interface{ GetOverride() bool })
 	by = d.author(ctx)
-	by.Reason, by.Override = m.GetReason(), class.GetOverride()
+	by.Reason, by.Override = m.GetReason(), can && weakening.GetOverride()
 	if v, err = d.vault(manage, nil); err == nil && by.Override {
 		v, err = d.vault(override, nil)
 	}
 	return v, by, err
 }
 
-// change admits a change, lets apply make it, and answers with its record.
-func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(*graven.Retention, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+// changeVault admits a change, lets apply make it, and returns its record.
+func (l *retentionService) changeVault(ctx context.Context, m changeRequest, apply func(*graven.Vault, retention.Change) (uint64, error)) (uint64, error) {
 	v, by, err := l.author(ctx, m)
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
-	seq, err := control(ctx, l.s, v, func() (uint64, error) { return apply(v.Retention(), by) })
+	seq, err := control(ctx, l.s, v, func() (uint64, error) { return apply(v, by) })
 	if err != nil {
-		return nil, &changeError{error: err}
+		return 0, &changeError{error: err}
 	}
-	if _, err := l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", "do not repeat it; see graven witnesses"); err != nil {
+	_, err = l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", "do not repeat it; see graven witnesses")
+	return seq, err
+}
+
+// change is changeVault for the typed API.
+func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(*graven.Retention, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	seq, err := l.changeVault(ctx, m, func(v *graven.Vault, by retention.Change) (uint64, error) { return apply(v.Retention(), by) })
+	if err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq}), nil

@@ -34,6 +34,7 @@ var flagSamples = map[string][]string{
 
 	"retention": {""}, "retention list": {""}, "retention set": {"new --keep 1d"}, "retention show": {"a"},
 	"retention extend": {"--key a --until 2999-01-01"}, "retention event": {"--key a"}, "retention confirm-clock": {""},
+	"retention bind": {"people --prefix new/"}, "retention unbind": {"--prefix bound/inner/"},
 	"hold": {""}, "hold list": {""}, "hold place": {"new --key a --reason r"}, "hold release": {"case --reason r"},
 	"shred": {"--expired", "--data-subject ann"}, "dispose": {""}, "keyring": {""}, "keyring status": {""}, "keyring rotate": {""},
 	"keyring backup": {"$D/new"}, "keyring restore": {"$D/keyring"}, "keyring forget": {"absent"},
@@ -82,6 +83,7 @@ var unseenFlags = map[string]string{
 	"sql-read-committed":        "needs a SQL client",
 	"reason":                    "is stored in a value, not in the log",
 	"retention set no-officers": "needs a class with officers",
+	"require-subject":           "is stored in a value, not in the log",
 	"dispose actor":             "needs a block that can be freed",
 	"policy set timestamps":     "is stored in a value, not in the log",
 	"shred tsa-credentials":     "needs a vault with an authority",

@@ -38,7 +38,7 @@ var flagUses = []flagUse{
 	// The next three rows refuse --actor without --sign through --server, so a note would be wrong.
 	{"put, append, delete, apply, capture, import, ingest, load", "vault output actor sign", storeFlags, serverFlags},
 	{
-		"retention set, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
+		"retention set, retention bind, retention unbind, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
 		"vault output actor sign", storeFlags, serverFlags,
 	},
 	{"shred, dispose, timestamp set", "vault output actor sign", storeFlags + " tsa-credentials", serverFlags},

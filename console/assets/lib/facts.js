@@ -24,9 +24,17 @@ export function cut(text, separator) {
   return at < 0 ? [text, ''] : [text.slice(0, at), text.slice(at + 1)];
 }
 
-/** @param {string} scope as the key of a fact has it */
+/**
+ * @param {string} scope as the key of a fact has it
+ * @returns {string}
+ */
 export function scopeText(scope) {
   const [kind, value] = cut(scope, ':');
+  if (kind === 'dates') {
+    const [from, rest] = cut(value, '/');
+    const [before, inner] = cut(rest, '/');
+    return `${scopeText(inner)}, written ${[from && `from ${from}`, before && `before ${before}`].filter(Boolean).join(' and ')}`;
+  }
   if (kind === 'pseudonym') return `the data subject with pseudonym ${value}`;
   return scope === 'prefix:' ? 'the whole vault' : `${kind} ${JSON.stringify(value)}`;
 }
@@ -60,6 +68,8 @@ export function describeFact(op) {
   const dataKey = `data key ${first.slice(0, 8)}…`;
   switch (kind === 'clock' ? `${kind}/${rest}` : kind) {
     case 'class': return `Set class ${rest}`;
+    case 'bind': return `${put ? 'Bind a class to' : 'Remove the binding of'} ${scopeText(rest)}`;
+    case 'table': return `Follow the rows of table ${rest.slice(0, rest.lastIndexOf('/'))}`;
     case 'hold': return `${put ? 'Place' : 'Release'} hold ${first} on ${scopeText(more)}`;
     case 'release': return `Reason for releasing hold ${rest}`;
     case 'until': return `Extend retention of ${scopeText(rest)}`;
@@ -83,10 +93,10 @@ export function describeFact(op) {
  * Whether an op is one that the vault writes by itself.
  * @param {Op} op
  */
-export const isVaultsOwn = (op) => /^(put (key\/|subject\/|clock\/jump$)|\w+ clock\/behind$)/.test(`${op.op} ${factOf(op)}`);
+export const isVaultsOwn = (op) => /^(put (key\/|subject\/|table\/|clock\/jump$)|\w+ clock\/behind$)/.test(`${op.op} ${factOf(op)}`);
 
 /**
  * Whether an op only accompanies another fact of its transaction.
  * @param {Op} op
  */
-export const accompanies = (op) => /^(put (subject\/|release\/|erasure$|disposal$|pseudonyms$)|delete (key\/|clock\/jump$))/.test(`${op.op} ${factOf(op)}`);
+export const accompanies = (op) => /^(put (subject\/|table\/|release\/|erasure$|disposal$|pseudonyms$)|delete (key\/|clock\/jump$))/.test(`${op.op} ${factOf(op)}`);

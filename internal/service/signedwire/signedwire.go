@@ -31,7 +31,7 @@ func signable(method, path string) bool {
 		return true
 	}
 	return strings.HasPrefix(path, "/"+ledgerpbconnect.RetentionServiceName+"/") ||
-		method == http.MethodPut && (strings.HasPrefix(path, "/timestamps/") || strings.HasPrefix(path, "/anchoring/"))
+		method == http.MethodPut && (strings.HasPrefix(path, "/timestamps/") || strings.HasPrefix(path, "/anchoring/") || strings.HasPrefix(path, "/retention/"))
 }
 
 // idOf returns the idempotency id of an administrative change. The log shows it, but does not reveal the nonce.

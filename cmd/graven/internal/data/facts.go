@@ -46,6 +46,12 @@ func factText(op *record.Op) string {
 	if scope, ok := strings.CutPrefix(key, retain.UntilPrefix); ok {
 		return "extend the retention of " + scopeText(scope)
 	}
+	if scope, ok := strings.CutPrefix(key, retain.BindPrefix); ok {
+		return choose("bind a class to ", "remove the binding of ") + scopeText(scope)
+	}
+	if name, _, err := retain.ParseTableMarker(key); err == nil && strings.HasPrefix(key, retain.TablePrefix) {
+		return fmt.Sprintf("follow the rows of table %q", name)
+	}
 	if scope, ok := strings.CutPrefix(key, retain.LockPrefix); ok {
 		return choose("lock ", "unlock ") + scopeText(scope)
 	}

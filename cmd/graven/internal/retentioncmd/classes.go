@@ -12,17 +12,18 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/record/retention"
 )
 
 func retentionCommand(a *cli.App) *cobra.Command {
 	list := func(cmd *cobra.Command, _ []string) error { return listClasses(cmd.Context(), a) }
 	return withSubcommands(&cobra.Command{
-		Use:   "retention [list | set | show | extend | event | confirm-clock]",
+		Use:   "retention [list | set | bind | unbind | show | extend | event | confirm-clock]",
 		Short: "Set how long values are kept, and whether they are encrypted",
-		Long: "Every write has a retention class, which --class names. A class says how long its values must be kept\n" +
-			"and whether they are encrypted. Nothing can be shredded or disposed of while a period or a legal\n" +
-			"hold covers it. See docs/retention.md.",
+		Long: "Every write has a retention class, from a binding or from --class. A class says how long its values\n" +
+			"must be kept and whether they are encrypted. Nothing can be shredded or disposed of while a period or\n" +
+			"a legal hold covers it. See docs/retention.md.",
 		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
 			"  graven put t/1 trade.json --class trades --data-subject c-4711\n  graven retention show t/1",
 		Args: cli.Args(cobra.NoArgs),
@@ -30,11 +31,11 @@ func retentionCommand(a *cli.App) *cobra.Command {
 	}, &cobra.Command{
 		Use:     "list",
 		Short:   "List the classes and their rules",
-		Long:    "List the classes that have rules, the number of legal holds, and the state of the clock and the keyring.",
+		Long:    "List the classes that have rules, their bindings, the number of legal holds, and the state of the clock\nand the keyring.",
 		Example: "  graven retention list\n  graven retention list -o json",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE:    list,
-	}, setCommand(a), showCommand(a), extendCommand(a), eventCommand(a), confirmClockCommand(a))
+	}, setCommand(a), bindCommand(a), unbindCommand(a), showCommand(a), extendCommand(a), eventCommand(a), confirmClockCommand(a))
 }
 
 // classFlags are the rules that retention set was given.
@@ -72,9 +73,11 @@ func setCommand(a *cli.App) *cobra.Command {
 			if o.noOfficers && len(o.officers) > 0 {
 				return cli.Usage("--officer and --no-officers cannot be used together")
 			}
-			return change(cmd.Context(), a, o.reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-				by.Override = o.override
-				return setClass(ctx, a, m, argv[0], by, func(c *retention.Class) error { return o.apply(cmd.Flags(), c) })
+			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
+				return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+					by.Override = o.override
+					return setClass(ctx, a, v, argv[0], by, func(c *retention.Class) error { return o.apply(cmd.Flags(), c) })
+				})
 			})
 		},
 	}
@@ -119,7 +122,8 @@ func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error)
 	return nil
 }
 
-func setClass(ctx context.Context, a *cli.App, m retention.Manager, name string, by retention.Change, amend func(*retention.Class) error) (uint64, error) {
+func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by retention.Change, amend func(*retention.Class) error) (uint64, error) {
+	m := v.Retention()
 	o, err := m.Overview(ctx)
 	if err != nil {
 		return 0, err
@@ -151,6 +155,10 @@ func setClass(ctx context.Context, a *cli.App, m retention.Manager, name string,
 	if c.Encrypt && !before.Encrypt {
 		a.Talk("The data keys are in the vault's keyring, which graven backup does not copy. Losing the keyring loses the\n" +
 			"encrypted values, so back it up after you write: graven keyring backup DIR")
+	}
+	bindsAll := slices.ContainsFunc(o.Bindings, func(b retention.Binding) bool { return b.Scope.Value == "" })
+	if c.Encrypt && !before.Encrypt && !bindsAll && name == defaultClass(v) {
+		a.Talk("note: this does not cover SQL tables, whose rows stay in clear text without a binding: graven retention bind %s --table TABLE", name)
 	}
 	return seq, nil
 }
@@ -198,6 +206,9 @@ func listClasses(ctx context.Context, a *cli.App) error {
 			}
 			if len(o.Classes) == 0 {
 				field(w, "class", "none has rules; create one with: graven retention set CLASS --keep PERIOD")
+			}
+			for _, b := range o.Bindings {
+				field(w, "binding", "%v", b)
 			}
 			field(w, "holds", "%d", o.Holds)
 			printClock(w, o.Now, o.Clock)

@@ -39,8 +39,9 @@ func reasonFlag(cmd *cobra.Command, reason *string) {
 type changeFunc func(ctx context.Context, m retention.Manager, by retention.Change) (seq uint64, err error)
 
 // change runs fn on the chosen vault and prints the receipt. An interrupt does not reach into fn.
-func change(ctx context.Context, a *cli.App, reason string, fn changeFunc) error {
-	return target.WithLedger(ctx, a, false, func(v target.Ledger) error { return changeIn(ctx, a, v, reason, fn) })
+// It resolves s first, which may be nil.
+func change(ctx context.Context, a *cli.App, reason string, s *retention.Scope, fn changeFunc) error {
+	return withScope(ctx, a, s, func(v target.Ledger) error { return changeIn(ctx, a, v, reason, fn) })
 }
 
 func changeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, fn changeFunc) error {

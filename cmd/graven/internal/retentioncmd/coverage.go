@@ -6,11 +6,14 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/retain"
 	"graven/record/retention"
 )
 
@@ -19,15 +22,19 @@ type coverage struct {
 	known bool // false for a class, and if the caller may not look
 	empty bool
 	text  string
+	// noTable is set for the name of a table that does not exist.
+	noTable bool
 }
 
 func coverageOf(ctx context.Context, v target.Ledger, s retention.Scope) coverage {
 	switch {
+	case s.Kind == retention.OfTable:
+		return tableCoverage(v.View(), s.Value)
 	case s.Kind == retention.OfDataSubject:
 		return subjectCoverage(ctx, v.Retention(), s.Value)
 	case s.Kind == retention.OfKey:
 		for _, err := range v.View().History([]byte(s.Value)) {
-			return coverage{err == nil || errors.Is(err, graven.ErrNotFound), err != nil, "1 key"}
+			return coverage{known: err == nil || errors.Is(err, graven.ErrNotFound), empty: err != nil, text: "1 key"}
 		}
 	case s.Kind == retention.OfPrefix && s.Value != "":
 		return prefixCoverage(v.View(), s.Value)
@@ -44,26 +51,82 @@ func subjectCoverage(ctx context.Context, m retention.Manager, subject string) c
 	for _, k := range slices.Concat(r.Shredded, r.Blocked, r.Waiting) {
 		values += int(k.Values)
 	}
-	return coverage{true, values == 0, cli.CountOf(values, "value")}
+	return coverage{known: true, empty: values == 0, text: cli.CountOf(values, "value")}
+}
+
+// maxCounted bounds the keys or rows that are read to describe a scope.
+const maxCounted = 1000
+
+func definitionOf(w target.View, table string) (*retain.Definition, error) {
+	tables, key := w.Tables(), retain.DefinitionKey(table)
+	e, err := tables.Get(w.Seq(), key)
+	if err != nil {
+		return nil, err
+	}
+	text, err := tables.Bytes(e)
+	if err != nil {
+		return nil, err
+	}
+	return retain.ParseDefinition(key, text)
+}
+
+func tableCoverage(w target.View, name string) coverage {
+	d, err := definitionOf(w, name)
+	if err != nil {
+		absent := errors.Is(err, graven.ErrNotFound)
+		return coverage{known: absent, empty: true, noTable: absent}
+	}
+	rows, number := 0, strconv.FormatInt(d.Number, 10)
+	for _, err := range w.Tables().List(w.Seq(), fmt.Appendf(nil, "%c%s a0 ", 'a'+len(number)-1, number)) { // docs/format.md §19
+		if err != nil {
+			return coverage{}
+		}
+		if rows++; rows == maxCounted {
+			return coverage{known: true, text: "at least " + cli.CountOf(rows, "row")}
+		}
+	}
+	return coverage{known: true, empty: rows == 0, text: cli.CountOf(rows, "row")}
+}
+
+// sayRecords tells the user which records a range of dates has.
+func sayRecords(a *cli.App, w target.View, d retention.Dates) {
+	ends := []uint64{0, w.Seq() + 1}
+	for i, bound := range []time.Time{d.From, d.Before} {
+		if bound.IsZero() {
+			continue
+		}
+		switch past, err := w.AtTime(bound.Add(-time.Nanosecond)); {
+		case err == nil:
+			ends[i] = past.Seq() + 1
+		case errors.Is(err, graven.ErrNotFound):
+			ends[i] = 0
+		default:
+			return
+		}
+	}
+	if ends[0] >= ends[1] {
+		a.Talk("warning: no record was written in this range so far; the dates are those of the writes, not dates within the values")
+	} else {
+		a.Talk("The dates narrow the hold to what records %d to %d wrote, so far.", ends[0], ends[1]-1)
+	}
 }
 
 func prefixCoverage(w target.View, prefix string) coverage {
-	const most = 1000
 	var keys []string
-	for e, err := range w.List(graven.Query{Prefix: []byte(prefix), Limit: most}) {
+	for e, err := range w.List(graven.Query{Prefix: []byte(prefix), Limit: maxCounted}) {
 		if err != nil {
 			return coverage{}
 		}
 		keys = append(keys, cli.OneLine(cli.FormatKey(e.Key)))
 	}
 	text := cli.CountOf(len(keys), "key")
-	if len(keys) == most {
+	if len(keys) == maxCounted {
 		text = "at least " + text
 	}
 	if len(keys) > 3 {
 		keys = []string{keys[0], keys[1], "…", keys[len(keys)-1]}
 	}
-	return coverage{true, len(keys) == 0, text + ": " + strings.Join(keys, ", ")}
+	return coverage{known: true, empty: len(keys) == 0, text: text + ": " + strings.Join(keys, ", ")}
 }
 
 // say tells the user what a scope selects.
@@ -78,12 +141,15 @@ func (c coverage) say(a *cli.App, s retention.Scope) {
 }
 
 // changeScope is [change] for a command that selects values, and then says what they are.
-func changeScope(ctx context.Context, a *cli.App, reason string, s retention.Scope, fn changeFunc) error {
-	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
+func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, fn changeFunc) error {
+	return withScope(ctx, a, s, func(v target.Ledger) error {
 		return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := fn(ctx, m, by)
 			if err == nil {
-				coverageOf(ctx, v, s).say(a, s)
+				s, dates := s.Dates()
+				if coverageOf(ctx, v, s).say(a, s); !dates.IsZero() {
+					sayRecords(a, v.View(), dates)
+				}
 			}
 			return seq, notFound(err, scopeHint)
 		})
@@ -93,6 +159,9 @@ func changeScope(ctx context.Context, a *cli.App, reason string, s retention.Sco
 // previewScope prints what a scope selects, and changes nothing.
 func previewScope(ctx context.Context, a *cli.App, s retention.Scope) error {
 	return target.WithLedgerAt(ctx, a, "", func(v target.Ledger, _ target.View) error {
+		if err := resolve(ctx, v, &s); err != nil {
+			return err
+		}
 		c := coverageOf(ctx, v, s)
 		switch {
 		case !c.known:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -28,7 +29,7 @@ func holdCommand(a *cli.App) *cobra.Command {
 			"  graven hold release case-17 --reason settled",
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
-		RunE:        func(cmd *cobra.Command, _ []string) error { return listHolds(cmd.Context(), a, "", "") },
+		RunE:        func(cmd *cobra.Command, _ []string) error { return listHolds(cmd.Context(), a, "", "", holdFilter{}) },
 	}, holdListCommand(a), placeCommand(a), releaseCommand(a))
 }
 
@@ -46,21 +47,29 @@ func checkHold(matter, reason string) error {
 func placeCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "place MATTER (" + scopeSynopsis + ") --reason TEXT",
+		Use:   "place MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] --reason TEXT",
 		Short: "Place a legal hold",
 		Long: "Keep the selected values, present and future, until MATTER is released. Run the command again to add\n" +
 			"another selection to the same matter.\n\n" +
+			"--since and --until narrow the selection to what was written in that range, and alone they select from\n" +
+			"the whole vault. They do not end the hold. A held table stays held when it is renamed or dropped.\n\n" +
 			"The matter and the reason are stored in clear text and can never be erased, so keep personal data out\n" +
 			"of them. Of a data subject, only a pseudonym is stored.\n\n" +
-			"A hold switches retention on for the vault, and Graven 0.1.0 then opens the vault read-only.",
+			"A hold switches retention on for the vault, and Graven 0.1.0 then opens the vault read-only. After a\n" +
+			"hold on a table or on dates, so does 0.2.0.",
 		Example: "  graven hold place case-17 --prefix t/ --reason 'subpoena of 3 May'\n" +
+			"  graven hold place case-17 --table orders --since 2025-01-01 --until 2025-12-31 --reason 'orders of 2025'\n" +
 			"  graven hold place case-17 --data-subject c-4711 --reason 'named in the complaint'",
 		Args: cli.Args(cobra.ExactArgs(1)),
 	}
 	scope := addScopeFlags(cmd)
+	cli.DatesFlags(cmd)
 	reasonFlag(cmd, &reason)
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		s, err := scope.required()
+		s, err := scope.dated(a)
+		if err == nil && s == nil {
+			err = scope.missing()
+		}
 		if err == nil {
 			err = checkHold(argv[0], reason)
 		}
@@ -68,7 +77,7 @@ func placeCommand(a *cli.App) *cobra.Command {
 			return err
 		}
 		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			seq, err := m.PlaceHold(ctx, argv[0], s, by)
+			seq, err := m.PlaceHold(ctx, argv[0], *s, by)
 			if err == nil {
 				a.Talk("The legal hold %q covers %s until it is released.", argv[0], cli.OneLine(s.String()))
 			}
@@ -81,25 +90,26 @@ func placeCommand(a *cli.App) *cobra.Command {
 func releaseCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "release MATTER [" + scopeSynopsis + "] --reason TEXT",
+		Use:   "release MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] --reason TEXT",
 		Short: "Release a legal hold",
 		Long: "Release every hold of MATTER. With a selection, release only the hold that was placed with the same\n" +
-			"selection. Periods and the holds of other matters still apply.",
+			"selection and dates. Periods and the holds of other matters still apply.",
 		Example: "  graven hold release case-17 --reason settled\n  graven hold release case-17 --prefix t/ --reason 'out of scope'",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 	}
 	scope := addScopeFlags(cmd)
+	cli.DatesFlags(cmd)
 	cmd.Flags().Lookup("all").Usage = "select the hold that was placed with --all"
 	reasonFlag(cmd, &reason)
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		s, err := scope.optional()
+		s, err := scope.dated(a)
 		if err == nil {
 			err = checkHold(argv[0], reason)
 		}
 		if err != nil {
 			return err
 		}
-		return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		return change(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.ReleaseHold(ctx, argv[0], s, by)
 			if err == nil && s == nil {
 				a.Talk("The legal hold %q is released.", argv[0])
@@ -114,11 +124,13 @@ func releaseCommand(a *cli.App) *cobra.Command {
 
 func holdListCommand(a *cli.App) *cobra.Command {
 	var at, file string
+	var only holdFilter
 	cmd := &cobra.Command{
-		Use:   "list [--at AT] [--prove FILE]",
+		Use:   "list [--at AT] [--prove FILE | [--table TABLE] [--since TIME] [--until TIME]]",
 		Short: "List the legal holds, now or at a point in the past",
 		Long: "List the legal holds that are in force, or that were at AT. The columns are the seq and the time of the\n" +
 			"record that placed the hold, the matter, what it covers, the actor and the reason.\n\n" +
+			"--table, --since and --until narrow the list. A table's hold has the name under which it was placed.\n\n" +
 			"--prove also writes a proof that this list is complete. It shows that a hold did or did not exist at\n" +
 			"that point, and anyone can check it with \"graven verify\". The proof and the list are then about a\n" +
 			"commit: the one that made record AT durable, or the last one at or before the time AT.",
@@ -126,21 +138,51 @@ func holdListCommand(a *cli.App) *cobra.Command {
 			"  graven verify holds.proof --vkey @ledger.vkey",
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cli.RefuseEmpty(cmd, "prove"); err != nil {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if err := cli.RefuseEmpty(cmd, "prove", "table"); err != nil {
 				return err
 			}
-			return listHolds(cmd.Context(), a, at, file)
+			if only.dates, err = a.Dates(cmd); err != nil {
+				return err
+			}
+			if file != "" && only != (holdFilter{}) {
+				return cli.Usage("--prove covers all holds, so it cannot be used with --table, --since or --until")
+			}
+			return listHolds(cmd.Context(), a, at, file, only)
 		},
 	}
 	cli.AtFlag(cmd, &at)
+	cli.DatesFlags(cmd)
+	cmd.Flags().StringVar(&only.table, "table", "", "leave out the holds on keys, and on tables with other names")
 	cmd.Flags().StringVar(&file, "prove", "", "write a proof of the list to this `FILE`")
 	return cmd
 }
 
-func listHolds(ctx context.Context, a *cli.App, at, file string) error {
+// holdFilter narrows a list of holds. The zero value leaves out none.
+type holdFilter struct {
+	table string
+	dates retention.Dates
+}
+
+func (f holdFilter) leavesOut(h retention.Hold) bool {
+	s, dates := h.Scope.Dates()
+	switch {
+	case !dates.Contains(f.dates.From) && !f.dates.Contains(dates.From):
+		return true
+	case f.table == "", s.Value == "", s.Kind == retention.OfClass, s.Kind == retention.OfPseudonym:
+		return false
+	}
+	return s != retention.Scope{Kind: retention.OfTable, Value: f.table}
+}
+
+func listHolds(ctx context.Context, a *cli.App, at, file string, only holdFilter) error {
 	l := a.Listing("seq", "time", "matter", "scope", "value", "actor", "reason")
 	return l.End(target.WithLedgerAt(ctx, a, at, func(v target.Ledger, w target.View) (err error) {
+		if only.table != "" {
+			if only.table, err = target.TableName(ctx, v, only.table); err != nil {
+				return err
+			}
+		}
 		seq := w.Seq()
 		if file != "" {
 			if seq, err = proveHolds(ctx, a, v, w, at, file); err != nil {
@@ -156,7 +198,7 @@ func listHolds(ctx context.Context, a *cli.App, at, file string) error {
 		if len(holds) == 0 {
 			a.Talk("No legal hold is in force as of record %d.", seq)
 		}
-		for _, h := range holds {
+		for _, h := range slices.DeleteFunc(holds, only.leavesOut) {
 			if err := l.Print(h, func(o io.Writer) {
 				text := fmt.Sprintf("%s  %v  %s: %s", h.Matter, h.Scope, cli.FormatActor(h.Actor), h.Reason)
 				fmt.Fprintf(o, "%-8d %s  %s\n", h.Seq, formatTime(h.Time), cli.OneLine(text))

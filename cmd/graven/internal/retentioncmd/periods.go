@@ -122,7 +122,7 @@ func extendCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		return changeScope(cmd.Context(), a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.Extend(ctx, s, end, by)
 			if err == nil {
 				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
@@ -167,7 +167,7 @@ func eventCommand(a *cli.App) *cobra.Command {
 		if dryRun {
 			return previewScope(cmd.Context(), a, s)
 		}
-		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		return changeScope(cmd.Context(), a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			seq, err := m.Event(ctx, s, by)
 			if err == nil {
 				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
@@ -191,7 +191,7 @@ func confirmClockCommand(a *cli.App) *cobra.Command {
 		Example: "  graven retention confirm-clock --reason 'compared with NTP after the reboot'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return change(cmd.Context(), a, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 				o, err := m.Overview(ctx)
 				if err != nil {
 					return 0, err

@@ -1,28 +1,35 @@
 package retentioncmd
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/record/retention"
 )
 
 const (
-	scopeSynopsis = "--key KEY | --prefix PREFIX | --class CLASS | --data-subject SUBJECT | --all"
+	scopeSynopsis = "--key KEY | --prefix PREFIX | --table TABLE | --class CLASS | --data-subject SUBJECT | --all"
 	scopeHint     = "See the classes, and which of them are encrypted, with: graven retention list"
 )
 
 // scopeFlags select the values that a hold, an extension or an event is about.
-type scopeFlags struct{ cmd *cobra.Command }
+type scopeFlags struct {
+	cmd   *cobra.Command
+	names string // of the flags other than --all, for messages
+}
 
 func addScopeFlags(cmd *cobra.Command) scopeFlags {
 	f := cmd.Flags()
 	f.String(string(retention.OfKey), "", "select all versions of this key")
 	f.String(string(retention.OfPrefix), "", "select all versions of the keys with this prefix")
+	f.String(string(retention.OfTable), "", "select all versions of the rows of this SQL table")
 	f.String(string(retention.OfClass), "", "select all values of this class")
 	f.String(string(retention.OfDataSubject), "", "select the encrypted values of this data subject")
 	f.Bool("all", false, "select every value of the vault")
-	return scopeFlags{cmd}
+	return scopeFlags{cmd, "--key, --prefix, --table, --class, --data-subject"}
 }
 
 // optional returns the scope that the flags name, or nil if they name none.
@@ -32,9 +39,9 @@ func (s scopeFlags) optional() (*retention.Scope, error) {
 	if all, _ := flags.GetBool("all"); all {
 		found = append(found, retention.Scope{Kind: retention.OfPrefix})
 	}
-	for _, kind := range []retention.ScopeKind{retention.OfKey, retention.OfPrefix, retention.OfClass, retention.OfDataSubject} {
+	for _, kind := range []retention.ScopeKind{retention.OfKey, retention.OfPrefix, retention.OfTable, retention.OfClass, retention.OfDataSubject} {
 		f := flags.Lookup(string(kind))
-		if !f.Changed {
+		if f == nil || !f.Changed {
 			continue
 		}
 		value := f.Value.String()
@@ -59,8 +66,30 @@ func (s scopeFlags) optional() (*retention.Scope, error) {
 		}
 		return &found[0], nil
 	}
-	return nil, cli.Usage("expected only one of --key, --prefix, --class, --data-subject and --all; run the command once for each")
+	return nil, cli.Usage("expected only one of %s and --all; run the command once for each", s.names)
 }
+
+// dated is optional for a command that also has [cli.DatesFlags]. Dates alone narrow the whole vault.
+func (s scopeFlags) dated(a *cli.App) (*retention.Scope, error) {
+	scope, err := s.optional()
+	if err != nil || !s.cmd.Flags().Changed("since") && !s.cmd.Flags().Changed("until") {
+		return scope, err
+	}
+	dates, err := a.Dates(s.cmd)
+	if err != nil {
+		return nil, err
+	}
+	if scope == nil {
+		scope = &retention.Scope{Kind: retention.OfPrefix}
+	}
+	*scope = scope.During(dates)
+	if err := scope.Check(); err != nil {
+		return nil, cli.Usage("%w", err)
+	}
+	return scope, nil
+}
+
+func (s scopeFlags) missing() error { return cli.Usage("select the values with %s or --all", s.names) }
 
 func (s scopeFlags) required() (retention.Scope, error) {
 	scope, err := s.optional()
@@ -68,7 +97,29 @@ func (s scopeFlags) required() (retention.Scope, error) {
 		return retention.Scope{}, err
 	}
 	if scope == nil {
-		return retention.Scope{}, cli.Usage("select the values with --key, --prefix, --class, --data-subject or --all")
+		return retention.Scope{}, s.missing()
 	}
 	return *scope, nil
+}
+
+// resolve replaces the name of a table, which is written as in SQL, with the one in the ledger. s may be nil.
+func resolve(ctx context.Context, v target.Ledger, s *retention.Scope) (err error) {
+	if s == nil {
+		return nil
+	}
+	if inner, dates := s.Dates(); inner.Kind == retention.OfTable {
+		inner.Value, err = target.TableName(ctx, v, inner.Value)
+		*s = inner.During(dates)
+	}
+	return err
+}
+
+// withScope opens the chosen vault for writing, resolves s, and runs fn.
+func withScope(ctx context.Context, a *cli.App, s *retention.Scope, fn func(target.Ledger) error) error {
+	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
+		if err := resolve(ctx, v, s); err != nil {
+			return err
+		}
+		return fn(v)
+	})
 }

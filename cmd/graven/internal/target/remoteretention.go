@@ -44,6 +44,14 @@ func (r remoteRetention) SetClass(ctx context.Context, c retention.Class, by ret
 	return answeredResult(r.remote.SetClass(ctx, c, by))
 }
 
+func (r remoteRetention) Bind(ctx context.Context, b retention.Binding, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Bind(ctx, b, by))
+}
+
+func (r remoteRetention) Unbind(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Unbind(ctx, s, by))
+}
+
 func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
 	return answeredResult(r.remote.Show(ctx, key))
 }

@@ -49,12 +49,13 @@ type policyChange struct {
 	once, again                       []string
 	propose                           string
 	appendOnly, retention, timestamps bool
+	protection                        bool
 }
 
 func policySetCommand(a *cli.App) *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--timestamps] [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--protection] [--timestamps] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -73,7 +74,8 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"Graven 0.1.0 opens a vault that has it read-only.\n\n" +
 			"\"graven retention set\" adds the rule for retention, and each new class, to the policy by itself. If the\n" +
 			"authority's keys are held elsewhere, add them first with --retention and --class. That rule cannot be\n" +
-			"removed either, and Graven 0.1.0 opens a vault that has it read-only.\n\n" +
+			"removed either, and Graven 0.1.0 opens a vault that has it read-only. --protection adds that rule with\n" +
+			"bindings, approvals, and holds on tables and dates. Graven 0.2.0 then opens the vault read-only too.\n\n" +
 			"\"graven timestamp set\" does the same for time stamps, and --timestamps adds their rule in advance.\n\n" +
 			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
 			"can sign it; see \"graven authority\".\n\n" +
@@ -83,7 +85,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.timestamps {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.timestamps {
 				return cli.Usage("no change was given; usage: %s", cmd.UseLine())
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -103,6 +105,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
 	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
+	f.BoolVar(&c.protection, "protection", false, "as --retention, and also allow bindings, approvals, and holds on tables and dates")
 	f.BoolVar(&c.timestamps, "timestamps", false, "allow time stamps and anchors; this cannot be removed")
 	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
 	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
@@ -150,6 +153,9 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			}
 			if slices.Contains(doc.Features, graven.FeatureRetention) {
 				fmt.Fprintf(w, "retention  enforced (feature %s); see graven retention list\n", graven.FeatureRetention)
+			}
+			if slices.Contains(doc.Features, graven.FeatureProtection) {
+				fmt.Fprintf(w, "protection enforced (feature %s); see graven retention list\n", graven.FeatureProtection)
 			}
 			if slices.Contains(doc.Features, graven.FeatureTimestamps) {
 				fmt.Fprintf(w, "stamps     allowed (feature %s); see graven timestamp status\n", graven.FeatureTimestamps)
@@ -202,6 +208,9 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		}
 		if c.appendOnly {
 			a.Talk("note: the rule for append-only tables cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+		}
+		if c.protection {
+			a.Talk("note: the rule for protection cannot be removed, and Graven 0.1.0 and 0.2.0 open a vault that has it read-only")
 		}
 		if c.retention {
 			a.Talk("note: the rule for retention cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
@@ -301,8 +310,9 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
 	}
-	for _, feature := range []string{graven.FeatureRetention, graven.FeatureLocks} {
-		if i, there := slices.BinarySearch(doc.Features, feature); c.retention && !there {
+	for _, feature := range []string{graven.FeatureRetention, graven.FeatureLocks, graven.FeatureProtection} {
+		asked := c.protection || c.retention && feature != graven.FeatureProtection
+		if i, there := slices.BinarySearch(doc.Features, feature); asked && !there {
 			doc.Features = slices.Insert(doc.Features, i, feature)
 		}
 	}

@@ -1,0 +1,192 @@
+package retentioncmd
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/format/appendonly"
+	"graven/record"
+	"graven/record/retention"
+	"graven/sql/syntax"
+)
+
+// bindingFlags are those that bind and unbind share.
+type bindingFlags struct {
+	scopeFlags
+	reason   string
+	override bool
+}
+
+func addBindingFlags(cmd *cobra.Command) *bindingFlags {
+	o, f := &bindingFlags{scopeFlags: scopeFlags{cmd, "--prefix, --table"}}, cmd.Flags()
+	f.String(string(retention.OfPrefix), "", "the keys with this prefix")
+	f.String(string(retention.OfTable), "", "the rows of this SQL table")
+	f.Bool("all", false, "all keys, appended values and tables that have no other binding")
+	f.BoolVar(&o.override, "override", false, "allow a change that protects later values less")
+	reasonFlag(cmd, &o.reason)
+	return o
+}
+
+func (o *bindingFlags) scope() (retention.Scope, error) {
+	if o.override && strings.TrimSpace(o.reason) == "" {
+		return retention.Scope{}, cli.Usage("--override requires --reason TEXT")
+	}
+	return o.required()
+}
+
+func bindCommand(a *cli.App) *cobra.Command {
+	var b retention.Binding
+	cmd := &cobra.Command{
+		Use: "bind CLASS (--prefix PREFIX | --table TABLE | --all) [--require-subject | --subject-segment N | --subject-column COLUMN] " +
+			"[--override --reason TEXT]",
+		Short: "Give a class to everything written under a prefix or into a table",
+		Long: "Bind CLASS to a key prefix or a SQL table. Every way of writing then gets the class without a flag, and\n" +
+			"a write that names another class is refused. The longest prefix decides. The table need not exist yet.\n" +
+			"Values that are already stored keep their protection.\n\n" +
+			"--subject-segment counts the parts of a key between slashes, from 1. Keys cannot be erased, so use\n" +
+			"an opaque id there.\n\n" +
+			"A binding that protects later values less than the present one requires --override. The first binding\n" +
+			"makes the vault read-only for Graven 0.1.0 and 0.2.0.",
+		Example: "  graven retention bind patients --prefix patients/ --require-subject\n" +
+			"  graven retention bind patients --prefix charts/ --subject-segment 2\n" +
+			"  graven retention bind orders --table orders --subject-column customer",
+		Args: cli.Args(cobra.ExactArgs(1)),
+	}
+	o, f := addBindingFlags(cmd), cmd.Flags()
+	f.BoolVar(&b.RequireSubject, "require-subject", false, "refuse values without a data subject")
+	f.IntVar(&b.SubjectSegment, "subject-segment", 0, "take the data subject from part `N` of the key")
+	f.StringVar(&b.SubjectColumn, "subject-column", "", "take the data subject from this column of the table")
+	cmd.RunE = func(cmd *cobra.Command, argv []string) (err error) {
+		if b.Scope, err = o.scope(); err != nil {
+			return err
+		}
+		if err := cli.RefuseEmpty(cmd, "subject-column"); err != nil {
+			return err
+		}
+		if f.Changed("subject-segment") && b.SubjectSegment == 0 {
+			return cli.Usage("--subject-segment counts from 1")
+		}
+		b.Class, b.RequireSubject = argv[0], b.RequireSubject && b.SubjectSegment == 0 && b.SubjectColumn == "" // these imply it
+		if err := b.Check(); err != nil {
+			return cli.Usage("%w", err)
+		}
+		return withScope(cmd.Context(), a, &b.Scope, func(v target.Ledger) error {
+			return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+				by.Override = o.override
+				return bind(ctx, a, v, b, by)
+			})
+		})
+	}
+	return cmd
+}
+
+func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding, by retention.Change) (uint64, error) {
+	o, err := v.Retention().Overview(ctx)
+	if err != nil {
+		return 0, err
+	}
+	b.SubjectColumn = columnName(v.View(), b)
+	onlyKeys := b.Scope.Kind == retention.OfPrefix && b.Scope.Value != "" // an interrupted bind may have left tables to alter
+	if onlyKeys && slices.Contains(o.Bindings, b) {
+		a.Talk("This binding exists, so nothing was written: %s.", cli.OneLine(b.String()))
+		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
+	}
+	seq, err := v.Retention().(retention.Binder).Bind(ctx, b, by)
+	if err != nil {
+		return 0, notFound(err, "Create the class first: graven retention set "+b.Class)
+	}
+	class := classNamed(o, b.Class)
+	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
+	switch c := coverageOf(ctx, v, b.Scope); {
+	case c.noTable:
+		a.Talk("note: %s does not exist yet; it gets the class when it is created", cli.OneLine(b.Scope.String()))
+	case b.Scope.Kind == retention.OfTable && class.Encrypt:
+		a.Talk("warning: the table's current rows (%s) have the class, but earlier versions keep their old protection, and primary keys and indexed columns stay readable; see graven retention coverage", cmp.Or(c.text, "not counted"))
+	case c.known && !c.empty:
+		a.Talk("warning: what is already stored keeps its old protection (%s); see graven retention coverage", c.text)
+	case !c.known:
+		a.Talk("note: what is already stored keeps its old protection; see graven retention coverage")
+	}
+	if b.SubjectSegment != 0 {
+		a.Talk("note: keys cannot be erased, so the subject in segment %d stays readable after a shred; use an opaque id there", b.SubjectSegment)
+	}
+	if usual := classNamed(o, defaultClass(v)); protectsLess(class, usual) {
+		a.Talk("warning: class %s is weaker than the default class %s (%s)", b.Class, usual.Name, describeClass(usual))
+	}
+	if len(o.Bindings) == 0 {
+		a.Talk("%s", protectionNote)
+	}
+	return seq, nil
+}
+
+// columnName reads a binding's subject column as SQL does, unless the table has a column with exactly that name.
+func columnName(w target.View, b retention.Binding) string {
+	n, err := syntax.ParseName(b.SubjectColumn)
+	if err != nil || n.Schema != "" {
+		return b.SubjectColumn
+	}
+	if d, err := definitionOf(w, b.Scope.Value); err == nil && slices.ContainsFunc(d.Columns, func(c appendonly.Column) bool { return c.Name == b.SubjectColumn }) {
+		return b.SubjectColumn
+	}
+	return n.Name
+}
+
+const protectionNote = "note: Graven 0.1.0 and 0.2.0 now open this vault read-only"
+
+// classNamed returns the rules of a class, which may have none.
+func classNamed(o *retention.Overview, name string) retention.Class {
+	if i := slices.IndexFunc(o.Classes, func(c retention.Class) bool { return c.Name == name }); i >= 0 {
+		return o.Classes[i]
+	}
+	return retention.Class{Name: name, Mode: retention.Governance}
+}
+
+func protectsLess(c, than retention.Class) bool {
+	than.Officers = nil
+	return than.Encrypt && !c.Encrypt || c.Weakens(&than) != ""
+}
+
+// defaultClass returns the name of the vault's default class. It only decides about advice, so it is empty after an error.
+func defaultClass(v target.Ledger) string {
+	line, _ := v.View().Record(0)
+	if first, err := record.Parse(line); err == nil {
+		if genesis, ok := first.Body.(*record.Genesis); ok {
+			return genesis.Class
+		}
+	}
+	return ""
+}
+
+func unbindCommand(a *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "unbind (--prefix PREFIX | --table TABLE | --all) [--override --reason TEXT]",
+		Short: "Remove the binding of a prefix or a table",
+		Long: "Remove one binding. Stored values keep their class. It requires --override, unless a wider binding\n" +
+			"protects later values as well. --all removes the binding that was made with --all.",
+		Example: "  graven retention unbind --prefix patients/ --override --reason 'moved to charts/'",
+		Args:    cli.Args(cobra.NoArgs),
+	}
+	o := addBindingFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		s, err := o.scope()
+		if err != nil {
+			return err
+		}
+		return change(cmd.Context(), a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			by.Override = o.override
+			seq, err := m.(retention.Binder).Unbind(ctx, s, by)
+			if err == nil {
+				a.Talk("The binding of %s is removed. Stored values keep their class.", cli.OneLine(s.String()))
+			}
+			return seq, notFound(err, "See the bindings with: graven retention list")
+		})
+	}
+	return cmd
+}
