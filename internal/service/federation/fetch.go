@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/service/filing"
 	"graven/internal/service/lanes"
 	"graven/proof"
 	"graven/record"
@@ -23,8 +24,8 @@ const (
 
 // Writer writes to the vault that receives the values. Stage and Admits are called concurrently.
 type Writer interface {
-	// Stage reads a value to its end.
-	Stage(ctx context.Context, r io.Reader) (Staged, error)
+	// Stage reads the value of a key, or its custody record, to its end.
+	Stage(ctx context.Context, key []byte, r io.Reader) (Staged, error)
 	// Admits returns the error with which the vault's policy would refuse a put of the key.
 	Admits(key []byte) error
 	// Commit makes the writes in one transaction, and returns the number of its record.
@@ -48,6 +49,8 @@ type Fetch struct {
 	// Into and Writer are the same vault.
 	Into   Vault
 	Writer Writer
+	// Rules are that vault's. A copy that they bind to an encrypted class does not need Decrypt.
+	Rules filing.Rules
 
 	// Reference stores only the proof of each value.
 	Reference bool

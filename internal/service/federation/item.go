@@ -83,7 +83,7 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 	it.Reference = f.Reference || it.Version.Type == custody.ReferenceType
 	// A reference needs the value only to connect links that encryption separates.
 	readsValue := !it.Reference || !holdings[last].Reference && custody.NeedsValue(holdings)
-	if it.Version.Enc != "" && (readsValue || last > 0) && !f.Decrypt {
+	if it.Version.Enc != "" && (readsValue || last > 0) && !f.Decrypt && !f.Rules.Binding(it.As).Encrypted {
 		return ErrEncrypted
 	}
 	if readsValue {
@@ -91,7 +91,7 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 			return err
 		}
 	}
-	staged, err := f.Writer.Stage(ctx, bytes.NewReader(chain.Encode()))
+	staged, err := f.Writer.Stage(ctx, it.As, bytes.NewReader(chain.Encode()))
 	if err != nil {
 		return err
 	}
@@ -107,6 +107,9 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 	local, _, err := f.into.lookup(ctx, it.As)
 	if errors.Is(err, graven.ErrNotFound) {
+		if b := f.Rules.Binding(it.As); b.SubjectSegment != 0 && b.SubjectIn(it.As) == "" { // it must not stop the other keys
+			return nil, fmt.Errorf("%w: %v, but the name of the copy has no such segment", errRefused, b.Binding)
+		}
 		return &record.Cond{Kind: record.Absent}, nil
 	}
 	if err != nil {
@@ -232,7 +235,7 @@ func (f *Fetch) readValue(ctx context.Context, it *item, link *custody.Link, ear
 			return err
 		}
 	} else {
-		staged, err := f.Writer.Stage(ctx, from)
+		staged, err := f.Writer.Stage(ctx, it.As, from)
 		if err != nil {
 			return err
 		}

@@ -87,23 +87,50 @@ func (m *merger) keepValues(ctx context.Context, w Reader, c *change, conflict *
 		}
 		kept[string(e.Key)] = true
 	}
-	var ops []HomeOp
+	rules, err := m.home.Rules(ctx)
+	if err != nil {
+		return err
+	}
+	var order []keeping
+	keepings, ops := conflict.keepings(rules), map[keeping][]HomeOp{}
 	for i, d := range conflict.Ops {
 		if d.Lane == nil {
 			continue
 		}
+		k := keepings[d.Lane.Value]
+		conflict.UsesStandIn = conflict.UsesStandIn || k.subject == conflict.StandIn()
 		if key := conflict.ValueKey(d.Lane); !kept[string(key)] {
 			kept[string(key)] = true
-			ops = append(ops, HomeOp{record.Op{Kind: record.OpPut, Key: key, Type: d.Lane.Type, Size: d.Lane.Size}, c.ops[i].Open})
+			if ops[k] == nil {
+				order = append(order, k)
+			}
+			ops[k] = append(ops[k], HomeOp{record.Op{Kind: record.OpPut, Key: key, Type: d.Lane.Type, Size: d.Lane.Size}, c.ops[i].Open})
 		}
 	}
+	for _, k := range order {
+		if err := m.keep(ctx, conflict, k, ops[k]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keep stores those values of a conflict that have one class and data subject.
+func (m *merger) keep(ctx context.Context, conflict *Conflict, k keeping, ops []HomeOp) error {
 	for len(ops) > 0 {
 		n := 0
 		for size := uint64(0); n < min(len(ops), keepOps) && size < keepBytes; n++ {
 			size += ops[n].Size
 		}
-		_, err := m.home.Commit(ctx, &Batch{Class: c.class, Ops: ops[:n]})
-		if isRefusal(err) && c.class != "" { // the class may be what home refuses
+		_, err := m.home.Commit(ctx, &Batch{Class: k.class, DataSubject: k.subject, Ops: ops[:n]})
+		if isRefusal(err) && k.encrypted {
+			if !conflict.Partial {
+				conflict.Reason += fmt.Sprintf("; values of the encrypted class %q stay only on the device", k.class)
+			}
+			conflict.Partial = true
+			return nil
+		}
+		if isRefusal(err) && k.class != "" { // the class may be what home refuses
 			_, err = m.home.Commit(ctx, &Batch{Ops: ops[:n]})
 		}
 		if errors.Is(err, graven.ErrInvalid) { // home can never store one of them, which must not block the lane
@@ -140,7 +167,11 @@ func eachOpen(w Reader, fn func(*Conflict, graven.Entry) error) error {
 func Conflicts(w Reader) (open []*Conflict, err error) {
 	if err := eachOpen(w, func(c *Conflict, e graven.Entry) error {
 		open = append(open, c)
-		return load(w, e, c)
+		err := load(w, e, c)
+		if isGone(err) {
+			c.Name, c.Partial, c.Reason, err = c.Lane, true, "its description cannot be read: "+err.Error(), nil
+		}
+		return err
 	}); err != nil {
 		return nil, err
 	}
@@ -196,7 +227,11 @@ func Resolve(ctx context.Context, home Home, seq uint64, choice Choice) (uint64,
 		if b, err = c.laneWrites(w, choice == ForceLane); err != nil {
 			return 0, fmt.Errorf("conflict %d: %w", seq, err)
 		}
-		take = "lane"
+		rules, err := home.Rules(ctx)
+		if err != nil {
+			return 0, err
+		}
+		b.Class, take = c.classAtHome(rules), "lane"
 	}
 	b.putOnce(keyFor(resolvedFolder, c.Lane, c.LaneSeq), jsonType, resolution{version, take})
 	return home.Commit(ctx, b)
@@ -207,7 +242,7 @@ func (c *Conflict) laneWrites(w Reader, force bool) (*Batch, error) {
 	if c.Partial {
 		return nil, fmt.Errorf("%w: the lane's side cannot be applied, because %s", graven.ErrInvalid, c.Reason)
 	}
-	b := &Batch{Class: c.Class}
+	b := &Batch{}
 	for _, d := range c.Ops {
 		op := HomeOp{Op: record.Op{Kind: opKinds[d.Op], Key: d.Key}}
 		if op.Kind == record.OpIf {

@@ -22,6 +22,7 @@
 //   - A receipt is written on the condition that the lane's receipts are unchanged since the cursor was read. So each
 //     transaction is merged once and in order, whatever crashes and however many merges run.
 //   - All writes of a lane transaction apply, or none. If none does, home keeps the values with the conflict.
+//     It never keeps in clear text what it would have encrypted.
 //   - Home merges only a lane that extends the checkpoint in its cursor.
 //   - Every key under [Prefix] is written once, so lanes also work in a vault whose keys are all write-once.
 //   - No decision depends on a clock.

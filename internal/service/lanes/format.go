@@ -167,6 +167,8 @@ type Conflict struct {
 	Lane    string `json:"-"` // the lane's id
 	LaneSeq uint64 `json:"-"` // the lane's record
 	Seq     uint64 `json:"-"` // home's record, by which people name the conflict
+
+	UsesStandIn bool `json:"-"` // this merge has kept values under [Conflict.StandIn]
 }
 
 // Disputed is one op of a conflict, with both sides.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/service/filing"
 	"graven/record"
 )
 
@@ -20,6 +21,8 @@ type Home interface {
 	View(ctx context.Context) (Reader, error)
 	// Commit commits a transaction. Its errors are those of [graven.Vault.Commit].
 	Commit(ctx context.Context, b *Batch) (seq uint64, err error)
+	// Rules returns the present classes and bindings.
+	Rules(ctx context.Context) (filing.Rules, error)
 }
 
 // Reader is home at one position. Its methods are those of [graven.View].
@@ -47,8 +50,8 @@ func (s Stored) Open(e graven.Entry) (Value, error) { return s.Value(e) }
 
 // Batch is a transaction for home. Its deletes may meet absent keys.
 type Batch struct {
-	Class string
-	Ops   []HomeOp
+	Class, DataSubject string
+	Ops                []HomeOp
 }
 
 // HomeOp is an op in the users' key space. Open reads the value of a put or an append.
@@ -94,6 +97,11 @@ func load(w Reader, e graven.Entry, doc document) error {
 		return fmt.Errorf("key %q: %w", e.Key, err)
 	}
 	return nil
+}
+
+// isGone reports whether a value is erased, or needs a data key that this machine lacks.
+func isGone(err error) bool {
+	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey)
 }
 
 // lookUp returns the zero entry for an absent key.
@@ -192,25 +200,33 @@ func VaultID(w Reader) (string, error) {
 
 // Registered is a lane that home knows.
 type Registered struct {
-	Identity
-	Merged uint64 // the lane's last record that home has merged
+	Identity        // if it cannot be read any more, Name is the id and the rest is empty
+	Lane     string // the id
+	Merged   uint64 // the lane's last record that home has merged
 }
 
 // Registrations returns the lanes that were merged into home, by id.
 func Registrations(w Reader) (list []Registered, err error) {
 	for e, err := range w.List(graven.Query{Prefix: []byte(lanesFolder)}) {
-		var r Registered
+		r := Registered{Lane: strings.TrimPrefix(string(e.Key), lanesFolder)}
 		if err == nil {
 			err = load(w, e, &r.Identity)
 		}
+		if isGone(err) {
+			r.Name, err = r.Lane, nil
+		}
 		if err != nil {
 			return nil, err
 		}
-		c, err := readCursor(w, r.ID())
+		c, err := readCursor(w, r.Lane)
 		if err != nil {
 			return nil, err
 		}
-		r.Merged = c.seq
+		if r.Merged = c.seq; r.Key == "" {
+			if last, err := readReceipt(w, r.Lane, c.seq); err == nil { // it may have outlived the registration
+				r.Name, r.Key = last.Name, last.Key
+			}
+		}
 		list = append(list, r)
 	}
 	return list, nil

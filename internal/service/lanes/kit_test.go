@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
+	"graven/internal/service/filing"
 	"graven/record"
 )
 
@@ -82,10 +83,14 @@ func newHome(t testing.TB) *testHome { return &testHome{machine: newMachine(t, "
 
 func (h *testHome) View(context.Context) (Reader, error) { return h.reader(), nil }
 
+func (h *testHome) Rules(ctx context.Context) (filing.Rules, error) {
+	return filing.Read(ctx, h.vault.Retention())
+}
+
 func (h *testHome) reader() Reader { return Stored{h.vault.View()} }
 
 func (h *testHome) Commit(ctx context.Context, b *Batch) (uint64, error) {
-	tx := &graven.Tx{Class: b.Class}
+	tx := &graven.Tx{Class: b.Class, DataSubject: b.DataSubject}
 	for _, op := range b.Ops {
 		var value graven.Content
 		if op.HasValue() {

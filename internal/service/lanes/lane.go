@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"sync"
+	"sync/atomic"
 
 	"graven"
 	"graven/record"
@@ -107,6 +108,7 @@ type Lane struct {
 	Vault, Mirror *graven.Vault
 
 	commit sync.Mutex // keeps the bases of a transaction current until it is committed
+	rules  atomic.Pointer[homeRules]
 }
 
 // Open returns the lane that a vault of s is.

@@ -203,7 +203,7 @@ func (l *Lane) Admits(ctx context.Context, tx *Tx) error {
 
 // admit refuses what home is known to refuse, and returns the newest version of each op's key.
 func (l *Lane) admit(ctx context.Context, w *View, tx *Tx) ([]graven.Entry, error) {
-	if err := cmp.Or(w.Forked(), tx.checkLimits(), l.CheckClass(ctx, tx.Class)); err != nil {
+	if err := cmp.Or(w.Forked(), tx.checkLimits(), l.checkFiling(ctx, tx)); err != nil {
 		return nil, err
 	}
 	policy, _ := l.Mirror.Policy()
@@ -270,18 +270,15 @@ func (l *Lane) CheckClass(ctx context.Context, name string) error {
 	if name != "" && !slices.Contains(policy.Classes, name) {
 		return fmt.Errorf("%w: class %q: home's policy allows only %q", graven.ErrInvalid, name, policy.Classes)
 	}
-	o, err := l.Mirror.Retention().Overview(ctx)
+	rules, err := l.homeRules(ctx)
 	if err != nil {
 		return err
 	}
-	for _, c := range o.Classes {
-		switch {
-		case c.Name != cmp.Or(name, record.DefaultGenesis().Class):
-		case c.Closed:
-			return fmt.Errorf("%w: class %q is closed at home, and takes no more values", graven.ErrDenied, c.Name)
-		case c.Encrypt:
-			return fmt.Errorf("%w: class %q is encrypted, and a lane does not have home's data keys; write this value at home", graven.ErrInvalid, c.Name)
-		}
+	switch c := rules.Class(cmp.Or(name, record.DefaultGenesis().Class)); {
+	case c.Closed:
+		return fmt.Errorf("%w: class %q is closed at home, and takes no more values", graven.ErrDenied, c.Name)
+	case c.Encrypt:
+		return fmt.Errorf("%w: class %q is encrypted, and a lane does not have home's data keys; write this value at home", graven.ErrInvalid, c.Name)
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ type App struct {
 	bar      *ProgressBar         // what shows on the terminal now, if anything
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
 	Exposed  sync.Once            // says that a token is sent without TLS
+	warnings warnings
 }
 
 // Args is cobra's check of arguments as an error of use.

@@ -59,12 +59,13 @@ func (a *App) Receipt(r *graven.Receipt) error {
 // ReceiptOf is a receipt's JSON.
 func ReceiptOf(r *graven.Receipt) any {
 	return struct {
-		Seq        uint64 `json:"seq"`
-		Size       uint64 `json:"size"`
-		Root       string `json:"root"`
-		Time       string `json:"time"`
-		Replayed   bool   `json:"replayed,omitempty"`
-		Commit     string `json:"commit"`
-		Checkpoint string `json:"checkpoint"`
-	}{r.Seq, r.Size, r.Root.String(), FormatTime(r.Time), r.Replayed, string(r.Commit), string(r.Checkpoint)}
+		Seq        uint64   `json:"seq"`
+		Size       uint64   `json:"size"`
+		Root       string   `json:"root"`
+		Time       string   `json:"time"`
+		Replayed   bool     `json:"replayed,omitempty"`
+		Commit     string   `json:"commit"`
+		Checkpoint string   `json:"checkpoint"`
+		Warnings   []string `json:"warnings,omitempty"`
+	}{r.Seq, r.Size, r.Root.String(), FormatTime(r.Time), r.Replayed, string(r.Commit), string(r.Checkpoint), r.Warnings}
 }

@@ -7,6 +7,9 @@ import (
 	"graven"
 )
 
+// LacksSubject is in the refusal of a write whose binding requires a data subject.
+const LacksSubject = "but the write names none"
+
 // retentionHint returns the advice for an error of retention or encryption. It replaces that for the error's general
 // kind, because neither a grant nor a signature helps. Refusals by the rules have no type that a server passes on.
 func retentionHint(err error) (hint string, is bool) {
@@ -25,15 +28,20 @@ func retentionHint(err error) (hint string, is bool) {
 		return "Give the master key with --master-key-file FILE, or the signer that has it with --signer-socket FILE.", true
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "restore"):
 		return "Restore the keyring with: graven keyring restore DIR", true
-	case errors.Is(err, graven.ErrClock), denied("policy set --retention"), denied("policy set --timestamps"):
+	case errors.Is(err, graven.ErrClock), denied("policy set --retention"), denied("policy set --timestamps"), denied("policy set --protection"),
+		denied("while approvals are on"), denied("a lane does not have home's data keys"):
 		return "", true // the message says what to do
+	case denied(LacksSubject):
+		return "Name the person whom the data is about with: --data-subject SUBJECT", true
 	case denied("requires an override"):
 		return "Nothing was written. To make this change anyway, add: --override --reason TEXT", true
 	case denied("is in compliance mode"), denied("not among the officers"), denied("is closed, and"), denied("cannot be closed"),
-		denied("cannot be switched off"):
+		denied("cannot be switched off"), denied("cannot be bound"), denied("cannot have a data subject"), denied("cannot get class"):
 		return "Nothing was written. See the rules with: graven retention list", true
 	case denied("cannot be shortened"), denied("already has the event"):
 		return "Nothing was written. See what keeps a value with: graven retention show KEY", true
+	case denied("is bound to class"):
+		return "See the bindings with: graven retention list", true
 	}
 	return "", false
 }

@@ -25,7 +25,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 	var id string
 	var filing target.Filing
 	cmd := &cobra.Command{
-		Use:   "apply [FILE|-] [--id ID] [--class CLASS] [--data-subject SUBJECT]",
+		Use:   "apply [FILE|-] [--id ID] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT]",
 		Short: "Commit several operations as one transaction",
 		Long: "Read operations (ops) from FILE or standard input, one JSON object per line, and commit them as one\n" +
 			"transaction: all of them or none.\n\n" +
@@ -39,7 +39,7 @@ func applyCommand(a *cli.App) *cobra.Command {
 			"Write a key that is not UTF-8 as b64:BASE64. If a condition fails, nothing is written, the error\n" +
 			"says what was found instead, and the exit code is 6.\n\n" +
 			"A put or an append can have the fields \"class\" and \"data_subject\", which replace the flags for that\n" +
-			"value. All values of one transaction must have the same class, but each can have its own subject.\n\n" +
+			"value. All values of one transaction must name the same class, but each can have its own subject.\n\n" +
 			"A transaction can have 100,000 ops and 64 MiB of small values. A line can have 96 MiB. The input is\n" +
 			"refused at the line that passes a limit.",
 		Example: "  graven apply order.jsonl --id order-4711",
@@ -92,7 +92,7 @@ func apply(ctx context.Context, a *cli.App, v target.Ledger, in io.Reader, id st
 	if err := b.readAll(ctx, in); err != nil {
 		return err
 	}
-	if b.tx, err = v.Begin(id, target.Filing{Class: b.class, DataSubject: f.DataSubject}); err != nil {
+	if b.tx, err = v.Begin(id, target.Filing{Class: b.class, DataSubject: f.DataSubject, Reason: f.Reason}); err != nil {
 		return err
 	}
 	for _, add := range slices.Concat(b.requires, b.writes) {
@@ -153,7 +153,7 @@ func (b *batch) atLine(err error) error {
 	var op *graven.OpError
 	var conflict *graven.ConflictError
 	switch {
-	case errors.As(err, &op):
+	case errors.As(err, &op) && op.Op < len(lines): // the reason has no line
 		return fmt.Errorf("line %d: %w", lines[op.Op], op.Err)
 	case errors.As(err, &conflict) && conflict.Key != "":
 		return fmt.Errorf("line %d: %w", lines[conflict.Op], err)
@@ -401,19 +401,19 @@ func (b *batch) value(ctx context.Context, op *appliedOp, key []byte) (c target.
 	}
 	switch {
 	case op.text != nil:
-		c, err = b.v.Stage(ctx, strings.NewReader(*op.text), b.class)
+		c, err = b.v.StageKey(ctx, strings.NewReader(*op.text), f, key)
 	case op.bytes != nil:
 		raw, bad := base64.StdEncoding.DecodeString(*op.bytes)
 		if bad != nil {
 			return c, cli.Usage("bytes: %w", bad)
 		}
-		c, err = b.v.Stage(ctx, bytes.NewReader(raw), b.class)
+		c, err = b.v.StageKey(ctx, bytes.NewReader(raw), f, key)
 	default:
 		in, bad := cli.OpenInput(ctx, *op.file)
 		if bad != nil {
 			return c, bad
 		}
-		c, err = b.v.Stage(ctx, in, b.class)
+		c, err = b.v.StageKey(ctx, in, f, key)
 		err = errors.Join(err, in.Close())
 	}
 	if err != nil {

@@ -31,7 +31,7 @@ func captureCommand(a *cli.App) *cobra.Command {
 	var pty bool
 	var filing target.Filing
 	cmd := &cobra.Command{
-		Use:   "capture KEY [--env NAME]… [--pty] [--class CLASS [--data-subject SUBJECT]] -- CMD ARG…",
+		Use:   "capture KEY [--env NAME]… [--pty] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT] -- CMD ARG…",
 		Short: "Run a command and record its output and exit status",
 		Long: "Run CMD, show its output as it runs, and commit these keys as one transaction:\n\n" +
 			"  KEY/stdout      its standard output\n" +
@@ -46,7 +46,8 @@ func captureCommand(a *cli.App) *cobra.Command {
 			"result cannot be recorded, the error says where the output was saved, and the exit code is the one\n" +
 			"that \"graven --help\" lists for that error.\n\n" +
 			"Until the result is recorded, the output is kept in a private temporary directory. For an encrypted\n" +
-			"class it is encrypted there too, and is saved in clear text only if it cannot be recorded.\n\n" +
+			"class it is encrypted there too, and is saved in clear text only if it cannot be recorded. Under a\n" +
+			"binding it stays encrypted even then, and the command that decrypts it is printed.\n\n" +
 			"With --id, a capture that is already recorded with the same command and KEY is not run again, and\n" +
 			"exits with the recorded code. Using the id for anything else is a conflict.\n\n" +
 			"With --pty, CMD runs on its own pseudo-terminal, which has the size of your terminal, or else 24\n" +
@@ -103,6 +104,7 @@ type capture struct {
 
 	filing    target.Filing
 	encrypted bool // the class is, or may be; set by check
+	bound     bool // a binding demands that, or may
 }
 
 // runRecord is KEY/run.json.
@@ -137,7 +139,12 @@ func (c *capture) run(ctx context.Context) (err error) {
 		return errors.Join(err, files.remove())
 	}
 	if err := c.commit(context.WithoutCancel(ctx), files, run); err != nil {
-		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, files.dir, errors.Join(err, files.keep()))
+		if c.bound {
+			err = errors.Join(err, files.keepEncrypted(c.a))
+		} else {
+			err = errors.Join(err, files.keep())
+		}
+		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, files.dir, err)
 	}
 	if err := files.remove(); err != nil {
 		return err
@@ -163,7 +170,7 @@ func (c *capture) check(ctx context.Context, v target.Ledger) error {
 	}
 	seq, used, err := v.Admits(tx)
 	if err == nil && !used {
-		c.encrypted = mayEncrypt(ctx, v, c.filing)
+		c.findEncryption(ctx, v)
 	}
 	if err != nil {
 		return fmt.Errorf("nothing was run: %w", err)
@@ -386,7 +393,7 @@ func (c *capture) commit(ctx context.Context, files *outputFiles, run runRecord)
 			if err != nil {
 				return err
 			}
-			value, err := v.Stage(ctx, output, c.filing.Class)
+			value, err := v.StageKey(ctx, output, c.filing, []byte(c.key+"/"+name))
 			if err != nil {
 				return err
 			}
@@ -396,7 +403,7 @@ func (c *capture) commit(ctx context.Context, files *outputFiles, run runRecord)
 		if err := c.dropOldStderr(v, tx); err != nil {
 			return err
 		}
-		value, err := v.Stage(ctx, bytes.NewReader(append(text, '\n')), c.filing.Class) // a command line may be long
+		value, err := v.StageKey(ctx, bytes.NewReader(append(text, '\n')), c.filing, []byte(c.key+"/run.json")) // a command line may be long
 		if err != nil {
 			return err
 		}

@@ -61,6 +61,21 @@ func (o *outputFiles) keep() (err error) {
 	return errors.Join(err, o.close())
 }
 
+// keepEncrypted is keep for outputs that must never be on a disk in clear text. It prints their keys, where the outputs
+// themselves were shown.
+func (o *outputFiles) keepEncrypted(a *cli.App) (err error) {
+	for name, s := range o.spools {
+		f, createErr := os.Create(filepath.Join(o.dir, name+".aes"))
+		if err = errors.Join(err, createErr); createErr == nil {
+			key := spool.NewKey()
+			_, copyErr := io.Copy(f, key.Reader(s.Reader()))
+			err = errors.Join(err, copyErr, f.Close(), os.Remove(o.files[name].Name()))
+			a.Talk("To read the command's %s: openssl enc -d -aes-256-ctr -K %x -iv %032d -in %s", name, key[:], 0, cli.Quote(f.Name()))
+		}
+	}
+	return errors.Join(err, o.close())
+}
+
 // remove deletes the directory.
 func (o *outputFiles) remove() error { return errors.Join(o.close(), os.RemoveAll(o.dir)) }
 

@@ -4,6 +4,7 @@ package data
 // a plaintext.
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -11,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/filing"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -30,12 +32,15 @@ func unreadable(err error) bool {
 	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey)
 }
 
-// filingCheck tells an import whether a key's version has the class and the data subject that it was given. If not, the
-// file is written again although its bytes are the same. What the caller may not read counts as a match.
+// filingCheck tells an import whether a key's version has the class and the data subject that it was given, or
+// that its binding gives. If not, the file is written again although its bytes are the same. What the caller may not
+// read counts as a match.
 type filingCheck struct {
-	ctx    context.Context
-	vault  target.Ledger
-	wanted target.Filing
+	ctx       context.Context
+	vault     target.Ledger
+	wanted    target.Filing
+	rules     filing.Rules
+	writeOnce func(key []byte) bool
 
 	last         *logRecord      // files that were imported together are in one record
 	defaultClass string          // empty until it is read
@@ -44,6 +49,15 @@ type filingCheck struct {
 }
 
 func (c *filingCheck) matches(key string, seq uint64) bool {
+	class := c.wanted.Class
+	if b := c.rules.Binding([]byte(key)); b.Class != "" && (class == "" || class == b.Class || c.isDefault(class)) {
+		if class = ""; !c.fits(b, []byte(key), seq) {
+			return !c.wanted.Named() && c.writeOnce([]byte(key)) // a later binding does not make such a file an error
+		}
+	}
+	if class == "" && c.wanted.DataSubject == "" {
+		return true
+	}
 	if c.last == nil || c.last.Seq != seq {
 		r, err := readLogRecord(c.ctx, c.vault.View(), seq)
 		if err != nil {
@@ -55,7 +69,7 @@ func (c *filingCheck) matches(key string, seq uint64) bool {
 	if err != nil || tx == nil {
 		return true
 	}
-	if class := c.wanted.Class; class != "" && class != tx.Class && (tx.Class != "" || !c.isDefault(class)) {
+	if class != "" && class != tx.Class && (tx.Class != "" || !c.isDefault(class)) {
 		return false
 	}
 	if c.wanted.DataSubject == "" {
@@ -66,6 +80,14 @@ func (c *filingCheck) matches(key string, seq uint64) bool {
 		return op.Kind == record.OpPut && op.Space == record.SpaceUser && string(op.Key) == key
 	})
 	return err != nil || i < 0 || ops[i].Enc != "" && c.ofSubject(ops[i].Enc)
+}
+
+// fits reports whether a version has what its binding gives. Its record does not tell, and it may be older than the binding.
+func (c *filingCheck) fits(b graven.Bound, key []byte, seq uint64) bool {
+	versions, _ := c.vault.Retention().Show(c.ctx, key)
+	return !slices.ContainsFunc(versions, func(v retention.Version) bool {
+		return v.Seq == seq && (v.Class != b.Class || b.Encrypted && v.DataKey == "" || b.NeedsSubject() && v.Pseudonym == "")
+	})
 }
 
 func (c *filingCheck) isDefault(class string) bool {
@@ -94,8 +116,9 @@ func (c *filingCheck) ofSubject(enc string) bool {
 // askFiling asks the vault whether it takes a class and a data subject, before a value for key is staged. An empty key
 // stands for any. What is wrong with the key itself is left to the commit.
 func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
+	f.Reason = ""
 	tx, err := v.Begin(id, f)
-	if err != nil || f == (target.Filing{}) {
+	if err != nil || !f.Named() {
 		return err
 	}
 	if len(key) == 0 {
@@ -109,16 +132,21 @@ func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
 	return err
 }
 
-// mayEncrypt reports whether a class is encrypted. For a caller that may not read the rules, any class that it names is.
-func mayEncrypt(ctx context.Context, v target.Ledger, f target.Filing) bool {
-	o, err := v.Retention().Overview(ctx)
-	if err != nil || f.DataSubject != "" {
-		return f != (target.Filing{})
+// findEncryption finds out whether the outputs will be encrypted. For a caller that may not read the rules, any class that
+// it names is. If it names none, they are unless the vault refuses a data subject for them.
+func (c *capture) findEncryption(ctx context.Context, v target.Ledger) {
+	rules, err := filing.Read(ctx, v.Retention())
+	for _, name := range c.outputs() {
+		key := []byte(c.key + "/" + name)
+		if c.bound = c.bound || rules.Binding(key).Encrypted; err != nil && c.filing.Class == "" && !c.bound {
+			c.bound = !errors.Is(askFiling(v, "", key, target.Filing{DataSubject: cmp.Or(c.filing.DataSubject, "-")}), graven.ErrInvalid)
+		}
 	}
-	if f.Class == "" && len(o.Classes) > 0 {
-		f.Class = defaultClass(ctx, v)
+	class := c.filing.Class
+	if class == "" && rules.HasClasses() {
+		class = defaultClass(ctx, v)
 	}
-	return slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Name == f.Class && c.Encrypt })
+	c.encrypted = c.bound || err != nil && c.filing.Named() || rules.Class(class).Encrypt
 }
 
 // defaultClass returns the class of a transaction that names none. It is empty if the caller may not read the log.

@@ -29,7 +29,8 @@ func historyCommand(a *cli.App) *cobra.Command {
 		Long: "List the versions of a key, newest first, including deletions. The columns are the seq of the record\n" +
 			"that wrote the version, the version number, the size, the record's time, the value's id (its\n" +
 			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one. For an encrypted value,\n" +
-			"the size and the id are those of its ciphertext.",
+			"the size and the id are those of its ciphertext.\n\n" +
+			"If the write has a reason, the line ends with \"reason:\" and the quoted text.",
 		Example:     "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
@@ -67,7 +68,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// printVersion prints one version of a key. The actor is last, so that the other columns keep their places.
+// printVersion prints one version of a key. The actor and the reason are last, so that the other columns keep their places.
 func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *authors) error {
 	item, r, err := describeWithRecord(w, e)
 	var tx *record.Tx
@@ -82,8 +83,17 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 	if tx != nil {
 		actor, name = &tx.Actor, tx.Actor
 	}
-	if name != "" {
+	if r != nil {
+		r.Seq = e.Seq // in a lane, the view knows an unmerged record by its provisional number
+	}
+	why := r.reason(l.App)
+	if name != "" || why.words() != "" {
 		who = "  " + cli.OneLine(cli.FormatActor(name))
+	}
+	if words := why.words(); words != "" {
+		if who += "  reason: " + words; l.App.CSV() { // scripts rely on its columns
+			l.App.Talk("note: record %d has the reason %s", e.Seq, words)
+		}
 	}
 	origin := authors.of(e, tx)
 	if !e.Live {
@@ -93,6 +103,12 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 		}
 		if origin != nil {
 			out["origin"] = origin
+		}
+		if why.Text != "" {
+			out["reason"] = why.Text
+		}
+		if why.Missing != "" {
+			out["reason_missing"] = why.Missing
 		}
 		if item.Provisional {
 			out["provisional"] = true
@@ -105,7 +121,8 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 		listed
 		Actor  *string     `json:"actor,omitempty"`
 		Origin *laneAuthor `json:"origin,omitempty"`
-	}{item, actor, origin}
+		shownReason
+	}{item, actor, origin, why}
 	return l.Print(out, func(o io.Writer) {
 		fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s%s\n", item.Seq, item.N, item.Size, item.when(), item.ID, who)
 	}, item.Key, item.Seq, item.N, item.Time, name, false, item.ID, item.Size, item.Type)

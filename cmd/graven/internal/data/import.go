@@ -24,7 +24,7 @@ func importCommand(a *cli.App) *cobra.Command {
 	var filing target.Filing
 	var o filetree.ImportOptions
 	cmd := &cobra.Command{
-		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--class CLASS [--data-subject SUBJECT]] [--dry-run]",
+		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT] [--dry-run]",
 		Short: "Store every file of a directory, with its path as the key",
 		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
 			"as the separator, and the media type follows from the file's extension. A file is not written again\n" +
@@ -38,7 +38,7 @@ func importCommand(a *cli.App) *cobra.Command {
 			"--exclude takes a pattern as in .gitignore: '*.tmp' and '.git' match at any depth, 'build/' matches\n" +
 			"only folders, and a pattern with another / in it, such as 'a/**/b', is relative to DIR.\n\n" +
 			"--class and --data-subject apply to all files. A file with the same bytes is written again if its key\n" +
-			"has another class or subject, or if its value was erased.\n\n" +
+			"has another class or subject than these flags or its binding give, or if its value was erased.\n\n" +
 			"A file that cannot be read, changes while it is read, or is refused by the vault is listed, and the\n" +
 			"others are still imported. The exit code is then 7, or 4 if a policy or grant refused a file.\n\n" +
 			"Files are committed in transactions of up to 256 files or 8 MiB, and each receipt is printed once\n" +
@@ -109,18 +109,22 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 
 // importTree imports dir and prints the summary.
 func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions, f target.Filing) error {
-	if err := askFiling(v, "", []byte(o.Prefix), f); err != nil { // a wrong --actor or --sign is found before any file is read
+	vault := treeVault{a: a, v: v, ctx: ctx, filing: f}
+	if err := vault.plan(&o); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
-	}
-	if f != (target.Filing{}) {
-		o.Filed = (&filingCheck{ctx: ctx, vault: v, wanted: f}).matches
 	}
 	verb := "imported"
 	if o.DryRun {
 		verb = "would import"
 	}
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
-	o.Skipped = func(path, why string) { a.Talk("skipped %s: %s", cli.OneLine(path), cli.OneLine(why)) }
+	advice := "Leave out a refused file with --exclude, or store it under another key with graven put."
+	o.Skipped = func(path, why string) {
+		a.Talk("skipped %s: %s", cli.OneLine(path), cli.OneLine(why))
+		if strings.Contains(why, cli.LacksSubject) {
+			advice = "Import the files of each person separately, with --data-subject SUBJECT."
+		}
+	}
 	o.SigningKey = func(path string) {
 		a.Talk("warning: %s is a signing key. Once it is imported, every reader of the vault can get it, even after a delete. Leave it out with --exclude.", cli.OneLine(path))
 	}
@@ -137,7 +141,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		a.Talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, cli.OneLine(dir))
 	}
 	p = a.NewProgress(verb)
-	r, err := tree.Import(ctx, treeVault{a, v, ctx, f})
+	r, err := tree.Import(ctx, vault)
 	p.End()
 	if errors.Is(err, filetree.ErrEmpty) {
 		return cli.WithHint(
@@ -161,7 +165,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	case r.Denied > 0:
 		return cli.WithHint(
 			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, cli.CountOf(r.Failed, "file")),
-			"The other files are not affected. Leave out a refused file with --exclude, or store it under another key with graven put.",
+			"The other files are not affected. "+advice,
 		)
 	case r.Failed > 0:
 		return fmt.Errorf("%s could not be imported; see above", cli.CountOf(r.Failed, "file"))

@@ -11,7 +11,9 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
+	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/filing"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/encryption"
@@ -59,6 +61,7 @@ type treeVault struct {
 	v      target.Ledger
 	ctx    context.Context
 	filing target.Filing
+	rules  filing.Rules
 }
 
 func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
@@ -69,14 +72,22 @@ func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 }
 
 func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
-	return treeSource{t.v.View(), t.v}.WriteValue(w, e)
+	err := treeSource{t.v.View(), t.v}.WriteValue(w, e)
+	if errors.Is(err, graven.ErrErased) && e.Type != treemeta.MediaType {
+		t.a.Warn("the value of " + cli.FormatKey(e.Key) + " was erased, but its file is still there, so an import stores it again")
+	}
+	return err
 }
 
-func (t treeVault) Stage(ctx context.Context, r io.Reader, progress func(int)) (filetree.Content, error) {
+func (t treeVault) Stage(ctx context.Context, key []byte, r io.Reader, progress func(int)) (filetree.Content, error) {
 	if _, remote := t.v.(*target.Remote); !remote { // an upload needs the file itself, to resume without a copy
 		r = io.TeeReader(r, byteCounter(progress))
 	}
-	return t.v.Stage(ctx, r, t.filing.Class)
+	c, err := t.v.StageKey(ctx, r, t.filingOf(key), key)
+	if errors.Is(err, graven.ErrDenied) && t.rules.Binding(key).Class != "" { // a lane refuses it this early
+		err = &filetree.RefusedError{Err: err}
+	}
+	return c, err
 }
 
 // byteCounter is a writer that reports how much is written to it.
@@ -88,7 +99,11 @@ func (count byteCounter) Write(p []byte) (int, error) {
 }
 
 func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error) {
-	tx, err := t.v.Begin("", t.filing)
+	f := t.filing
+	if len(changes) > 0 && changes[0].Value != nil {
+		f = t.filingOf(changes[0].Key) // the others have the same class
+	}
+	tx, err := t.v.Begin("", f)
 	if err != nil {
 		return nil, err
 	}
@@ -167,6 +182,7 @@ func refusalOfChange(err error) error {
 // WriteOnce asks about a delete whose condition can never be true. The policy is checked before
 // conditions, and nothing is written either way.
 func (t treeVault) WriteOnce(key []byte) bool {
+	t.filing.Reason = "" // a lane may deny that
 	tx, err := t.begin(filetree.Change{Key: key, If: &record.Cond{Kind: record.AtSeq, Seq: record.MaxInt}})
 	if err != nil {
 		return false

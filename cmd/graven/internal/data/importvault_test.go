@@ -29,7 +29,7 @@ func TestImportKnowsRefusalsOfOldServers(t *testing.T) {
 		`denied: "robot" has the roles ["read"] in vault "main", and this wants append or admin`:                {false, false},
 	} {
 		a := &cli.App{}
-		v := treeVault{a, refusingLedger{&target.Remote{App: a}, &target.AnsweredError{Text: text, Kind: graven.ErrDenied}}, t.Context(), target.Filing{}}
+		v := treeVault{a: a, v: refusingLedger{&target.Remote{App: a}, &target.AnsweredError{Text: text, Kind: graven.ErrDenied}}, ctx: t.Context()}
 		_, oneKey := errors.AsType[*filetree.RefusedError](v.Commit(t.Context(), nil))
 		if writeOnce := v.WriteOnce([]byte("t/a")); oneKey != want.oneKey || writeOnce != want.writeOnce {
 			t.Errorf("%s: about one key %v, write-once %v", text, oneKey, writeOnce)

@@ -102,6 +102,9 @@ func (p *logPrinter) offer(r *logRecord) error {
 	if err != nil {
 		return err
 	}
+	if words := r.reason(p.out.App).words(); words != "" {
+		text += "; reason: " + words
+	}
 	p.printed++
 	return p.out.Print(nil, func(w io.Writer) {
 		who := ""
@@ -162,7 +165,7 @@ func (p *logPrinter) sqlSummary(r *logRecord, tx *record.Tx) (string, error) {
 			return "", err
 		}
 	}
-	more := len(list) - 1
+	more := len(list) - 1 - countReasons(r.ops)
 	for i := range r.ops {
 		if op := &r.ops[i]; op.Kind == record.OpAppend || op.Kind != record.OpIf && op.Space != record.SpaceSQL {
 			more++
@@ -184,7 +187,7 @@ func bookkeepingText(ops []record.Op) string {
 	writes := 0
 	for i := range ops {
 		switch op := &ops[i]; {
-		case op.Kind == record.OpIf:
+		case op.Kind == record.OpIf, op.IsReason():
 		case op.Kind == record.OpAppend || op.Space != record.SpaceSQL:
 			return ""
 		default:

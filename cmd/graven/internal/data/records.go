@@ -35,7 +35,7 @@ func summary(rec *record.Record) string {
 
 // opsText describes one op of a transaction and counts the others.
 func opsText(ops []record.Op, shown int) string {
-	if n := len(ops) - 1; n > 0 {
+	if n := len(ops) - 1 - countReasons(ops[shown+1:]); n > 0 {
 		return fmt.Sprintf("%s, and %d more", opText(&ops[shown]), n)
 	}
 	return opText(&ops[shown])
@@ -67,6 +67,9 @@ func opText(op *record.Op) string {
 	case record.OpDelete:
 		return "delete " + keyOf(op) + only
 	case record.OpAppend:
+		if op.IsReason() {
+			return fmt.Sprintf("reason (%d bytes%s)", op.Size, encrypted)
+		}
 		return fmt.Sprintf("append %v (%d bytes%s)", op.Value, op.Size, encrypted)
 	case record.OpIf:
 		if op.If != nil {

@@ -81,6 +81,7 @@ type recordShower struct {
 	tables tableReader
 	// decoded says that changes stand in for the ops in the space of SQL.
 	decoded bool
+	why     shownReason
 }
 
 func show(ctx context.Context, a *cli.App, out *cli.Listing, r *logRecord, all bool) error {
@@ -97,6 +98,7 @@ func show(ctx context.Context, a *cli.App, out *cli.Listing, r *logRecord, all b
 	if _, err := r.readOps(); err != nil {
 		return err
 	}
+	s.why = r.reason(a)
 	if !all {
 		_, err := r.sqlChanges(s.tables.use(r.view))
 		if err := s.tables.tolerate(err); err != nil {
@@ -187,6 +189,9 @@ func showFields(o io.Writer, rec *record.Record, line []byte) {
 
 func (s *recordShower) printText(ctx context.Context) error {
 	o := &cli.ErrWriter{W: s.out.App.Out}
+	if words := s.why.words(); words != "" {
+		showField(o, "reason", words)
+	}
 	hidden, err := s.each(ctx, func(item shownOp) error {
 		text := item.summary()
 		if factText(item.op) != "" {
@@ -256,8 +261,12 @@ func (s *recordShower) printCSV(ctx context.Context, rec *record.Record) error {
 		if c := item.change; c != nil {
 			action, table, primary = c.Action, c.Name, c.RowKey()
 		}
+		text := item.summary()
+		if item.op.IsReason() {
+			text = "reason: " + s.why.words()
+		}
 		return s.out.Row(s.Seq, cli.FormatTime(s.Time), s.Kind, tx.Actor, item.number, action, key, table, primary, value, size,
-			item.summary(), strings.Join(item.before.Lines, "\n"), strings.Join(item.after.Lines, "\n"))
+			text, strings.Join(item.before.Lines, "\n"), strings.Join(item.after.Lines, "\n"))
 	})
 	return err
 }
@@ -269,7 +278,8 @@ func (s *recordShower) printJSON(ctx context.Context, rec *record.Record) error 
 		Leaf   string            `json:"leaf"`
 		Ops    []json.RawMessage `json:"ops,omitempty"`
 		SQL    []json.RawMessage `json:"sql,omitempty"`
-	}{Record: s.line, Leaf: merkle.LeafHash(s.line).String()}
+		shownReason
+	}{shownReason: s.why, Record: s.line, Leaf: merkle.LeafHash(s.line).String()}
 	if tx, ok := rec.Body.(*record.Tx); ok && tx.Wide != nil {
 		for i := range s.ops {
 			op, err := s.ops[i].Append(nil)

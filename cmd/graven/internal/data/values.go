@@ -44,10 +44,11 @@ func (v *idValue) Set(s string) error {
 	return nil
 }
 
-// filingFlags are the retention class and the data subject of the values that a verb writes.
+// filingFlags are the retention class and the data subject of the values that a verb writes, and its reason.
 func filingFlags(cmd *cobra.Command, f *target.Filing) {
 	cmd.Flags().StringVar(&f.Class, "class", "", "retention class of what is written; see graven retention")
 	cmd.Flags().StringVar(&f.DataSubject, "data-subject", "", "whom the data is about, so that graven shred can erase it; the class must be encrypted")
+	cli.WriteReasonFlag(cmd, &f.Reason)
 }
 
 // stage reads a value from FILE or standard input and commits it.
@@ -64,7 +65,7 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := askFiling(v, id, key, f); err != nil {
 			return err
 		}
-		c, err := v.Stage(ctx, in, f.Class)
+		c, err := v.StageKey(ctx, in, f, key)
 		if err != nil {
 			return err
 		}
@@ -115,7 +116,7 @@ func putCommand(a *cli.App) *cobra.Command {
 	var only condFlags
 	var filing target.Filing
 	cmd := &cobra.Command{
-		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID] [--class CLASS [--data-subject SUBJECT]]",
+		Use:   "put KEY [FILE|-] [--if-absent | --if-seq N] [--id ID] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT]",
 		Short: "Store a file or standard input under a key",
 		Long: "Set KEY to the contents of FILE, or of standard input. The value can have any length. It is durable\n" +
 			"and signed once the receipt is printed:\n\n" +
@@ -150,7 +151,7 @@ func appendCommand(a *cli.App) *cobra.Command {
 	var filing target.Filing
 	var media, id string
 	cmd := &cobra.Command{
-		Use:   "append [FILE|-] [--class CLASS [--data-subject SUBJECT]]",
+		Use:   "append [FILE|-] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT]",
 		Short: "Store a value without a key",
 		Long: "Store the contents of FILE, or of standard input, without a key. To read the value back, pass the\n" +
 			"seq from the receipt to \"graven get --record\".",
@@ -168,10 +169,10 @@ func appendCommand(a *cli.App) *cobra.Command {
 
 func deleteCommand(a *cli.App) *cobra.Command {
 	var ifExists bool
-	var id string
+	var id, reason string
 	var only condFlags
 	cmd := &cobra.Command{
-		Use:   "delete KEY [--if-exists] [--if-seq N] [--id ID]",
+		Use:   "delete KEY [--if-exists] [--if-seq N] [--id ID] [--reason TEXT]",
 		Short: "Delete a key; its history is kept",
 		Long: "Delete a key. Its earlier values are not erased: \"graven history\" lists them, and \"graven get --at\"\n" +
 			"reads them.",
@@ -193,7 +194,7 @@ func deleteCommand(a *cli.App) *cobra.Command {
 						return nil
 					}
 				}
-				tx, err := v.Begin(id, target.Filing{})
+				tx, err := v.Begin(id, target.Filing{Reason: reason})
 				if err != nil {
 					return err
 				}
@@ -205,5 +206,6 @@ func deleteCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "do nothing if the key is absent")
 	cmd.Flags().StringVar(&only.seq, "if-seq", "", "delete only if record N wrote the key's newest version; otherwise exit with 6")
 	idFlag(cmd, &id)
+	cli.WriteReasonFlag(cmd, &reason)
 	return cmd
 }

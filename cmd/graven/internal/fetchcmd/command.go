@@ -17,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/federation"
+	"graven/internal/service/filing"
 )
 
 const help = `Copy the value of KEY, or of every key that begins with P, from another party's vault into your own. URL
@@ -30,7 +31,8 @@ token in ` + target.SourceTokenVariable + `. --token-file, GRAVEN_TOKEN and the 
 
 A prefix is copied as of one checkpoint. Values that are already there are skipped, so run the command again to
 resume or to update. A deletion at the source is not copied. A value of your own is replaced only with --overwrite.
-A value that the source encrypts is copied only if you choose its class with --class.
+A value that the source encrypts is copied only if you choose its class with --class, or if the copy is
+bound to an encrypted class.
 
 Keys that were not copied are listed, and decide the exit code. In a prefix, erased values are no error.`
 
@@ -46,7 +48,7 @@ type options struct {
 func Commands(a *cli.App) []*cobra.Command {
 	var o options
 	cmd := &cobra.Command{
-		Use:   "fetch URL (KEY | --prefix P) [--log-key VKEY|@FILE] [--source-token-file FILE] [--as NAME] [--overwrite] [--reference] [--class CLASS]",
+		Use:   "fetch URL (KEY | --prefix P) [--log-key VKEY|@FILE] [--source-token-file FILE] [--as NAME] [--overwrite] [--reference] [--class CLASS] [--reason TEXT]",
 		Short: "Copy values from another party's vault, with proof of where they came from",
 		Long:  help,
 		Example: "  graven fetch https://lab.example:7410 results/17 --log-key @lab.vkey --source-token-file lab.token\n" +
@@ -76,6 +78,7 @@ func Commands(a *cli.App) []*cobra.Command {
 	f.BoolVar(&o.reference, "reference", false, "store only the proof of each value, and not its bytes")
 	f.StringVar(&o.filing.Class, "class", "", "retention class of the copies; see graven retention")
 	f.StringVar(&o.filing.DataSubject, "data-subject", "", "whom the data is about, so that graven shred can erase it; the class must be encrypted")
+	cli.WriteReasonFlag(cmd, &o.filing.Reason)
 	return []*cobra.Command{cmd}
 }
 
@@ -153,9 +156,10 @@ func (o *options) fetch(ctx context.Context, a *cli.App, source *client.Client, 
 	if _, err := l.Begin("", o.filing); err != nil { // it also reads the signing key, which the workers then share
 		return err
 	}
+	rules, _ := filing.Read(ctx, l.Retention()) // the vault applies them also for a caller that may not read them
 	total := &summary{a: a, single: !n.isPrefix}
 	f := &federation.Fetch{
-		Source: source, Into: target.Federated(l), Writer: writer{l, o.filing},
+		Source: source, Into: target.Federated(l), Writer: writer{l, o.filing}, Rules: rules,
 		Reference: o.reference, Overwrite: o.overwrite, Decrypt: o.filing.Class != "", Report: total.add,
 	}
 	fetch := f.Key

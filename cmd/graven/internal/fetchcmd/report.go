@@ -27,6 +27,8 @@ type summary struct {
 	Source    string `json:"source"`
 	At        uint64 `json:"at"`
 
+	Warnings []string `json:"warnings,omitempty"`
+
 	a                             *cli.App
 	single                        bool
 	bar                           *cli.ProgressBar
@@ -76,7 +78,7 @@ func (s *summary) addFetched(o federation.Outcome) {
 }
 
 func (s *summary) finish(origin string, at uint64) error {
-	s.Source, s.At = origin, at
+	s.Source, s.At, s.Warnings = origin, at, s.a.Warned()
 	if s.bar != nil {
 		s.bar.End()
 	}

@@ -15,9 +15,9 @@ type writer struct {
 	filing target.Filing
 }
 
-func (w writer) Stage(ctx context.Context, r io.Reader) (federation.Staged, error) {
+func (w writer) Stage(ctx context.Context, key []byte, r io.Reader) (federation.Staged, error) {
 	from := &watchedReader{Reader: r}
-	c, err := w.ledger.Stage(ctx, from, w.filing.Class)
+	c, err := w.ledger.StageKey(ctx, from, w.filing, key)
 	if err != nil && from.err != nil {
 		err = from.err
 	}

@@ -49,7 +49,9 @@ func show(c *lanes.Conflict) *shownConflict {
 func (s *shownConflict) writeText(w io.Writer) {
 	fmt.Fprintf(w, "conflict %d: lane %s, record %d: %s\n", s.Conflict, s.Lane, s.LaneSeq, cli.OneLine(s.Reason))
 	for _, op := range s.Ops {
-		if op.Op == "append" {
+		if op.IsReason() {
+			fmt.Fprintln(w, "  reason")
+		} else if op.Op == "append" {
 			fmt.Fprintln(w, "  append")
 		} else {
 			fmt.Fprintf(w, "  %s %s\n", op.Op, op.Key)
@@ -92,10 +94,10 @@ func conflictsCommand(a *cli.App) *cobra.Command {
 }
 
 func resolveCommand(a *cli.App) *cobra.Command {
-	var take string
+	var take, subject, reason string
 	var force bool
 	cmd := &cobra.Command{
-		Use:   "resolve NUMBER --take lane|home [--force]",
+		Use:   "resolve NUMBER --take lane|home [--force] [--data-subject SUBJECT] [--reason TEXT]",
 		Short: "Close a conflict by choosing one side",
 		Long: "Close a conflict. --take lane applies all writes of the lane's transaction, and --take home applies none.\n" +
 			"To combine both sides, put the result first, and then take home. Both sides stay in the vault.\n\n" +
@@ -118,6 +120,7 @@ func resolveCommand(a *cli.App) *cobra.Command {
 				choice = lanes.ForceLane
 			}
 			return withHome(cmd.Context(), a, func(h *home) error {
+				h.subject, h.reason = subject, reason
 				switch resolved, err := lanes.Resolve(cmd.Context(), h, seq, choice); {
 				case errors.Is(err, lanes.ErrChanged):
 					return cli.WithHint(err, "Look at that version with graven history KEY. To replace it, add --force.")
@@ -133,5 +136,7 @@ func resolveCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&take, "take", "", "the side that wins: lane or home")
 	cmd.Flags().BoolVar(&force, "force", false, "with --take lane, also replace versions that are newer than the conflict")
+	cmd.Flags().StringVar(&subject, "data-subject", "", "with --take lane, whom the encrypted values are about")
+	cli.WriteReasonFlag(cmd, &reason)
 	return cmd
 }

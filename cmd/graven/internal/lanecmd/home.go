@@ -5,11 +5,16 @@ package lanecmd
 import (
 	"context"
 	"fmt"
+	"io"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/retain"
+	"graven/internal/service/filing"
 	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/record"
@@ -21,6 +26,9 @@ type home struct {
 	ledger target.Ledger
 	source graven.Source // for the deltas that devices get
 	store  *graven.Store // nil with --server
+
+	reason  string // for each transaction with a receipt or a resolution
+	subject string // for the values that home encrypts
 }
 
 // withHome opens home for writing.
@@ -49,7 +57,7 @@ func withHome(ctx context.Context, a *cli.App, fn func(*home) error) error {
 		if st := v.Status(); !st.Writable {
 			return fmt.Errorf("vault %q: %w: %s", v.Name(), graven.ErrReadOnly, st.Why)
 		}
-		return run(&home{a, target.Stored{Vault: v, App: a}, v, s})
+		return run(&home{a: a, ledger: target.Stored{Vault: v, App: a}, source: v, store: s})
 	})
 }
 
@@ -79,23 +87,62 @@ func (h *home) View(ctx context.Context) (lanes.Reader, error) {
 	return target.LaneReader{View: h.ledger.View()}, ctx.Err()
 }
 
+// Rules implements [lanes.Home].
+func (h *home) Rules(ctx context.Context) (filing.Rules, error) {
+	return filing.Read(ctx, h.ledger.Retention())
+}
+
+// explained adds the reason of the command. It precedes the receipt or the resolution, which readers expect to be last.
+func (h *home) explained(ops []lanes.HomeOp) []lanes.HomeOp {
+	last := len(ops) - 1
+	if h.reason == "" || retain.KindOf(&record.Op{Kind: record.OpPut, Space: record.SpaceUser, Key: ops[last].Key}) != retain.LaneOrigin {
+		return ops
+	}
+	return slices.Insert(slices.Clone(ops), last, lanes.HomeOp{
+		Op:   record.Op{Kind: record.OpAppend, Type: record.TypeReason},
+		Open: func() (io.Reader, error) { return strings.NewReader(h.reason), nil },
+	})
+}
+
+// aboutSubject returns the test for the values that get the data subject of the command.
+func (h *home) aboutSubject(ctx context.Context, b *lanes.Batch) (about func(lanes.HomeOp) bool, err error) {
+	var rules filing.Rules
+	about = func(op lanes.HomeOp) bool {
+		return op.HasValue() && !lanes.Reserved(op.Key) && (rules.Binding(op.Key).Encrypted || rules.Class(b.Class).Encrypt)
+	}
+	if h.subject != "" {
+		if rules, err = h.Rules(ctx); err == nil && !slices.ContainsFunc(b.Ops, about) {
+			err = cli.Usage("--data-subject applies only to --take lane, for values that have or are bound to an encrypted class")
+		}
+	}
+	return about, err
+}
+
 // Commit implements [lanes.Home].
 func (h *home) Commit(ctx context.Context, b *lanes.Batch) (uint64, error) {
-	tx, err := h.ledger.Begin("", target.Filing{Class: b.Class})
+	f := target.Filing{Class: b.Class, DataSubject: b.DataSubject}
+	tx, err := h.ledger.Begin("", f)
 	if err != nil {
 		return 0, err
 	}
-	for _, op := range b.Ops {
+	about, err := h.aboutSubject(ctx, b)
+	if err != nil {
+		return 0, err
+	}
+	for _, op := range h.explained(b.Ops) {
 		var value target.Content
 		if op.HasValue() {
 			r, err := op.Open()
 			if err == nil {
-				value, err = h.ledger.Stage(ctx, r, b.Class)
+				value, err = h.ledger.StageKey(ctx, r, f, op.Key)
 			}
 			if err != nil {
 				return 0, err
 			}
 			defer value.Discard() // does nothing if the transaction took it
+		}
+		if about(op) {
+			value = h.ledger.Encrypted(value, target.Filing{DataSubject: h.subject})
 		}
 		switch {
 		case op.Kind == record.OpPut:

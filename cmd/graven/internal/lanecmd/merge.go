@@ -22,7 +22,7 @@ import (
 func mergeCommand(a *cli.App) *cobra.Command {
 	m := &merge{a: a}
 	cmd := &cobra.Command{
-		Use:   "merge LANE [--vkey VKEY|@FILE] [--evidence DIR]",
+		Use:   "merge LANE [--vkey VKEY|@FILE] [--evidence DIR] [--reason TEXT]",
 		Short: "Merge the writes of a lane into this vault",
 		Long: "Merge the transactions of a lane that home does not have yet, in order. LANE is the lane's store, or a\n" +
 			"folder that \"graven lane send\" has written to. Every lane in it that was made for this home is merged.\n" +
@@ -59,6 +59,7 @@ func mergeCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&m.vkey, "vkey", "", "merge only the lane with this verifier key, or @FILE to read it from a file")
 	cmd.Flags().StringVar(&m.evidence, "evidence", ".", "directory for the proof that a lane has two histories")
+	cli.WriteReasonFlag(cmd, &m.reason)
 	return cmd
 }
 
@@ -67,6 +68,7 @@ type merge struct {
 	a              *cli.App
 	from           place
 	vkey, evidence string
+	reason         string
 	home           *home
 }
 
@@ -77,7 +79,7 @@ type arrival struct {
 }
 
 func (m *merge) run(ctx context.Context, h *home) error {
-	m.home = h
+	m.home, h.reason = h, m.reason
 	homeID, err := lanes.VaultID(target.LaneReader{View: h.ledger.View()})
 	if err != nil {
 		return err
@@ -200,6 +202,11 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 		}
 		return lanes.ExplainFork(mirror.View(), fork, saved)
 	}
+	if refused == nil && errors.Is(err, graven.ErrNoVault) {
+		if r := m.withoutMirror(ctx, lane); r != nil {
+			return m.print(r, nil)
+		}
+	}
 	if refused != nil || err != nil {
 		name := lane.id
 		if err == nil {
@@ -212,6 +219,7 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 	if lanes.IDOf(mirror.View().LogKey()) != lane.id {
 		return fmt.Errorf("%w: the mirror %s is not signed with the key of that lane; remove it", graven.ErrOtherKey, folder)
 	}
+	earlier := len(m.a.Warned())
 	r, err := lanes.Merge(ctx, m.home, mirror.View())
 	if r.Registered {
 		m.a.Talk("Registered lane %s with the verifier key %s", r.Name, r.Key)
@@ -219,10 +227,16 @@ func (m *merge) mergeLane(ctx context.Context, lane arrival, inbox *graven.Store
 	if errors.Is(err, graven.ErrDenied) && m.home.store == nil {
 		err = cli.WithHint(err, "A merge requires the roles read and append for all keys.")
 	}
+	warnings := m.a.Warned()[earlier:]
+	warning, dropErr := m.dropClearText(ctx, lane, inbox, mirror.View(), folder)
+	if err = cmp.Or(err, dropErr); warning != "" {
+		m.a.Talk("warning: %s: %s", r.Name, warning) // no limit on warnings may hide this one
+		warnings = append(warnings, warning)
+	}
 	if err != nil && r.Applied+len(r.Conflicts) == 0 {
 		return err
 	}
-	return errors.Join(err, m.print(r))
+	return errors.Join(err, m.print(r, warnings))
 }
 
 // adviseArrival gives advice for a lane that did not reach home's mirror of it, which is in the directory mirror.
@@ -241,16 +255,26 @@ func (m *merge) adviseArrival(err error, mirror string) error {
 	return cli.WithHint(err, "Nothing of this lane was merged. "+hint)
 }
 
-func (m *merge) print(r *lanes.Report) error {
+func (m *merge) print(r *lanes.Report, warnings []string) error {
 	conflicts := []uint64{}
 	for _, c := range r.Conflicts {
 		conflicts = append(conflicts, c.Seq)
 		m.a.Talk("conflict %d: %s", c.Seq, cli.OneLine(c.Reason))
+		if strings.Contains(c.Reason, cli.LacksSubject) && !c.Partial {
+			m.a.Talk("Apply it with: graven lane resolve %d --take lane --data-subject SUBJECT", c.Seq)
+		}
+		if c.UsesStandIn && !c.Partial {
+			m.a.Talk("Home keeps encrypted copies that erasing a person does not reach. After the resolution, run: graven shred --data-subject %s --reason TEXT", c.StandIn())
+		}
 	}
 	if len(conflicts) > 0 {
 		m.a.Talk("See both sides with: graven lane conflicts")
 	}
-	return m.a.Print(map[string]any{"lane": r.Name, "id": r.ID(), "applied": r.Applied, "conflicts": conflicts}, func(w io.Writer) {
+	out := map[string]any{"lane": r.Name, "id": r.ID(), "applied": r.Applied, "conflicts": conflicts}
+	if len(warnings) > 0 {
+		out["warnings"] = warnings
+	}
+	return m.a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: %s applied, %s\n", r.Name, cli.CountOf(r.Applied, "transaction"), cli.CountOf(len(conflicts), "conflict"))
 	})
 }

@@ -1,6 +1,7 @@
 package lanecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,9 +75,9 @@ func homeStatus(a *cli.App, w lanes.Reader) error {
 		return err
 	}
 	for _, l := range known {
-		out := map[string]any{"lane": l.Name, "id": l.ID(), "key": l.Key, "merged": l.Merged, "conflicts": counts[l.ID()]}
+		out := map[string]any{"lane": l.Name, "id": l.Lane, "key": l.Key, "merged": l.Merged, "conflicts": counts[l.Lane]}
 		if err := a.Print(out, func(o io.Writer) {
-			fmt.Fprintf(o, "%s  merged up to its record %d, %s  %s\n", l.Name, l.Merged, cli.CountOf(counts[l.ID()], "open conflict"), cli.OneLine(l.Key))
+			fmt.Fprintf(o, "%s  merged up to its record %d, %s  %s\n", cli.OneLine(l.Name), l.Merged, cli.CountOf(counts[l.Lane], "open conflict"), cli.OneLine(cmp.Or(l.Key, "(its registration is erased or unreadable)")))
 		}); err != nil {
 			return err
 		}

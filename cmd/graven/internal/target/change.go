@@ -29,7 +29,7 @@ func PrintReceipt(a *cli.App, v Ledger, seq uint64) error {
 
 // receipt describes a record under the checkpoint of w.
 func receipt(a *cli.App, w View, seq uint64) (*graven.Receipt, error) {
-	r := &graven.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint()}
+	r := &graven.Receipt{Seq: seq, Size: w.Size(), Root: w.Head().Root, Checkpoint: w.Checkpoint(), Warnings: a.Warned()}
 	if !a.JSON() {
 		return r, nil
 	}

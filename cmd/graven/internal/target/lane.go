@@ -89,14 +89,19 @@ func (l *laneLedger) Begin(id string, f Filing) (Transaction, error) {
 	if f.DataSubject != "" {
 		return nil, errSubjectInLane
 	}
-	return &laneTx{Tx: lanes.Tx{Actor: l.App.Conf.Actor, ID: id, Class: f.Class}}, nil
+	return &laneTx{Tx: lanes.Tx{Actor: l.App.Conf.Actor, ID: id, Class: f.Class}, reason: f.Reason}, nil
 }
 
 func (l *laneLedger) Stage(ctx context.Context, r io.Reader, class string) (Content, error) {
-	if class != "" { // before plaintext for an encrypted class reaches the disk
-		if err := l.lane.CheckClass(ctx, class); err != nil {
-			return nil, err
-		}
+	return l.StageKey(ctx, r, Filing{Class: class}, nil)
+}
+
+func (l *laneLedger) StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error) {
+	if f.DataSubject != "" {
+		return nil, errSubjectInLane
+	}
+	if err := l.lane.CheckValue(ctx, f.Class, key); err != nil { // before plaintext for an encrypted class reaches the disk
+		return nil, adviseLane(err)
 	}
 	return l.Vault.Stage(ctx, r)
 }
@@ -111,7 +116,7 @@ func (l *laneLedger) Commit(ctx context.Context, tx Transaction) (*graven.Receip
 	if t.refused != nil {
 		return nil, t.refused
 	}
-	r, err := l.lane.Commit(ctx, &t.Tx)
+	r, err := l.lane.Commit(ctx, t.explained())
 	if err != nil {
 		return nil, adviseLane(err)
 	}
@@ -125,7 +130,7 @@ func (l *laneLedger) Commit(ctx context.Context, tx Transaction) (*graven.Receip
 
 func (l *laneLedger) Admits(tx Transaction) (seq uint64, used bool, err error) {
 	t := tx.(*laneTx)
-	if err := l.lane.Admits(l.ctx, &t.Tx); err != nil || t.ID == "" {
+	if err := l.lane.Admits(l.ctx, t.explained()); err != nil || t.ID == "" {
 		return 0, false, adviseLane(err)
 	}
 	seq, used, err = l.Used(t.Actor, t.ID)
@@ -150,7 +155,17 @@ func adviseLane(err error) error {
 type laneTx struct {
 	lanes.Tx
 	requires int
+	reason   string
 	refused  error // the first thing in it that a lane cannot do
+}
+
+// explained returns the transaction with its reason. That is an appended value, which home merges like any other.
+func (t *laneTx) explained() *lanes.Tx {
+	tx := t.Tx
+	if t.reason != "" && len(tx.Ops) > 0 {
+		tx.Ops = append(slices.Clip(tx.Ops), lanes.Op{Kind: record.OpAppend, Type: record.TypeReason, Value: graven.Bytes([]byte(t.reason))})
+	}
+	return &tx
 }
 
 func (t *laneTx) add(op lanes.Op, c Content) {

@@ -37,8 +37,11 @@ type Ledger interface {
 	Begin(id string, f Filing) (Transaction, error)
 	// Stage reads a value for a transaction of a class. An empty class is the vault's default.
 	Stage(ctx context.Context, r io.Reader, class string) (Content, error)
+	// StageKey is Stage for the value of a known key, or for an appended one if key is empty.
+	StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error)
 	// Encrypted gives one value a class or a data subject of its own; see [graven.Content.Encrypted].
 	Encrypted(c Content, f Filing) Content
+	// Commit also prints the warnings of the receipt.
 	Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error)
 	// Admits says whether the vault would take a transaction, and which record its id stands
 	// for already, if any.
@@ -63,8 +66,12 @@ type Ledger interface {
 	Warnings() ([]string, error)
 }
 
-// Filing names the retention class and the data subject of values. The zero value is the default class and no subject.
-type Filing struct{ Class, DataSubject string }
+// Filing names the retention class and the data subject of values, and the reason for writing them. Without a class or a
+// subject, the vault's bindings and its default class decide.
+type Filing struct{ Class, DataSubject, Reason string }
+
+// Named reports whether there is a class or a data subject.
+func (f Filing) Named() bool { return f.Class != "" || f.DataSubject != "" }
 
 // View is a ledger at one position; see [graven.View].
 type View interface {
@@ -131,12 +138,19 @@ func (v Stored) Status() (graven.Status, error) {
 }
 
 func (v Stored) Begin(id string, f Filing) (Transaction, error) {
-	tx := &graven.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject}
+	tx := &graven.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject, Reason: f.Reason}
 	return storedTx{tx}, v.App.Author(tx)
 }
 
 func (v Stored) Stage(ctx context.Context, r io.Reader, class string) (Content, error) {
 	return v.StageFor(ctx, r, class)
+}
+
+func (v Stored) StageKey(ctx context.Context, r io.Reader, f Filing, key []byte) (Content, error) {
+	if f.DataSubject != "" { // it must not reach the disk in clear text, even if this key has no binding
+		return v.Stage(ctx, r, f.Class)
+	}
+	return v.Vault.StageKey(ctx, r, f.Class, key)
 }
 
 func (v Stored) Encrypted(c Content, f Filing) Content {
@@ -146,7 +160,11 @@ func (v Stored) Encrypted(c Content, f Filing) Content {
 func (v Stored) Retention() retention.Manager { return sql.Retention(v.Vault) }
 
 func (v Stored) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, error) {
-	return v.Vault.Commit(ctx, tx.(storedTx).Tx)
+	r, err := v.Vault.Commit(ctx, tx.(storedTx).Tx)
+	if err == nil {
+		v.App.Warn(r.Warnings...)
+	}
+	return r, err
 }
 
 func (v Stored) Admits(tx Transaction) (seq uint64, used bool, err error) {

@@ -89,7 +89,7 @@ func (r *Remote) Begin(id string, f Filing) (Transaction, error) {
 	if _, _, err := r.signer(); err != nil {
 		return nil, err
 	}
-	return &remoteTx{Tx: client.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject}}, nil
+	return &remoteTx{Tx: client.Tx{ID: id, Class: f.Class, DataSubject: f.DataSubject, Reason: f.Reason}}, nil
 }
 
 // remoteContent is a value that was sent ahead, or will go with its transaction.
@@ -121,7 +121,12 @@ func (r *Remote) Stage(ctx context.Context, from io.Reader, class string) (Conte
 	return remoteContent{c, r}, Answered(err)
 }
 
-// Encrypted implements [Ledger]. The values of users always have the class of their transaction.
+// StageKey implements [Ledger]. The server protects an upload without knowing its key.
+func (r *Remote) StageKey(ctx context.Context, from io.Reader, f Filing, _ []byte) (Content, error) {
+	return r.Stage(ctx, from, f.Class)
+}
+
+// Encrypted implements [Ledger]. The values of users have the class of their binding or their transaction.
 func (r *Remote) Encrypted(c Content, f Filing) Content {
 	return remoteContent{sent(c).About(f.DataSubject), r}
 }
@@ -162,7 +167,9 @@ func (r *Remote) Commit(ctx context.Context, tx Transaction) (*graven.Receipt, e
 	}
 	out := &graven.Receipt{
 		Seq: got.Seq, Size: got.Checkpoint.Size, Root: got.Checkpoint.Root, Time: got.Time, Checkpoint: got.Note, Replayed: got.Replayed,
+		Warnings: got.Warnings,
 	}
+	r.App.Warn(got.Warnings...)
 	if r.App.JSON() { // which has the commit line
 		line, err := r.Client.Record(ctx, out.Size-1)
 		if err = Answered(err); errors.Is(err, graven.ErrDenied) {

@@ -44,6 +44,7 @@ type batch struct {
 	// askFirst is set after a refusal. From then on it pays to ask whether a key is write-once before
 	// sending its value.
 	askFirst bool
+	classOf  func(key []byte) string // may be nil
 
 	jobs    []job
 	changes int
@@ -51,7 +52,8 @@ type batch struct {
 }
 
 func (b *batch) add(ctx context.Context, j job) error {
-	if b.bytes+j.size() > batchBytes {
+	otherClass := b.classOf != nil && len(b.jobs) > 0 && b.classOf(b.jobs[0].changes[0].Key) != b.classOf(j.changes[0].Key)
+	if otherClass || b.bytes+j.size() > batchBytes {
 		if err := b.flush(ctx); err != nil {
 			j.discard()
 			return err

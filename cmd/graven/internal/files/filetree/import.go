@@ -36,6 +36,10 @@ type ImportOptions struct {
 	// Filed reports whether the version of a key that record seq wrote has the class and the data subject of this
 	// import. If not, the file is stored again.
 	Filed func(key string, seq uint64) bool
+	// ClassOf returns the class to which a key is bound. A transaction has keys of only one.
+	ClassOf func(key []byte) string
+	// NoMetadata says why the vault cannot have metadata under a key, or returns "".
+	NoMetadata func(key []byte) string
 
 	// SigningKey is called for a file that holds a signing key, before the file is stored.
 	SigningKey func(path string)
@@ -89,7 +93,7 @@ type importer struct {
 func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
 	im := &importer{
 		Tree: t, ctx: ctx, vault: v,
-		batch: batch{vault: v, dryRun: t.o.DryRun, askFirst: t.o.DryRun},
+		batch: batch{vault: v, dryRun: t.o.DryRun, askFirst: t.o.DryRun, classOf: t.o.ClassOf},
 		meter: meter{show: t.o.Progress, total: t.bytes},
 
 		replacedIn: map[string]bool{},
@@ -173,7 +177,7 @@ func (im *importer) file(n *node, path string) error {
 	}
 	change := Change{Key: []byte(key), Value: unread{}, Type: cmp.Or(im.o.Type, mediaType(path))}
 	if !im.o.DryRun {
-		change.Value, err = im.vault.Stage(im.ctx, steady.NewReader(in), im.meter.add)
+		change.Value, err = im.vault.Stage(im.ctx, change.Key, steady.NewReader(in), im.meter.add)
 		if why := faultOfFile(err, in, n.size); why != nil {
 			im.fail(n, path, why)
 			return nil
@@ -199,8 +203,8 @@ func (im *importer) file(n *node, path string) error {
 // faultOfFile returns the reason if staging failed because of this file, and nil if the error would
 // also meet other files.
 func faultOfFile(err error, in *os.File, size int64) error {
-	if err == nil {
-		return nil
+	if _, refused := errors.AsType[*RefusedError](err); refused || err == nil {
+		return err
 	}
 	read, isPath := errors.AsType[*fs.PathError](err)
 	if errors.Is(err, steady.ErrChanged) || errors.Is(err, graven.ErrLimit) || isPath && read.Path == in.Name() {

@@ -59,7 +59,7 @@ func (v *memoryVault) Admits(context.Context, []Change) error { return nil }
 func (v *memoryVault) WriteOnce([]byte) bool                   { return false }
 func (v *memoryVault) EverHeld([]byte, record.ID, uint64) bool { return false }
 
-func (v *memoryVault) Stage(_ context.Context, r io.Reader, progress func(int)) (Content, error) {
+func (v *memoryVault) Stage(_ context.Context, _ []byte, r io.Reader, progress func(int)) (Content, error) {
 	first, err := io.ReadAll(io.LimitReader(r, 1))
 	if progress(len(first)); v.midway != nil {
 		v.midway()

@@ -223,12 +223,23 @@ func (im *importer) writeParts(u *folderUpdate) error {
 		refused(err)
 		return nil
 	}
+	if im.o.NoMetadata != nil {
+		if why := im.o.NoMetadata([]byte(treemeta.Key(u.stem, last+1))); why != "" {
+			im.result.Skipped++
+			im.say(u.base, "its modes, times and links are not recorded: "+why)
+			return nil
+		}
+	}
 	for i, text := range texts {
 		// The condition keeps two imports from overwriting each other's changes.
 		put := Change{Key: []byte(treemeta.Key(u.stem, last+1+i)), Value: unread{}, Type: treemeta.MediaType, If: &record.Cond{Kind: record.Absent}}
 		if !im.o.DryRun {
 			var err error
-			if put.Value, err = im.vault.Stage(im.ctx, bytes.NewReader(text), func(int) {}); err != nil {
+			put.Value, err = im.vault.Stage(im.ctx, put.Key, bytes.NewReader(text), func(int) {})
+			if _, is := errors.AsType[*RefusedError](err); is {
+				refused(err)
+				return nil
+			} else if err != nil {
 				return cmp.Or(im.ctx.Err(), err)
 			}
 		}
@@ -247,6 +258,9 @@ func (im *importer) writeParts(u *folderUpdate) error {
 func (im *importer) merged(u *folderUpdate) []byte {
 	if len(u.parts) < mergeAt || im.vault.WriteOnce(u.parts[0].Key) {
 		return nil
+	}
+	if im.o.Filed != nil && slices.ContainsFunc(u.parts, func(p graven.Entry) bool { return !im.o.Filed(string(p.Key), p.Seq) }) {
+		return nil // the entries of one data subject must not move into the part of another
 	}
 	var all []treemeta.Entry
 	for _, name := range slices.Sorted(maps.Keys(u.entries)) {

@@ -35,7 +35,8 @@ type Source interface {
 type Vault interface {
 	Reader
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
-	Stage(ctx context.Context, r io.Reader, progress func(n int)) (Content, error)
+	// It returns a [*RefusedError] if the vault takes no value for this key.
+	Stage(ctx context.Context, key []byte, r io.Reader, progress func(n int)) (Content, error)
 	// Commit applies the changes in one transaction. It returns a [*RefusedError] if the vault might
 	// accept some of them without the others.
 	Commit(ctx context.Context, changes []Change) error

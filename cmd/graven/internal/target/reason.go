@@ -1,0 +1,28 @@
+package target
+
+import (
+	"fmt"
+
+	"graven/client"
+	"graven/internal/format/retain"
+	"graven/proof"
+	"graven/record"
+)
+
+// maxOpsForReason is the most ops that are downloaded only to look for a reason.
+const maxOpsForReason = 64
+
+// LacksReason reports whether the proof of a wide transaction's last op shows that it has no reason. That saves
+// downloading the ops from a server. Only a lane's receipt follows a reason.
+func LacksReason(v View, seq uint64, tx *record.Tx) bool {
+	w, remote := v.(*remoteView)
+	if !remote || tx.Wide == nil || tx.Wide.Count <= maxOpsForReason {
+		return false
+	}
+	p, err := w.Client.Prove(w.ctx, fmt.Sprintf(`op:{"seq":%d,"op":%d}`, seq, tx.Wide.Count-1), client.ProveOptions{})
+	if err != nil {
+		return false
+	}
+	last, ok := p.Claim().(proof.OpProven)
+	return ok && !last.Op.IsReason() && retain.KindOf(&last.Op) != retain.LaneOrigin
+}
