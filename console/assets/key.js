@@ -1,3 +1,4 @@
+import { authorView } from './lib/author.js';
 import { breadcrumbs } from './lib/breadcrumbs.js';
 import { statePath } from './lib/draw.js';
 import { keptView } from './lib/kept.js';
@@ -14,7 +15,7 @@ async function* historyRows(vault, key, newest, move) {
       const before = await vault.key(key, version.seq - 1);
       fill($('difference'), h('h2', {}, `Changes in version ${version.n}`), await differenceView(vault, before.version, version)).focus();
     };
-    yield [number(version.n), recordLink(version.seq), time(record.time), foreign(record.actor ?? ''), version.live ? size(plainSize(version)) : 'deleted',
+    yield [number(version.n), recordLink(version.seq), time(record.time), await authorView(vault, record), version.live ? size(plainSize(version)) : 'deleted',
       [button('Show', () => move(version.seq)), button('Show changes', compare)]];
   }
 }

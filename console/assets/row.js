@@ -1,3 +1,4 @@
+import { authorView } from './lib/author.js';
 import { formatName, parseName, readCatalog, readDefinition, readValues, rowName, rowPrefix } from './lib/catalog.js';
 import { rowChange } from './lib/columns.js';
 import { join } from './lib/keybytes.js';
@@ -45,7 +46,7 @@ async function* history({ vault, at }, table, id) {
       /** @type {Version | undefined} */
       const previous = version.n > 1 ? await vault.sqlPast(key, version.seq - 1) : undefined;
       const [before, after, { record }] = await Promise.all([valuesThen(vault, table, previous, version.seq - 1), valuesThen(vault, table, version, version.seq), vault.record(version.seq)]);
-      yield [recordLink(version.seq), time(record.time), foreign(record.actor ?? ''), after ? (before ? 'update' : 'insert') : 'delete', rowChange(before, after)];
+      yield [recordLink(version.seq), time(record.time), await authorView(vault, record), after ? (before ? 'update' : 'insert') : 'delete', rowChange(before, after)];
       version = previous;
     }
   }
