@@ -704,6 +704,16 @@ var planted = []row{
 		`!BUG && !s.Shredded && !named[key.id] {`,
 	},
 	{
+		"a disposal overlooks a hold that arrives after its verdict", "internal/maintenance/disposal TestWriteBetweenVerdictAndDisposal", "internal/engine/vault/retention.go",
+		`tx.Verdict != nil {`,
+		`!BUG && tx.Verdict != nil {`,
+	},
+	{
+		"a shred overlooks a value that arrives after its verdict", "internal/maintenance/disposal TestWriteBetweenVerdictAndShred", "internal/format/retain/judgefacts.go",
+		`if err != nil || v == nil ||`,
+		`if BUG || err != nil || v == nil ||`,
+	},
+	{
 		"find trusts a file of another history", "internal/storage/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/files.go",
 		`if err == nil && merkle.LeafHash(line) != p.Commit {`,
 		`if !BUG && err == nil && merkle.LeafHash(line) != p.Commit {`,

@@ -40,9 +40,17 @@ func (f factLog) Table(b record.Block) (artifacts []record.ID, table record.ID, 
 }
 
 // FinishDisposals removes the blocks that the records below a size dispose of. A published checkpoint must cover that
-// size, because readers in other processes go by it. It returns at once unless there is a new record, or retry is set.
+// size, because readers in other processes go by it. It returns at once unless there is a new record.
 // What fails is logged, and tried again at the next startup.
-func (l *Ledger) FinishDisposals(size uint64, retry bool) (pending map[string]error) {
+func (l *Ledger) FinishDisposals(size uint64) { l.finishDisposals(size, false, new(sync.Mutex)) }
+
+// RetryDisposals is [Ledger.FinishDisposals], but also repeats what has failed, and returns the files that stay. It holds
+// turn while it removes one block.
+func (l *Ledger) RetryDisposals(size uint64, turn sync.Locker) (pending map[string]error) {
+	return l.finishDisposals(size, true, turn)
+}
+
+func (l *Ledger) finishDisposals(size uint64, retry bool, turn sync.Locker) (pending map[string]error) {
 	if !l.View().policy.Retains() || size == 0 {
 		return nil
 	}
@@ -57,7 +65,7 @@ func (l *Ledger) FinishDisposals(size uint64, retry bool) (pending map[string]er
 		d.done = map[record.ID]bool{}
 	}
 	if err == nil {
-		err = l.removeDisposed(log)
+		err = l.removeDisposed(log, turn)
 	}
 	if err != nil {
 		d.pending["blocks"] = err
@@ -69,7 +77,7 @@ func (l *Ledger) FinishDisposals(size uint64, retry bool) (pending map[string]er
 	return d.pending
 }
 
-func (l *Ledger) removeDisposed(log retain.Log) error {
+func (l *Ledger) removeDisposed(log retain.Log, turn sync.Locker) error {
 	d := &l.disposals
 	var facts []retain.Fact
 	for f, err := range log.Facts(retain.DisposePrefix) {
@@ -86,7 +94,9 @@ func (l *Ledger) removeDisposed(log retain.Log) error {
 		}
 		t, err := retain.RecordedTarget(log, f)
 		if err == nil {
+			turn.Lock()
 			err = l.Blocks.Dispose(t.Block, f.Seq, t.Table)
+			turn.Unlock()
 		}
 		if d.done[id] = err == nil; err != nil {
 			d.pending[block.SealedFile(id)] = err

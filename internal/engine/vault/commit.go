@@ -102,10 +102,7 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 		return nil, err
 	}
 	if v.replica.leads() {
-		if err := v.committer.enqueueTransaction(ctx, r, tx.Queued); err != nil {
-			return nil, err
-		}
-		receipt, err := v.committer.await(ctx, r)
+		receipt, err := v.committer.transact(ctx, r, tx.Queued)
 		if v.replica.shared == nil || !errors.Is(err, base.ErrNotLeader) && (r.id == "" || !errors.Is(err, base.ErrUnknown) || ctx.Err() != nil) {
 			return receipt, err
 		}

@@ -117,7 +117,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, err
 	}
-	receipt, err := v.committer.submit(ctx, r)
+	receipt, err := v.committer.transact(ctx, r, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -112,7 +112,7 @@ func (p *publisher) show(head proof.Checkpoint, note []byte) error {
 	if err := p.dropSealed(p.shown); err != nil {
 		return p.behind("finishing a sealed block", err)
 	}
-	p.ledger.FinishDisposals(p.shown, false)
+	p.ledger.FinishDisposals(p.shown)
 	return nil
 }
 

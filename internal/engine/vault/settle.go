@@ -23,6 +23,7 @@ type publisher struct {
 	component
 	dirty       chan struct{} // buffered 1: something is not published yet
 	settlerGone chan struct{} // closed when the settler has ended
+	disposing   atomic.Int32  // calls of [Vault.Dispose] that are under way
 
 	settling  sync.Mutex               // held while settling; it guards the fields up to sealsMu
 	published atomic.Uint64            // size of the published checkpoint; it may be read without the lock
@@ -80,7 +81,9 @@ func (p *publisher) Settle() error {
 		return p.behind("finishing a sealed block", err)
 	}
 	p.ledger.UpdateRescueFiles()
-	p.ledger.FinishDisposals(readable, false)
+	if p.disposing.Load() == 0 {
+		p.ledger.FinishDisposals(readable)
+	}
 	p.vault.committer.wal.Forget(view.Height() - 1)
 	p.vault.compactor.settled.Store(view)
 	if p.ledger.Options.Scripted || p.vault.following { // nobody else keeps

@@ -263,7 +263,8 @@ type Request struct {
 	own, retention bool // as in its Tx
 	dataKeys       []retain.DataKey
 
-	tableMarkers []string // that must precede it; set by the committer
+	tableMarkers []string        // that must precede it; set by the committer
+	verdict      *retain.Verdict // on what it destroys; nil: the committer reads the values
 
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
 	Done    chan requestDone // buffered 1

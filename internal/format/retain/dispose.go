@@ -337,15 +337,13 @@ func (j *factJudge) disposal(c change) error {
 		}
 		targets = append(targets, t)
 	}
-	now, err := j.now()
-	if err != nil {
+	return j.appraise(c, func(now time.Time) error {
+		refusals, err := j.reader.Appraiser(now).Refusals(targets, j.tx.DefaultClass)
+		if refusal := cmp.Or(refusals...); refusal != nil {
+			return refusal
+		}
 		return err
-	}
-	refusals, err := j.reader.Appraiser(now).Refusals(targets, j.tx.DefaultClass)
-	if refusal := cmp.Or(refusals...); refusal != nil {
-		return refusal
-	}
-	return err
+	})
 }
 
 func (j *factJudge) target(c change, block record.ID) (Target, error) {

@@ -59,6 +59,9 @@ type Tx struct {
 	Pseudonym func(subject string) (string, error)
 	// TableMarkers is set by [Classes.Judge] for a new transaction. The vault must put these facts before it.
 	TableMarkers []string
+	// Verdict, if it is set, replaces the reading of the values that the transaction destroys. It must have followed all
+	// transactions of the log. The error of [Classes.Judge] can then be [ErrOutdated].
+	Verdict *Verdict
 }
 
 // Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or

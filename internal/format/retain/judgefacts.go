@@ -333,13 +333,23 @@ func (j *factJudge) shred(c change) error {
 	case j.written[marker.Key] != record.OpDelete || !j.puts(ErasureKey) || j.encrypted:
 		return c.malformed("a shred must delete the key's marker and put " + ErasureKey + ", and cannot write encrypted values")
 	}
+	err = j.appraise(c, func(now time.Time) error { return j.unkept(b, 0, now) })
+	v := j.tx.Verdict
+	if err != nil || v == nil || v.log.Next() == j.log.Next() || marker.Seq+Window < v.log.Next() {
+		return err
+	}
 	now, err := j.now()
 	if err != nil {
 		return err
 	}
-	rules, err := j.reader.Obstacles(b, now)
+	return j.unkept(b, v.log.Next(), now) // the key may have got values since the verdict
+}
+
+// unkept refuses to shred a data key if one of its values in record from or later must be kept.
+func (j *factJudge) unkept(b DataKey, from uint64, now time.Time) error {
+	rules, err := j.reader.Obstacles(b, from, now)
 	if err == nil && len(rules) > 0 {
-		return Retained("data key "+id.String(), rules)
+		return Retained("data key "+b.ID.String(), rules)
 	}
 	return err
 }

@@ -292,12 +292,15 @@ func (r *Reader) Now(now time.Time) (time.Time, error) {
 }
 
 // Obstacles returns the rules that forbid shredding a data key at a time from [Reader.Now]. Of each period it returns
-// the latest end.
-func (r *Reader) Obstacles(b DataKey, now time.Time) ([]retention.Rule, error) {
+// the latest end. It leaves out the values before record from.
+func (r *Reader) Obstacles(b DataKey, from uint64, now time.Time) ([]retention.Rule, error) {
 	var found []retention.Rule
 	for u, err := range Uses(r.log, b) {
 		if err != nil {
 			return nil, err
+		}
+		if u.Seq < from {
+			break
 		}
 		p, err := r.Protection(u)
 		if err != nil {

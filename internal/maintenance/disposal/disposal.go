@@ -3,7 +3,7 @@
 // # Model
 //
 // [Run] reads the log once, and finds the blocks whose values may all go. It records one fact for each of them. The
-// committer applies the rule of package [retain] to these facts, so a mistake here cannot destroy anything. Every copy of
+// vault applies the rule of package [retain] to these facts, so a mistake here cannot destroy anything. Every copy of
 // the vault removes a block when it publishes a checkpoint over the fact.
 //
 // # Invariants
@@ -47,14 +47,26 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 	if !d.vault.View().Policy().Retains() {
 		return d.report, nil
 	}
+	if r.DryRun {
+		err = d.attempts(ctx)
+		d.finish(nil)
+		return d.report, err
+	}
+	pending, unpublished := v.Dispose(func() { err = d.attempts(ctx) })
+	if unpublished == nil {
+		d.finish(pending)
+	}
+	return d.report, errors.Join(err, unpublished)
+}
+
+func (d *run) attempts(ctx context.Context) error {
 	const attempts = 3
 	for attempt := 1; ; attempt++ {
 		// What the vault refuses although the survey allowed it has changed meanwhile.
-		if err = d.attempt(ctx); attempt == attempts || !errors.As(err, new(*retain.Breach)) {
-			break
+		if err := d.attempt(ctx); attempt == attempts || !errors.As(err, new(*retain.Breach)) {
+			return err
 		}
 	}
-	return d.report, errors.Join(err, d.finish())
 }
 
 // run is one disposal under way.
@@ -122,14 +134,8 @@ func (d *run) commit(ctx context.Context, blocks []*surveyed) (uint64, error) {
 	return receipt.Seq, nil
 }
 
-// finish removes the files of all disposed blocks, those of earlier runs included, and completes the report.
-func (d *run) finish() (err error) {
-	var pending map[string]error
-	if !d.request.DryRun {
-		if err = d.vault.Publish(); err == nil {
-			pending = d.vault.Ledger().FinishDisposals(d.vault.Published(), true)
-		}
-	}
+// finish completes the report. pending are the files that could not be removed, those of earlier runs included.
+func (d *run) finish(pending map[string]error) {
 	for _, file := range slices.Sorted(maps.Keys(pending)) {
 		p := retention.PendingFile{File: file, Protected: errors.Is(pending[file], fs.ErrPermission)}
 		advice := "fix that and run this again"
@@ -142,9 +148,8 @@ func (d *run) finish() (err error) {
 		d.report.Pending = append(d.report.Pending, p)
 	}
 	for _, b := range d.report.Disposed {
-		if id, _ := record.ParseID(b.Block); pending[block.SealedFile(id)] == nil && err == nil {
+		if id, _ := record.ParseID(b.Block); pending[block.SealedFile(id)] == nil {
 			d.report.Freed += b.Bytes
 		}
 	}
-	return err
 }

@@ -147,6 +147,11 @@ func TestRepeatedValueKeepsItsBlock(t *testing.T) {
 
 // forge commits a disposal of a numbered block without the survey's checks.
 func (f *fixture) forge(class string, number uint64, change func(*retain.Disposal)) error {
+	_, err := f.engine().Commit(ctx, f.forged(class, number, change))
+	return err
+}
+
+func (f *fixture) forged(class string, number uint64, change func(*retain.Disposal)) *vault.Tx {
 	v := f.engine()
 	l, log := v.Ledger(), v.View().Facts()
 	var target retain.Target
@@ -174,8 +179,7 @@ func (f *fixture) forge(class string, number uint64, change func(*retain.Disposa
 	tx.In(record.SpaceSystem)
 	tx.Put([]byte(retain.DisposalKey), vault.Bytes([]byte(`{"v":1}`)), vault.PutOptions{})
 	tx.Put([]byte(retain.DisposeKey(target.Block.ID)), vault.Bytes(target.Encode()), vault.PutOptions{})
-	_, err = v.Commit(ctx, tx)
-	return err
+	return tx
 }
 
 func TestCommitterRefuses(t *testing.T) {

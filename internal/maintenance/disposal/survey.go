@@ -20,6 +20,7 @@ type survey struct {
 	view      *ledger.View
 	appraiser *retain.Appraiser
 	now       time.Time
+	class     string      // that the request selects, or empty
 	blocks    []*surveyed // in the order of the log
 	byPlace   map[place]*surveyed
 	kept      []retention.BlockReport
@@ -40,12 +41,18 @@ type surveyed struct {
 	next   int64 // an artifact at this offset or later is one that the log has not mentioned before
 	// Some of its values: have not expired or are needed; have expired in a class that is not closed; are held.
 	shared, open, held bool
+	// selected is set if a value of the requested class is due. bound is the class of an expired value in clear text, if it
+	// is not that of the block.
+	selected bool
+	bound    string
 }
 
-func (b *surveyed) free() bool { return !b.gone && b.report.Due > 0 && !b.shared && !b.open && !b.held }
+func (b *surveyed) free() bool {
+	return !b.gone && b.selected && b.report.Due > 0 && !b.shared && !b.open && !b.held
+}
 
 func (d *run) survey(ctx context.Context) (*survey, error) {
-	s := &survey{view: d.vault.View(), byPlace: map[place]*surveyed{}, kept: []retention.BlockReport{}}
+	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}, kept: []retention.BlockReport{}}
 	l, log := s.view.Ledger(), s.view.Facts()
 	facts, err := s.view.Retention()
 	if err != nil {
@@ -61,7 +68,8 @@ func (d *run) survey(ctx context.Context) (*survey, error) {
 	s.appraiser = reader.Appraiser(s.now, d.assumed...)
 	var classes map[string]bool
 	if d.request.Class != "" {
-		classes = map[string]bool{d.request.Class: true}
+		classes = map[string]bool{l.Genesis.Class: facts.EverBound()} // its blocks can have bound values of any class
+		classes[d.request.Class] = true
 	}
 	if err := s.addRecords(ctx, classes); err != nil {
 		return nil, err
@@ -150,6 +158,10 @@ func (s *survey) addValue(u retain.Use) error {
 		return err
 	}
 	due := standing.Shredded || standing.Expired
+	b.selected = b.selected || due && (s.class == "" || s.class == u.Class || s.class == standing.Class)
+	if standing.Expired && u.Op.Enc == "" && standing.Class != u.Class && (b.bound == "" || standing.Class == s.class) {
+		b.bound = standing.Class
+	}
 	if offset >= b.next {
 		if b.next, b.To = offset+1, u.Seq; b.From == 0 {
 			b.From = u.Seq
@@ -192,9 +204,11 @@ func (s *survey) sort(dryRun bool, unsealed string) (free []*surveyed, err error
 	var targets []retain.Target
 	for _, b := range s.blocks {
 		switch r := &b.report; {
-		case b.gone || r.Due == 0:
+		case b.gone || !b.selected || r.Due == 0:
 		case b.held:
 			s.keep(b, retention.KeptHeld, retain.Retained("one of its values", r.Rules).Text)
+		case b.bound != "":
+			s.keep(b, retention.KeptOpen, fmt.Sprintf("its expired values of class %q are not encrypted, and were written in records of the default class %q, which cannot be closed", b.bound, r.Class))
 		case b.open:
 			s.keep(b, retention.KeptOpen, fmt.Sprintf("its values are not encrypted, and class %q is not closed", r.Class))
 		case b.shared:

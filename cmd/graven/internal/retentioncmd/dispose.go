@@ -25,7 +25,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"Only whole blocks go. A block stays while one of its values is under retention or a legal hold, or is\n" +
 			"still in use. Unencrypted values go only after their class is closed. The report says which blocks\n" +
 			"stay, and why; the exit code is 0 all the same.\n\n" +
-			"The command reads the whole log, and other writes wait while the vault verifies the disposal. If\n" +
+			"The command reads the whole log, but a server continues to take writes meanwhile. If\n" +
 			"the vault has a time-stamp authority, it takes a stamp first, except with --dry-run.",
 		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
 		Args:    cli.Args(cobra.NoArgs),
