@@ -53,7 +53,9 @@ func shortForm() settings {
 	return settings{
 		Entries: 100_000, Rounds: 3, Phase: 700 * time.Millisecond,
 		Peers: []string{"graven", "immudb", "tessera", "raw"},
-		Only:  slices.DeleteFunc(allWork(), func(name string) bool { return name == growthWork || name == commandsWork || name == sizeWork }),
+		Only: slices.DeleteFunc(allWork(), func(name string) bool {
+			return slices.Contains([]string{growthWork, commandsWork, sizeWork, bindingsWork, disposeWork}, name)
+		}),
 	}
 }
 

@@ -32,6 +32,8 @@ const (
 	growthWork = "growth" // is for the long form
 
 	commandsWork = "commands" // is for the long form
+	bindingsWork = "bindings" // is for the long form
+	disposeWork  = "dispose"  // is for the long form
 	sizeWork     = "size"     // is for the long form
 )
 
@@ -56,6 +58,8 @@ func workloads() []workload {
 		{name: "list", fits: can[Lister], parts: []part{{loaded: true, measure: lists}}},
 		{name: "shred", fits: can[Shredder], parts: []part{{share: 100, measure: shreds}, {share: 1, measure: shreds}}},
 		{name: "stamp", fits: can[*gravenPeer], parts: []part{{measure: stampCost}}},
+		{name: bindingsWork, fits: can[*gravenPeer], parts: []part{{measure: bindingCost}}},
+		{name: disposeWork, fits: can[*gravenPeer], parts: []part{{measure: disposalPauses}}},
 		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
 		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
 		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
