@@ -118,6 +118,21 @@ groups:
           summary: A certificate of the time stamps of vault {{ $labels.vault }} expires within 90 days, or has expired
           description: Verifiers refuse evidence that was not renewed in time. Run `graven timestamp renew` with an authority whose certificate lasts longer.
 
+      - alert: GravenScheduleFailing
+        expr: graven_schedule_failing == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The scheduled task {{ $labels.task }} fails for vault {{ $labels.vault }}
+          description: Expired values may stay, or time stamps may lapse. The server's log and `graven status --server` give the reason.
+
+      - alert: GravenScheduleOverdue
+        expr: graven_schedule_waiting_seconds > 2 * graven_schedule_interval_seconds + 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The scheduled task {{ $labels.task }} is overdue for vault {{ $labels.vault }}
+          description: No run has succeeded for more than two intervals. The task fails or hangs, or the vault is not writable.
+
       # Groups and replicas are of clusters; one machine alone has none of these metrics.
       - alert: GravenNoLeader
         expr: graven_group_led == 0

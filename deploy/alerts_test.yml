@@ -115,3 +115,19 @@ tests:
           - { labels: '{alertname="GravenDamage", vault="altered"}', value: 1 }
           - { labels: '{alertname="GravenScrubFindings", vault="rebuilt"}', value: 1 }
       - { expr: 'count(ALERTS)', eval_time: 25m, exp_samples: [] }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x120" }
+      - { series: 'graven_schedule_waiting_seconds{vault="main", task="shred"}', values: "0+60x120" }
+      - { series: 'graven_schedule_interval_seconds{vault="main", task="shred"}', values: "600x120" }
+      - { series: 'graven_schedule_waiting_seconds{vault="main", task="renew"}', values: "0+60x120" }
+      - { series: 'graven_schedule_interval_seconds{vault="main", task="renew"}', values: "86400x120" }
+      - { series: 'graven_schedule_failing{vault="main", task="dispose"}', values: "0x10 1x110" }
+      - { series: 'graven_schedule_failing{vault="main", task="renew"}', values: "1x10 0x110" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 20m, exp_samples: [] }
+      - expr: 'count by (alertname, task) (ALERTS{alertstate="firing"})'
+        eval_time: 100m
+        exp_samples:
+          - { labels: '{alertname="GravenScheduleOverdue", task="shred"}', value: 1 }
+          - { labels: '{alertname="GravenScheduleFailing", task="dispose"}', value: 1 }

@@ -109,7 +109,7 @@ func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
 	to <- keyringFiles
 	to <- unbackedKeys
 	to <- clockWarning
-	for _, d := range slices.Concat(stampMetrics, anchorMetrics) {
+	for _, d := range slices.Concat(stampMetrics, anchorMetrics, scheduleMetrics) {
 		to <- d
 	}
 }
@@ -136,5 +136,6 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 		collectRetention(to, v)
 		m.s.collectStamps(ctx, to, v)
 		m.s.collectAnchors(ctx, to, v)
+		m.s.collectSchedules(to, v)
 	}
 }

@@ -22,8 +22,12 @@ func collectRetention(to chan<- prometheus.Metric, v *graven.Vault) {
 		to <- prometheus.MustNewConstMetric(unbackedKeys, prometheus.GaugeValue, float64(keys.Unbacked), v.Name())
 	}
 	warned := 0.0
-	if slices.ContainsFunc(v.Warnings(), func(warning string) bool { return strings.Contains(warning, " clock") }) {
+	if len(clockWarnings(v)) > 0 {
 		warned = 1
 	}
 	to <- prometheus.MustNewConstMetric(clockWarning, prometheus.GaugeValue, warned, v.Name())
+}
+
+func clockWarnings(v *graven.Vault) []string {
+	return slices.DeleteFunc(v.Warnings(), func(warning string) bool { return !strings.Contains(warning, " clock") })
 }

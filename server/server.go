@@ -82,6 +82,8 @@ type Options struct {
 	// Timestamps asks the time-stamp authorities of vaults. The server adds every vault to it. If it is nil, no authority is
 	// asked and none can be named. The caller closes it after the server and before the store.
 	Timestamps *timestamps.Schedule
+	// Schedules are the tasks that the server runs by itself. They require Timestamps, and end when it is closed.
+	Schedules Schedules
 	// Anchors submits checkpoints to other logs. If it is nil, no log is asked and none can be named. For periodic anchors,
 	// its job must be among those of Timestamps.
 	Anchors *anchors.Service
@@ -95,9 +97,13 @@ type Options struct {
 	// Shred carries out an erasure. The default destroys only data keys. For vaults with encrypted tables use sql.Shred,
 	// which also deletes their rows.
 	Shred func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error)
+	// Retention returns what sets the classes and bindings of a vault, and must also be a [retention.Binder]. The default
+	// refuses to bind an existing table that does not fit. sql.Retention alters such tables.
+	Retention func(v *graven.Vault) retention.Manager
 	// AccessKeys derives the secrets of S3 clients; see [Server.S3]. By default they are derived from Token.
 	AccessKeys *accesskey.Keys
-	// Logger gets the requests that fail because of damage or an internal error. If it is nil, nothing is logged.
+	// Logger gets the requests that fail because of damage or an internal error, and what Schedules have done. If it is
+	// nil, nothing is logged.
 	Logger *slog.Logger
 }
 
@@ -155,6 +161,9 @@ type Server struct {
 	founding sync.Map // name of a vault → chan struct{}, with one place for who takes its ledger up
 	rotating sync.Map // name of a vault → chan struct{}, with one place for a rotation of its keys
 
+	tasks   []scheduledTask
+	erasing sync.Map // name of a vault → chan struct{}, with one place for a scheduled shred or disposal
+
 	checking sync.Mutex // held during a check of files
 
 	drained  context.Context // ends when no new requests should come
@@ -166,6 +175,9 @@ type Server struct {
 func New(store Store, o Options) (*Server, error) {
 	if err := CheckToken(o.Token); err != nil {
 		return nil, err
+	}
+	if every := o.Schedules; min(every.Shred, every.Dispose, every.Renew) < 0 || every != (Schedules{}) && o.Timestamps == nil {
+		return nil, invalid("Options.Schedules %+v: expected no negative interval, and Options.Timestamps to run them", every)
 	}
 	if o.Memory <= 0 {
 		o.Memory = 1 << 30
@@ -210,6 +222,7 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	if o.Timestamps != nil {
 		s.followVaults()
+		s.startSchedules()
 	}
 	return s, nil
 }
@@ -225,7 +238,7 @@ const tenantHeader = "Graven-Tenant"
 
 // exposed are the response headers that pages of other origins may read.
 const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Chunks, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
-	"Graven-Read-Checkpoint, Graven-Seq, Graven-Upload, Graven-Value-Key, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
+	"Graven-Read-Checkpoint, Graven-Seq, Graven-Upload, Graven-Value-Key, Graven-Provisional-Key, Graven-Warning, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
 	"Tus-Checksum-Algorithm, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Expires, Upload-Length, Upload-Metadata, Upload-Offset"
 
 // lets tells a browser which pages may talk to the server. It reports whether that was all that

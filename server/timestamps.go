@@ -52,11 +52,12 @@ func (s *Server) stampStatus(ctx context.Context, v *graven.Vault) (*stamping.St
 
 // warnings returns all that needs an operator's attention in a vault.
 func (s *Server) warnings(ctx context.Context, v *graven.Vault) []string {
+	warnings := append(v.Warnings(), s.scheduleWarnings(v)...)
 	status, err := s.stampStatus(ctx, v)
 	if err != nil {
-		return append(v.Warnings(), "the time stamps cannot be read: "+err.Error())
+		return append(warnings, "the time stamps cannot be read: "+err.Error())
 	}
-	return append(v.Warnings(), status.Warnings...)
+	return append(warnings, status.Warnings...)
 }
 
 // getTimestamps needs the right to read or prove some keys. The status names none, so it is not recorded as a read.

@@ -16,6 +16,8 @@ const (
 	poll = time.Second
 	// A failed job is tried again after firstRetry. The pause doubles up to lastRetry, or up to the job's interval.
 	firstRetry, lastRetry = time.Second, 5 * time.Minute
+	// For a [Job] that is costly, the pause begins with costlyRetry, and doubles up to the job's interval.
+	costlyRetry = time.Minute
 )
 
 // Job is periodic work on a vault. Its functions are called concurrently, but only one Run at a time for each vault.
@@ -26,8 +28,19 @@ type Job struct {
 	// that of their record. A new number makes the job due at once. Plan must be quick, because it is asked every second
 	// while the vault grows.
 	Plan func(*graven.View) (every time.Duration, revision uint64, err error)
-	// Run does the work. It must write nothing to an idle vault, and must return when ctx ends.
+	// Run does the work. It must write nothing unless there is work to do, and must return when ctx ends.
 	Run func(ctx context.Context, v *graven.Vault) error
+	// Costly makes the pause after a failure begin with a minute, and double up to the interval.
+	Costly bool
+}
+
+// JobStatus is what this process knows about one job for one vault.
+type JobStatus struct {
+	// Since is when a run last succeeded. Until then, it is when the job fell to this process.
+	Since time.Time
+	// Err is the error of the last run, or nil. Failures counts the runs that have failed.
+	Err      error
+	Failures uint64
 }
 
 // ScheduleOptions configure a [Schedule]. The zero value is ready to use.
@@ -52,7 +65,8 @@ type ScheduleOptions struct {
 //	schedule.Follow(vault)
 type Schedule struct {
 	options ScheduleOptions
-	vaults  sync.Map // name → *followed
+	adding  sync.Mutex // guards options.Jobs, which only grows
+	vaults  sync.Map   // name → *followed
 	wake    chan struct{}
 	stop    context.CancelFunc
 	running sync.WaitGroup
@@ -66,7 +80,7 @@ type followed struct {
 	renewing sync.Mutex
 
 	mu    sync.Mutex // guards the tasks, and is never held during a run
-	tasks []task
+	tasks []*task    // in the order of the jobs
 }
 
 // task is the state of one job for one vault.
@@ -78,6 +92,7 @@ type task struct {
 	due      time.Time          // zero means at once
 	cancel   context.CancelFunc // of the current run; nil if there is none
 	failures int                // in a row
+	status   JobStatus
 }
 
 // NewSchedule starts a schedule. The caller must close it.
@@ -90,6 +105,32 @@ func NewSchedule(o ScheduleOptions) *Schedule {
 	s.options.Jobs = slices.Concat([]Job{{Name: "time stamping", Plan: planStamps, Run: s.stampWaiting}}, o.Jobs)
 	s.running.Go(func() { s.loop(ctx) })
 	return s
+}
+
+// Add adds a job, which is due at once. The function that it returns gives the job's state for a vault, or false if the
+// job does not fall to this process, as for a mirror or on a follower.
+func (s *Schedule) Add(job Job) func(*graven.Vault) (JobStatus, bool) {
+	defer s.Wake()
+	s.adding.Lock()
+	defer s.adding.Unlock()
+	i := len(s.options.Jobs)
+	s.options.Jobs = append(s.options.Jobs, job)
+	return func(v *graven.Vault) (JobStatus, bool) {
+		f, ours := s.follow(v), s.leads(v) && v.Status().Mirror == ""
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		return f.task(i).status, ours
+	}
+}
+
+func (s *Schedule) leads(v *graven.Vault) bool { return s.options.Leads == nil || s.options.Leads(v) }
+
+// task returns the state of job i. The caller holds f.mu.
+func (f *followed) task(i int) *task {
+	for len(f.tasks) <= i {
+		f.tasks = append(f.tasks, &task{status: JobStatus{Since: time.Now()}})
+	}
+	return f.tasks[i]
 }
 
 // Close cancels all runs and waits for them. What is not stamped yet is stamped by the next schedule.
@@ -108,7 +149,7 @@ func (s *Schedule) follow(v *graven.Vault) *followed {
 		if known && old.(*followed).vault == v {
 			return old.(*followed)
 		}
-		f := &followed{vault: v, tasks: make([]task, len(s.options.Jobs))}
+		f := &followed{vault: v}
 		if known {
 			s.vaults.CompareAndSwap(v.Name(), old, f)
 		} else {
@@ -144,9 +185,12 @@ func (s *Schedule) loop(ctx context.Context) {
 			}
 		}
 		next := time.Now().Add(poll)
+		s.adding.Lock()
+		jobs := s.options.Jobs
+		s.adding.Unlock()
 		for _, f := range s.vaults.Range {
-			for i := range s.options.Jobs {
-				if due := s.attend(ctx, f.(*followed), i); !due.IsZero() && due.Before(next) {
+			for i := range jobs {
+				if due := s.attend(ctx, f.(*followed), &jobs[i], i); !due.IsZero() && due.Before(next) {
 					next = due
 				}
 			}
@@ -156,10 +200,10 @@ func (s *Schedule) loop(ctx context.Context) {
 }
 
 // attend starts a job if it is due. Otherwise it returns when it will be, or the zero time.
-func (s *Schedule) attend(ctx context.Context, f *followed, i int) time.Time {
+func (s *Schedule) attend(ctx context.Context, f *followed, job *Job, i int) time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	job, t := &s.options.Jobs[i], &f.tasks[i]
+	t := f.task(i)
 	if w := f.vault.View(); w.Size() != t.planned {
 		every, revision, err := job.Plan(w)
 		if err != nil { // Run meets the same error, and reports it
@@ -179,7 +223,9 @@ func (s *Schedule) attend(ctx context.Context, f *followed, i int) time.Time {
 	case t.every <= 0 || t.cancel != nil:
 	case time.Now().Before(t.due):
 		return t.due
-	case (s.options.Leads == nil || s.options.Leads(f.vault)) && f.vault.Status().Writable:
+	case !s.leads(f.vault):
+		t.status.Since, t.status.Err = time.Now(), nil
+	case f.vault.Status().Writable:
 		ctx, t.cancel = context.WithCancel(ctx)
 		t.due = time.Now().Add(t.every)
 		s.running.Go(func() { s.run(ctx, f, job, t) })
@@ -195,14 +241,21 @@ func (s *Schedule) run(ctx context.Context, f *followed, job *Job, t *task) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		if t.failures == 0 {
+		if t.failures == 0 || job.Costly {
 			s.options.Logger.Warn(job.Name+" failed and will be tried again", "vault", f.vault.Name(), "err", err)
 		}
-		t.due = time.Now().Add(min(firstRetry<<min(t.failures, 16), lastRetry, t.every))
+		pause := min(firstRetry<<min(t.failures, 16), lastRetry)
+		if job.Costly {
+			pause = costlyRetry << min(t.failures, 16)
+		}
+		t.due = time.Now().Add(min(pause, t.every))
 		t.failures++
-	case t.failures > 0:
-		s.options.Logger.Info(job.Name+" works again", "vault", f.vault.Name())
-		t.failures = 0
+		t.status.Err, t.status.Failures = err, t.status.Failures+1
+	default:
+		if t.failures > 0 {
+			s.options.Logger.Info(job.Name+" works again", "vault", f.vault.Name())
+		}
+		t.failures, t.status.Since, t.status.Err = 0, time.Now(), nil
 	}
 	t.cancel()
 	t.cancel = nil

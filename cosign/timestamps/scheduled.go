@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"graven"
 	"graven/record"
@@ -57,6 +58,23 @@ func (m *Scheduled) Renew(ctx context.Context, r stamping.RenewRequest, progress
 	}
 	defer m.followed.renewing.Unlock()
 	return m.noted(m.stamper.Renew(ctx, r, progress))
+}
+
+// RenewExpiring renews the evidence if it expires within the given time. The report is nil if nothing is due, or the vault
+// has no authority. It takes a stamp first, and fails unless that stamp's certificate would make the evidence last longer.
+func (m *Scheduled) RenewExpiring(ctx context.Context, within time.Duration) (*stamping.Report, error) {
+	status, err := m.stamper.Status(ctx)
+	if err != nil || len(status.Settings.Authorities) == 0 || status.Expires.IsZero() || status.Expires.Sub(m.stamper.options.Now()) > within {
+		return nil, err
+	}
+	report, err := m.Stamp(ctx)
+	if err != nil {
+		return report, err
+	}
+	if !slices.ContainsFunc(report.Stamps, func(s stamping.Stamp) bool { return s.Expires.After(status.Expires) }) {
+		return report, fmt.Errorf(`the evidence expires at %s, and the authority's certificate lasts no longer; name another authority with "graven timestamp set"`, timeText(status.Expires))
+	}
+	return m.Renew(ctx, stamping.RenewRequest{}, nil)
 }
 
 // Evidence implements [stamping.Manager].

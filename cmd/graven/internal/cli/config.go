@@ -37,6 +37,7 @@ import (
 //	tsa-credentials = "file"  logins for time-stamp authorities
 //	anchor-token-file = "f"   the access token for the Graven server that takes anchors
 //	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
+//	shred-every = "1d"        for serve, as are dispose-every and renew-every
 //
 // Instead of a store:
 //
@@ -92,10 +93,14 @@ type Config struct {
 	NoColor      bool   `koanf:"no-color"`
 	// SQLReadCommitted is a flag of serve alone.
 	SQLReadCommitted bool `koanf:"sql-read-committed"`
+	// These are the intervals of serve's scheduled tasks.
+	ShredEvery   string `koanf:"shred-every"`
+	DisposeEvery string `koanf:"dispose-every"`
+	RenewEvery   string `koanf:"renew-every"`
 }
 
 // Settings are the keys that may stand in a file.
-var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "sql-read-committed"}
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "sql-read-committed", "shred-every", "dispose-every", "renew-every"}
 
 // LoginFlags are the global flags for connecting and logging in to a server, each after a space.
 const LoginFlags = " token-file server-ca client-cert client-key"

@@ -115,6 +115,7 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 	options.Cosigning = startCollector(s.store, o.cosign)
 	options.Anchors = anchors.NewService(anchoring)
 	options.Timestamps = scheduleStamps(s.log, s.store, stamps, options.Anchors.Job())
+	options.Schedules = o.schedules
 	s.stops = append(s.stops, options.Cosigning.Close, options.Timestamps.Close)
 	options.AccessKeys = o.accessKeys(a.Conf.Store, options.Token)
 	if o.console {

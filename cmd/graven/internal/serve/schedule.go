@@ -3,10 +3,34 @@ package serve
 import (
 	"context"
 	"log/slog"
+	"time"
+
+	"github.com/spf13/pflag"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/server"
 )
+
+func addScheduleFlags(f *pflag.FlagSet) {
+	f.String("shred-every", "", "shred expired values at startup and then at this interval, such as 1h or 1d; see docs/schedules.md")
+	f.String("dispose-every", "", "shred expired values and free their disk space at startup and then at this interval, such as 7d")
+	f.String("renew-every", "", "at startup and then at this interval, renew the time stamps if they expire within 90 days")
+}
+
+// schedulesOf reads the intervals from the settings, which include the flags.
+func schedulesOf(a *cli.App) (s server.Schedules, err error) {
+	parse := func(name, text string) time.Duration {
+		every, invalid := cli.ParseAgo(text)
+		if text != "" && (invalid != nil || every != 0 && every < time.Second) {
+			err = cli.Usage("--%s %q: expected an interval of at least 1s, such as 1h or 7d, or 0 for off", name, text)
+		}
+		return every
+	}
+	s = server.Schedules{Shred: parse("shred-every", a.Conf.ShredEvery), Dispose: parse("dispose-every", a.Conf.DisposeEvery), Renew: parse("renew-every", a.Conf.RenewEvery)}
+	return s, err
+}
 
 // scheduleStamps starts the periodic work on a store's vaults. The server adds the vaults of a standalone store as it
 // opens them. A node also gets vaults from its peers, so it is asked for them.

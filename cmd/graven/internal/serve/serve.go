@@ -62,6 +62,7 @@ type serveOptions struct {
 	workers       workerOptions
 	archive       archiveOptions
 	evict         evictOptions
+	schedules     server.Schedules
 	site          site // where the store is opened
 }
 
@@ -80,8 +81,11 @@ func serveCommand(a *cli.App) *cobra.Command {
 		Example: "  graven serve &\n  curl -H \"Authorization: Bearer $TOKEN\" -T report.pdf http://localhost:7410/values/main/report\n" +
 			"  graven serve --listen :7410 --tls-cert tls.crt --tls-key tls.key --token-file token",
 		Args: cli.Args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := o.checkFlags(cmd.Flags()); err != nil {
+				return err
+			}
+			if o.schedules, err = schedulesOf(a); err != nil {
 				return err
 			}
 			for _, note := range o.idleFlags(cmd.Flags()) {
@@ -122,6 +126,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 	o.workers.addFlags(f)
 	o.archive.addFlags(f)
 	o.evict.addFlags(f)
+	addScheduleFlags(f)
 	f.StringVar(&o.part, "part", "", "")
 	_ = f.MarkHidden("part") // for processes that --tenants starts
 	f.Float64Var(&o.rate, "rate", 0, "maximum requests, and PostgreSQL statements, per second for each caller; anonymous readers count by address (0: no limit)")
@@ -315,6 +320,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 func newHandler(ctx context.Context, store server.Store, options server.Options, o *serveOptions) (*server.Server, *databases, error) {
 	tables := &databases{open: map[string]*database{}, log: cmp.Or(options.Logger, slog.New(slog.DiscardHandler)), timeout: o.sqlTimeout, readCommitted: o.readCommitted}
 	options.SQL, options.SQLSession, options.Shred, options.TrustedProxies = tables.answer, tables.sessions(), sql.Shred, o.proxies
+	options.Retention = sql.Retention
 	handler, err := server.New(store, options)
 	if err != nil {
 		return nil, nil, err

@@ -63,8 +63,10 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if err := sayServed(a, said); err != nil {
 		return err
 	}
+	args := append(os.Args[1:], "--sql-read-committed="+strconv.FormatBool(o.readCommitted), // these may come from a settings file
+		"--shred-every="+o.schedules.Shred.String(), "--dispose-every="+o.schedules.Dispose.String(), "--renew-every="+o.schedules.Renew.String(), "--part")
 	s := &tenants.Supervisor{
-		Folder: o.tenants, Args: append(os.Args[1:], "--sql-read-committed="+strconv.FormatBool(o.readCommitted), "--part"), Token: token, Listen: f, SQL: forSQL, S3: forS3, Logger: logger(a),
+		Folder: o.tenants, Args: args, Token: token, Listen: f, SQL: forSQL, S3: forS3, Logger: logger(a),
 		Changed: func(tenant string, l tenants.Level) { a.Talk("%s: %v", tenant, l) },
 		URL:     url, Settings: settings, ReadTicket: o.peersOf, Destinations: destinations, Timeout: o.workers.timeout,
 	}

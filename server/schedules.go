@@ -1,0 +1,178 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"graven"
+	"graven/cosign/timestamps"
+	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/retention"
+	"graven/record/stamping"
+)
+
+// Schedules are the intervals of the tasks that a server runs by itself. Zero switches a task off. Each task also runs at
+// startup, so restarts do not postpone it. It covers every vault that the process writes, by that vault's own rules.
+type Schedules struct {
+	// Shred destroys the data keys whose values have all expired, with [Options.Shred].
+	Shred time.Duration
+	// Dispose does the same, and then frees the blocks of shredded and expired values.
+	Dispose time.Duration
+	// Renew looks for time stamps that expire within [stamping.ExpiryNotice] or two intervals, and renews them.
+	Renew time.Duration
+}
+
+// scheduleActor is the author of the records that [Schedules] write.
+const scheduleActor = "graven-schedule"
+
+// scheduledTask is one of the [Schedules].
+type scheduledTask struct {
+	label, name string // in metrics, and in text
+	every       time.Duration
+	run         func(context.Context, *graven.Vault) error
+	status      func(*graven.Vault) (timestamps.JobStatus, bool)
+}
+
+func (s *Server) startSchedules() {
+	for _, t := range []scheduledTask{
+		{label: "shred", name: "the scheduled shred", every: s.opts.Schedules.Shred, run: s.shredExpired},
+		{label: "dispose", name: "the scheduled disposal", every: s.opts.Schedules.Dispose, run: s.disposeExpired},
+		{label: "renew", name: "the scheduled renewal of time stamps", every: s.opts.Schedules.Renew, run: s.renewExpiring},
+	} {
+		if t.every > 0 {
+			plan := func(*graven.View) (time.Duration, uint64, error) { return t.every, 0, nil }
+			t.status = s.opts.Timestamps.Add(timestamps.Job{Name: t.name, Plan: plan, Run: t.run, Costly: true})
+			s.tasks = append(s.tasks, t)
+		}
+	}
+}
+
+func (s *Server) shredExpired(ctx context.Context, v *graven.Vault) error {
+	return s.eraseOnSchedule(ctx, v, func(c retention.Class) bool { return c.Encrypt && c.Expires() }, func() error {
+		by := retention.Change{Actor: scheduleActor, Reason: "scheduled shred of expired values"}
+		report, err := s.opts.Shred(ctx, v, retention.ShredRequest{Expired: true, Change: by})
+		s.logShred(v, report)
+		return err
+	})
+}
+
+func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
+	return s.eraseOnSchedule(ctx, v, func(c retention.Class) bool { return c.Encrypt || c.Expires() && c.Closed }, func() error {
+		by := retention.Change{Actor: scheduleActor, Reason: "scheduled disposal of shredded and expired values"}
+		report, err := (&retentionService{ledger{s}}).dispose(ctx, v, retention.DisposeRequest{Change: by})
+		if report == nil {
+			return err
+		}
+		if s.logShred(v, report.Shred); len(report.Disposed) > 0 {
+			s.opts.Logger.Info("disposed of blocks", "vault", v.Name(), "blocks", len(report.Disposed), "freed", report.Freed, "kept", len(report.Kept))
+		}
+		if err == nil && len(report.Pending) > 0 {
+			return fmt.Errorf("%d disposed files are still on the disk; %s: %s", len(report.Pending), report.Pending[0].File, report.Pending[0].Text)
+		}
+		return err
+	})
+}
+
+func (s *Server) logShred(v *graven.Vault, r *retention.Report) {
+	if r != nil && len(r.Shredded) > 0 {
+		s.opts.Logger.Info("shredded expired data keys", "vault", v.Name(), "keys", len(r.Shredded), "blocked", len(r.Blocked),
+			"pending", strings.Join(r.Pending, "; "), "warnings", strings.Join(r.Warnings, "; "))
+	}
+}
+
+// eraseOnSchedule runs a destruction as a request would, if the vault has a class to which it applies. Nobody reads its
+// report, so whatever has kept it from its work is an error.
+func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, applies func(retention.Class) bool, destroy func() error) error {
+	turn, _ := s.erasing.LoadOrStore(v.Name(), make(chan struct{}, 1))
+	select { // both tasks shred the same keys
+	case turn.(chan struct{}) <- struct{}{}:
+		defer func() { <-turn.(chan struct{}) }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	rules, err := v.Retention().Overview(ctx)
+	if err != nil || !slices.ContainsFunc(rules.Classes, applies) {
+		return err
+	}
+	problems, err := (&retentionService{ledger{s}}).erase(ctx, v, false, func() (bool, error) {
+		err := destroy()
+		return err == nil, err
+	})
+	if err != nil {
+		return err
+	}
+	if problems = append(problems, clockWarnings(v)...); len(problems) > 0 {
+		return errors.New(strings.Join(problems, "; "))
+	}
+	return checkKeysDestroyed(v)
+}
+
+// checkKeysDestroyed returns an error if the keyring still has keys that a record has shredded.
+func checkKeysDestroyed(v *graven.Vault) error {
+	shred, err := v.View().In(record.SpaceSystem).Get([]byte(retain.ErasureKey))
+	if errors.Is(err, graven.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	ring, err := v.Keyring().Describe()
+	if err == nil && ring.Shredded < shred.Seq {
+		return fmt.Errorf("the keyring still has keys that record %d has shredded; see the server's log", shred.Seq)
+	}
+	return err
+}
+
+func (s *Server) renewExpiring(ctx context.Context, v *graven.Vault) error {
+	report, err := s.opts.Timestamps.Manager(v).RenewExpiring(ctx, max(stamping.ExpiryNotice, 2*s.opts.Schedules.Renew))
+	if err == nil && report != nil {
+		s.opts.Logger.Info("renewed the time stamps", "vault", v.Name(), "warnings", strings.Join(report.Warnings, "; "))
+	}
+	return err
+}
+
+func (s *Server) scheduleWarnings(v *graven.Vault) (warnings []string) {
+	for _, t := range s.tasks {
+		switch status, ours := t.status(v); {
+		case !ours:
+		case status.Err != nil:
+			warnings = append(warnings, fmt.Sprintf("%s failed: %v", t.name, status.Err))
+		case (time.Since(status.Since)-time.Hour)/2 > t.every: // as in deploy/alerts.yml
+			warnings = append(warnings, fmt.Sprintf("%s is overdue: no run has finished since %s", t.name, status.Since.UTC().Format(time.RFC3339)))
+		}
+	}
+	return warnings
+}
+
+var (
+	byTask       = []string{"vault", "task"}
+	taskInterval = prometheus.NewDesc("graven_schedule_interval_seconds", "Configured interval of a scheduled task.", byTask, nil)
+	taskWaiting  = prometheus.NewDesc("graven_schedule_waiting_seconds", "Time since the task last succeeded, or since it fell to this process.", byTask, nil)
+	taskFailing  = prometheus.NewDesc("graven_schedule_failing", "1 if the last run of the task failed, else 0.", byTask, nil)
+	taskFailures = prometheus.NewDesc("graven_schedule_failures_total", "Runs of the task that failed.", byTask, nil)
+
+	scheduleMetrics = []*prometheus.Desc{taskInterval, taskWaiting, taskFailing, taskFailures}
+)
+
+func (s *Server) collectSchedules(to chan<- prometheus.Metric, v *graven.Vault) {
+	for _, t := range s.tasks {
+		status, ours := t.status(v)
+		if !ours {
+			continue
+		}
+		failing := 0.0
+		if status.Err != nil {
+			failing = 1
+		}
+		to <- prometheus.MustNewConstMetric(taskInterval, prometheus.GaugeValue, t.every.Seconds(), v.Name(), t.label)
+		to <- prometheus.MustNewConstMetric(taskWaiting, prometheus.GaugeValue, time.Since(status.Since).Seconds(), v.Name(), t.label)
+		to <- prometheus.MustNewConstMetric(taskFailing, prometheus.GaugeValue, failing, v.Name(), t.label)
+		to <- prometheus.MustNewConstMetric(taskFailures, prometheus.CounterValue, float64(status.Failures), v.Name(), t.label)
+	}
+}
