@@ -31,6 +31,12 @@ func Bind(ctx context.Context, v *graven.Vault, b retention.Binding, by retentio
 	if err != nil {
 		return 0, nil, err
 	}
+	return f.bind(ctx, b)
+}
+
+// bind is [Bind] with the names of the catalogue.
+func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, warnings []string, err error) {
+	v, by := f.Vault, f.by
 	names, err := v.Retention().Misfits(b, by)
 	if err != nil {
 		return 0, nil, err
@@ -88,8 +94,13 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 	return seq, f.warnings, err
 }
 
+// Bind takes the names literally, because a client compares the stored binding with its request.
 func (r tableRetention) Bind(ctx context.Context, b retention.Binding, by retention.Change) (uint64, error) {
-	seq, _, err := Bind(ctx, r.vault, b, by)
+	f, err := newFitting(r.vault, by)
+	if err != nil {
+		return 0, err
+	}
+	seq, _, err := f.bind(ctx, b)
 	return seq, err
 }
 

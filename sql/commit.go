@@ -20,6 +20,7 @@ import (
 func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 	err := s.giveWay(ctx, func(o claim) bool { return o.reads.Meets(maps.Keys(r.Writes)) })
 	if err == nil {
+		r.Reason = s.settings[ReasonSetting]
 		err = s.submit(ctx, r)
 	}
 	if !s.insists || !lost(err) {
@@ -28,6 +29,7 @@ func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 		return err
 	}
 	if err == nil {
+		s.tellWarnings(r)
 		return s.onCommit(ctx)
 	}
 	return err
@@ -50,12 +52,12 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 			return err
 		}
 	}
-	return s.recordWith(ctx, r, &graven.Tx{})
+	return s.recordWith(ctx, r, &graven.Tx{Reason: r.Reason})
 }
 
 // recordInPlace commits the writes of a reader in version 1 of the format, which release 0.1.0 can read.
 func (s *Session) recordInPlace(ctx context.Context, r *tables.Reader) error {
-	tx, newest := &graven.Tx{}, s.db.view().In(record.SpaceSQL)
+	tx, newest := &graven.Tx{Reason: r.Reason}, s.db.view().In(record.SpaceSQL)
 	before, err := s.catalogAt(newest)
 	if err != nil {
 		return err
@@ -80,6 +82,7 @@ func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.T
 	receipt, err := s.db.ledger.Commit(ctx, tx)
 	if err == nil {
 		s.written = receipt.Seq
+		s.warnings.add(receipt)
 	}
 	if errors.Is(err, graven.ErrConflict) { // what is in the way may not be seen yet: who tries again is to see it
 		soon, cancel := context.WithTimeout(ctx, time.Second)

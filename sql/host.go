@@ -19,6 +19,7 @@ var functions = sync.OnceValue(func() builtin.Registry {
 	m := builtin.Registry{}
 	proofFunctions(m)
 	checkFunctions(m)
+	reasonFunctions(m)
 	toolFunctions(m)
 	catalogFunctions(m)
 	lockFunctions(m)

@@ -28,6 +28,7 @@ func (o outlet) Commit(ctx context.Context, tx *graven.Tx) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
+	o.session.warnings.add(receipt)
 	return receipt.Seq, nil
 }
 

@@ -11,13 +11,14 @@ import (
 // relations (relations.go). Use a copy only through sub, because the binder refers to its planner.
 type planner struct {
 	bind.Binder
-	session *Session
-	args    []any                    // their values; nil: they come later
-	slots   []*bind.Node             // older positions that are read
-	defined map[string]bool          // keys of the definitions that say what the names mean; nil: nobody asks
-	around  moment                   // what tables are read at that say nothing themselves
-	reads   map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
-	locked  *lockedRows              // what the statement's locking clauses require; nil: they are ignored
+	session  *Session
+	args     []any                    // their values; nil: they come later
+	slots    []*bind.Node             // older positions that are read
+	defined  map[string]bool          // keys of the definitions that say what the names mean; nil: nobody asks
+	decrypts map[string]bool          // names of the encrypted tables that are read; nil: nobody asks
+	around   moment                   // what tables are read at that say nothing themselves
+	reads    map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
+	locked   *lockedRows              // what the statement's locking clauses require; nil: they are ignored
 }
 
 // planner gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.

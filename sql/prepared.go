@@ -37,19 +37,20 @@ type Prepared struct {
 	feed func(c *change, w *writer) (int, error)
 
 	// What follows is made anew when the catalogue changes.
-	catalog *tables.Catalog
-	path    string          // the search path then
-	tidied  int             // what the session had tidied then
-	defined map[string]bool // keys of definitions that it hangs on
-	params  []types.Type
-	columns []Column
-	plan    *plan
-	beside  string      // a function in it, or in a view, that does something for the session; empty: there is none
-	direct  *direct     // runs in place of the plan; nil: the plan does
-	explain *explained  // nil: it is to run
-	change  *change     // nil: it changes no rows
-	locks   []tableLock // that it takes before it runs
-	forRows bool        // it has a locking clause that locks rows
+	catalog  *tables.Catalog
+	path     string          // the search path then
+	tidied   int             // what the session had tidied then
+	defined  map[string]bool // keys of definitions that it hangs on
+	decrypts map[string]bool // names of the encrypted tables that it reads
+	params   []types.Type
+	columns  []Column
+	plan     *plan
+	beside   string      // a function in it, or in a view, that does something for the session; empty: there is none
+	direct   *direct     // runs in place of the plan; nil: the plan does
+	explain  *explained  // nil: it is to run
+	change   *change     // nil: it changes no rows
+	locks    []tableLock // that it takes before it runs
+	forRows  bool        // it has a locking clause that locks rows
 }
 
 // plan is a query as the engine runs it.
@@ -205,9 +206,9 @@ func (p *Prepared) prepare() (err error) {
 			s.undo(made)
 		}
 	}()
-	p.beside = ""
+	p.beside, p.decrypts = "", map[string]bool{}
 	b := s.planner(c, p.parsed.Text)
-	b.defined, b.Beside = map[string]bool{}, &p.beside
+	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
 	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
 		b.locked = &lockedRows{}
 	}
@@ -320,7 +321,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 		for _, t := range s.hashing {
 			t.hashed = nil
 		}
-		s.hashing = s.hashing[:0]
+		s.hashing, s.reasons = s.hashing[:0], nil
 		s.tellErased()
 		if closed := s.programs.release(s.conn); err == nil {
 			err = closed

@@ -112,6 +112,9 @@ func (s *Session) definedHere(t *tables.Table) bool {
 
 // maySelect refuses a user who may not read the rows of a table, present or past.
 func (b *planner) maySelect(t *tables.Table) error {
+	if t.Encrypted() && b.decrypts != nil {
+		b.decrypts[t.Name] = true
+	}
 	return b.session.mayTable(b.Catalog, t, ActionSelect)
 }
 

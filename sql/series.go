@@ -18,6 +18,7 @@ import (
 // reads is not checked again if the series has written it.
 type Series struct {
 	session *Session
+	reader  *tables.Reader // nil before the first cut
 	cutter  tables.Series
 	parts   []*seriesPart
 	running sync.WaitGroup
@@ -56,7 +57,7 @@ func (q *Series) Cut(ctx context.Context) bool {
 		s.Fail()
 		return false
 	}
-	tx.Actor = s.actor
+	tx.Actor, tx.Reason, q.reader = s.actor, s.settings[ReasonSetting], s.txn.reader
 	earlier, part := q.parts, &seriesPart{placed: make(chan struct{})}
 	q.parts = append(q.parts, part)
 	q.running.Go(func() {
@@ -69,6 +70,7 @@ func (q *Series) Cut(ctx context.Context) bool {
 		receipt, err := s.db.ledger.Commit(ctx, tx)
 		if part.err = err; err == nil {
 			part.seq = receipt.Seq
+			s.warnings.add(receipt)
 		}
 	})
 	return true
@@ -86,6 +88,9 @@ func (q *Series) End(ctx context.Context) (done int, err error) {
 			break
 		}
 		done, s.written = done+1, part.seq
+	}
+	if done > 0 {
+		s.tellWarnings(q.reader)
 	}
 	return done, errors.Join(err, ended, s.confirm(ctx, written, nil))
 }

@@ -150,6 +150,8 @@ type Session struct {
 	made        bind.Made           // by functions, for the value that is computed
 	hashing     []*source           // tables whose rows the statement has hashed
 	erased      map[string]*leftOut // by table: the rows that the statement has left out
+	reasons     map[uint64]any      // by record: those that the statement has read
+	warnings    receiptWarnings
 	naming      naming
 	temporaries temporaries
 	programs    programs

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/record"
 	"graven/sql/internal/datetime"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -38,7 +39,7 @@ var supportedValues = map[string][]string{
 var cLocales = []string{"C", "POSIX", "C.UTF-8", "C.utf8", ""}
 
 // gravenSettings are the names with the prefix "graven." that have no default.
-var gravenSettings = []string{"graven.purpose", "graven.case", "graven.single_record"}
+var gravenSettings = []string{"graven.purpose", "graven.case", "graven.single_record", ReasonSetting}
 
 func invalidSetting(name, value string) *sqlstate.Error {
 	return sqlstate.New(sqlstate.InvalidParameter, "invalid value for parameter %q: %.100q", name, value)
@@ -47,6 +48,10 @@ func invalidSetting(name, value string) *sqlstate.Error {
 // checkedValue checks the value of a setting, and returns it as SHOW prints it.
 func (s *Session) checkedValue(name, value string) (_ string, err error) {
 	switch name {
+	case ReasonSetting:
+		if err := record.CheckReason(value); err != nil && value != "" {
+			return "", sqlstate.New(sqlstate.InvalidParameter, "invalid value for parameter %q: %v", name, err)
+		}
 	case "timezone":
 		return timeZoneValue(value)
 	case "datestyle":

@@ -18,8 +18,8 @@ import (
 )
 
 // Shred is [graven.Retention.Shred] for a vault that may have encrypted tables. The transaction that shreds also deletes
-// the current rows under the shredded keys, with their index entries. Its cost depends on those rows, and not on the size
-// of their tables. Rows that do not fit into that transaction are deleted just before it.
+// the current rows under the shredded keys, with their index entries. Its cost depends on those rows, and on the rows
+// that tables had before their subject columns. Rows that do not fit into that transaction are deleted just before it.
 //
 // A row stays if its table is append-only, or if a row that is not erased refers to it. No foreign key action runs. The
 // report's warnings count such rows. They are unreadable all the same, and queries leave them out.
@@ -27,7 +27,7 @@ func Shred(ctx context.Context, v *graven.Vault, request retention.ShredRequest)
 	return shredWithin(ctx, v, request, record.MaxOps/4) // the facts and the conditions need the rest
 }
 
-// Retention returns the vault's [graven.Retention], with [Shred] in place of its own method.
+// Retention returns the vault's [graven.Retention], with [Shred], [Bind] and [SetClass] in place of its own methods.
 func Retention(v *graven.Vault) retention.Manager { return tableRetention{v.Retention(), v} }
 
 type tableRetention struct {
@@ -55,7 +55,7 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 		}
 	}
 	if report != nil && request.DataSubject != "" {
-		warnings, err := earlierRows(v.View(), report)
+		warnings, err := earlierRows(ctx, v.View(), request.DataSubject, report)
 		if report.Warnings = append(report.Warnings, warnings...); err != nil {
 			report.Warnings = append(report.Warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
 		}
@@ -216,7 +216,7 @@ func keptWarnings(rows []doomedRow) (warnings []string) {
 // rowsUnder returns the current rows that are encrypted with some data keys, the newest first. Unlike a call of
 // [retain.Uses] for each key, it reads a transaction with the rows of many subjects only once.
 func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []encryption.KeyID) (rows []doomedRow, err error) {
-	byPrefix, names := map[string]*tables.Table{}, map[string]bool{}
+	byPrefix := map[string]*tables.Table{}
 	for _, t := range c.Tables {
 		if t.Encrypted() {
 			byPrefix[string(t.RowPrefix(0))] = t
@@ -225,46 +225,61 @@ func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []en
 	if len(byPrefix) == 0 {
 		return nil, nil
 	}
+	err = eachRowUnder(ctx, w, keys, func(seq uint64, op *record.Op) error {
+		t := byPrefix[tables.IndexOf(string(op.Key))]
+		if t == nil {
+			return nil
+		}
+		now, err := w.In(record.SpaceSQL).Get(op.Key)
+		if err == nil && now.Seq == seq {
+			rows = append(rows, doomedRow{t, now.Key, seq})
+		} else if err != nil && !errors.Is(err, graven.ErrNotFound) {
+			return err
+		}
+		return nil
+	})
+	return rows, err
+}
+
+// eachRowUnder calls do for all versions of rows that are encrypted with some data keys, the newest first.
+func eachRowUnder(ctx context.Context, w *graven.View, keys []encryption.KeyID, do func(seq uint64, op *record.Op) error) error {
+	names := map[string]bool{}
 	for _, id := range keys {
 		names[id.Name()] = true
 	}
 	records, err := recordsUsing(w, keys)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	for _, seq := range slices.Backward(slices.Sorted(maps.Keys(records))) {
 		line, err := w.Record(seq)
 		if err = errors.Join(err, ctx.Err()); err != nil {
-			return nil, err
+			return err
 		}
 		if !bytes.Contains(line, []byte(`"enc":"`)) && (!records[seq] || !bytes.Contains(line, []byte(`,"wide":{`))) {
 			continue
 		}
 		ops, err := w.Ops(seq)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, op := range slices.Backward(ops) {
-			t := byPrefix[tables.IndexOf(string(op.Key))]
-			if t == nil || op.Space != record.SpaceSQL || !names[op.Enc] {
+			if op.Space != record.SpaceSQL || !names[op.Enc] {
 				continue
 			}
-			now, err := w.In(record.SpaceSQL).Get(op.Key)
-			if err == nil && now.Seq == seq {
-				rows = append(rows, doomedRow{t, now.Key, seq})
-			} else if err != nil && !errors.Is(err, graven.ErrNotFound) {
-				return nil, err
+			if err := do(seq, &op); err != nil {
+				return err
 			}
 		}
 	}
-	return rows, nil
+	return nil
 }
 
 // recordsUsing returns the records that may use some data keys, and for each whether it may be a wide transaction.
 func recordsUsing(w *graven.View, keys []encryption.KeyID) (map[uint64]bool, error) {
 	facts, records := w.In(record.SpaceSystem), map[uint64]bool{}
 	for _, id := range keys {
-		for marker, err := range facts.List(graven.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/")}) {
+		for marker, err := range facts.List(graven.Query{Prefix: []byte(retain.MarkerPrefix + id.String() + "/"), Deleted: true}) {
 			if err != nil {
 				return nil, err
 			}

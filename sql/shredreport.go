@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,26 +14,40 @@ import (
 )
 
 // earlierRows warns of tables in the classes of an erasure that had rows before they were encrypted as they are now.
-// The vault's own report follows a row by its stored key, which a rewrite of the table can change.
-func earlierRows(w *graven.View, report *retention.Report) (warnings []string, err error) {
+// It also adds the subject's [readableRows] to the report.
+func earlierRows(ctx context.Context, w *graven.View, subject string, report *retention.Report) (warnings []string, err error) {
 	classes := map[string]bool{}
-	for _, k := range slices.Concat(report.Shredded, report.Earlier, report.Blocked, report.Waiting) {
+	covered := slices.Concat(report.Shredded, report.Earlier, report.Blocked, report.Waiting)
+	for _, k := range covered {
 		classes[k.Class] = true
 	}
-	catalogs := func(w tables.View) (*tables.Catalog, error) { return tables.ReadCatalog(tables.NewReader(w, false)) }
+	catalogs := (&Session{db: &DB{catalogs: map[uint64]*tables.Catalog{}}}).catalogAt // all tables ask for the same ones
 	view := tables.Stored(w).In(record.SpaceSQL)
 	newest, err := newestDefinitions(view)
+	maps.DeleteFunc(newest, func(_ int64, t tableVersion) bool { return t.Subject == 0 })
+	if err != nil || len(newest) == 0 {
+		return nil, err
+	}
+	readable, err := newReadableRows(ctx, w, subject, covered)
 	if err != nil {
 		return nil, err
 	}
+	defer readable.addTo(report)
 	for _, identity := range slices.Sorted(maps.Keys(newest)) {
 		t := newest[identity]
-		if !classes[t.Class] {
-			continue
-		}
-		then, err := view.At(t.seq)
+		then, err := view.At(t.end)
 		if err != nil {
 			return warnings, err
+		}
+		l, err := lineage.Read(then, t.Table, catalogs)
+		if err == nil {
+			err = readable.search(ctx, l)
+		}
+		if err != nil {
+			return warnings, err
+		}
+		if !classes[t.Class] {
+			continue
 		}
 		until, err := lineage.LastUsed(then, t.Table, catalogs, func(was *tables.Table) bool { return was.Subject != t.Subject })
 		if err != nil {
@@ -45,10 +60,10 @@ func earlierRows(w *graven.View, report *retention.Report) (warnings []string, e
 	return warnings, nil
 }
 
-// tableVersion is a definition with the record that wrote it.
+// tableVersion is a definition with the record that wrote it, and the last one at which it was in force.
 type tableVersion struct {
 	*tables.Table
-	seq uint64
+	seq, end uint64
 }
 
 // newestDefinitions returns the last definition of every table by its identity, dropped tables included.
@@ -58,11 +73,13 @@ func newestDefinitions(w tables.View) (map[int64]tableVersion, error) {
 		if err != nil {
 			return nil, err
 		}
+		next := w.Seq() + 1
 		for e, err := range w.History(name.Key) {
 			if err != nil {
 				return nil, err
 			}
-			if !e.Live {
+			end := next - 1
+			if next = e.Seq; !e.Live {
 				continue
 			}
 			text, err := w.Bytes(e)
@@ -74,7 +91,7 @@ func newestDefinitions(w tables.View) (map[int64]tableVersion, error) {
 				return nil, err
 			}
 			if e.Seq > newest[t.Identity()].seq {
-				newest[t.Identity()] = tableVersion{t, e.Seq}
+				newest[t.Identity()] = tableVersion{t, e.Seq, end}
 			}
 		}
 	}

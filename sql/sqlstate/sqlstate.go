@@ -61,6 +61,7 @@ func New(code, format string, args ...any) *Error {
 // The codes that this program uses, from appendix A of PostgreSQL's manual.
 const (
 	Success               = "00000" // of what is told and no error
+	Warning               = "01000" // of a write with less protection
 	FeatureNotSupported   = "0A000"
 	CardinalityViolation  = "21000"
 	StringTooLong         = "22001"

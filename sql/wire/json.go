@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -58,6 +59,8 @@ type Answer struct {
 	Tag string `json:"tag"`
 	// Erased has the notices about erased rows that the statements have left out.
 	Erased []string `json:"erased,omitempty"`
+	// Warnings has the messages of that severity. Those of the commit are in the last answer.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // Field is a column of an answer.
@@ -254,9 +257,11 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 			return err
 		}
 	}
-	a.session.Notify = func(_ string, what *sqlstate.Error) {
+	a.session.Notify = func(severity string, what *sqlstate.Error) {
 		if errors.Is(what, retention.ErrErased) {
 			out.Erased = append(out.Erased, what.Message)
+		} else if severity == "WARNING" && !slices.Contains(out.Warnings, what.Message) {
+			out.Warnings = append(out.Warnings, what.Message)
 		}
 	}
 	out.Tag, err = p.Run(ctx, values, func(row []any) error {

@@ -42,6 +42,7 @@ type Reader struct {
 	early  *early // nil: no number is reserved
 	retry  int    // the Size at which Put tries to relieve the transaction again
 
+	Reason string             // for the record that commits it
 	Filled map[int64]*Table   // by number: the permanent tables that it has defined or put rows into
 	Admit  func(*Table) error // refuses a table that must take no rows; may be nil
 

@@ -135,6 +135,15 @@ func (w stored) Bytes(e graven.Entry) ([]byte, error) {
 	return v.Bytes()
 }
 
+// OpBytes reads the value of an op.
+func (w stored) OpBytes(_ uint64, _ int, op *record.Op) ([]byte, error) {
+	v, err := w.ValueOf(op)
+	if err != nil {
+		return nil, err
+	}
+	return v.Bytes()
+}
+
 // ValueKey returns the key of an encrypted value, or nil.
 func (w stored) ValueKey(e graven.Entry) (*encryption.ValueKey, error) {
 	v, err := w.Value(e)

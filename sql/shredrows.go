@@ -1,0 +1,143 @@
+package sql
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+
+	"graven"
+	"graven/internal/engine/ledger"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+	"graven/sql/internal/lineage"
+	"graven/sql/internal/tables"
+)
+
+// maxNamedRows bounds the versions that a report names besides those of the vault's own search.
+const maxNamedRows = 1000
+
+// readableRows finds the versions of a subject's rows that an erasure leaves readable. The vault knows those under the
+// same stored key as an erased one. This search names them for people, and adds those under earlier and later keys.
+type readableRows struct {
+	subject string
+	erased  map[string]map[string]bool // the stored keys with an erased version, by the prefix of their table
+	names   map[string]string          // for the beginning of a warning of the vault, a better one
+	found   []string
+	more    int
+}
+
+func newReadableRows(ctx context.Context, w *graven.View, subject string, covered []retention.KeyReport) (*readableRows, error) {
+	r := &readableRows{subject: subject, erased: map[string]map[string]bool{}, names: map[string]string{}}
+	var keys []encryption.KeyID
+	for _, k := range covered {
+		id, err := encryption.ParseKeyID(k.DataKey)
+		if keys = append(keys, id); err != nil {
+			return nil, err
+		}
+	}
+	return r, eachRowUnder(ctx, w, keys, func(_ uint64, op *record.Op) error {
+		prefix := tables.IndexOf(string(op.Key))
+		if r.erased[prefix] == nil {
+			r.erased[prefix] = map[string]bool{}
+		}
+		r.erased[prefix][string(op.Key)] = true
+		return nil
+	})
+}
+
+// search examines one table. It reads all rows of the time before the table got its subject column.
+func (r *readableRows) search(ctx context.Context, l *lineage.Lineage) error {
+	ids := map[string][]int{} // of the subject's rows, with the primary key that they are made of
+	for _, s := range l.Stages() {
+		prefix := string(s.Table.RowPrefix(0))
+		for key := range r.erased[prefix] {
+			ids[key[len(prefix):]] = s.Table.Primary
+		}
+	}
+	begins := map[int64]uint64{} // stages can share a number
+	for _, s := range l.Stages() {
+		prefix := string(s.Table.RowPrefix(0))
+		examine := func(key string) error {
+			primary, known := ids[key[len(prefix):]]
+			return cmp.Or(ctx.Err(), r.versions(l.Table, s, key, begins[s.Table.Number], known && slices.Equal(primary, s.Table.Primary)))
+		}
+		if s.Table.Subject == l.Table.Subject {
+			for _, id := range slices.Sorted(maps.Keys(ids)) {
+				if err := examine(prefix + id); err != nil {
+					return err
+				}
+			}
+		} else {
+			for e, err := range s.Keys() {
+				if err == nil {
+					err = examine(string(e.Key))
+				}
+				if err != nil {
+					return err
+				}
+			}
+		}
+		begins[s.Table.Number] = s.Until
+	}
+	return nil
+}
+
+// versions examines those of one key from a record on. sameRow says that the row has an erased version under some key.
+func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, from uint64, sameRow bool) error {
+	column := t.ByNumber(t.Subject)
+	for v, err := range s.Versions([]byte(key)) {
+		if err != nil || v.Seq < from {
+			return err
+		}
+		if !v.Entry.Live {
+			continue
+		}
+		subject, err := v.Value(column)
+		if errors.Is(err, graven.ErrErased) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		if !sameRow && (subject == nil || !ledger.SameSubject(tables.StoredText(column.Typ, subject), r.subject)) {
+			continue
+		}
+		row := "a row"
+		if primary, _ := v.KeyText(); primary != "" { // it has been read
+			row = "the row " + primary
+		}
+		switch name := fmt.Sprintf("record %d wrote %s of table %q", v.Seq, row, t.Name); {
+		case r.erased[tables.IndexOf(key)][key]:
+			r.names[fmt.Sprintf("record %d wrote the row with the stored key %q", v.Seq, key)] = name
+		case len(r.found) == maxNamedRows:
+			r.more++
+		case !s.Table.Encrypted():
+			r.found = append(r.found, name+" without encryption, so that version cannot be shredded")
+		case s.Table.Subject == 0:
+			r.found = append(r.found, name+" without a data subject, so that version stays readable")
+		default:
+			r.found = append(r.found, name+" for another data subject or in another class, so that version stays readable")
+		}
+	}
+	return nil
+}
+
+// storedRowWarning splits the vault's warning about a row into what it names and why, without the remark on other keys.
+var storedRowWarning = regexp.MustCompile(`^(record \d+ wrote the row with the stored key "(?:[^"\\]|\\.)*")([^;]*)`)
+
+// addTo completes the warnings of a report.
+func (r *readableRows) addTo(report *retention.Report) {
+	for i, text := range report.Warnings {
+		if parts := storedRowWarning.FindStringSubmatch(text); parts != nil && r.names[parts[1]] != "" {
+			report.Warnings[i] = r.names[parts[1]] + parts[2]
+		}
+	}
+	if report.Warnings = append(report.Warnings, r.found...); r.more > 0 {
+		report.Warnings = append(report.Warnings, fmt.Sprintf("%d more versions of the subject's rows stay readable", r.more))
+	}
+}
