@@ -15,7 +15,7 @@ import (
 
 func TestIngest(t *testing.T) {
 	c := newSourceCluster(t)
-	for name, test := range map[string]func(*ingestPair){"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare} {
+	for name, test := range map[string]func(*ingestPair){"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare, "erased": ingestErased} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 		t.Run(name+" on a server", func(t *testing.T) {
 			p := c.pair(t, "")

@@ -41,6 +41,11 @@ var ErrNoRow = errors.New("the row is not in the ledger")
 
 // DB is the SQL tables of a vault. It is for one goroutine at a time. Close it after use.
 type DB struct {
+	// Warn hears each warning once. It may be nil.
+	Warn func(text string)
+
+	warned  map[string]bool
+	reason  string
 	session *session
 	server  *Server // nil for a vault of this process
 }
@@ -72,17 +77,28 @@ func (db *DB) Commit(ctx context.Context, list ...Transaction) (done int, err er
 
 func (db *DB) commitOne(ctx context.Context, tx Transaction) error {
 	if db.server != nil {
-		return db.server.Send(ctx, script(tx))
+		if db.reason != "" {
+			tx = append(Transaction{{SQL: "SET graven.reason = " + Literal(&db.reason)}}, tx...)
+		}
+		warnings, err := db.server.Send(ctx, script(tx))
+		for _, text := range warnings {
+			db.Warnf("%s", text)
+		}
+		return err
 	}
 	return db.session.commit(ctx, tx)
 }
 
 // Query runs a query on the newest state, and passes each row to give, which may keep it. A server proves the rows.
 func (db *DB) Query(ctx context.Context, give func(row []*string) error, text string, args ...*string) error {
-	run := func() error {
+	return db.read(ctx, func() error {
 		_, err := db.session.run(ctx, Statement{SQL: text, Args: args}, give)
 		return err
-	}
+	})
+}
+
+// read calls run when the session sees the newest state.
+func (db *DB) read(ctx context.Context, run func() error) error {
 	if db.server != nil {
 		return db.server.Read(ctx, run)
 	}

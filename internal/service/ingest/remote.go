@@ -14,7 +14,7 @@ type Server struct {
 	// Read brings Proven up to date, and calls query.
 	Read func(ctx context.Context, query func() error) error
 	// Send runs statements as one transaction. A refusal by SQL is a [*graven/sql/sqlstate.Error].
-	Send func(ctx context.Context, script string) error
+	Send func(ctx context.Context, script string) (warnings []string, err error)
 }
 
 // Remote returns the tables of a vault on a server.

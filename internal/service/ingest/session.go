@@ -16,6 +16,7 @@ const maxPrepared = 512
 
 // session runs statements in this process, and prepares each text once.
 type session struct {
+	ledger   sql.Ledger
 	sql      *sql.Session
 	prepared map[string]*sql.Prepared
 }
@@ -23,7 +24,11 @@ type session struct {
 // Local returns the tables of a vault of this process. actor is the author of its records.
 func Local(l sql.Ledger, vault, actor string) (*DB, error) {
 	s, err := openSession(l, sql.Options{Name: vault}, actor)
-	return &DB{session: s}, err
+	db := &DB{session: s}
+	if err == nil {
+		s.sql.Notify = db.notify
+	}
+	return db, err
 }
 
 func openSession(l sql.Ledger, o sql.Options, actor string) (*session, error) {
@@ -33,7 +38,7 @@ func openSession(l sql.Ledger, o sql.Options, actor string) (*session, error) {
 		return nil, err
 	}
 	s, err := db.Session(actor)
-	return &session{s, map[string]*sql.Prepared{}}, err
+	return &session{l, s, map[string]*sql.Prepared{}}, err
 }
 
 func (s *session) close() error { return errors.Join(s.forget(), s.sql.Close()) }

@@ -4,6 +4,7 @@ package ingestcmd
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -11,6 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/service/ingest"
 )
 
 // source is one kind of database.
@@ -20,7 +23,7 @@ type source struct {
 	example string // lines that begin with two spaces
 	flags   *pflag.FlagSet
 	// run gets the URL as it was typed. It may contain a password, so it must not be shown.
-	run func(ctx context.Context, address string) error
+	run func(ctx context.Context, address, reason string) error
 }
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.
@@ -29,13 +32,15 @@ func Commands(a *cli.App) []*cobra.Command {
 		postgresSource(a),
 		immudbSource(a),
 	}
+	var reason string
 	cmd := &cobra.Command{
 		Use:   "ingest URL",
 		Short: "Keep a ledger of a PostgreSQL database, or import from immudb",
 		Long:  "Bring the data of another database into the vault. The same command resumes after an interruption.",
 		Args:  cli.Args(cobra.ExactArgs(1)),
-		RunE:  func(cmd *cobra.Command, argv []string) error { return dispatch(cmd, sources, argv[0]) },
+		RunE:  func(cmd *cobra.Command, argv []string) error { return dispatch(cmd, sources, argv[0], reason) },
 	}
+	cli.WriteReasonFlag(cmd, &reason)
 	var examples []string
 	for _, s := range sources {
 		cmd.Long += "\n\n" + s.help
@@ -47,7 +52,7 @@ func Commands(a *cli.App) []*cobra.Command {
 }
 
 // dispatch runs the source that the URL names, and refuses the flags of the others.
-func dispatch(cmd *cobra.Command, sources []source, address string) (err error) {
+func dispatch(cmd *cobra.Command, sources []source, address, reason string) (err error) {
 	scheme, _, _ := strings.Cut(address, "://")
 	chosen := slices.IndexFunc(sources, func(s source) bool { return slices.Contains(s.schemes, scheme) })
 	var known []string
@@ -65,5 +70,18 @@ func dispatch(cmd *cobra.Command, sources []source, address string) (err error) 
 	if err != nil {
 		return err
 	}
-	return sources[chosen].run(cmd.Context(), address)
+	return sources[chosen].run(cmd.Context(), address, reason)
+}
+
+// openTables returns the tables of a ledger, whose warnings go to standard error.
+func openTables(ctx context.Context, a *cli.App, l target.Ledger, reason string) (*ingest.DB, error) {
+	db, err := l.SQLTables(ctx)
+	if err != nil {
+		return nil, err
+	}
+	db.Warn = func(text string) { a.Talk("warning: %s", cli.OneLine(text)) }
+	if err := db.SetReason(reason); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
 }

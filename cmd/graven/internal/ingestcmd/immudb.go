@@ -46,16 +46,16 @@ func immudbSource(a *cli.App) source {
 		help:    immudbHelp,
 		example: "  graven ingest immudb://immudb@db.example.org:8080/defaultdb --state @state.json",
 		flags:   f,
-		run: func(ctx context.Context, address string) error {
+		run: func(ctx context.Context, address, reason string) error {
 			if f.Changed("state") && o.state == "" {
 				return cli.Usage("--state is empty; give TX:HASH or @FILE")
 			}
-			return immudbFailure(o.run(ctx, a, address))
+			return immudbFailure(o.run(ctx, a, address, reason))
 		},
 	}
 }
 
-func (o *immudbFlags) run(ctx context.Context, a *cli.App, url string) error {
+func (o *immudbFlags) run(ctx context.Context, a *cli.App, url, reason string) error {
 	address, err := immudb.ParseAddress(url)
 	if err != nil {
 		return cli.Usage("%w", err)
@@ -79,7 +79,7 @@ func (o *immudbFlags) run(ctx context.Context, a *cli.App, url string) error {
 	defer from.Close()
 	var report *immudb.Report
 	err = target.WithLedger(ctx, a, false, func(l target.Ledger) (err error) {
-		report, err = importImmudb(ctx, a, from, l, options)
+		report, err = importImmudb(ctx, a, from, l, options, reason)
 		return err
 	})
 	if err != nil {
@@ -130,7 +130,7 @@ func (o *immudbFlags) tlsConfig(ctx context.Context, address immudb.Address) (*t
 	return &tls.Config{RootCAs: roots}, nil
 }
 
-func importImmudb(ctx context.Context, a *cli.App, from *immudb.Source, l target.Ledger, o immudb.Options) (_ *immudb.Report, err error) {
+func importImmudb(ctx context.Context, a *cli.App, from *immudb.Source, l target.Ledger, o immudb.Options, reason string) (_ *immudb.Report, err error) {
 	scratch, err := cli.MakeTempFile("graven-")
 	if err != nil {
 		return nil, err
@@ -139,13 +139,13 @@ func importImmudb(ctx context.Context, a *cli.App, from *immudb.Source, l target
 	if err := os.Remove(scratch.Name()); err != nil {
 		return nil, err
 	}
-	if o.Tables, err = l.SQLTables(ctx); err != nil {
+	if o.Tables, err = openTables(ctx, a, l, reason); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, o.Tables.Close()) }()
 	bar := a.NewProgress("immudb")
 	defer bar.End()
-	o.Keys, o.Scratch = ledgerKeys{l}, scratch
+	o.Keys, o.Scratch = ledgerKeys{l, reason}, scratch
 	o.Progress = func(importing bool, tx, last uint64) {
 		doing := "checking"
 		if importing {

@@ -11,7 +11,10 @@ import (
 )
 
 // ledgerKeys is a ledger as [immudb.Keys].
-type ledgerKeys struct{ ledger target.Ledger }
+type ledgerKeys struct {
+	ledger target.Ledger
+	reason string
+}
 
 func (k ledgerKeys) Refresh(ctx context.Context) error { return k.ledger.Refresh(ctx) }
 
@@ -46,16 +49,18 @@ func (k ledgerKeys) Read(key []byte) ([]byte, uint64, error) {
 		return nil, 0, err
 	}
 	value, err := view.Value(e)
-	if err != nil {
-		return nil, 0, err
-	}
 	var b bytes.Buffer
-	_, err = value.WriteTo(&b)
+	if err == nil {
+		_, err = value.WriteTo(&b)
+	}
+	if errors.Is(err, graven.ErrErased) {
+		err = &immudb.ErasedError{Type: e.Type, Err: err}
+	}
 	return b.Bytes(), e.Seq, err
 }
 
 func (k ledgerKeys) Commit(ctx context.Context, writes []immudb.Write) (uint64, error) {
-	tx, err := k.ledger.Begin("", target.Filing{})
+	tx, err := k.ledger.Begin("", target.Filing{Reason: k.reason})
 	if err != nil {
 		return 0, err
 	}
@@ -70,7 +75,7 @@ func (k ledgerKeys) Commit(ctx context.Context, writes []immudb.Write) (uint64, 
 			tx.Delete(w.Key, graven.DeleteOptions{AllowAbsent: true, If: &w.If})
 			continue
 		}
-		c, err := k.ledger.Stage(ctx, bytes.NewReader(w.Value), "")
+		c, err := k.ledger.StageKey(ctx, bytes.NewReader(w.Value), target.Filing{}, w.Key)
 		if err != nil {
 			return 0, err
 		}

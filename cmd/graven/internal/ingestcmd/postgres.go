@@ -27,7 +27,7 @@ type postgresCommand struct {
 	a *cli.App
 	postgres.Options
 	compare, dropSlot bool
-	debug             string
+	debug, reason     string
 }
 
 func postgresSource(a *cli.App) source {
@@ -53,12 +53,15 @@ func postgresSource(a *cli.App) source {
 	}
 }
 
-func (c *postgresCommand) run(ctx context.Context, address string) (err error) {
+func (c *postgresCommand) run(ctx context.Context, address, reason string) (err error) {
+	c.reason = reason
 	switch ingests := c.Once || c.Resync || c.Slot != "" || c.debug != ""; {
 	case c.Publication == "" || !utf8.ValidString(c.Publication):
 		return cli.Usage("--publication NAME is required; create one in PostgreSQL with: CREATE PUBLICATION ledger FOR TABLE …")
 	case c.Slot != "" && !postgres.ValidSlot(c.Slot):
 		return cli.Usage("--slot %q: expected up to 63 lower-case letters, digits and underscores", c.Slot)
+	case (c.compare || c.dropSlot) && reason != "":
+		return cli.Usage("--compare and --drop-slot write no record, so they take no --reason")
 	case c.compare && c.dropSlot, (c.compare || c.dropSlot) && ingests:
 		return cli.Usage("--compare and --drop-slot do not ingest, and cannot be combined with each other or with --once, --resync, --slot or --debug-listen")
 	}
@@ -77,7 +80,7 @@ func (c *postgresCommand) run(ctx context.Context, address string) (err error) {
 
 func (c *postgresCommand) withTables(ctx context.Context, readOnly bool, fn func(*ingest.DB) error) error {
 	return target.WithLedger(ctx, c.a, readOnly, func(v target.Ledger) error {
-		db, err := v.SQLTables(ctx)
+		db, err := openTables(ctx, c.a, v, c.reason)
 		if err != nil {
 			return err
 		}
@@ -159,6 +162,9 @@ func (c *postgresCommand) runCompare(ctx context.Context) error {
 	})
 	if err != nil {
 		return err
+	}
+	if r.Erased > 0 {
+		c.a.Talk("note: the source still has %s that the ledger has erased", cli.CountOf(r.Erased, "row"))
 	}
 	if r.Behind != "" {
 		c.a.Talk("note: %s", cli.OneLine(r.Behind))

@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/sqlcmd/tableload"
 	"graven/cmd/graven/internal/sqlcmd/tabular"
 	"graven/internal/util/spool"
+	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/wire"
 )
@@ -23,6 +24,7 @@ import (
 func loadCommand(a *cli.App) *cobra.Command {
 	var o tableload.Options
 	var dryRun bool
+	var reason string
 	cmd := &cobra.Command{
 		Use:   "load TABLE FILE",
 		Short: "Load a CSV, TSV or JSON Lines file into a table",
@@ -38,7 +40,7 @@ func loadCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(cobra.ExactArgs(2)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			o.Table = argv[0]
-			return loadFile(cmd.Context(), a, argv[1], o, dryRun)
+			return loadFile(cmd.Context(), a, argv[1], o, reason, dryRun)
 		},
 	}
 	f := cmd.Flags()
@@ -68,10 +70,11 @@ func loadCommand(a *cli.App) *cobra.Command {
 	f.IntVar(&o.BatchRows, "batch", 0, "commit at most `N` rows at a time; the default and the maximum is 5000")
 	f.BoolVar(&o.Again, "again", false, "add every row of the file, even if it was loaded before")
 	f.BoolVar(&o.Resume, "resume", false, "skip the first rows if they were loaded from another file, or deleted since")
+	cli.WriteReasonFlag(cmd, &reason)
 	return cmd
 }
 
-func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options, dryRun bool) error {
+func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options, reason string, dryRun bool) error {
 	data, source, release, err := rereadable(ctx, a, name)
 	if err != nil {
 		return err
@@ -91,7 +94,7 @@ func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options,
 		bar.Show(0, done, size)
 	}
 	// A dry run also opens the vault for writing, because only then can it check an insert.
-	return withSQL(ctx, a, loads, map[string]string{wire.BatchParameter: "on"}, func(ctx context.Context, s *sqlSession) error {
+	return withSQL(ctx, a, loads, map[string]string{wire.BatchParameter: "on", sql.ReasonSetting: reason}, func(ctx context.Context, s *sqlSession) error {
 		if s.server != nil {
 			o.Writer = s.server
 		}

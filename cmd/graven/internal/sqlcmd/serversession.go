@@ -29,6 +29,7 @@ import (
 // a statement.
 type serverSession struct {
 	a      *cli.App
+	notify func(severity string, what *sqlstate.Error)
 	stream io.Writer
 	in     *pgproto3.Frontend
 	close  context.CancelCauseFunc
@@ -46,7 +47,7 @@ func dialSession(ctx context.Context, a *cli.App, parameters map[string]string) 
 	if err != nil {
 		return nil, err
 	}
-	s := &serverSession{a: a}
+	s := &serverSession{a: a, notify: notifier(a)}
 	s.alive, s.close = context.WithCancelCause(context.WithoutCancel(ctx))
 	defer context.AfterFunc(ctx, func() { s.close(nil) })()
 	stream, err := client.DialSQL(s.alive, o)
@@ -131,7 +132,7 @@ func (s *serverSession) exchange(ctx context.Context, r request, messages ...pgp
 			tag = cli.OneLine(string(m.CommandTag))
 		case *pgproto3.NoticeResponse:
 			if !r.quiet {
-				notify(s.a, m.Severity, sqlError((*pgproto3.ErrorResponse)(m)))
+				s.notify(m.Severity, sqlError((*pgproto3.ErrorResponse)(m)))
 			}
 		case *pgproto3.ErrorResponse:
 			failed, s.column = sqlError(m), m.UnknownFields[wire.FieldCopyColumn]

@@ -37,7 +37,7 @@ const (
 	loads // writes, and examines the tables here
 )
 
-// withSQL opens a session. parameters are for the session on a server.
+// withSQL opens a session. parameters are for the session on a server, and a reason among them also for that here.
 func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
 	s := &sqlSession{}
 	on := func(l sql.Ledger) (err error) {
@@ -53,7 +53,12 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 			return err
 		}
 		defer func() { err = errors.Join(err, s.Close()) }()
-		s.Notify = func(severity string, what *sqlstate.Error) { notify(a, severity, what) }
+		if reason := parameters[sql.ReasonSetting]; reason != "" {
+			if err := s.Configure(sql.ReasonSetting, reason); err != nil {
+				return err
+			}
+		}
+		s.Notify = notifier(a)
 		return do(ctx, s)
 	}
 	if a.Conf.Server == "" {
@@ -81,6 +86,20 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return cli.WithHint(err, "Verified queries and loads require the role read. If the vault's policy requires signatures, stop the server and write with --store.")
 	}
 	return err
+}
+
+// notifier returns the printer of a session's notices. Each commit may repeat a warning about protection, so it prints
+// those once.
+func notifier(a *cli.App) func(severity string, what *sqlstate.Error) {
+	printed := map[string]bool{}
+	return func(severity string, what *sqlstate.Error) {
+		if !printed[what.Message] {
+			notify(a, severity, what)
+		}
+		if what.Code == sqlstate.Warning {
+			printed[what.Message] = true
+		}
+	}
 }
 
 func notify(a *cli.App, severity string, what *sqlstate.Error) {

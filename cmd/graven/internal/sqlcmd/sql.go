@@ -17,7 +17,7 @@ import (
 )
 
 func sqlCommand(a *cli.App) *cobra.Command {
-	var file string
+	var file, reason string
 	cmd := &cobra.Command{
 		Use:   "sql [STATEMENT | -f FILE]",
 		Short: "Query or change the vault's tables with SQL",
@@ -38,23 +38,25 @@ func sqlCommand(a *cli.App) *cobra.Command {
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.ArgsWithHint(cobra.MaximumNArgs(1), "Put the statement in quotes, for example: graven sql 'SELECT 1'"),
 		RunE: func(cmd *cobra.Command, argv []string) error {
+			settings := map[string]string{sql.ReasonSetting: reason}
 			switch ctx, given := cmd.Context(), cmd.Flags().Changed("file"); {
 			case given && len(argv) > 0:
 				return cli.Usage("give either STATEMENT or -f FILE, not both")
 			case given && file == "":
 				return cli.Usage("--file is empty; give the name of a script, or - for standard input")
 			case len(argv) > 0:
-				return runArgument(ctx, a, argv[0])
+				return runArgument(ctx, a, argv[0], settings)
 			case given:
-				return runFile(ctx, a, file)
+				return runFile(ctx, a, file, settings)
 			case cli.IsTerminal(a.In):
-				return withSQL(ctx, a, mayWrite, nil, func(ctx context.Context, s *sqlSession) error { return converse(ctx, a, s) })
+				return withSQL(ctx, a, mayWrite, settings, func(ctx context.Context, s *sqlSession) error { return converse(ctx, a, s) })
 			default:
-				return runFile(ctx, a, "-")
+				return runFile(ctx, a, "-", settings)
 			}
 		},
 	}
 	cmd.Flags().StringVarP(&file, "file", "f", "", "run the script in `FILE`; - is standard input")
+	cli.WriteReasonFlag(cmd, &reason)
 	return cmd
 }
 

@@ -22,13 +22,13 @@ type scriptSource struct {
 }
 
 // runArgument runs the statements in a command-line argument.
-func runArgument(ctx context.Context, a *cli.App, text string) error {
+func runArgument(ctx context.Context, a *cli.App, text string, settings map[string]string) error {
 	source := scriptSource{numbered: strings.Contains(strings.TrimSpace(text), "\n")}
-	return runScript(ctx, a, strings.NewReader(text), source, sqlscript.Options{Argument: true})
+	return runScript(ctx, a, strings.NewReader(text), source, sqlscript.Options{Argument: true}, settings)
 }
 
 // runFile runs the script in a file, or for "-" on standard input.
-func runFile(ctx context.Context, a *cli.App, name string) error {
+func runFile(ctx context.Context, a *cli.App, name string, settings map[string]string) error {
 	in, err := a.Input(ctx, []string{name}, 0)
 	if err != nil {
 		return err
@@ -38,11 +38,11 @@ func runFile(ctx context.Context, a *cli.App, name string) error {
 	if name != "-" {
 		source.file = name
 	}
-	return runScript(ctx, a, textfile.NewReader(in), source, sqlscript.Options{OnStdin: name == "-"})
+	return runScript(ctx, a, textfile.NewReader(in), source, sqlscript.Options{OnStdin: name == "-"}, settings)
 }
 
 // runScript runs commands until one fails. A syntax error in the part that is read ahead lets none run.
-func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSource, o sqlscript.Options) error {
+func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSource, o sqlscript.Options, settings map[string]string) error {
 	want := onlyReads
 	o.Inspect = func(st sql.Statement) {
 		if sql.Writes(st) {
@@ -58,7 +58,7 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 	if !script.Whole() {
 		want = max(want, mayWrite)
 	}
-	return withSQL(ctx, a, want, nil, func(ctx context.Context, s *sqlSession) error {
+	return withSQL(ctx, a, want, settings, func(ctx context.Context, s *sqlSession) error {
 		for {
 			c, err := script.Next()
 			if errors.Is(err, io.EOF) {

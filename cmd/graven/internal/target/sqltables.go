@@ -40,7 +40,7 @@ func (r *Remote) SQLTables(ctx context.Context) (*ingest.DB, error) {
 			}
 			return Answered(query())
 		},
-		Send: func(ctx context.Context, script string) error { return postSQL(ctx, o, script) },
+		Send: func(ctx context.Context, script string) ([]string, error) { return postSQL(ctx, o, script) },
 	}, r.Name())
 }
 
@@ -77,33 +77,36 @@ func (t signedTables) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receip
 const maxScript = graven.MaxInline * 5 / 4
 
 // postSQL is [ingest.Server.Send].
-func postSQL(ctx context.Context, o client.Options, script string) error {
+func postSQL(ctx context.Context, o client.Options, script string) (warnings []string, err error) {
 	body, err := json.Marshal(map[string]string{"sql": script})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if len(body) > maxScript {
-		return fmt.Errorf("%w: a request to the server can have %d bytes, and this one has %d", graven.ErrLimit, maxScript, len(body))
+		return nil, fmt.Errorf("%w: a request to the server can have %d bytes, and this one has %d", graven.ErrLimit, maxScript, len(body))
 	}
 	text, err := client.Call(ctx, o, http.MethodPost, "/sql/"+url.PathEscape(o.Vault), body)
-	var done struct{ Tag string }
+	var done struct {
+		Tag      string
+		Warnings []string
+	}
 	if err == nil && (json.Unmarshal(text, &done) != nil || done.Tag == "") {
-		return fmt.Errorf("POST /sql: %.200q is not the answer of a Graven server", text)
+		return nil, fmt.Errorf("POST /sql: %.200q is not the answer of a Graven server", text)
 	}
 	said, refused := errors.AsType[*connect.Error](err)
 	if err = Answered(err); !refused {
-		return err
+		return done.Warnings, err
 	}
 	if errors.Is(err, graven.ErrDenied) && !strings.Contains(said.Message(), "append-only") { // only the advice differs
-		return ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %v", err)
+		return nil, ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %v", err)
 	}
 	state := said.Meta().Get("Sqlstate")
 	if state == "" {
-		return err
+		return nil, err
 	}
 	kind := errkind.Named(said.Meta().Get(errkind.Header))
 	if errors.Is(err, graven.ErrBusy) { // also after a timeout, or when the server lacks memory or disk space
 		kind = graven.ErrBusy
 	}
-	return &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Cause: kind}
+	return nil, &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Cause: kind}
 }

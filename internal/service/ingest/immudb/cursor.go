@@ -26,7 +26,8 @@ type cursor struct {
 	Entries  []evidence `json:"entries"`
 }
 
-// evidence is an entry and what became of it. It has no value if a key of the vault holds the same bytes.
+// evidence is an entry and what became of it. It has no value if a key of the vault holds the same bytes, or
+// if the value is stored encrypted.
 type evidence struct {
 	entry
 	Outcomes []Outcome `json:"outcomes"`

@@ -86,6 +86,11 @@ func (r *run) resume(ctx context.Context) (err error) {
 	if r.tables, ofTables, err = openTables(ctx, r.source, r.Options); err != nil {
 		return err
 	}
+	if r.keys.bindings, err = r.Tables.Bindings(ctx); err != nil {
+		return err
+	}
+	r.tables.bindings = r.keys.bindings
+	r.Tables.WarnOfExpiry(r.tables.bindings, "graven_immudb")
 	if r.at = ofKeys; ofTables.after(ofKeys) {
 		r.at = ofTables
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/internal/service/ingest"
 	"graven/record"
 )
 
@@ -17,7 +18,8 @@ type Keys interface {
 	Any(prefix []byte) (bool, error)
 	// Seq returns the record that wrote a key's value, or 0 if it has none. If at is not 0, it looks at that record.
 	Seq(key []byte, at uint64) (uint64, error)
-	// Read returns a key's value and the record that wrote it, or 0 if it has none.
+	// Read returns a key's value and the record that wrote it, or 0 if it has none. With an [*ErasedError] it still
+	// returns the record.
 	Read(key []byte) (value []byte, seq uint64, err error)
 	// Commit makes the writes one transaction. If a condition fails, the error matches [graven.ErrConflict].
 	Commit(ctx context.Context, writes []Write) (seq uint64, err error)
@@ -47,6 +49,7 @@ type keyWriter struct {
 	source    *Source
 	names     layout
 	overwrite bool
+	bindings  ingest.Bindings
 	cursorSeq uint64 // the record that wrote the cursor; 0 if there is none
 	crowded   bool   // this is the first run, and there are keys under the prefix already
 	// written has the records that wrote recent keys. It saves a lookup for the condition of their next write.
@@ -64,18 +67,25 @@ func openKeys(ctx context.Context, source *Source, o Options) (*keyWriter, *curs
 		err = decodeStored(fmt.Sprintf("key %q", w.names.cursor()), text, c)
 	} else if err == nil {
 		w.crowded, err = w.Any([]byte(o.Prefix))
+	} else if erased, is := errors.AsType[*ErasedError](err); is && c.readPosition(erased.Type) {
+		err = nil
 	}
 	return w, c, err
 }
 
 // survey finds keys that are in the way before the first run writes anything, while another prefix can still be chosen.
+// It also finds those that their binding would refuse.
 func (w *keyWriter) survey(t *transaction) error {
-	if !w.crowded || w.overwrite {
-		return nil
-	}
 	for i := range t.Entries {
 		if e := &t.Entries[i]; e.Key[0] == spaceKeys {
 			key, _ := w.names.key(e)
+			if b := w.bindings.OfKey(key); b.NeedsSubject() && b.SubjectIn(key) == "" {
+				return ingest.Errorf(graven.ErrDenied, "Bind the prefix with a --subject-segment that all its keys have, or without a subject.",
+					"%v, but key %q of transaction %d of the source has none", b.Binding, keyText(key), t.Header.ID)
+			}
+			if !w.crowded || w.overwrite {
+				continue
+			}
 			if _, _, err := w.lookup(key, t); err != nil {
 				return err
 			}
@@ -111,7 +121,7 @@ func (w *keyWriter) commit(ctx context.Context, t *transaction, c *cursor, total
 	var origins []int // for each write, its index in c.Entries
 	size := 0
 	for _, e := range t.Entries[c.First:] {
-		if e.Key[0] == spaceSQL || size >= maxKeyBytes || len(writes) == record.MaxOps-1 {
+		if e.Key[0] == spaceSQL || size >= maxKeyBytes || len(writes) == record.MaxOps-2 { // the cursor and a reason follow
 			break
 		}
 		item := evidence{entry: e}
@@ -123,15 +133,22 @@ func (w *keyWriter) commit(ctx context.Context, t *transaction, c *cursor, total
 			write.If = unchangedSince(w.written[string(write.Key)])
 			writes, origins = append(writes, write), append(origins, len(c.Entries))
 		}
+		if w.bindings.OfKey(write.Key).Rules.Encrypt { // an erasure of the key would not reach the cursor
+			item.Value = nil
+		}
 		c.Entries = append(c.Entries, item)
 		size += len(write.Value) + 2*len(item.Value) // base64 in the cursor
+	}
+	mediaType := cursorType
+	if w.bindings.OfKey(w.names.cursor()).Class != "" {
+		mediaType = c.typeWithPosition()
 	}
 	for attempt := 1; ; attempt++ {
 		text, err := c.encode(totals)
 		if err != nil {
 			return err
 		}
-		seq, err := w.Commit(ctx, append(writes, Write{Key: w.names.cursor(), Value: text, Type: cursorType, If: unchangedSince(w.cursorSeq)}))
+		seq, err := w.Commit(ctx, append(writes, Write{Key: w.names.cursor(), Value: text, Type: mediaType, If: unchangedSince(w.cursorSeq)}))
 		if err == nil {
 			w.remember(writes, seq)
 			return nil

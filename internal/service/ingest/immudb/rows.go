@@ -61,7 +61,8 @@ func (w *tableWriter) translateRow(ctx context.Context, c *catalog, t *transacti
 		put, err := def.putRow(c.qualified(def.Name), values)
 		if err == nil {
 			e.note(Row)
-			return ingest.Transaction{put}, nil
+			first, err := w.overErased(k.table, c.qualified(def.Name), remove.Args)
+			return append(first, put), err
 		}
 		unsupported(e, err)
 	}

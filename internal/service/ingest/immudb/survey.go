@@ -2,6 +2,7 @@ package immudb
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 )
@@ -57,7 +58,7 @@ func (r *run) survey(ctx context.Context) (truncatedTo uint64, err error) {
 		}
 		r.tables.survey(t)
 		if obstacle == nil {
-			obstacle = r.keys.survey(t)
+			obstacle = cmp.Or(r.keys.survey(t), r.tables.checkSubjects(t))
 		}
 		_, err := hashes.Write(t.hash[:])
 		return err

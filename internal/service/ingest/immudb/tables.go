@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
+	"graven/sql"
 	"graven/sql/sqlstate"
 )
 
@@ -33,6 +34,9 @@ type tableWriter struct {
 	// copies has the definitions that immudb wrote again before a truncation, by their hashes. They stand in for
 	// the originals that it removed.
 	copies map[Hash][]byte
+
+	bindings ingest.Bindings
+	erased   map[uint32]*sql.ErasedRows // for the present commit; nil for a table that is not encrypted
 }
 
 func openTables(ctx context.Context, source *Source, o Options) (*tableWriter, *cursor, error) {
@@ -104,11 +108,15 @@ func (w *tableWriter) commit(ctx context.Context, t *transaction, c *cursor, tot
 	if other := slices.IndexFunc(entries, func(e entry) bool { return e.Key[0] != spaceSQL }); other >= 0 {
 		entries = entries[:other]
 	}
+	if err := w.readErased(ctx, entries); err != nil {
+		return err
+	}
 	for {
 		next, statements, err := w.translate(ctx, t, entries, c)
 		if err != nil {
 			return err
 		}
+		w.withholdValues(next, c.Entries)
 		state, err := w.saveState(c, totals, next)
 		if err != nil {
 			return err

@@ -103,7 +103,7 @@ func (t *table) settleKey() error {
 	if len(t.Columns) == 0 {
 		return ingest.Errorf(nil, "Remove it from the publication.", "table %s has no published columns", t)
 	}
-	if t.Schema == "graven" || t.Schema == "public" && slices.Contains([]string{"graven_ingest", "graven_ingest_sources", "graven_ingest_tables"}, t.Name) {
+	if t.Schema == "graven" || t.Schema == "public" && slices.Contains(ownTables, t.Name) {
 		return ingest.Errorf(nil, "Rename it in the source, or remove it from the publication.", "the ledger cannot have a table %s, because Graven uses that name itself", t)
 	}
 	for _, name := range t.Key {

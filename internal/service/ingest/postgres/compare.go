@@ -41,6 +41,8 @@ type Comparison struct {
 	Differences int64  `json:"differences"`
 	LSN         string `json:"lsn"` // of the source's snapshot
 	Seq         uint64 `json:"seq"` // the ledger's position that was read
+	// Erased counts the rows of the source that are erased in the ledger. They are no differences.
+	Erased int `json:"erased,omitempty"`
 	// Behind says why the ledger is not at the snapshot. Differences may then be changes that it has yet to get.
 	Behind string `json:"behind,omitempty"`
 }
@@ -240,6 +242,10 @@ func (c *comparer) compareRows(ctx context.Context, t, source *table) error {
 	if err != nil {
 		return err
 	}
+	var absent sieve
+	if absent.erasures, err = readErasures(ctx, c.db, t); err != nil {
+		return err
+	}
 	differs := func(kind string, source, ledger []*string) error {
 		return c.report(Difference{Table: t.String(), Kind: kind, Key: t.Key, Source: t.byName(source), Ledger: t.byName(ledger), Columns: t.columnNames()})
 	}
@@ -250,7 +256,11 @@ func (c *comparer) compareRows(ctx context.Context, t, source *table) error {
 			return nil
 		}
 		if !found {
-			return differs(OnlyInSource, row, nil)
+			rows, err := absent.pass(ctx, row)
+			for i := 0; i < len(rows) && err == nil; i++ {
+				err = differs(OnlyInSource, rows[i], nil)
+			}
+			return err
 		}
 		var args arguments
 		text := t.ledgerQuery() + t.where(row, &args)
@@ -263,6 +273,7 @@ func (c *comparer) compareRows(ctx context.Context, t, source *table) error {
 	if err != nil {
 		return err
 	}
+	c.result.Erased += absent.erased()
 	return held.rest(ctx, c.db, func(row []*string) error { return differs(OnlyInLedger, nil, row) })
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"graven"
 	"graven/internal/service/ingest"
+	"graven/record/retention"
 )
 
 // Rows from a snapshot are committed in batches of at most so many rows and bytes.
@@ -97,10 +98,15 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, erro
 		p.save(t)
 		p.notef("table %s was dropped or has left the publication; the ledger keeps its last rows", t)
 	}
+	bindings, err := in.db.Bindings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	in.db.WarnOfExpiry(bindings, ownTables...)
 	var work []*table
 	for _, source := range snap.tables {
 		if old := p.tables[source.OID]; old == nil {
-			if err := in.stage(ctx, p, source); err != nil {
+			if err := in.stage(ctx, p, snap, source, bindings.OfTable(source.Schema, source.Name)); err != nil {
 				return nil, err
 			}
 		} else if !old.current(source) {
@@ -114,6 +120,9 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, erro
 		}
 	}
 	if err := in.commit(ctx, p); err != nil {
+		return nil, advise(err)
+	}
+	if err := in.hideStaged(ctx, work); err != nil {
 		return nil, advise(err)
 	}
 	fits := make([][]bool, len(work))
@@ -140,8 +149,11 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, erro
 	return p, nil
 }
 
-// stage plans an empty table under a provisional name.
-func (in *ingester) stage(ctx context.Context, p *plan, source *table) error {
+// stage plans an empty table under a provisional name. If its own name is bound, it has that until [ingester.hideStaged].
+func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *table, b ingest.Bound) error {
+	if err := snap.checkSubjects(ctx, source, b); err != nil {
+		return err
+	}
 	if !slices.ContainsFunc(in.state.sorted(), source.sameName) {
 		rows, err := in.db.Rows(ctx, "SELECT 1 WHERE to_regclass($1) IS NOT NULL", new(source.sqlName()))
 		if err != nil {
@@ -152,7 +164,9 @@ func (in *ingester) stage(ctx context.Context, p *plan, source *table) error {
 		}
 	}
 	t := source.clone()
-	t.Name, t.Stale, t.Staged = "graven_ingest_copy_"+randomSuffix(), true, true
+	if t.Stale, t.Staged = true, true; b.Scope.Kind != retention.OfTable {
+		t.Name = provisionalName()
+	}
 	p.create(t, source.String())
 	return nil
 }
@@ -174,13 +188,15 @@ func (in *ingester) finishCopy(ctx context.Context, last *plan) error {
 
 // copier writes the differences between a table and its snapshot.
 type copier struct {
-	in     *ingester
-	source *table
-	plan   *plan
-	rows   int // in plan
-	size   int
-	total  int
-	fits   []bool // by column: its own type holds all values of the snapshot
+	in      *ingester
+	source  *table
+	plan    *plan
+	rows    int // in plan
+	size    int
+	total   int
+	sieve   sieve
+	dropped bool   // the keys of erased rows are free
+	fits    []bool // by column: its own type holds all values of the snapshot
 }
 
 func (c *copier) table() *table { return c.plan.tables[c.source.OID] }
@@ -218,6 +234,11 @@ func (c *copier) addRows(ctx context.Context, snap *snapshot) (extra [][]*string
 	if err != nil {
 		return nil, err
 	}
+	if c.sieve = (sieve{}); !c.table().Staged {
+		if c.sieve.erasures, err = readErasures(ctx, c.in.db, c.table()); err != nil {
+			return nil, err
+		}
+	}
 	c.fits = slices.Repeat([]bool{true}, len(c.source.Columns))
 	err = snap.scan(ctx, c.source, func(row []*string) error {
 		t := c.plan.accommodate(c.table(), row, c.source)
@@ -231,11 +252,17 @@ func (c *copier) addRows(ctx context.Context, snap *snapshot) (extra [][]*string
 			c.plan.updateRow(t, row, row, nil, true)
 		case t.Staged:
 			c.plan.insertRow(t, row, mustBeNew)
-		default: // the key may be there with another text, as 1.0 is for 1.00
-			c.plan.insertRow(t, row, replaceOld)
+		default:
+			return c.addMissing(ctx, row)
 		}
 		return c.wrote(ctx, row)
 	})
+	if n := c.sieve.erased(); n > 0 {
+		c.in.Note(fmt.Sprintf("table %s: erased rows that were not copied again: %d", c.source, n))
+	}
+	if c.sieve.mixed > 0 {
+		c.sieve.settle(c.plan, c.sieve.mixed)
+	}
 	if err == nil {
 		err = c.flush(ctx)
 	}
@@ -244,6 +271,22 @@ func (c *copier) addRows(ctx context.Context, snap *snapshot) (extra [][]*string
 	}
 	err = held.rest(ctx, c.in.db, func(row []*string) error { extra = append(extra, row); return nil })
 	return extra, err
+}
+
+// addMissing writes a row that the ledger lacks, unless it is erased.
+func (c *copier) addMissing(ctx context.Context, row []*string) error {
+	rows, err := c.sieve.pass(ctx, row)
+	if c.sieve.mixed > 0 {
+		c.in.db.Warnf("table %s: the repair copies erased rows again (%d), because no key tells them from other missing rows; repeat those erasures with graven shred", c.source, c.sieve.mixed)
+	}
+	if c.sieve.taken && len(rows) > 0 && !c.dropped {
+		c.plan.statements, c.dropped = append(c.plan.statements, ingest.DropErased(c.table().sqlName())...), true
+	}
+	for i := 0; i < len(rows) && err == nil; i++ {
+		c.plan.insertRow(c.table(), rows[i], replaceOld) // the key may be there with another text, as 1.0 is for 1.00
+		err = c.wrote(ctx, rows[i])
+	}
+	return err
 }
 
 func (c *copier) wrote(ctx context.Context, row []*string) error {

@@ -39,6 +39,7 @@ type event struct {
 	first     int           // how many changes of the transaction came before these
 	changes   []change
 	size      int // of the messages, in bytes
+	refusals  int // how often it did not fit the ledger's rows
 }
 
 // A transaction beyond these sizes is not held in memory. It is far beyond what one record takes.

@@ -1,7 +1,6 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,12 +95,15 @@ func (in *ingester) recordPosition(ctx context.Context) error {
 
 // applyAll commits each event as one ledger transaction. It halves one that is too large.
 func (in *ingester) applyAll(ctx context.Context, batch []*event) error {
+	in.unencrypted = map[uint32]bool{}
 	var plans []*plan
 	var planned []*event
 	var unplanned error // it is reported after the transactions before it are durable
-	for s := in.state; len(batch) > 0 && unplanned == nil; batch = batch[1:] {
+	for s := in.state; len(batch) > 0; batch = batch[1:] {
 		var p *plan
-		if p, unplanned = in.planEvent(ctx, s, batch[0]); p != nil {
+		if p, unplanned = in.planEvent(ctx, s, batch[0]); unplanned != nil {
+			break
+		} else if p != nil {
 			s, plans, planned = p.state, append(plans, p), append(planned, batch[0])
 		}
 	}
@@ -109,17 +111,23 @@ func (in *ingester) applyAll(ctx context.Context, batch []*event) error {
 	for _, e := range planned[:done] {
 		in.count(e)
 	}
-	if err == nil {
+	if err == nil && errors.Is(unplanned, errNotNext) {
+		return in.applyAll(ctx, batch)
+	} else if err == nil {
 		return unplanned
 	}
 	failed := planned[done]
+	if misfits(err) && failed.refusals < maxRefusals { // its rows may be erased
+		failed.refusals++
+		return in.applyAll(ctx, slices.Concat(planned[done:], batch))
+	}
 	if !ingest.TooLarge(err) || len(failed.changes) < 2 {
 		return refused(failed, err)
 	}
 	head, tail, half := *failed, *failed, len(failed.changes)/2
 	head.changes, head.end = failed.changes[:half], 0
 	tail.changes, tail.first = failed.changes[half:], failed.first+half
-	return cmp.Or(in.applyAll(ctx, slices.Concat([]*event{&head, &tail}, planned[done+1:])), unplanned)
+	return in.applyAll(ctx, slices.Concat([]*event{&head, &tail}, planned[done+1:], batch))
 }
 
 // planEvent returns the ledger transaction for an event after a state, or nil if there is nothing to write.
@@ -134,6 +142,7 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 		return nil, nil
 	}
 	p := after.plan()
+	p.screens = map[uint32]*screen{}
 	if p.xid, p.committed, p.lsn, p.part = e.xid, e.committed, e.end, 0; e.end == 0 {
 		p.lsn, p.part = e.commit, e.first+len(e.changes)
 		if after.part == 0 {
@@ -143,7 +152,11 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 	for i := range e.changes {
 		c := &e.changes[i]
 		t, err := p.describe(ctx, in.src, c)
+		omit := false
 		if err == nil {
+			omit, err = in.omits(ctx, p, e, t, c)
+		}
+		if err == nil && !omit {
 			err = p.apply(t, c)
 		}
 		if err != nil {
@@ -175,10 +188,14 @@ func refused(e *event, err error) error {
 		}
 	}
 	what := fmt.Sprintf("source transaction %d at LSN %s, which changes %s", e.xid, e.commit, strings.Join(names, ", "))
-	if errors.Is(err, ingest.ErrNoRow) || sqlstate.Of(err) == sqlstate.UniqueViolation {
+	if misfits(err) {
 		return ingest.Errorf(graven.ErrConflict, resyncHint, "%s, does not fit the ledger's rows: %v", what, err)
 	}
 	return fmt.Errorf("%s: %w", what, advise(err))
+}
+
+func misfits(err error) bool {
+	return errors.Is(err, ingest.ErrNoRow) || sqlstate.Of(err) == sqlstate.UniqueViolation
 }
 
 // advise adds what to do to an error with which Graven's SQL has refused a table or a row.
@@ -188,6 +205,10 @@ func advise(err error) error {
 		return ingest.Errorf(graven.ErrConflict, "Rename or drop that table in the vault, or use another vault.", "%v", err)
 	case code == sqlstate.UndefinedTable, code == sqlstate.UndefinedColumn:
 		return ingest.Errorf(graven.ErrConflict, "Something else has altered the table in the vault. Undo that, or use another vault.", "%v", err)
+	case code == sqlstate.NotNullViolation, code == sqlstate.CheckViolation:
+		return ingest.Errorf(nil, "If that is the table's subject column, give every row a data subject in the source. Then run the command with --resync.", "%v", err)
+	case code == sqlstate.BadTableDefinition:
+		return ingest.Errorf(nil, "If the table is bound, change its binding with graven retention bind; --require-subject allows another name for the subject column.", "%v", err)
 	case code == sqlstate.LimitExceeded, code == sqlstate.FeatureNotSupported:
 		return ingest.Errorf(nil, "Change the table or its replica identity in the source, or remove it from the publication. Then run the command with --resync.", "%v", err)
 	}

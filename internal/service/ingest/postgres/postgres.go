@@ -8,7 +8,7 @@
 //  1. The slot is never confirmed beyond the cursor. So a slot that is ahead of the cursor proves that changes are lost.
 //  2. A table whose rows the stream may have left out is marked stale, in the transaction that finds this out
 //     (schema.go). Its changes are still applied, and it is repaired from a snapshot as soon as the stream has reached one.
-//  3. A change that does not fit a table that is not stale stops the ingest.
+//  3. A change that does not fit a table that is not stale stops the ingest, unless its row was erased (erased.go).
 //
 // docs/ingest.md is the manual.
 package postgres
@@ -69,6 +69,8 @@ type ingester struct {
 	written time.Time // of the last commit
 	known   bool      // the source has answered once, in this run or an earlier one
 	healthy bool      // this attempt has come as far as following
+
+	unencrypted map[uint32]bool // by OID: the tables that the present batch has found so
 
 	src      *source
 	stream   *stream

@@ -149,7 +149,8 @@ func (p *plan) alter(old, source *table, exact bool) {
 	if t.Key = key; rekey && len(old.Key) > 0 {
 		p.add(alter + " DROP CONSTRAINT " + old.KeyName)
 		for _, name := range old.Key {
-			p.add(alter + " ALTER COLUMN " + ingest.Quote(name) + " DROP NOT NULL")
+			// The subject column of an encrypted table stays NOT NULL.
+			p.add("DO " + ingest.Literal(new("BEGIN "+alter+" ALTER COLUMN "+ingest.Quote(name)+" DROP NOT NULL; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; END")))
 		}
 	}
 	t.Stale = !p.alterColumns(old, source, t, from) || guessed || t.Stale

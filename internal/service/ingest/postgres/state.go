@@ -20,6 +20,8 @@ import (
 // stateVersion is the version of the three tables below, and of the JSON of a [table].
 const stateVersion = "1"
 
+var ownTables = []string{"graven_ingest", "graven_ingest_sources", "graven_ingest_tables", "graven_ingest_erased"}
+
 var stateTables = []string{
 	`CREATE TABLE IF NOT EXISTS graven_ingest (publication text PRIMARY KEY, step bigint NOT NULL, lsn text, xid bigint,
 		commit_time timestamptz, part bigint NOT NULL, consistent boolean NOT NULL)`,
@@ -109,8 +111,9 @@ type plan struct {
 	notes     []string // to tell when it is durable
 
 	statements ingest.Transaction
-	dirty      map[uint32]bool // tables whose stored definition changes
-	ownsTables bool            // tables is not shared with an earlier state
+	dirty      map[uint32]bool    // tables whose stored definition changes
+	screens    map[uint32]*screen // by OID, for the plan of an event
+	ownsTables bool               // tables is not shared with an earlier state
 }
 
 func (s state) plan() *plan {
