@@ -39,6 +39,24 @@ class RetentionTest(ServerTest):
             with self.assertRaises(graven.ProofError):
                 verify_proof(entry.proof, self.store.key, value=value, value_key=value_key)
 
+    def test_bindings_reasons_and_warnings(self):
+        self.store.run("retention", "bind", "secret", "--prefix", "bound/", "--require-subject")
+        large = random.Random(3).randbytes(300_000)
+        tx = Tx(reason="für die Akte").put("bound/large", large, data_subject="kim").put("free/large", large)
+        for number in range(50):  # a wide record
+            tx.put(f"free/{number}", "v")
+        receipt = self.ledger.commit(tx)
+        self.assertEqual((self.ledger.commit(tx).seq, receipt.warnings), (receipt.seq, ()))
+        ops = self.ledger.ops(receipt.seq)
+        self.assertEqual((bool(ops[0].enc), bool(ops[1].enc), ops[-1].type), (True, False, "text/vnd.graven.reason"))
+        self.assertEqual([self.ledger.get(key).value for key in ("bound/large", "free/large")], [large, large])
+        self.ledger.put("bound/small", "v", data_subject="kim", reason="new")
+        self.assertRaisesRegex(graven.ServerError, "requires a data subject", self.ledger.put, "bound/small", "v")
+        self.assertEqual(self.ledger.ops(self.ledger.delete("free/0", reason="old").seq)[1].id, graven.id_of(b"old"))
+        self.ledger.put("free/1", "v", retention_class="secret")
+        self.assertIn("less protection", self.ledger.put("free/1", "v").warnings[0])
+        self.assertRaises(ValueError, Tx, reason=" ")
+
     def test_a_server_that_does_not_encrypt(self):
         def drop_the_subject(request):
             fields = json.loads(request.body)

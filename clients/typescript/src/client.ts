@@ -99,14 +99,14 @@ export class BaseClient {
 
   /** Sets a key to a value of any size. */
   async put(key: Bytes, value: Value, options: PutOptions & TransactionOptions & CallOptions = {}): Promise<Receipt> {
-    const { id, class: valueClass, signal, ...put } = checkOptions(options, "type", "if", "id", "class", "dataSubject", "signal");
-    return this.commit(new Transaction({ id, class: valueClass }).put(key, value, put), { signal });
+    const { id, class: valueClass, dataSubject, reason, signal, ...put } = checkOptions(options, "type", "if", "id", "class", "dataSubject", "reason", "signal");
+    return this.commit(new Transaction({ id, class: valueClass, dataSubject, reason }).put(key, value, put), { signal });
   }
 
   /** Deletes a key. Its history stays. */
-  async delete(key: Bytes, options: DeleteOptions & Pick<TransactionOptions, "id"> & CallOptions = {}): Promise<Receipt> {
-    const { id, signal, ...rest } = checkOptions(options, "if", "allowAbsent", "id", "signal");
-    return this.commit(new Transaction({ id }).delete(key, rest), { signal });
+  async delete(key: Bytes, options: DeleteOptions & Pick<TransactionOptions, "id" | "reason"> & CallOptions = {}): Promise<Receipt> {
+    const { id, reason, signal, ...rest } = checkOptions(options, "if", "allowAbsent", "id", "reason", "signal");
+    return this.commit(new Transaction({ id, reason }).delete(key, rest), { signal });
   }
 
   /** Commits a transaction, and resolves when it is proven to be in the log. Committing it again writes nothing. */

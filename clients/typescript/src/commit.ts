@@ -29,6 +29,8 @@ export interface Receipt {
   checkpoint: Checkpoint;
   /** The proof file that shows the record to others. */
   proof: string;
+  /** The server's claims that a value has less protection than its previous version, or than the default class gives. */
+  warnings: string[];
 }
 
 /** A step whose value is ready to be sent: as `inline` base64, or by an `upload`. */
@@ -124,7 +126,7 @@ class Commit {
     }
     const replayed = answer.flag("replayed");
     const checkpoint = replayed ? await this.#firstCheckpoint(answer.text("checkpoint"), seq) : result.checkpoint;
-    return { seq, time: record.time, id, replayed, checkpoint, proof: file };
+    return { seq, time: record.time, id, replayed, checkpoint, proof: file, warnings: answer.texts("warnings") };
   }
 
   /** Verifies the checkpoint of the first receipt, which a replayed one repeats. */

@@ -13,10 +13,12 @@ export type Condition =
 export interface TransactionOptions {
   /** The idempotency id: the same transaction with the same id is written once. The default is random. */
   id?: string;
-  /** The retention class of the values. The default is the vault's. */
+  /** The retention class of the values. The default is that of each key's binding, or else the vault's. */
   class?: string;
   /** The person whom the values are about, so that a shred can erase them. The class must be encrypted. */
   dataSubject?: string;
+  /** Why the transaction is written, in up to 4,096 bytes. It becomes the last op. */
+  reason?: string;
 }
 
 export interface AppendOptions {
@@ -64,20 +66,25 @@ export class Transaction {
   readonly id: string;
   readonly class: string | undefined;
   readonly dataSubject: string | undefined;
+  readonly reason: string | undefined;
   readonly #conditions: Step[] = [];
   readonly #writes: Step[] = [];
 
   constructor(options: TransactionOptions = {}) {
-    checkOptions(options, "id", "class", "dataSubject");
+    checkOptions(options, "id", "class", "dataSubject", "reason");
     this.id = optionalText(options.id, "id") ?? hex(rawOf(crypto.getRandomValues(new Uint8Array(16))));
     this.class = optionalText(options.class, "class");
     this.dataSubject = optionalText(options.dataSubject, "dataSubject");
+    this.reason = optionalText(options.reason, "reason");
+    if (this.reason?.trim() === "" || new TextEncoder().encode(this.reason).length > 4096) throw new TypeError("reason must have at most 4,096 bytes, and not be blank");
     if (this.class && !/^[a-z0-9._-]+$/.test(this.class)) throw new TypeError("class must be a name of lower-case letters, digits and ._-");
   }
 
   /** @internal The ops in the order of the record, which has all conditions first. */
   get steps(): Step[] {
-    return [...this.#conditions, ...this.#writes];
+    const steps = [...this.#conditions, ...this.#writes];
+    if (!this.reason || steps.length === 0) return steps;
+    return [...steps, ...new Transaction().append(this.reason, { type: "text/vnd.graven.reason" }).steps];
   }
 
   /** Sets a key to a value. */

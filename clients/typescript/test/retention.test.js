@@ -39,6 +39,26 @@ test("an encrypted value is verified by its plaintext", served, async () => {
   assert.deepEqual((await all(ledger.find("plain"))).map(({ keyText }) => keyText), ["e/small"]);
 });
 
+test("bindings, reasons and warnings", served, async () => {
+  const ledger = server.client();
+  await server.command("retention", "bind", "secret", "--prefix", "bound/", "--require-subject");
+  const large = randomBytes(300_000);
+  const tx = new Transaction({ reason: "für die Akte" }).put("bound/large", large, { dataSubject: "kim" }).put("free/large", large);
+  for (let number = 0; number < 50; number++) tx.put(`free/${number}`, "v"); // a wide record
+  const { seq, warnings } = await ledger.commit(tx);
+  assert.deepEqual([(await ledger.commit(tx)).seq, warnings], [seq, []]);
+  const opsOf = async (number) => ledger.ops((await ledger.record(number)).record);
+  const ops = await opsOf(seq);
+  assert.deepEqual([Boolean(ops[0].enc), Boolean(ops[1].enc), ops.at(-1).type], [true, false, "text/vnd.graven.reason"]);
+  for (const key of ["bound/large", "free/large"]) assert.ok(large.equals((await ledger.get(key)).value));
+  await ledger.put("bound/small", "v", { dataSubject: "kim", reason: "new" });
+  await assert.rejects(ledger.put("bound/small", "v"), /requires a data subject/);
+  assert.equal((await opsOf((await ledger.delete("free/0", { reason: "old" })).seq))[1].value, idOf("old"));
+  await ledger.put("free/1", "v", { class: "secret" });
+  assert.match((await ledger.put("free/1", "v")).warnings[0], /less protection/);
+  assert.throws(() => new Transaction({ reason: " " }), TypeError);
+});
+
 test("a wrong plaintext, key or receipt is refused", served, async () => {
   const ledger = server.client();
   await ledger.put("w", "right", secret("bob"));

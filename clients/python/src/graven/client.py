@@ -132,9 +132,11 @@ class Client:
         return commit(self._session, tx)
 
     @contextmanager
-    def transaction(self, *, id: str = "", retention_class: str = "", data_subject: str = "") -> Iterator[Tx]:
+    def transaction(
+        self, *, id: str = "", retention_class: str = "", data_subject: str = "", reason: str = ""
+    ) -> Iterator[Tx]:
         """Commit a Tx at the end of a `with` block, unless the block raises or adds no op. See `Tx.receipt`."""
-        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject)
+        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject, reason=reason)
         yield tx
         if tx.requests:
             self.commit(tx)
@@ -149,16 +151,23 @@ class Client:
         id: str = "",
         retention_class: str = "",
         data_subject: str = "",
+        reason: str = "",
     ) -> Receipt:
         """Set a key to a value of any size. `Tx` and `Tx.put` describe the arguments."""
-        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject)
+        tx = Tx(id=id, retention_class=retention_class, data_subject=data_subject, reason=reason)
         return self.commit(tx.put(key_bytes(key), Content(value, borrow=True), type=type, condition=condition))
 
     def delete(
-        self, key: KeyLike, *, condition: Condition | None = None, allow_absent: bool = False, id: str = ""
+        self,
+        key: KeyLike,
+        *,
+        condition: Condition | None = None,
+        allow_absent: bool = False,
+        id: str = "",
+        reason: str = "",
     ) -> Receipt:
         """Delete a key. Its history stays. Without `allow_absent`, the key must have a value."""
-        return self.commit(Tx(id=id).delete(key, condition=condition, allow_absent=allow_absent))
+        return self.commit(Tx(id=id, reason=reason).delete(key, condition=condition, allow_absent=allow_absent))
 
     def get(self, key: KeyLike, *, at: Moment = None) -> Entry:
         """Return a key's version, or raise NotFoundError. A value over 3 MiB is downloaded when you ask for it."""

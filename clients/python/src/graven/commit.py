@@ -92,7 +92,8 @@ class _Commit:
         self._check_class(record)
         self._check_ops(record, answer)
         checkpoint = self._first_checkpoint(record, answer, result.checkpoint) if replayed else result.checkpoint
-        return Receipt(record.seq, record.time, self._tx.id, replayed, checkpoint, result.file)
+        warnings = tuple(answer.texts("warnings"))
+        return Receipt(record.seq, record.time, self._tx.id, replayed, checkpoint, result.file, warnings)
 
     def _check_class(self, record: Record) -> None:
         asked = self._tx.retention_class

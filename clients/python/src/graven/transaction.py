@@ -71,6 +71,7 @@ class Receipt:
     """It is proven that record `seq` is the transaction. `proof` is the file that shows it to others.
 
     `replayed` is the server's claim that the idempotency id was committed before, and that this is its first receipt.
+    `warnings` are its claims that a value has less protection than its previous version, or than the default class.
     """
 
     seq: int
@@ -79,6 +80,7 @@ class Receipt:
     replayed: bool
     checkpoint: Checkpoint
     proof: bytes = field(repr=False)
+    warnings: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -99,15 +101,19 @@ class Tx:
 
     `id` is the idempotency id, and the first commit sets one if it is empty. Committing a Tx again, even from another
     process, returns the first receipt. `retention_class` selects the retention rules of the values. `data_subject`
-    names the person whom they are about, so that they can be erased, and requires an encrypted class.
+    names the person whom they are about, so that they can be erased, and requires an encrypted class. A key with a
+    binding gets its class from that. `reason` says why the transaction is written, and becomes its last op.
     """
 
-    def __init__(self, *, id: str = "", retention_class: str = "", data_subject: str = "") -> None:
+    def __init__(self, *, id: str = "", retention_class: str = "", data_subject: str = "", reason: str = "") -> None:
         if not re.fullmatch("([a-z0-9][a-z0-9._-]{0,62})?", retention_class):
             raise ValueError(f"retention_class={retention_class!r}: expected 1 to 63 of a-z, 0-9, '.', '_' and '-'")
         self.id = _check_text("id", id, 256)
         self.retention_class = retention_class
         self.data_subject = data_subject
+        if _check_text("reason", reason, 4096).isspace():
+            raise ValueError("reason must not be blank")
+        self.reason = reason
         self.receipt: Receipt | None = None
         self._conditions: list[Request] = []
         self._writes: list[Request] = []
@@ -115,7 +121,10 @@ class Tx:
     @property
     def requests(self) -> list[Request]:
         """The ops in the order of the log, which has the conditions first."""
-        return self._conditions + self._writes
+        requests = self._conditions + self._writes
+        if requests and self.reason:
+            requests += Tx().append(self.reason, type="text/vnd.graven.reason").requests
+        return requests
 
     def put(
         self,
