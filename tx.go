@@ -134,6 +134,10 @@ func (c Content) Chunks() *record.ID { return vault.Content(c).Chunks() }
 // Key returns the key of a large value that was encrypted while it was staged, and nil for any other; see [Value.Key].
 func (c Content) Key() *encryption.ValueKey { return vault.Content(c).Key() }
 
+// ProvisionalKey returns the key of a value that was staged encrypted only because a binding may demand that, or nil. If
+// the commit encrypts the value, it keeps this key.
+func (c Content) ProvisionalKey() *encryption.ValueKey { return vault.Content(c).ProvisionalKey() }
+
 // Discard releases a staged value. A transaction that is being committed, or is durable, keeps it. A second call does
 // nothing.
 func (c Content) Discard() { vault.Content(c).Discard() }

@@ -258,6 +258,7 @@ func (l line) send(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	r.Header.Set("User-Agent", userAgent)
+	r.Header.Set(boundClassHeader, "verify")
 	return l.http.Do(r)
 }
 

@@ -209,7 +209,12 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	if !ok || tx.ID != t.ID {
 		return nil, lie(fmt.Errorf("record %d is not the transaction with id %q", claim.Seq, t.ID))
 	}
-	if err := c.checkClass(ctx, claim.Seq, t.Class, tx.Class); err != nil {
+	if a.BoundClass && t.Class == "" && tx.Class != "" {
+		err = c.checkBoundClass(ctx, claim.Seq, t.ops, tx.Class)
+	} else {
+		err = c.checkClass(ctx, claim.Seq, t.Class, tx.Class)
+	}
+	if err != nil {
 		return nil, err
 	}
 	ops, err := c.storedOps(ctx, t, claim.Seq, a.Encrypted)

@@ -45,7 +45,7 @@ func (c *Client) StageFor(ctx context.Context, r io.ReaderAt, size int64, class 
 		if err != nil {
 			return Content{}, errors.Join(err, c.Discard(context.WithoutCancel(ctx), v))
 		}
-		v.key, v.storedID = up.key, stored
+		v.key, v.storedID, v.provisional = up.key, stored, up.provisional
 	}
 	return v, nil
 }
@@ -135,7 +135,7 @@ func (c *Client) storedOps(ctx context.Context, t *Tx, seq uint64, encrypted []*
 		}
 	}
 	for i, v := range t.contents {
-		if secret := t.DataSubject != "" || v.subject != "" || v.key != nil; secret && ops[i].HasValue() && ops[i].Enc == "" {
+		if secret := t.DataSubject != "" || v.subject != "" || v.key != nil && !v.provisional; secret && ops[i].HasValue() && ops[i].Enc == "" {
 			return nil, lie(fmt.Errorf("op %d of record %d is not encrypted", i, seq))
 		}
 	}

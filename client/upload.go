@@ -35,6 +35,8 @@ type Content struct {
 	source   io.ReaderAt          // of an upload
 	key      *encryption.ValueKey // with which the server says it encrypted the upload, or nil
 	storedID record.ID            // of the ciphertext under key
+
+	provisional bool // the commit keeps key only if a binding demands encryption
 }
 
 // ID is the SHA-256 of the value. In an encrypted class, the ledger has that of its ciphertext instead.
@@ -101,6 +103,8 @@ type upload struct {
 	arrived  int64                // bytes that the server said it has, at most
 	chunks   *record.ID           // as of Content
 	key      *encryption.ValueKey // as of Content
+
+	provisional bool // as of Content
 
 	mu   sync.Mutex
 	part *part     // that is being sent; an older one may still be asked for more
@@ -213,7 +217,9 @@ func (u *upload) hear(a *http.Response) {
 		u.chunks = &id
 	}
 	if key, err := encryption.ParseValueKey(a.Header.Get(valueKeyHeader)); err == nil {
-		u.key = &key
+		u.key, u.provisional = &key, false
+	} else if key, err := encryption.ParseValueKey(a.Header.Get("Graven-Provisional-Key")); err == nil {
+		u.key, u.provisional = &key, true
 	}
 }
 

@@ -13,7 +13,9 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/record"
+	"graven/server/internal/filing"
 	"graven/server/internal/routes"
 	"graven/server/internal/uploads"
 	"graven/server/ledgerpb"
@@ -81,7 +83,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	defer l.s.charge(d.who, -ops)
 	by := d.author(ctx)
 	b := &builder{s: l.s, desk: d, vault: v, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
-	b.tx.FixedClass = r.Prove || by.Sign != nil
+	b.retains = retains(v)
 	receipt, err := b.commit(ctx, r)
 	if errors.Is(err, uploads.ErrEnded) {
 		err = b.happened(err)
@@ -104,6 +106,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		Checkpoint: string(receipt.Checkpoint), Replayed: receipt.Replayed, Warnings: receipt.Warnings,
 	}
 	if r.Prove {
+		out.BoundClass = !b.tx.FixedClass
 		out.Encrypted, err = l.s.encryptedOps(ctx, v, receipt.Seq)
 	}
 	return &committed{receipt: out, prove: r.Prove, vault: v, witnessed: w}, err
@@ -117,12 +120,12 @@ type builder struct {
 	tx     *graven.Tx
 	staged []graven.Content
 	sent   []*uploads.Upload
+
+	// These are set only in a vault with retention. The last two say which kinds of values there are, companions aside.
+	retains, encrypted, clear bool
 }
 
 func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*graven.Receipt, error) {
-	if err := refuseOldCommit(ctx, b.vault, r); err != nil {
-		return nil, err
-	}
 	if r.Class != "" && slices.ContainsFunc(r.Ops, func(op *ledgerpb.Op) bool { return op.GetPut() != nil || op.GetAppend() != nil }) {
 		if _, err := b.vault.CheckFiling(b.tx); err != nil { // before a value is staged
 			return nil, err
@@ -143,12 +146,27 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 	if b.tx.Len() == 0 {
 		return nil, invalid("ops: at least one op is required")
 	}
+	if b.encrypted && r.Prove && r.Class == "" && r.DataSubject == "" && isOldCall(ctx) { // that client can name neither
+		return nil, errOldClient
+	}
+	b.tx.FixedClass = b.tx.Sign != nil || r.Prove && !b.verifiesBindings(ctx)
 	if isProbe(ops) {
 		if err := b.vault.Admits(b.tx); err != nil {
 			return nil, err
 		}
 	}
 	return b.s.transact(ctx, b.vault, b.tx) // each op was allowed
+}
+
+// verifiesBindings reports whether the record may get a bound class that a verifying client has not asked for. That costs
+// the client a read, so it is only for clear text, which nothing but the disposal of its blocks can remove.
+func (b *builder) verifiesBindings(ctx context.Context) bool {
+	if !b.clear || b.encrypted || bodyOf(ctx).request.Header.Get(routes.BoundClassHeader) != "verify" {
+		return false
+	}
+	_, refused := b.desk.May(read, nil)
+	_, needsPurpose := b.vault.Reads()
+	return refused == nil && !needsPurpose
 }
 
 // isProbe reports whether a transaction begins with a put whose condition can never hold. A client
@@ -186,10 +204,21 @@ type valued interface {
 	GetBytes() []byte
 	GetUpload() string
 	GetDataSubject() string
+	GetType() string
 }
 
-// content is the value of a message, which goes into a vault.
-func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (graven.Content, error) {
+// content is the value of a message, which goes into a vault. key is nil for an append.
+func (b *builder) content(ctx context.Context, v *graven.Vault, key []byte, m valued) (graven.Content, error) {
+	subject := cmp.Or(m.GetDataSubject(), b.tx.DataSubject)
+	// A companion is filed with the values that it describes, which only the commit knows.
+	byKey := b.retains && (key != nil || !retain.KindOf(&record.Op{Kind: record.OpAppend, Type: m.GetType()}).IsCompanion())
+	if byKey {
+		encrypted, err := filing.Check(v, graven.Tx{Actor: b.tx.Actor, ID: b.tx.ID, Class: b.tx.Class, DataSubject: subject}, key)
+		if err != nil {
+			return graven.Content{}, err
+		}
+		b.encrypted, b.clear = b.encrypted || encrypted, b.clear || !encrypted
+	}
 	fields := m.ProtoReflect()
 	switch one := fields.WhichOneof(fields.Descriptor().Oneofs().ByName("value")); {
 	case one == nil: // a slip of the pen must not empty a key
@@ -213,11 +242,21 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, m valued) (grave
 	if text := m.GetText(); text != "" {
 		value = []byte(text)
 	}
-	if subject := cmp.Or(m.GetDataSubject(), b.tx.DataSubject); subject != "" {
+	if subject != "" {
 		// The commit encrypts it or refuses it. Staging it for a class without encryption would write it to the disk.
 		return graven.Bytes(value).Encrypted("", subject), nil
 	}
-	c, err := v.StageBytes(ctx, value, b.tx.Class)
+	if byKey && len(value) > largeInline {
+		return b.keep(v.StageKey(ctx, bytes.NewReader(value), b.tx.Class, key))
+	}
+	return b.keep(v.StageBytes(ctx, value, b.tx.Class))
+}
+
+// largeInline is the usual size above which a value is staged on disk. For a smaller one, StageKey would only copy it.
+const largeInline = 256 << 10
+
+// keep notes a staged value, so that it is discarded if the commit fails.
+func (b *builder) keep(c graven.Content, err error) (graven.Content, error) {
 	if err == nil {
 		b.staged = append(b.staged, c)
 	}
@@ -246,7 +285,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op, concludes bool) erro
 		if err != nil {
 			return err
 		}
-		content, err := b.content(ctx, v, op.Put)
+		content, err := b.content(ctx, v, key, op.Put)
 		if err != nil {
 			return err
 		}
@@ -262,7 +301,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op, concludes bool) erro
 		if err != nil {
 			return err
 		}
-		content, err := b.content(ctx, v, op.Append)
+		content, err := b.content(ctx, v, nil, op.Append)
 		if err != nil {
 			return err
 		}

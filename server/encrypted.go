@@ -138,15 +138,3 @@ func isOldDownload(r *http.Request) bool {
 	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Range") == "bytes=0-" && !q.Has("form") &&
 		(q.Has("seq") || strings.HasPrefix(r.URL.Path, "/records/"))
 }
-
-// refuseOldCommit keeps that client from writing what it could not verify. It cannot name a class.
-func refuseOldCommit(ctx context.Context, v *graven.Vault, r *ledgerpb.CommitRequest) error {
-	hasValue := func(op *ledgerpb.Op) bool { return op.GetPut() != nil || op.GetAppend() != nil }
-	if !r.Prove || r.Class != "" || r.DataSubject != "" || !isOldCall(ctx) || !slices.ContainsFunc(r.Ops, hasValue) {
-		return nil
-	}
-	if encrypted, err := v.CheckFiling(&graven.Tx{}); err != nil || !encrypted {
-		return err
-	}
-	return errOldClient
-}

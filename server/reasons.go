@@ -1,9 +1,15 @@
 package server
 
 import (
+	"bytes"
 	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/server/ledgerpb"
 )
@@ -29,4 +35,56 @@ func (b *builder) mayAppend(m *ledgerpb.Append, concludes bool) (*graven.Vault, 
 		return b.desk.May(write, nil)
 	}
 	return b.vault, nil
+}
+
+// getReason answers with the reason of a transaction. A reason may mention all that its transaction writes, so a grant
+// for a prefix gets it only if nothing else is written. Such a grant learns nothing about other records.
+func (s *Server) getReason(w http.ResponseWriter, r *http.Request) {
+	v, seq, op, err := s.reasonOf(r)
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	s.serveOp(w, r, v, seq, op)
+}
+
+func (s *Server) reasonOf(r *http.Request) (v *graven.Vault, seq uint64, reason record.Op, err error) {
+	d, err := s.desk(r.Context(), r.PathValue("vault"))
+	if err != nil {
+		return nil, 0, reason, err
+	}
+	if seq, err = strconv.ParseUint(r.PathValue("seq"), 10, 64); err != nil {
+		return nil, 0, reason, invalid("path %q: expected /records/VAULT/SEQ/reason, where SEQ is a number", r.URL.Path)
+	}
+	if v, err = d.vault(read, []byte(d.Prefix)); err != nil {
+		return nil, 0, reason, err
+	}
+	view := v.View()
+	if err := reserve(r.Context(), opsMemory(view, seq)); err != nil {
+		return nil, 0, reason, err
+	}
+	ops, err := view.Ops(seq)
+	if d.Prefix != "" && !writesOnlyUnder(ops, []byte(d.Prefix)) {
+		return nil, 0, reason, fmt.Errorf("%w: %q may read only the reasons of transactions that write nothing but keys with the prefix %q", graven.ErrDenied, d.Actor, d.Prefix)
+	}
+	for _, op := range slices.Backward(ops) {
+		if op.IsReason() {
+			return v, seq, op, nil
+		}
+	}
+	return nil, 0, reason, cmp.Or(err, fmt.Errorf("the reason of record %d: %w", seq, graven.ErrNotFound))
+}
+
+// writesOnlyUnder reports whether ops write keys with a prefix, and no other data. Companions and locks do not count.
+func writesOnlyUnder(ops []record.Op, prefix []byte) (some bool) {
+	for i := range ops {
+		switch op := &ops[i]; {
+		case op.Kind == record.OpIf || retain.KindOf(op).IsCompanion() || retain.IsFact(op):
+		case retain.KindOf(op) == retain.KeyVersion && bytes.HasPrefix(op.Key, prefix):
+			some = true
+		default:
+			return false
+		}
+	}
+	return some
 }

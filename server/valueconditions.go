@@ -108,7 +108,7 @@ func (g *guardedWrite) firstCondition(v *graven.Vault, id string) (cond *record.
 		return nil, false, err
 	}
 	ops, err := v.View().Ops(seq)
-	if err != nil || len(ops) != 1 || ops[0].If == nil {
+	if err != nil || len(ops) == 0 || ops[0].If == nil {
 		return &record.Cond{Kind: record.Absent}, true, err // it was another request, which the vault reports
 	}
 	return ops[0].If, true, nil
@@ -139,7 +139,7 @@ func (g *guardedWrite) commit(d *desk, key []byte, add func(*graven.Tx, *record.
 				return nil, err
 			}
 		}
-		tx := &graven.Tx{Actor: d.actor(), ID: g.r.Header.Get(routes.IdempotencyHeader), Class: g.r.Header.Get(routes.ClassHeader), DataSubject: g.r.Header.Get(routes.SubjectHeader)}
+		tx := txOf(d, g.r.Header)
 		add(tx, cond)
 		receipt, err = g.s.commit(g.r.Context(), v, tx)
 		if conflict, ok := errors.AsType[*graven.ConflictError](err); !ok || conflict.Key == "" {

@@ -19,6 +19,7 @@ import (
 	"graven/record"
 	"graven/record/encryption"
 	"graven/server/conditional"
+	"graven/server/internal/filing"
 	"graven/server/internal/routes"
 )
 
@@ -240,7 +241,12 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 		fail(w, err)
 		return
 	}
-	op := ops[number] // a copy, so that the other ops do not stay in memory
+	s.serveOp(w, r, v, seq, ops[number])
+}
+
+// serveOp answers with the value of an op. It takes a copy, so that the other ops do not stay in memory.
+func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault, seq uint64, op record.Op) {
+	var err error
 	downloadOf(r.Context()).release()
 	open := func(stored bool) (*graven.Value, error) {
 		if stored {
@@ -261,6 +267,14 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 
 func etag(id record.ID) string { return `"` + id.String() + `"` }
 
+// txOf returns the empty transaction that the headers of a write describe.
+func txOf(d *desk, h http.Header) *graven.Tx {
+	return &graven.Tx{
+		Actor: d.actor(), ID: h.Get(routes.IdempotencyHeader), Class: h.Get(routes.ClassHeader),
+		DataSubject: h.Get(routes.SubjectHeader), Reason: h.Get(routes.ReasonHeader),
+	}
+}
+
 // putValue sets a key to the body of the request.
 func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	v, key, d, err := s.asked(r, write)
@@ -272,15 +286,15 @@ func (s *Server) putValue(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = guarded.beforeBody(v, key)
 	}
-	class := r.Header.Get(routes.ClassHeader)
+	asked := txOf(d, r.Header)
 	if err == nil {
-		_, err = v.CheckFiling(&graven.Tx{Actor: d.actor(), ID: r.Header.Get(routes.IdempotencyHeader), Class: class, DataSubject: r.Header.Get(routes.SubjectHeader)})
+		_, err = filing.Check(v, *asked, key)
 	}
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	content, err := v.StageFor(r.Context(), r.Body, class)
+	content, err := v.StageKey(r.Context(), r.Body, asked.Class, key)
 	if err != nil {
 		fail(w, cutOff(err))
 		return
@@ -336,7 +350,11 @@ func cutOff(err error) error {
 // answer answers with a receipt.
 func (s *Server) answer(w http.ResponseWriter, of *http.Request, r *graven.Receipt) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(map[string]any{ // who has gone finds it in the log
+	receipt := map[string]any{
 		"seq": r.Seq, "size": r.Size, "root": r.Root.String(), "time": r.Time, "replayed": r.Replayed, "checkpoint": string(r.Checkpoint),
-	})
+	}
+	if len(r.Warnings) > 0 {
+		receipt["warnings"], w.Header()[routes.WarningHeader] = r.Warnings, r.Warnings
+	}
+	_ = json.NewEncoder(w).Encode(receipt) // who has gone finds it in the log
 }

@@ -1251,7 +1251,10 @@ type CommitResponse struct {
 	Encrypted []*EncryptedOp `protobuf:"bytes,9,rep,name=encrypted,proto3" json:"encrypted,omitempty"`
 	// Values without a binding that have less protection than the previous version of their key, or
 	// than the default class gives. The transaction is committed all the same.
-	Warnings      []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Only with the header "Graven-Bound-Class: verify": the record may have the class to which its
+	// values are bound.
+	BoundClass    bool `protobuf:"varint,11,opt,name=bound_class,json=boundClass,proto3" json:"bound_class,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1354,6 +1357,13 @@ func (x *CommitResponse) GetWarnings() []string {
 		return x.Warnings
 	}
 	return nil
+}
+
+func (x *CommitResponse) GetBoundClass() bool {
+	if x != nil {
+		return x.BoundClass
+	}
+	return false
 }
 
 // EncryptedOp says how the value of an op was encrypted.
@@ -6771,7 +6781,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05found\x18\x03 \x01(\tR\x05found\x12\x0e\n" +
 	"\x02op\x18\x04 \x01(\rR\x02op\x12\x0e\n" +
 	"\x02id\x18\x05 \x01(\tR\x02id\x12\x10\n" +
-	"\x03seq\x18\x06 \x01(\x04R\x03seq\"\xc0\x02\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seq\"\xe1\x02\n" +
 	"\x0eCommitResponse\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12\x12\n" +
@@ -6785,7 +6795,9 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\vconsistency\x18\b \x01(\tR\vconsistency\x124\n" +
 	"\tencrypted\x18\t \x03(\v2\x16.graven.v1.EncryptedOpR\tencrypted\x12\x1a\n" +
 	"\bwarnings\x18\n" +
-	" \x03(\tR\bwarnings\"h\n" +
+	" \x03(\tR\bwarnings\x12\x1f\n" +
+	"\vbound_class\x18\v \x01(\bR\n" +
+	"boundClass\"h\n" +
 	"\vEncryptedOp\x12\x0e\n" +
 	"\x02op\x18\x01 \x01(\rR\x02op\x12\x1b\n" +
 	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\x12\x14\n" +

@@ -125,7 +125,7 @@ func (route *Rules) TidyHeaders(r *http.Request) {
 		case "Content-Encoding": // some clients name their character set here
 			drop = drop || strings.EqualFold(text, "identity") || strings.EqualFold(text, "utf-8")
 		case ClassHeader, SubjectHeader:
-			drop = drop || r.Method == http.MethodDelete
+			drop = drop || r.Method == http.MethodDelete && r.Header.Get(ReasonHeader) == "" // a reason is a value
 		}
 		if drop {
 			delete(r.Header, name)
@@ -184,6 +184,8 @@ func (route *Rules) objection(name string, r *http.Request) (advice string) {
 		matters, advice = !strings.EqualFold(value, r.Method), "use the method itself"
 	case ClassHeader, SubjectHeader:
 		matters, advice = route.effect == staging || route.effect == storing, "set it in the transaction, or on the SQL table"
+	case ReasonHeader:
+		matters, advice = route.effect == storing, "set the reason in the transaction"
 	case AfterHeader: // clients set it for a whole session, and this route has no vault to wait for
 	default:
 		rest, ours := strings.CutPrefix(name, "Graven-")

@@ -200,6 +200,8 @@ func (up *Upload) sayProgress(w http.ResponseWriter) {
 		h.Set("Graven-Chunks", up.content.Chunks().String())
 		if key := up.content.Key(); key != nil {
 			h.Set(routes.ValueKeyHeader, key.Text())
+		} else if key := up.content.ProvisionalKey(); key != nil {
+			h.Set("Graven-Provisional-Key", key.Text())
 		}
 	}
 }

@@ -1,0 +1,99 @@
+package client_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"graven/client"
+	"graven/internal/testkit/retentiontest"
+	"graven/record"
+	"graven/record/retention"
+	"graven/server/ledgerpb"
+)
+
+func (s *retaining) bindPrefix(class, prefix string) retention.Scope {
+	scope := retention.Scope{Kind: retention.OfPrefix, Value: prefix}
+	_, err := s.Vault.Retention().Bind(s.t.Context(), retention.Binding{Class: class, Scope: scope}, retentiontest.By)
+	s.Must(err)
+	return scope
+}
+
+func TestLargeValuesInAVaultWithBindings(t *testing.T) {
+	s := serveRetention(t)
+	s.bindPrefix("people", "k/bound")
+	writer, value, tx := s.as("k/", "append"), plaintext(client.MaxInline+1), &client.Tx{Reason: "why"}
+	for _, key := range []string{"k/bound", "k/free"} {
+		source := &closable{ReaderAt: bytes.NewReader(value)}
+		v, err := writer.Stage(t.Context(), source, int64(len(value)))
+		s.Must(err)
+		source.closed = true
+		tx.Put([]byte(key), v, client.PutOptions{})
+	}
+	for i := range 50 { // a wide record
+		tx.Put(fmt.Append(nil, "k/", i), client.Bytes(nil), client.PutOptions{})
+	}
+	seq := mustCommit(t, writer, tx).Seq
+	ops, err := s.Vault.View().Ops(seq)
+	if s.Must(err); ops[0].Enc == "" || ops[1].Value != record.IDOf(value) || !ops[tx.Len()].IsReason() {
+		t.Errorf("the ops are %+v", ops)
+	}
+	s.Put("k/1", nil, "people", "")
+	if r := mustCommit(t, writer, put("k/1", "v")); len(r.Warnings) != 1 {
+		t.Errorf("warnings: %q", r.Warnings)
+	}
+}
+
+func TestBoundClassIsVerified(t *testing.T) {
+	s := serveRetention(t)
+	s.Class("logs", "none", retention.Governance, false)
+	unbind := func(scope retention.Scope) {
+		_, err := s.Vault.Retention().Unbind(t.Context(), scope, retention.Change{Reason: "a test", Override: true})
+		s.Must(err)
+	}
+	expect := func(c *client.Client, tx *client.Tx, class string) {
+		t.Helper()
+		r, err := s.c.Record(t.Context(), mustCommit(t, c, tx).Seq)
+		if s.Must(err); r.Record.Body.(*record.Tx).Class != class {
+			t.Errorf("expected the class %q: %s", class, r.Line)
+		}
+	}
+	logs := s.bindPrefix("logs", "l/")
+	s.bindPrefix("people", "l/a")
+	unbind(s.bindPrefix("people", "l/b"))
+	s.bindPrefix("logs", "m/")
+	first := put("l/b1", "v").Put([]byte("m/"+strings.Repeat("x", record.MaxKey-2)), client.Bytes(nil), client.PutOptions{})
+	first.Reason = "why"
+	expect(s.c, first, "logs")
+	expect(s.c, put("l/c", "v"), "logs")
+	expect(s.c, put("l/a1", "v"), "")
+	expect(s.as("", "append"), put("l/c", "v"), "")
+	unbind(logs)
+	expect(s.c, first, "logs") // a retry
+
+	s.lie.Store(new(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {
+		r.Header.Del("Graven-Bound-Class") // as from the client of 0.2.0
+		honest.ServeHTTP(w, r)
+	}))
+	expect(s.c, put("m/1", "v"), "")
+
+	named, err := proto.Marshal(&ledgerpb.CommitRequest{Class: "logs"})
+	s.Must(err)
+	s.lie.Store(new(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {
+		if strings.HasSuffix(r.URL.Path, "/Commit") {
+			r.Body, r.ContentLength = io.NopCloser(io.MultiReader(r.Body, bytes.NewReader(named))), -1
+		}
+		honest.ServeHTTP(w, r)
+	}))
+	for _, key := range []string{"a", "l/c", "z"} {
+		if _, err := s.c.Commit(t.Context(), put("m/1", "v").Put([]byte(key), client.Bytes(nil), client.PutOptions{})); !errors.Is(err, client.ErrLie) || !strings.Contains(err.Error(), "nor a binding") {
+			t.Errorf("a class for the unbound key %s: %v", key, err)
+		}
+	}
+}
