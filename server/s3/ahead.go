@@ -15,9 +15,9 @@ var aheadPool = sync.Pool{New: func() any { return new([aheadSize]byte) }}
 
 // stageAhead stages a value of size bytes, or of an unknown size if that is negative. Another goroutine reads a large
 // one, so its digests are computed while the vault hashes and writes it. from is not used after stageAhead returns.
-func stageAhead(ctx context.Context, v *graven.Vault, from io.Reader, size int64) (graven.Content, error) {
+func stageAhead(ctx context.Context, v *graven.Vault, key []byte, from io.Reader, size int64) (graven.Content, error) {
 	if 0 <= size && size <= aheadSize {
-		return v.StageFor(ctx, from, "")
+		return v.StageKey(ctx, from, "", key)
 	}
 	a := &ahead{free: make(chan []byte, aheadBuffers), full: make(chan []byte, aheadBuffers)}
 	for range aheadBuffers {
@@ -30,7 +30,7 @@ func stageAhead(ctx context.Context, v *graven.Vault, from io.Reader, size int64
 	stop := make(chan struct{})
 	defer close(stop)
 	reading.Go(func() { a.fill(from, stop) })
-	return v.StageFor(ctx, a, "")
+	return v.StageKey(ctx, a, "", key)
 }
 
 // ahead passes buffers between a goroutine that fills them and a reader.

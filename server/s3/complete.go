@@ -126,7 +126,10 @@ func (q *request) assemble(v *graven.Vault, u *multipart.Upload, parts []*multip
 	if err := q.guard(v, &p); err != nil {
 		return nil, err
 	}
-	var err error
+	_, err := file(v, &p) // a binding may be newer than the upload
+	if err != nil {
+		return nil, err
+	}
 	if p.Content, p.Meta.Checksum, err = q.stageParts(v, u, parts, p.Meta.Size); err != nil {
 		return nil, err
 	}
@@ -156,7 +159,7 @@ func (q *request) stageParts(v *graven.Vault, u *multipart.Upload, parts []*mult
 	} else if digest != nil {
 		source = io.TeeReader(source, digest)
 	}
-	if c, err = stageAhead(q.r.Context(), v, source, size); err != nil || digest == nil {
+	if c, err = stageAhead(q.r.Context(), v, u.Object.Key, source, size); err != nil || digest == nil {
 		return c, sum, err
 	}
 	found := sigv4.Checksum{Algorithm: algorithm, Sum: digest.Sum(nil)}

@@ -7,6 +7,7 @@ import (
 	"graven"
 	"graven/record"
 	"graven/server/conditional"
+	"graven/server/internal/routes"
 	"graven/server/s3/object"
 )
 
@@ -71,7 +72,12 @@ func (q *request) deleteAll(targets []*target) (seq uint64, err error) {
 	if len(admitted) == 0 {
 		return 0, nil
 	}
+	subject, err := q.ownHeader(routes.SubjectHeader)
+	if err != nil {
+		return 0, err
+	}
 	return q.commit(Write, []byte(admitted[0].Key), func(b *object.Bucket, tx *graven.Tx) error {
+		tx.DataSubject = subject // of the reason
 		d := b.Deletion(tx)
 		for _, t := range admitted {
 			t.err = t.plan(d)

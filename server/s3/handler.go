@@ -48,7 +48,8 @@ type request struct {
 	bucket string
 	key    []byte
 	query  url.Values
-	began  bool // the status 200 and the start of a document were sent
+	reason string // for the transaction that it commits
+	began  bool   // the status 200 and the start of a document were sent
 }
 
 // route is one operation.
@@ -153,6 +154,9 @@ func (q *request) dispatch() (err error) {
 	if err := checkHeaders(q.r.Header); err != nil {
 		return err
 	}
+	if err := q.readReason(); err != nil {
+		return err
+	}
 	q.name = o.name
 	return o.serve(q)
 }
@@ -177,12 +181,13 @@ func (q *request) commit(a Action, prefix []byte, plan func(*object.Bucket, *gra
 		if err != nil {
 			return 0, err
 		}
-		tx := &graven.Tx{Actor: actor}
+		tx := &graven.Tx{Actor: actor, Reason: q.reason}
 		if err := plan(object.Open(v), tx); err != nil || tx.Len() == 0 {
 			return 0, err
 		}
 		receipt, err := q.caller.Commit(v, tx)
 		if err == nil {
+			q.warn(receipt.Warnings)
 			return receipt.Seq, nil
 		}
 		if !errors.Is(err, graven.ErrConflict) {

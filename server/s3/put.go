@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/reads"
 	"graven/server/conditional"
+	"graven/server/internal/routes"
 	"graven/server/s3/multipart"
 	"graven/server/s3/object"
 	"graven/server/s3/sigv4"
@@ -27,10 +28,14 @@ func (q *request) newObject() (v *graven.Vault, actor string, p *object.Put, err
 	if !utf8.Valid(q.key) {
 		return nil, "", nil, refuse(http.StatusBadRequest, "InvalidURI", "the key %.80q is not UTF-8", q.key)
 	}
-	p = &object.Put{Key: q.key}
+	p = &object.Put{Key: q.key, Reason: q.reason}
+	if p.DataSubject, err = q.ownHeader(routes.SubjectHeader); err != nil {
+		return nil, "", nil, err
+	}
 	if p.Meta.Headers, err = storedHeaders(q.r.Header); err != nil {
 		return nil, "", nil, err
 	}
+	delete(p.Meta.Headers, metaName(routes.ReasonHeader)) // it belongs to this write, and not to a later copy
 	if p.Meta.Tags, err = tagsOf(q.r.Header); err != nil {
 		return nil, "", nil, err
 	}
@@ -102,7 +107,7 @@ func (q *request) stage(v *graven.Vault, p *object.Put, from multipart.Source, s
 		}
 		p.Content, err = v.StageBytes(q.r.Context(), value[:n], "")
 	} else {
-		p.Content, err = stageAhead(q.r.Context(), v, from, size)
+		p.Content, err = stageAhead(q.r.Context(), v, p.Key, from, size)
 	}
 	if err != nil {
 		return err
@@ -125,6 +130,9 @@ func (q *request) putObject() error {
 	}
 	if q.r.Header["X-Amz-Copy-Source"] != nil {
 		return q.copyObject(v, p)
+	}
+	if _, err := file(v, p); err != nil {
+		return err
 	}
 	body := sigv4.BodyOf(q.r)
 	if err := q.stage(v, p, body, body.Size()); err != nil {
@@ -167,22 +175,9 @@ func (q *request) source() (v version, same bool, err error) {
 	return v, bucket == q.bucket && key == string(q.key) && len(query) == 0, nil
 }
 
-// keepsEncryption refuses a copy that would be in clear text although its source is not, or would escape the erasure of a
-// data subject.
-func (q *request) keepsEncryption(from version, to *graven.Vault) error {
-	if !from.Encrypted {
-		return nil
-	}
-	encrypts, err := object.Open(to).Encrypts(q.r.Context())
-	if err == nil && (!encrypts || from.protection.HasSubject) {
-		err = invalidRequest("the source is encrypted, and its copy would be in clear text or have no data subject; if that is intended, download it and upload it again")
-	}
-	return err
-}
-
 // copyFrom records the read of a source, and passes its bytes to use.
-func (q *request) copyFrom(from version, to *graven.Vault, s span, a sigv4.Algorithm, use func(multipart.Source) error) error {
-	if err := q.keepsEncryption(from, to); err != nil {
+func (q *request) copyFrom(from version, to *graven.Vault, p object.Put, s span, a sigv4.Algorithm, use func(multipart.Source) error) error {
+	if err := keepsEncryption(from, to, p); err != nil {
 		return err
 	}
 	value, err := q.caller.Value(from.vault, from.Entry)
@@ -235,7 +230,12 @@ func (q *request) copyObject(v *graven.Vault, p *object.Put) error {
 	if !newTags {
 		p.Meta.Tags = from.Tags
 	}
-	err = q.copyFrom(from, v, span{size: from.Size}, cmp.Or(algorithm, sigv4.Algorithm(from.Checksum.Algorithm)), func(source multipart.Source) error {
+	if p.DataSubject == "" {
+		if p.DataSubject, err = from.subject(); err != nil {
+			return err
+		}
+	}
+	err = q.copyFrom(from, v, *p, span{size: from.Size}, cmp.Or(algorithm, sigv4.Algorithm(from.Checksum.Algorithm)), func(source multipart.Source) error {
 		return q.stage(v, p, source, from.Size)
 	})
 	if err != nil {

@@ -51,6 +51,9 @@ func (q *request) createUpload() error {
 	if err := q.guard(v, p); err != nil {
 		return err
 	}
+	if _, err := file(v, p); err != nil {
+		return err
+	}
 	u := &multipart.Upload{Vault: v.ID(), Actor: actor, Object: *p}
 	if u.Algorithm, u.FullObject, err = uploadChecksum(q.r.Header); err != nil {
 		return err
@@ -166,7 +169,7 @@ func (q *request) copyPart(v *graven.Vault, u *multipart.Upload, number int) err
 	if s.size > maxPart {
 		return errLargePart
 	}
-	return q.copyFrom(from, v, s, u.Algorithm, func(source multipart.Source) error {
+	return q.copyFrom(from, v, u.Object, s, u.Algorithm, func(source multipart.Source) error {
 		p, err := q.addPart(v, u, number, source)
 		if err != nil {
 			return err

@@ -20,9 +20,17 @@ import (
 type Bucket struct {
 	vault *graven.Vault
 	view  *graven.View
-	// encrypted says of records that other APIs wrote whether their values are encrypted.
-	encrypted map[uint64]bool
+	// encrypted says of records that other APIs wrote which of their values are encrypted.
+	encrypted map[uint64]encryptedKeys
 }
+
+// encryptedKeys describes the puts of a record. Unless bindings give them several classes, there are no exceptions.
+type encryptedKeys struct {
+	some   bool
+	except map[string]bool
+}
+
+func (k encryptedKeys) has(key []byte) bool { return k.some && !k.except[string(key)] }
 
 // Open returns the bucket at the vault's newest position.
 func Open(v *graven.Vault) *Bucket { return &Bucket{vault: v, view: v.View()} }
@@ -158,16 +166,16 @@ func (b *Bucket) derive(info *Info) (err error) {
 	if e.Type != "" && !strings.ContainsFunc(e.Type, unicode.IsControl) {
 		info.Headers = map[string]string{"content-type": e.Type}
 	}
-	if info.Encrypted, err = b.encrypts(e.Seq); info.Encrypted {
+	if info.Encrypted, err = b.encrypts(e.Seq, e.Key); info.Encrypted {
 		info.Size -= encryption.Overhead
 	}
 	return err
 }
 
-// encrypts reports whether the users' values in a record are encrypted. They share one class, so either all are or none is.
-func (b *Bucket) encrypts(seq uint64) (bool, error) {
-	if is, known := b.encrypted[seq]; known {
-		return is, nil
+// encrypts reports whether the value that a record gave to a key is encrypted.
+func (b *Bucket) encrypts(seq uint64, key []byte) (bool, error) {
+	if keys, known := b.encrypted[seq]; known {
+		return keys.has(key), nil
 	}
 	if policy, _ := b.vault.Policy(); !slices.Contains(policy.Features, graven.FeatureRetention) {
 		return false, nil
@@ -177,13 +185,19 @@ func (b *Bucket) encrypts(seq uint64) (bool, error) {
 		return false, err
 	}
 	if b.encrypted == nil {
-		b.encrypted = map[uint64]bool{}
+		b.encrypted = map[uint64]encryptedKeys{}
 	}
-	b.encrypted[seq] = slices.ContainsFunc(ops, func(op record.Op) bool { return op.Space == record.SpaceUser && op.Enc != "" })
-	return b.encrypted[seq], nil
+	keys := encryptedKeys{slices.ContainsFunc(ops, func(op record.Op) bool { return op.Enc != "" }), map[string]bool{}}
+	for i := range ops {
+		if op := &ops[i]; keys.some && op.Kind == record.OpPut && op.Space == record.SpaceUser && op.Enc == "" {
+			keys.except[string(op.Key)] = true
+		}
+	}
+	b.encrypted[seq] = keys
+	return keys.has(key), nil
 }
 
-// Encrypts reports whether new objects are encrypted, which depends on the vault's default class.
+// Encrypts reports whether new objects without a binding are encrypted, which depends on the vault's default class.
 func (b *Bucket) Encrypts(ctx context.Context) (bool, error) {
 	line, err := b.view.Record(0)
 	if err != nil {

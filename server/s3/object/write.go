@@ -1,6 +1,7 @@
 package object
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,9 @@ type Put struct {
 	Lock    retention.Lock
 	Hold    bool
 	If      Precondition // may be nil
+
+	// DataSubject and Reason become those of the transaction, unless they are empty.
+	DataSubject, Reason string
 }
 
 // Put adds a new version to a transaction. Without a precondition, a lock and a hold it reads nothing, and cannot conflict.
@@ -38,6 +42,7 @@ func (b *Bucket) Put(tx *graven.Tx, p *Put) (err error) {
 		}
 		o.If = &record.Cond{Kind: record.AtSeq, Seq: newest.Seq}
 	}
+	tx.DataSubject, tx.Reason = cmp.Or(p.DataSubject, tx.DataSubject), cmp.Or(p.Reason, tx.Reason)
 	tx.Put(p.Key, p.Content, o)
 	tx.In(record.SpaceObject)
 	tx.Put(p.Key, graven.Bytes(p.Meta.Encode()), graven.PutOptions{Type: record.TypeObjectMeta})
