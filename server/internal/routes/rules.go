@@ -47,6 +47,8 @@ const (
 // SQL is checked as a read, and again with [Rules.ForSQLWrite] if a statement writes.
 const SQL = "POST /sql/{vault}"
 
+const packages = "GET /packages/{vault}"
+
 // effectOf classifies a plain route by its pattern, or a typed method with side effects by its name.
 func effectOf(name string) effect {
 	method, path, _ := strings.Cut(name, " ")
@@ -77,7 +79,8 @@ func (of Route) Rules() *Rules {
 		if in, name, description := parameter(text); in == "query" {
 			r.Query = append(r.Query, name)
 			// A bare switch is meant to be on, and a package without its filter would disclose more.
-			if strings.HasPrefix(description, "true,") || name == "hold" || name == PackageTables {
+			if strings.HasPrefix(description, "true,") || name == PackageTables ||
+				pattern == packages && slices.Contains([]string{"hold", "pseudonym", "from", "before"}, name) {
 				r.needValue = append(r.needValue, name)
 			}
 		} else {
@@ -127,7 +130,7 @@ func (route *Rules) TidyHeaders(r *http.Request) {
 		case ClassHeader, SubjectHeader:
 			drop = drop || r.Method == http.MethodDelete && r.Header.Get(ReasonHeader) == "" // a reason is a value
 		}
-		if drop {
+		if drop && (name != SubjectHeader || route.Name != packages) { // an empty subject must not select everyone
 			delete(r.Header, name)
 		}
 	}
