@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -174,6 +175,27 @@ func TestBoundLaneWrites(t *testing.T) {
 			s.do("", h+"get "+key[0], cli.ExitNotFound, "erased")
 		}
 	})
+}
+
+// TestLaneMergeWithoutRetentionService has a server that lacks those routes, as release 0.1.0 does.
+func TestLaneMergeWithoutRetentionService(t *testing.T) {
+	t.Parallel()
+	home, lane := newFetchParty(t, "home"), scratchStore{t, filepath.Join(t.TempDir(), "lane")}
+	lane.ok("", "lane", "init", "--home", home.dir)
+	lane.ok("lane", "put", "a")
+	home.ok("home", "put", "a")
+	home.serve(home.dir)
+	home.setMeddle(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		missing := strings.Contains(r.URL.Path, "RetentionService")
+		if missing {
+			http.NotFound(w, r)
+		}
+		return missing
+	})
+	code, out, said := runWords(t, "lane", "merge", lane.dir, "--server", home.listening.URL, "--log-key", home.key, "--token-file", home.tokenFile)
+	if code != cli.ExitOK || !strings.Contains(out, "1 conflict") {
+		t.Errorf("exit code %d: %s%s", code, out, said)
+	}
 }
 
 func TestBoundFetch(t *testing.T) {

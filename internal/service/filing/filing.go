@@ -10,7 +10,6 @@ package filing
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -25,12 +24,10 @@ type Rules struct {
 	bound   []graven.Bound // from the longest prefix to the shortest
 }
 
-// Read returns the present rules. A server from before retention has none.
+// Read returns the present rules.
 func Read(ctx context.Context, m retention.Manager) (Rules, error) {
 	o, err := m.Overview(ctx)
-	if errors.Is(err, graven.ErrUnsupported) {
-		return Rules{}, nil
-	} else if err != nil {
+	if err != nil {
 		return Rules{}, err
 	}
 	r := Rules{classes: o.Classes}

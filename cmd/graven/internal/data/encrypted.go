@@ -135,7 +135,7 @@ func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
 // findEncryption finds out whether the outputs will be encrypted. For a caller that may not read the rules, any class that
 // it names is. If it names none, they are unless the vault refuses a data subject for them.
 func (c *capture) findEncryption(ctx context.Context, v target.Ledger) {
-	rules, err := filing.Read(ctx, v.Retention())
+	rules, err := target.Rules(ctx, v)
 	for _, name := range c.outputs() {
 		key := []byte(c.key + "/" + name)
 		if c.bound = c.bound || rules.Binding(key).Encrypted; err != nil && c.filing.Class == "" && !c.bound {

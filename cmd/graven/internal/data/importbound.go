@@ -9,13 +9,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/filing"
 )
 
 // plan refuses flags that no file could be stored with, and fills in the options that depend on classes.
 func (t *treeVault) plan(o *filetree.ImportOptions) error {
 	refusal := askFiling(t.v, "", []byte(o.Prefix), t.filing)
-	t.rules, _ = filing.Read(t.ctx, t.v.Retention()) // the vault applies them also for a caller that may not read them
+	t.rules, _ = target.Rules(t.ctx, t.v) // the vault applies them also for a caller that may not read them
 	// A subject without a class may suit the files under a longer prefix.
 	onlyBound := errors.Is(refusal, graven.ErrInvalid) && t.filing.Class == "" && t.rules.EncryptsUnder(o.Prefix)
 	if refusal != nil && !onlyBound {

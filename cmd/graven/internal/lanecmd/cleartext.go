@@ -37,7 +37,7 @@ func (m *merge) dropClearText(ctx context.Context, lane arrival, inbox *graven.S
 	}
 	return fmt.Sprintf("the lane has %s in clear text that home binds to an encrypted class. Home has removed its mirror of the lane. "+
 		"No shred reaches the device's store, its backups or folders that carry it, nor the hashes in home's receipts. "+
-		"Once its conflicts are resolved, delete the device's store and create a new lane", cli.CountOf(values, "value")), err
+		"Once home has all of its values, delete the device's store and create a new lane", cli.CountOf(values, "value")), err
 }
 
 // withoutMirror returns the report for a lane of which a folder has nothing new, if dropClearText may be why home has no

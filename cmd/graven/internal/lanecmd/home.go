@@ -89,7 +89,7 @@ func (h *home) View(ctx context.Context) (lanes.Reader, error) {
 
 // Rules implements [lanes.Home].
 func (h *home) Rules(ctx context.Context) (filing.Rules, error) {
-	return filing.Read(ctx, h.ledger.Retention())
+	return target.Rules(ctx, h.ledger)
 }
 
 // explained adds the reason of the command. It precedes the receipt or the resolution, which readers expect to be last.
