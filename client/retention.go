@@ -45,7 +45,7 @@ func (c *Client) Retention() *Retention {
 	}
 }
 
-// Overview returns the classes and their bindings. With the role audit it also describes the keyring.
+// Overview returns the classes, their bindings and the approvers. With the role audit it also describes the keyring.
 func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 	a, err := r.reads.GetRetention(ctx, connect.NewRequest(&ledgerpb.GetRetentionRequest{Vault: r.c.vault}))
 	if err != nil {
@@ -63,6 +63,12 @@ func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 	}
 	if o.Bindings, err = r.bindings(ctx); err != nil {
 		return nil, err
+	}
+	for f, err := range r.c.facts(ctx, retain.ApproversKey, 0) {
+		if err != nil {
+			return nil, err
+		}
+		o.Approvers = f.note.Approvers
 	}
 	return o, nil
 }

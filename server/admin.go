@@ -79,6 +79,9 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 			return nil, invalid("grant.expires: expected a time in the future")
 		}
 	}
+	if err := mayGrant(v, by.Actor, g); err != nil {
+		return nil, err
+	}
 	out := &ledgerpb.CreateGrantResponse{}
 	switch g.Credential {
 	case "":

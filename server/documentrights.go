@@ -12,31 +12,43 @@ import (
 
 // mayEnact decides whether a caller who manages a vault may put a document into force.
 //
-// The server adds the signature of the log's key to every document. Only its own token can use that signature freely.
-// An admin can use it for a policy that weakens nothing. Every other change needs enough signatures without it.
+// The server adds the signature of the log's key to every document. Only its own token can use that signature freely,
+// except against approvals. An admin can use it for a policy that weakens nothing. Every other change needs enough
+// signatures without it.
 func (s *Server) mayEnact(who caller, v *graven.Vault, p *proof.Proposal) error {
 	if p.Kind == record.KindWitness {
 		return s.mayEnactWitnesses(who, p)
 	}
 	authority, _ := v.Authority()
-	if who.root || proof.VerifyDocument(&authority, p.Message(), p.Sigs) == nil {
+	if proof.VerifyDocument(&authority, p.Message(), p.Sigs) == nil {
 		return nil
+	}
+	if err := s.keepsApprovers(who, v, p); err != nil || who.root {
+		return err
 	}
 	what := "changes the authority"
 	if p.Kind == record.KindPolicy {
-		now, number := v.Policy()
-		if number+1 != p.Number { // the comparison below must be with the policy that is replaced
-			return notInForce(p.Kind, p.Number-1, number)
-		}
-		next, err := record.ParsePolicy(p.Text)
+		now, next, err := policiesOf(v, p)
 		if err != nil {
-			return invalid("policy: %v", err)
+			return err
 		}
-		if what = weakening(&now, next); what == "" {
+		if what = weakening(now, next); what == "" {
 			return nil
 		}
 	}
 	return &changeError{error: fmt.Errorf("%w: this %s, which requires the server's own token, or a proposal that enough authority keys have signed", graven.ErrDenied, what)}
+}
+
+// policiesOf returns the policy that a proposal replaces, which must be in force, and the proposed one.
+func policiesOf(v *graven.Vault, p *proof.Proposal) (_, next *record.Policy, err error) {
+	now, number := v.Policy()
+	if number+1 != p.Number {
+		return nil, nil, notInForce(p.Kind, p.Number-1, number)
+	}
+	if next, err = record.ParsePolicy(p.Text); err != nil {
+		return nil, nil, invalid("policy: %v", err)
+	}
+	return &now, next, nil
 }
 
 // mayEnactWitnesses has the rules of PUT /witnesses/. The server sends requests to the addresses in the document.

@@ -213,6 +213,7 @@ func (l *retentionService) Shred(ctx context.Context, r *connect.Request[ledgerp
 	if report != nil {
 		report.Warnings = append(report.Warnings, warnings...)
 	}
+	err = l.s.searchOthers(ctx, v, m.DataSubject, report, err)
 	out := retentionwire.Report(report)
 	if err == nil {
 		return connect.NewResponse(out), nil

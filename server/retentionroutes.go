@@ -18,6 +18,18 @@ func (s *Server) retentionRoutes() []routes.Route {
 			Pattern: "PUT /retention/{vault}/bindings", Handler: answerJSON(l.putBinding), Does: "Binds a class to a key prefix or a table, and returns {seq}. The body is {class, scope, requireSubject, subjectSegment, subjectColumn, override, reason}, or {remove: true, scope, override, reason}. A scope is {kind, value}, of the kind prefix or table. Requires the admin role, and for an override also governance.",
 			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"class", "scope", "requiresubject", "subjectsegment", "subjectcolumn", "remove", "override", "reason"}, Status: "200", Gives: anyJSON,
 		},
+		{
+			Pattern: "PUT /retention/{vault}/approvers", Handler: answerJSON(l.putApprovers), Does: "Sets which of the actions release, override and shred require a second actor's approval, and returns {seq}. The body is {actions, actors, reason}, or {off: true, reason}. Requires the admin role.",
+			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"actions", "actors", "off", "reason"}, Status: "200", Gives: anyJSON,
+		},
+		{
+			Pattern: "PUT /retention/{vault}/approvals", Handler: answerJSON(l.putApproval), Does: "Approves one action, and returns {seq}. The body is {kind, target, to, until, reason}, or has withdraw: true in place of until. The target of a shred is subject/PSEUDONYM. Requires an approver with the admin role.",
+			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"kind", "target", "to", "until", "withdraw", "reason"}, Status: "200", Gives: anyJSON,
+		},
+		{
+			Pattern: "GET /retention/{vault}/coverage", Handler: answerJSON(l.getCoverage), Does: "Returns {seq, values, groups}: how many values of each key prefix and table lack each protection. It reads the whole log. Requires the right to read all keys.",
+			Takes: []string{"query prefix: count only the keys that begin with it"}, Status: "200", Gives: anyJSON,
+		},
 	}
 }
 
@@ -53,4 +65,41 @@ func (l *retentionService) putBinding(r *http.Request) (any, error) {
 		}
 		return v.Retention().Unbind(r.Context(), q.Scope, by)
 	})
+}
+
+func (l *retentionService) putApprovers(r *http.Request) (any, error) {
+	var q retentionwire.ApproversChange
+	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+		if q.Off != q.IsZero() {
+			return 0, invalid("expected either actions and actors, or off: true")
+		}
+		if err := l.s.canApprove(v, q.Approvers); err != nil {
+			return 0, err
+		}
+		return v.Retention().SetApprovers(r.Context(), q.Approvers, by)
+	})
+}
+
+func (l *retentionService) putApproval(r *http.Request) (any, error) {
+	var q retentionwire.Approval
+	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+		if q.Withdraw != q.Until.IsZero() {
+			return 0, invalid("expected either until, or withdraw: true")
+		}
+		return v.Retention().Approve(r.Context(), q.Action, q.Until, by)
+	})
+}
+
+func (l *retentionService) getCoverage(r *http.Request) (any, error) {
+	manager, done, err := l.longRead(r.Context(), r.PathValue("vault"), nil)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	coverage, err := manager.Coverage(r.Context(), r.URL.Query().Get("prefix"))
+	if err != nil {
+		return nil, err
+	}
+	text, _ := json.Marshal(coverage) // it has only strings and numbers
+	return json.RawMessage(text), bodyOf(r.Context()).showLines(r.URL.RequestURI(), text)
 }

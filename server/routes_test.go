@@ -90,7 +90,10 @@ var entries = map[string]entry{
 	"POST /checks/{vault}/snapshots/{number}": {right: manages, path: "/checks/VAULT/snapshots/99", gone: "not_found"},
 	"POST /backups/{vault}":                   {right: audits, path: "/backups/VAULT", body: `{}`, gone: "invalid_argument"},
 
-	"PUT /retention/{vault}/bindings": {right: manages, path: "/retention/VAULT/bindings", body: `{}`, gone: "invalid_argument"},
+	"PUT /retention/{vault}/bindings":  {right: manages, path: "/retention/VAULT/bindings", body: `{}`, gone: "invalid_argument"},
+	"PUT /retention/{vault}/approvers": {right: manages, path: "/retention/VAULT/approvers", body: `{}`, gone: "invalid_argument"},
+	"PUT /retention/{vault}/approvals": {right: manages, path: "/retention/VAULT/approvals", body: `{}`, gone: "invalid_argument"},
+	"GET /retention/{vault}/coverage":  {right: readAll, path: "/retention/VAULT/coverage"},
 
 	// This server asks no time-stamp authorities.
 	"GET /timestamps/{vault}":                {right: right{roles: proves.roles, part: true}, path: "/timestamps/VAULT"},

@@ -150,6 +150,12 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "kept"))
 	}
+	if name == "retention approve" {
+		scratchStore{t, filepath.Join(dir, "store")}.ok("", "retention", "approvers", "admin")
+		if mode == "" && !strings.HasPrefix(strings.Join(flags, ""), "--actor") {
+			sample += " --actor admin"
+		}
+	}
 	if name == "evidence" || strings.HasPrefix(name, "timestamp") {
 		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "stamped"))

@@ -38,7 +38,8 @@ var flagUses = []flagUse{
 	// The next three rows refuse --actor without --sign through --server, so a note would be wrong.
 	{"put, append, delete, apply, capture, import, ingest, load", "vault output actor sign", storeFlags, serverFlags},
 	{
-		"retention set, retention bind, retention unbind, retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
+		"retention set, retention bind, retention unbind, retention approvers, retention approve, " +
+			"retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
 		"vault output actor sign", storeFlags, serverFlags,
 	},
 	{"shred, dispose, timestamp set", "vault output actor sign", storeFlags + " tsa-credentials", serverFlags},
@@ -50,7 +51,7 @@ var flagUses = []flagUse{
 	{"anchor, anchor status, anchor list", "vault output", storeFlags, serverFlags},
 	{"timestamp now, timestamp renew", "vault output", storeFlags + " tsa-credentials", serverFlags},
 	{"timestamp, timestamp status, timestamp roots, evidence", "vault output", storeFlags, serverFlags},
-	{"retention, retention list, retention show, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
+	{"retention, retention list, retention show, retention coverage, hold, hold list, keyring, keyring status", "vault output", storeFlags, serverFlags},
 	{"keyring backup, keyring restore, keyring forget, keyring rotate", "vault output" + storeFlags, "", ""},
 	{"grant, grant revoke", "vault output sign", storeFlags + " actor", serverFlags},
 	{"log", "vault output actor", storeFlags, serverFlags},

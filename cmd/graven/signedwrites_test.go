@@ -105,6 +105,8 @@ var signedWrites = []struct{ command, args string }{
 	{"timestamp off", ""},
 	{"anchor set", "--log $OTHER --log-vault main --anchor-key $OTHER_KEY"},
 	{"anchor off", ""},
+	{"retention approvers", "officer --for release"},
+	{"retention approve", "override bind/table:later"},
 	{"sql", "$SQL"},
 	{"load", "t $FILE"},
 }
@@ -113,7 +115,7 @@ var signedWrites = []struct{ command, args string }{
 // vault's or the authority's key signs.
 const unsignedCommands = "get, list, history, diff, find, show, export, prove, reads, status, log, key, checkpoint, evidence, grant list, " +
 	"anchor, anchor status, anchor list, anchor now, timestamp, timestamp status, timestamp roots, timestamp now, timestamp renew, " +
-	"retention, retention list, retention show, hold, hold list, " +
+	"retention, retention list, retention show, retention coverage, hold, hold list, " +
 	"keyring, keyring status, keyring backup, keyring restore, keyring forget, keyring rotate, " +
 	"snapshot, snapshot list, snapshot make, snapshot drop, snapshot verify, key rotate, key handover, key encrypt, key decrypt, " +
 	"policy, policy show, policy set, authority, authority show, authority propose, authority apply, authority sign, " +

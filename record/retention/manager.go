@@ -78,10 +78,11 @@ type Overview struct {
 	// Clock names the source of time: [HostClock] or [StampClock].
 	Clock string `json:"clock"`
 	// Now is the time against which periods are compared. After an unconfirmed jump it stands still.
-	Now      time.Time `json:"now"`
-	Keyring  Keyring   `json:"keyring"`
-	Warnings []string  `json:"warnings,omitempty"`
-	Bindings []Binding `json:"bindings,omitempty"`
+	Now       time.Time `json:"now"`
+	Keyring   Keyring   `json:"keyring"`
+	Warnings  []string  `json:"warnings,omitempty"`
+	Bindings  []Binding `json:"bindings,omitempty"`
+	Approvers Approvers `json:"approvers,omitzero"`
 }
 
 // Keyring describes the data keys of a vault on one machine.

@@ -70,6 +70,8 @@ export function describeFact(op) {
     case 'class': return `Set class ${rest}`;
     case 'bind': return `${put ? 'Bind a class to' : 'Remove the binding of'} ${scopeText(rest)}`;
     case 'table': return `Follow the rows of table ${rest.slice(0, rest.lastIndexOf('/'))}`;
+    case 'approvers': return 'Set the approvers';
+    case 'approval': return `${put ? 'Approve' : 'Withdraw the approval of'} one ${first}`;
     case 'hold': return `${put ? 'Place' : 'Release'} hold ${first} on ${scopeText(more)}`;
     case 'release': return `Reason for releasing hold ${rest}`;
     case 'until': return `Extend retention of ${scopeText(rest)}`;

@@ -15,7 +15,7 @@ const (
 	Feature = "retention/1"
 	// LocksFeature adds locks, scopes of single versions, and the encrypted metadata of objects.
 	LocksFeature = "locks/1"
-	// ProtectionFeature adds bindings, and scopes of tables and dates.
+	// ProtectionFeature adds bindings, approvals, and scopes of tables and dates.
 	ProtectionFeature = "protection/1"
 )
 
@@ -38,6 +38,8 @@ func FeatureFor(ops []record.Op) string {
 		}
 		switch key := string(op.Key); {
 		case strings.HasPrefix(key, BindPrefix), strings.HasPrefix(key, TablePrefix), hasScope(key, retention.OfTable), hasScope(key, retention.OfDates):
+			return ProtectionFeature
+		case key == ApproversKey, strings.HasPrefix(key, ApprovalPrefix):
 			return ProtectionFeature
 		case hasScope(key, retention.OfVersion):
 			feature = LocksFeature

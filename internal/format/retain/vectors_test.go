@@ -18,10 +18,10 @@ import (
 )
 
 type vectorTx struct {
-	Day, After int
-	Class      string
-	Wide, New  bool
-	Ops        []struct {
+	Day, After   int
+	Class, Actor string
+	Wide, New    bool
+	Ops          []struct {
 		Fact, Key, SQL, Enc string
 		Value               *string
 		N                   uint64
@@ -85,12 +85,12 @@ func (m *memoryLog) add(kind string, at time.Time, members string) {
 }
 
 func (m *memoryLog) apply(v vectorTx) (err error) {
-	tx := &Tx{Class: cmp.Or(v.Class, "main"), DefaultClass: "main", Wide: v.Wide, New: v.New, Time: time.Date(2030, 1, 1+v.Day, 0, 0, 0, 0, time.UTC)}
+	tx := &Tx{Actor: v.Actor, Class: cmp.Or(v.Class, "main"), DefaultClass: "main", Wide: v.Wide, New: v.New, Time: time.Date(2030, 1, 1+v.Day, 0, 0, 0, 0, time.UTC)}
 	tx.Value = func(op int) ([]byte, error) { return m.values[tx.Ops[op].Value], nil }
 	for range v.After {
 		m.add(record.KindCommit, tx.Time, "")
 	}
-	members := ""
+	members := fmt.Sprintf(`,"actor":%q`, v.Actor)
 	for _, o := range v.Ops {
 		op := record.Op{Kind: record.OpDelete, Key: []byte(o.Fact)}
 		if o.Value != nil {
@@ -131,6 +131,8 @@ func TestVectors(t *testing.T) { checkVectors(t, "retention/rules.json") }
 func TestLockVectors(t *testing.T) { checkVectors(t, "s3/locks.json") }
 
 func TestCompanionVectors(t *testing.T) { checkVectors(t, "retention/companions.json") }
+
+func TestApprovalVectors(t *testing.T) { checkVectors(t, "retention/approvals.json") }
 
 func checkVectors(t *testing.T, name string) {
 	text, err := os.ReadFile("../../../testdata/format/" + name)

@@ -105,6 +105,9 @@ func (a *Admin) Overview(context.Context) (*retention.Overview, error) {
 			o.Holds++
 		}
 	}
+	if o.Approvers, err = a.Approvers(); err != nil {
+		return nil, err
+	}
 	o.Keyring, err = a.vault.Ledger().DataKeys.Describe()
 	return o, err
 }

@@ -39,7 +39,7 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 		return nil, err
 	}
 	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
-		return nil, fmt.Errorf("data subject %q: %w: no encrypted value was written for it", r.DataSubject, base.ErrNotFound)
+		return nil, p.unknownSubject(ctx, r.DataSubject)
 	}
 	if len(p.report.Blocked) > 0 && !r.Partial {
 		p.report.Waiting, p.report.Shredded, p.free = p.report.Shredded, []retention.KeyReport{}, nil

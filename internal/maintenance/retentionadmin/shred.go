@@ -41,6 +41,9 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 	const attempts = 5
 	for attempt := 1; ; attempt++ {
 		p, err := a.plan(ctx, r)
+		if err == nil {
+			err = a.shredApproved(p, r)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +62,7 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Waiting = append(p.report.Waiting, p.report.Shredded[done:]...)
 			p.report.Shredded = p.report.Shredded[:done]
 		}
-		p.report.Pending, p.report.Warnings = a.pending(ctx, p.report), append(p.readable(ctx), a.Warnings()...)
+		p.report.Pending, p.report.Warnings = a.pending(ctx, p.report), slices.Concat(p.report.Warnings, p.remaining(ctx, r.DataSubject), a.Warnings())
 		return p.report, err
 	}
 }

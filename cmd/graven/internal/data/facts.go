@@ -22,6 +22,7 @@ var factWords = []struct{ prefix, words string }{
 	{retain.ReleasePrefix, "the reason for releasing the legal hold "},
 	{retain.ShredPrefix, "shred data key "},
 	{retain.OverrideKey, "override governance mode"},
+	{retain.ApproversKey, "set the approvers"},
 	{retain.ErasureKey, "the reason for an erasure"},
 	{retain.PseudonymKey, "create the key for the pseudonyms of data subjects"},
 	{retain.ClockConfirmKey, "confirm the host's clock"},
@@ -48,6 +49,10 @@ func factText(op *record.Op) string {
 	}
 	if scope, ok := strings.CutPrefix(key, retain.BindPrefix); ok {
 		return choose("bind a class to ", "remove the binding of ") + scopeText(scope)
+	}
+	if rest, ok := strings.CutPrefix(key, retain.ApprovalPrefix); ok {
+		kind, _, _ := strings.Cut(rest, "/")
+		return choose("approve one ", "withdraw the approval of one ") + kind
 	}
 	if name, _, err := retain.ParseTableMarker(key); err == nil && strings.HasPrefix(key, retain.TablePrefix) {
 		return fmt.Sprintf("follow the rows of table %q", name)

@@ -19,7 +19,7 @@ import (
 func retentionCommand(a *cli.App) *cobra.Command {
 	list := func(cmd *cobra.Command, _ []string) error { return listClasses(cmd.Context(), a) }
 	return withSubcommands(&cobra.Command{
-		Use:   "retention [list | set | bind | unbind | show | extend | event | confirm-clock]",
+		Use:   "retention [list | set | bind | unbind | coverage | show | extend | event | approvers | approve | confirm-clock]",
 		Short: "Set how long values are kept, and whether they are encrypted",
 		Long: "Every write has a retention class, from a binding or from --class. A class says how long its values\n" +
 			"must be kept and whether they are encrypted. Nothing can be shredded or disposed of while a period or\n" +
@@ -35,7 +35,8 @@ func retentionCommand(a *cli.App) *cobra.Command {
 		Example: "  graven retention list\n  graven retention list -o json",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE:    list,
-	}, setCommand(a), bindCommand(a), unbindCommand(a), showCommand(a), extendCommand(a), eventCommand(a), confirmClockCommand(a))
+	}, setCommand(a), bindCommand(a), unbindCommand(a), coverageCommand(a), showCommand(a), extendCommand(a), eventCommand(a),
+		approversCommand(a), approveCommand(a), confirmClockCommand(a))
 }
 
 // classFlags are the rules that retention set was given.
@@ -209,6 +210,9 @@ func listClasses(ctx context.Context, a *cli.App) error {
 			}
 			for _, b := range o.Bindings {
 				field(w, "binding", "%v", b)
+			}
+			if !o.Approvers.IsZero() {
+				field(w, "approvals", "%v", o.Approvers)
 			}
 			field(w, "holds", "%d", o.Holds)
 			printClock(w, o.Now, o.Clock)

@@ -51,7 +51,7 @@ func changeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, f
 	}
 	seq, err := fn(context.WithoutCancel(ctx), v.Retention(), by)
 	if err != nil || seq == 0 {
-		return err
+		return askApprover(a, err)
 	}
 	return target.PrintReceipt(a, v, seq)
 }

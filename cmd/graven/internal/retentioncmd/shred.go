@@ -11,6 +11,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
 
@@ -29,7 +30,8 @@ func shredCommand(a *cli.App) *cobra.Command {
 			"If the vault has a time-stamp authority, a period ends only when a stamp shows it. So the command\n" +
 			"takes a stamp first, except with --dry-run.\n\n" +
 			"The report says what is gone, what is blocked and why, and where copies of the keys may remain. Run\n" +
-			"the command again for a subject to see what is still pending.\n\n" +
+			"the command again for a subject to see what is still pending. It also names the other vaults of the\n" +
+			"store that have the subject.\n\n" +
 			"Shredding does not erase keys, actors, times, sizes, media types, indexed columns, or values that\n" +
 			"were written without encryption.",
 		Example: "  graven shred --data-subject c-4711 --dry-run\n  graven shred --data-subject c-4711 --reason 'request 2031-114'\n" +
@@ -42,7 +44,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 			if r.Expired && r.Partial {
 				return cli.Usage("--partial applies only to --data-subject; --expired always shreds what is free")
 			}
-			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
+			return target.WithOtherVaults(cmd.Context(), a, r.DryRun, func(v target.Ledger, others *othervaults.Search) (err error) {
 				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
 				}
@@ -50,6 +52,9 @@ func shredCommand(a *cli.App) *cobra.Command {
 					stampFirst(cmd.Context(), a, v)
 				}
 				report, err := shred(cmd.Context(), v, r)
+				if err = askApprover(a, err); others != nil {
+					err = others.Annotate(cmd.Context(), v.Name(), r.DataSubject, report, err)
+				}
 				err = notFound(err, "Check the spelling, --class and --vault. Only values that were written with a data subject can be shredded by one.")
 				if report == nil {
 					return err

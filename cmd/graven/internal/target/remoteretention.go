@@ -52,6 +52,18 @@ func (r remoteRetention) Unbind(ctx context.Context, s retention.Scope, by reten
 	return answeredResult(r.remote.Unbind(ctx, s, by))
 }
 
+func (r remoteRetention) SetApprovers(ctx context.Context, a retention.Approvers, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.SetApprovers(ctx, a, by))
+}
+
+func (r remoteRetention) Approve(ctx context.Context, a retention.Action, until time.Time, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Approve(ctx, a, until, by))
+}
+
+func (r remoteRetention) Coverage(ctx context.Context, prefix string) (*retention.Coverage, error) {
+	return answeredResult(r.remote.Coverage(ctx, prefix))
+}
+
 func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
 	return answeredResult(r.remote.Show(ctx, key))
 }

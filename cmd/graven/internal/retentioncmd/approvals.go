@@ -1,0 +1,223 @@
+package retentioncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/retain"
+	"graven/record/retention"
+)
+
+func approversCommand(a *cli.App) *cobra.Command {
+	var kinds []string
+	var reason string
+	var off bool
+	cmd := &cobra.Command{
+		Use:   "approvers (ACTOR… [--for ACTION,…] | --off) [--reason TEXT]",
+		Short: "Require a second actor's approval to release, override or shred",
+		Long: "Name the actors of whom one must approve each release of a legal hold, each override and each shred.\n" +
+			"Another actor then makes the change. Shredding what has outlived its period needs no approval.\n" +
+			"Changing the approvers, dropping an action and --off must be approved too, so name more than one.\n\n" +
+			"Give the approvers their access first. Afterwards a server lets nobody else add a credential or a key\n" +
+			"under their names. With --store anyone can give any --actor, unless the policy requires that actor's\n" +
+			"signature; see \"graven policy set\".",
+		Example: "  graven retention approvers carol dave\n  graven retention approvers carol dave --for release,shred",
+		Args:    cli.Args(cobra.ArbitraryArgs),
+		RunE: func(cmd *cobra.Command, actors []string) error {
+			if off == (len(actors) > 0) || off && cmd.Flags().Changed("for") {
+				return cli.Usage("expected either the approvers or --off; graven retention list shows the present ones")
+			}
+			setting := retention.Approvers{Actors: actors}
+			for i := 0; i < len(kinds) && !off; i++ {
+				setting.Actions = append(setting.Actions, retention.ActionKind(kinds[i]))
+			}
+			if err := setting.Check(); err != nil {
+				return cli.Usage("%w", err)
+			}
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+				return setApprovers(ctx, a, m, setting.Sorted(), by)
+			})
+		},
+	}
+	cmd.Flags().StringSliceVar(&kinds, "for", []string{"release", "override", "shred"}, "the actions that require an approval")
+	cmd.Flags().BoolVar(&off, "off", false, "require no more approvals")
+	reasonFlag(cmd, &reason)
+	return cmd
+}
+
+func setApprovers(ctx context.Context, a *cli.App, m retention.Manager, setting retention.Approvers, by retention.Change) (uint64, error) {
+	o, err := m.Overview(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if reflect.DeepEqual(o.Approvers, setting) {
+		a.Talk("The vault already has this setting, so nothing was written: %v.", setting)
+		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
+	}
+	seq, err := m.(retention.Approvals).SetApprovers(ctx, setting, by)
+	if err != nil {
+		return 0, err
+	}
+	if a.Talk("From now on, %v.", setting); o.Approvers.IsZero() {
+		a.Talk("note: whoever can write the store's files can name any actor that need not sign; see graven policy set --key\n%s", protectionNote)
+	}
+	return seq, nil
+}
+
+func approveCommand(a *cli.App) *cobra.Command {
+	var expires, reason string
+	var dryRun, withdraw bool
+	cmd := &cobra.Command{
+		Use:   "approve (release | override | shred) TARGET [VALUE] [--expires PERIOD] [--reason TEXT] [--dry-run | --withdraw]",
+		Short: "Approve one release, override or shred by another actor",
+		Long: "Let another actor make one change that requires an approval. The message that refuses the change has\n" +
+			"this command with its arguments. It shows what you approve, and with --dry-run does only that.\n\n" +
+			"The approval covers the holds, rules or data keys that exist now, so the change uses it up.",
+		Example: "  graven retention approve release hold/case-17 --actor carol\n" +
+			"  graven retention approve shred data-subject/c-4711 --dry-run",
+		Args: cli.Args(cobra.RangeArgs(2, 3)),
+		RunE: func(cmd *cobra.Command, argv []string) error {
+			action := retention.Action{Kind: retention.ActionKind(argv[0]), Target: argv[1], To: strings.Join(argv[2:], "")}
+			period, err := retention.ParsePeriod(expires)
+			switch {
+			case err != nil || period.Unlimited || period.IsZero():
+				return cli.Usage("--expires %q: expected a period such as 2h or 7d", expires)
+			case withdraw && (dryRun || reason != "" || cmd.Flags().Changed("expires")):
+				return cli.Usage("--withdraw cannot be used with --dry-run, --reason or --expires")
+			case dryRun:
+				return read(cmd.Context(), a, func(m retention.Manager) error {
+					text, err := explainAction(cmd.Context(), m, &action)
+					if err != nil {
+						return err
+					}
+					return a.Print(map[string]any{"dry_run": true, "action": action, "allows": text}, func(w io.Writer) { fmt.Fprintln(w, "dry run: this would approve", text) })
+				})
+			}
+			var until time.Time
+			if !withdraw {
+				until = period.End(a.Now)
+			}
+			return change(cmd.Context(), a, reason, nil, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+				return approve(ctx, a, m, action, until, by)
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&expires, "expires", "1d", "how long the approval can be used, at most 30d")
+	f.BoolVar(&dryRun, "dry-run", false, "show what would be approved, and write nothing")
+	f.BoolVar(&withdraw, "withdraw", false, "cancel the approval")
+	reasonFlag(cmd, &reason)
+	return cmd
+}
+
+func approve(ctx context.Context, a *cli.App, m retention.Manager, action retention.Action, until time.Time, by retention.Change) (uint64, error) {
+	text, err := explainAction(ctx, m, &action)
+	if err != nil {
+		return 0, err
+	}
+	seq, err := m.(retention.Approvals).Approve(ctx, action, until, by)
+	switch {
+	case errors.Is(err, graven.ErrDenied), errors.Is(err, graven.ErrNotFound):
+		err = cli.WithHint(err, "Nothing was written. See the approvers with: graven retention list")
+	case err != nil:
+	case until.IsZero():
+		a.Talk("You have withdrawn the approval of %s", text)
+	default:
+		a.Talk("Until %s, you approve %s", formatTime(until), text)
+	}
+	return seq, err
+}
+
+// explainAction says what an action would do now. It replaces the name of a data subject with its pseudonym.
+func explainAction(ctx context.Context, m retention.Manager, action *retention.Action) (string, error) {
+	if subject, named := strings.CutPrefix(action.Target, retain.NamedSubject); named && action.Kind == retention.ActionShred && action.To == "" {
+		r, err := m.Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
+		if err != nil {
+			return "", notFound(err, "Check the spelling and --vault.")
+		}
+		var text strings.Builder
+		fmt.Fprintf(&text, "the shredding of data subject %q:\n", subject)
+		printKeys(&text, "can go", r.Shredded)
+		printKeys(&text, "once free", r.Blocked)
+		*action = retain.ShredAction(r.Pseudonym)
+		return strings.TrimSpace(text.String()), nil
+	}
+	if err := retain.CheckAction(*action); err != nil {
+		return "", cli.Usage("%w", err)
+	}
+	switch action.Kind {
+	case retention.ActionShred:
+		return "the shredding of the data subject with pseudonym " + strings.TrimPrefix(action.Target, "subject/"), nil
+	case retention.ActionRelease:
+		return explainRelease(ctx, m, retain.Prefix+action.Target)
+	}
+	o, err := m.Overview(ctx)
+	if err != nil {
+		return "", err
+	}
+	return explainOverride(o, *action)
+}
+
+func explainRelease(ctx context.Context, m retention.Manager, key string) (string, error) {
+	holds, err := m.Holds(ctx, 0)
+	holds = slices.DeleteFunc(holds, func(h retention.Hold) bool {
+		return key != retain.HoldPrefix+h.Matter && key != retain.HoldKey(h.Matter, h.Scope)
+	})
+	if err == nil && len(holds) == 0 {
+		return "", notFound(fmt.Errorf("the legal hold %q: %w", strings.TrimPrefix(key, retain.HoldPrefix), graven.ErrNotFound), "See the holds with: graven hold list")
+	}
+	lines := []string{"the release of " + cli.CountOf(len(holds), "legal hold") + ":"}
+	for _, h := range holds {
+		lines = append(lines, cli.OneLine(fmt.Sprintf("%q on %v, placed by %s: %s", h.Matter, h.Scope, cli.FormatActor(h.Actor), h.Reason)))
+	}
+	return strings.Join(lines, "\n  "), err
+}
+
+func explainOverride(o *retention.Overview, action retention.Action) (string, error) {
+	const change = "this change of %s:\n  now:  %v\n  then: %v"
+	next, _ := retain.ParseNote([]byte(action.To)) // it is zero for a removal
+	fact, rest, _ := strings.Cut(action.Target, "/")
+	kind, value, _ := strings.Cut(rest, ":")
+	scope := retention.Scope{Kind: retention.ScopeKind(kind), Value: value}
+	switch {
+	case fact == "approvers" && action.To != "" && next.Approvers.Check() == nil:
+		return fmt.Sprintf(change, "the approvers", o.Approvers, next.Approvers), nil
+	case fact == "class" && next.Class != nil:
+		return fmt.Sprintf(change, "class "+cli.OneLine(rest), describeClass(classNamed(o, rest)), describeClass(*next.Class)), nil
+	case scope.Check() != nil:
+	case fact == "event":
+		return fmt.Sprintf("the event that starts the periods of %v", scope), nil
+	case fact == "bind" && action.To == "":
+		return fmt.Sprintf("the removal of the binding of %v", scope), nil
+	case fact == "bind" && next.Binding != nil:
+		return fmt.Sprintf("a weaker binding: %s (%s)", cli.OneLine(next.Binding.String()), describeClass(classNamed(o, next.Binding.Class))), nil
+	case fact == "lock" && action.To == "":
+		return fmt.Sprintf("the removal of the lock on %v", scope), nil
+	case fact == "lock":
+		return fmt.Sprintf("a lock on %v that ends sooner, at %s", scope, formatTime(next.Until)), nil
+	}
+	return "", cli.Usage("the value does not fit the target %q; copy both from the message that refuses the change", action.Target)
+}
+
+// askApprover completes the command in a refusal for lack of an approval. It returns other errors as they are.
+func askApprover(a *cli.App, err error) error {
+	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), retain.ApproveCommand) {
+		return err
+	}
+	place, identity := "--server "+cli.Quote(a.Conf.Server), "token or certificate"
+	if a.Conf.Server == "" {
+		place, identity = "--store "+cli.Quote(a.Conf.Store), "--actor and --sign"
+	}
+	err = fmt.Errorf("%w %s --vault %s", err, place, cli.Quote(a.Conf.Vault))
+	return cli.WithHint(err, "Nothing was written. The approver runs that with their own "+identity+". Then repeat your command.")
+}

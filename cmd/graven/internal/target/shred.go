@@ -1,0 +1,25 @@
+package target
+
+import (
+	"context"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/lanes"
+	"graven/internal/service/othervaults"
+)
+
+// WithOtherVaults is [WithLedger] for a shred. others is nil with a server, which searches its vaults by itself.
+func WithOtherVaults(ctx context.Context, a *cli.App, readOnly bool, fn func(v Ledger, others *othervaults.Search) error) error {
+	if a.Conf.Server != "" {
+		return WithLedger(ctx, a, readOnly, func(v Ledger) error { return fn(v, nil) })
+	}
+	return WithVaultInStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
+		if lanes.IsLane(v) {
+			if err := limitToOwnLog(a, v, readOnly); err != nil {
+				return err
+			}
+		}
+		return fn(Stored{v, a}, &othervaults.Search{Vaults: s.Vaults, Open: s.Vault})
+	})
+}

@@ -1,0 +1,69 @@
+package retentionadmin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/clockwatch"
+	"graven/internal/engine/vault"
+	"graven/internal/format/retain"
+	"graven/record/retention"
+)
+
+// Approvers returns the setting that is in force.
+func (a *Admin) Approvers() (setting retention.Approvers, err error) {
+	if w := a.vault.View(); w.Policy().Retains() {
+		setting, _, err = retain.ReadApprovers(w.Facts())
+	}
+	return setting, err
+}
+
+// SetApprovers implements [retention.Approvals].
+func (a *Admin) SetApprovers(ctx context.Context, setting retention.Approvers, by retention.Change) (uint64, error) {
+	if err := setting.Check(); err != nil {
+		return 0, invalid(err)
+	}
+	f := a.newFacts(by)
+	f.note(retain.ApproversKey, retain.Note{Approvers: setting.Sorted(), Reason: by.Reason}, nil)
+	return a.commit(ctx, f)
+}
+
+// Approve implements [retention.Approvals].
+func (a *Admin) Approve(ctx context.Context, action retention.Action, until time.Time, by retention.Change) (uint64, error) {
+	if err := retain.CheckAction(action); err != nil {
+		return 0, invalid(err)
+	}
+	f := a.newFacts(by)
+	switch left := until.Sub(a.vault.Clock().Now); {
+	case until.IsZero():
+		f.Delete([]byte(retain.ApprovalKey(action)), vault.DeleteOptions{})
+	case left <= 0 || left > retention.MaxApproval+clockwatch.Tolerance:
+		return 0, invalid(fmt.Errorf("the expiry %s must be within the next %d days", until.Format(time.RFC3339), retention.MaxApproval/(24*time.Hour)))
+	default:
+		f.note(retain.ApprovalKey(action), retain.Note{Action: &action, Until: until, Reason: by.Reason}, nil)
+	}
+	seq, err := a.commit(ctx, f)
+	if errors.Is(err, base.ErrNotFound) {
+		err = fmt.Errorf("an approval of this action: %w", base.ErrNotFound)
+	}
+	return seq, err
+}
+
+// shredApproved refuses a whole plan in advance. The rule sees one transaction at a time, after rows may have been deleted.
+func (a *Admin) shredApproved(p *plan, r retention.ShredRequest) error {
+	if r.Expired || len(p.free) == 0 {
+		return nil
+	}
+	err := p.facts.ShredApproved(p.view.Facts(), r.DataSubject, p.free, r.Actor, a.vault.Clock().Now)
+	switch {
+	case !errors.As(err, new(*retain.Breach)):
+		return err
+	case r.DryRun:
+		p.report.Warnings = append(p.report.Warnings, err.Error())
+		return nil
+	}
+	return fmt.Errorf("%w: %w", base.ErrDenied, err)
+}

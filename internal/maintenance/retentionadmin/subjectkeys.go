@@ -1,0 +1,115 @@
+package retentionadmin
+
+// A binding with a subject segment also says whose the earlier keys under its prefix are, although no data key does.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// HasSubject reports whether a value of a data subject can still be read.
+func (a *Admin) HasSubject(ctx context.Context, subject string) (bool, error) {
+	if !a.vault.View().Policy().Retains() {
+		return false, nil
+	}
+	p, err := a.plan(ctx, retention.ShredRequest{DataSubject: subject})
+	switch {
+	case errors.Is(err, base.ErrNotFound):
+		return errors.Is(err, errReadable), nil
+	case err != nil || len(p.report.Shredded)+len(p.report.Blocked) > 0:
+		return err == nil, err
+	}
+	return len(p.remaining(ctx, subject)) > 0, nil
+}
+
+var errReadable = errors.New("but keys name it in their subject segment")
+
+// unknownSubject returns the error for a subject without a data key.
+func (p *plan) unknownSubject(ctx context.Context, subject string) error {
+	const most = 10
+	err := fmt.Errorf("data subject %q: %w: no encrypted value was written for it", subject, base.ErrNotFound)
+	warnings := p.remaining(ctx, subject)
+	if len(warnings) == 0 {
+		return err
+	}
+	if len(warnings) > most {
+		warnings = append(warnings[:most], "and more")
+	}
+	return fmt.Errorf("%w, %w: %s", err, errReadable, strings.Join(warnings, "; "))
+}
+
+// remaining is [plan.readable], with the keys that have the subject in a bound segment.
+func (p *plan) remaining(ctx context.Context, subject string) []string {
+	for _, b := range p.facts.Bindings() {
+		if b.SubjectSegment == 0 || subject == "" || strings.Contains(subject, "/") {
+			continue
+		}
+		folder := b.Scope.Value[:strings.LastIndexByte(b.Scope.Value, '/')+1]
+		if err := p.noteSegments(ctx, b, folder, p.spellings(subject)); err != nil {
+			return append(p.readable(ctx), fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
+		}
+	}
+	return p.readable(ctx)
+}
+
+// spellings returns the usual ways to write a subject that give its pseudonym.
+func (p *plan) spellings(subject string) []string {
+	all := []string{subject, strings.ToLower(subject), strings.ToUpper(subject), norm.NFC.String(subject), norm.NFD.String(subject)}
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(text string) bool {
+		pseudonym, _ := p.view.Ledger().DataKeys.Pseudonym(text) // one that is too long is no subject
+		return pseudonym != p.report.Pseudonym
+	})
+}
+
+// noteSegments finds the subject's keys in a folder. It visits each folder above the subject segment once, and skips the
+// keys of other subjects.
+func (p *plan) noteSegments(ctx context.Context, b retention.Binding, folder string, spellings []string) error {
+	if strings.Count(folder, "/")+1 >= b.SubjectSegment {
+		return p.noteKeys(ctx, b, folder, spellings)
+	}
+	q := ledger.Query{Prefix: []byte(max(folder, b.Scope.Value)), Deleted: true} // one begins with the other
+	for {
+		next := ""
+		for e, err := range p.view.List(q) {
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+			if name, _, found := strings.Cut(string(e.Key[len(folder):]), "/"); found {
+				next, q.From = folder+name+"/", []byte(folder+name+"0") // '0' follows '/'
+				break
+			}
+		}
+		if next == "" {
+			return nil
+		}
+		if err := p.noteSegments(ctx, b, next, spellings); err != nil {
+			return err
+		}
+	}
+}
+
+func (p *plan) noteKeys(ctx context.Context, b retention.Binding, folder string, spellings []string) error {
+	for _, subject := range spellings {
+		for e, err := range p.view.List(ledger.Query{From: []byte(folder + subject), To: []byte(folder + subject + "0"), Deleted: true}) {
+			if err = cmp.Or(err, ctx.Err()); err != nil {
+				return err
+			}
+			k, own := spacedKey{record.SpaceUser, string(e.Key)}, p.facts.KeyBinding(e.Key)
+			if own != nil && *own == b && b.SubjectIn(e.Key) == subject && p.written[k] == nil {
+				p.written[k] = map[uint64]bool{}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package retentiontest
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/record/retention"
+)
+
+// After a jump the vault trusts an earlier time than it gives its records. A check knows only the record's.
+func TestApprovalExpiresByTheRecordsTime(t *testing.T) {
+	t.Parallel()
+	f, ctx := New(t, graven.Options{}), t.Context()
+	r := f.Vault.Retention()
+	done := func(_ uint64, err error) { f.Must(err) }
+	done(r.PlaceHold(ctx, "m", retention.Scope{Kind: retention.OfPrefix}, By))
+	done(r.SetApprovers(ctx, retention.Approvers{Actions: []retention.ActionKind{retention.ActionRelease}, Actors: []string{"second"}}, By))
+	done(r.Approve(ctx, retention.Action{Kind: retention.ActionRelease, Target: "hold/m"}, f.Clock.Now().Add(time.Hour), retention.Change{Actor: "second"}))
+	f.Clock.SetWrong(2 * time.Hour)
+	if _, err := r.ReleaseHold(ctx, "m", nil, By); !errors.Is(err, graven.ErrDenied) {
+		t.Errorf("a release after the expiry: %v", err)
+	}
+}
+
+func TestCoverageIsBoundedAndNamesUnknownValues(t *testing.T) {
+	t.Parallel()
+	f, tx := New(t, graven.Options{}), &graven.Tx{}
+	for i := range retention.MaxGroups + 5 {
+		tx.Put(fmt.Appendf(nil, "%d/a", i), graven.Bytes(nil), graven.PutOptions{})
+	}
+	tx.In(0x70)
+	tx.Put([]byte("k"), graven.Bytes(nil), graven.PutOptions{})
+	_, err := f.Vault.Commit(t.Context(), tx)
+	f.Must(err)
+	c, err := f.Vault.Retention().Coverage(t.Context(), "")
+	f.Must(err)
+	first, last := c.Groups[0], c.Groups[len(c.Groups)-1]
+	if len(c.Groups) != retention.MaxGroups+2 || first.Kind != "other prefixes" || first.Clear != 5 || last.Kind != "unknown" || last.Name != "space 70" {
+		t.Errorf("%d groups, from %+v to %+v", len(c.Groups), first, last)
+	}
+}

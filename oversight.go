@@ -1,0 +1,38 @@
+package graven
+
+import (
+	"context"
+	"time"
+
+	"graven/record/retention"
+)
+
+var (
+	_ retention.Approvals = (*Retention)(nil)
+	_ retention.Surveyor  = (*Retention)(nil)
+)
+
+// Approvers returns which actions require a second actor's approval, and who can give it.
+func (r *Retention) Approvers() (retention.Approvers, error) {
+	return publicResult(r.engine().Approvers())
+}
+
+// SetApprovers implements [retention.Approvals]. An actor is only a name unless the policy requires its signature.
+func (r *Retention) SetApprovers(ctx context.Context, a retention.Approvers, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().SetApprovers(ctx, a, by))
+}
+
+// Approve implements [retention.Approvals].
+func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.Time, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().Approve(ctx, a, until, by))
+}
+
+// Coverage implements [retention.Surveyor]. Writes continue while it runs.
+func (r *Retention) Coverage(ctx context.Context, prefix string) (*retention.Coverage, error) {
+	return publicResult(r.engine().Coverage(ctx, prefix))
+}
+
+// HasSubject reports whether a value of a data subject can still be read in this vault.
+func (r *Retention) HasSubject(ctx context.Context, subject string) (bool, error) {
+	return publicResult(r.engine().HasSubject(ctx, subject))
+}

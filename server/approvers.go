@@ -1,0 +1,93 @@
+package server
+
+// The rule for approvals compares the names of actors, and the server decides who acts under which name. While approvals
+// are on, no caller may get a second name if one of the two is an approver's. That holds for the server's own token too.
+
+import (
+	"fmt"
+	"slices"
+
+	"graven"
+	"graven/proof"
+	"graven/record"
+	"graven/record/retention"
+	"graven/server/internal/access"
+)
+
+func refusedForApprovals(format string, args ...any) error {
+	return &changeError{error: fmt.Errorf("%w: while approvals are on, %s", graven.ErrDenied, fmt.Sprintf(format, args...))}
+}
+
+// mayEquip decides whether the actor by may give a credential or a key to an actor, with which it writes or only reads.
+func mayEquip(approvers retention.Approvers, by, actor string, writes bool) error {
+	switch {
+	case by == actor:
+	case approvers.Has(actor):
+		return refusedForApprovals("only the approver %q can add a credential or a key under that name", actor)
+	case approvers.Has(by) && writes:
+		return refusedForApprovals("the approver %q cannot let another actor write; ask an admin who is no approver", by)
+	}
+	return nil
+}
+
+// mayGrant covers tokens, certificates, OIDC identities and S3 keys.
+func mayGrant(v *graven.Vault, by string, g Grant) error {
+	approvers, err := v.Retention().Approvers()
+	if err != nil {
+		return err
+	}
+	return mayEquip(approvers, by, g.Actor, access.Allows(g.Roles, write))
+}
+
+// keepsApprovers refuses the server's signature for a document that could give the caller a second name.
+func (s *Server) keepsApprovers(who caller, v *graven.Vault, p *proof.Proposal) error {
+	approvers, err := v.Retention().Approvers()
+	if err != nil || approvers.IsZero() {
+		return err
+	}
+	if p.Kind != record.KindPolicy {
+		return refusedForApprovals("a change of the authority requires enough signatures without the server's")
+	}
+	by := Grant{Actor: admin}
+	if !who.root {
+		if by, err = s.grantTo(v, who.credential); err != nil {
+			return err
+		}
+	}
+	now, next, err := policiesOf(v, p)
+	if err != nil {
+		return err
+	}
+	for _, listed := range now.Actors {
+		if _, stays := next.Keys(listed.Actor); !stays && approvers.Has(listed.Actor) {
+			return refusedForApprovals("the approver %q must stay in the policy", listed.Actor)
+		}
+	}
+	for _, listed := range next.Actors {
+		had, _ := now.Keys(listed.Actor)
+		if slices.ContainsFunc(listed.Keys, func(key string) bool { return !slices.Contains(had, key) }) {
+			if err := mayEquip(approvers, by.Actor, listed.Actor, true); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// canApprove refuses an approver who has no way to act, because nobody could give them one afterwards.
+func (s *Server) canApprove(v *graven.Vault, approvers retention.Approvers) error {
+	grants, err := Grants(v)
+	if err != nil {
+		return err
+	}
+	policy, _ := v.Policy()
+	for _, actor := range approvers.Actors {
+		manages := func(g Grant) bool {
+			return g.Actor == actor && g.Prefix == "" && g.live(s.now()) && access.Allows(g.Roles, manage)
+		}
+		if keys, _ := policy.Keys(actor); actor != admin && len(keys) == 0 && !slices.ContainsFunc(grants, manages) {
+			return invalid("the approver %q has neither the admin role nor a key in the policy; run graven grant first", actor)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package server
+
+import (
+	"context"
+	"errors"
+
+	"graven"
+	"graven/internal/service/othervaults"
+	"graven/reads"
+	"graven/record/retention"
+	"graven/server/internal/routes"
+)
+
+// searchOthers is [othervaults.Search.Annotate] for the vaults that the caller administers. A tenant's store has only its own.
+func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject string, report *retention.Report, shredErr error) error {
+	header := bodyOf(ctx).request.Header
+	event := reads.Event{How: "Shred", Query: "search for a data subject", Purpose: header.Get(routes.PurposeHeader), Case: header.Get(routes.CaseHeader)}
+	open := func(ctx context.Context, name string) (*graven.Vault, error) {
+		d, err := s.desk(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		other, err := d.May(manage, nil)
+		if err != nil || !audited(other) || !d.Encrypts() {
+			return other, err
+		}
+		if _, required := other.Reads(); required && event.Purpose == "" {
+			return nil, errors.New("it requires a purpose for each read; use --read-for")
+		}
+		_, err = s.record(ctx, d, event, &reads.Items{})
+		return other, err
+	}
+	// The position that the request demands, and that of its answer, are those of v.
+	defer s.position(ctx, v.View().Size())
+	err := othervaults.Search{Vaults: s.store.Vaults, Open: open}.Annotate(context.WithValue(ctx, demandKey{}, demand{}), v.Name(), subject, report, shredErr)
+	if s.opts.Cluster != nil && subject != "" && report != nil {
+		report.Warnings = append(report.Warnings, "vaults without a replica on this node, if there are any, were not searched for the subject")
+	}
+	return err
+}
