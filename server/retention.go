@@ -111,8 +111,8 @@ func (l *retentionService) changeVault(ctx context.Context, m changeRequest, app
 }
 
 // change is changeVault for the typed API.
-func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(*graven.Retention, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	seq, err := l.changeVault(ctx, m, func(v *graven.Vault, by retention.Change) (uint64, error) { return apply(v.Retention(), by) })
+func (l *retentionService) change(ctx context.Context, m changeRequest, apply func(retention.Manager, retention.Change) (uint64, error)) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	seq, err := l.changeVault(ctx, m, func(v *graven.Vault, by retention.Change) (uint64, error) { return apply(l.s.classesOf(v), by) })
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bo
 }
 
 func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		class, err := retentionwire.FromClass(r.Msg.Class)
 		if err != nil {
 			return 0, invalid("class.keep: %v", err)
@@ -154,7 +154,7 @@ func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledg
 }
 
 func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		if r.Msg.Until.CheckValid() != nil {
 			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
 		}
@@ -163,19 +163,19 @@ func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Reque
 }
 
 func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		return manager.Event(ctx, retentionwire.FromScope(r.Msg.Scope), by)
 	})
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		return manager.PlaceHold(ctx, r.Msg.Matter, retentionwire.FromScope(r.Msg.Scope), by)
 	})
 }
 
 func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		var only *retention.Scope
 		if r.Msg.Scope != nil {
 			only = new(retentionwire.FromScope(r.Msg.Scope))
@@ -185,7 +185,7 @@ func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[l
 }
 
 func (l *retentionService) ConfirmClock(ctx context.Context, r *connect.Request[ledgerpb.ConfirmClockRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager *graven.Retention, by retention.Change) (uint64, error) {
+	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		return manager.ConfirmClock(ctx, by)
 	})
 }

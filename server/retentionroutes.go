@@ -54,12 +54,22 @@ func (l *retentionService) plainChange(r *http.Request, body any, asked *retenti
 	return object{"seq": seq}, err
 }
 
+// classesOf is [Options.Retention] with its default.
+func (s *Server) classesOf(v *graven.Vault) retention.Manager {
+	if s.opts.Retention == nil {
+		return v.Retention()
+	}
+	return s.opts.Retention(v)
+}
+
 func (l *retentionService) putBinding(r *http.Request) (any, error) {
 	var q retentionwire.BindingChange
 	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
 		switch {
-		case !q.Remove:
+		case !q.Remove && by.Sign != nil: // a client cannot sign the rows of an altered table
 			return v.Retention().Bind(r.Context(), q.Binding, by)
+		case !q.Remove:
+			return l.s.classesOf(v).(retention.Binder).Bind(r.Context(), q.Binding, by)
 		case q.Binding != retention.Binding{Scope: q.Scope}:
 			return 0, invalid("remove: expected a scope, without a class or a subject")
 		}

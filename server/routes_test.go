@@ -62,6 +62,7 @@ var entries = map[string]entry{
 	"DELETE /values/{vault}":            {right: writes, path: "/values/VAULT?key=p%2Fnone", gone: "not_found"},
 	"GET /records/{vault}/{seq}":        {right: readAll, path: "/records/VAULT/2"},
 	"GET /records/{vault}/{seq}/{op}":   {right: readAll, path: "/records/VAULT/2/0"},
+	"GET /records/{vault}/{seq}/reason": {right: reads, path: "/records/VAULT/2/reason", gone: "not_found"},
 	"GET /records/{vault}/{seq}/policy": {right: audits, path: "/records/VAULT/0/policy"},
 	"POST /keys/{vault}":                {right: nobodys, path: "/keys/VAULT"},
 	"GET /sync/{vault}/position":        {right: nobodys, path: "/sync/VAULT/position", gone: "already_exists"},
