@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
+	"unicode"
 
 	"graven/audit/pack"
 	"graven/audit/pack/verify"
@@ -25,10 +27,13 @@ type PackageRequest struct {
 	Unsigned bool
 	// Verified is called after each file that has been verified, with the totals so far. It may be nil.
 	Verified func(files int, bytes int64)
+	// DataSubject selects the values of one person. It is sent in a header. Only the server can tell its pseudonym, so that
+	// step is not verified.
+	DataSubject string
 }
 
 func (r *PackageRequest) query() string {
-	q := url.Values{"table": r.Tables}
+	q := url.Values{"table": r.Tables, "format": {"2"}}
 	set := func(given bool, name, value string) {
 		if given {
 			q.Set(name, value)
@@ -36,6 +41,9 @@ func (r *PackageRequest) query() string {
 	}
 	set(len(r.Prefix) > 0, "prefix", string(r.Prefix))
 	set(r.Hold != "", "hold", r.Hold)
+	set(r.Pseudonym != "", "pseudonym", r.Pseudonym)
+	set(!r.Dates.From.IsZero(), "from", r.Dates.From.UTC().Format(pack.TimeLayout))
+	set(!r.Dates.Before.IsZero(), "before", r.Dates.Before.UTC().Format(pack.TimeLayout))
 	set(r.WithLog, "log", "true")
 	set(r.Unsigned, "unsigned", "true")
 	set(r.At > 0, "seq", strconv.FormatUint(r.At, 10))
@@ -48,11 +56,17 @@ func (r *PackageRequest) query() string {
 // export.Folder of package [graven/audit/pack/export]. The package must be valid, have the selection and the position that
 // were asked for, and belong to the history that the client knows. After an error the caller must discard the files.
 func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func(io.Reader) (fs.FS, error)) (*verify.Result, error) {
+	var headers []string
+	if s := r.DataSubject; strings.Trim(s, " ") != s || strings.ContainsFunc(s, unicode.IsControl) { // a header would name another person
+		return nil, errors.New("the data subject has a control character or a blank at either end, so it cannot be sent; export from the store")
+	} else if s != "" {
+		headers = []string{"Graven-Data-Subject", s}
+	}
 	if err := c.Update(ctx); err != nil { // it also follows a change of the log's key
 		return nil, err
 	}
 	verifier := c.memory.verifier.Load().AtLeast(c.memory.newest().Size)
-	files, err := c.downloadPackage(ctx, "/packages/"+url.PathEscape(c.vault)+"?"+r.query(), unpack)
+	files, err := c.downloadPackage(ctx, "/packages/"+url.PathEscape(c.vault)+"?"+r.query(), headers, unpack)
 	if err != nil {
 		return nil, err
 	}
@@ -67,6 +81,12 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	if at == 0 {
 		at = report.Checkpoint.Size - 1
 	}
+	if r.DataSubject != "" {
+		r.Pseudonym = report.Selection.Pseudonym
+	}
+	if r.DataSubject != "" && r.Pseudonym == "" || !r.Dates.IsZero() && report.Version == 1 {
+		return nil, lie(errors.New("the package ignores the data subject or the dates; a server of release 0.2.0 cannot select by them"))
+	}
 	got, _ := report.Selection.MarshalJSON() // it never fails
 	if want, _ := r.Selection.MarshalJSON(); !bytes.Equal(got, want) || report.Position != at {
 		return nil, lie(fmt.Errorf("the package has the selection %s at record %d, but %s at record %d was asked for", got, report.Position, want, at))
@@ -77,10 +97,10 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	return result, nil
 }
 
-func (c *Client) downloadPackage(ctx context.Context, path string, unpack func(io.Reader) (fs.FS, error)) (fs.FS, error) {
-	a, err := c.line.ask(ctx, http.MethodGet, path, nil, 0)
+func (c *Client) downloadPackage(ctx context.Context, path string, headers []string, unpack func(io.Reader) (fs.FS, error)) (fs.FS, error) {
+	a, err := c.line.ask(ctx, http.MethodGet, path, nil, 0, headers...)
 	for tries := (attempts{patience: c.line.patience}); err != nil && tries.again(ctx, err); {
-		a, err = c.line.ask(ctx, http.MethodGet, path, nil, 0)
+		a, err = c.line.ask(ctx, http.MethodGet, path, nil, 0, headers...)
 	}
 	if err != nil {
 		return nil, err

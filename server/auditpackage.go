@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strconv"
 	"sync"
+	"time"
 
 	"graven"
 	"graven/audit/pack"
@@ -51,7 +52,19 @@ func (e *exports) enter(who caller, what string) (leave func(), err error) {
 }
 
 func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err error) {
-	s = pack.Selection{Prefix: []byte(q.Get("prefix")), Tables: q[routes.PackageTables], Hold: q.Get("hold")}
+	s = pack.Selection{Prefix: []byte(q.Get("prefix")), Tables: q[routes.PackageTables], Hold: q.Get("hold"), Pseudonym: q.Get("pseudonym")}
+	o.PreferVersion1 = q.Get("format") != "2" // clients of 0.2.0 send none
+	if q.Has("data-subject") {
+		return s, o, invalid("send the data subject in the header %s, because queries are logged", routes.SubjectHeader)
+	}
+	for name, bound := range map[string]*time.Time{"from": &s.Dates.From, "before": &s.Dates.Before} {
+		if !q.Has(name) {
+			continue
+		}
+		if *bound, err = time.Parse(time.RFC3339, q.Get(name)); err != nil {
+			return s, o, invalid("query parameter %s is %.40q; expected an RFC 3339 time", name, q.Get(name))
+		}
+	}
 	if err := flagsOf(q, map[string]*bool{"log": &s.WithLog, "unsigned": &o.Unsigned}); err != nil {
 		return s, o, err
 	}
@@ -98,6 +111,16 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if err != nil {
 		return err
 	}
+	asked := *r.URL
+	if subject := r.Header.Values(routes.SubjectHeader); subject != nil {
+		if selection.Pseudonym != "" || selection.Hold != "" {
+			return invalid("header %s cannot be used with the query parameters pseudonym and hold", routes.SubjectHeader)
+		}
+		if selection.Pseudonym, err = export.PseudonymOf(v, subject[0]); err != nil {
+			return err
+		}
+		asked.RawQuery += "&pseudonym=" + selection.Pseudonym
+	}
 	selected, err := selectFrom(r, conditional.State{}, 0)
 	if err != nil {
 		return err
@@ -116,7 +139,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if options.View, err = s.cosigned(ctx, v); err != nil && !errors.Is(err, graven.ErrReadOnly) { // a mirror cannot cosign
 		return err
 	}
-	event := reads.Event{How: "AuditPackage", Range: true, Query: r.URL.RequestURI()}
+	event := reads.Event{How: "AuditPackage", Range: true, Query: asked.RequestURI()}
 	if len(selection.Tables) == 0 && len(selection.Prefix) > 0 && !selection.WithLog {
 		event.Key = selection.Prefix
 	}
@@ -126,6 +149,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	h := w.Header()
 	h.Set("Content-Type", "application/x-tar")
 	h.Set("X-Content-Type-Options", "nosniff")
+	h.Add("Vary", routes.SubjectHeader)
 	unbuffered(h)
 	buffered := bufio.NewWriterSize(out, piece)
 	archive := export.NewTar(buffered, "")

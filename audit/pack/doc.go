@@ -11,6 +11,9 @@
 // selected key, and each version names the one before it. So the trail is complete exactly if these links lead to
 // every entry and to no other.
 //
+// Version 2 of the format adds the companions of the entries, their locks and S3 deletes, the classes that bindings give,
+// selections by dates and by data subject, and a list of what is left out. A package that needs none of that has version 1.
+//
 // # Invariants
 //
 //   - All proofs are under one checkpoint.

@@ -21,16 +21,17 @@ const TimeLayout = "2006-01-02T15:04:05.000000000Z"
 
 // Counts says how much a package holds.
 type Counts struct {
-	Entries uint64 `json:"entries"` // of the audit trail
-	Keys    uint64 `json:"keys"`    // with their whole history, deleted ones included; rows of tables do not count
-	Values  uint64 `json:"values"`  // entries that have a file
-	Erased  uint64 `json:"erased"`  // entries whose value was shredded or disposed of
-	Stamped uint64 `json:"stamped"` // values that have an evidence record
-	Tables  uint64 `json:"tables"`  // tables that have a CSV file
-	Rows    uint64 `json:"rows"`    // in these files
-	Roots   uint64 `json:"roots"`   // certificates of time-stamping authorities
-	Lists   uint64 `json:"lists"`   // list proofs
-	Parts   uint64 `json:"parts"`   // of the trail
+	Entries uint64 `json:"entries"`           // of the audit trail
+	Keys    uint64 `json:"keys"`              // with their whole history, deleted ones included; rows of tables do not count
+	Values  uint64 `json:"values"`            // entries that have a file
+	Erased  uint64 `json:"erased"`            // entries whose value was shredded or disposed of
+	Stamped uint64 `json:"stamped"`           // values that have an evidence record
+	Tables  uint64 `json:"tables"`            // tables that have a CSV file
+	Rows    uint64 `json:"rows"`              // in these files
+	Roots   uint64 `json:"roots"`             // certificates of time-stamping authorities
+	Lists   uint64 `json:"lists"`             // list proofs
+	Parts   uint64 `json:"parts"`             // of the trail
+	Omitted uint64 `json:"omitted,omitempty"` // ops that are listed as left out; since version 2
 }
 
 type count struct {
@@ -38,8 +39,9 @@ type count struct {
 	value *uint64
 }
 
-func (c *Counts) fields() []count {
-	return []count{
+func (r *Report) fields() []count {
+	c := &r.Counts
+	fields := []count{
 		{"entries", &c.Entries},
 		{"keys", &c.Keys},
 		{"values", &c.Values},
@@ -51,6 +53,10 @@ func (c *Counts) fields() []count {
 		{"lists", &c.Lists},
 		{"parts", &c.Parts},
 	}
+	if r.Version > 1 {
+		fields = append(fields, count{"omitted", &c.Omitted})
+	}
+	return fields
 }
 
 // Report is the integrity report of a package.
@@ -62,19 +68,20 @@ type Report struct {
 	Position   uint64    // the newest record that counts
 	Commit     uint64    // the first commit at or after Position
 	Time       time.Time // of that commit, by the log's clock
-	// Complete is true if the proofs show that nothing is missing. It is false for a hold on a class or on a data
-	// subject without [Selection.WithLog].
+	// Complete is true if the proofs show that nothing is missing. It is false for a hold on a class or a data
+	// subject, and for [Selection.Pseudonym], without [Selection.WithLog].
 	Complete bool
 	Counts
-	Notes []string  // what is proven, in sentences
-	Sums  record.ID // of SHA256SUMS without its last line, which is that of the report
+	Notes   []string  // what is proven, in sentences
+	Sums    record.ID // of SHA256SUMS without its last line, which is that of the report
+	Version int       // of the format: 1 or 2. 0 means 1.
 }
 
 // Summary returns the text of the report without its last line, which depends on all files.
 func (r *Report) Summary() []byte {
 	c := r.Checkpoint
-	text := fmt.Appendf([]byte(record.AuditReportHeader), "origin %s\nsize %d\nroot %v\nkey %s\ncreated %s\nselection %s\nposition %d\ncommit %d\ntime %s\ncomplete %t\n",
-		c.Origin, c.Size, c.Root, r.Key, r.Created.UTC().Format(TimeLayout), r.Selection.json(), r.Position, r.Commit, r.Time.UTC().Format(TimeLayout), r.Complete)
+	text := fmt.Appendf(nil, "graven/audit-package/v%d\norigin %s\nsize %d\nroot %v\nkey %s\ncreated %s\nselection %s\nposition %d\ncommit %d\ntime %s\ncomplete %t\n",
+		max(r.Version, 1), c.Origin, c.Size, c.Root, r.Key, r.Created.UTC().Format(TimeLayout), r.Selection.json(), r.Position, r.Commit, r.Time.UTC().Format(TimeLayout), r.Complete)
 	for _, f := range r.fields() {
 		text = fmt.Appendf(text, "%s %d\n", f.name, *f.value)
 	}
@@ -91,13 +98,14 @@ func (r *Report) Text() []byte { return fmt.Appendf(r.Summary(), "sums %v\n", r.
 // [proof.ErrUnknownVersion].
 func ParseReport(text []byte) (*Report, error) {
 	first, rest, _ := strings.Cut(string(text), "\n")
-	if version, ok := strings.CutPrefix(first, "graven/audit-package/v"); ok && version != "1" && isNumber(version) {
+	version, ok := strings.CutPrefix(first, "graven/audit-package/v")
+	if ok && version != "1" && version != "2" && isNumber(version) {
 		return nil, fmt.Errorf("%w: the package has version %s of its format; use a newer program", proof.ErrUnknownVersion, version)
 	}
 	if !record.IsAuditReport(text) {
 		return nil, fmt.Errorf("%w report: expected the line %q, and then lines of a name and a value", proof.ErrFormat, strings.TrimSpace(record.AuditReportHeader))
 	}
-	r, fields := &Report{}, map[string]string{}
+	r, fields := &Report{Version: int(version[0] - '0')}, map[string]string{}
 	for line := range strings.Lines(rest) {
 		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 		if fields[name] = value; name == "note" {

@@ -27,6 +27,10 @@ type Selection struct {
 	// WithLog adds every record of the log, without the values. It discloses the keys, actors and hashes of the whole
 	// vault. Only then is a hold on a class or on a data subject proven complete.
 	WithLog bool
+	// Dates narrows the selection to what was written then. Its bounds must be in the years 1 to 9999.
+	Dates retention.Dates
+	// Pseudonym narrows the selection to the values of one data subject; see export.PseudonymOf. It excludes Hold.
+	Pseudonym string
 }
 
 const (
@@ -47,8 +51,18 @@ func (s Selection) Check() error {
 	if len(s.json()) > maxSelection {
 		return fmt.Errorf("the selection has more than %d bytes; name fewer tables", maxSelection)
 	}
-	if s.Hold != "" {
+	if err := s.Dates.Check(); err != nil {
+		return err
+	}
+	switch from := s.Dates.From.UTC().Year(); {
+	case from < 1 || max(from, s.Dates.Before.UTC().Year()) > 9999:
+		return errors.New("the dates must be in the years 1 to 9999")
+	case s.Hold != "" && s.Pseudonym != "":
+		return errors.New("a package is for a matter or for a data subject, not for both")
+	case s.Hold != "":
 		return retention.CheckMatter(s.Hold)
+	case s.Pseudonym != "":
+		return retention.Scope{Kind: retention.OfPseudonym, Value: s.Pseudonym}.Check()
 	}
 	return nil
 }
@@ -62,6 +76,17 @@ func (s Selection) sortedTables() []string {
 
 // String describes the selection for people.
 func (s Selection) String() string {
+	what := s.place()
+	if s.Pseudonym != "" {
+		what = "the values of the data subject with the pseudonym " + s.Pseudonym + " in " + what
+	}
+	if !s.Dates.IsZero() {
+		what += ", as far as written " + s.Dates.String()
+	}
+	return what
+}
+
+func (s Selection) place() string {
 	var places []string
 	if len(s.Prefix) > 0 {
 		places = append(places, "the keys that begin with "+strconv.Quote(string(s.Prefix)))
@@ -103,6 +128,15 @@ func (s Selection) json() []byte {
 	if s.Hold != "" {
 		members = append(members, record.AppendString([]byte(`"hold":`), s.Hold))
 	}
+	if s.Pseudonym != "" {
+		members = append(members, record.AppendString([]byte(`"pseudonym":`), s.Pseudonym))
+	}
+	if !s.Dates.From.IsZero() {
+		members = append(members, record.AppendString([]byte(`"from":`), s.Dates.From.UTC().Format(TimeLayout)))
+	}
+	if !s.Dates.Before.IsZero() {
+		members = append(members, record.AppendString([]byte(`"before":`), s.Dates.Before.UTC().Format(TimeLayout)))
+	}
 	if s.WithLog {
 		members = append(members, []byte(`"log":true`))
 	}
@@ -115,11 +149,13 @@ func parseSelection(text string) (Selection, error) {
 		Prefix64     []byte
 		Tables       []string
 		Log          bool
+		Pseudonym    string
+		retention.Dates
 	}
 	if err := json.Unmarshal([]byte(text), &in); err != nil {
 		return Selection{}, err
 	}
-	s := Selection{Prefix: append(in.Prefix64, in.Prefix...), Tables: in.Tables, Hold: in.Hold, WithLog: in.Log}
+	s := Selection{Prefix: append(in.Prefix64, in.Prefix...), Tables: in.Tables, Hold: in.Hold, WithLog: in.Log, Dates: in.Dates, Pseudonym: in.Pseudonym}
 	if string(s.json()) != text {
 		return s, errors.New("it is not in canonical form")
 	}

@@ -2,7 +2,7 @@
 //
 // [Write] reads one view of a vault and gives each file to a [Sink], which is a [Folder] or a [Tar] stream. It writes
 // nothing to the vault. [Unpack] turns the stream into a folder. Memory does not depend on the number of records,
-// except for one bit each, a state of the past that has to be rebuilt, and the keys under a hold on a class or a subject.
+// except for one bit each, a state of the past that has to be rebuilt, and the versions that a class, a subject or dates select.
 //
 //	folder, err := export.CreateFolder("handover")
 //	if err != nil {
@@ -54,6 +54,9 @@ type Options struct {
 	Now time.Time
 	// Progress is called after each file, with the totals so far. It may be nil.
 	Progress func(files int, bytes int64)
+	// PreferVersion1 is for a recipient that knows only version 1 of the format. The package then lacks companions and S3
+	// deletes, and says so. It has version 2 all the same if version 1 cannot select its values.
+	PreferVersion1 bool
 }
 
 // writer writes one package.
@@ -67,6 +70,7 @@ type writer struct {
 	stamps  *timestamps.Reader
 	basis   layout.Basis
 	plan    *layout.Plan
+	wanted  *seqSet // the records that may have entries
 	sign    func(text []byte) ([]byte, error)
 	report  pack.Report
 	sums    *file
@@ -120,8 +124,10 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 	if w.basis, err = w.makePlan(); err != nil {
 		return nil, err
 	}
-	w.sign, err = w.signer()
-	return w, err
+	if w.sign, err = w.signer(); err != nil {
+		return nil, err
+	}
+	return w, w.survey()
 }
 
 func (w *writer) signer() (func([]byte) ([]byte, error), error) {
@@ -165,13 +171,15 @@ func (w *writer) writeSelection() (wanted *seqSet, err error) {
 	if err := w.put(w.sums, layout.BasisFile, w.basis.Encode()); err != nil {
 		return nil, err
 	}
+	if w.plan.Version > 1 {
+		if err := w.put(w.sums, layout.NamedFile, w.plan.Named.Encode()); err != nil {
+			return nil, err
+		}
+	}
 	if err := w.writeRoots(); err != nil {
 		return nil, err
 	}
-	if wanted, err = w.candidates(); err != nil {
-		return nil, err
-	}
-	return wanted, w.writeLists(wanted)
+	return w.wanted, w.writeLists()
 }
 
 // writeContents writes all other files.

@@ -12,6 +12,7 @@ import (
 	"slices"
 
 	"graven/audit/pack"
+	"graven/audit/pack/internal/layout"
 )
 
 // Folder is a [Sink] that writes to a directory. The files wait in a hidden folder until [Folder.Commit], so the
@@ -106,6 +107,15 @@ func (w *folderFile) Close() error {
 // FS returns the files that were written so far, for a verification before [Folder.Commit].
 func (f *Folder) FS() fs.FS { return os.DirFS(f.staging) }
 
+// DropProofs keeps only the values, their evidence, the trail and the list of what is left out. The folder is then no
+// package, and no longer names the other keys and rows of the selected transactions.
+func (f *Folder) DropProofs() (err error) {
+	for _, name := range []string{"proofs", "pages", layout.Checkpoint, layout.Page, layout.Readme, layout.Sums, pack.ReportFile} {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(f.staging, name)))
+	}
+	return err
+}
+
 // Commit makes the files durable and moves them into place.
 func (f *Folder) Commit() error {
 	if err := syncTree(f.staging); err != nil {
@@ -137,7 +147,9 @@ func (f *Folder) moveUp() error {
 			names = append(names, e.Name())
 		}
 	}
-	names = append(names, pack.ReportFile)
+	if len(names) < len(entries) {
+		names = append(names, pack.ReportFile)
+	}
 	for i, name := range names {
 		to := filepath.Join(f.dir, name)
 		if _, err = os.Lstat(to); err == nil {

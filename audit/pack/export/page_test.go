@@ -82,18 +82,22 @@ func TestPageReadsTheVectors(t *testing.T) {
 	p := newPageCheck(t)
 	p.off = false
 	for name, verdict := range map[string]error{"whole": nil, "hold": nil, "wide": nil, "future": proof.ErrUnknownVersion} {
-		m, dir := memory{}, os.DirFS(filepath.Join(vectors, name))
-		err := fs.WalkDir(dir, ".", func(name string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() {
-				return err
-			}
-			content, err := fs.ReadFile(dir, name)
-			m.set(name, string(content))
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		p.add(m, string(vkey), verify.Options{}, verdict)
+		p.add(readVector(t, filepath.Join(vectors, name)), string(vkey), verify.Options{}, verdict)
 	}
+}
+
+func readVector(t *testing.T, folder string) memory {
+	m, dir := memory{}, os.DirFS(folder)
+	err := fs.WalkDir(dir, ".", func(name string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		content, err := fs.ReadFile(dir, name)
+		m.set(name, string(content))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return m
 }

@@ -46,7 +46,7 @@ type keyPage struct {
 	entries []graven.Entry
 }
 
-// makePlan reads the holds, and then the definitions of the tables that they and the selection name.
+// makePlan reads the holds, then the bindings, and the definitions of the tables that they and the selection name.
 func (w *writer) makePlan() (basis layout.Basis, err error) {
 	s := w.report.Selection
 	if s.Hold != "" {
@@ -54,7 +54,7 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			return nil, err
 		}
 	}
-	if w.plan, err = layout.NewPlan(s, basis); err != nil {
+	if w.plan, err = layout.NewPlan(2, s, basis); err != nil {
 		return nil, err
 	}
 	if s.Hold != "" && len(w.plan.Scopes) == 0 {
@@ -67,12 +67,12 @@ func (w *writer) makePlan() (basis layout.Basis, err error) {
 			}
 		}
 	}
-	for _, r := range w.plan.Definitions {
+	for _, r := range append(layout.RuleRanges(), w.plan.Definitions...) {
 		if basis, err = w.appendVersions(basis, r); err != nil {
 			return nil, err
 		}
 	}
-	w.plan, err = layout.NewPlan(s, basis)
+	w.plan, err = layout.NewPlan(2, s, basis)
 	return basis, err
 }
 
@@ -172,7 +172,7 @@ func (w *writer) candidates() (*seqSet, error) {
 	}
 	facts := w.then.In(record.SpaceSystem)
 	for _, scope := range w.plan.Filters {
-		for listing, err := range facts.List(graven.Query{Prefix: []byte(retain.SubjectPrefix + scope.Value + "/")}) {
+		for listing, err := range facts.List(graven.Query{Prefix: []byte(retain.SubjectPrefix + scope.Value + "/"), Deleted: true}) {
 			if err != nil {
 				return nil, err
 			}
@@ -207,8 +207,31 @@ func (s *seqSet) addHistory(view *graven.View, key []byte) error {
 	return nil
 }
 
-// writeLists writes the list proofs, and adds the records that wrote their keys to wanted.
-func (w *writer) writeLists(wanted *seqSet) error {
+// addRanges adds the records that wrote the keys of the ranges.
+func (w *writer) addRanges() error {
+	view, err := w.view.At(w.report.Commit)
+	if err != nil || w.wanted.all {
+		return err
+	}
+	for _, r := range w.plan.Ranges {
+		for page, err := range w.pages(view, r) {
+			if err != nil {
+				return err
+			}
+			for _, e := range page.entries {
+				if e.N == 1 {
+					w.wanted.add(e.Seq)
+				} else if err := w.wanted.addHistory(view.In(r.Space), e.Key); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// writeLists writes the list proofs.
+func (w *writer) writeLists() error {
 	view, err := w.view.At(w.report.Commit)
 	if err == nil {
 		view, err = view.WithState()
@@ -221,7 +244,7 @@ func (w *writer) writeLists(wanted *seqSet) error {
 			if err != nil {
 				return err
 			}
-			if err := w.writeList(view.In(r.Space), page, wanted); err != nil {
+			if err := w.writeList(view.In(r.Space), page); err != nil {
 				return err
 			}
 		}
@@ -229,14 +252,7 @@ func (w *writer) writeLists(wanted *seqSet) error {
 	return nil
 }
 
-func (w *writer) writeList(view *graven.View, page keyPage, wanted *seqSet) error {
-	for _, e := range page.entries {
-		if e.N == 1 {
-			wanted.add(e.Seq)
-		} else if err := wanted.addHistory(view, e.Key); err != nil {
-			return err
-		}
-	}
+func (w *writer) writeList(view *graven.View, page keyPage) error {
 	file, err := view.ProveList(graven.Query{From: page.From, To: page.To})
 	if err != nil {
 		return err

@@ -76,14 +76,16 @@ type markers struct {
 	log  *logReader
 	seq  uint64
 	used []marker
+	last marker
 }
 
 func (m *markers) DefaultClass() string { return m.log.defaultClass }
 
 // Marker finds the newest version of a marker before the record. It is close by, so the next entries share it.
 func (m *markers) Marker(id encryption.KeyID) (retain.DataKey, error) {
-	if last := len(m.used) - 1; last >= 0 && m.used[last].ID == id {
-		return m.used[last].DataKey, nil
+	if m.last.seq != 0 && m.last.ID == id {
+		m.used = append(m.used, m.last)
+		return m.last.DataKey, nil
 	}
 	view, err := m.log.view.At(m.seq)
 	if err != nil {
@@ -94,7 +96,8 @@ func (m *markers) Marker(id encryption.KeyID) (retain.DataKey, error) {
 			return retain.DataKey{}, err
 		}
 		b, err := retain.ParseMarker(string(e.Key))
-		m.used = append(m.used, marker{b, e.Seq})
+		m.last = marker{b, e.Seq}
+		m.used = append(m.used, m.last)
 		return b, err
 	}
 	return retain.DataKey{}, fmt.Errorf("%w: record %d uses the data key %v, which has no marker", graven.ErrDamaged, m.seq, id)

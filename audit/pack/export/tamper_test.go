@@ -241,7 +241,7 @@ func replan(t *testing.T, edit func(layout.Basis) layout.Basis) func(*writer) {
 	return func(w *writer) {
 		var err error
 		w.basis = edit(w.basis)
-		if w.plan, err = layout.NewPlan(w.report.Selection, w.basis); err != nil {
+		if w.plan, err = layout.NewPlan(w.plan.Version, w.report.Selection, w.basis); err != nil {
 			t.Fatal(err)
 		}
 	}

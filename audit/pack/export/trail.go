@@ -24,8 +24,8 @@ const (
 // trail walks the log once, and writes the parts.
 type trail struct {
 	*writer
-	wanted     *seqSet
 	csv, jsonl *file
+	omitted    *file // nil in version 1
 	erasures   erasures
 	entries    []uint64 // of each part that is written
 	part       *part
@@ -47,14 +47,19 @@ func (p *part) full() bool { return p.entries >= partEntries || p.size+p.support
 
 // writeTrail writes the trail with its proofs, values and pages, and returns the number of entries in each part.
 func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
-	t := &trail{writer: w, wanted: wanted, erasures: erasures{log: w.log}, part: &part{number: 1, support: newSupport(w.log)}}
+	t := &trail{writer: w, erasures: erasures{log: w.log}, part: &part{number: 1, support: newSupport(w.log)}}
 	if t.csv, err = w.create(layout.TrailCSV); err != nil {
 		return nil, err
 	}
 	if t.jsonl, err = w.create(layout.TrailJSONL); err != nil {
 		return nil, err
 	}
-	if _, err := t.csv.WriteString(layout.CSVHeader); err != nil {
+	if w.plan.Version > 1 {
+		if t.omitted, err = w.create(layout.Omitted); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := t.csv.Write(layout.Header(w.plan.Version)); err != nil {
 		return nil, err
 	}
 	for seq := range wanted.upTo(w.report.Commit) {
@@ -68,7 +73,42 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 	if err := t.csv.close(w.sums); err != nil {
 		return nil, err
 	}
-	return t.entries, t.jsonl.close(w.sums)
+	if err := t.jsonl.close(w.sums); err != nil || t.omitted == nil {
+		return t.entries, err
+	}
+	return t.entries, t.omitted.close(w.sums)
+}
+
+// choice is what the plan says of an op, and the markers that it needed for that.
+type choice struct {
+	layout.Selected
+	markers []marker
+}
+
+// choose selects among all ops of a record, because its last ones have the remarks for the first.
+func (t *trail) choose(r *layout.Record) (choices []choice, remarks layout.Remarks, err error) {
+	choices = make([]choice, len(r.Ops))
+	facts := &markers{log: t.log, seq: r.Seq}
+	for i := 0; i < len(r.Ops) && r.Seq <= t.report.Position; i++ {
+		c, op := &choices[i], &r.Ops[i].Op
+		if c.Selected, err = t.plan.Select(r, op, facts); err != nil {
+			return nil, remarks, err
+		}
+		if c.markers, facts.used = facts.used, nil; !c.Explains(op) {
+			continue
+		}
+		var text []byte
+		value, err := t.view.ValueOf(op)
+		if err == nil {
+			text, err = value.Bytes()
+		}
+		if err == nil {
+			t.plan.Explain(&remarks, op, &c.Selected, text)
+		} else if !errors.Is(err, graven.ErrErased) {
+			return nil, remarks, fmt.Errorf("record %d, op %d: %w", r.Seq, i, err)
+		}
+	}
+	return choices, remarks, nil
 }
 
 // addRecord adds the entries of a record, and the record itself if the proofs need it.
@@ -80,33 +120,27 @@ func (t *trail) addRecord(seq uint64) error {
 	if err != nil {
 		return err
 	}
-	facts := &markers{log: t.log, seq: seq}
+	choices, remarks, err := t.choose(r.Record)
+	if err != nil {
+		return err
+	}
 	var shown []uint64 // the ops that the part must disclose
 	for i := range r.Ops {
-		op := &r.Ops[i]
-		var s layout.Selected
-		if r.Wide() != nil {
-			facts.used = nil // of a wide transaction, only the disclosed ops need their markers
-		}
-		if seq <= t.report.Position {
-			if s, err = t.plan.Select(r.Tx(), &op.Op, facts); err != nil {
-				return err
-			}
-		}
+		op, s := &r.Ops[i], choices[i].Selected
 		// After the position, the versions up to the commit lead from the lists back to the trail.
 		if s.Kind == "" && !t.plan.WholeLog && !t.plan.Tracks(&op.Op) {
 			continue
 		}
 		shown = append(shown, op.Number)
 		if s.Kind != "" {
-			if err := t.addEntry(r.Record, op, s); err != nil {
+			if err := t.addEntry(r.Record, op, s, remarks); err != nil {
 				return fmt.Errorf("record %d, key %q: %w", seq, op.Key, err)
 			}
 		}
 		if r.Wide() == nil {
 			continue
 		}
-		if err := t.addMarkers(facts); err != nil {
+		if err := t.addMarkers(choices[i]); err != nil { // only the disclosed ops need their markers
 			return err
 		}
 		if t.part.size += len(op.Line); t.part.full() {
@@ -120,17 +154,19 @@ func (t *trail) addRecord(seq uint64) error {
 		return nil
 	}
 	if r.Wide() == nil {
-		if err := t.addMarkers(facts); err != nil {
+		if err := t.addMarkers(choices...); err != nil {
 			return err
 		}
 	}
 	return t.show(r, shown)
 }
 
-func (t *trail) addMarkers(facts *markers) error {
-	for _, m := range facts.used {
-		if err := t.part.support.addFact(m.seq, m.Marker()); err != nil {
-			return err
+func (t *trail) addMarkers(choices ...choice) error {
+	for _, c := range choices {
+		for _, m := range c.markers {
+			if err := t.part.support.addFact(m.seq, m.Marker()); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -172,23 +208,18 @@ func (t *trail) endPart() (err error) {
 	return t.put(t.sums, layout.PageFile(p.number), p.page.Bytes(p.number))
 }
 
-func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected) (err error) {
+func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, remarks layout.Remarks) (err error) {
 	if err := t.ctx.Err(); err != nil {
 		return err
 	}
 	e := layout.NewEntry(t.part.number, r, op, s)
-	if s.First {
-		// Its deletes are selected too, and no marker leads to them.
-		if err := t.wanted.addHistory(t.then.In(op.Space), op.Key); err != nil {
-			return err
-		}
-	}
+	e.Remarks = remarks
 	if s.Tracked && !t.plan.Retired(op.Space, op.Key) {
 		if e.Latest, err = t.isLatest(&op.Op); err != nil {
 			return err
 		}
 	}
-	if op.HasValue() {
+	if op.HasValue() && s.Omitted == "" {
 		value, err := t.view.ValueOf(&op.Op)
 		if erased, is := errors.AsType[*retention.ErasedError](err); is {
 			e.Erased, err = t.erasures.prove(t.part.support, r.Use(op, t.log.defaultClass), erased)
@@ -199,8 +230,12 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected) (er
 			return err
 		}
 	}
-	csv, jsonl := e.Lines()
+	csv, jsonl := e.Lines(t.plan.Version)
 	e.Count(&t.report.Counts)
+	if s.Omitted != "" {
+		_, err = t.omitted.Write(jsonl)
+		return err
+	}
 	t.part.entries++
 	t.part.page.Add(jsonl)
 	if _, err := t.csv.Write(csv); err != nil {
@@ -220,7 +255,8 @@ func (t *trail) isLatest(op *record.Op) (bool, error) {
 // writeValue writes the files of an entry.
 func (t *trail) writeValue(e *layout.Entry, value *graven.Value) error {
 	ext := "json"
-	if e.Kind == layout.KindKey || e.Kind == layout.KindKeyless {
+	switch e.Kind {
+	case layout.KindKey, layout.KindKeyless, layout.KindCustody, layout.KindReason, layout.KindObjectDelete:
 		ext = layout.Extension(string(e.Op.Key), e.Op.Type, beginsLikeText(value))
 	}
 	e.File = e.Place.File(e.Label(), ext)

@@ -38,7 +38,7 @@ func writeVectors(t *testing.T) {
 		f.Must(os.CopyFS(filepath.Join(vectors, name), fstest.MapFS(m)))
 	}
 	f.Must(os.Mkdir(filepath.Join(vectors, "future"), 0o777))
-	f.Must(os.WriteFile(filepath.Join(vectors, "future", pack.ReportFile), []byte("graven/audit-package/v2\n"), 0o666))
+	f.Must(os.WriteFile(filepath.Join(vectors, "future", pack.ReportFile), []byte("graven/audit-package/v3\n"), 0o666))
 	f.Must(os.WriteFile(filepath.Join(vectors, "log.vkey"), []byte(f.Vault.VKeys()[0]), 0o666))
 }
 
@@ -68,7 +68,7 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	if _, err := verify.Package(ctx, os.DirFS(filepath.Join(vectors, "future")), v, verify.Options{}); !errors.Is(err, proof.ErrUnknownVersion) {
-		t.Errorf("version 2 gives %v", err)
+		t.Errorf("version 3 gives %v", err)
 	}
 }
 
@@ -91,14 +91,17 @@ func FuzzParsers(f *testing.F) {
 			f.Add(file)
 		}
 	}
+	f.Add(layout.Named{{1}: true}.Encode())
 	f.Fuzz(func(t *testing.T, file []byte) {
 		again := file
 		if report, err := pack.ParseReport(file); err == nil {
 			again = report.Text()
 		} else if part, err := layout.OpenPart(file, head); err == nil {
 			again = part.Encode()
+		} else if named, err := layout.ParseNamed(file); err == nil {
+			again = named.Encode()
 		} else if basis, err := layout.ParseBasis(file); err == nil {
-			_, _ = layout.NewPlan(pack.Selection{Hold: "case"}, basis)
+			_, _ = layout.NewPlan(2, pack.Selection{Hold: "case"}, basis)
 			again = basis.Encode()
 		}
 		if string(again) != string(file) {

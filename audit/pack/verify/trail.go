@@ -14,9 +14,14 @@ import (
 type trail struct {
 	*checker
 	csv, jsonl *lineFile
+	omitted    *lineFile              // nil in version 1
 	current    map[*layout.Table]bool // the tables that have a CSV file
 	// The next op that may come is op of record seq. op is 0 after the last op of a record.
 	seq, op uint64
+
+	// Of the record of the last entry. Its first entry claims the remarks, which its companions must then prove.
+	remarked        uint64
+	claimed, proven layout.Remarks
 
 	// Of the part that is being read.
 	name    string
@@ -37,7 +42,15 @@ func (c *checker) readTrail() (err error) {
 		return err
 	}
 	defer t.jsonl.file.Close()
-	if err := t.csv.expect([]byte(layout.CSVHeader)); err != nil {
+	files := []*lineFile{t.csv, t.jsonl}
+	if c.plan.Version > 1 {
+		if t.omitted, err = c.files.lineFile(layout.Omitted); err != nil {
+			return err
+		}
+		defer t.omitted.file.Close()
+		files = append(files, t.omitted)
+	}
+	if err := t.csv.expect(layout.Header(c.plan.Version)); err != nil {
 		return err
 	}
 	for c.counts.Parts < c.report.Parts {
@@ -45,11 +58,10 @@ func (c *checker) readTrail() (err error) {
 			return err
 		}
 	}
-	if err := c.files.finish(t.csv); err != nil {
-		return err
-	}
-	if err := c.files.finish(t.jsonl); err != nil {
-		return err
+	for _, f := range files {
+		if err := c.files.finish(f); err != nil {
+			return err
+		}
 	}
 	switch v := &c.versions; {
 	case c.plan.WholeLog && t.seq != c.report.Commit+1:
@@ -58,6 +70,13 @@ func (c *checker) readTrail() (err error) {
 		return wrong(layout.TrailJSONL, "the trail is incomplete or was changed: its %d versions are not the %d that the lists and the later versions name", v.added, v.removed)
 	case len(c.basis) > 0:
 		return wrong(layout.BasisFile, "it has a version that is not in the trail")
+	}
+	return t.checkRemarks()
+}
+
+func (t *trail) checkRemarks() error {
+	if t.claimed != t.proven {
+		return wrong(layout.TrailJSONL, "record %d has the author, lane and reason %.200q, but the proofs give %.200q", t.remarked, t.claimed, t.proven)
 	}
 	return nil
 }
@@ -114,9 +133,19 @@ func (t *trail) advance(r *layout.Record) error {
 func (t *trail) readOp(r *layout.Record, op *layout.Op) error {
 	counts, latest := r.Seq <= t.report.Position, false
 	if counts {
-		s, err := t.plan.Select(r.Tx(), &op.Op, t.support)
+		s, err := t.plan.Select(r, &op.Op, t.support)
 		if err != nil {
 			return wrong(t.name, "%v", err)
+		}
+		if s.First && t.report.Selection.Pseudonym != "" && !t.plan.Named[layout.DigestOf(op.StoredKey())] {
+			return wrong(layout.NamedFile, "it lacks the key of op %d of record %d", op.Number, r.Seq)
+		}
+		if s.Kind == layout.KindHold || s.Kind == layout.KindTable || t.plan.IsRule(&op.Op) {
+			key := basisKey(r.Seq, op.Line)
+			if !t.basis[key] {
+				return wrong(layout.BasisFile, "it lacks op %d of record %d", op.Number, r.Seq)
+			}
+			delete(t.basis, key)
 		}
 		if s.Kind != "" {
 			e := layout.NewEntry(t.counts.Parts, r, op, s)
@@ -145,20 +174,31 @@ type claims struct {
 	Stamped    string
 	ValueKey   string `json:"value_key"`
 	Erased     uint64
+	layout.Remarks
 }
 
 func (t *trail) readEntry(r *layout.Record, op *layout.Op, e *layout.Entry) error {
-	line, err := t.jsonl.next()
+	file := t.jsonl
+	if e.Omitted != "" {
+		file = t.omitted
+	}
+	line, err := file.next()
 	if err != nil {
 		return err
 	}
 	var claimed claims
 	if json.Unmarshal(line, &claimed) != nil || claimed.Record != e.Record || claimed.Op != e.Place.Op {
-		return wrong(layout.TrailJSONL, "line %d is %.200q, but the proofs give op %d of record %d", t.jsonl.number, line, e.Place.Op, e.Record)
+		return wrong(file.name, "line %d is %.200q, but the proofs give op %d of record %d", file.number, line, e.Place.Op, e.Record)
 	}
-	e.Latest = e.Tracked && claimed.Latest
+	if e.Omitted == "" && t.remarked != r.Seq {
+		if err := t.checkRemarks(); err != nil {
+			return err
+		}
+		t.remarked, t.claimed, t.proven = r.Seq, claimed.Remarks, layout.Remarks{}
+	}
+	e.Latest, e.Remarks = e.Tracked && claimed.Latest, t.claimed
 	switch {
-	case !op.HasValue():
+	case !op.HasValue(), e.Omitted != "":
 	case claimed.Erased == 0:
 		if err := t.readValue(e, &claimed); err != nil {
 			return err
@@ -168,18 +208,13 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, e *layout.Entry) erro
 	default:
 		return wrong(layout.TrailJSONL, "line %d says that record %d erased the value, which %s does not prove", t.jsonl.number, claimed.Erased, t.name)
 	}
-	csv, jsonl := e.Lines()
+	csv, jsonl := e.Lines(t.plan.Version)
 	if !bytes.Equal(line, jsonl) {
-		return t.jsonl.differs(line, jsonl)
+		return file.differs(line, jsonl)
 	}
-	if e.Kind == layout.KindHold || e.Kind == layout.KindTable {
-		key := basisKey(r.Seq, op.Line)
-		if !t.basis[key] {
-			return wrong(layout.BasisFile, "it lacks op %d of record %d", op.Number, r.Seq)
-		}
-		delete(t.basis, key)
+	if e.Count(&t.counts); e.Omitted != "" {
+		return nil
 	}
-	e.Count(&t.counts)
 	t.page.Add(jsonl)
 	return t.csv.expect(csv)
 }

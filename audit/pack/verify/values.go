@@ -29,12 +29,15 @@ func (t *trail) readValue(e *layout.Entry, claimed *claims) error {
 	}
 	var row bytes.Buffer
 	copyTo, inCSV := io.Discard, e.Kind == layout.KindRow && e.Latest && t.current[e.Table]
-	if inCSV {
+	if inCSV || e.Explains(e.Op) {
 		copyTo = &limitedWriter{&row, min(e.Op.Size, maxRow)}
 	}
 	stored, err := t.readFiles(e, claimed.ValueKey, copyTo)
 	if err != nil {
 		return err
+	}
+	if e.Explains(e.Op) {
+		t.plan.Explain(&t.proven, e.Op, &e.Selected, row.Bytes())
 	}
 	if inCSV {
 		line, err := e.Table.Line(row.Bytes())

@@ -8,7 +8,7 @@
 // A valid package proves only its own selection and position, so compare them with what you asked for.
 //
 // The files are read in the order of SHA256SUMS, one part at a time. Memory does not grow with the trail, except for
-// the keys under a hold on a class or on a data subject.
+// the versions that a class, a data subject or dates select.
 package verify
 
 import (
@@ -91,7 +91,7 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 	}
 	c := &checker{ctx: ctx, options: o, verifier: v, files: &files{ctx: ctx, dir: dir, folders: map[string]int{}, progress: o.Progress}}
 	defer c.files.close()
-	for _, step := range []func() error{c.readReport, c.readCheckpoint, c.readBasis, c.readRoots, c.readLists, c.readTrail, c.readTables, c.readRest} {
+	for _, step := range []func() error{c.readReport, c.readCheckpoint, c.readBasis, c.readNamed, c.readRoots, c.readLists, c.readTrail, c.readTables, c.readRest} {
 		if err := step(); err != nil {
 			return nil, err
 		}
@@ -176,7 +176,7 @@ func (c *checker) readBasis() error {
 	}
 	basis, err := layout.ParseBasis(file)
 	if err == nil {
-		c.plan, err = layout.NewPlan(c.report.Selection, basis)
+		c.plan, err = layout.NewPlan(c.report.Version, c.report.Selection, basis)
 	}
 	if err != nil {
 		return wrong(layout.BasisFile, "%v", err)
@@ -187,6 +187,20 @@ func (c *checker) readBasis() error {
 	}
 	if c.report.Complete != c.plan.Complete() {
 		return wrong(pack.ReportFile, "it says complete %t, which the selection does not give", c.report.Complete)
+	}
+	return nil
+}
+
+func (c *checker) readNamed() error {
+	if c.plan.Version == 1 {
+		return nil
+	}
+	file, err := c.files.read(layout.NamedFile, proof.MaxFile)
+	if err != nil {
+		return err
+	}
+	if c.plan.Named, err = layout.ParseNamed(file); err != nil {
+		return wrong(layout.NamedFile, "%v", err)
 	}
 	return nil
 }

@@ -5,25 +5,28 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/internal/format/retain"
 	"graven/record"
 )
 
-// Version is a version of a hold or of a table's definition.
+// Version is a version of a hold, a table's definition, a binding or a table's marker.
 type Version struct {
 	Seq   uint64
 	Op    record.Op
 	Line  []byte // the op line
-	Value []byte // of a definition that is put
+	Value []byte // of a definition or a binding that is put
 }
 
 // Basis is the entries of the kinds hold and table, by ascending record. They decide what else is selected, so a
-// verifier needs them before the trail. The trail then proves them.
+// verifier needs them before the trail. The trail then proves them. Version 2 adds the ops in [RuleRanges].
 type Basis []Version
 
 const basisHeader = "graven-basis 1\n"
 
 // HasValue reports whether the basis has the version's value.
-func (v *Version) HasValue() bool { return v.Op.Space == record.SpaceSQL && v.Op.HasValue() }
+func (v *Version) HasValue() bool {
+	return v.Op.HasValue() && (v.Op.Space == record.SpaceSQL || isFact(&v.Op, retain.BindPrefix))
+}
 
 // Encode returns the file.
 func (b Basis) Encode() []byte {

@@ -24,6 +24,12 @@ const (
 	Sums        = "SHA256SUMS"
 )
 
+// The files that version 2 adds.
+const (
+	NamedFile = "proofs/keys.txt"
+	Omitted   = "omitted.jsonl"
+)
+
 // ListFile returns the name of a list proof. They count from 1.
 func ListFile(number uint64) string { return fmt.Sprintf("proofs/lists/%06d.proof", number) }
 
@@ -115,8 +121,8 @@ func Extension(key, mediaType string, text bool) string {
 }
 
 var nameInPackage = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|index\.html|README\.txt|SHA256SUMS|report\.txt` +
-		`|proofs/(?:basis\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
+	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|omitted\.jsonl|index\.html|README\.txt|SHA256SUMS|report\.txt` +
+		`|proofs/(?:basis\.txt|keys\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
 		`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.bin|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
 		`|files/\d{6,16}/\d[\w.-]{2,110}\.(?:` + strings.Join(safeExtensions, "|") + `))$`)
 })

@@ -3,7 +3,7 @@ package layout
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,7 +13,6 @@ import (
 	"graven/audit/pack"
 	"graven/internal/format/retain"
 	"graven/record"
-	"graven/record/encryption"
 	"graven/record/retention"
 	"graven/sql/proven"
 )
@@ -79,24 +78,43 @@ type Plan struct {
 	Scopes, Filters []retention.Scope
 	// WholeLog means that the parts have every record and every op up to the commit.
 	WholeLog bool
+	// Version is that of the format. In version 2, fill Named before the walk.
+	Version int
+	Named   Named
 
 	selection pack.Selection
-	all       bool              // no hold narrows the selection
-	defined   map[string]*Table // the newest definition under each key
-	rows      map[string]*Table // by the prefix of row keys, for every number that a table has had
-	retired   map[string]bool   // the prefixes that are no table's at the position
-	filtered  map[[16]byte]bool // the keys of which a filter has selected a value so far
+	all       bool                                  // no hold and no subject narrows the selection, except by dates
+	dated     bool                                  // the selection or a hold has dates
+	defined   map[string]*Table                     // the newest definition under each key
+	rows      map[string]*Table                     // by the prefix of row keys, for every number that a table has had
+	retired   map[string]bool                       // the prefixes that are no table's at the position
+	heldAs    map[string][]string                   // by the same prefixes, the names under which tables are held
+	holds     map[retention.Scope][]retention.Dates // what is selected, and for which dates
+	classes   retain.Classes
+	walk
 }
 
-// NewPlan returns the plan of a selection.
-func NewPlan(s pack.Selection, basis Basis) (*Plan, error) {
-	p := &Plan{selection: s, all: s.Hold == "", defined: map[string]*Table{}, rows: map[string]*Table{}, retired: map[string]bool{}, filtered: map[[16]byte]bool{}}
-	keys, err := p.readHolds(basis)
-	if err != nil {
+// ErrVersion1 means that version 1 of the format cannot express a selection.
+var ErrVersion1 = errors.New("dates, a data subject and holds on tables require version 2 of the format")
+
+var wholeVault = retention.Scope{Kind: retention.OfPrefix}
+
+// NewPlan returns the plan of a selection in a version of the format.
+func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
+	p := &Plan{
+		Version: version, Named: Named{}, selection: s, dated: !s.Dates.IsZero(), holds: map[retention.Scope][]retention.Dates{},
+		defined: map[string]*Table{}, rows: map[string]*Table{}, retired: map[string]bool{}, heldAs: map[string][]string{},
+		walk: walk{filtered: map[Digest]bool{}, versions: map[Digest]bool{}, authors: map[Digest]Remarks{}, omitted: map[string]uint64{}},
+	}
+	if err := p.readHolds(basis); err != nil {
 		return nil, err
 	}
-	if p.all {
-		keys, p.Filters = []Range{{Space: record.SpaceUser}}, nil
+	keys, tables := p.addScopes()
+	if version == 1 && (p.dated || tables || s.Pseudonym != "") {
+		return nil, ErrVersion1
+	}
+	if err := p.readRules(basis); err != nil {
+		return nil, err
 	}
 	p.WholeLog = s.WithLog || p.all && !s.Narrowed()
 	within := prefixRange(record.SpaceUser, s.Prefix)
@@ -109,7 +127,13 @@ func NewPlan(s pack.Selection, basis Basis) (*Plan, error) {
 			p.Ranges = append(p.Ranges, within)
 		}
 	}
-	if p.all || len(p.Filters) > 0 {
+	if version > 1 {
+		for _, r := range p.Ranges {
+			p.Ranges = append(p.Ranges, changeRanges(r)...)
+		}
+		p.Ranges = append(p.Ranges, RuleRanges()...)
+	}
+	if p.all || tables || len(p.Filters) > 0 {
 		for _, name := range s.Tables {
 			p.Definitions = append(p.Definitions, keyRange(record.SpaceSQL, proven.TableKey(name)))
 		}
@@ -128,11 +152,11 @@ func NewPlan(s pack.Selection, basis Basis) (*Plan, error) {
 	return p, nil
 }
 
-// readHolds finds the holds that are in force, and returns the keys that they cover.
-func (p *Plan) readHolds(basis Basis) (keys []Range, err error) {
+// readHolds finds the holds that are in force.
+func (p *Plan) readHolds(basis Basis) error {
 	live := map[string]bool{}
 	for _, v := range basis {
-		if v.Op.Space == record.SpaceSystem {
+		if v.Op.Space == record.SpaceSystem && !p.IsRule(&v.Op) {
 			live[string(v.Op.Key)] = v.Op.HasValue()
 		}
 	}
@@ -142,23 +166,49 @@ func (p *Plan) readHolds(basis Basis) (keys []Range, err error) {
 		}
 		_, scope, err := retain.ParseHoldKey(key)
 		if err != nil {
-			return nil, fmt.Errorf("the hold %q: %w", key, err)
+			return fmt.Errorf("the hold %q: %w", key, err)
 		}
-		versioned, named := scope.VersionKey()
-		switch p.Scopes = append(p.Scopes, scope); {
-		case named: // a version is proven with the history of its key
-			keys = append(keys, keyRange(record.SpaceUser, []byte(versioned)))
-		case scope.Kind == retention.OfKey:
+		p.Scopes = append(p.Scopes, scope)
+	}
+	return nil
+}
+
+// addScopes returns the keys that the selection's scopes cover, and whether one of them names a table.
+func (p *Plan) addScopes() (keys []Range, tables bool) {
+	scopes := p.Scopes
+	if s := &p.selection; s.Pseudonym != "" {
+		scopes = []retention.Scope{{Kind: retention.OfPseudonym, Value: s.Pseudonym}}
+	} else if s.Hold == "" || slices.Contains(scopes, wholeVault) {
+		scopes = []retention.Scope{wholeVault}
+	}
+	for _, scope := range scopes {
+		scope, dates := scope.Dates()
+		if key, named := scope.VersionKey(); named { // a version is proven with the history of its key
+			scope = retention.Scope{Kind: retention.OfKey, Value: key}
+		}
+		p.holds[scope] = append(p.holds[scope], dates)
+		switch p.all = p.all || scope == wholeVault; scope.Kind {
+		case retention.OfKey:
 			keys = append(keys, keyRange(record.SpaceUser, []byte(scope.Value)))
-		case scope.Kind != retention.OfPrefix:
-			p.Filters = append(p.Filters, scope)
-		case scope.Value == "":
-			p.all = true
-		default:
+		case retention.OfPrefix:
 			keys = append(keys, prefixRange(record.SpaceUser, []byte(scope.Value)))
+		case retention.OfTable:
+		default:
+			p.Filters = append(p.Filters, scope)
 		}
 	}
-	return keys, nil
+	for _, scope := range p.Scopes {
+		scope, dates := scope.Dates()
+		p.dated, tables = p.dated || !dates.IsZero(), tables || scope.Kind == retention.OfTable
+	}
+	return keys, tables
+}
+
+// holdTable takes note of a table's marker.
+func (p *Plan) holdTable(name string, number int64) {
+	if prefix := string(proven.RowPrefix(number)); p.holds[retention.Scope{Kind: retention.OfTable, Value: name}] != nil {
+		p.heldAs[prefix] = append(p.heldAs[prefix], name)
+	}
 }
 
 // readTables finds every number that the tables have had, and the tables that exist at the position.
@@ -166,7 +216,7 @@ func (p *Plan) readTables(basis Basis) error {
 	live := map[string]*Table{}
 	for _, v := range basis {
 		key := string(v.Op.Key)
-		if delete(live, key); !v.HasValue() {
+		if delete(live, key); !v.HasValue() || v.Op.Space != record.SpaceSQL {
 			continue
 		}
 		t, err := readTable(v.Value)
@@ -180,15 +230,16 @@ func (p *Plan) readTables(basis Basis) error {
 			}
 		}
 	}
-	if !p.all {
-		return nil
-	}
 	for prefix := range p.rows {
-		p.Ranges, p.retired[prefix] = append(p.Ranges, prefixRange(record.SpaceSQL, []byte(prefix))), true
+		if p.all || p.heldAs[prefix] != nil {
+			p.Ranges, p.retired[prefix] = append(p.Ranges, prefixRange(record.SpaceSQL, []byte(prefix))), true
+		}
 	}
-	p.Tables = slices.SortedFunc(maps.Values(live), func(a, b *Table) int { return cmp.Compare(a.Number, b.Number) })
-	for _, t := range p.Tables {
-		delete(p.retired, string(proven.RowPrefix(t.Number)))
+	for _, t := range slices.SortedFunc(maps.Values(live), func(a, b *Table) int { return cmp.Compare(a.Number, b.Number) }) {
+		prefix := string(proven.RowPrefix(t.Number))
+		if delete(p.retired, prefix); !p.dated && (p.all || p.heldAs[prefix] != nil) {
+			p.Tables = append(p.Tables, t)
+		}
 	}
 	return nil
 }
@@ -199,9 +250,13 @@ func rowPrefix(key []byte) string {
 	return string(key[:min(len(key), len(number)+len(" a0 "))])
 }
 
-// Retired reports whether a key is a row under a number that no table has at the position.
+// Retired reports whether no version of a key counts as the latest. That holds for a row under a number that no table
+// has at the position, and for bindings, markers, locks and S3 deletes.
 func (p *Plan) Retired(space byte, key []byte) bool {
-	return space == record.SpaceSQL && p.retired[rowPrefix(key)]
+	if space == record.SpaceSQL {
+		return p.retired[rowPrefix(key)]
+	}
+	return space != record.SpaceUser && !HoldRange(p.selection.Hold).Holds(space, key)
 }
 
 // Complete reports whether the proofs show that nothing is missing.
@@ -215,84 +270,16 @@ func (p *Plan) Tracks(op *record.Op) bool {
 	return op.Kind.WritesKey() && after > 0 && p.Ranges[after-1].Holds(op.Space, op.Key)
 }
 
-// Selected says what a selected op is.
-type Selected struct {
-	Kind    string // empty if the op is not selected
-	Table   *Table // of a row or a definition
-	Class   string // of a value
-	Tracked bool   // the key is in the ranges, so its history is complete
-	First   bool   // a filter has selected the key for the first time
-}
-
-// Facts is what [Plan.Select] needs beyond a transaction.
-type Facts interface {
-	DefaultClass() string
-	// Marker returns what the marker of a data key says.
-	Marker(id encryption.KeyID) (retain.DataKey, error)
-}
-
-// Select decides whether an op is an entry. Call it for the ops up to the position, in the order of the log.
-func (p *Plan) Select(tx *record.Tx, op *record.Op, facts Facts) (Selected, error) {
-	s := Selected{Tracked: p.Tracks(op)}
-	s.Kind, s.Table = p.kindOf(op, s.Tracked)
-	if s.Kind == "" || !s.Tracked && !p.all && len(p.Filters) == 0 {
-		return Selected{}, nil
-	}
-	var pseudonym string
-	if op.HasValue() {
-		s.Class = cmp.Or(tx.Class, facts.DefaultClass())
-	}
-	if id, err := encryption.ParseName(op.Enc); op.Enc != "" && err == nil && (s.Kind == KindRow || len(p.Filters) > 0) {
-		b, err := facts.Marker(id)
-		if err != nil {
-			return Selected{}, err
-		}
-		s.Class, pseudonym = b.Class, b.Pseudonym
-	}
-	if s.Tracked || p.all {
-		return s, nil
-	}
-	sum := sha256.Sum256(op.StoredKey())
-	key := [16]byte(sum[:])
-	if !op.HasValue() && p.filtered[key] {
-		return s, nil
-	}
-	if !slices.Contains(p.Filters, retention.Scope{Kind: retention.OfClass, Value: s.Class}) &&
-		(s.Kind != KindKey || !slices.Contains(p.Filters, retention.Scope{Kind: retention.OfVersion, Value: fmt.Sprintf("%x#%d", sha256.Sum256(op.Key), op.N)})) &&
-		!slices.Contains(p.Filters, retention.Scope{Kind: retention.OfPseudonym, Value: pseudonym}) {
-		return Selected{}, nil
-	}
-	if s.First = op.Kind.WritesKey() && !p.filtered[key]; s.First {
-		p.filtered[key] = true
-	}
-	return s, nil
-}
-
-// kindOf returns the kind of entry that an op would be, or "" if the prefix and the tables leave it out.
-func (p *Plan) kindOf(op *record.Op, tracked bool) (string, *Table) {
-	s := &p.selection
-	switch {
-	case op.Kind == record.OpAppend && !s.Narrowed():
-		return KindKeyless, nil
-	case !op.Kind.WritesKey():
-	case op.Space == record.SpaceUser && (!s.Narrowed() || len(s.Prefix) > 0 && bytes.HasPrefix(op.Key, s.Prefix)):
-		return KindKey, nil
-	case op.Space == record.SpaceSystem && tracked:
-		return KindHold, nil
-	case op.Space == record.SpaceSQL && p.rows[rowPrefix(op.Key)] != nil:
-		return KindRow, p.rows[rowPrefix(op.Key)]
-	case op.Space == record.SpaceSQL && tracked:
-		return KindTable, p.defined[string(op.Key)]
-	}
-	return "", nil
-}
-
-// Notes says in sentences what the proofs of a package with this plan show, and what they do not.
+// Notes says in sentences what the proofs of a package with this plan show, and what they do not. Call it
+// after the walk.
 func (p *Plan) Notes(position uint64) []string {
 	s := p.selection
 	notes := []string{
 		fmt.Sprintf("The package contains %.500s, up to record %d.", s, position),
 		"Every entry of the trail is in the log, and every file is the value that its record names.",
+	}
+	if p.dated {
+		notes = append(notes, "A version outside the dates is listed in "+Omitted+" without its value, and does not count as missing. Tables have no CSV file.")
 	}
 	if s.Hold != "" {
 		notes = append(notes, "The list of the matter's holds is complete. In force: "+scopeList(p.Scopes)+".")
@@ -304,30 +291,59 @@ func (p *Plan) Notes(position uint64) []string {
 		}
 		notes = append(notes, "None of "+which+" is missing, deleted ones included, and the history of each is complete.")
 	}
-	if p.all && len(p.rows) > 0 {
-		notes = append(notes, "No row of the selected tables is missing, and the history of each is complete. The CSV file of a table has its rows at that record, except erased ones.")
+	if (p.all || len(p.heldAs) > 0) && len(p.rows) > 0 {
+		which := "the selected tables"
+		if !p.all {
+			which = "the tables under a hold on a table"
+		}
+		notes = append(notes, "No row of "+which+" is missing, and the history of each is complete.")
+		if !p.dated {
+			notes[len(notes)-1] += " The CSV file of a table has its rows at that record, except erased ones."
+		}
+	}
+	filtered := "value under a hold on a class or a data subject is missing, and no later delete of its key."
+	if s.Pseudonym != "" {
+		filtered = "value of the data subject is missing, and no other version of its key is unlisted."
+		notes = append(notes, "Only values that were written for the data subject are found. Only the vault's keyring shows whose pseudonym it is.")
 	}
 	switch {
 	case len(p.Filters) > 0 && p.WholeLog:
-		notes = append(notes, "No value under a hold on a class or a data subject is missing, and no later delete of its key.")
+		notes = append(notes, "No "+filtered)
 	case len(p.Filters) > 0:
-		notes = append(notes, "NOT PROVEN: that no value under a hold on a class or a data subject is missing, and no later delete of its key. Only a package with the whole log proves that.")
+		notes = append(notes, "NOT PROVEN: that no "+filtered+" Only a package with the whole log proves that.")
 	case p.all && !s.Narrowed():
 		notes = append(notes, "No table is missing, and no value that was appended without a key.")
 	default:
 		notes = append(notes, "Values that were appended without a key are not selected.")
 	}
+	notes = append(notes, p.omissions()...)
 	if p.WholeLog {
 		notes = append(notes, "The proofs contain the whole log up to there, without the values that are not selected.")
 	}
 	return append(notes, "Times and actors are the log's own claims, as is that its state follows from its records; graven audit checks the state.")
 }
 
+func (p *Plan) omissions() (notes []string) {
+	const companions = "S3 metadata, S3 delete, lock, custody record, lane receipt or reason"
+	switch {
+	case p.Version == 1:
+		notes = append(notes, "Version 1 of the format does not show whether an entry has any "+companions+", or a class from a binding.")
+	case p.unproven:
+		notes = append(notes, "NOT PROVEN: that no "+companions+" of an entry is missing. Here that requires the whole log, and the receipt of each resolved conflict.")
+	default:
+		notes = append(notes, "No "+companions+" of an entry is missing.")
+	}
+	for _, why := range slices.Sorted(maps.Keys(p.omitted)) {
+		notes = append(notes, fmt.Sprintf("LEFT OUT, and listed in %s as %q: %d.", Omitted, why, p.omitted[why]))
+	}
+	return append(notes, "The trail never has SQL indexes and sequences, or the vault's administration, such as grants, policies and periods.")
+}
+
 func scopeList(scopes []retention.Scope) string {
 	const most = 5
 	var texts []string
 	for _, s := range scopes[:min(len(scopes), most)] {
-		texts = append(texts, fmt.Sprintf("%s %.64q", s.Kind, s.Value))
+		texts = append(texts, fmt.Sprintf("%s %.128q", s.Kind, s.Value))
 	}
 	if len(scopes) > most {
 		texts = append(texts, fmt.Sprintf("and %d more", len(scopes)-most))

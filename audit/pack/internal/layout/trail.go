@@ -2,6 +2,7 @@ package layout
 
 import (
 	"encoding/base64"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -18,14 +19,33 @@ const (
 	KindTable   = "table"   // a version of a table's definition
 	KindRow     = "row"     // a version of a row
 	KindHold    = "hold"    // the placing or the release of a legal hold
+
+	// Since version 2.
+
+	KindObjectMeta   = "s3-metadata"
+	KindObjectDelete = "s3-delete" // of one version
+	KindObjectHold   = "s3-hold"
+	KindLock         = "lock"
+	KindCustody      = "custody"
+	KindLane         = "lane" // a receipt, or the resolution of a conflict
+	KindReason       = "reason"
+	KindUnknown      = "unknown" // it is always omitted
 )
 
-// Entry is one line of the audit trail.
+// Why an op is left out.
+const (
+	OtherDate    = "outside the dates"
+	OtherSubject = "not the data subject's"
+	UnknownKind  = "unknown kind"
+)
+
+// Entry is one line of the audit trail, or of the list of what is left out.
 type Entry struct {
 	Place
 	Time, Actor string
 	Op          *record.Op
 	Selected
+	Remarks
 	Row string // the primary key of a row, as text
 
 	Latest   bool   // it is the newest version of its key at the position; only for Selected.Tracked
@@ -59,6 +79,10 @@ func (e *Entry) Count(c *pack.Counts) {
 			*n++
 		}
 	}
+	if e.Omitted != "" {
+		c.Omitted++
+		return
+	}
 	c.Entries++
 	add(&c.Keys, e.Kind == KindKey && e.Latest)
 	add(&c.Values, e.File != "")
@@ -66,10 +90,15 @@ func (e *Entry) Count(c *pack.Counts) {
 	add(&c.Stamped, e.Stamped != "")
 }
 
-// CSVHeader is the first line of trail.csv.
-const CSVHeader = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased\n"
+const columnNames = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased,author,lane,reason,omitted"
 
-var columns = strings.Split(strings.TrimSpace(CSVHeader), ",")
+var (
+	columns = strings.Split(columnNames, ",")
+	inCSV   = map[int]int{1: 21, 2: 24} // how many of them trail.csv has in each version
+)
+
+// Header returns the first line of trail.csv.
+func Header(version int) []byte { return []byte(strings.Join(columns[:inCSV[version]], ",") + "\n") }
 
 // A cell is absent if its text is empty.
 type cell struct {
@@ -104,19 +133,28 @@ func (e *Entry) cells() []cell {
 	if e.ValueKey != "" {
 		stored = text(e.Stored())
 	}
-	return []cell{
-		number(e.Record, true), number(e.Place.Op, true), text(e.Time), text(e.Actor), text(e.Op.Kind.String()), text(e.Kind),
+	action := e.Op.Kind.String()
+	if e.Kind == KindObjectDelete { // the put of a version's name deletes that version
+		action = map[bool]string{true: "delete", false: "restore"}[e.Op.HasValue()]
+	}
+	cells := []cell{
+		number(e.Record, true), number(e.Place.Op, true), text(e.Time), text(e.Actor), text(action), text(e.Kind),
 		table, text(e.Row), text(KeyText(e.Op.Key)), number(e.Op.N, e.Op.N > 0), latest,
 		sum, number(e.Op.Size, e.Op.HasValue()), text(e.Op.Type), text(e.Class),
 		text(e.File), text(e.Stamped), evidence, stored, text(e.ValueKey), number(e.Erased, e.Erased > 0),
+		text(e.Author), text(e.Lane), text(e.Reason), text(e.Omitted),
 	}
+	if e.Omitted != "" { // nothing about the value, which may be another person's
+		clear(cells[slices.Index(columns, "sha256") : len(cells)-1])
+	}
+	return cells
 }
 
-// Lines returns the entry's lines of trail.csv and trail.jsonl, each with its line feed.
-func (e *Entry) Lines() (csv, jsonl []byte) {
+// Lines returns the entry's lines of trail.csv and trail.jsonl, each with its line feed. An omitted op uses only the second.
+func (e *Entry) Lines(version int) (csv, jsonl []byte) {
 	csv, jsonl = make([]byte, 0, 384), append(make([]byte, 0, 512), '{')
 	for i, c := range e.cells() {
-		if i > 0 {
+		if i > 0 && i < inCSV[version] {
 			csv = append(csv, ',')
 		}
 		if c.text == "" {

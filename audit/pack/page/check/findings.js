@@ -3,34 +3,45 @@ import { keyText } from "./csv.js";
 import { USER } from "./ranges.js";
 
 /** @import { Report, Selection } from "./types.js" */
-/** @import { Plan } from "./plan.js" */
+/** @import { Selector } from "./select.js" */
+
+const COMPANIONS = "S3 metadata, S3 delete, lock, custody record, lane receipt or reason";
 
 /** @param {Selection} selection */
-export function describe({ prefix, tables = [], hold }) {
+const filteredValue = ({ pseudonym }) =>
+  pseudonym ? "value of the data subject is missing, and no other version of its key is unlisted." : "value under a hold on a class or a data subject is missing, and no later delete of its key.";
+
+/** @param {Selection} selection */
+export function describe({ prefix, tables = [], hold, pseudonym, from, before }) {
   const places = tables.map((name) => `the table ${JSON.stringify(name)}`);
   if (prefix) places.unshift(`the keys that begin with ${JSON.stringify(keyText(prefix))}`);
   const where = places.join(" and ");
-  return hold ? `what the holds of the matter ${JSON.stringify(hold)} cover${where && " in "}${where}` : where || "the whole vault";
+  const what = hold ? `what the holds of the matter ${JSON.stringify(hold)} cover${where && " in "}${where}` : where || "the whole vault";
+  const dates = [from && `from ${from}`, before && `before ${before}`].filter(Boolean).join(" and ");
+  return (pseudonym ? `the values of the data subject with the pseudonym ${pseudonym} in ` : "") + what + (dates && `, as far as written ${dates}`);
 }
 
 /**
  * @param {Report} report
- * @param {Plan} plan
+ * @param {Selector} selector
  * @param {boolean} signed
  */
-export function proven({ selection, position, counts }, plan, signed) {
-  const filtered = plan.filters.size > 0;
+export function proven({ selection, position, counts }, { plan, unproven, omitted }, signed) {
+  const { filtered } = plan;
   const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
   return [
     `The package contains ${describe(selection)}, up to record ${position}. Compare that with what you asked for.`,
     `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
     "Every entry of the trail is in the log, and every file is the value that its record names.",
+    plan.dated && "A version outside the dates is listed in omitted.jsonl without its value, and does not count as missing.",
     selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
     plan.ranges.some(({ low }) => low[0] === USER) &&
       `None of ${filtered ? "the keys under a hold on a key or a prefix" : "the selected keys"} is missing, deleted ones included, and the history of each is complete.`,
-    plan.tables.length > 0 && "No row of the selected tables is missing. The CSV file of a table has its rows at that record, except erased ones.",
-    filtered && plan.complete && "No value under a hold on a class or a data subject is missing, and no later delete of its key.",
+    plan.tables.length > 0 && `No row of the ${plan.open ? "selected tables" : "tables under a hold on a table"} is missing. The CSV file of a table has its rows at that record, except erased ones.`,
+    filtered && plan.complete && `No ${filteredValue(selection)}`,
     plan.open && !plan.narrowed && "No table is missing, and no value that was appended without a key.",
+    plan.version > 1 && !unproven && `No ${COMPANIONS} of an entry is missing.`,
+    ...[...omitted].map(([why, count]) => `LEFT OUT, and listed in omitted.jsonl as "${why}": ${count}.`),
     counts.erased > 0 && "For each erased value, the log has the record that shredded it or disposed of it.",
     counts.stamped > 0 && "The hash trees of each evidence record lead from the stored value to the imprints of its tokens, and the listed time is that of the first token.",
   ].filter((sentence) => typeof sentence === "string");
@@ -38,12 +49,14 @@ export function proven({ selection, position, counts }, plan, signed) {
 
 /**
  * @param {Report} report
- * @param {Plan} plan
+ * @param {Selector} selector
  * @param {{ signed: boolean, undecodedRows: number }} found
  */
-export function unchecked({ counts }, plan, { signed, undecodedRows }) {
+export function unchecked({ counts, selection }, { plan, unproven }, { signed, undecodedRows }) {
   return [
-    !plan.complete && "That no value under a hold on a class or a data subject is missing, and no later delete of its key. Only a package with the whole log proves that.",
+    !plan.complete && `That no ${filteredValue(selection)} Only a package with the whole log proves that.`,
+    (plan.version === 1 || unproven) && `That no ${COMPANIONS} of an entry is missing.`,
+    selection.pseudonym && "Whose pseudonym it is, and whether values that were not written for the data subject concern that person.",
     !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
     counts.stamped > 0 &&
       "The signatures, certificate chains and expiry of the time stamps. So the times of stamps are not proven here; run graven verify with --tsa-root.",

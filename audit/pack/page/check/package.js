@@ -6,9 +6,10 @@ import { openNote, parseKey } from "../../../../console/verifier/note.js";
 import { within, wrong } from "./errors.js";
 import { Files } from "./files.js";
 import { proven, unchecked } from "./findings.js";
-import { readBasis } from "./part.js";
+import { readBasis, readNamed } from "./part.js";
 import { Plan } from "./plan.js";
 import { COUNTS, openReport } from "./report.js";
+import { Selector } from "./select.js";
 import { refuseStrays } from "./strays.js";
 import { readTables } from "./tables.js";
 import { Tally } from "./tally.js";
@@ -18,6 +19,7 @@ import { Versions } from "./versions.js";
 /** @import { Counts, Folder, Options, Report, Result } from "./types.js" */
 
 const REPORT = "report.txt";
+const NAMED = "proofs/keys.txt";
 const MAX_NOTE = 512 << 10;
 
 /**
@@ -59,14 +61,16 @@ export async function verifyPackage(folder, vkeys, { allowUnsigned = false, prog
 
   const rawBasis = await files.read(BASIS);
   const basis = within(BASIS, () => readBasis(rawBasis));
-  const plan = within(BASIS, () => new Plan(report.selection, basis));
+  const plan = within(BASIS, () => new Plan(report.version, report.selection, basis));
+  const rawNamed = report.version > 1 ? await files.read(NAMED) : null;
+  const selector = new Selector(plan, rawNamed === null ? new Set() : within(NAMED, () => readNamed(rawNamed)));
   if (report.complete !== plan.complete) throw wrong(REPORT, `it says complete ${report.complete}, which the selection does not give`);
 
   const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, 0])));
   if (report.counts.roots > 0) counts.roots = (await files.read("authorities.pem")).split("-----BEGIN CERTIFICATE-----").length - 1;
   const [versions, rows] = [new Versions(sums, report, plan), new Tally(sums)];
   counts.lists = await versions.readLists(files);
-  const { pages, undecodedRows } = await readTrail({ files, report, plan, versions, rows, counts }, basis);
+  const { pages, undecodedRows } = await readTrail({ files, report, plan, selector, versions, rows, counts }, basis);
   const tables = await readTables(files, rows, plan.tables);
   [counts.tables, counts.rows] = [tables.length, rows.removed];
   for (const name of COUNTS) {
@@ -77,5 +81,5 @@ export async function verifyPackage(folder, vkeys, { allowUnsigned = false, prog
   for (const name of ["index.html", "README.txt"]) await files.finish(await files.open(name));
   await files.end();
   await refuseStrays(files);
-  return { report, signed, pages, tables, proven: proven(report, plan, signed), unchecked: unchecked(report, plan, { signed, undecodedRows }) };
+  return { report, signed, pages, tables, proven: proven(report, selector, signed), unchecked: unchecked(report, selector, { signed, undecodedRows }) };
 }

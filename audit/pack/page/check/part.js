@@ -3,7 +3,7 @@ import { Reader, base64, need, rawID } from "../../../../console/verifier/bytes.
 import { integer, parse } from "../../../../console/verifier/json.js";
 import { include } from "../../../../console/verifier/merkle.js";
 import { readOp, readRecord } from "../../../../console/verifier/record.js";
-import { SQL } from "./ranges.js";
+import { BINDINGS, SQL } from "./ranges.js";
 
 /** @import { LogRecord, Op, Report } from "./types.js" */
 /** @typedef {{ seq: number, op: Op, value?: string }} Version */
@@ -30,12 +30,26 @@ export function readBasis(raw) {
   while (r.skip("version ")) {
     const op = readNumberedOp(r);
     need(op.n && op.number >= (basis.at(-1)?.seq ?? 0), "format", `record ${op.number} is out of order, or writes no key`);
-    const value = op.op === "put" && op.stored[0] === SQL ? r.line("value") : undefined;
+    const value = op.op === "put" && (op.stored[0] === SQL || op.stored.startsWith(BINDINGS)) ? r.line("value") : undefined;
     need(value === undefined || rawID(value) === op.value, "proof", `the definition is not the one that record ${op.number} names`);
     basis.push({ seq: op.number, op, value });
   }
   r.end();
   return basis;
+}
+
+/**
+ * Reads the digests of the named keys (§31.9).
+ * @param {string} raw
+ */
+export function readNamed(raw) {
+  const r = new Reader(raw);
+  r.expect(r.skip("graven-keys 1\n"), "the header of the named keys");
+  /** @type {string[]} */
+  const digests = r.lines("key");
+  r.end();
+  need(digests.every((digest, i) => /^[0-9a-f]{32}$/.test(digest) && (i === 0 || digests[i - 1] < digest)), "format", "it is not in canonical form");
+  return new Set(digests);
 }
 
 /**

@@ -1,14 +1,17 @@
 // What a selection selects, given its basis (§31.3).
-import { hash, hex, need, rawOf, show } from "../../../../console/verifier/bytes.js";
+import { need, orNull, rawOf, show, textOf } from "../../../../console/verifier/bytes.js";
 import { spell } from "../../../../console/verifier/table.js";
-import { SQL, SYSTEM, USER, contains, covers, keyRange, outermost, prefixRange } from "./ranges.js";
-import { dataKeyOf } from "./support.js";
+import { BINDINGS, CHANGES, SQL, SYSTEM, TABLE_MARKERS, USER, contains, covers, keyRange, outermost, prefixRange } from "./ranges.js";
+import { push } from "./support.js";
 import { readDefinition, rowPrefix } from "./tables.js";
 
-/** @import { LogRecord, Op, Selection, Table } from "./types.js" */
+/** @import { Op, Selection, Table } from "./types.js" */
 /** @import { Version } from "./part.js" */
-/** @import { Support } from "./support.js" */
-/** @typedef {{ kind: string, table?: Table, class?: string }} Selected */
+/** @import { Range } from "./ranges.js" */
+/** @typedef {{ from?: string, before?: string }} Dates spelled as in the log, so that they compare as texts */
+
+/** The longest key that the name of a version spells out (§37). */
+export const MAX_NAMED_KEY = 800;
 
 /**
  * Returns the raw scopes of the holds that are in force.
@@ -17,18 +20,32 @@ import { readDefinition, rowPrefix } from "./tables.js";
 function scopesOf(basis) {
   const last = new Map(basis.filter(({ op }) => op.stored[0] === SYSTEM).map(({ op }) => [op.key, op]));
   return [...last.values()].filter((op) => op.op === "put").map(({ key }) => {
-    const scope = /^retention\/hold\/[^/]+\/((?:class|pseudonym|key|prefix|version):.*)$/s.exec(key)?.[1];
+    const scope = /^retention\/hold\/[^/]+\/((?:dates:[^/]*\/[^/]*\/)?(?:class|pseudonym|key|prefix|version|table):.*)$/s.exec(key)?.[1];
     need(scope, "format", `${show(key)} is not the key of a hold`);
     return String(scope);
   });
 }
 
+/**
+ * Separates a scope from its dates. A version is proven with the history of its key.
+ * @param {string} text
+ * @returns {[string, Dates]}
+ */
+function splitScope(text) {
+  const [, from = "", before = "", scope = text] = /^dates:([^/]*)\/([^/]*)\/(.*)$/s.exec(text) ?? [];
+  const spelled = (/** @type {string} */ time) => time && `${time.slice(0, 19)}.${time.slice(20, -1).padEnd(9, "0")}Z`;
+  return [scope.replace(/^version:(.*)@\d+$/s, "key:$1"), { from: spelled(from), before: spelled(before) }];
+}
+
 /** @param {string} scope */
 function rangesOfScope(scope) {
-  const key = /^key:(.*)$/s.exec(scope)?.[1] ?? /^version:(.*)@\d+$/s.exec(scope)?.[1];
-  if (key !== undefined) return [keyRange(USER + key)];
+  if (scope.startsWith("key:")) return [keyRange(USER + scope.slice(4))];
   return scope.startsWith("prefix:") ? [prefixRange(USER + scope.slice(7))] : [];
 }
+
+/** @param {Range} range of users' keys */
+const changeRanges = ({ low, high }) =>
+  low.length > MAX_NAMED_KEY + 1 ? [] : Object.values(CHANGES).map((prefix) => prefixRange(prefix + low.slice(1) + (high === low + "\0" ? "@" : "")));
 
 /**
  * Returns the space and the first two values of a key of SQL. For a row they are its table's number and 0.
@@ -36,7 +53,6 @@ function rangesOfScope(scope) {
  */
 const prefixOf = (stored) => stored.slice(0, stored.indexOf(" ") + " a0 ".length);
 
-/** A plan is for one walk through the log. */
 export class Plan {
   /** @type {Map<string, Table>} the newest definition under each key */
   #defined = new Map();
@@ -44,36 +60,85 @@ export class Plan {
   #rows = new Map();
   /** @type {Set<string>} the prefixes that are no table's at the position */
   #retired = new Set();
-  /** @type {Set<string>} hashes of the keys of which a filter has selected a value so far */
-  #filtered = new Set();
+  /** @type {Map<string, string[]>} by the same prefixes, the scopes of the names that tables are marked with */
+  #marked = new Map();
+  /** @type {Map<string, { seq: number, class?: string }[]>} the versions of each scope's binding */
+  #bindings = new Map();
+  /** @type {Map<string, Dates[]>} what is selected, and for which dates */
+  holds = new Map();
   #prefix;
+  #matter;
 
   /**
+   * @param {number} version
    * @param {Selection} selection
    * @param {Version[]} basis
    */
-  constructor({ prefix = "", tables = [], hold, log }, basis) {
+  constructor(version, selection, basis) {
+    const { prefix = "", tables = [], hold = "", pseudonym, from, before, log } = selection;
+    this.version = version;
+    this.selection = selection;
     this.#prefix = prefix;
-    this.scopes = scopesOf(basis);
-    this.open = !hold || this.scopes.includes("prefix:");
+    this.#matter = `${SYSTEM}retention/hold/${rawOf(hold)}/`;
+    this.scopes = scopesOf(basis.filter(({ op }) => !this.isRule(op)));
+    this.dated = Boolean(from || before) || this.scopes.some((scope) => scope.startsWith("dates:"));
+    const holdsTables = this.scopes.some((scope) => splitScope(scope)[0].startsWith("table:"));
+    need(version > 1 || !(this.dated || holdsTables || pseudonym), "format", "dates, a data subject and holds on tables require version 2 of the format");
+    need(!(hold && pseudonym), "format", "a package is for a matter or for a data subject, not for both");
+    for (const scope of pseudonym ? [`pseudonym:${pseudonym}`] : !hold || this.scopes.includes("prefix:") ? ["prefix:"] : this.scopes) push(this.holds, ...splitScope(scope));
+    this.#readRules(basis);
+    this.open = this.holds.has("prefix:");
     this.narrowed = prefix !== "" || tables.length > 0;
-    this.filters = new Set(this.open ? [] : this.scopes.filter((scope) => /^(class:|pseudonym:|version:[0-9a-f]{64}#\d+$)/.test(scope)));
+    this.filtered = [...this.holds.keys()].some((scope) => /^(class|pseudonym|version):/.test(scope));
     this.wholeLog = Boolean(log) || (this.open && !this.narrowed);
-    this.complete = this.wholeLog || this.filters.size === 0;
+    this.complete = this.wholeLog || !this.filtered;
 
-    const [keys, within] = [this.open ? [prefixRange(USER)] : this.scopes.flatMap(rangesOfScope), prefixRange(USER + prefix)];
-    const ranges = this.narrowed && !prefix ? [] : keys.flatMap((range) => (covers(within, range) ? [range] : covers(range, within) ? [within] : []));
-    if (hold) ranges.push(prefixRange(`${SYSTEM}retention/hold/${rawOf(hold)}/`));
-    if (this.open || this.filters.size > 0) {
+    const [keys, within] = [[...this.holds.keys()].flatMap(rangesOfScope), prefixRange(USER + prefix)];
+    let ranges = this.narrowed && !prefix ? [] : keys.flatMap((range) => (covers(within, range) ? [range] : covers(range, within) ? [within] : []));
+    if (version > 1) ranges = ranges.concat(ranges.flatMap(changeRanges), [BINDINGS, TABLE_MARKERS].map(prefixRange));
+    if (hold) ranges.push(prefixRange(this.#matter));
+    if (this.open || holdsTables || this.filtered) {
       ranges.push(...(this.narrowed ? tables.map((name) => keyRange(`${SQL}/table ${spell("text", name)} `)) : [prefixRange(`${SQL}/table `)]));
     }
-    const live = this.#readTables(basis);
+    const live = this.#readTables(basis).sort((a, b) => a.number - b.number);
+    this.#retired = new Set([...this.#rows.keys()].filter((rows) => this.open || this.tableScopes(rows).some((scope) => this.holds.has(scope))));
     /** The tables that have a CSV file, by number. */
-    this.tables = this.open ? live.sort((a, b) => a.number - b.number) : [];
-    if (this.open) this.#retired = new Set(this.#rows.keys());
+    this.tables = this.dated ? [] : live.filter(({ number }) => this.#retired.has(rowPrefix(number)));
     /** The keys whose every version is selected. The list proofs cover exactly them. */
     this.ranges = outermost(ranges.concat([...this.#retired].map(prefixRange)));
-    for (const table of this.tables) this.#retired.delete(rowPrefix(table.number));
+    for (const table of live) this.#retired.delete(rowPrefix(table.number));
+  }
+
+  /**
+   * Reports whether an op belongs to the basis without being an entry.
+   * @param {Op} op
+   */
+  isRule(op) {
+    return this.version > 1 && op.n > 0 && (op.stored.startsWith(BINDINGS) || op.stored.startsWith(TABLE_MARKERS));
+  }
+
+  /** @param {Version[]} basis */
+  #readRules(basis) {
+    for (const { seq, op, value } of basis.filter(({ op }) => this.isRule(op))) {
+      const [, name, number] = /^retention\/table\/(.+)\/(\d+)$/s.exec(op.key) ?? [];
+      if (name) push(this.#marked, rowPrefix(Number(number)), `table:${name}`);
+      else push(this.#bindings, op.stored.slice(BINDINGS.length), { seq, class: value && orNull(() => JSON.parse(textOf(value)).binding.class) });
+    }
+    for (const scopes of this.#marked.values()) scopes.sort();
+  }
+
+  /** @param {string} stored the key of a row */
+  tableScopes(stored) {
+    return this.#marked.get(prefixOf(stored)) ?? [];
+  }
+
+  /**
+   * Returns the class of the first of some scopes that was bound before a record.
+   * @param {string[]} scopes
+   * @param {number} seq
+   */
+  boundClass(scopes, seq) {
+    return scopes.map((scope) => this.#bindings.get(scope)?.filter((version) => version.seq < seq).at(-1)?.class).find(Boolean);
   }
 
   /**
@@ -85,7 +150,7 @@ export class Plan {
     const live = new Map();
     for (const { op, value } of basis) {
       live.delete(op.stored);
-      if (value === undefined) continue;
+      if (value === undefined || op.stored[0] !== SQL) continue;
       const table = readDefinition(value);
       live.set(op.stored, table);
       this.#defined.set(op.stored, table);
@@ -98,11 +163,11 @@ export class Plan {
   }
 
   /**
-   * Reports whether a key is a row under a number that no table has at the position.
+   * Reports whether no version of a key counts as the latest (§31.5, §31.9).
    * @param {string} stored
    */
   isRetired(stored) {
-    return this.#retired.has(prefixOf(stored));
+    return stored[0] === SQL ? this.#retired.has(prefixOf(stored)) : stored[0] !== USER && !stored.startsWith(this.#matter);
   }
 
   /**
@@ -114,39 +179,19 @@ export class Plan {
   }
 
   /**
+   * Returns the kind of entry that an op would be in version 1.
    * @param {Op} op
    * @param {boolean} tracked
-   * @returns {Selected | null}
+   * @returns {{ kind: string, table?: Table } | null}
    */
-  #kindOf(op, tracked) {
+  kindOf(op, tracked) {
     if (op.op === "append") return this.narrowed ? null : { kind: "keyless" };
-    if (op.op === "if") return null;
     const space = op.stored[0];
     if (space === USER) return !this.narrowed || (this.#prefix && op.key.startsWith(this.#prefix)) ? { kind: "key" } : null;
     const table = this.#rows.get(prefixOf(op.stored));
     if (table) return { kind: "row", table };
     if (!tracked) return null;
-    return space === SYSTEM ? { kind: "hold" } : { kind: "table", table: this.#defined.get(op.stored) };
-  }
-
-  /**
-   * Decides whether an op is an entry. Call it for the ops up to the position, in the order of the log.
-   * @param {LogRecord} tx
-   * @param {Op} op
-   * @param {Support} support
-   */
-  select(tx, op, support) {
-    const tracked = this.tracks(op);
-    const [selected, always] = [this.#kindOf(op, tracked), tracked || this.open];
-    if (!selected || (!always && this.filters.size === 0)) return null;
-    const dataKey = dataKeyOf(op);
-    const marker = dataKey && (selected.kind === "row" || this.filters.size > 0) ? support.marker(dataKey) : undefined;
-    if (op.op !== "delete") selected.class = marker?.class ?? support.classOf(tx);
-    if (always) return selected;
-    if (op.op === "delete") return this.#filtered.has(hash(op.stored)) ? selected : null;
-    const versioned = selected.kind === "key" && this.filters.has(`version:${hex(hash(op.key))}#${op.n}`);
-    if (!versioned && !this.filters.has(`class:${selected.class}`) && !(marker && this.filters.has(`pseudonym:${marker.pseudonym}`))) return null;
-    if (op.op === "put") this.#filtered.add(hash(op.stored));
-    return selected;
+    if (space === SQL) return { kind: "table", table: this.#defined.get(op.stored) };
+    return op.stored.startsWith(this.#matter) ? { kind: "hold" } : null;
   }
 }

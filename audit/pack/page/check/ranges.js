@@ -6,6 +6,10 @@ import { byte } from "../../../../console/verifier/bytes.js";
 export const SYSTEM = "\x00";
 export const USER = "\x6b";
 export const SQL = "\x73";
+export const BINDINGS = SYSTEM + "retention/bind/";
+export const TABLE_MARKERS = SYSTEM + "retention/table/";
+/** By their kinds, where the changes of a version are. Its name follows the prefix. */
+export const CHANGES = { "s3-delete": "\x68", lock: SYSTEM + "retention/lock/version:", "s3-hold": SYSTEM + "retention/hold/s3/version:" };
 
 /**
  * @param {string} prefix

@@ -1,13 +1,15 @@
 // The report (§31.2).
 import { ProofError, Reader, base64, hash64, hex, need, rawOf, textOf } from "../../../../console/verifier/bytes.js";
-import { id, integer, key, object, parse, sized, sorted, time, yes } from "../../../../console/verifier/json.js";
+import { id, integer, key, matching, object, parse, sized, sorted, time, yes } from "../../../../console/verifier/json.js";
 import { LOG, parseKey, signs } from "../../../../console/verifier/note.js";
 
 /** @import { Counts, Report } from "./types.js" */
 
 /** @type {(keyof Counts)[]} */
-export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts"];
-const selection = object({ "prefix?": key, "tables?": sorted(sized(1, 255)), "hold?": sized(1, 128), "log?": yes });
+export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted"];
+const selection = object({
+  "prefix?": key, "tables?": sorted(sized(1, 255)), "hold?": sized(1, 128), "pseudonym?": matching(/^[0-9a-f]{32}$/), "from?": time, "before?": time, "log?": yes,
+});
 
 /**
  * Reads a report up to its line `sums`. It verifies nothing.
@@ -17,10 +19,11 @@ const selection = object({ "prefix?": key, "tables?": sorted(sized(1, 255)), "ho
 export function readSummary(r) {
   r.expect(textOf(r.raw) !== null && r.skip("graven/audit-package/v"), "the report of an audit package");
   const version = parse(integer, r.until("\n"));
-  need(version === 1, "version", `the package has version ${version} of its format; use a page from a newer program`);
+  need(version === 1 || version === 2, "version", `the package has version ${version} of its format; use a page from a newer program`);
   const number = (/** @type {string} */ name) => parse(integer, r.line(name));
   const moment = (/** @type {string} */ name) => parse(time, `"${r.line(name)}"`);
   const report = {
+    version,
     origin: textOf(r.line("origin")),
     size: number("size"),
     root: btoa(hash64(r.line("root"))),
@@ -33,7 +36,7 @@ export function readSummary(r) {
     complete: r.skip("complete true\n"),
   };
   r.expect(report.complete || r.skip("complete false\n"), 'a line "complete"');
-  const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, number(name)])));
+  const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, name === "omitted" && version === 1 ? 0 : number(name)])));
   return { ...report, counts, notes: r.lines("note").map(textOf), summary: textOf(r.raw.slice(0, r.at)) };
 }
 

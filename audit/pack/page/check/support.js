@@ -32,7 +32,7 @@ function names({ disposal, block }, use) {
  * @param {K} key
  * @param {V} value
  */
-const push = (map, key, value) => map.get(key)?.push(value) ?? map.set(key, [value]);
+export const push = (map, key, value) => map.get(key)?.push(value) ?? map.set(key, [value]);
 
 export class Support {
   /** @type {Map<string, { class: string, pseudonym: string }>} by data key */

@@ -1,20 +1,22 @@
 // Walks the parts, makes every line of the trail again from the proofs, and compares it (§31.5, §31.6, §31.8).
 import { need, orNull, rawOf, textOf } from "../../../../console/verifier/bytes.js";
-import { COLUMNS, csvLine, keyText, linesOf } from "./csv.js";
+import { csvColumns, csvLine, keyText, linesOf } from "./csv.js";
 import { excerpt, within, wrong } from "./errors.js";
 import { padded, pageFile, valueFile } from "./names.js";
 import { openPart } from "./part.js";
+import { Remarks, explains } from "./remarks.js";
 import { Support, dataKeyOf } from "./support.js";
 import { expectRow, rowText } from "./tables.js";
 import { readPlaintext, readStamps, readStored } from "./values.js";
 
-/** @import { Counts, Entry, LogRecord, Op, Report, Result, Table } from "./types.js" */
+/** @import { Counts, Entry, LogRecord, Op, Report, Result } from "./types.js" */
 /** @import { Files, Stream } from "./files.js" */
 /** @import { Version } from "./part.js" */
-/** @import { Plan, Selected } from "./plan.js" */
+/** @import { Plan } from "./plan.js" */
+/** @import { Selected, Selector } from "./select.js" */
 /** @import { Tally } from "./tally.js" */
 /** @import { Versions } from "./versions.js" */
-/** @typedef {{ files: Files, report: Report, plan: Plan, versions: Versions, rows: Tally, counts: Counts }} State */
+/** @typedef {{ files: Files, report: Report, plan: Plan, selector: Selector, versions: Versions, rows: Tally, counts: Counts }} State */
 
 export const BASIS = "proofs/basis.txt";
 const MAX_ROW = 256 << 20; // the vault reads no larger value at once
@@ -35,13 +37,16 @@ class Trail {
    * @param {Version[]} basis
    * @param {Stream} csv
    * @param {Stream} jsonl
+   * @param {Stream | null} omitted
    */
-  constructor(state, basis, csv, jsonl) {
+  constructor(state, basis, csv, jsonl, omitted) {
     this.state = state;
     /** The versions of the basis that the trail has not shown yet. */
     this.basis = new Set(basis.map(({ seq, op }) => `${seq} ${op.line}`));
     this.csv = csv;
     this.jsonl = jsonl;
+    this.omitted = omitted;
+    this.remarks = new Remarks(state.selector);
   }
 
   /**
@@ -59,7 +64,7 @@ class Trail {
   }
 
   async readPart() {
-    const { files, report, plan, versions, counts } = this.state;
+    const { files, report, plan, selector, versions, counts } = this.state;
     const number = ++counts.parts;
     const name = `proofs/records/${padded(number)}.txt`;
     const raw = await files.read(name);
@@ -69,9 +74,12 @@ class Trail {
     for (const record of part.records) {
       within(name, () => this.#advance(record));
       for (const op of record.disclosed) {
-        const selected = record.seq <= report.position && within(name, () => plan.select(record, op, support));
+        const counted = record.seq <= report.position;
+        const selected = counted ? within(name, () => selector.select(record, op, support)) : null;
+        const inBasis = selected?.kind === "hold" || selected?.kind === "table" || (counted && plan.isRule(op));
+        if (inBasis && !this.basis.delete(`${record.seq} ${op.line}`)) throw wrong(BASIS, `it lacks op ${op.number} of record ${record.seq}`);
         const entry = selected ? await this.#readEntry(record, op, selected, support) : null;
-        if (entry) lines.push(entry.line.slice(0, -1) + ",\n");
+        if (entry?.line) lines.push(entry.line.slice(0, -1) + ",\n");
         if (plan.tracks(op)) versions.disclose(record.seq, op, entry?.latest === true);
       }
     }
@@ -86,21 +94,30 @@ class Trail {
    * @param {Selected} selected
    * @param {Support} support
    */
-  async #readEntry(record, op, { kind, table, class: className }, support) {
-    const { plan, counts } = this.state;
-    const line = await this.jsonl.line();
+  async #readEntry(record, op, selected, support) {
+    const { kind, table, tracked, omitted } = selected;
+    const { plan, rows, counts } = this.state;
+    const file = (omitted && this.omitted) || this.jsonl;
+    const line = await file.line();
     const claimed = orNull(() => JSON.parse(textOf(line)));
-    const refuse = (/** @type {string} */ why) => wrong(this.jsonl.name, `line ${this.jsonl.number} ${why}`);
+    const refuse = (/** @type {string} */ why) => wrong(file.name, `line ${file.number} ${why}`);
     if (claimed?.record !== record.seq || claimed.op !== op.number) throw refuse(`is ${excerpt(line) || "missing"}, but the proofs give op ${op.number} of record ${record.seq}`);
 
     const row = table && kind === "row" ? rowText(table, op.key) : "";
     if (row === null) this.undecodedRows++;
+    const action = kind !== "s3-delete" ? op.op : op.op === "put" ? "delete" : "restore";
     /** @type {Entry} */
     const entry = {
-      record: record.seq, op: op.number, time: record.time, actor: record.actor, action: op.op, kind, table: table?.name,
-      row: row ?? claimedText(claimed.row), key: keyText(op.key ?? ""), version: op.n, latest: plan.tracks(op) ? claimed.latest === true : undefined,
-      sha256: op.value?.slice("sha256:".length), size: op.size, type: op.type, class: className,
+      record: record.seq, op: op.number, time: record.time, actor: record.actor, action, kind, table: table?.name,
+      row: row ?? claimedText(claimed.row), key: keyText(op.key ?? ""), version: op.n, latest: tracked ? claimed.latest === true : undefined, omitted,
     };
+    if (omitted) {
+      file.compare(line, linesOf(entry, plan.version).jsonl);
+      counts.omitted++;
+      return { line: "", latest: entry.latest };
+    }
+    const remarks = this.remarks.claim(record.seq, { author: claimedText(claimed.author), lane: claimedText(claimed.lane), reason: claimedText(claimed.reason) });
+    Object.assign(entry, remarks, { sha256: op.value?.slice("sha256:".length), size: op.size, type: op.type, class: selected.class });
     if (op.op !== "delete" && claimed.erased) {
       if (!support.erases(claimed.erased, record, op)) throw refuse(`says that record ${excerpt(JSON.stringify(claimed.erased))} erased the value, which the proofs do not show`);
       entry.erased = claimed.erased;
@@ -109,13 +126,15 @@ class Trail {
       entry.file = valueFile(place, table ? rawOf(table.name) : (op.key ?? ""), claimedText(claimed.file));
       if (entry.file !== claimed.file) throw refuse(`does not name the file ${entry.file}`);
       const inCSV = kind === "row" && entry.latest && plan.tables.some((other) => other === table);
-      Object.assign(entry, await this.#readValue(entry.file, place, op, claimed, inCSV ? table : undefined));
+      const { members, doc } = await this.#readValue(entry.file, place, op, claimed, inCSV || explains(op, selected));
+      if (inCSV && table) within(entry.file, () => expectRow(rows, table, doc));
+      if (explains(op, selected)) this.remarks.explain(op, selected, doc);
+      Object.assign(entry, members);
     }
 
-    const { csv, jsonl } = linesOf(entry);
+    const { csv, jsonl } = linesOf(entry, plan.version);
     this.jsonl.compare(line, jsonl);
     await this.csv.expect(csv);
-    if ((kind === "hold" || kind === "table") && !this.basis.delete(`${record.seq} ${op.line}`)) throw wrong(BASIS, `it lacks op ${op.number} of record ${record.seq}`);
     counts.entries++;
     if (kind === "key" && entry.latest) counts.keys++;
     if (entry.file) counts.values++;
@@ -130,14 +149,14 @@ class Trail {
    * @param {string} place
    * @param {Op} op
    * @param {Record<string, unknown>} claimed
-   * @param {Table} [table] if the value is a line of that table's CSV file
+   * @param {boolean} needed whether to return the raw value too
    */
-  async #readValue(file, place, op, claimed, table) {
-    const { files, rows } = this.state;
+  async #readValue(file, place, op, claimed, needed) {
+    const { files } = this.state;
     /** @type {Partial<Entry>} */
     const members = {};
     let doc = "";
-    const keep = table && ((/** @type {Uint8Array} */ chunk) => doc.length < Math.min(op.size, MAX_ROW) && (doc += rawOf(chunk)));
+    const keep = (/** @type {Uint8Array} */ chunk) => needed && doc.length < Math.min(op.size, MAX_ROW) && (doc += rawOf(chunk));
     if (dataKeyOf(op)) {
       [members.value_key, members.stored] = [claimedText(claimed.value_key), `stored/${place}.bin`];
       await readPlaintext(files, file, op, members.value_key, keep);
@@ -145,17 +164,16 @@ class Trail {
     } else {
       await readStored(files, file, op, keep);
     }
-    if (table) within(file, () => expectRow(rows, table, doc));
     if (claimed.stamped) {
       members.evidence = `evidence/${place}.ers`;
       members.stamped = await readStamps(files, members.evidence, op, members.stored ?? file);
     }
-    return members;
+    return { members, doc };
   }
 
   async end() {
     const { files, report, plan, versions } = this.state;
-    for (const stream of [this.csv, this.jsonl]) {
+    for (const stream of [this.csv, this.jsonl].concat(this.omitted ?? [])) {
       stream.compare(await stream.line(), "");
       await files.finish(stream);
     }
@@ -163,6 +181,7 @@ class Trail {
       throw wrong(this.jsonl.name, `the trail is incomplete: the proofs end before record ${this.#next.seq}, expected every record up to ${report.commit}`);
     }
     versions.end();
+    this.remarks.check();
     if (this.basis.size > 0) throw wrong(BASIS, "it has a version that is not in the trail");
   }
 }
@@ -172,8 +191,9 @@ class Trail {
  * @param {Version[]} basis
  */
 export async function readTrail(state, basis) {
-  const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"));
-  await trail.csv.expect(csvLine(COLUMNS));
+  const omitted = state.plan.version > 1 ? await state.files.open("omitted.jsonl") : null;
+  const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"), omitted);
+  await trail.csv.expect(csvLine(csvColumns(state.plan.version)));
   while (state.counts.parts < state.report.counts.parts) await trail.readPart();
   await trail.end();
   return { pages: trail.pages, undecodedRows: trail.undecodedRows };

@@ -19,13 +19,17 @@ export interface Selection {
   prefix?: string;
   tables?: string[];
   hold?: string;
+  pseudonym?: string;
+  from?: string;
+  before?: string;
   log?: true;
 }
 
-export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts", number>;
+export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts" | "omitted", number>;
 
 /** A report without its last line. */
 export interface Report {
+  version: number;
   origin: string;
   size: number;
   root: string;
@@ -106,6 +110,11 @@ export interface Entry {
   stored?: string;
   value_key?: string;
   erased?: number;
+  author?: string;
+  lane?: string;
+  reason?: string;
+  /** Only in omitted.jsonl. */
+  omitted?: string;
 }
 
 /** What a valid package proves. */

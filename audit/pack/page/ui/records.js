@@ -7,7 +7,11 @@ import { element, find, foreign, grouped, messageOf } from "./dom.js";
 
 const PAGE = 100;
 /** @type {(keyof Entry)[]} */
-const SEARCHED = ["record", "time", "actor", "action", "table", "row", "key", "sha256", "type", "class", "file"];
+const SEARCHED = ["record", "time", "actor", "action", "table", "row", "key", "sha256", "type", "class", "file", "author", "lane", "reason"];
+const KINDS = new Map(Object.entries({
+  hold: "legal hold", "s3-metadata": "S3 headers and tags", "s3-delete": "version, through S3", "s3-hold": "S3 legal hold", lock: "lock of a version",
+  custody: "chain of custody", lane: "origin in a lane", reason: "reason",
+}));
 
 // An entry that is not verified may have anything in any member, so each goes through String.
 
@@ -24,7 +28,7 @@ const remark = (...texts) => element("small", foreign(texts.filter(Boolean).join
 function subjectOf(source, { kind, table = "", row, key = "", latest }) {
   if (kind === "keyless") return [element("small", "no key")];
   if (kind === "table") return [foreign(String(table)), element("small", "definition of the table")];
-  if (kind !== "row") return [foreign(String(key)), kind === "hold" ? element("small", "legal hold") : ""];
+  if (kind !== "row") return [foreign(String(key)), KINDS.has(kind) ? remark(KINDS.get(kind)) : ""];
   const number = Number(decodeInteger(String(key).split(" ")[0]));
   const name = latest && source.report.counts.tables > 0 && number >= 0 ? source.link(tableFile(number, String(table)), String(table)) : foreign(String(table));
   return [foreign(String(row ?? key)), element("small", "row of ", name)];
@@ -37,7 +41,7 @@ function subjectOf(source, { kind, table = "", row, key = "", latest }) {
 function valueOf(source, { file, size, type, class: name, stored, erased }) {
   if (erased) return [foreign(`erased by record ${erased}`)];
   if (!file) return [];
-  const note = remark(`${grouped(Number(size))} bytes${stored ? " as stored" : ""}`, type, `class ${name}`);
+  const note = remark(`${grouped(Number(size))} bytes${stored ? " as stored" : ""}`, type, name && `class ${name}`);
   if (stored) note.append(", ", source.link(String(stored), "ciphertext"));
   return [source.link(String(file), String(file).slice(String(file).lastIndexOf("/") + 1)), note];
 }
@@ -47,12 +51,12 @@ function valueOf(source, { file, size, type, class: name, stored, erased }) {
  * @param {Entry} entry
  */
 function rowOf(source, entry) {
-  const { record, op, time, actor = "", action, version = "", latest, stamped, evidence } = entry;
+  const { record, op, time, actor = "", action, version = "", latest, stamped, evidence, author, lane, reason } = entry;
   const cells = [
     [foreign(String(record)), op ? remark(`op ${op}`) : ""],
     [timeOf(time)],
-    [foreign(String(actor))],
-    [foreign(String(action))],
+    lane ? [foreign(String(author ?? "")), remark(`in lane ${lane}`, actor && `merged by ${actor}`)] : [foreign(String(actor))],
+    [foreign(String(action)), reason ? remark(`reason: ${reason}`) : ""],
     subjectOf(source, entry),
     [foreign(String(version)), latest ? element("small", "latest") : ""],
     valueOf(source, entry),

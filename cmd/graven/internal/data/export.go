@@ -32,17 +32,25 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"from another one, or if its path leads through a symbolic link or into a store or backup. Damaged\n" +
 			"values are listed and not written, and the exit code is 1. A value whose data key is missing gives\n" +
 			"exit code 4. Erased values are listed and counted, but are no error. All other keys are still exported.\n\n" +
+			"Notes say what else the vault has, such as appended values and tables. --until exports the state at\n" +
+			"that time, and --since leaves out the keys whose value is older.\n\n" +
 			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +
 			"layout. Publish DIR with any web server, and any tlog client can read the log and verify its\n" +
 			"signature. A later export resumes from the checkpoint file in DIR, or writes everything again if\n" +
 			"that file is missing.\n\n" + packageHelp,
 		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog\n  graven export handover --audit-package --prefix trades/",
 		Args:    cli.Args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, argv []string) error {
+		RunE: func(cmd *cobra.Command, argv []string) (err error) {
 			if err := audit.check(cmd); err != nil {
 				return err
 			}
-			if audit.enabled {
+			if audit.dates, err = a.Dates(cmd); err != nil {
+				return err
+			}
+			if tlog && !audit.dates.IsZero() {
+				return cli.Usage("--tlog writes the entire current log and cannot be used with --since or --until")
+			}
+			if audit.enabled || audit.subject != "" {
 				return exportPackage(cmd.Context(), a, argv[0], prefix, at, &audit)
 			}
 			if tlog && (prefix != "" || at != "") {
@@ -64,7 +72,11 @@ func exportCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(v target.Ledger, w target.View) error {
-				return exportTree(cmd.Context(), a, treeSource{w, v}, argv[0], filetree.ExportOptions{Prefix: string(start), NoMetadata: noMetadata})
+				from, err := sourceDuring(treeSource{w, v}, audit.dates)
+				if err != nil {
+					return err
+				}
+				return exportTree(cmd.Context(), a, from, argv[0], filetree.ExportOptions{Prefix: string(start), NoMetadata: noMetadata})
 			})
 		},
 	}
@@ -85,7 +97,7 @@ func (s treeSource) hasPrefix(prefix string) bool {
 }
 
 // exportTree writes the keys to dir and prints the summary.
-func exportTree(ctx context.Context, a *cli.App, from treeSource, dir string, o filetree.ExportOptions) error {
+func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o filetree.ExportOptions) error {
 	if err := cli.Outside("DIR", dir); err != nil {
 		return err
 	}
@@ -109,6 +121,7 @@ func exportTree(ctx context.Context, a *cli.App, from treeSource, dir string, o 
 	if folder := o.Prefix + "/"; r.Skipped > 0 && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/") && from.hasPrefix(folder) {
 		a.Talk("note: the prefix does not end with /; to export that folder, use --prefix %s", cli.Quote(cli.FormatKey([]byte(folder))))
 	}
+	noteOmissions(ctx, a, from, []byte(o.Prefix))
 	seq, links := from.Seq(), ""
 	out := map[string]any{"files": r.Files, "bytes": r.Bytes, "skipped": r.Skipped, "damaged": r.Damaged, "seq": seq}
 	if r.Links > 0 {

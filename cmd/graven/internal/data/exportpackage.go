@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
+	"graven/record/retention"
 	"graven/record/stamping"
 	"graven/sql/changes"
 )
@@ -25,12 +26,16 @@ const packageHelp = "With --audit-package, write a folder for a regulator or an 
 	"records, and a signed report. \"graven verify DIR\" and its index.html verify it without the store.\n" +
 	"DIR must be new or empty, and is written completely or not at all. --prefix and --table choose keys\n" +
 	"and tables; without them the package has the whole vault. --hold narrows it to what the legal holds\n" +
-	"of a matter cover. Encrypted values are written in clear text."
+	"of a matter cover. Encrypted values are written in clear text.\n\n" +
+	"--data-subject answers an access request: it writes every version of that subject's keys, appended\n" +
+	"values and rows with their trail, and lists the versions of those keys that are not the subject's.\n" +
+	"Proofs can name other keys, so they are added only with --audit-package."
 
-// packageFlags are the flags of export that only --audit-package has.
+// packageFlags are the flags of export that select for a package.
 type packageFlags struct {
 	enabled, withLog, unsigned bool
-	hold                       string
+	dates                      retention.Dates
+	hold, subject              string
 	tables                     []string
 }
 
@@ -38,6 +43,8 @@ func (p *packageFlags) register(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&p.enabled, "audit-package", false, "write an audit package: files, audit trail, proofs and a signed report")
 	f.StringVar(&p.hold, "hold", "", "with --audit-package: only what the legal holds of this matter cover")
+	f.StringVar(&p.subject, "data-subject", "", "only the values of this person, with all their versions")
+	cli.DatesFlags(cmd)
 	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
 	f.BoolVar(&p.withLog, "with-log", false, "with --audit-package: add all records of the log, which proves a hold on a class or a data subject complete")
 	f.BoolVar(&p.unsigned, "unsigned", false, "with --audit-package: do not sign the report, as on a mirror, which has no signing key")
@@ -50,25 +57,31 @@ func (p *packageFlags) check(cmd *cobra.Command) error {
 			return cli.Usage("--%s requires --audit-package", name)
 		}
 	}
-	if !p.enabled {
+	mode := "audit-package"
+	if cmd.Flags().Changed("data-subject") {
+		mode = "data-subject"
+	} else if !p.enabled {
 		return nil
+	}
+	if p.subject != "" && p.hold != "" {
+		return cli.Usage("--data-subject cannot be used with --hold")
 	}
 	for _, name := range []string{"tlog", "no-metadata"} {
 		if cmd.Flags().Changed(name) {
-			return cli.Usage("--audit-package cannot be used with --%s", name)
+			return cli.Usage("--%s cannot be used with --%s", mode, name)
 		}
 	}
 	if cmd.Flags().Changed("table") && len(p.tables) == 0 {
 		return cli.Usage("--table is empty")
 	}
-	return cli.RefuseEmpty(cmd, "prefix", "hold", "at")
+	return cli.RefuseEmpty(cmd, "prefix", "hold", "at", "data-subject")
 }
 
 // packageRequest is an audit package as the command line asks for it.
 type packageRequest struct {
-	selection pack.Selection
-	at        string
-	options   export.Options
+	selection   pack.Selection
+	at, subject string
+	options     export.Options
 }
 
 // resolve turns the position and the names of tables into what they mean in a view.
@@ -88,7 +101,7 @@ func (r *packageRequest) resolve(a *cli.App, w target.View) (err error) {
 }
 
 func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *packageFlags) (err error) {
-	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog}, at: at}
+	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates}, at: at, subject: p.subject}
 	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
 		return err
 	}
@@ -110,16 +123,19 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	}
 	defer func() { err = errors.Join(err, folder.Abort()) }()
 	bar := a.NewProgress("exported")
-	r.options = export.Options{Unsigned: p.unsigned, Now: a.Now, Progress: func(files int, bytes int64) { bar.Show(files, bytes, -1) }}
+	r.options = export.Options{Unsigned: p.unsigned || !p.enabled, Now: a.Now, Progress: func(files int, bytes int64) { bar.Show(files, bytes, -1) }}
 	report, err := writePackage(ctx, a, r, folder)
 	bar.End()
+	if err == nil && !p.enabled {
+		err = folder.DropProofs()
+	}
 	if err == nil {
 		err = folder.Commit()
 	}
 	if err != nil {
 		return err
 	}
-	return printPackage(a, dir, report, !p.unsigned)
+	return printPackage(a, dir, report, !r.options.Unsigned, p.enabled)
 }
 
 // packageAround returns the audit package that a new folder would be in, or "".
@@ -156,6 +172,11 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 		if err := r.resolve(a, target.StoredView{View: r.options.View}); err != nil {
 			return err
 		}
+		if r.subject != "" {
+			if r.selection.Pseudonym, err = export.PseudonymOf(v, r.subject); err != nil {
+				return err
+			}
+		}
 		if report, err = export.Write(ctx, v, r.selection, folder, r.options); err == nil {
 			warnOfStamps(ctx, a, timestamps.New(v, timestamps.Options{}))
 		}
@@ -171,14 +192,19 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 	return report, err
 }
 
-func printPackage(a *cli.App, dir string, r *pack.Report, signed bool) error {
-	if r.Entries == 0 {
+func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) error {
+	if r.Selection.Pseudonym != "" {
+		a.Talk("note: only values that were written for this data subject are found; clear text has no subject")
+	} else if r.Entries == 0 {
 		a.Talk("note: the selection is empty, and the package proves that")
-	} else if prefix := r.Selection.Prefix; len(prefix) > 0 && r.Keys == 0 {
+	} else if prefix := r.Selection.Prefix; len(prefix) > 0 && r.Keys == 0 && r.Omitted == 0 {
 		a.Talk("note: the package has no key with the prefix %s; check it for a typing error", cli.FormatKey(prefix))
 	}
-	if !r.Complete {
-		a.Talk("note: the proofs do not show that the values under a hold on a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")
+	if r.Omitted > 0 {
+		a.Talk("note: left out %s; omitted.jsonl says which, and why", cli.CountOf(r.Omitted, "change"))
+	}
+	if !r.Complete && proofs {
+		a.Talk("note: the proofs do not show that the values of a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")
 	}
 	if r.Roots > 0 && r.Stamped < r.Values {
 		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))

@@ -22,7 +22,7 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		}
 		bar := a.NewProgress("verified")
 		defer bar.End()
-		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned}
+		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject}
 		request.Verified = func(files int, bytes int64) { bar.Show(files, bytes, -1) }
 		result, err := v.(*target.Remote).Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
 			return folder.FS(), export.Unpack(archive, &countingSink{Sink: folder, progress: r.options.Progress})

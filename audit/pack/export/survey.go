@@ -1,0 +1,119 @@
+package export
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+
+	"graven"
+	"graven/audit/pack/internal/layout"
+	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// PseudonymOf returns what selects a data subject; see [graven/audit/pack.Selection]. The error is [graven.ErrNotFound] if
+// nothing was written for the subject. No error has the subject's name, because a server records errors.
+func PseudonymOf(v *graven.Vault, subject string) (string, error) {
+	if (retention.Scope{Kind: retention.OfDataSubject, Value: subject}).Check() != nil {
+		return "", fmt.Errorf("%w: the data subject must be 1 to %d bytes of UTF-8", graven.ErrInvalid, retention.MaxScope)
+	}
+	pseudonym, err := v.Keyring().Pseudonym(subject)
+	if err != nil {
+		return "", err
+	}
+	for _, err := range v.View().In(record.SpaceSystem).List(graven.Query{Prefix: []byte(retain.SubjectPrefix + pseudonym + "/"), Deleted: true, Limit: 1}) {
+		return pseudonym, err
+	}
+	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", graven.ErrNotFound)
+}
+
+// survey finds the records of the package, without reading values. It then chooses version 1 of the format if that
+// selects the same, so that earlier releases can verify the package.
+func (w *writer) survey() (err error) {
+	if w.wanted, err = w.candidates(); err != nil {
+		return err
+	}
+	if err := w.addRanges(); err != nil {
+		return err
+	}
+	var oldBasis layout.Basis
+	for _, v := range w.basis {
+		if !w.plan.IsRule(&v.Op) {
+			oldBasis = append(oldBasis, v)
+		}
+	}
+	s := &survey{writer: w, named: layout.Named{}}
+	if s.old, err = layout.NewPlan(1, w.report.Selection, oldBasis); err != nil && !errors.Is(err, layout.ErrVersion1) {
+		return err
+	}
+	suffices := s.old != nil && w.options.PreferVersion1 && (!w.plan.Bound() || len(w.plan.Filters) == 0)
+	for seq := range w.wanted.upTo(w.report.Position) {
+		if err := s.record(seq); err != nil {
+			return err
+		}
+	}
+	if w.report.Version = 2; s.old != nil || suffices {
+		w.report.Version, w.basis, s.named = 1, oldBasis, nil
+	}
+	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
+		maps.Copy(w.plan.Named, s.named)
+	}
+	return err
+}
+
+type survey struct {
+	*writer
+	old   *layout.Plan // of version 1; nil once it has selected differently
+	named layout.Named
+}
+
+func (s *survey) record(seq uint64) error {
+	if err := s.ctx.Err(); err != nil {
+		return err
+	}
+	r, err := s.log.record(seq)
+	if err != nil {
+		return err
+	}
+	facts := &markers{log: s.log, seq: seq}
+	for i := range r.Ops {
+		op := &r.Ops[i].Op
+		selected, err := s.plan.Select(r.Record, op, facts)
+		if err == nil {
+			err = s.follow(op, &selected)
+		}
+		if err == nil && s.old != nil {
+			var old layout.Selected
+			if old, err = s.old.Select(r.Record, op, facts); old.Kind != selected.Kind || old.Class != selected.Class {
+				s.old = nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// follow adds the records that belong to a selected op, and to which no list and no marker leads.
+func (s *survey) follow(op *record.Op, selected *layout.Selected) error {
+	var keys [][]byte
+	if selected.Unlisted {
+		keys = layout.ChangeKeys(retention.VersionScope(op.Key, op.N).Value)
+	}
+	if selected.First {
+		if keys = append(keys, op.StoredKey()); s.report.Selection.Pseudonym != "" {
+			s.named[layout.DigestOf(op.StoredKey())] = true
+		}
+	}
+	if receipt := selected.ReceiptOf(op); receipt != nil {
+		keys, s.named[layout.DigestOf(receipt)] = append(keys, receipt), true
+	}
+	for _, key := range keys {
+		if err := s.wanted.addHistory(s.then.In(key[0]), key[1:]); err != nil && !errors.Is(err, graven.ErrNotFound) {
+			return err
+		}
+	}
+	return nil
+}

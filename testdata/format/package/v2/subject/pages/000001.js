@@ -1,0 +1,5 @@
+gravenPage(1,[
+{"record":16,"op":0,"time":"2030-01-15T12:00:00.000000000Z","action":"put","kind":"key","key":"p/1","version":2,"sha256":"ffaab26780c223b46a0f23e6d46792bf7b8421a80feaeda2194edb3c1b0d351a","size":76,"class":"people","file":"files/000001/16-0-p_1.txt","stored":"stored/000001/16-0.bin","value_key":"g2CWPPgXZ4wtf90ozuoeAPA/1aQyfLp7WU3azp80X/JdkEXXG/OSQ6zZQsQkRtAIHLSiQriy+faJHzHPzxJKHg=="},
+{"record":19,"op":0,"time":"2030-01-15T12:02:00.000000000Z","action":"append","kind":"keyless","sha256":"c0ce0aaa6da8eb52118ddab56630d25b8f012be952f11a72611bd9836fc38151","size":77,"class":"people","file":"files/000001/19-0.txt","stored":"stored/000001/19-0.bin","value_key":"g2CWPPgXZ4wtf90ozuoeAIFBzTnDvvf2yUcYoHam77d8PowA6iyBSCc7VYmVKy4BVY7FNpLPh9MgTU9JOvmGEQ=="},
+{"record":25,"op":0,"time":"2030-01-15T12:02:00.000000000Z","action":"delete","kind":"s3-delete","key":"p/1@2","version":1,"sha256":"e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855","size":0,"file":"files/000001/25-0-p_1_2.txt"},
+]);
