@@ -40,8 +40,8 @@ func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err erro
 			list[i], list[i].bound = f, b != nil
 		}
 	}
-	if classes.EverBound() && v.ledger.ClassName(tx.Class) == v.ledger.Genesis.Class {
-		fileCompanions(classes, tx, list)
+	if classes.EverBound() {
+		v.fileCompanions(classes, tx, list)
 	}
 	return list, err
 }
@@ -65,7 +65,7 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 
 // fileCompanions gives a custody record the filing of its key, and a reason that of the bound values which it explains.
 // A reason that concerns several data subjects belongs to none.
-func fileCompanions(classes retain.Classes, tx *Tx, list []filing) {
+func (v *Vault) fileCompanions(classes retain.Classes, tx *Tx, list []filing) {
 	if !slices.ContainsFunc(tx.ops, func(op record.Op) bool { return op.Kind == record.OpAppend && retain.KindOf(&op).IsCompanion() }) {
 		return
 	}
@@ -88,7 +88,9 @@ func fileCompanions(classes retain.Classes, tx *Tx, list []filing) {
 			if b := classes.KeyBinding(nil); !found && b != nil {
 				f = filing{b.Class, list[i].subject, true}
 			}
-			if class := classes.Get(f.class); class != nil && !class.Closed && (class.Encrypt || !classes.Encrypts(list[i].class)) {
+			named := list[i].class
+			allowed := classes.Admits(&retention.Binding{Class: f.class}, named, v.ledger.Genesis.Class) == nil
+			if f.bound && allowed && (classes.Encrypts(f.class) || !classes.Encrypts(named)) {
 				list[i] = f
 			}
 		}

@@ -44,6 +44,8 @@ func (h bindingHistory) at(seq uint64) *retention.Binding {
 type bindings struct {
 	byScope  map[retention.Scope]bindingHistory
 	prefixes []boundPrefix // sorted
+	// tableClasses has the classes that tables are bound to now. The value is true if one of them needs no data subject.
+	tableClasses map[string]bool
 }
 
 type boundPrefix struct {
@@ -77,10 +79,12 @@ func readBindings(log Log) (bindings, error) {
 }
 
 func indexBindings(byScope map[retention.Scope]bindingHistory) bindings {
-	b := bindings{byScope: byScope}
+	b := bindings{byScope: byScope, tableClasses: map[string]bool{}}
 	for scope, history := range byScope {
 		if scope.Kind == retention.OfPrefix {
 			b.prefixes = append(b.prefixes, boundPrefix{prefix: []byte(scope.Value), history: history})
+		} else if now := history.at(upcoming); now != nil {
+			b.tableClasses[now.Class] = b.tableClasses[now.Class] || !now.NeedsSubject()
 		}
 	}
 	slices.SortFunc(b.prefixes, func(x, y boundPrefix) int { return bytes.Compare(x.prefix, y.prefix) })
@@ -122,6 +126,12 @@ func (b bindings) ofTable(names []string, seq uint64) *retention.Binding {
 		}
 	}
 	return b.ofKey(nil, seq)
+}
+
+// someTableTakes reports whether the binding of some table allows a row under a data key.
+func (b bindings) someTableTakes(key DataKey) bool {
+	withoutSubject, bound := b.tableClasses[key.Class]
+	return withoutSubject || bound && key.Pseudonym != NoSubject
 }
 
 // ofScope returns the binding that covers a prefix or a table now, which may be that of a wider scope.

@@ -118,6 +118,9 @@ func (s Classes) judgeBound(tx *Tx, op *record.Op, b *retention.Binding, key Dat
 	if err := s.Admits(b, tx.Class, tx.DefaultClass); err != nil {
 		return err
 	}
+	if op.Enc != "" && b.Scope.Kind == retention.OfPrefix && KindOf(op) == Row && s.bound.someTableTakes(key) {
+		return nil // a large transaction writes rows before the definition that ties their number to a table
+	}
 	// The vault encrypts a user's value as its binding demands, unless the binding came while the value was queued.
 	refuse := func(but string) error {
 		if IsUsers(op) {

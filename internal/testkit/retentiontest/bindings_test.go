@@ -217,3 +217,20 @@ func TestAWriteWithLessProtectionWarns(t *testing.T) {
 	expect("y", "books", "", "default class")
 	expect("b/1", "", "", "")
 }
+
+func TestAReasonIsErasedWithItsValue(t *testing.T) {
+	f := withBindings(t)
+	for _, class := range []string{"", "main", "people"} {
+		tx := &graven.Tx{Class: class, Reason: "she has moved"}
+		tx.Put([]byte("c/ada/address"), graven.Bytes(nil), graven.PutOptions{})
+		r, err := f.Vault.Commit(t.Context(), tx)
+		f.Must(err)
+		_, err = f.Vault.Retention().Shred(t.Context(), retention.ShredRequest{DataSubject: "ada", Change: By})
+		f.Must(err)
+		ops, err := f.Vault.View().Ops(r.Seq)
+		f.Must(err)
+		if _, err := f.Vault.View().ValueOf(&ops[1]); !errors.Is(err, graven.ErrErased) {
+			t.Errorf("class %q: %v", class, err)
+		}
+	}
+}
