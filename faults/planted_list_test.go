@@ -834,6 +834,11 @@ var planted = []row{
 		`if !BUG { d.tx.RequireRules(d.bucket.Seq(), d.hidden...) }`,
 	},
 	{
+		"an approval is used twice", "internal/format/retain TestApprovalVectors", "internal/format/retain/approvals.go",
+		`return a.usable[action] > max(seq, a.since), err`,
+		`return a.usable[action] > max(seq, a.since) || BUG && a.usable[action] > a.since, err`,
+	},
+	{
 		"an override removes a lock in compliance mode", "internal/format/retain TestLockVectors", "internal/format/retain/locks.go",
 		`if earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,
 		`if !BUG && earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,

@@ -57,6 +57,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 		known = &ledger.Retention{}
 	}
 	tx := c.vault.forRule(r, wide, c.clock.trusted)
+	tx.Dated = c.now()
 	if tx.Verdict = r.verdict; tx.Verdict != nil { // the request begins its group, so the view has all earlier transactions
 		if _, err := tx.Verdict.Follow(c.vault.View().Facts()); err != nil {
 			return nil, err

@@ -48,6 +48,8 @@ type Tx struct {
 	Wide                bool
 	// Time is the record's time. A writer passes an earlier one if it trusts its clock less.
 	Time time.Time
+	// Dated is the record's time if Time is an earlier one. Approvals expire by it.
+	Dated time.Time
 	// Value returns the value of an op that puts a fact or the definition of a table.
 	Value func(op int) ([]byte, error)
 	// DataKeys is set by the vault that writes the transaction. It has the data keys of the ops in the order of their

@@ -60,6 +60,9 @@ func (j *factJudge) run() (Classes, error) {
 			return j.before, err
 		}
 	}
+	if err := j.approved(cmp.Or(j.tx.Dated, j.tx.Time)); err != nil {
+		return j.before, err
+	}
 	return j.after, nil
 }
 
@@ -77,6 +80,8 @@ func (j *factJudge) judge(c change) error {
 		return j.lock(c)
 	case under(BindPrefix):
 		return j.binding(c)
+	case under(ApprovalPrefix):
+		return j.approval(c)
 	case under(MarkerPrefix):
 		return j.marker(c)
 	case c.key == ClockJumpKey || c.key == ClockBehindKey:
@@ -104,6 +109,8 @@ func (j *factJudge) judge(c change) error {
 		return j.event(c)
 	case under(ReleasePrefix), c.key == OverrideKey:
 		return needsReason(n)
+	case c.key == ApproversKey:
+		return j.approvers(c, n)
 	case c.key == PseudonymKey:
 		return j.pseudonyms(c, n)
 	case c.key == ErasureKey, c.key == ClockConfirmKey:
@@ -127,7 +134,7 @@ func (j *factJudge) note(c change) (Note, error) {
 	if err == nil && n.Binding != nil && !strings.HasPrefix(c.key, BindPrefix) {
 		err = errors.New("it is no binding")
 	}
-	if err != nil {
+	if err = cmp.Or(err, n.checkApprovalFields(c.key)); err != nil {
 		return n, c.malformed(err)
 	}
 	return n, nil
