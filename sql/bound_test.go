@@ -114,7 +114,7 @@ func TestBoundDefinitions(t *testing.T) {
 		k.fails(sqlstate.BadTableDefinition, text)
 	}
 	k.bind("other", "", "")
-	k.must(`CREATE TEMP TABLE scratch (id int); INSERT INTO form VALUES (1, 's3cr3t'); CREATE TABLE t AS TABLE old; CREATE TABLE rest AS` + manyRows)
+	k.must(`CREATE TEMP TABLE scratch (id int); INSERT INTO form VALUES (1, 's3cr3t'); CREATE TABLE rest AS` + manyRows + `; CREATE TABLE t AS TABLE rest`)
 	k.hasOptions("rest", "{class=other}")
 	k.hasNoPlaintext("all")
 	k.passesCheck()
