@@ -15,10 +15,12 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
+	"graven/internal/format/stampkeys"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/retentionadmin"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/testkit/retentiontest"
+	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -83,6 +85,16 @@ func locking(key string) func(*fixture) error {
 	}
 }
 
+func stamping(key string) func(*fixture) error {
+	return func(f *fixture) error {
+		tx := &graven.Tx{}
+		tx.In(record.SpaceSystem)
+		tx.Put([]byte(key), graven.Bytes(nil), graven.PutOptions{})
+		_, err := f.Vault.Commit(ctx, tx)
+		return err
+	}
+}
+
 func putting(key, class, subject string) func(*fixture) error {
 	return func(f *fixture) error {
 		_, err := f.TryPut(key, []byte(key), class, subject)
@@ -107,9 +119,11 @@ func TestWriteBetweenVerdictAndDisposal(t *testing.T) {
 			_, err := f.Vault.Retention().SetClass(ctx, c, retentiontest.By)
 			return err
 		}, 0},
-		"other hold": {holding("kept/1"), 2},
-		"other lock": {locking("kept/1"), 1},
-		"marker":     {putting("new", "secret", "bert"), 1},
+		"first authority": {stamping(stampkeys.Settings), 0},
+		"stamp":           {stamping(stampkeys.Stamp(5, time.Time{})), 1},
+		"other hold":      {holding("kept/1"), 2},
+		"other lock":      {locking("kept/1"), 1},
+		"marker":          {putting("new", "secret", "bert"), 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
