@@ -60,3 +60,9 @@ func (w *View) bound(find func(retain.Classes) *retention.Binding) (Bound, error
 	}
 	return Bound{}, nil
 }
+
+// Rebind is [Retention.Bind] that accepts [Retention.Misfits]. It is for tables whose present binding forbids the change
+// that the new one requires. They take no rows until they are altered to fit, which sql.Bind does.
+func (r *Retention) Rebind(ctx context.Context, b retention.Binding, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().Rebind(ctx, b, by))
+}

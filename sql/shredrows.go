@@ -10,7 +10,7 @@ import (
 	"slices"
 
 	"graven"
-	"graven/internal/engine/ledger"
+	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -104,7 +104,7 @@ func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, fr
 		if err != nil {
 			return err
 		}
-		if !sameRow && (subject == nil || !ledger.SameSubject(tables.StoredText(column.Typ, subject), r.subject)) {
+		if !sameRow && (subject == nil || !subjects.Same(tables.StoredText(column.Typ, subject), r.subject)) {
 			continue
 		}
 		row := "a row"

@@ -7,17 +7,15 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/text/unicode/norm"
-
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/format/retain"
+	"graven/internal/format/subjects"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"
@@ -80,22 +78,8 @@ func (k *DataKeys) Pseudonym(subject string) (string, error) {
 		return "", fmt.Errorf("the key for the pseudonyms of data subjects: %w", err)
 	}
 	mac := hmac.New(sha256.New, key.Secret[:])
-	mac.Write([]byte(canonicalSubject(subject)))
+	mac.Write([]byte(subjects.Canonical(subject)))
 	return hex.EncodeToString(mac.Sum(nil)[:16]), nil
-}
-
-var uuidText = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
-
-// SameSubject reports whether two names have the same pseudonym.
-func SameSubject(a, b string) bool { return a == b || canonicalSubject(a) == canonicalSubject(b) }
-
-// canonicalSubject gives one spelling to the names that programs spell differently. SQL prints a UUID in lower case, and
-// macOS decomposes accents. A hold in the other spelling would protect nothing.
-func canonicalSubject(subject string) string {
-	if len(subject) == 36 && uuidText.MatchString(subject) {
-		return strings.ToLower(subject)
-	}
-	return norm.NFC.String(subject)
 }
 
 // NeededBatches returns the files of the keyring that hold a key which a log has in use.

@@ -64,8 +64,9 @@ type Ledger struct {
 	segmentsTo map[uint64]uint64 // of each level, the number behind the newest that a record tells of
 	segments   []record.Segment  // made, waiting for the next group to record them
 
-	Pins      pinSet
-	disposals disposals
+	Pins          pinSet
+	disposals     disposals
+	lastRetention atomic.Pointer[retentionAt] // see View.Retention
 
 	rescueUpdated atomic.Bool // see UpdateRescueFiles
 

@@ -160,10 +160,23 @@ func (w *View) Retention() (*Retention, error) {
 	switch {
 	case !w.policy.Retains():
 		return &Retention{}, nil
-	case !w.newest:
-		return ReadRetention(w.Facts(), nil)
+	case w.newest && w.retention != nil:
+		return w.retention, nil
 	}
-	return ReadRetention(w.Facts(), w.retention)
+	if last := w.ledger.lastRetention.Load(); last != nil && last.pos == w.pos {
+		return last.facts, nil
+	}
+	facts, err := ReadRetention(w.Facts(), nil)
+	if err == nil {
+		w.ledger.lastRetention.Store(&retentionAt{w.pos, facts})
+	}
+	return facts, err
+}
+
+// retentionAt saves reading all bindings again for each request, before the first write after a startup.
+type retentionAt struct {
+	pos   uint64
+	facts *Retention
 }
 
 // Judge applies the rule to a transaction, and returns the facts after it.

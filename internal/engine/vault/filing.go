@@ -9,8 +9,8 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
+	"graven/internal/format/subjects"
 	"graven/proof/custody"
 	"graven/record"
 	"graven/record/retention"
@@ -55,7 +55,7 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 		return f, refusedByRule(err)
 	case b.SubjectSegment != 0 && len(key) > 0 && inKey == "":
 		return f, fmt.Errorf("%w: %v, but key %s has no such segment", base.ErrDenied, b, base.KeyText(key))
-	case inKey != "" && !ledger.SameSubject(inKey, f.subject):
+	case inKey != "" && !subjects.Same(inKey, f.subject):
 		return f, fmt.Errorf("%w: %v, so key %s cannot have another data subject; name none", base.ErrDenied, b, base.KeyText(key))
 	case b.NeedsSubject() && f.subject == "":
 		return f, fmt.Errorf("%w: %v, but the write names none", base.ErrDenied, b)

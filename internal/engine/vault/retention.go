@@ -57,21 +57,36 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 		known = &ledger.Retention{}
 	}
 	tx := c.vault.forRule(r, wide, c.clock.trusted)
-	tx.Dated = c.now()
+	judge := func() (*ledger.Retention, error) {
+		if r.retention {
+			r.dated = c.now()
+		}
+		tx.Dated = r.dated
+		return known.Judge(c.ledger.FactsBefore(tip.Next), tx)
+	}
 	if tx.Verdict = r.verdict; tx.Verdict != nil { // the request begins its group, so the view has all earlier transactions
 		if _, err := tx.Verdict.Follow(c.vault.View().Facts()); err != nil {
 			return nil, err
 		}
 	}
-	next, err := known.Judge(c.ledger.FactsBefore(tip.Next), tx)
+	next, err := judge()
 	if err == nil && (r.retention || tip.Policy.LacksFeature(r.Ops)) {
 		before := tip.Next
 		if err = c.allowClasses(g, retain.FeatureFor(r.Ops), next, known); err == nil && tip.Next != before { // the classes name their records
-			next, err = known.Judge(c.ledger.FactsBefore(tip.Next), tx)
+			next, err = judge()
 		}
 	}
 	r.tableMarkers = tx.TableMarkers
 	return next, refusedByRule(err)
+}
+
+// timeOf returns the time for a request's record. Facts get the time by which they were judged, because verifiers would
+// reject a record whose approval has expired in between.
+func (c *committer) timeOf(r *Request) time.Time {
+	if r.dated.Before(c.ledger.Tip.Time) {
+		return c.now()
+	}
+	return r.dated
 }
 
 // forRule describes a request to the rule.

@@ -203,7 +203,7 @@ func (com *committer) sequence(g *group, r *Request) error {
 		return err
 	}
 	seq := com.ledger.Tip.Next
-	at := com.now()
+	at := com.timeOf(r)
 	encode := record.New(seq, at, tx).Append
 	if wide == nil {
 		encode = func(dst []byte) ([]byte, error) { return record.AppendTx(dst, seq, at, tx, inline) }

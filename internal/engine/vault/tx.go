@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"sync/atomic"
+	"time"
 	"unicode/utf8"
 
 	"graven/internal/engine/base"
@@ -264,6 +265,7 @@ type Request struct {
 	dataKeys       []retain.DataKey
 
 	tableMarkers []string        // that must precede it; set by the committer
+	dated        time.Time       // when the committer judged its facts; zero without any
 	verdict      *retain.Verdict // on what it destroys; nil: the committer reads the values
 
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up

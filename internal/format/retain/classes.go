@@ -43,6 +43,21 @@ func ReadClasses(log Log) (Classes, error) {
 	return set, err
 }
 
+// Present returns classes and bindings that were listed elsewhere, such as by a server. They answer only for the next record.
+func Present(classes []retention.Class, bound []retention.Binding) Classes {
+	set, byScope := Classes{byName: map[string]classFact{}}, map[retention.Scope]bindingHistory{}
+	for _, c := range classes {
+		set.byName[c.Name] = classFact{Class: &c}
+	}
+	for _, b := range bound {
+		if byScope[b.Scope] = (bindingHistory{{binding: &b}}); b.Scope.Kind == retention.OfTable {
+			set.tables = set.tables.with(b.Scope.Value, 0)
+		}
+	}
+	set.bound = indexBindings(byScope)
+	return set
+}
+
 // Get returns the rules of a class, or nil. Do not change them.
 func (s Classes) Get(name string) *retention.Class { return s.byName[name].Class }
 

@@ -96,8 +96,14 @@ func (j *factJudge) lock(c change) error {
 	if earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {
 		return Retained(version.String(), []retention.Rule{lockRule(version, earlier.lock(), c.last.Seq)})
 	}
-	if class := j.before.Get(j.tx.DefaultClass); class != nil && len(class.Officers) > 0 && !slices.Contains(class.Officers, j.tx.Actor) {
-		return breach("actor %q is not among the officers %q of class %q, who alone can override a lock", j.tx.Actor, class.Officers, class.Name)
+	classes := []string{j.tx.DefaultClass}
+	if key, named := version.VersionKey(); named && j.before.KeyBinding([]byte(key)) != nil {
+		classes = append(classes, j.before.KeyBinding([]byte(key)).Class)
+	}
+	for _, name := range classes {
+		if class := j.before.Get(name); class != nil && len(class.Officers) > 0 && !slices.Contains(class.Officers, j.tx.Actor) {
+			return breach("actor %q is not among the officers %q of class %q, who alone can override a lock", j.tx.Actor, class.Officers, class.Name)
+		}
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -56,7 +57,7 @@ func (p *plan) remaining(ctx context.Context, subject string) []string {
 			continue
 		}
 		folder := b.Scope.Value[:strings.LastIndexByte(b.Scope.Value, '/')+1]
-		if err := p.noteSegments(ctx, b, folder, p.spellings(subject)); err != nil {
+		if err := p.noteSegments(ctx, b, folder, spellings(subject)); err != nil {
 			return append(p.readable(ctx), fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
 		}
 	}
@@ -64,12 +65,9 @@ func (p *plan) remaining(ctx context.Context, subject string) []string {
 }
 
 // spellings returns the usual ways to write a subject that give its pseudonym.
-func (p *plan) spellings(subject string) []string {
+func spellings(subject string) []string {
 	all := []string{subject, strings.ToLower(subject), strings.ToUpper(subject), norm.NFC.String(subject), norm.NFD.String(subject)}
-	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(text string) bool {
-		pseudonym, _ := p.view.Ledger().DataKeys.Pseudonym(text) // one that is too long is no subject
-		return pseudonym != p.report.Pseudonym
-	})
+	return slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(all))), func(text string) bool { return !subjects.Same(text, subject) })
 }
 
 // noteSegments finds the subject's keys in a folder. It visits each folder above the subject segment once, and skips the

@@ -9,6 +9,7 @@
 package filing
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -18,11 +19,11 @@ import (
 	"graven/record/retention"
 )
 
-// Rules are the classes of a vault and its bindings of prefixes, at one moment. The zero value has none.
-type Rules struct {
-	classes []retention.Class
-	bound   []graven.Bound // from the longest prefix to the shortest
-}
+// Rules are the classes of a vault and its bindings, at one moment. The zero value has none.
+type Rules struct{ classes retain.Classes }
+
+// Of returns the rules that an overview lists.
+func Of(o *retention.Overview) Rules { return Rules{retain.Present(o.Classes, o.Bindings)} }
 
 // Read returns the present rules.
 func Read(ctx context.Context, m retention.Manager) (Rules, error) {
@@ -30,39 +31,38 @@ func Read(ctx context.Context, m retention.Manager) (Rules, error) {
 	if err != nil {
 		return Rules{}, err
 	}
-	r := Rules{classes: o.Classes}
-	for _, b := range o.Bindings {
-		if b.Scope.Kind == retention.OfPrefix {
-			r.bound = append(r.bound, graven.Bound{Binding: b, Encrypted: r.Class(b.Class).Encrypt})
-		}
-	}
-	slices.SortFunc(r.bound, func(a, b graven.Bound) int { return len(b.Scope.Value) - len(a.Scope.Value) })
-	return r, nil
+	return Of(o), nil
 }
 
 // HasClasses reports whether any class has rules.
-func (r Rules) HasClasses() bool { return len(r.classes) > 0 }
+func (r Rules) HasClasses() bool { return !r.classes.IsZero() }
 
 // Class returns the zero value for a class without rules.
 func (r Rules) Class(name string) retention.Class {
-	if i := slices.IndexFunc(r.classes, func(c retention.Class) bool { return c.Name == name }); i >= 0 {
-		return r.classes[i]
-	}
-	return retention.Class{}
+	return *cmp.Or(r.classes.Get(name), &retention.Class{})
 }
 
+// Weaker says how a class protects its values less than another one, or returns "".
+func (r Rules) Weaker(class, than string) string { return r.classes.Weaker(class, than) }
+
 // Binding is [graven.View.KeyBinding].
-func (r Rules) Binding(key []byte) graven.Bound {
-	name := string(key)
-	for _, b := range r.bound {
-		if strings.HasPrefix(name, b.Scope.Value) && !strings.HasPrefix(name, retain.LanePrefix) {
-			return b
-		}
+func (r Rules) Binding(key []byte) graven.Bound { return r.bound(r.classes.KeyBinding(key)) }
+
+// TableBinding returns the binding that a new table would get.
+func (r Rules) TableBinding(schema, name string) graven.Bound {
+	return r.bound(r.classes.TableBinding(strings.TrimPrefix(schema+"."+name, "public."), nil))
+}
+
+func (r Rules) bound(b *retention.Binding) graven.Bound {
+	if b == nil {
+		return graven.Bound{}
 	}
-	return graven.Bound{}
+	return graven.Bound{Binding: *b, Encrypted: r.classes.Encrypts(b.Class)}
 }
 
 // EncryptsUnder reports whether a prefix that begins with this one is bound to an encrypted class.
 func (r Rules) EncryptsUnder(prefix string) bool {
-	return slices.ContainsFunc(r.bound, func(b graven.Bound) bool { return b.Encrypted && strings.HasPrefix(b.Scope.Value, prefix) })
+	return slices.ContainsFunc(r.classes.Bindings(), func(b retention.Binding) bool {
+		return b.Scope.Kind == retention.OfPrefix && strings.HasPrefix(b.Scope.Value, prefix) && r.classes.Encrypts(b.Class)
+	})
 }

@@ -3,10 +3,10 @@ package ingest
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"graven"
 	"graven/internal/format/retain"
+	"graven/internal/service/filing"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql"
@@ -56,20 +56,10 @@ func DropErased(table string) Transaction {
 	}
 }
 
-// Bound is a binding with the rules of its class. It is the zero value if there is none.
-type Bound struct {
-	retention.Binding
-	Rules retention.Class
-}
-
-// Bindings are those of a vault. An importer reads them to prepare for what the vault will demand.
-type Bindings map[retention.Scope]Bound
-
 // Bindings returns those that are in force. A server proves them.
-func (db *DB) Bindings(ctx context.Context) (Bindings, error) {
-	found := Bindings{}
-	return found, db.read(ctx, func() error {
-		w, classes := db.session.ledger.View().In(record.SpaceSystem), map[string]retention.Class{}
+func (db *DB) Bindings(ctx context.Context) (rules filing.Rules, err error) {
+	err = db.read(ctx, func() error {
+		w, found := db.session.ledger.View().In(record.SpaceSystem), &retention.Overview{}
 		for _, prefix := range []string{retain.ClassPrefix, retain.BindPrefix} {
 			for e, err := range w.List(graven.Query{Prefix: []byte(prefix)}) {
 				var text []byte
@@ -83,38 +73,22 @@ func (db *DB) Bindings(ctx context.Context) (Bindings, error) {
 				case err != nil:
 					return err
 				case n.Class != nil:
-					classes[n.Class.Name] = *n.Class
+					found.Classes = append(found.Classes, *n.Class)
 				case n.Binding != nil:
-					found[n.Binding.Scope] = Bound{*n.Binding, classes[n.Binding.Class]}
+					found.Bindings = append(found.Bindings, *n.Binding)
 				}
 			}
 		}
+		rules = filing.Of(found)
 		return nil
 	})
-}
-
-// OfKey returns the binding of a key's longest bound prefix.
-func (all Bindings) OfKey(key []byte) Bound {
-	for n := len(key); n >= 0 && len(all) > 0; n-- {
-		if b, found := all[retention.Scope{Kind: retention.OfPrefix, Value: string(key[:n])}]; found {
-			return b
-		}
-	}
-	return Bound{}
-}
-
-// OfTable returns the binding that a new table would get.
-func (all Bindings) OfTable(schema, name string) Bound {
-	if b, found := all[retention.Scope{Kind: retention.OfTable, Value: strings.TrimPrefix(schema+"."+name, "public.")}]; found {
-		return b
-	}
-	return all.OfKey(nil)
+	return rules, err
 }
 
 // WarnOfExpiry warns of tables with an importer's position whose rows can be shredded.
-func (db *DB) WarnOfExpiry(all Bindings, tables ...string) {
+func (db *DB) WarnOfExpiry(all filing.Rules, tables ...string) {
 	for _, name := range tables {
-		if c := all.OfTable("public", name).Rules; c.Encrypt && !c.Keep.IsZero() && !c.Keep.Unlimited {
+		if c := all.Class(all.TableBinding("public", name).Class); c.Encrypt && !c.Keep.IsZero() && !c.Keep.Unlimited {
 			db.Warnf("the ingest cannot resume once its position in table %s has expired with class %q; bind that table to an encrypted class with --keep unlimited", name, c.Name)
 		}
 	}

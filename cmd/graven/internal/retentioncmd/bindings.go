@@ -12,6 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
+	"graven/internal/service/filing"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/syntax"
@@ -117,7 +118,7 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	if b.SubjectSegment != 0 {
 		a.Talk("note: keys cannot be erased, so the subject in segment %d stays readable after a shred; use an opaque id there", b.SubjectSegment)
 	}
-	if usual := classNamed(o, defaultClass(v)); protectsLess(class, usual) {
+	if usual := classNamed(o, defaultClass(v)); filing.Of(o).Weaker(b.Class, usual.Name) != "" {
 		a.Talk("warning: class %s is weaker than the default class %s (%s)", b.Class, usual.Name, describeClass(usual))
 	}
 	if len(o.Bindings) == 0 {
@@ -146,11 +147,6 @@ func classNamed(o *retention.Overview, name string) retention.Class {
 		return o.Classes[i]
 	}
 	return retention.Class{Name: name, Mode: retention.Governance}
-}
-
-func protectsLess(c, than retention.Class) bool {
-	than.Officers = nil
-	return than.Encrypt && !c.Encrypt || c.Weakens(&than) != ""
 }
 
 // defaultClass returns the name of the vault's default class. It only decides about advice, so it is empty after an error.

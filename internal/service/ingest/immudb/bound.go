@@ -19,7 +19,7 @@ func (w *tableWriter) checkSubjects(t *transaction) error {
 		if e.Key[0] != spaceSQL || k.kind != kindRow || !def.usable() || e.Metadata.Deleted || !e.loaded() {
 			continue
 		}
-		b := w.bindings.OfTable(w.surveyed.Schema, def.Name)
+		b := w.bindings.TableBinding(w.surveyed.Schema, def.Name)
 		if !b.NeedsSubject() || b.SubjectColumn == "" && w.catalog.Tables[k.table].usable() {
 			continue
 		}
@@ -59,7 +59,7 @@ func (w *tableWriter) withholdValues(next *catalog, entries []evidence) {
 	for i := range entries {
 		k := parseSQLKey(entries[i].Key)
 		def := cmp.Or(next.Tables[k.table], &table{})
-		if k.kind == kindRow && (w.erased[k.table] != nil || w.bindings.OfTable(next.Schema, def.Name).Rules.Encrypt) {
+		if k.kind == kindRow && (w.erased[k.table] != nil || w.bindings.TableBinding(next.Schema, def.Name).Encrypted) {
 			entries[i].Value = nil
 		}
 	}

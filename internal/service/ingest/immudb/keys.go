@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/internal/service/filing"
 	"graven/internal/service/ingest"
 	"graven/record"
 )
@@ -49,7 +50,7 @@ type keyWriter struct {
 	source    *Source
 	names     layout
 	overwrite bool
-	bindings  ingest.Bindings
+	bindings  filing.Rules
 	cursorSeq uint64 // the record that wrote the cursor; 0 if there is none
 	crowded   bool   // this is the first run, and there are keys under the prefix already
 	// written has the records that wrote recent keys. It saves a lookup for the condition of their next write.
@@ -79,7 +80,7 @@ func (w *keyWriter) survey(t *transaction) error {
 	for i := range t.Entries {
 		if e := &t.Entries[i]; e.Key[0] == spaceKeys {
 			key, _ := w.names.key(e)
-			if b := w.bindings.OfKey(key); b.NeedsSubject() && b.SubjectIn(key) == "" {
+			if b := w.bindings.Binding(key); b.NeedsSubject() && b.SubjectIn(key) == "" {
 				return ingest.Errorf(graven.ErrDenied, "Bind the prefix with a --subject-segment that all its keys have, or without a subject.",
 					"%v, but key %q of transaction %d of the source has none", b.Binding, keyText(key), t.Header.ID)
 			}
@@ -133,14 +134,14 @@ func (w *keyWriter) commit(ctx context.Context, t *transaction, c *cursor, total
 			write.If = unchangedSince(w.written[string(write.Key)])
 			writes, origins = append(writes, write), append(origins, len(c.Entries))
 		}
-		if w.bindings.OfKey(write.Key).Rules.Encrypt { // an erasure of the key would not reach the cursor
+		if w.bindings.Binding(write.Key).Encrypted { // an erasure of the key would not reach the cursor
 			item.Value = nil
 		}
 		c.Entries = append(c.Entries, item)
 		size += len(write.Value) + 2*len(item.Value) // base64 in the cursor
 	}
 	mediaType := cursorType
-	if w.bindings.OfKey(w.names.cursor()).Class != "" {
+	if w.bindings.Binding(w.names.cursor()).Class != "" {
 		mediaType = c.typeWithPosition()
 	}
 	for attempt := 1; ; attempt++ {

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/service/filing"
 	"graven/internal/service/ingest"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -35,7 +36,7 @@ type tableWriter struct {
 	// the originals that it removed.
 	copies map[Hash][]byte
 
-	bindings ingest.Bindings
+	bindings filing.Rules
 	erased   map[uint32]*sql.ErasedRows // for the present commit; nil for a table that is not encrypted
 }
 

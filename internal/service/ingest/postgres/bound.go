@@ -8,7 +8,7 @@ import (
 )
 
 // checkSubjects refuses to copy a table whose binding would refuse a row.
-func (s *snapshot) checkSubjects(ctx context.Context, t *table, b ingest.Bound) error {
+func (s *snapshot) checkSubjects(ctx context.Context, t *table, b graven.Bound) error {
 	if !b.NeedsSubject() {
 		return nil
 	}

@@ -106,7 +106,7 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, erro
 	var work []*table
 	for _, source := range snap.tables {
 		if old := p.tables[source.OID]; old == nil {
-			if err := in.stage(ctx, p, snap, source, bindings.OfTable(source.Schema, source.Name)); err != nil {
+			if err := in.stage(ctx, p, snap, source, bindings.TableBinding(source.Schema, source.Name)); err != nil {
 				return nil, err
 			}
 		} else if !old.current(source) {
@@ -150,7 +150,7 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, erro
 }
 
 // stage plans an empty table under a provisional name. If its own name is bound, it has that until [ingester.hideStaged].
-func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *table, b ingest.Bound) error {
+func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *table, b graven.Bound) error {
 	if err := snap.checkSubjects(ctx, source, b); err != nil {
 		return err
 	}
