@@ -70,6 +70,7 @@ type writer struct {
 	stamps  *timestamps.Reader
 	basis   layout.Basis
 	plan    *layout.Plan
+	remarks bool    // trail.csv has their columns; a package that 0.2.0 could select keeps its own, for scripts
 	wanted  *seqSet // the records that may have entries
 	sign    func(text []byte) ([]byte, error)
 	report  pack.Report

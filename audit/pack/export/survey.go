@@ -47,6 +47,7 @@ func (w *writer) survey() (err error) {
 	if s.old, err = layout.NewPlan(1, w.report.Selection, oldBasis); err != nil && !errors.Is(err, layout.ErrVersion1) {
 		return err
 	}
+	w.remarks = s.old == nil
 	suffices := s.old != nil && w.options.PreferVersion1 && (!w.plan.Bound() || len(w.plan.Filters) == 0)
 	for seq := range w.wanted.upTo(w.report.Position) {
 		if err := s.record(seq); err != nil {
@@ -54,7 +55,7 @@ func (w *writer) survey() (err error) {
 		}
 	}
 	if w.report.Version = 2; s.old != nil || suffices {
-		w.report.Version, w.basis, s.named = 1, oldBasis, nil
+		w.report.Version, w.basis, s.named, w.remarks = 1, oldBasis, nil, false
 	}
 	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
 		maps.Copy(w.plan.Named, s.named)
@@ -81,6 +82,7 @@ func (s *survey) record(seq uint64) error {
 		op := &r.Ops[i].Op
 		selected, err := s.plan.Select(r.Record, op, facts)
 		if err == nil {
+			s.remarks = s.remarks || selected.Kind == layout.KindReason
 			err = s.follow(op, &selected)
 		}
 		if err == nil && s.old != nil {

@@ -59,7 +59,7 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 			return nil, err
 		}
 	}
-	if _, err := t.csv.Write(layout.Header(w.plan.Version)); err != nil {
+	if _, err := t.csv.Write(layout.Header(w.remarks)); err != nil {
 		return nil, err
 	}
 	for seq := range wanted.upTo(w.report.Commit) {
@@ -230,7 +230,7 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, rem
 			return err
 		}
 	}
-	csv, jsonl := e.Lines(t.plan.Version)
+	csv, jsonl := e.Lines(t.remarks)
 	e.Count(&t.report.Counts)
 	if s.Omitted != "" {
 		_, err = t.omitted.Write(jsonl)

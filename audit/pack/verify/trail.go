@@ -14,6 +14,7 @@ import (
 type trail struct {
 	*checker
 	csv, jsonl *lineFile
+	remarks    bool                   // csv has their columns
 	omitted    *lineFile              // nil in version 1
 	current    map[*layout.Table]bool // the tables that have a CSV file
 	// The next op that may come is op of record seq. op is 0 after the last op of a record.
@@ -50,7 +51,9 @@ func (c *checker) readTrail() (err error) {
 		defer t.omitted.file.Close()
 		files = append(files, t.omitted)
 	}
-	if err := t.csv.expect(layout.Header(c.plan.Version)); err != nil {
+	first, _ := t.csv.lines.Peek(len(layout.Header(true))) // expect reports an error
+	t.remarks = c.plan.Version > 1 && bytes.Equal(first, layout.Header(true))
+	if err := t.csv.expect(layout.Header(t.remarks)); err != nil {
 		return err
 	}
 	for c.counts.Parts < c.report.Parts {
@@ -208,7 +211,7 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, e *layout.Entry) erro
 	default:
 		return wrong(layout.TrailJSONL, "line %d says that record %d erased the value, which %s does not prove", t.jsonl.number, claimed.Erased, t.name)
 	}
-	csv, jsonl := e.Lines(t.plan.Version)
+	csv, jsonl := e.Lines(t.remarks)
 	if !bytes.Equal(line, jsonl) {
 		return file.differs(line, jsonl)
 	}

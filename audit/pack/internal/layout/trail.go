@@ -94,11 +94,11 @@ const columnNames = "record,op,time,actor,action,kind,table,row,key,version,late
 
 var (
 	columns = strings.Split(columnNames, ",")
-	inCSV   = map[int]int{1: 21, 2: 24} // how many of them trail.csv has in each version
+	inCSV   = map[bool]int{false: 21, true: 24} // how many of them trail.csv has without and with the [Remarks]
 )
 
 // Header returns the first line of trail.csv.
-func Header(version int) []byte { return []byte(strings.Join(columns[:inCSV[version]], ",") + "\n") }
+func Header(remarks bool) []byte { return []byte(strings.Join(columns[:inCSV[remarks]], ",") + "\n") }
 
 // A cell is absent if its text is empty.
 type cell struct {
@@ -151,10 +151,10 @@ func (e *Entry) cells() []cell {
 }
 
 // Lines returns the entry's lines of trail.csv and trail.jsonl, each with its line feed. An omitted op uses only the second.
-func (e *Entry) Lines(version int) (csv, jsonl []byte) {
+func (e *Entry) Lines(remarks bool) (csv, jsonl []byte) {
 	csv, jsonl = make([]byte, 0, 384), append(make([]byte, 0, 512), '{')
 	for i, c := range e.cells() {
-		if i > 0 && i < inCSV[version] {
+		if i > 0 && i < inCSV[remarks] {
 			csv = append(csv, ',')
 		}
 		if c.text == "" {
@@ -163,7 +163,10 @@ func (e *Entry) Lines(version int) (csv, jsonl []byte) {
 		if i > 0 {
 			jsonl = append(jsonl, ',')
 		}
-		csv, jsonl = AppendCell(csv, c.text), append(record.AppendString(jsonl, columns[i]), ':')
+		if i < inCSV[remarks] {
+			csv = AppendCell(csv, c.text)
+		}
+		jsonl = append(record.AppendString(jsonl, columns[i]), ':')
 		if c.bare {
 			jsonl = append(jsonl, c.text...)
 		} else {

@@ -10,8 +10,8 @@ const COLUMNS = [
   "sha256", "size", "type", "class", "file", "stamped", "evidence", "stored", "value_key", "erased", "author", "lane", "reason", "omitted",
 ];
 
-/** @param {number} version */
-export const csvColumns = (version) => COLUMNS.slice(0, version === 1 ? 21 : 24);
+/** @param {boolean} remarks whether trail.csv has their columns */
+export const csvColumns = (remarks) => COLUMNS.slice(0, remarks ? 24 : 21);
 
 const MAY_BEGIN_FORMULA = /^[\0- '=+@\u0085\u00a0\u1680\u2000-\u200f\u2028\u2029\u202f\u205f\u3000\ufeff\uff0b\uff0d\uff1d\uff20-]/;
 
@@ -31,13 +31,13 @@ export const csvLine = (values) => rawOf(values.map((value) => (value === null ?
 /**
  * Returns an entry's raw lines of trail.csv and trail.jsonl.
  * @param {Entry} entry
- * @param {number} version
+ * @param {boolean} remarks whether trail.csv has their columns
  * @returns {{ csv: string, jsonl: string }}
  */
-export function linesOf(entry, version) {
+export function linesOf(entry, remarks) {
   const values = COLUMNS.map((name) => (entry[name] === "" ? null : (entry[name] ?? null)));
   const members = values.flatMap((value, i) => (value === null ? [] : `"${COLUMNS[i]}":${typeof value === "string" ? quote(value) : value}`));
-  return { csv: csvLine(values.slice(0, csvColumns(version).length).map((value) => (value === null ? null : String(value)))), jsonl: rawOf(`{${members}}\n`) };
+  return { csv: csvLine(values.slice(0, csvColumns(remarks).length).map((value) => (value === null ? null : String(value)))), jsonl: rawOf(`{${members}}\n`) };
 }
 
 /**

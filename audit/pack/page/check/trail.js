@@ -46,6 +46,7 @@ class Trail {
     this.csv = csv;
     this.jsonl = jsonl;
     this.omitted = omitted;
+    this.remarksInCSV = false;
     this.remarks = new Remarks(state.selector);
   }
 
@@ -112,7 +113,7 @@ class Trail {
       row: row ?? claimedText(claimed.row), key: keyText(op.key ?? ""), version: op.n, latest: tracked ? claimed.latest === true : undefined, omitted,
     };
     if (omitted) {
-      file.compare(line, linesOf(entry, plan.version).jsonl);
+      file.compare(line, linesOf(entry, this.remarksInCSV).jsonl);
       counts.omitted++;
       return { line: "", latest: entry.latest };
     }
@@ -132,7 +133,7 @@ class Trail {
       Object.assign(entry, members);
     }
 
-    const { csv, jsonl } = linesOf(entry, plan.version);
+    const { csv, jsonl } = linesOf(entry, this.remarksInCSV);
     this.jsonl.compare(line, jsonl);
     await this.csv.expect(csv);
     counts.entries++;
@@ -193,7 +194,9 @@ class Trail {
 export async function readTrail(state, basis) {
   const omitted = state.plan.version > 1 ? await state.files.open("omitted.jsonl") : null;
   const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"), omitted);
-  await trail.csv.expect(csvLine(csvColumns(state.plan.version)));
+  const header = await trail.csv.line();
+  trail.remarksInCSV = state.plan.version > 1 && header === csvLine(csvColumns(true));
+  trail.csv.compare(header, csvLine(csvColumns(trail.remarksInCSV)));
   while (state.counts.parts < state.report.counts.parts) await trail.readPart();
   await trail.end();
   return { pages: trail.pages, undecodedRows: trail.undecodedRows };
