@@ -33,7 +33,7 @@ type PackageRequest struct {
 }
 
 func (r *PackageRequest) query() string {
-	q := url.Values{"table": r.Tables, "format": {"2"}}
+	q := url.Values{"table": r.Tables}
 	set := func(given bool, name, value string) {
 		if given {
 			q.Set(name, value)

@@ -14,9 +14,6 @@ import (
 	"graven/record/retention"
 )
 
-// boundClassHeader offers that to the server, which does not use it unless the client may read the bindings.
-const boundClassHeader = "Graven-Bound-Class"
-
 // checkBoundClass refuses the class of record seq unless a binding gives it to each value. It does not look for a longer
 // prefix than one that it has verified: that binding would decide the value's class whatever the record says.
 func (c *Client) checkBoundClass(ctx context.Context, seq uint64, ops []record.Op, class string) error {

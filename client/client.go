@@ -258,7 +258,7 @@ func (l line) send(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	r.Header.Set("User-Agent", userAgent)
-	r.Header.Set(boundClassHeader, "verify")
+	r.Header.Set("Prefer", "graven-bound-class, graven-package-2") // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
 	return l.http.Do(r)
 }
 

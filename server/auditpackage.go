@@ -53,7 +53,6 @@ func (e *exports) enter(who caller, what string) (leave func(), err error) {
 
 func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err error) {
 	s = pack.Selection{Prefix: []byte(q.Get("prefix")), Tables: q[routes.PackageTables], Hold: q.Get("hold"), Pseudonym: q.Get("pseudonym")}
-	o.PreferVersion1 = q.Get("format") != "2" // clients of 0.2.0 send none
 	if q.Has("data-subject") {
 		return s, o, invalid("send the data subject in the header %s, because queries are logged", routes.SubjectHeader)
 	}
@@ -111,6 +110,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	if err != nil {
 		return err
 	}
+	options.PreferVersion1 = !routes.Prefers(r.Header, routes.PreferPackage2)
 	asked := *r.URL
 	if subject := r.Header.Values(routes.SubjectHeader); subject != nil {
 		if selection.Pseudonym != "" || selection.Hold != "" {
@@ -149,7 +149,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	h := w.Header()
 	h.Set("Content-Type", "application/x-tar")
 	h.Set("X-Content-Type-Options", "nosniff")
-	h.Add("Vary", routes.SubjectHeader)
+	h.Add("Vary", routes.SubjectHeader+", Prefer")
 	unbuffered(h)
 	buffered := bufio.NewWriterSize(out, piece)
 	archive := export.NewTar(buffered, "")

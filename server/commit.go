@@ -161,7 +161,7 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 // verifiesBindings reports whether the record may get a bound class that a verifying client has not asked for. That costs
 // the client a read, so it is only for clear text, which nothing but the disposal of its blocks can remove.
 func (b *builder) verifiesBindings(ctx context.Context) bool {
-	if !b.clear || b.encrypted || bodyOf(ctx).request.Header.Get(routes.BoundClassHeader) != "verify" {
+	if !b.clear || b.encrypted || !routes.Prefers(bodyOf(ctx).request.Header, routes.PreferBoundClass) {
 		return false
 	}
 	_, refused := b.desk.May(read, nil)

@@ -142,7 +142,7 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query log: true, to add all records of the log", "query unsigned: true, for a report without a signature, as from a mirror",
 				"query from: keep only what was written at this RFC 3339 time or later", "query before: keep only what was written before this time",
 				"header " + routes.SubjectHeader + ": keep only the values of this person", "query pseudonym: the same, by the subject's pseudonym",
-				"query format: 2, to allow version 2 of the format, which has companions and S3 deletes",
+				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes",
 			},
 			Status: "200", Gives: object{"application/x-tar": object{}},
 		},

@@ -21,12 +21,13 @@
 package ledgerpb
 
 import (
-	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
-	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
-	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
+
+	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
+	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
+	timestamppb "google.golang.org/protobuf/types/known/timestamppb"
 )
 
 const (
@@ -1252,7 +1253,7 @@ type CommitResponse struct {
 	// Values without a binding that have less protection than the previous version of their key, or
 	// than the default class gives. The transaction is committed all the same.
 	Warnings []string `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	// Only with the header "Graven-Bound-Class: verify": the record may have the class to which its
+	// Only with the header "Prefer: graven-bound-class": the record may have the class to which its
 	// values are bound.
 	BoundClass    bool `protobuf:"varint,11,opt,name=bound_class,json=boundClass,proto3" json:"bound_class,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -7261,102 +7262,105 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 	return file_server_ledgerpb_ledger_proto_rawDescData
 }
 
-var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 90)
-var file_server_ledgerpb_ledger_proto_goTypes = []any{
-	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
-	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
-	(*ListVaultsResponse)(nil),             // 2: graven.v1.ListVaultsResponse
-	(*Vault)(nil),                          // 3: graven.v1.Vault
-	(*CommitRequest)(nil),                  // 4: graven.v1.CommitRequest
-	(*CommitStreamResponse)(nil),           // 5: graven.v1.CommitStreamResponse
-	(*Op)(nil),                             // 6: graven.v1.Op
-	(*Put)(nil),                            // 7: graven.v1.Put
-	(*Delete)(nil),                         // 8: graven.v1.Delete
-	(*Append)(nil),                         // 9: graven.v1.Append
-	(*Require)(nil),                        // 10: graven.v1.Require
-	(*RequireUnchanged)(nil),               // 11: graven.v1.RequireUnchanged
-	(*Condition)(nil),                      // 12: graven.v1.Condition
-	(*Conflict)(nil),                       // 13: graven.v1.Conflict
-	(*CommitResponse)(nil),                 // 14: graven.v1.CommitResponse
-	(*EncryptedOp)(nil),                    // 15: graven.v1.EncryptedOp
-	(*At)(nil),                             // 16: graven.v1.At
-	(*GetRequest)(nil),                     // 17: graven.v1.GetRequest
-	(*GetResponse)(nil),                    // 18: graven.v1.GetResponse
-	(*Entry)(nil),                          // 19: graven.v1.Entry
-	(*ListRequest)(nil),                    // 20: graven.v1.ListRequest
-	(*ListResponse)(nil),                   // 21: graven.v1.ListResponse
-	(*ListVersionsRequest)(nil),            // 22: graven.v1.ListVersionsRequest
-	(*ListVersionsResponse)(nil),           // 23: graven.v1.ListVersionsResponse
-	(*ListRecordsRequest)(nil),             // 24: graven.v1.ListRecordsRequest
-	(*ListRecordsResponse)(nil),            // 25: graven.v1.ListRecordsResponse
-	(*Change)(nil),                         // 26: graven.v1.Change
-	(*DiffRequest)(nil),                    // 27: graven.v1.DiffRequest
-	(*DiffResponse)(nil),                   // 28: graven.v1.DiffResponse
-	(*FindRequest)(nil),                    // 29: graven.v1.FindRequest
-	(*FindResponse)(nil),                   // 30: graven.v1.FindResponse
-	(*FindSummary)(nil),                    // 31: graven.v1.FindSummary
-	(*FollowRequest)(nil),                  // 32: graven.v1.FollowRequest
-	(*FollowResponse)(nil),                 // 33: graven.v1.FollowResponse
-	(*ProveRequest)(nil),                   // 34: graven.v1.ProveRequest
-	(*ProveResponse)(nil),                  // 35: graven.v1.ProveResponse
-	(*DecryptedValue)(nil),                 // 36: graven.v1.DecryptedValue
-	(*ProveConsistencyRequest)(nil),        // 37: graven.v1.ProveConsistencyRequest
-	(*ProveConsistencyResponse)(nil),       // 38: graven.v1.ProveConsistencyResponse
-	(*GetStatusRequest)(nil),               // 39: graven.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),              // 40: graven.v1.GetStatusResponse
-	(*Damage)(nil),                         // 41: graven.v1.Damage
-	(*DamagedKey)(nil),                     // 42: graven.v1.DamagedKey
-	(*Snapshot)(nil),                       // 43: graven.v1.Snapshot
-	(*ListSnapshotsRequest)(nil),           // 44: graven.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),          // 45: graven.v1.ListSnapshotsResponse
-	(*CreateVaultRequest)(nil),             // 46: graven.v1.CreateVaultRequest
-	(*CreateVaultResponse)(nil),            // 47: graven.v1.CreateVaultResponse
-	(*CreateSnapshotRequest)(nil),          // 48: graven.v1.CreateSnapshotRequest
-	(*CreateSnapshotResponse)(nil),         // 49: graven.v1.CreateSnapshotResponse
-	(*DropSnapshotRequest)(nil),            // 50: graven.v1.DropSnapshotRequest
-	(*DropSnapshotResponse)(nil),           // 51: graven.v1.DropSnapshotResponse
-	(*Grant)(nil),                          // 52: graven.v1.Grant
-	(*TableGrant)(nil),                     // 53: graven.v1.TableGrant
-	(*CreateGrantRequest)(nil),             // 54: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 55: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 56: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 57: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 58: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 59: graven.v1.RevokeGrantResponse
-	(*RetentionClass)(nil),                 // 60: graven.v1.RetentionClass
-	(*Scope)(nil),                          // 61: graven.v1.Scope
-	(*RetentionReceipt)(nil),               // 62: graven.v1.RetentionReceipt
-	(*GetRetentionRequest)(nil),            // 63: graven.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),           // 64: graven.v1.GetRetentionResponse
-	(*Keyring)(nil),                        // 65: graven.v1.Keyring
-	(*KeyringBackup)(nil),                  // 66: graven.v1.KeyringBackup
-	(*SetClassRequest)(nil),                // 67: graven.v1.SetClassRequest
-	(*ShowRetentionRequest)(nil),           // 68: graven.v1.ShowRetentionRequest
-	(*ShowRetentionResponse)(nil),          // 69: graven.v1.ShowRetentionResponse
-	(*RetainedVersion)(nil),                // 70: graven.v1.RetainedVersion
-	(*RetentionRule)(nil),                  // 71: graven.v1.RetentionRule
-	(*Erased)(nil),                         // 72: graven.v1.Erased
-	(*ExtendRetentionRequest)(nil),         // 73: graven.v1.ExtendRetentionRequest
-	(*RecordEventRequest)(nil),             // 74: graven.v1.RecordEventRequest
-	(*PlaceHoldRequest)(nil),               // 75: graven.v1.PlaceHoldRequest
-	(*ReleaseHoldRequest)(nil),             // 76: graven.v1.ReleaseHoldRequest
-	(*ListHoldsRequest)(nil),               // 77: graven.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),              // 78: graven.v1.ListHoldsResponse
-	(*Hold)(nil),                           // 79: graven.v1.Hold
-	(*ShredRequest)(nil),                   // 80: graven.v1.ShredRequest
-	(*ShredReport)(nil),                    // 81: graven.v1.ShredReport
-	(*DataKeyReport)(nil),                  // 82: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 83: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 84: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 85: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 86: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 87: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 88: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 89: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 90: graven.v1.PendingFile
-	(*timestamppb.Timestamp)(nil),          // 91: google.protobuf.Timestamp
-}
+var (
+	file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
+	file_server_ledgerpb_ledger_proto_msgTypes  = make([]protoimpl.MessageInfo, 90)
+	file_server_ledgerpb_ledger_proto_goTypes   = []any{
+		HealthCheckResponse_ServingStatus(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
+		(*ListVaultsRequest)(nil),            // 1: graven.v1.ListVaultsRequest
+		(*ListVaultsResponse)(nil),           // 2: graven.v1.ListVaultsResponse
+		(*Vault)(nil),                        // 3: graven.v1.Vault
+		(*CommitRequest)(nil),                // 4: graven.v1.CommitRequest
+		(*CommitStreamResponse)(nil),         // 5: graven.v1.CommitStreamResponse
+		(*Op)(nil),                           // 6: graven.v1.Op
+		(*Put)(nil),                          // 7: graven.v1.Put
+		(*Delete)(nil),                       // 8: graven.v1.Delete
+		(*Append)(nil),                       // 9: graven.v1.Append
+		(*Require)(nil),                      // 10: graven.v1.Require
+		(*RequireUnchanged)(nil),             // 11: graven.v1.RequireUnchanged
+		(*Condition)(nil),                    // 12: graven.v1.Condition
+		(*Conflict)(nil),                     // 13: graven.v1.Conflict
+		(*CommitResponse)(nil),               // 14: graven.v1.CommitResponse
+		(*EncryptedOp)(nil),                  // 15: graven.v1.EncryptedOp
+		(*At)(nil),                           // 16: graven.v1.At
+		(*GetRequest)(nil),                   // 17: graven.v1.GetRequest
+		(*GetResponse)(nil),                  // 18: graven.v1.GetResponse
+		(*Entry)(nil),                        // 19: graven.v1.Entry
+		(*ListRequest)(nil),                  // 20: graven.v1.ListRequest
+		(*ListResponse)(nil),                 // 21: graven.v1.ListResponse
+		(*ListVersionsRequest)(nil),          // 22: graven.v1.ListVersionsRequest
+		(*ListVersionsResponse)(nil),         // 23: graven.v1.ListVersionsResponse
+		(*ListRecordsRequest)(nil),           // 24: graven.v1.ListRecordsRequest
+		(*ListRecordsResponse)(nil),          // 25: graven.v1.ListRecordsResponse
+		(*Change)(nil),                       // 26: graven.v1.Change
+		(*DiffRequest)(nil),                  // 27: graven.v1.DiffRequest
+		(*DiffResponse)(nil),                 // 28: graven.v1.DiffResponse
+		(*FindRequest)(nil),                  // 29: graven.v1.FindRequest
+		(*FindResponse)(nil),                 // 30: graven.v1.FindResponse
+		(*FindSummary)(nil),                  // 31: graven.v1.FindSummary
+		(*FollowRequest)(nil),                // 32: graven.v1.FollowRequest
+		(*FollowResponse)(nil),               // 33: graven.v1.FollowResponse
+		(*ProveRequest)(nil),                 // 34: graven.v1.ProveRequest
+		(*ProveResponse)(nil),                // 35: graven.v1.ProveResponse
+		(*DecryptedValue)(nil),               // 36: graven.v1.DecryptedValue
+		(*ProveConsistencyRequest)(nil),      // 37: graven.v1.ProveConsistencyRequest
+		(*ProveConsistencyResponse)(nil),     // 38: graven.v1.ProveConsistencyResponse
+		(*GetStatusRequest)(nil),             // 39: graven.v1.GetStatusRequest
+		(*GetStatusResponse)(nil),            // 40: graven.v1.GetStatusResponse
+		(*Damage)(nil),                       // 41: graven.v1.Damage
+		(*DamagedKey)(nil),                   // 42: graven.v1.DamagedKey
+		(*Snapshot)(nil),                     // 43: graven.v1.Snapshot
+		(*ListSnapshotsRequest)(nil),         // 44: graven.v1.ListSnapshotsRequest
+		(*ListSnapshotsResponse)(nil),        // 45: graven.v1.ListSnapshotsResponse
+		(*CreateVaultRequest)(nil),           // 46: graven.v1.CreateVaultRequest
+		(*CreateVaultResponse)(nil),          // 47: graven.v1.CreateVaultResponse
+		(*CreateSnapshotRequest)(nil),        // 48: graven.v1.CreateSnapshotRequest
+		(*CreateSnapshotResponse)(nil),       // 49: graven.v1.CreateSnapshotResponse
+		(*DropSnapshotRequest)(nil),          // 50: graven.v1.DropSnapshotRequest
+		(*DropSnapshotResponse)(nil),         // 51: graven.v1.DropSnapshotResponse
+		(*Grant)(nil),                        // 52: graven.v1.Grant
+		(*TableGrant)(nil),                   // 53: graven.v1.TableGrant
+		(*CreateGrantRequest)(nil),           // 54: graven.v1.CreateGrantRequest
+		(*CreateGrantResponse)(nil),          // 55: graven.v1.CreateGrantResponse
+		(*ListGrantsRequest)(nil),            // 56: graven.v1.ListGrantsRequest
+		(*ListGrantsResponse)(nil),           // 57: graven.v1.ListGrantsResponse
+		(*RevokeGrantRequest)(nil),           // 58: graven.v1.RevokeGrantRequest
+		(*RevokeGrantResponse)(nil),          // 59: graven.v1.RevokeGrantResponse
+		(*RetentionClass)(nil),               // 60: graven.v1.RetentionClass
+		(*Scope)(nil),                        // 61: graven.v1.Scope
+		(*RetentionReceipt)(nil),             // 62: graven.v1.RetentionReceipt
+		(*GetRetentionRequest)(nil),          // 63: graven.v1.GetRetentionRequest
+		(*GetRetentionResponse)(nil),         // 64: graven.v1.GetRetentionResponse
+		(*Keyring)(nil),                      // 65: graven.v1.Keyring
+		(*KeyringBackup)(nil),                // 66: graven.v1.KeyringBackup
+		(*SetClassRequest)(nil),              // 67: graven.v1.SetClassRequest
+		(*ShowRetentionRequest)(nil),         // 68: graven.v1.ShowRetentionRequest
+		(*ShowRetentionResponse)(nil),        // 69: graven.v1.ShowRetentionResponse
+		(*RetainedVersion)(nil),              // 70: graven.v1.RetainedVersion
+		(*RetentionRule)(nil),                // 71: graven.v1.RetentionRule
+		(*Erased)(nil),                       // 72: graven.v1.Erased
+		(*ExtendRetentionRequest)(nil),       // 73: graven.v1.ExtendRetentionRequest
+		(*RecordEventRequest)(nil),           // 74: graven.v1.RecordEventRequest
+		(*PlaceHoldRequest)(nil),             // 75: graven.v1.PlaceHoldRequest
+		(*ReleaseHoldRequest)(nil),           // 76: graven.v1.ReleaseHoldRequest
+		(*ListHoldsRequest)(nil),             // 77: graven.v1.ListHoldsRequest
+		(*ListHoldsResponse)(nil),            // 78: graven.v1.ListHoldsResponse
+		(*Hold)(nil),                         // 79: graven.v1.Hold
+		(*ShredRequest)(nil),                 // 80: graven.v1.ShredRequest
+		(*ShredReport)(nil),                  // 81: graven.v1.ShredReport
+		(*DataKeyReport)(nil),                // 82: graven.v1.DataKeyReport
+		(*ConfirmClockRequest)(nil),          // 83: graven.v1.ConfirmClockRequest
+		(*RetentionError)(nil),               // 84: graven.v1.RetentionError
+		(*HealthCheckRequest)(nil),           // 85: graven.v1.HealthCheckRequest
+		(*HealthCheckResponse)(nil),          // 86: graven.v1.HealthCheckResponse
+		(*DisposeRequest)(nil),               // 87: graven.v1.DisposeRequest
+		(*DisposeReport)(nil),                // 88: graven.v1.DisposeReport
+		(*BlockReport)(nil),                  // 89: graven.v1.BlockReport
+		(*PendingFile)(nil),                  // 90: graven.v1.PendingFile
+		(*timestamppb.Timestamp)(nil),        // 91: google.protobuf.Timestamp
+	}
+)
+
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op

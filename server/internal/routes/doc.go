@@ -24,8 +24,6 @@ const (
 	SubjectHeader  = "Graven-Data-Subject" // a header, because proxies log queries
 	ReasonHeader   = "Graven-Reason"
 	WarningHeader  = "Graven-Warning" // of a response, once for each warning
-	// BoundClassHeader is "verify" if the client accepts a record whose class comes from bindings.
-	BoundClassHeader = "Graven-Bound-Class"
 )
 
 // PackageTables is the query parameter that may be repeated.

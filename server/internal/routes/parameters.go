@@ -66,7 +66,7 @@ func typedParameters(m protoreflect.MethodDescriptor) []string {
 			"header Graven-Body: VAULT/UPLOAD, to use an upload as the body of this request")
 	}
 	if m.Input().Name() == "CommitRequest" {
-		list = append(list, "header "+BoundClassHeader+": verify, if a record with a proof may get the class to which its values are bound")
+		list = append(list, "header Prefer: "+PreferBoundClass+", if a record with a proof may get the class to which its values are bound")
 	}
 	if m.Name() == "CommitStream" {
 		list = append(list, "header "+StreamHeader+": "+StreamOfCalls+", to treat each transaction as a call of Commit")
