@@ -39,6 +39,8 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 		last[f.Name] = value
 		switch {
 		case !repeated || earlier == value || earlier == "":
+		case cmd.Name() == "bind" && f.Name == "prefix", listsFlag("bind place extend", cmd.Name()) && f.Name == "table":
+			return cli.Usage("--%s takes one value, and %q would stay unprotected; run the command once for each", f.Name, cli.Shortened(earlier))
 		case listsFlag(guardFlags, f.Name):
 			return cli.Usage("--%s was given twice, as %q and %q; it takes one value", f.Name, cli.Shortened(earlier), cli.Shortened(value))
 		default:

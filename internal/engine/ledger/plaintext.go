@@ -10,9 +10,10 @@ import (
 
 // Plaintext describes a value before it is encrypted.
 type Plaintext struct {
-	ID      record.ID
-	Size    uint64
-	Subject string // empty if it has none
+	ID        record.ID
+	Size      uint64
+	Subject   string // empty if it has none
+	Inherited bool   // it gets the subject of another value, which its writer does not choose
 }
 
 // HasRequest reports whether a record has these ops in this class, with their values in whatever encryption.
@@ -57,7 +58,7 @@ func (w *View) hasPlaintext(stored *record.Op, p Plaintext) (bool, error) {
 	}
 	b, _, err := retain.MarkerOf(w.Facts(), value.Key().KeyID)
 	if err != nil || p.Subject == "" {
-		return b.Pseudonym == retain.NoSubject, err
+		return p.Inherited || b.Pseudonym == retain.NoSubject, err
 	}
 	pseudonym, err := w.ledger.DataKeys.Pseudonym(p.Subject)
 	return pseudonym == b.Pseudonym, err

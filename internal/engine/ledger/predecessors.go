@@ -11,7 +11,7 @@ import (
 )
 
 // Predecessors finds the values that one record has replaced. A lookup reads one op of a wide transaction, and does not
-// check it against the tree, so the result is good only for advice. It is for one goroutine.
+// check it against the tree, so nothing may be destroyed by its result. It is for one goroutine.
 type Predecessors struct {
 	view   *View
 	before uint64
@@ -22,10 +22,10 @@ type Predecessors struct {
 // Predecessors returns those of the record seq.
 func (w *View) Predecessors(seq uint64) *Predecessors { return &Predecessors{view: w, before: seq} }
 
-// Of returns the last earlier value of a user's key, also if it was deleted since. It has the class of its transaction,
+// Of returns the last earlier value of an op's key, also if it was deleted since. It has the class of its transaction,
 // and no time. Its Op is nil if there is none.
-func (p *Predecessors) Of(key []byte) (retain.Use, error) {
-	l, stored := p.view.ledger, append([]byte{record.SpaceUser}, key...)
+func (p *Predecessors) Of(later *record.Op) (retain.Use, error) {
+	l, stored := p.view.ledger, later.StoredKey()
 	v := index.Version{Seq: p.before}
 	for !v.Live {
 		var found bool
@@ -38,10 +38,19 @@ func (p *Predecessors) Of(key []byte) (retain.Use, error) {
 	if err != nil {
 		return retain.Use{}, err
 	}
-	if !bytes.Equal(op.Key, key) {
+	if !bytes.Equal(op.Key, later.Key) {
 		return retain.Use{}, fmt.Errorf("%w: op %d of record %d is not the one that the index names", base.ErrDamaged, v.Op, v.Seq)
 	}
 	return retain.Use{Seq: v.Seq, Op: &op, Class: l.ClassName(p.tx.Class)}, nil
+}
+
+// Filing is [retain.Classes.FilingOf] for that value. It is zero if there is none.
+func (p *Predecessors) Filing(classes retain.Classes, later *record.Op) (retain.DataKey, error) {
+	u, err := p.Of(later)
+	if err != nil || u.Op == nil {
+		return retain.DataKey{}, err
+	}
+	return classes.FilingOf(p.view.Facts(), u)
 }
 
 func (p *Predecessors) op(v index.Version) (record.Op, error) {

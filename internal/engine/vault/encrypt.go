@@ -123,7 +123,7 @@ func (e *encrypter) run(ctx context.Context) (err error) {
 			err = fmt.Errorf("%w: the value was staged in clear text, but class %q is encrypted; stage it again for that class", base.ErrInvalid, f.class)
 		case encrypts:
 			if err = e.place(ctx, i, false); err == nil {
-				err = e.encrypt(ctx, i, f.class, f.subject)
+				err = e.encrypt(ctx, i, f)
 			}
 		case f.bound && c.Key() != nil:
 			err = fmt.Errorf("%w: the value was staged encrypted, but is bound to class %q, which is not; name that class", base.ErrInvalid, f.class)
@@ -169,16 +169,16 @@ func (e *encrypter) place(ctx context.Context, i int, decrypt bool) error {
 }
 
 // encrypt replaces the value of an op with its ciphertext.
-func (e *encrypter) encrypt(ctx context.Context, i int, class, subject string) (err error) {
-	b := retain.DataKey{Class: class}
-	if b.Pseudonym, err = e.pseudonym(subject); err != nil {
+func (e *encrypter) encrypt(ctx context.Context, i int, f filing) (err error) {
+	b := retain.DataKey{Class: f.class}
+	if b.Pseudonym, err = e.pseudonym(f); err != nil {
 		return err
 	}
 	c, l := e.edit().contents[i], e.vault.ledger
 	if id := c.stagedKey(); id != nil {
 		b.ID, c.secret = *id, nil // from here on it describes the ciphertext
 	} else {
-		data, err := l.DataKeys.For(ctx, e.classes.Get(class), b.Pseudonym)
+		data, err := l.DataKeys.For(ctx, e.classes.Get(f.class), b.Pseudonym)
 		if err != nil {
 			return err
 		}
@@ -210,9 +210,10 @@ func (e *encrypter) encrypt(ctx context.Context, i int, class, subject string) (
 	return nil
 }
 
-func (e *encrypter) pseudonym(subject string) (p string, err error) {
+func (e *encrypter) pseudonym(f filing) (p string, err error) {
+	subject := f.subject
 	if subject == "" {
-		return retain.NoSubject, nil
+		return cmp.Or(f.pseudonym, retain.NoSubject), nil
 	}
 	if p, known := e.pseudonyms[subject]; known {
 		return p, nil

@@ -19,7 +19,8 @@ import (
 // filing is how a value is stored. It is the zero value for one that the vault leaves as it is.
 type filing struct {
 	class, subject string
-	bound          bool // a binding has decided it
+	pseudonym      string // in place of the subject, if only that is known
+	bound          bool   // a binding has decided it
 }
 
 // filings returns the filing of each op. With an error, they are still what the ops ask for.
@@ -34,8 +35,10 @@ func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err erro
 			if list[i], refusal = v.bound(classes, b, op.Key, f); refusal != nil && err == nil {
 				err = &base.OpError{Op: i, Err: refusal}
 			}
-		case b != nil && op.Kind == record.OpDelete && op.Space == record.SpaceUser: // for its reason
-			list[i] = filing{b.Class, cmp.Or(b.SubjectIn(op.Key), f.subject), true}
+		case b != nil && op.Kind == record.OpDelete: // for its reason
+			if list[i] = (filing{class: b.Class, subject: f.subject, bound: true}); op.Space == record.SpaceUser {
+				list[i].subject = cmp.Or(b.SubjectIn(op.Key), f.subject)
+			}
 		case retain.IsUsers(op) || op.HasValue() && tx.contents[i].mustEncrypt():
 			list[i], list[i].bound = f, b != nil
 		}
@@ -49,7 +52,7 @@ func (v *Vault) filings(classes retain.Classes, tx *Tx) (list []filing, err erro
 // bound applies a binding to what a writer has asked for. key is empty for an appended value.
 func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, asked filing) (filing, error) {
 	inKey := b.SubjectIn(key)
-	f := filing{b.Class, cmp.Or(asked.subject, inKey), true}
+	f := filing{class: b.Class, subject: cmp.Or(asked.subject, inKey), bound: true}
 	switch err := classes.Admits(b, asked.class, v.ledger.Genesis.Class); {
 	case err != nil:
 		return f, refusedByRule(err)
@@ -63,30 +66,35 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 	return f, nil
 }
 
-// fileCompanions gives a custody record the filing of its key, and a reason that of the bound values which it explains.
-// A reason that concerns several data subjects belongs to none.
+// fileCompanions gives a custody record the filing of its key, and a reason that of the bound values which it explains,
+// also deleted ones. A reason that concerns several data subjects belongs to none.
 func (v *Vault) fileCompanions(classes retain.Classes, tx *Tx, list []filing) {
 	if !slices.ContainsFunc(tx.ops, func(op record.Op) bool { return op.Kind == record.OpAppend && retain.KindOf(&op).IsCompanion() }) {
 		return
 	}
-	byType := map[string]filing{}
+	byType, w := map[string]filing{}, v.View()
+	deleted := w.Predecessors(w.Size())
 	for i, f := range list {
 		if !f.bound {
 			continue
+		}
+		if op := &tx.ops[i]; op.Kind == record.OpDelete && f.subject == "" && classes.Encrypts(f.class) {
+			was, _ := deleted.Filing(classes, op) // after an error the reason has no subject, and an erasure report names it
+			f.pseudonym = was.Pseudonym
 		}
 		byType[custody.RecordType(tx.ops[i].Key)] = f
 		switch first, found := byType[record.TypeReason]; {
 		case !found || classes.Encrypts(f.class) && !classes.Encrypts(first.class):
 			byType[record.TypeReason] = f
-		case classes.Encrypts(f.class) && f.subject != first.subject:
-			byType[record.TypeReason] = filing{first.class, "", true}
+		case classes.Encrypts(f.class) && (f.subject != first.subject || f.pseudonym != first.pseudonym):
+			byType[record.TypeReason] = filing{class: first.class, bound: true}
 		}
 	}
 	for i := range tx.ops {
 		if op := &tx.ops[i]; op.Kind == record.OpAppend && retain.KindOf(op).IsCompanion() {
 			f, found := byType[op.Type]
 			if b := classes.KeyBinding(nil); !found && b != nil {
-				f = filing{b.Class, list[i].subject, true}
+				f = filing{class: b.Class, subject: list[i].subject, bound: true}
 			}
 			named := list[i].class
 			allowed := classes.Admits(&retention.Binding{Class: f.class}, named, v.ledger.Genesis.Class) == nil
@@ -105,6 +113,8 @@ func boundClass(classes retain.Classes, tx *Tx, list []filing) (class string) {
 	}
 	for i, f := range list {
 		switch op, staged := &tx.ops[i], tx.contents[i].upload; {
+		case op.Kind.WritesKey() && op.Space == record.SpaceSQL:
+			return ""
 		case !op.HasValue():
 		case !f.bound || !retain.IsUsers(op) || class != "" && class != f.class:
 			return ""

@@ -74,7 +74,7 @@ func (e *encrypter) answerRetry(ctx context.Context, refusal error) (*Receipt, e
 	}
 	same, err := w.HasRequest(seq, class, tx.ops, func(op int) ledger.Plaintext {
 		c := tx.contents[op]
-		return ledger.Plaintext{ID: c.ID(), Size: c.Size(), Subject: e.filings[op].subject}
+		return ledger.Plaintext{ID: c.ID(), Size: c.Size(), Subject: e.filings[op].subject, Inherited: e.filings[op].pseudonym != ""}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("%w; its values could not be compared: %v", refusal, err)

@@ -29,7 +29,7 @@ func (e *encrypter) warnings(seq uint64) (list []string) {
 		var text string
 		switch retain.KindOf(op) {
 		case retain.KeyVersion:
-			text = cmp.Or(e.belowPrevious(op.Key, f, before), e.belowDefault(f.class))
+			text = cmp.Or(e.belowPrevious(op, f, before), e.belowDefault(f.class))
 		case retain.Appended:
 			text = e.belowDefault(f.class)
 		case retain.Row:
@@ -66,17 +66,13 @@ func (e *encrypter) rowWarning(op *record.Op, f filing) string {
 	return ""
 }
 
-func (e *encrypter) belowPrevious(key []byte, f filing, before *ledger.Predecessors) string {
-	u, err := before.Of(key)
-	var was retain.DataKey
-	if err == nil && u.Op != nil {
-		was, err = e.classes.FilingOf(e.vault.View().Facts(), u)
-	}
+func (e *encrypter) belowPrevious(op *record.Op, f filing, before *ledger.Predecessors) string {
+	was, err := before.Filing(e.classes, op)
 	if err != nil {
-		return fmt.Sprintf("the protection of key %.80s cannot be compared with that of its previous version: %v", base.KeyText(key), err)
+		return fmt.Sprintf("the protection of key %.80s cannot be compared with that of its previous version: %v", base.KeyText(op.Key), err)
 	}
 	how := e.classes.KeepsLess(f.class, was.Class)
-	switch pseudonym, _ := e.pseudonym(f.subject); { // it was computed for the commit
+	switch pseudonym, _ := e.pseudonym(f); { // it was computed for the commit
 	case was.Pseudonym != "" && !e.classes.Encrypts(f.class):
 		how = e.classes.Weaker(f.class, was.Class)
 	case was.Pseudonym == "" || was.Pseudonym == retain.NoSubject || was.Pseudonym == pseudonym:
@@ -88,5 +84,5 @@ func (e *encrypter) belowPrevious(key []byte, f filing, before *ledger.Predecess
 	if how == "" {
 		return ""
 	}
-	return fmt.Sprintf("key %.80s has less protection than its previous version: %s", base.KeyText(key), how)
+	return fmt.Sprintf("key %.80s has less protection than its previous version: %s", base.KeyText(op.Key), how)
 }

@@ -21,10 +21,12 @@ type plan struct {
 	listed uint64           // the newest record that lists a key of the subject
 	// written has the subject's keys and rows, each with the records of the versions that the report covers.
 	written map[spacedKey]map[uint64]bool
+	// explained has the records whose reasons it covers.
+	explained map[uint64]bool
 }
 
 func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, err error) {
-	p = &plan{written: map[spacedKey]map[uint64]bool{}}
+	p = &plan{written: map[spacedKey]map[uint64]bool{}, explained: map[uint64]bool{}}
 	if p.state, err = a.read(); err != nil {
 		return nil, err
 	}

@@ -22,6 +22,9 @@ type spacedKey struct {
 
 // noteWritten remembers that the report covers a value of the subject.
 func (p *plan) noteWritten(u retain.Use) {
+	if u.Op.IsReason() {
+		p.explained[u.Seq] = true
+	}
 	if kind := retain.KindOf(u.Op); kind != retain.KeyVersion && kind != retain.Row && kind != retain.Unknown {
 		return
 	}
@@ -32,8 +35,8 @@ func (p *plan) noteWritten(u retain.Use) {
 	p.written[k][u.Seq] = true
 }
 
-// readable names the other versions of the subject's keys and rows, unless they are erased. An error must not prevent
-// an erasure, so it becomes a warning too.
+// readable names the other versions of the subject's keys and rows, and the reasons for their changes, unless they are
+// erased. An error must not prevent an erasure, so it becomes a warning too.
 func (p *plan) readable(ctx context.Context) []string {
 	warnings, more, err := p.findReadable(ctx)
 	if more > 0 {
@@ -46,7 +49,7 @@ func (p *plan) readable(ctx context.Context) []string {
 }
 
 func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, err error) {
-	records, err := p.otherRecords(ctx)
+	records, err := p.records(ctx)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -55,7 +58,10 @@ func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, e
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return warnings, more, err
 			}
-			if covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]; covered == nil || covered[seq] {
+			if covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]; covered == nil && !u.Op.IsReason() || covered[seq] {
+				continue
+			}
+			if u.Op.IsReason() && p.explained[seq] {
 				continue
 			}
 			switch why, err := p.whyReadable(u); {
@@ -75,17 +81,15 @@ func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, e
 	return warnings, more, nil
 }
 
-// otherRecords returns, in order, the records that wrote a version of the subject's keys which the report does not cover.
-func (p *plan) otherRecords(ctx context.Context) ([]uint64, error) {
+// records returns, in order, those that wrote or deleted one of the subject's keys.
+func (p *plan) records(ctx context.Context) ([]uint64, error) {
 	records := map[uint64]bool{}
-	for k, covered := range p.written {
+	for k := range p.written {
 		for e, err := range p.view.In(k.space).History([]byte(k.key)) {
 			if err = errors.Join(err, ctx.Err()); err != nil {
 				return nil, err
 			}
-			if e.Live && !covered[e.Seq] {
-				records[e.Seq] = true
-			}
+			records[e.Seq] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(records)), nil
@@ -114,6 +118,8 @@ func valueName(op *record.Op) string {
 	switch retain.KindOf(op) {
 	case retain.KeyVersion:
 		return fmt.Sprintf("the key %q", keyText(op.Key))
+	case retain.Reason:
+		return "the reason for a change of the subject's data"
 	case retain.Row:
 		return fmt.Sprintf("the row with the stored key %q", keyText(op.Key))
 	}

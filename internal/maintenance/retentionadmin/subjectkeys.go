@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -97,6 +98,12 @@ func (p *plan) noteSegments(ctx context.Context, b retention.Binding, folder str
 	}
 }
 
+// mayMean reports whether a segment is a subject, perhaps followed by blanks or the extension of a file. Those make it
+// another subject, which its writer may not have meant.
+func mayMean(segment, subject string) bool {
+	return segment == subject || strings.TrimSpace(strings.TrimSuffix(segment, path.Ext(segment))) == subject
+}
+
 func (p *plan) noteKeys(ctx context.Context, b retention.Binding, folder string, spellings []string) error {
 	for _, subject := range spellings {
 		for e, err := range p.view.List(ledger.Query{From: []byte(folder + subject), To: []byte(folder + subject + "0"), Deleted: true}) {
@@ -104,7 +111,7 @@ func (p *plan) noteKeys(ctx context.Context, b retention.Binding, folder string,
 				return err
 			}
 			k, own := spacedKey{record.SpaceUser, string(e.Key)}, p.facts.KeyBinding(e.Key)
-			if own != nil && *own == b && b.SubjectIn(e.Key) == subject && p.written[k] == nil {
+			if own != nil && *own == b && mayMean(b.SubjectIn(e.Key), subject) && p.written[k] == nil {
 				p.written[k] = map[uint64]bool{}
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -135,6 +136,9 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	if err != nil {
 		return err
 	}
+	if p.subject != "" {
+		warnOfUnattributed(ctx, a, p.subject)
+	}
 	return printPackage(a, dir, report, !r.options.Unsigned, p.enabled)
 }
 
@@ -190,6 +194,26 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 		err = cli.WithHint(err, "") // the usual advice is about keys
 	}
 	return report, err
+}
+
+// warnOfUnattributed names what an erasure of a subject would leave readable. No data key leads to those values, so an
+// access request does not find them either.
+func warnOfUnattributed(ctx context.Context, a *cli.App, subject string) {
+	err := target.WithLedger(ctx, a, true, func(v target.Ledger) error {
+		r, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
+		if err != nil {
+			return err
+		}
+		for _, text := range r.Warnings {
+			if strings.Contains(text, " readable") || strings.Contains(text, "cannot be shredded") {
+				a.Talk("warning: review this for the request too: %s", cli.OneLine(text))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		a.Talk("warning: data from before a binding was not searched for; graven shred --dry-run names it: %s", cli.OneLine(err.Error()))
+	}
 }
 
 func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) error {

@@ -37,6 +37,9 @@ func approversCommand(a *cli.App) *cobra.Command {
 			if off == (len(actors) > 0) || off && cmd.Flags().Changed("for") {
 				return cli.Usage("expected either the approvers or --off; graven retention list shows the present ones")
 			}
+			if len(actors) == 1 && strings.Contains(actors[0], ",") { // only that actor could approve the correction
+				return cli.Usage("%q would be one approver; separate the names with spaces, and give a name with a comma together with another", actors[0])
+			}
 			setting := retention.Approvers{Actors: actors}
 			for i := 0; i < len(kinds) && !off; i++ {
 				setting.Actions = append(setting.Actions, retention.ActionKind(kinds[i]))
@@ -153,7 +156,7 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 		return strings.TrimSpace(text.String()), nil
 	}
 	if err := retain.CheckAction(*action); err != nil {
-		return "", cli.Usage("%w", err)
+		return "", cli.WithHint(cli.Usage("%w", err), "A shred has the target data-subject/SUBJECT, and a release hold/MATTER.")
 	}
 	switch action.Kind {
 	case retention.ActionShred:
@@ -219,5 +222,8 @@ func askApprover(a *cli.App, err error) error {
 		place, identity = "--store "+cli.Quote(a.Conf.Store), "--actor and --sign"
 	}
 	err = fmt.Errorf("%w %s --vault %s", err, place, cli.Quote(a.Conf.Vault))
+	if a.Conf.Server == "" && a.Conf.Actor == "" {
+		return cli.WithHint(err, "Nothing was written. Once that is approved, repeat your command with --actor NAME.")
+	}
 	return cli.WithHint(err, "Nothing was written. The approver runs that with their own "+identity+". Then repeat your command.")
 }

@@ -100,10 +100,12 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
 	seq, err := v.Retention().(retention.Binder).Bind(ctx, b, by)
-	if err != nil {
+	class := classNamed(o, b.Class)
+	if err != nil && b.NeedsSubject() && !class.Encrypt {
+		return 0, cli.WithHint(err, "A data subject requires an encrypted class: graven retention set "+b.Class+" --encrypt")
+	} else if err != nil {
 		return 0, notFound(err, "Create the class first: graven retention set "+b.Class)
 	}
-	class := classNamed(o, b.Class)
 	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
 	switch c := coverageOf(ctx, v, b.Scope); {
 	case c.noTable:
@@ -114,6 +116,9 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 		a.Talk("warning: what is already stored keeps its old protection (%s); see graven retention coverage", c.text)
 	case !c.known:
 		a.Talk("note: what is already stored keeps its old protection; see graven retention coverage")
+	}
+	if onlyKeys && strings.ContainsAny(b.Scope.Value, "*?%") {
+		a.Talk("warning: a prefix has no wildcards, so this covers only keys that begin with exactly %s", cli.FormatKey([]byte(b.Scope.Value)))
 	}
 	if b.SubjectSegment != 0 {
 		a.Talk("note: keys cannot be erased, so the subject in segment %d stays readable after a shred; use an opaque id there", b.SubjectSegment)
@@ -139,7 +144,7 @@ func columnName(w target.View, b retention.Binding) string {
 	return n.Name
 }
 
-const protectionNote = "note: Graven 0.1.0 and 0.2.0 now open this vault read-only"
+const protectionNote = "note: Graven 0.1.0 and 0.2.0 now open this vault read-only, and check and audit of 0.2.0 report it as damaged; upgrade them"
 
 // classNamed returns the rules of a class, which may have none.
 func classNamed(o *retention.Overview, name string) retention.Class {

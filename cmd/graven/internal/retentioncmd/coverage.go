@@ -147,7 +147,10 @@ func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Sc
 			seq, err := fn(ctx, m, by)
 			if err == nil {
 				s, dates := s.Dates()
-				if coverageOf(ctx, v, s).say(a, s); !dates.IsZero() {
+				if c := coverageOf(ctx, v, s); dates.IsZero() || c.empty { // its count ignores the dates
+					c.say(a, s)
+				}
+				if !dates.IsZero() {
 					sayRecords(a, v.View(), dates)
 				}
 			}

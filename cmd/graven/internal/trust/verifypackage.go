@@ -58,7 +58,11 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 	if err != nil {
 		return err
 	}
-	return verifyPackage(cmd.Context(), a, name, o)
+	err = verifyPackage(cmd.Context(), a, name, o)
+	if err != nil && !isFolder(filepath.Join(name, "proofs")) {
+		err = cli.WithHint(err, "The folder has no proofs. An export with --data-subject gets them only with --audit-package.")
+	}
+	return err
 }
 
 func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions) error {
