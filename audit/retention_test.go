@@ -121,18 +121,9 @@ func copyOf(t *testing.T, o audit.Options) audit.Options {
 // rule allows passes them all, which shows that the history is honest and the forgeries are sound.
 func TestForgedRetention(t *testing.T) {
 	k := newKeeping(t)
-	s := newSite(t, k)
-	audited := []audit.Options{auditorOf(t, s, k.ledger, audit.Replay), auditorOf(t, s, k.ledger, audit.Transitions)}
-	for _, o := range audited {
-		passes(t, o)
-	}
 	shorter := retention.Class{Name: "trades", Keep: must(retention.ParsePeriod("1d")), Mode: retention.Compliance, Encrypt: true}
 	hold := forgetest.Write{Key: retain.HoldKey("case-17", retention.Scope{Kind: retention.OfPrefix, Value: "held/"})}
-	for _, c := range []struct {
-		name    string
-		forgery forgetest.Forgery
-		breach  string
-	}{
+	k.judge(t, []forged{
 		{"shred what is free", k.shred("free/1"), ""},
 		{"shred under a period", k.shred("trade/1"), `class "trades" keeps values in compliance mode for 6 years`},
 		{"shred under a hold", k.shred("held/1"), `the legal hold "case-17" covers prefix "held/"`},
@@ -142,7 +133,24 @@ func TestForgedRetention(t *testing.T) {
 		{"use a shredded key", value("people", k.keys["gone/1"].ID.Name()), "shredded it"},
 		{"release without a record", facts(hold), "it is deleted without a release"},
 		{"release without a reason", facts(hold, noted(retain.ReleasePrefix+"case-17", retain.Note{})), "require a reason"},
-	} {
+	})
+}
+
+// forged is a transaction with a part of the message about its breach, which is empty if the rule allows it.
+type forged struct {
+	name    string
+	forgery forgetest.Forgery
+	breach  string
+}
+
+// judge adds each transaction to a copy of the ledger, and shows that to the audit, to check and to a mirror.
+func (k keeping) judge(t *testing.T, cases []forged) {
+	s := newSite(t, k)
+	audited := []audit.Options{auditorOf(t, s, k.ledger, audit.Replay), auditorOf(t, s, k.ledger, audit.Transitions)}
+	for _, o := range audited {
+		passes(t, o)
+	}
+	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			reports := func(who string, err error) {
 				t.Helper()
