@@ -1,0 +1,350 @@
+package protection
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/internal/service/lanes"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+	"graven/sql"
+)
+
+var (
+	people     = []string{"ann", "bob", "cy"}
+	folders    = []string{"a/", "b/", "c/"}
+	override   = retention.Change{Actor: "officer", Reason: "a test", Override: true}
+	secretText = regexp.MustCompile(`secret-\d+-`) // each write has its own
+)
+
+// history takes random steps in a vault and in the model.
+type history struct {
+	*served
+	model
+	source *served
+	device *retentiontest.Fixture
+	lane   *lanes.Lane
+
+	random  *rand.Rand
+	secrets map[string]value // what each was written as; the filing of a row depends on its table
+	read    uint64           // how many records the model has seen
+	events  map[string]int
+}
+
+// TestReportsTellTheTruth reads every value after each step. What is gone, and what the warnings, the erasure report,
+// "retention show" and the coverage say, must all agree with the model.
+func TestReportsTellTheTruth(t *testing.T) {
+	t.Parallel()
+	histories, ran, events := tally.Cases(3, 9, 600), 0, map[string]int{}
+	for seed := range histories {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			newHistory(t, uint64(seed), events).run()
+			ran++
+		})
+	}
+	required := []string{"refused", "warned", "shredded", "blocked", "waiting", "earlier", "readable key", "readable row", "disposed"}
+	for _, w := range ways {
+		required = append(required, w.name)
+	}
+	for _, event := range required {
+		if ran == histories && events[event] == 0 {
+			t.Errorf("no history has the event %q: %v", event, events)
+		}
+	}
+	tally.Add(t, tally.Histories, ran)
+}
+
+func newHistory(t *testing.T, seed uint64, events map[string]int) *history {
+	fixture := func() *retentiontest.Fixture { return retentiontest.New(t, graven.Options{ScrubPeriod: -1}) }
+	h := &history{
+		served: serve(fixture()), source: serve(fixture()), device: fixture(),
+		random: rand.New(rand.NewPCG(seed, 54)), secrets: map[string]value{}, events: events,
+	}
+	h.model = model{now: h.Clock.Now, bindings: map[string]retention.Binding{}, tables: []*table{{names: []string{"s"}}, {names: []string{"t"}}}}
+	for _, name := range slices.Sorted(maps.Keys(classes)) {
+		if name != "main" {
+			h.setClass(name)
+		}
+	}
+	return h
+}
+
+func (h *history) setClass(name string) {
+	c := retention.Class{Name: name, Mode: retention.Governance, Encrypt: classes[name].encrypt, Closed: h.closed}
+	c.Keep.Seconds = int64(classes[name].keep / time.Second)
+	_, err := h.Vault.Retention().SetClass(h.T.Context(), c, retentiontest.By)
+	h.Must(err)
+}
+
+func (h *history) run() {
+	times := func(n int, step func()) []func() { return slices.Repeat([]func(){step}, n) }
+	writing := slices.Concat(times(18, h.writeKey), times(6, h.writeRow), times(3, h.bindPrefix), times(2, h.bindTable), times(2, h.alterTable))
+	erasing := slices.Concat(times(4, h.placeHold), times(2, h.releaseHold), times(2, h.wait), times(5, h.shred), times(2, h.dispose), times(1, h.reopen))
+	for range 130 {
+		h.step(pick(h, slices.Concat(writing, erasing)...))
+	}
+	h.closed = true // values in clear text can now be disposed of
+	h.setClass("books")
+	for range 20 {
+		h.step(pick(h, erasing...))
+	}
+	h.Clock.Pass(classes["long"].keep)
+	for h.step(h.dispose); len(h.holds) > 0; h.step(h.dispose) {
+		h.step(h.releaseHold)
+	}
+	_, err := h.Vault.Check(h.T.Context(), graven.CheckOptions{}, func(found graven.Finding) { h.T.Error(found) })
+	h.Must(err)
+}
+
+func (h *history) step(do func()) {
+	h.Clock.Pass(time.Minute)
+	do()
+	h.readLog()
+	h.compareValues()
+	h.compareShow()
+	h.compareCoverage()
+}
+
+func pick[T any](h *history, from ...T) T { return from[h.random.IntN(len(from))] }
+
+func (h *history) oneIn(n int) bool { return h.random.IntN(n) == 0 }
+func (h *history) anyClass() string { return pick(h, "books", "people", "short", "short", "long") }
+func (h *history) anyKey() string   { return pick(h, folders...) + pick(h, people...) + "/k" }
+
+func (h *history) newSecret(v value) string {
+	secret := fmt.Sprintf("secret-%d-", len(h.secrets))
+	h.secrets[secret] = v
+	return secret
+}
+
+func (h *history) writeKey() {
+	by, w := pick(h, ways...), write{key: h.anyKey()}
+	b, bound := h.binding(w.key)
+	switch {
+	case by.name == "s3":
+	case bound:
+		w.class = pick(h, "", "", "", b.Class, h.anyClass())
+	default:
+		w.class = pick(h, "", h.anyClass(), h.anyClass())
+	}
+	if f, _ := h.file(w.key, w.filing); by.name != "lane" && (f.encrypted() || h.oneIn(10)) {
+		own := strings.Split(w.key, "/")[1]
+		w.subject = pick(h, "", "", own, own, pick(h, people...))
+	}
+	f, refusal := h.file(w.key, w.filing)
+	if by.name == "lane" && f.encrypted() {
+		refusal = "encrypt"
+	}
+	secret := h.newSecret(value{filing: f, key: w.key})
+	if w.text = []byte(secret); h.oneIn(6) {
+		w.text = append(w.text, make([]byte, record.DefaultGenesis().ValueLimit)...)
+	}
+	w.reason = pick(h, "", "because of "+secret)
+	h.T.Logf("put %s by %s as %q, with %d bytes of %s and the reason %q", w.key, by.name, w.filing, len(w.text), secret, w.reason)
+
+	warns, before := h.warns(w.key, f), len(h.versions(w.key))
+	warnings, err := by.write(h, w)
+	h.readLog()
+	switch added := len(h.versions(w.key)) - before; {
+	case refusal != "" && (added != 0 || !regexp.MustCompile(refusal).MatchString(fmt.Sprint(err))):
+		h.T.Fatalf("expected a refusal with %q, got %v and %d new versions", refusal, err, added)
+	case refusal != "":
+		h.events["refused"]++
+	case err != nil || added != 1 || !bytes.Equal(h.versions(w.key)[0].text, w.text):
+		h.T.Fatalf("the value is not stored: %v", err)
+	case warns != (len(warnings) > 0):
+		h.T.Fatalf("the warnings are %q, but the versions are %v", warnings, h.versions(w.key))
+	case warns:
+		h.events["warned"]++
+	default:
+		h.events[by.name]++
+	}
+}
+
+func personOf(row int) string { return people[row%len(people)] }
+
+func (h *history) writeRow() {
+	t, row := pick(h, h.tables...), h.random.IntN(4)
+	if !t.exists {
+		h.sql("CREATE TABLE %s (id int PRIMARY KEY, person text NOT NULL, note text, n int)", t.name())
+		t.exists = true
+		t.fit()
+	}
+	secret := h.newSecret(value{table: t, row: row})
+	h.T.Logf("write %s to row %d of %s", secret, row, t.name())
+	h.sql("INSERT INTO %s VALUES (%d, '%s', '%s', 0) ON CONFLICT (id) DO UPDATE SET note = excluded.note", t.name(), row, personOf(row), secret)
+}
+
+func (t *table) fit() {
+	if t.exists && t.binding != nil && classes[t.binding.Class].encrypt {
+		t.encrypted = t.binding.Class
+	}
+}
+
+func (h *history) alterTable() {
+	switch t := pick(h, h.tables...); {
+	case !t.exists:
+	case h.oneIn(2):
+		h.T.Logf("rewrite %s", t.name())
+		h.sql("ALTER TABLE %s ALTER n TYPE bigint USING n + 1", t.name())
+	default:
+		name := fmt.Sprint(t.names[0], len(t.names))
+		h.T.Logf("rename %s to %s", t.name(), name)
+		h.sql("ALTER TABLE %s RENAME TO %s", t.name(), name)
+		t.names = append(t.names, name)
+	}
+}
+
+func (h *history) unbind(s retention.Scope) {
+	h.T.Logf("unbind %v", s)
+	_, err := h.Vault.Retention().Unbind(h.T.Context(), s, override)
+	h.Must(err)
+}
+
+func (h *history) bind(b retention.Binding) error {
+	h.T.Log(b)
+	_, _, err := sql.Bind(h.T.Context(), h.Vault, b, override)
+	return err
+}
+
+func (h *history) bindPrefix() {
+	b := retention.Binding{Class: h.anyClass(), Scope: retention.Scope{Kind: retention.OfPrefix, Value: pick(h, "a/", "a/an", "b/")}}
+	if _, bound := h.bindings[b.Scope.Value]; bound && h.oneIn(2) {
+		h.unbind(b.Scope)
+		delete(h.bindings, b.Scope.Value)
+		return
+	}
+	if classes[b.Class].encrypt {
+		b.SubjectSegment, b.RequireSubject = pick(h, 0, 2, 2), h.oneIn(2)
+	}
+	h.Must(h.bind(b))
+	h.bindings[b.Scope.Value] = b
+}
+
+func (h *history) bindTable() {
+	t := pick(h, h.tables...)
+	if t.binding != nil && (t.binding.Scope.Value != t.name() || h.oneIn(2)) {
+		h.unbind(t.binding.Scope)
+		t.binding = nil
+		return
+	}
+	b := retention.Binding{Class: h.anyClass(), Scope: retention.Scope{Kind: retention.OfTable, Value: t.name()}}
+	if classes[b.Class].encrypt {
+		b.SubjectColumn = "person"
+	}
+	if err := h.bind(b); t.encrypted == "" || classes[b.Class].encrypt {
+		h.Must(err)
+		t.binding = &b
+		t.fit()
+	} else if !errors.Is(err, graven.ErrDenied) {
+		h.T.Fatalf("binding an encrypted table to a class in clear text: %v", err)
+	}
+}
+
+func (h *history) placeHold() {
+	held := hold{matter: pick(h, "one", "two", "three"), scope: pick(h,
+		retention.Scope{Kind: retention.OfKey, Value: h.anyKey()}, retention.Scope{Kind: retention.OfPrefix, Value: pick(h, folders...)},
+		retention.Scope{Kind: retention.OfTable, Value: pick(h, h.tables...).name()}, retention.Scope{Kind: retention.OfDataSubject, Value: pick(h, people...)})}
+	if len(h.values) > 0 && h.oneIn(3) { // the bounds are the times of records
+		held.scope = pick(h, held.scope, retention.Scope{Kind: retention.OfPrefix})
+		if held.from, held.before = pick(h, h.values...).written, pick(h, h.values...).written; !held.from.Before(held.before) {
+			held.before = h.now().Add(day)
+		}
+	}
+	if !slices.Contains(h.holds, held) {
+		scope := held.scope.During(retention.Dates{From: held.from, Before: held.before})
+		h.T.Logf("hold %v for %s", scope, held.matter)
+		_, err := h.Vault.Retention().PlaceHold(h.T.Context(), held.matter, scope, retentiontest.By)
+		h.Must(err)
+		h.holds = append(h.holds, held)
+	}
+}
+
+func (h *history) releaseHold() {
+	if len(h.holds) > 0 {
+		matter := pick(h, h.holds...).matter
+		h.T.Logf("release %s", matter)
+		_, err := h.Vault.Retention().ReleaseHold(h.T.Context(), matter, nil, retentiontest.By)
+		h.Must(err)
+		h.holds = slices.DeleteFunc(h.holds, func(held hold) bool { return held.matter == matter })
+	}
+}
+
+func (h *history) wait() {
+	h.Clock.Pass(pick(h, day, 5*day-10*time.Minute, 12*day))
+	h.T.Logf("wait until %v", h.now())
+}
+
+func (h *history) reopen() {
+	h.T.Log("reopen")
+	h.stop()
+	h.Reopen()
+	h.start()
+}
+
+func plaintext(w *graven.View, op *record.Op) ([]byte, error) {
+	v, err := w.ValueOf(op)
+	if err != nil {
+		return nil, err
+	}
+	return v.Bytes()
+}
+
+// readLog adds the values of new records to the model. It knows them by their secrets, so it also finds the rows that a
+// rewrite has copied. All else that is written with a key is a companion.
+func (h *history) readLog() {
+	for w := h.Vault.View(); h.read < w.Size(); h.read++ {
+		line, err := w.Record(h.read)
+		h.Must(err)
+		parsed, err := record.Parse(line)
+		if h.Must(err); parsed.Kind != record.KindTx {
+			continue
+		}
+		ops, err := w.Ops(h.read)
+		h.Must(err)
+		ops = slices.DeleteFunc(slices.Clone(ops), func(op record.Op) bool {
+			return !op.HasValue() || op.Kind == record.OpPut && op.Space == record.SpaceSystem
+		})
+		texts := make([][]byte, len(ops))
+		for i := range ops {
+			texts[i], err = plaintext(w, &ops[i])
+			h.Must(err)
+		}
+		for i, op := range ops {
+			v, found := h.secrets[string(secretText.Find(texts[i]))]
+			if !found && op.Space != record.SpaceSQL {
+				v, found = h.secrets[string(secretText.Find(bytes.Join(texts, nil)))]
+			}
+			if v.seq, v.written, v.op, v.text = h.read, h.now(), op, texts[i]; found {
+				h.add(&v)
+			}
+		}
+	}
+}
+
+func (h *history) add(v *value) {
+	if v.table != nil {
+		v.filing = v.table.filing(personOf(v.row))
+	} else {
+		v.companion = v.op.Space != record.SpaceUser || string(v.op.Key) != v.key
+	}
+	if id, err := encryption.ParseName(v.op.Enc); err == nil {
+		v.dataKey = id.String()
+	}
+	if others := h.byDataKey()[v.dataKey]; v.encrypted() != (v.dataKey != "") || len(others) > 0 && others[0].filing != v.filing {
+		h.T.Fatalf("%v has the data key %q, which it shares with %v", v, v.dataKey, others)
+	}
+	h.values = append(h.values, v)
+}

@@ -1,0 +1,211 @@
+package protection
+
+// The model shares no code with the rule. It takes one thing from the log: which values share a data key.
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"graven/record"
+	"graven/record/retention"
+)
+
+const day = 24 * time.Hour
+
+var classes = map[string]struct {
+	keep    time.Duration
+	encrypt bool
+}{"main": {}, "books": {10 * day, false}, "people": {0, true}, "short": {5 * day, true}, "long": {30 * day, true}}
+
+type filing struct{ class, subject string }
+
+func (f filing) encrypted() bool { return classes[f.class].encrypt }
+
+// value is a version of a key or of a row, or a companion of one.
+type value struct {
+	filing
+	key       string
+	table     *table
+	row       int
+	companion bool
+
+	seq     uint64
+	written time.Time
+	op      record.Op
+	dataKey string
+	text    []byte
+	gone    bool
+}
+
+func (v *value) String() string {
+	return fmt.Sprintf("the value of record %d under %q, of type %q and filed as %v,", v.seq, v.op.Key, v.op.Type, v.filing)
+}
+
+func (v *value) isVersionOf(key string) bool { return !v.companion && v.table == nil && v.key == key }
+
+type table struct {
+	names     []string // from the oldest to the present one
+	exists    bool
+	encrypted string // its class, which outlasts a binding
+	binding   *retention.Binding
+}
+
+func (t *table) name() string { return t.names[len(t.names)-1] }
+
+func (t *table) filing(person string) filing {
+	switch {
+	case t.encrypted != "":
+		return filing{t.encrypted, person}
+	case t.binding != nil:
+		return filing{class: t.binding.Class}
+	}
+	return filing{class: "main"}
+}
+
+type hold struct {
+	matter       string
+	scope        retention.Scope
+	from, before time.Time // both are zero, or neither
+}
+
+func (h hold) covers(v *value) bool {
+	if !h.from.IsZero() && (v.written.Before(h.from) || !v.written.Before(h.before)) {
+		return false
+	}
+	switch h.scope.Kind {
+	case retention.OfPrefix:
+		return strings.HasPrefix(v.key, h.scope.Value)
+	case retention.OfTable:
+		return v.table != nil && slices.Contains(v.table.names, h.scope.Value)
+	case retention.OfDataSubject:
+		return v.subject == h.scope.Value
+	}
+	return v.key == h.scope.Value
+}
+
+type model struct {
+	now      func() time.Time
+	bindings map[string]retention.Binding // by prefix
+	tables   []*table
+	holds    []hold
+	values   []*value // from the oldest to the newest
+	closed   bool     // the class "books" is
+}
+
+func (m *model) binding(key string) (b retention.Binding, found bool) {
+	for n := len(key); n > 0 && !found; n-- {
+		b, found = m.bindings[key[:n]]
+	}
+	return b, found
+}
+
+// file returns how a key's next value is stored, or a pattern for the reasons for which it is refused.
+func (m *model) file(key string, asked filing) (f filing, refusal string) {
+	b, bound := m.binding(key)
+	f = filing{cmp.Or(b.Class, asked.class, "main"), asked.subject}
+	if b.SubjectSegment != 0 {
+		f.subject = strings.Split(key, "/")[b.SubjectSegment-1]
+	}
+	switch {
+	case bound && asked.class != "" && asked.class != f.class && asked.subject != "" && !asked.encrypted():
+		return f, "is bound to|not encrypted"
+	case bound && asked.class != "" && asked.class != f.class, asked.subject != "" && asked.subject != f.subject, b.RequireSubject && f.subject == "":
+		return f, "is bound to"
+	case f.subject != "" && !f.encrypted():
+		return f, "not encrypted"
+	}
+	return f, ""
+}
+
+func (m *model) versions(key string) (list []*value) {
+	for _, v := range slices.Backward(m.values) {
+		if v.isVersionOf(key) {
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+// warns reports whether a key's next value has less protection than its previous one, without a binding that says so.
+func (m *model) warns(key string, f filing) bool {
+	versions := m.versions(key)
+	if _, bound := m.binding(key); bound || len(versions) == 0 {
+		return false
+	}
+	was := versions[0]
+	return classes[f.class].keep < classes[was.class].keep || was.encrypted() && !f.encrypted() || was.subject != "" && was.subject != f.subject
+}
+
+// matters returns those whose holds cover a value, in order.
+func (m *model) matters(v *value) (list []string) {
+	for _, h := range m.holds {
+		if h.covers(v) {
+			list = append(list, h.matter)
+		}
+	}
+	return sortedSet(list)
+}
+
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
+// until is zero for a value without a period.
+func (v *value) until() time.Time {
+	if classes[v.class].keep == 0 {
+		return time.Time{}
+	}
+	return v.written.Add(classes[v.class].keep)
+}
+
+func (m *model) expired(v *value) bool { return !v.until().IsZero() && !m.now().Before(v.until()) }
+func (m *model) kept(v *value) bool    { return m.now().Before(v.until()) || len(m.matters(v)) > 0 }
+
+func (m *model) byDataKey() map[string][]*value {
+	groups := map[string][]*value{}
+	for _, v := range m.values {
+		if v.dataKey != "" {
+			groups[v.dataKey] = append(groups[v.dataKey], v)
+		}
+	}
+	return groups
+}
+
+// fates returns, for each data key that a request concerns, the list of the report that must have it.
+func (m *model) fates(r retention.ShredRequest) (fates map[string]string, blocked bool) {
+	fates = map[string]string{}
+	for key, values := range m.byDataKey() {
+		switch first := values[0]; {
+		case r.Expired && (first.gone || !m.expired(values[len(values)-1])), !r.Expired && first.subject != r.DataSubject:
+		case first.gone:
+			fates[key] = "earlier"
+		case slices.ContainsFunc(values, m.kept):
+			fates[key], blocked = "blocked", !r.Expired && !r.Partial
+		default:
+			fates[key] = "shredded"
+		}
+	}
+	for key, fate := range fates {
+		if blocked && fate == "shredded" {
+			fates[key] = "waiting"
+		}
+	}
+	return fates, blocked
+}
+
+// leftReadable returns the versions of a subject's keys and rows that no erasure of that subject reaches. A key is theirs
+// if one of its versions was, or if its binding now says so. A row is theirs if its table now has a subject column.
+func (m *model) leftReadable(subject string) (list []*value) {
+	for _, v := range m.values {
+		next, _ := m.file(v.key, filing{})
+		theirs := next.subject == subject || slices.ContainsFunc(m.versions(v.key), func(o *value) bool { return o.subject == subject })
+		if v.table != nil {
+			theirs = v.table.filing(personOf(v.row)).subject == subject
+		}
+		if theirs && !v.gone && !v.companion && v.subject != subject {
+			list = append(list, v)
+		}
+	}
+	return list
+}
