@@ -30,6 +30,7 @@ type deployment struct {
 	tenant     bool
 	replicated bool
 	listeners  []string // flags of graven serve that get an address
+	env        []string // more variables for all commands
 }
 
 // site is a running deployment. Its cells run one after the other.
@@ -80,6 +81,8 @@ func newSite(t *testing.T, program string, d deployment) *site {
 	s := &site{deployment: d, program: program, dir: dir}
 	t.Cleanup(func() { s.end(t) })
 	s.write(t, "token", token)
+	must(t, os.Mkdir(s.path("tmp"), 0o700))
+	must(t, errors.Join(os.Chmod(dir, 0o711), os.Chmod(s.path("tmp"), 0o711))) // the gateway of tenants may be another user
 	if !d.replicated {
 		s.nodes = []*node{s.newNode(t, "a")}
 		s.local(t, "--store", s.nodes[0].store, "init")
@@ -139,7 +142,7 @@ func (s *site) give(t *testing.T, n *node, flag, file string) {
 func (s *site) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(s.program, args...)
 	cmd.Dir = s.dir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "XDG_STATE_HOME=" + s.path("state"), "GOGC=400"}
+	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "XDG_STATE_HOME=" + s.path("state"), "TMPDIR=" + s.path("tmp"), "GOGC=400"}, s.env...)
 	return cmd
 }
 

@@ -25,6 +25,7 @@ var notWaysIn = map[string]string{
 
 // TestEveryWayInHasARow finds in the source each listener flag, and each package that commits a transaction. In the
 // server, it finds each such file. All of them must be covered by a row of ways, or be listed in notWaysIn.
+// Each row of ways in turn needs one in boundWays.
 func TestEveryWayInHasARow(t *testing.T) {
 	found, source := map[string]bool{}, os.DirFS("../..")
 	must(t, fs.WalkDir(source, ".", func(name string, e fs.DirEntry, err error) error {
@@ -48,6 +49,9 @@ func TestEveryWayInHasARow(t *testing.T) {
 	}
 	for _, w := range ways {
 		listed = append(listed, w.covers...)
+		if !slices.ContainsFunc(boundWays, func(b boundWay) bool { return b.of == w.name }) {
+			t.Errorf("%s is a way in without a row in boundWays", w.name)
+		}
 	}
 	for name := range found {
 		if !slices.Contains(listed, name) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -61,8 +62,14 @@ var ways = []way{
 			return send(c.requestAs(as, http.MethodPut, c.entry.url+"/values/"+c.vault+"/"+name, "a value"))
 		},
 	},
-	{name: "grpc", codes: grpcCodes, covers: []string{"server/commit.go", "client"}, write: writeByCall},
-	{name: "grpc_stream", codes: grpcCodes, covers: []string{"server/commitstream.go"}, write: writeByStream},
+	{
+		name: "grpc", codes: grpcCodes, covers: []string{"server/commit.go", "client"},
+		write: func(c *cell, as login, name string) error { return writeByCall(c, as, textPut(name, "a value")) },
+	},
+	{
+		name: "grpc_stream", codes: grpcCodes, covers: []string{"server/commitstream.go"},
+		write: func(c *cell, as login, name string) error { return writeByStream(c, as, textPut(name, "a value")) },
+	},
 	{
 		name: "sql", table: true, codes: codes{"28P01", "42501", "25006", "57014", "28P01"}, write: writeByPostgres,
 		covers: []string{"--sql-listen", "cmd/graven/internal/serve/sqlserve.go", "sql", "sql/internal/tables"},
@@ -99,7 +106,7 @@ var ways = []way{
 		name: "ingest", codes: exitCodes,
 		covers: []string{"cmd/graven/internal/ingestcmd", "internal/service/ingest/immudb", "internal/service/ingest/postgres"},
 		write: func(c *cell, as login, name string) error {
-			source := httptest.NewServer(immudbWith(name))
+			source := httptest.NewServer(immudbWith(name, "a value"))
 			defer source.Close()
 			return c.commandAs(as, "ingest", "immudb://"+source.Listener.Addr().String())
 		},
@@ -163,25 +170,36 @@ func (c *cell) requestAs(as login, method, url, body string) *http.Request {
 }
 
 func send(r *http.Request) error {
-	r.Close = true // the node may be restarted at the same address
-	a, err := (&http.Client{Timeout: proctest.Limit}).Do(r)
-	if err != nil {
-		return err
-	}
-	defer a.Body.Close()
-	text, err := io.ReadAll(a.Body)
-	if a.StatusCode != http.StatusOK {
-		return fmt.Errorf("%d: %s", a.StatusCode, text)
-	}
+	_, _, err := exchange(r, http.StatusOK)
 	return err
 }
 
+// exchange returns the header and the body of a response, which must have a status.
+func exchange(r *http.Request, status int) (http.Header, string, error) {
+	r.Close = true // the node may be restarted at the same address
+	a, err := (&http.Client{Timeout: proctest.Limit}).Do(r)
+	if err != nil {
+		return nil, "", err
+	}
+	defer a.Body.Close()
+	text, err := io.ReadAll(a.Body)
+	if a.StatusCode != status {
+		err = fmt.Errorf("%d: %.1000s", a.StatusCode, text)
+	}
+	return a.Header, string(text), err
+}
+
 func (c *cell) sendToS3(as login, method, path, body string) error {
+	return send(c.requestToS3(as, method, path, body, nil))
+}
+
+func (c *cell) requestToS3(as login, method, path, body string, header http.Header) *http.Request {
 	r := c.requestAs(as, method, "http://"+c.entry.flag("--s3-listen")+"/"+c.vault+path, body)
+	maps.Copy(r.Header, header)
 	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(body)))
 	r.Header.Set("X-Amz-Content-Sha256", digest)
 	must(c.t, sigv4.NewSigner().SignHTTP(r.Context(), as.s3, r, digest, "s3", "us-east-1", time.Now()))
-	return send(r)
+	return r
 }
 
 func writeByS3(c *cell, as login, name string) error {
@@ -191,25 +209,28 @@ func writeByS3(c *cell, as login, name string) error {
 // flag returns the value of one of the node's flags.
 func (n *node) flag(name string) string { return n.flags[slices.Index(n.flags, name)+1] }
 
-func (c *cell) grpc(name string) (ledgerpbconnect.LedgerServiceClient, *ledgerpb.CommitRequest) {
+func textPut(key, text string) *ledgerpb.Put {
+	return &ledgerpb.Put{Key: key, Value: &ledgerpb.Put_Text{Text: text}}
+}
+
+func (c *cell) grpc(put *ledgerpb.Put) (ledgerpbconnect.LedgerServiceClient, *ledgerpb.CommitRequest) {
 	transport := &http.Transport{Protocols: new(http.Protocols)}
 	transport.Protocols.SetUnencryptedHTTP2(true)
 	c.t.Cleanup(transport.CloseIdleConnections)
-	put := &ledgerpb.Put{Key: name, Value: &ledgerpb.Put_Text{Text: "a value"}}
 	return ledgerpbconnect.NewLedgerServiceClient(&http.Client{Transport: transport, Timeout: proctest.Limit}, c.entry.url, connect.WithGRPC()),
 		&ledgerpb.CommitRequest{Vault: c.vault, Ops: []*ledgerpb.Op{{Op: &ledgerpb.Op_Put{Put: put}}}}
 }
 
-func writeByCall(c *cell, as login, name string) error {
-	service, message := c.grpc(name)
+func writeByCall(c *cell, as login, put *ledgerpb.Put) error {
+	service, message := c.grpc(put)
 	request := connect.NewRequest(message)
 	request.Header().Set("Authorization", "Bearer "+as.token)
 	_, err := service.Commit(c.t.Context(), request)
 	return err
 }
 
-func writeByStream(c *cell, as login, name string) error {
-	service, message := c.grpc(name)
+func writeByStream(c *cell, as login, put *ledgerpb.Put) error {
+	service, message := c.grpc(put)
 	stream := service.CommitStream(c.t.Context())
 	defer stream.CloseResponse()
 	stream.RequestHeader().Set("Authorization", "Bearer "+as.token)
@@ -224,6 +245,10 @@ func writeByStream(c *cell, as login, name string) error {
 func createTable(name string) string { return "CREATE TABLE " + name + " (id int PRIMARY KEY)" }
 
 func writeByPostgres(c *cell, as login, name string) error {
+	return c.onSQLPort(as, func(ctx context.Context, conn *pgconn.PgConn) error { return conn.Exec(ctx, createTable(name)).Close() })
+}
+
+func (c *cell) onSQLPort(as login, use func(context.Context, *pgconn.PgConn) error) error {
 	database := c.vault
 	if c.tenant {
 		database = tenant + "/" + c.vault
@@ -234,7 +259,7 @@ func writeByPostgres(c *cell, as login, name string) error {
 		as.token, c.entry.flag("--sql-listen"), database, proctest.Limit.Milliseconds()))
 	if err == nil {
 		defer conn.Close(ctx)
-		err = conn.Exec(ctx, createTable(name)).Close()
+		err = use(ctx, conn)
 	}
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return fmt.Errorf("%s: %s", e.Code, e.Message)
@@ -243,12 +268,12 @@ func writeByPostgres(c *cell, as login, name string) error {
 }
 
 // immudbWith answers like an immudb whose only transaction has set a key.
-func immudbWith(name string) http.Handler {
+func immudbWith(name, text string) http.Handler {
 	hash := func(parts ...[]byte) []byte {
 		sum := sha256.Sum256(slices.Concat(parts...))
 		return sum[:]
 	}
-	key, value, one, noLink := []byte("\x00"+name), []byte("\x00a value"), binary.BigEndian.AppendUint64(nil, 1), make([]byte, 32)
+	key, value, one, noLink := []byte("\x00"+name), []byte("\x00"+text), binary.BigEndian.AppendUint64(nil, 1), make([]byte, 32)
 	root := merkle.LeafHash(hash(key, hash(value)))
 	type object = map[string]any
 	answers := map[string]object{
