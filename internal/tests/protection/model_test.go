@@ -194,7 +194,7 @@ func (m *model) fates(r retention.ShredRequest) (fates map[string]string, blocke
 	return fates, blocked
 }
 
-// leftReadable returns the versions of a subject's keys and rows that no erasure of that subject reaches. A key is theirs
+// leftReadable returns the versions of a subject's keys and rows that no erasure reaches, and their reasons. A key is theirs
 // if one of its versions was, or if its binding now says so. A row is theirs if its table now has a subject column.
 func (m *model) leftReadable(subject string) (list []*value) {
 	for _, v := range m.values {
@@ -203,7 +203,7 @@ func (m *model) leftReadable(subject string) (list []*value) {
 		if v.table != nil {
 			theirs = v.table.filing(personOf(v.row)).subject == subject
 		}
-		if theirs && !v.gone && !v.companion && v.subject != subject {
+		if theirs && !v.gone && (!v.companion || v.op.IsReason()) && v.subject != subject {
 			list = append(list, v)
 		}
 	}

@@ -149,6 +149,9 @@ func (h *history) compareDataKey(k retention.KeyReport, values []*value) {
 // compareReadable checks that the warnings name all that stays readable, and no other record.
 func (h *history) compareReadable(subject string, warnings []string) {
 	names := func(warning string, v *value) bool {
+		if v.companion {
+			return strings.HasPrefix(warning, fmt.Sprintf("record %d wrote the reason ", v.seq))
+		}
 		if v.table != nil {
 			return strings.HasPrefix(warning, fmt.Sprintf("record %d wrote the row (id)=(%d) of table %q ", v.seq, v.row, v.table.name()))
 		}
