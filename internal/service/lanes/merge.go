@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"graven"
+	"graven/internal/service/filing"
 	"graven/record"
 )
 
@@ -51,8 +52,9 @@ func Merge(ctx context.Context, home Home, lane *graven.View) (*Report, error) {
 
 type merger struct {
 	Report
-	home Home
-	lane *graven.View
+	home  Home
+	lane  *graven.View
+	rules *filing.Rules // home's, as of the first record that needed them
 }
 
 // CheckHome returns [graven.ErrConflict] if the lane was made for another vault than home.
@@ -160,7 +162,10 @@ func (m *merger) mergeRecord(ctx context.Context, w Reader, seq uint64) error {
 		return err
 	}
 	if c.refusal == nil {
-		b := &Batch{Class: c.class}
+		b := &Batch{}
+		if b.Class, err = m.recordClass(ctx, c); err != nil {
+			return err
+		}
 		for _, op := range c.ops {
 			b.Ops = append(b.Ops, op.HomeOp)
 		}

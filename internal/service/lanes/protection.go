@@ -162,3 +162,29 @@ func (c *Conflict) classAtHome(rules filing.Rules) string {
 	}
 	return c.Class
 }
+
+// recordClass returns the class that the device has named, or else the unencrypted one to which all values are bound. The
+// vault would not choose that itself, because the receipt is unbound, and disposal could then never free the values.
+func (m *merger) recordClass(ctx context.Context, c *change) (class string, err error) {
+	if c.class != "" {
+		return c.class, nil
+	}
+	if m.rules == nil {
+		rules, err := m.home.Rules(ctx)
+		if err != nil {
+			return "", err
+		}
+		m.rules = &rules
+	}
+	for _, op := range c.ops {
+		if !op.HasValue() || op.IsReason() {
+			continue
+		}
+		b := m.rules.Binding(op.Key)
+		if b.Class == "" || b.Encrypted || class != "" && class != b.Class {
+			return "", nil
+		}
+		class = b.Class
+	}
+	return class, nil
+}
