@@ -19,6 +19,7 @@ import (
 type survey struct {
 	view      *ledger.View
 	appraiser *retain.Appraiser
+	classes   retain.Classes
 	now       time.Time
 	class     string      // that the request selects, or empty
 	blocks    []*surveyed // in the order of the log
@@ -65,7 +66,7 @@ func (d *run) survey(ctx context.Context) (*survey, error) {
 	if s.now, err = reader.Now(d.vault.Clock().Trusted()); err != nil {
 		return nil, err
 	}
-	s.appraiser = reader.Appraiser(s.now, d.assumed...)
+	s.appraiser, s.classes = reader.Appraiser(s.now, d.assumed...), facts.Classes
 	var classes map[string]bool
 	if d.request.Class != "" {
 		classes = map[string]bool{l.Genesis.Class: facts.EverBound()} // its blocks can have bound values of any class
@@ -156,6 +157,10 @@ func (s *survey) addValue(u retain.Use) error {
 	standing, err := s.appraiser.Standing(u)
 	if err != nil {
 		return err
+	}
+	if c := s.classes.Get(standing.Class); standing.Kind == retain.Row && u.Op.Enc == "" && standing.Class != u.Class && c != nil && c.Expires() {
+		// A bound row in clear text is never freed, and the report must say so.
+		standing.Expired = !slices.ContainsFunc(standing.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
 	}
 	due := standing.Shredded || standing.Expired
 	b.selected = b.selected || due && (s.class == "" || s.class == u.Class || s.class == standing.Class)
