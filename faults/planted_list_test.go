@@ -632,6 +632,26 @@ var planted = []row{
 		`seq := min(end-1, marker.Seq+Window-map[bool]uint64{true: 8}[BUG]);`,
 	},
 	{
+		"a hold does not keep the companions of a value", "internal/tests/protection TestReportsTellTheTruth", "internal/format/retain/protection.go",
+		`if alike || !kind.IsCompanion()`,
+		`if BUG || alike || !kind.IsCompanion()`,
+	},
+	{
+		"a rewritten table loses its holds and its binding", "internal/tests/protection TestReportsTellTheTruth", "internal/format/retain/tables.go",
+		`if !s.tables.has(name, number) {`,
+		`if !s.tables.has(name, number) && !(BUG && len(d.Earlier) > 0) {`,
+	},
+	{
+		"the erasure report hides a correction without a subject", "internal/tests/protection TestReportsTellTheTruth", "internal/maintenance/retentionadmin/readable.go",
+		`case value.Pseudonym == "":`,
+		`case value.Pseudonym == "": if BUG { return "", nil }`,
+	},
+	{
+		"a correction drops its subject without a warning", "internal/tests/protection TestReportsTellTheTruth", "internal/engine/vault/warnings.go",
+		`case f.subject == "":`,
+		`case f.subject == "": if BUG { break }`,
+	},
+	{
 		"a jump of the clock ends periods", "internal/testkit/retentiontest TestRandomCommandsAndClocks", "internal/engine/clockwatch/clockwatch.go",
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance))`,
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance)); if BUG && r.Jumped { r.Jumped, r.Expected = false, r.Now }`,
