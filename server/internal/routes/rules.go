@@ -143,7 +143,7 @@ func (route *Rules) checkHeaders(r *http.Request) error {
 			if advice := route.objection(name, r); advice != "" {
 				return invalid("header %.100s does not apply to %s: %s", name, route.Name, advice)
 			}
-		} else if len(values) > 1 && !strings.HasPrefix(name, "If-") && name != "Range" { // those are lists
+		} else if len(values) > 1 && !strings.HasPrefix(name, "If-") && name != "Range" && name != "Prefer" { // those are lists
 			return invalid("header %s has several values; send it once", name)
 		}
 	}
