@@ -53,10 +53,7 @@ func (t *Tx) engine() *vault.Tx {
 	}
 	tx := t.ops
 	tx.Actor, tx.ID, tx.Class, tx.Sign, tx.DataSubject = t.Actor, t.ID, t.Class, t.Sign, t.DataSubject
-	tx.Queued, tx.FixedClass = t.Queued, t.FixedClass
-	if t.Reason != "" && t.Len() > 0 {
-		tx.Explain(t.Reason)
-	}
+	tx.Queued, tx.Reason, tx.FixedClass = t.Queued, t.Reason, t.FixedClass
 	return &tx
 }
 

@@ -55,7 +55,7 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	if tx != nil && (tx.DataSubject != "" || tx.encrypts || v.View().Policy().Retains()) {
+	if tx = tx.explained(); tx != nil && (tx.DataSubject != "" || tx.encrypts || v.View().Policy().Retains()) {
 		return v.replica.guarded(ctx, tx, v.commitEncrypted)
 	}
 	return v.replica.guarded(ctx, tx, v.commit)
@@ -64,7 +64,7 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 // CommitAsync is Commit, but returns a function that waits for the outcome. It needs no goroutine,
 // unless the vault is replicated or the transaction may need encryption.
 func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt, error)) {
-	if tx == nil || tx.DataSubject != "" || tx.encrypts || v.replica.shared != nil || v.View().Policy().Retains() {
+	if tx = tx.explained(); tx == nil || tx.DataSubject != "" || tx.encrypts || v.replica.shared != nil || v.View().Policy().Retains() {
 		done := make(chan requestDone, 1)
 		go func() { receipt, err := v.Commit(ctx, tx); done <- requestDone{receipt, err} }()
 		return func() (*Receipt, error) { d := <-done; return d.Receipt, d.Err }

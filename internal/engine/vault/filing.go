@@ -131,6 +131,7 @@ func boundClass(classes retain.Classes, tx *Tx, list []filing) (class string) {
 // encrypted. It reads only the keys of the ops, so it can be called before a value is staged. Without a value of a user,
 // it allows what some key may allow.
 func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
+	tx = tx.explained()
 	facts, err := v.View().Retention()
 	if err != nil {
 		return false, err

@@ -125,11 +125,14 @@ type Tx struct {
 	// DataSubject is whom the values are about, if their class is encrypted.
 	DataSubject string
 
-	// FixedClass keeps Class in the record, also if all values are bound to another one.
-	FixedClass bool
-
 	// Queued, if it is set, is called when the transaction is in the committer's queue.
 	Queued func()
+
+	// Reason becomes the last op, unless it is empty.
+	Reason string
+
+	// FixedClass keeps Class in the record, also if all values are bound to another one.
+	FixedClass bool
 
 	retention bool             // see AllowFacts
 	encrypts  bool             // a value asks for encryption
@@ -193,13 +196,18 @@ func (t *Tx) Append(c Content, mediaType string) {
 	t.Add(ValueOp(record.Op{Kind: record.OpAppend, Type: mediaType}, c), c, false)
 }
 
-// Explain appends the reason for the transaction. It leaves the ops of copies of t unchanged.
-func (t *Tx) Explain(reason string) {
-	if err := record.CheckReason(reason); err != nil {
-		t.invalid = fmt.Errorf("%w: %w", base.ErrInvalid, err)
+// explained returns the transaction with its reason as an op. It leaves t, which may be nil, unchanged.
+func (t *Tx) explained() *Tx {
+	if t == nil || t.Reason == "" || len(t.ops) == 0 {
+		return t
 	}
-	t.ops, t.contents, t.absentOK = slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.absentOK)
-	t.Append(Bytes([]byte(reason)), record.TypeReason)
+	tx := *t
+	if err := record.CheckReason(t.Reason); err != nil {
+		tx.invalid = fmt.Errorf("%w: %w", base.ErrInvalid, err)
+	}
+	tx.Reason, tx.ops, tx.contents, tx.absentOK = "", slices.Clip(t.ops), slices.Clip(t.contents), slices.Clip(t.absentOK)
+	tx.Append(Bytes([]byte(t.Reason)), record.TypeReason)
+	return &tx
 }
 
 // Delete ends the life of key. Its history stays.
@@ -377,6 +385,7 @@ func (v *Vault) Encode(tx *Tx) (*Request, error) {
 // keys are not checked if the id was used already, since that may be a retry. A vault
 // that was opened for reading is asked as if it could be written.
 func (v *Vault) Admits(tx *Tx) error {
+	tx = tx.explained()
 	if !v.ledger.Options.ReadOnly {
 		if err := v.Writable(); err != nil {
 			return err
