@@ -121,6 +121,7 @@ func (h *walker) follow(hits []hit) error {
 	case h.stage < h.last:
 		return h.delete(until)
 	case h.last == len(h.stages)-1:
+		v.Until = 0
 		v.absent = func(_ *Version, c *tables.Column) (*string, error) { return c.Missing, nil } // the column is not committed yet
 		return h.emit(v)
 	}
@@ -219,7 +220,7 @@ func (h *walker) enter(i int, e graven.Entry) error {
 
 // current returns the current version of the row, as it was just before record end.
 func (h *walker) current(end uint64) Version {
-	return Version{Operation: h.operation(), N: h.n, Seq: h.seq, Entry: h.entry, view: h.view, table: h.stages[h.stage].before(end)}
+	return Version{Operation: h.operation(), N: h.n, Seq: h.seq, Until: end, Entry: h.entry, view: h.view, table: h.stages[h.stage].before(end)}
 }
 
 // write ends the current version, if there is one, and begins another at record seq.

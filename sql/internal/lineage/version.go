@@ -28,6 +28,9 @@ type Version struct {
 	N uint64
 	// Seq is the record that made the version visible.
 	Seq uint64
+	// Until is the record that ended the version, or 0 while it is current. A delete is never current, so its Until
+	// equals its Seq. It is set only in a history.
+	Until uint64
 	// Entry holds the values. For a delete, these are the values that the row had last.
 	Entry graven.Entry
 
