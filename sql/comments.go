@@ -15,7 +15,7 @@ func (d *definer) comment(st *syntax.Comment) error {
 	switch name := st.Name.Name; st.Kind {
 	case "schema":
 		if name == tables.Public && !c.NoPublic {
-			d.counters.PublicComment, d.counters.V = &st.Text, tables.Format
+			d.counters.PublicComment, d.counters.V = &st.Text, max(d.counters.V, 2)
 			return d.changed()
 		}
 		if c.Schemas[name] == nil {

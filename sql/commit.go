@@ -45,6 +45,21 @@ func (s *Session) record(ctx context.Context, r *tables.Reader) error {
 	if err := r.Readmit(); err != nil {
 		return err
 	}
+	for {
+		newest := s.db.view().In(record.SpaceSQL)
+		undo, err := r.RaiseVersion(newest)
+		if err == nil {
+			err = s.recordOnce(ctx, r)
+		}
+		if undo == nil || !errors.Is(err, graven.ErrConflict) || !differ(newest, s.db.view().In(record.SpaceSQL), []byte(tables.CatalogKey)) {
+			return err
+		}
+		undo() // another session wrote the catalogue first, which need not fail this transaction
+	}
+}
+
+// recordOnce commits the writes of a reader in the oldest version of the format that can hold them.
+func (s *Session) recordOnce(ctx context.Context, r *tables.Reader) error {
 	if r.WritesVersion2() {
 		// These errors have written nothing, and may come from the additional keys alone.
 		err := s.recordInPlace(ctx, r)

@@ -111,6 +111,14 @@ func TestGoldenKeys(t *testing.T) {
 			{"timestamp with time zone", "2026-01-02 03:04:05.25+00"},
 			{"time without time zone", "00:00:00,03:04:05.5,24:00:00"},
 			{"boolean", "t,f"},
+			// Version 3 adds these.
+			{"numeric", "-Infinity,Infinity,NaN"},
+			{"real", "NaN"},
+			{"double precision", "NaN"},
+			{"interval", "-infinity,infinity"},
+			{"date", "-infinity,4714-11-24 BC,0044-03-15 BC,10000-01-01,5874897-12-31,infinity"},
+			{"timestamp without time zone", "-infinity,0001-12-31 23:00:00.5 BC,294276-12-31 00:00:00"},
+			{"timestamp with time zone", "0044-03-15 12:00:00+00 BC,10000-01-01 00:00:00+00,infinity"},
 		} {
 			for _, value := range strings.Split(x.values, ",") {
 				list = append(list, goldenKey{Type: x.typ, Value: &value})
@@ -252,7 +260,7 @@ func TestGoldenTables(t *testing.T) {
 			t.Errorf("written are\n%s\nwanted\n%s", got, want)
 		}
 	})
-	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "replaced.json": goldenReplacements} {
+	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "tables3.json": goldenStatements3, "replaced.json": goldenReplacements} {
 		t.Run(file, func(t *testing.T) {
 			now := writesGolden(t, statements)
 			if *update {

@@ -129,7 +129,7 @@ func TestTooMuch(t *testing.T) {
 func TestReadableAgain(t *testing.T) {
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY, d date, t timestamp)")
-	for _, text := range []string{"INSERT INTO a (id, d) VALUES (1, '9999-12-31'::date + 1)", "INSERT INTO a (id, t) VALUES (1, '9999-12-31 23:00'::timestamp + interval '2 hours')"} {
+	for _, text := range []string{"INSERT INTO a (id, d) VALUES (1, '5874897-12-31'::date + 1)", "INSERT INTO a (id, t) VALUES (1, '294276-12-31 23:00'::timestamp + interval '2 hours')"} {
 		k.fails(sqlstate.DatetimeOverflow, text)
 	}
 	k.must("CREATE TABLE b (n int); INSERT INTO b VALUES (1)")

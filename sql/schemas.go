@@ -90,7 +90,7 @@ func (d *definer) dropSchema(name string, cascade bool) error {
 	if name != tables.Public {
 		return d.forget(tables.SchemaPrefix, name)
 	}
-	d.counters.NoPublic, d.catalog.NoPublic, d.counters.PublicComment, d.counters.V = true, true, nil, tables.Format
+	d.counters.NoPublic, d.catalog.NoPublic, d.counters.PublicComment, d.counters.V = true, true, nil, max(d.counters.V, 2)
 	return d.changed()
 }
 

@@ -35,6 +35,7 @@ const spellInteger = (n) => (n < 0 ? byte(0x5b - `${-n}`.length) + nines(`${-n}`
 
 // The length of an interval in seconds, as a numeric. A month counts as 30 days.
 function secondsOf(text) {
+  if (/^-?infinity$/.test(text)) return text.replace("i", "I");
   const parts = /^(?:([+-]?\d{1,9}) years? ?)?(?:([+-]?\d{1,2}) mons? ?)?(?:([+-]?\d{1,10}) days? ?)?(?:([+-]?)(\d{2,10}):([0-5]\d):([0-5]\d)(?:\.(\d{1,6}))?)?$/.exec(text);
   if (!text || !parts) return "";
   const [years, months, days, , hours, minutes, seconds] = parts.slice(1).map((n, i) => BigInt(i === 3 ? 0 : (n ?? 0)));
@@ -60,6 +61,9 @@ function spellNetwork(text) {
   return `${width === 8 ? 4 : 6}/${network}/${`${bits}`.padStart(3, "0")}/${digits}`;
 }
 
+// Respells a year before 1 or after 9999 (§19.9).
+const spellYear = (text) => text.replace(/^(\d{4})(-.*) BC$/, (_, year, rest) => `.${nines(year)}${rest}`).replace(/^[1-9]\d{4,6}(?=-)/, (year) => spellInteger(Number(year)));
+
 // A value as keys have it; null if it cannot stand in one.
 export function spell(type, text) {
   if (/^interval\b/.test(type)) return spell("numeric", secondsOf(text));
@@ -69,13 +73,16 @@ export function spell(type, text) {
     const number = /^\p{White_Space}*([+-]?\d{1,99})\p{White_Space}*$/u.exec(text);
     return number && spellInteger(BigInt(number[1]));
   }
-  if (/^(boolean|uuid|date|time(stamp)? with(out)? time zone)$/.test(type)) return text.replace(" ", "T").replace(/\+00$/, "");
+  if (/^(boolean|uuid|date|time(stamp)? with(out)? time zone)$/.test(type)) return (/^(date|timestamp)/.test(type) ? spellYear(text) : text).replace(" ", "T").replace(/\+00$/, "");
   if (type === "bytea") return /^\\x([0-9a-f]*)$/.exec(text)?.[1] ?? null;
   if (type === "real" || type === "double precision") {
     const n = type === "real" ? Math.fround(text.replace("7.038531e-26", "7.0385307e-26")) : Number(text); // else rounded twice
+    if (Number.isNaN(n)) return text === "NaN" ? "fff8000000000000" : null;
     const [bits] = new BigUint64Array(Float64Array.of(n).buffer);
     return hex(bigEndian(n < 0 ? ~bits : bits | (1n << 63n), 8));
   }
+  const special = ["-Infinity", "Infinity", "NaN"].indexOf(text);
+  if (type === "numeric" && special >= 0) return "mqr"[special];
   const [, minus, whole, fraction = ""] = /^(-?)(\d+)(?:\.(\d+))?$/.exec(text) ?? [];
   if (type !== "numeric" || !whole) return null;
   const digits = /[1-9](\d*[1-9])?/.exec(whole + fraction);

@@ -146,7 +146,7 @@ func (d *document) values(key string) (list []string, behind bool, err error) {
 		if again, err := types.AppendKey(nil, t, v); err != nil || string(again) != part+" " {
 			return nil, false, errKey
 		}
-		if !t.IsNumber() {
+		if !t.IsNumber() || !types.IsFinite(t, v) {
 			text = "'" + strings.ReplaceAll(text, "'", "''") + "'"
 		}
 		list = append(list, text)
@@ -198,12 +198,25 @@ func textOf(t types.Type, key string) (string, error) {
 		return networkOf(key)
 	case types.Bytea:
 		return `\x` + key, nil
-	case types.Timestamp:
-		return strings.Replace(key, "T", " ", 1), nil
-	case types.TimestampTZ:
-		return strings.Replace(key, "T", " ", 1) + "+00", nil
+	case types.Date, types.Timestamp, types.TimestampTZ:
+		return timeOf(t, key), nil
 	}
 	return key, nil
+}
+
+// timeOf reads a date or a timestamp.
+func timeOf(t types.Type, key string) string {
+	if strings.HasSuffix(key, "infinity") {
+		return key
+	}
+	text := strings.Replace(key, "T", " ", 1)
+	if t.Kind == types.TimestampTZ {
+		text += "+00"
+	}
+	if year, rest, _ := strings.Cut(text[1:], "-"); text[0] == '.' {
+		return nines(year) + "-" + rest + " BC"
+	}
+	return strings.TrimLeft(text, "efg")
 }
 
 // intervalOf reads a number of seconds as days and the rest.
@@ -212,9 +225,9 @@ func intervalOf(key string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	seconds, err := types.ParseDecimal(text)
-	if err != nil {
-		return "", err
+	seconds, err := types.ParseNumeric(text)
+	if err != nil || !seconds.IsFinite() {
+		return strings.ToLower(text), err
 	}
 	day := types.DecimalOf(86400)
 	rest, _ := seconds.Mod(day) // none of these can fail for a number of at most 1,000 digits
@@ -254,8 +267,8 @@ func nines(digits string) string {
 
 // decimalOf reads ±0.D × 10^E.
 func decimalOf(key string) (string, error) {
-	if key == "o" {
-		return "0", nil
+	if text, ok := map[string]string{"m": "-Infinity", "o": "0", "q": "Infinity", "r": "NaN"}[key]; ok {
+		return text, nil
 	}
 	exponent, digits, ok := strings.Cut(key[1:], ".")
 	if !ok || exponent == "" {

@@ -23,6 +23,9 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 	case bool:
 		return append(dst, byte(boolInt(x)))
 	case int64:
+		if t.Kind == Date { // the infinities are the ends of 32 bits
+			x = min(max(x, math.MinInt32), math.MaxInt32)
+		}
 		switch t.Size() {
 		case 2:
 			return binary.BigEndian.AppendUint16(dst, uint16(x))
@@ -31,6 +34,7 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 		}
 		return binary.BigEndian.AppendUint64(dst, uint64(x))
 	case float64:
+		x = canonicalNaN(x)
 		if t.Kind == Float4 {
 			return binary.BigEndian.AppendUint32(dst, math.Float32bits(float32(x)))
 		}
@@ -46,6 +50,9 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 	case netip.Prefix:
 		return appendBinaryNetwork(dst, t, x)
 	case Interval:
+		if sign := x.InfinitySign(); sign != 0 {
+			x = binaryInfinity(sign)
+		}
 		dst = binary.BigEndian.AppendUint64(dst, uint64(x.Micros))
 		dst = binary.BigEndian.AppendUint32(dst, uint32(x.Days))
 		return binary.BigEndian.AppendUint32(dst, uint32(x.Months))
@@ -63,6 +70,10 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 
 // appendBinaryDecimal writes groups of four digits, with the place of the first one.
 func appendBinaryDecimal(dst []byte, d Decimal) []byte {
+	if !d.IsFinite() {
+		scale := 32 * boolInt(!d.IsNaN()) // as PostgreSQL sends it; readers ignore it
+		return binary.BigEndian.AppendUint64(dst, uint64(binarySigns[d.Sign()+1])<<16|uint64(scale))
+	}
 	digits := new(big.Int).Abs(d.int()).Text(10)
 	if d.Sign() == 0 {
 		digits = ""
@@ -156,12 +167,6 @@ func appendBinaryRow(dst []byte, row string) []byte {
 	return dst
 }
 
-// Days that there are, from the year 1 to 9999, counted from the first one of 2000.
-const (
-	firstDay = -730_119
-	lastDay  = 2_921_939
-)
-
 // FitDate refuses a day that there is not.
 func FitDate(n int64) (any, error) {
 	if n < firstDay || n > lastDay {
@@ -187,7 +192,11 @@ func ParseBinary(t Type, b []byte) (any, error) {
 	case Int4:
 		return int64(int32(binary.BigEndian.Uint32(b))), nil
 	case Date:
-		return FitDate(int64(int32(binary.BigEndian.Uint32(b))))
+		n := int64(int32(binary.BigEndian.Uint32(b)))
+		if n == math.MinInt32 || n == math.MaxInt32 {
+			return InfiniteTime(order(n, 0)), nil
+		}
+		return FitDate(n)
 	case OID, Regclass, Regtype, Regproc, Regnamespace, Regrole:
 		return int64(binary.BigEndian.Uint32(b)), nil
 	case Int8:
@@ -200,19 +209,16 @@ func ParseBinary(t Type, b []byte) (any, error) {
 		return m, nil
 	case Timestamp, TimestampTZ:
 		m := int64(binary.BigEndian.Uint64(b))
-		if m < -63_082_281_600*second || m >= 252_455_616_000*second {
-			return nil, sqlstate.New(sqlstate.DatetimeOverflow, "timestamp out of range")
+		if InfinitySign(m) != 0 {
+			return m, nil
 		}
-		return m, nil
+		return FitTimestamp(m)
 	case Float4, Float8:
 		var f float64
 		if t.Kind == Float4 {
 			f = float64(math.Float32frombits(binary.BigEndian.Uint32(b)))
 		} else {
 			f = math.Float64frombits(binary.BigEndian.Uint64(b))
-		}
-		if math.IsNaN(f) {
-			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "NaN is not supported")
 		}
 		return f, nil
 	case Numeric:
@@ -224,7 +230,11 @@ func ParseBinary(t Type, b []byte) (any, error) {
 	case Inet, CIDR:
 		return parseBinaryNetwork(t, b, wrong)
 	case IntervalKind:
-		return Interval{int64(int32(binary.BigEndian.Uint32(b[12:]))), int64(int32(binary.BigEndian.Uint32(b[8:]))), int64(binary.BigEndian.Uint64(b))}, nil
+		i := Interval{int64(int32(binary.BigEndian.Uint32(b[12:]))), int64(int32(binary.BigEndian.Uint32(b[8:]))), int64(binary.BigEndian.Uint64(b))}
+		if sign := order(i.Months, 0); i == binaryInfinity(sign) {
+			return InfiniteInterval(sign), nil
+		}
+		return i, nil
 	case JSONB:
 		if len(b) == 0 || b[0] != 1 {
 			return nil, wrong
@@ -240,6 +250,9 @@ func parseBinaryDecimal(b []byte, wrong error) (any, error) {
 	}
 	n := int(binary.BigEndian.Uint16(b))
 	weight, sign, scale := int(int16(binary.BigEndian.Uint16(b[2:]))), binary.BigEndian.Uint16(b[4:]), int(binary.BigEndian.Uint16(b[6:]))
+	if i := slices.Index(binarySigns, sign); i >= 0 && n == 0 && len(b) == 8 {
+		return specialDecimal(i - 1), nil
+	}
 	if len(b) != 8+2*n || sign != 0 && sign != 0x4000 || scale > maxScale || weight > maxWhole/4 {
 		return nil, wrong
 	}

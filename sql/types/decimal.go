@@ -13,7 +13,7 @@ import (
 // they are equal, and print as they are. The zero value is 0.
 type Decimal struct {
 	coef  *big.Int // nil: 0; never changed
-	scale int      // digits behind the point, 0 to maxScale
+	scale int      // digits behind the point, 0 to maxScale; or nonFinite
 }
 
 // Bounds of PostgreSQL: digits before and behind the point.
@@ -27,7 +27,7 @@ var errRange = sqlstate.New(sqlstate.OutOfRange, "value overflows numeric format
 // DecimalOf makes a whole number.
 func DecimalOf(n int64) Decimal { return Decimal{coef: big.NewInt(n)} }
 
-// ParseDecimal reads a number such as -12.50 or 1e3.
+// ParseDecimal reads a finite number such as -12.50 or 1e3.
 func ParseDecimal(s string) (Decimal, error) {
 	text := strings.Trim(s, blanks)
 	mantissa, exp := text, 0
@@ -41,9 +41,6 @@ func ParseDecimal(s string) (Decimal, error) {
 	whole, frac, _ := strings.Cut(mantissa, ".")
 	digits := strings.TrimLeft(whole, "+-") + frac
 	if digits == "" || len(whole)-len(strings.TrimLeft(whole, "+-")) > 1 || strings.Trim(digits, "0123456789") != "" {
-		if word := strings.ToLower(strings.TrimLeft(text, "+-")); word == "nan" || word == "inf" || word == "infinity" {
-			return Decimal{}, sqlstate.New(sqlstate.FeatureNotSupported, "the numeric value %s is not supported", text)
-		}
 		return Decimal{}, bad(Of(Numeric), s)
 	}
 	if digits = strings.TrimLeft(digits, "0"); len(digits) > maxWhole+maxScale {
@@ -106,6 +103,9 @@ func (d Decimal) weight() int {
 
 // String writes all digits.
 func (d Decimal) String() string {
+	if !d.IsFinite() {
+		return FormatFloat(d.coarse())
+	}
 	digits := new(big.Int).Abs(d.int()).Text(10)
 	if n := d.scale + 1 - len(digits); n > 0 {
 		digits = strings.Repeat("0", n) + digits
@@ -121,6 +121,9 @@ func (d Decimal) String() string {
 
 // Cmp compares values, whatever their scales.
 func (d Decimal) Cmp(o Decimal) int {
+	if !d.IsFinite() || !o.IsFinite() {
+		return order(d.coarse(), o.coarse())
+	}
 	a, b, _ := align(d, o)
 	return a.Cmp(b)
 }
@@ -142,6 +145,9 @@ func (d Decimal) Neg() Decimal { return Decimal{new(big.Int).Neg(d.int()), d.sca
 
 // Add is d + o.
 func (d Decimal) Add(o Decimal) (Decimal, error) {
+	if !d.IsFinite() || !o.IsFinite() {
+		return DecimalOfFloat(Of(Float8), d.coarse()+o.coarse())
+	}
 	a, b, scale := align(d, o)
 	return scaled(new(big.Int).Add(a, b), scale)
 }
@@ -151,6 +157,9 @@ func (d Decimal) Sub(o Decimal) (Decimal, error) { return d.Add(o.Neg()) }
 
 // Mul is d * o, with all digits.
 func (d Decimal) Mul(o Decimal) (Decimal, error) {
+	if !d.IsFinite() || !o.IsFinite() {
+		return DecimalOfFloat(Of(Float8), d.coarse()*o.coarse())
+	}
 	product, scale := new(big.Int).Mul(d.int(), o.int()), d.scale+o.scale
 	if scale > maxScale {
 		return Decimal{product, scale}.Round(maxScale), nil
@@ -161,8 +170,11 @@ func (d Decimal) Mul(o Decimal) (Decimal, error) {
 // Div is d / o with as many digits as PostgreSQL gives: at least 16 that mean something, and no fewer behind
 // the point than either has. It counts digits in fours (select_div_scale of its numeric.c).
 func (d Decimal) Div(o Decimal) (Decimal, error) {
-	if o.Sign() == 0 {
+	if o.Sign() == 0 && !o.IsNaN() && !d.IsNaN() {
 		return Decimal{}, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
+	}
+	if !d.IsFinite() || !o.IsFinite() {
+		return DecimalOfFloat(Of(Float8), d.coarse()/o.coarse())
 	}
 	wd, fd := d.Leading()
 	wo, fo := o.Leading()
@@ -237,8 +249,14 @@ func floorDiv(a, b int) int {
 
 // Mod is the rest of d / o, with the sign of d.
 func (d Decimal) Mod(o Decimal) (Decimal, error) {
-	if o.Sign() == 0 {
+	if o.Sign() == 0 && !o.IsNaN() && !d.IsNaN() {
 		return Decimal{}, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
+	}
+	if !d.IsFinite() || o.IsNaN() {
+		return specialDecimal(0), nil
+	}
+	if !o.IsFinite() {
+		return d, nil
 	}
 	a, b, scale := align(d, o)
 	return Decimal{new(big.Int).Rem(a, b), scale}, nil
@@ -246,6 +264,9 @@ func (d Decimal) Mod(o Decimal) (Decimal, error) {
 
 // Round gives d a scale, half away from zero. Below 0 it rounds whole digits, and the scale is 0.
 func (d Decimal) Round(scale int) Decimal {
+	if !d.IsFinite() {
+		return d
+	}
 	if scale >= d.scale {
 		return Decimal{new(big.Int).Mul(d.int(), pow10(scale-d.scale)), scale}
 	}
@@ -258,7 +279,7 @@ func (d Decimal) Round(scale int) Decimal {
 
 // Trunc gives d a scale and drops the digits behind it.
 func (d Decimal) Trunc(scale int) Decimal {
-	if scale >= d.scale {
+	if scale >= d.scale || !d.IsFinite() {
 		return d.Round(scale)
 	}
 	q := new(big.Int).Quo(d.int(), pow10(d.scale-scale))
@@ -283,7 +304,7 @@ func (d Decimal) Ceil() Decimal { return d.Neg().Floor().Neg() }
 // Int rounds to a whole number; false: it is out of range.
 func (d Decimal) Int() (int64, bool) {
 	n := d.Round(0).int()
-	return n.Int64(), n.IsInt64()
+	return n.Int64(), n.IsInt64() && d.IsFinite()
 }
 
 // Float is the nearest float.
@@ -295,7 +316,7 @@ func (d Decimal) Float() float64 {
 // DecimalOfFloat makes the number that PostgreSQL makes of a float: 15 digits of it, or 6 of a real.
 func DecimalOfFloat(t Type, f float64) (Decimal, error) {
 	if math.IsNaN(f) || math.IsInf(f, 0) {
-		return Decimal{}, sqlstate.New(sqlstate.FeatureNotSupported, "%s is not supported for type numeric", FormatFloat(f))
+		return specialDecimal(boolInt(f > 0) - boolInt(f < 0)), nil
 	}
 	return ParseDecimal(strconv.FormatFloat(f, 'g', map[bool]int{true: 6, false: 15}[t.Kind == Float4], 64))
 }
@@ -307,7 +328,7 @@ func (d Decimal) Fit(t Type) (Decimal, error) {
 	}
 	precision, scale := int(t.Mod-1)>>16, int(t.Mod-1)&0xffff
 	d = d.Round(scale)
-	if d.Sign() != 0 && d.weight() > precision-scale {
+	if d.Sign() != 0 && (!d.IsFinite() || d.weight() > precision-scale) {
 		return d, &sqlstate.Error{
 			Code: sqlstate.OutOfRange, Message: "numeric field overflow",
 			Detail: "A field with precision " + strconv.Itoa(precision) + ", scale " + strconv.Itoa(scale) + " must round to an absolute value less than 10^" + strconv.Itoa(precision-scale) + ".",

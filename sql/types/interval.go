@@ -83,6 +83,9 @@ func errInterval() error { return sqlstate.New(sqlstate.DatetimeOverflow, "inter
 // FitInterval drops the fields that an interval's type does not have, and rounds its seconds. It refuses more
 // months or days than 32 bits hold.
 func FitInterval(t Type, i Interval) (any, error) {
+	if i.InfinitySign() != 0 {
+		return i, nil
+	}
 	if i.Months != int64(int32(i.Months)) || i.Days != int64(int32(i.Days)) {
 		return nil, errInterval()
 	}
@@ -104,6 +107,12 @@ func FitInterval(t Type, i Interval) (any, error) {
 
 // Plus returns i + o, or an error if a field overflows.
 func (i Interval) Plus(o Interval) (any, error) {
+	switch a, b := i.InfinitySign(), o.InfinitySign(); {
+	case a*b < 0:
+		return nil, errInterval()
+	case a != 0 || b != 0:
+		return InfiniteInterval(cmp.Or(a, b)), nil
+	}
 	sum := i.Add(o)
 	if (sum.Micros > i.Micros) != (o.Micros > 0) {
 		return nil, errInterval()
@@ -113,6 +122,9 @@ func (i Interval) Plus(o Interval) (any, error) {
 
 // Minus returns i - o, or an error if a field overflows.
 func (i Interval) Minus(o Interval) (any, error) {
+	if i.InfinitySign() != 0 || o.InfinitySign() != 0 {
+		return i.Plus(o.Neg())
+	}
 	rest := i.Add(o.Neg())
 	if (rest.Micros < i.Micros) != (o.Micros > 0) {
 		return nil, errInterval()
@@ -122,6 +134,9 @@ func (i Interval) Minus(o Interval) (any, error) {
 
 // span is what intervals compare by. A month counts as 30 days, and a day as 24 hours.
 func (i Interval) span() (days, micros int64) {
+	if sign := i.InfinitySign(); sign != 0 {
+		return InfiniteTime(sign), 0
+	}
 	days, micros = i.Micros/day, i.Micros%day
 	if micros < 0 {
 		days, micros = days-1, micros+day
@@ -137,6 +152,9 @@ func compareIntervals(a, b Interval) int {
 
 // appendIntervalKey writes the length in seconds as a numeric, so that '1 day' and '24 hours' have one key.
 func appendIntervalKey(key []byte, i Interval) []byte {
+	if sign := i.InfinitySign(); sign != 0 {
+		return appendDecimal(key, specialDecimal(sign))
+	}
 	days, micros := i.span()
 	total := new(big.Int).Mul(big.NewInt(days), big.NewInt(day))
 	return appendDecimal(key, Decimal{total.Add(total, big.NewInt(micros)), 6})

@@ -31,7 +31,7 @@ func AppendKey(key []byte, t Type, v any) ([]byte, error) {
 	case int64:
 		switch t.Kind {
 		case Date, Timestamp, TimestampTZ, Time64:
-			key = append(key, strings.TrimSuffix(strings.Replace(formatTime(t, x), " ", "T", 1), "+00")...)
+			key = appendTime(key, t, x)
 		default:
 			key = appendInt(key, x)
 		}
@@ -58,6 +58,18 @@ func AppendKey(key []byte, t Type, v any) ([]byte, error) {
 	return append(key, ' '), nil
 }
 
+// appendTime writes a date or time in ISO 8601. A year BC is a point and what each digit lacks to 9, and a year after
+// 9999 is spelled as by appendInt. Both then sort between "-infinity" and "infinity".
+func appendTime(key []byte, t Type, v int64) []byte {
+	text, bc := strings.CutSuffix(formatTime(t, v), " BC")
+	if digits := strings.IndexByte(text, '-'); bc {
+		key, text = append(append(key, '.'), nines(text[:digits])...), text[digits:]
+	} else if digits > 4 {
+		key = append(key, byte('a'+digits-1))
+	}
+	return append(key, strings.TrimSuffix(strings.Replace(text, " ", "T", 1), "+00")...)
+}
+
 // appendInt writes how many digits there are, as a letter, and the digits: 7 is a7, 42 is b42. Of a negative
 // number the letter is a capital from the other end, and each digit is what is missing to 9: -42 is Y57.
 func appendInt(key []byte, n int64) []byte {
@@ -82,7 +94,7 @@ func appendFloat(key []byte, f float64) []byte {
 	if f == 0 {
 		f = 0 // there is one zero
 	}
-	bits := math.Float64bits(f)
+	bits := math.Float64bits(canonicalNaN(f))
 	if bits>>63 == 1 {
 		bits = ^bits
 	} else {
@@ -94,6 +106,9 @@ func appendFloat(key []byte, f float64) []byte {
 // appendDecimal writes a sign, how many digits there are before the point, and all digits without zeros at the
 // ends: 12.50 is pb2.125. Equal numbers have one spelling.
 func appendDecimal(key []byte, d Decimal) []byte {
+	if !d.IsFinite() {
+		return append(key, "mrq"[d.Sign()+1]) // -Infinity, NaN, Infinity
+	}
 	if d.Sign() == 0 {
 		return append(key, 'o')
 	}

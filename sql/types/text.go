@@ -31,7 +31,7 @@ func Parse(t Type, s string) (any, error) {
 	case Float4, Float8:
 		return parseFloat(t, s)
 	case Numeric:
-		d, err := ParseDecimal(s)
+		d, err := ParseNumeric(s)
 		if err != nil {
 			return nil, err
 		}
@@ -163,9 +163,6 @@ func parseFloat(t Type, s string) (any, error) {
 	}
 	if err != nil {
 		return nil, bad(t, s)
-	}
-	if math.IsNaN(f) {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "NaN is not supported")
 	}
 	return f, nil
 }
@@ -372,5 +369,5 @@ func order[T int64 | float64](a, b T) int {
 	case a > b:
 		return 1
 	}
-	return 0
+	return boolInt(math.IsNaN(float64(a))) - boolInt(math.IsNaN(float64(b))) // NaN is the greatest value
 }

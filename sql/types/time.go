@@ -1,6 +1,7 @@
 package types
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -18,8 +19,12 @@ const (
 // epoch is day 0 of dates and microsecond 0 of timestamps.
 var epoch = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// years that dates may have. PostgreSQL has more; keys sort by these.
-const leastYear, mostYear = 1, 9999
+// The range of finite values, in days since the epoch.
+const (
+	firstDay         = -2_451_545    // 4714-11-24 BC
+	lastDay          = 2_145_031_948 // 5874897-12-31
+	lastTimestampDay = 106_751_982   // 294276-12-31
+)
 
 // Moment converts a time to a Timestamp or TimestampTZ.
 func Moment(t time.Time) int64 { return t.Sub(epoch).Microseconds() + wideDays(t) }
@@ -33,7 +38,7 @@ func wideDays(t time.Time) int64 {
 	return (t.Unix()-epoch.Unix())*second + int64(t.Nanosecond()/1000) - t.Sub(epoch).Microseconds()
 }
 
-// Time converts a Timestamp, or a TimestampTZ, to a time in UTC.
+// Time converts a finite Timestamp, or a TimestampTZ, to a time in UTC.
 func Time(micros int64) time.Time {
 	seconds := floorDiv64(micros, second)
 	return time.Unix(epoch.Unix()+seconds, (micros-seconds*second)*1000).UTC()
@@ -47,11 +52,29 @@ func floorDiv64(a, b int64) int64 {
 	return q
 }
 
-// DateOf is the day of a moment.
+// DateOf is the day of a finite moment.
 func DateOf(micros int64) int64 { return floorDiv64(micros, day) }
 
-// MidnightOf is the moment at which a day begins.
+// MidnightOf is the moment at which a day begins. Use [TimestampOf] unless the day is that of a finite timestamp.
 func MidnightOf(days int64) int64 { return days * day }
+
+// TimestampOf returns the timestamp that is some microseconds after the start of a date. An infinite date gives an
+// infinite timestamp. Dates have a wider range than timestamps, so the result may be an error.
+func TimestampOf(days, micros int64) (int64, error) {
+	if InfinitySign(days) != 0 {
+		return days, nil
+	}
+	if last := days + DateOf(micros); last < firstDay || last > lastTimestampDay {
+		return 0, errTimestamp()
+	}
+	return days*day + micros, nil
+}
+
+// DayStart converts a finite Date to a time in UTC. Its year 0 is 1 BC.
+func DayStart(days int64) time.Time { return time.Unix(epoch.Unix()+days*86400, 0).UTC() }
+
+// DayNumber converts a time to the Date that it has in UTC. It does not check the range.
+func DayNumber(t time.Time) int64 { return floorDiv64(t.Unix()-epoch.Unix(), 86400) }
 
 // parseTime reads dates and times as ISO 8601 and PostgreSQL write them. A zone is taken off where the type
 // has one, and passed over where it has not.
@@ -64,19 +87,23 @@ func parseTime(t Type, s string) (any, error) {
 			return DateOf(-epoch.Unix() * second), nil
 		}
 		return -epoch.Unix() * second, nil
-	case "infinity", "-infinity", "now", "today", "tomorrow", "yesterday":
+	case "now", "today", "tomorrow", "yesterday":
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the %s %q is not supported", t.Plain(), s)
 	}
+	if sign := parseInfinity(text); sign != 0 && t.Kind != Time64 {
+		return InfiniteTime(sign), nil
+	}
+	text, bc := strings.CutSuffix(text, " BC")
 	date, clock := text, ""
 	if i := strings.IndexAny(text, " T"); i >= 0 && t.Kind != Time64 {
 		date, clock = text[:i], strings.TrimSpace(text[i+1:])
-	} else if len(text) > 10 && (text[10] == '+' || text[10] == '-') { // a zone alone
+	} else if len(text) > 10 && text[4] == '-' && (text[10] == '+' || text[10] == '-') { // a zone alone
 		date, clock = text[:10], text[10:]
 	}
 	if t.Kind == Time64 {
-		date, clock = "2000-01-01", text
+		date, clock, bc = "2000-01-01", text, false
 	}
-	d, err := parseDate(date)
+	d, err := parseDate(date, bc)
 	if err != nil {
 		return nil, fieldError(err, wrong, s)
 	}
@@ -86,20 +113,20 @@ func parseTime(t Type, s string) (any, error) {
 	}
 	switch t.Kind {
 	case Date:
-		return DateOf(Moment(d)), nil
+		return FitDate(DayNumber(d))
 	case TimestampTZ:
 		micros -= offset
 	}
-	m := Moment(d) + micros
-	if y := Time(m).Year(); y < leastYear || y > mostYear {
+	m, err := TimestampOf(DayNumber(d), micros)
+	if err != nil {
 		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range: %q", t.Plain(), s)
 	}
-	return FitTime(t, m), nil
+	return FitTimestamp(FitTime(t, m))
 }
 
 // FitTime rounds a moment, or a time of day, to the digits behind the seconds that a type has.
 func FitTime(t Type, micros int64) int64 {
-	if t.Mod == 0 || t.Kind == Date {
+	if t.Mod == 0 || t.Kind == Date || InfinitySign(micros) != 0 {
 		return micros
 	}
 	unit := int64(1)
@@ -122,7 +149,7 @@ func fieldError(err, wrong error, s string) error {
 	return wrong
 }
 
-func parseDate(text string) (time.Time, error) {
+func parseDate(text string, bc bool) (time.Time, error) {
 	parts := strings.Split(text, "-")
 	if len(parts) != 3 || len(parts[0]) < 4 || len(parts[1]) > 2 || len(parts[2]) > 2 {
 		if len(text) != 8 || strings.Trim(text, "0123456789") != "" {
@@ -138,8 +165,12 @@ func parseDate(text string) (time.Time, error) {
 		}
 		f[i] = int(n)
 	}
-	t := time.Date(f[0], time.Month(f[1]), f[2], 0, 0, 0, 0, time.UTC)
-	if f[0] < leastYear || f[0] > mostYear || int(t.Month()) != f[1] || t.Day() != f[2] {
+	year := f[0]
+	if bc {
+		year = 1 - year
+	}
+	t := time.Date(year, time.Month(f[1]), f[2], 0, 0, 0, 0, time.UTC)
+	if f[0] == 0 || int(t.Month()) != f[1] || t.Day() != f[2] {
 		return t, errField{strconv.ErrRange}
 	}
 	return t, nil
@@ -209,18 +240,23 @@ func parseClock(text string) (micros, offset int64, err error) {
 }
 
 func formatTime(t Type, v int64) string {
-	switch t.Kind {
-	case Date:
-		return Time(MidnightOf(v)).Format("2006-01-02")
-	case Time64:
-		if v == day {
-			return "24:00:00"
-		}
-		return Time(v).Format("15:04:05.999999")
-	case TimestampTZ:
-		return Time(v).Format("2006-01-02 15:04:05.999999") + "+00"
+	at, layout, suffix := Time(v), "2006-01-02 15:04:05.999999", ""
+	switch {
+	case InfinitySign(v) != 0:
+		return formatInfinity(InfinitySign(v))
+	case t.Kind == Date:
+		at, layout = DayStart(v), "2006-01-02"
+	case t.Kind == Time64 && v == day:
+		return "24:00:00"
+	case t.Kind == Time64:
+		layout = "15:04:05.999999"
+	case t.Kind == TimestampTZ:
+		suffix = "+00"
 	}
-	return Time(v).Format("2006-01-02 15:04:05.999999")
+	if v < 0 && at.Year() < 1 {
+		return fmt.Sprintf("%04d%s%s BC", 1-at.Year(), at.Format(strings.TrimPrefix(layout, "2006")), suffix)
+	}
+	return at.Format(layout) + suffix
 }
 
 // Interval is a length of time as people count it: a month has no fixed number of days, nor a day of hours.
@@ -279,6 +315,9 @@ func partOf(rest Decimal, unit Interval) Interval {
 
 // ParseInterval reads lengths such as '1 day 02:00', '1.5 mons' or '2 hours ago'.
 func ParseInterval(s string) (any, error) {
+	if sign := parseInfinity(strings.TrimSpace(s)); sign != 0 {
+		return InfiniteInterval(sign), nil
+	}
 	wrong := sqlstate.New(sqlstate.BadDatetime, "invalid input syntax for type interval: %q", s)
 	words := strings.Fields(strings.ToLower(s))
 	if len(words) > 0 && words[0] == "@" {
@@ -346,6 +385,9 @@ func ParseInterval(s string) (any, error) {
 
 // String writes an interval as PostgreSQL does: 1 year 2 mons 3 days 04:05:06.
 func (i Interval) String() string {
+	if sign := i.InfinitySign(); sign != 0 {
+		return formatInfinity(sign)
+	}
 	var parts []string
 	add := func(n int64, unit string) {
 		if n == 0 {
@@ -383,15 +425,19 @@ func (i Interval) String() string {
 // Neg is -i.
 func (i Interval) Neg() Interval { return Interval{-i.Months, -i.Days, -i.Micros} }
 
-// Add is i + o.
+// Add is i + o, for finite intervals.
 func (i Interval) Add(o Interval) Interval {
 	return Interval{i.Months + o.Months, i.Days + o.Days, i.Micros + o.Micros}
 }
 
 // Shift moves a moment by an interval: first the months, of which the shorter keep their last day.
 func Shift(micros int64, i Interval) (any, error) {
-	const mostYears = 2 * mostYear // a longer step cannot end in range, and could overflow
-	if max(i.Months, -i.Months) > mostYears*12 || max(i.Days, -i.Days) > mostYears*366 || i.Micros > mostYears*366*day || i.Micros < -mostYears*366*day {
+	switch from, by := InfinitySign(micros), i.InfinitySign(); {
+	case from*by < 0:
+		return nil, errTimestamp()
+	case from != 0 || by != 0:
+		return InfiniteTime(cmp.Or(from, by)), nil
+	case i.Months != int64(int32(i.Months)) || i.Days != int64(int32(i.Days)): // the sums below could overflow
 		return nil, errTimestamp()
 	}
 	t := Time(micros)
@@ -400,12 +446,12 @@ func Shift(micros int64, i Interval) (any, error) {
 		last := first.AddDate(0, 1, -1).Day()
 		t = time.Date(first.Year(), first.Month(), min(t.Day(), last), t.Hour(), t.Minute(), t.Second(), t.Nanosecond(), time.UTC)
 	}
-	return FitTimestamp(Moment(t) + i.Days*day + i.Micros)
+	return TimestampOf(DayNumber(t)+i.Days+i.Micros/day, micros-MidnightOf(DateOf(micros))+i.Micros%day)
 }
 
-// FitTimestamp refuses a timestamp outside the years 1 to 9999.
+// FitTimestamp refuses a computed timestamp outside the finite range, 4714 BC to 294276.
 func FitTimestamp(micros int64) (any, error) {
-	if micros < firstDay*day || micros >= (lastDay+1)*day {
+	if micros < firstDay*day || micros >= (lastTimestampDay+1)*day {
 		return nil, errTimestamp()
 	}
 	return micros, nil

@@ -16,6 +16,8 @@
 //	Inet, CIDR                    netip.Prefix
 //	an array of any of these      []any; with several dimensions, of []any
 //
+// Floats and numerics include NaN and the infinities. Dates, timestamps and intervals can be infinite: see [IsFinite].
+//
 // Whoever has a value knows its type: from the table, or because the statement was checked before it ran.
 // All functions are pure and may be called from any number of goroutines.
 package types

@@ -345,7 +345,7 @@ func toJSON(s *sql.Session, t types.Type, v any) json.RawMessage {
 		}
 	}
 	text := s.FormatValue(t, v)
-	if t.IsInteger() && !t.IsRegistered() || t.Kind == types.Numeric || t.Kind == types.JSON || t.Kind == types.JSONB {
+	if t.IsInteger() && !t.IsRegistered() || t.Kind == types.Numeric && types.IsFinite(t, v) || t.Kind == types.JSON || t.Kind == types.JSONB {
 		return json.RawMessage(text)
 	}
 	out, _ := json.Marshal(text) // a string always has one

@@ -114,6 +114,7 @@ func TestJSON(t *testing.T) {
 		{`{"sql": "INSERT INTO a VALUES ($1, $2, $3, $4, $5, $6, $7)", "args": ["2", null, "{y}", "text", "1e2", "f", null]}`, `{"columns":[],"rows":[],"tag":"INSERT 0 1"}`},
 		{`{"sql": "SELECT * FROM a ORDER BY id DESC"}`, `{"columns":[{"name":"id","type":"bigint"},{"name":"name","type":"text"},{"name":"tags","type":"text[]"},{"name":"d","type":"jsonb"},{"name":"p","type":"numeric"},{"name":"ok","type":"boolean"},{"name":"at","type":"date"}],` +
 			`"rows":[[9007199254740993,"é\"",["x",null],{"b":[1.50]},12.50,true,"2026-01-02"],[2,null,["y"],"text",100,false,null]],"tag":"SELECT 2"}`},
+		{`{"sql": "SELECT '{NaN,-inf,1.50}'::numeric[] AS a"}`, `{"columns":[{"name":"a","type":"numeric[]"}],"rows":[[["NaN","-Infinity",1.50]]],"tag":"SELECT 1"}`},
 		{`{"sql": "SELECT '-infinity'::float8 AS a, 1e300::float8 AS b"}`, `{"columns":[{"name":"a","type":"double precision"},{"name":"b","type":"double precision"}],"rows":[["-Infinity",1e+300]],"tag":"SELECT 1"}`},
 		// a list is one transaction
 		{`[{"sql": "DELETE FROM a WHERE id = $1", "args": [2]}, {"sql": "SELECT count(*) FROM a"}]`, `[{"columns":[],"rows":[],"tag":"DELETE 1"},{"columns":[{"name":"count","type":"bigint"}],"rows":[[1]],"tag":"SELECT 1"}]`},

@@ -16,7 +16,7 @@ export const keyText = (part) => part.slice(1).replace(/!(.)/gs, (_, c) => Strin
 /** @param {string} part */
 function decimal(part) {
   const [, sign, exponent, stored] = /^([pn])([a-dW-Z]\d+)\.(\d+)~?$/.exec(part) ?? [];
-  if (!sign) return '0';
+  if (!sign) return ['-Infinity', 'Infinity', 'NaN'][['m', 'q', 'r'].indexOf(part)] ?? '0';
   const [digits, point] = sign === 'n' ? [nines(stored), -Number(integer(exponent))] : [stored, Number(integer(exponent))];
   const whole = point > 0 ? digits.slice(0, point).padEnd(point, '0') : '0';
   const fraction = point > 0 ? digits.slice(point) : '0'.repeat(-point) + digits;
@@ -29,7 +29,14 @@ function float(part, single) {
   const bits = BigInt(`0x${part}`);
   const [n] = new Float64Array(BigUint64Array.of(bits >> 63n ? bits ^ (1n << 63n) : ~bits).buffer);
   const shortest = [1, 2, 3, 4, 5, 6, 7, 8, 9].map((digits) => Number(n.toPrecision(digits))).find((x) => Math.fround(x) === n);
-  return String(single ? shortest : n);
+  return String(single ? (shortest ?? n) : n);
+}
+
+/** @param {string} type @param {string} part */
+function time(type, part) {
+  if (part.endsWith('infinity')) return part;
+  const text = part.replace('T', ' ') + (type.includes('with time zone') ? '+00' : '');
+  return text.startsWith('.') ? `${nines(text.slice(1, 5))}${text.slice(5)} BC` : text.replace(/^[e-g]/, '');
 }
 
 /** @param {string} type @param {string} part */
@@ -38,7 +45,7 @@ function unspell(type, part) {
   if (type === 'numeric') return decimal(part);
   if (type === 'real' || type === 'double precision') return float(part, type === 'real');
   if (type === 'bytea') return `\\x${part}`;
-  if (type.startsWith('timestamp')) return part.replace('T', ' ') + (type.includes('without') ? '' : '+00');
+  if (type === 'date' || type.startsWith('timestamp')) return time(type, part);
   return part.startsWith("'") ? keyText(part) : part;
 }
 
@@ -55,7 +62,7 @@ export const quoteName = (name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"$
  */
 export function literal({ type }, value) {
   if (value === null) return 'NULL';
-  return /^(smallint|integer|bigint|numeric(\(.*\))?|real|double precision)$/.test(type) ? value : `'${value.replaceAll("'", "''")}'`;
+  return /^(smallint|integer|bigint|numeric(\(.*\))?|real|double precision)$/.test(type) && /\d/.test(value) ? value : `'${value.replaceAll("'", "''")}'`;
 }
 
 /**

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -77,6 +78,40 @@ func (b *Binder) frame(w *syntax.Window, order []*Node, s *Scope, at int) (strin
 	return text + rest, nil
 }
 
+// rangeKey prepares the sort key of a RANGE frame, to which the engine adds offsets. A date becomes a timestamp, and an
+// infinite timestamp becomes an infinite float, which no offset changes.
+func (b *Binder) rangeKey(n *Node, offsets []syntax.Expr, s *Scope) (_ *Node, err error) {
+	if n.Typ == types.Of(types.Float8) && slices.ContainsFunc(offsets, func(x syntax.Expr) bool { return b.isInfinite(x, s) }) {
+		return Apply("range key", n.Typ, func(_ *builtin.Env, a []any) (any, error) {
+			if math.IsInf(a[0].(float64), 0) { // the engine would make NULL of infinity minus infinity
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "an infinite frame offset is not supported for infinite values; use UNBOUNDED")
+			}
+			return a[0], nil
+		}, n), nil
+	}
+	if n.Typ == types.Of(types.Date) {
+		n, err = b.Cast(n, types.Of(types.Timestamp), builtin.Implicitly)
+	}
+	if err != nil || n.Typ.Array || n.Typ.Kind != types.Timestamp && n.Typ.Kind != types.TimestampTZ {
+		return n, err
+	}
+	return Apply("range key", n.Typ, func(_ *builtin.Env, a []any) (any, error) {
+		if sign := types.InfinitySign(a[0].(int64)); sign != 0 {
+			return math.Inf(sign), nil
+		}
+		return a[0], nil
+	}, n), nil
+}
+
+// isInfinite reports whether a frame offset is an infinite float. [Binder.frame] reports its errors.
+func (b *Binder) isInfinite(offset syntax.Expr, s *Scope) bool {
+	n, err := b.Expr(offset, s)
+	if err == nil {
+		n, err = b.offset(n, types.Of(types.Float8), 0)
+	}
+	return err == nil && n.Value == math.Inf(1)
+}
+
 // known reports whether a node has a value before anything runs.
 func (n *Node) known() bool {
 	return n.IsConst || n.Do != nil && !n.Wild && !slices.ContainsFunc(n.args, func(a *Node) bool { return !a.known() })
@@ -121,8 +156,14 @@ func (b *Binder) offset(n *Node, key types.Type, at int) (*Node, error) {
 			v = min(x, 1<<50)
 		}
 	case float64:
+		if math.IsNaN(x) {
+			return nil, b.Wrong(at, sqlstate.BadFrame, "frame offset must not be NaN")
+		}
 		negative = x < 0
 	case types.Interval:
+		if x.InfinitySign() != 0 {
+			return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "an infinite frame offset is not supported; use UNBOUNDED")
+		}
 		if x.Months != 0 {
 			return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "a frame offset of months is not supported")
 		}

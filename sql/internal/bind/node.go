@@ -265,7 +265,12 @@ func ToEngine(t types.Type, v any) any {
 		return int64(0)
 	case types.UUID:
 		return x[:]
-	case nil, int64, float64, string, []byte:
+	case float64:
+		if math.IsNaN(x) {
+			return builtin.EngineNaN
+		}
+		return v
+	case nil, int64, string, []byte:
 		return v
 	}
 	return types.Format(t.Plain(), v)

@@ -2,7 +2,6 @@ package bind
 
 import (
 	"math"
-	"strings"
 
 	"graven/sql/internal/builtin"
 	"graven/sql/types"
@@ -32,8 +31,11 @@ func regression(name string, list *Node) *Node {
 		values, _ := a[0].([]any)
 		for ; len(values) > 0; values = values[2:] { // Youngs and Cramer: as PostgreSQL does it
 			y, x := values[0].(float64), values[1].(float64)
-			if math.IsInf(x, 0) && !onlyY || math.IsInf(y, 0) && !onlyX {
-				infinite = true
+			if !builtin.IsFinite(x) {
+				p.XX, p.XY, infinite = math.NaN(), math.NaN(), infinite || !onlyY
+			}
+			if !builtin.IsFinite(y) {
+				p.YY, p.XY, infinite = math.NaN(), math.NaN(), infinite || !onlyX
 			}
 			p.N, p.X, p.Y = p.N+1, p.X+x, p.Y+y
 			if p.N > 1 {
@@ -47,10 +49,8 @@ func regression(name string, list *Node) *Node {
 			return nil, nil
 		case name == "regr_count":
 			return int64(v), nil
-		case infinite && strings.HasPrefix(name, "regr_avg"):
-			return builtin.Finite(v, v)
 		case infinite:
-			v = math.NaN()
+			return v, nil
 		}
 		return builtin.Finite(v)
 	}, list)

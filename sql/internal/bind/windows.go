@@ -222,8 +222,8 @@ func (b *Binder) over(w *syntax.Window, s *Scope, at int) (text string, nodes []
 	}
 	for i, o := range w.Order {
 		n, err := key(o.Expr)
-		if err == nil && n.Typ == types.Of(types.Date) && w.Offsets != nil { // an interval is added to it
-			n, err = b.Cast(n, types.Of(types.Timestamp), builtin.Implicitly)
+		if err == nil && w.Offsets != nil && strings.HasPrefix(w.Frame, "range") {
+			n, err = b.rangeKey(n, w.Offsets, within.withoutSets())
 		}
 		if err != nil {
 			return "", nil, false, err

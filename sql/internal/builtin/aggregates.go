@@ -73,6 +73,7 @@ type sumNumeric struct {
 	sum     types.Decimal
 	small   int64 // a part of the sum that is still a small whole number
 	scales  []scaleCount
+	special [3]int64 // how many values are -Infinity, NaN and Infinity; they are not in sum
 }
 
 // scaleCount says how many values of a sum have a scale. The sum has the greatest scale among the values still in it.
@@ -95,8 +96,12 @@ func (s *sumNumeric) add(v driver.Value, sign int64) (err error) {
 		s.sum, err = s.sum.Add(d)
 	case string:
 		var d types.Decimal
-		if d, err = types.ParseDecimal(x); err != nil {
+		if d, err = types.ParseNumeric(x); err != nil {
 			return err
+		}
+		if !d.IsFinite() {
+			s.special[d.Sign()+1] += sign
+			break
 		}
 		i := slices.IndexFunc(s.scales, func(c scaleCount) bool { return c.scale == d.Scale() })
 		if i < 0 {
@@ -118,8 +123,15 @@ func (s *sumNumeric) Add(args []driver.Value) error    { return s.add(args[0], 1
 func (s *sumNumeric) Remove(args []driver.Value) error { return s.add(args[0], -1) }
 
 func (s *sumNumeric) Value() (driver.Value, error) {
-	if s.n == 0 {
+	switch negative, nan, positive := s.special[0] > 0, s.special[1] > 0, s.special[2] > 0; {
+	case s.n == 0:
 		return nil, nil
+	case nan, negative && positive:
+		return "NaN", nil
+	case negative:
+		return "-Infinity", nil
+	case positive:
+		return "Infinity", nil
 	}
 	scale := 0
 	for _, c := range s.scales {
@@ -153,6 +165,8 @@ func (s *sumFloat) Add(args []driver.Value) error {
 		f = float64(x)
 	case float64:
 		f = x
+	case string: // EngineNaN
+		f = math.NaN()
 	default:
 		return nil
 	}
@@ -184,6 +198,8 @@ func (s *sumFloat) Value() (driver.Value, error) {
 	switch {
 	case s.n == 0:
 		return nil, nil
+	case math.IsNaN(s.sum):
+		return EngineNaN, nil
 	case s.average:
 		return s.sum / float64(s.n), nil
 	}

@@ -143,6 +143,9 @@ func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
 		}
 		return convertInt(x, to)
 	case types.Interval:
+		if to.Kind == types.Time64 && x.InfinitySign() != 0 {
+			return nil, sqlstate.New(sqlstate.DatetimeOverflow, "cannot convert infinite interval to time")
+		}
 		if to.Kind == types.Time64 {
 			return types.FitTime(to, (x.Micros%dayMicros+dayMicros)%dayMicros), nil
 		}
@@ -159,6 +162,8 @@ func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
 			return x.Fit(to)
 		case to.Kind == types.Float4, to.Kind == types.Float8:
 			return types.Parse(to, x.String())
+		case !x.IsFinite():
+			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "cannot convert %s to %s", x, to.Plain())
 		}
 		n, ok := x.Int()
 		if !ok {
@@ -209,9 +214,16 @@ func ofDocument(v any, to types.Type) (any, error) {
 	return nil, sqlstate.New(sqlstate.InvalidParameter, "cannot cast jsonb %s to type %s", kind, to.Plain())
 }
 
-func convertTime(e *Env, x int64, from, to types.Type) (any, error) {
-	if from.Kind == types.Date {
-		x = types.MidnightOf(x)
+func convertTime(e *Env, x int64, from, to types.Type) (_ any, err error) {
+	switch infinite := types.InfinitySign(x) != 0; {
+	case infinite && to.Kind == types.Time64:
+		return nil, nil
+	case infinite, from.Kind == types.Date && to.Kind == types.Date:
+		return x, nil
+	case from.Kind == types.Date:
+		if x, err = types.TimestampOf(x, 0); err != nil {
+			return nil, err
+		}
 	}
 	switch {
 	case from.Kind == to.Kind:

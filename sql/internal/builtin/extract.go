@@ -12,11 +12,12 @@ import (
 
 // extracts adds extract, which returns a numeric, and date_part, which returns a float.
 func extracts(m Registry) {
-	add := func(t string, part func(e *Env, unit string, v any) (any, error), floatPart func(e *Env, unit string, v any) (any, error)) {
+	add := func(t string, part, floatPart extractor) {
+		part, floatPart = orInfinite(part), orInfinite(floatPart)
 		m.Add("extract", "text "+t, "numeric", func(e *Env, a []any) (any, error) { return part(e, unitName(a[0].(string)), a[1]) }).Stable = t == "timestamptz"
 		m.Add("date_part", "text "+t, "float8", func(e *Env, a []any) (any, error) {
 			d, err := floatPart(e, unitName(a[0].(string)), a[1])
-			if err != nil {
+			if err != nil || d == nil {
 				return nil, err
 			}
 			return d.(types.Decimal).Float(), nil
@@ -25,7 +26,11 @@ func extracts(m Registry) {
 	add("timestamptz", partOfInstant, partOfInstant)
 	add("timestamp", partOfTimestamp, partOfTimestamp)
 	add("date", partOfDate, func(e *Env, unit string, v any) (any, error) {
-		return partOfTimestamp(e, unit, types.MidnightOf(v.(int64)))
+		at, err := types.TimestampOf(v.(int64), 0)
+		if err != nil {
+			return nil, err
+		}
+		return partOfTimestamp(e, unit, at)
 	})
 	add("interval", partOfInterval, partOfInterval)
 	add("time", partOfClock, partOfClock)
@@ -92,7 +97,8 @@ func partOfTimestamp(_ *Env, unit string, v any) (any, error) {
 	case isClockUnit(unit):
 		return clockPart(unit, clock)
 	case unit == "epoch":
-		return shifted(v.(int64)+unixDays*dayMicros, 6)
+		seconds, _ := shifted(v.(int64), 6)
+		return seconds.Add(types.DecimalOf(unixDays * 86400))
 	case unit == "julian":
 		fraction, _ := types.DecimalOf(clock).Div(types.DecimalOf(dayMicros)) // the divisor is not zero
 		return fraction.Add(types.DecimalOf(days + julianEpoch))
@@ -105,7 +111,7 @@ func partOfDate(_ *Env, unit string, v any) (any, error) {
 }
 
 func calendarPart(unit string, days int64, kind types.Kind) (any, error) {
-	t := types.Time(types.MidnightOf(days))
+	t := types.DayStart(days)
 	isoYear, week := t.ISOWeek()
 	var n int
 	switch unit {
@@ -132,16 +138,16 @@ func calendarPart(unit string, days int64, kind types.Kind) (any, error) {
 	case "isoyear":
 		n = isoYear
 	case "decade":
-		n = t.Year() / 10
+		n = floorDiv(t.Year(), 10)
 	case "century":
-		n = (t.Year() + 99) / 100
+		n = floorDiv(t.Year()+99, 100)
 	case "millennium":
-		n = (t.Year() + 999) / 1000
+		n = floorDiv(t.Year()+999, 1000)
 	default:
 		return nil, badUnit(unit, kind, true)
 	}
-	if n == 0 && slices.Contains([]string{"year", "isoyear", "century", "millennium"}, unit) { // the year before 1 is 1 BC
-		n = -1
+	if n <= 0 && slices.Contains([]string{"year", "isoyear", "century", "millennium"}, unit) { // the year before 1 is 1 BC
+		n--
 	}
 	return types.DecimalOf(int64(n)), nil
 }

@@ -60,7 +60,14 @@ func numbers(m Registry) {
 		m.Add(name, "numeric", "numeric", func(_ *Env, a []any) (any, error) { return do(a[0].(types.Decimal)), nil })
 	}
 	float := func(name string, do func(f float64) float64) {
-		m.Add(name, "float8", "float8", func(_ *Env, a []any) (any, error) { return Finite(do(a[0].(float64)), a[0].(float64)) })
+		m.Add(name, "float8", "float8", func(_ *Env, a []any) (any, error) {
+			x := a[0].(float64)
+			z := do(x)
+			if math.IsNaN(z) && !math.IsNaN(x) { // such as the sine of infinity
+				return nil, sqlstate.New(sqlstate.OutOfRange, "input is out of range")
+			}
+			return Finite(z, x)
+		})
 	}
 	exact("negate", types.Decimal.Neg)
 	m.Add("negate", "real", "real", func(_ *Env, a []any) (any, error) { return -a[0].(float64), nil })
@@ -96,10 +103,23 @@ func numbers(m Registry) {
 	float("atan", math.Atan)
 	m.Add("pi", "", "float8", func(*Env, []any) (any, error) { return math.Pi, nil })
 	powerFunctions(m)
-	m.Add("sign", "float8", "float8", func(_ *Env, a []any) (any, error) { return float64(types.Cmp(types.Of(types.Float8), a[0], 0.0)), nil })
-	exact("sign", func(d types.Decimal) types.Decimal { return types.DecimalOf(int64(d.Sign())) })
+	m.Add("sign", "float8", "float8", func(_ *Env, a []any) (any, error) {
+		if math.IsNaN(a[0].(float64)) {
+			return 0.0, nil
+		}
+		return float64(types.Cmp(types.Of(types.Float8), a[0], 0.0)), nil
+	})
+	exact("sign", func(d types.Decimal) types.Decimal {
+		if d.IsNaN() {
+			return d
+		}
+		return types.DecimalOf(int64(d.Sign()))
+	})
 	m["mod"] = Operators()["%"]
 	m.Add("div", "numeric numeric", "numeric", func(_ *Env, a []any) (any, error) {
+		if x := a[0].(types.Decimal); !x.IsFinite() {
+			return x.Div(a[1].(types.Decimal))
+		}
 		rest, err := a[0].(types.Decimal).Mod(a[1].(types.Decimal))
 		if err != nil {
 			return nil, err

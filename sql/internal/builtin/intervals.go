@@ -40,6 +40,9 @@ func divided(i types.Interval, by float64) (any, error) {
 // scaled changes the months, days and microseconds of an interval. What is left of a month becomes days, and of a day
 // microseconds.
 func scaled(i types.Interval, change func(n float64) float64) (any, error) {
+	if i.InfinitySign() != 0 || math.IsNaN(change(0)) {
+		return scaledInfinitely(i, change)
+	}
 	micro := func(f float64) float64 { return math.RoundToEven(f*1e6) / 1e6 }
 	months, days := math.Trunc(change(float64(i.Months))), math.Trunc(change(float64(i.Days)))
 	more := micro((change(float64(i.Months)) - months) * monthDays)
@@ -88,7 +91,7 @@ func makeInterval(_ *Env, a []any) (any, error) {
 	if len(a) > len(n) {
 		seconds = math.RoundToEven(a[6].(float64) * 1e6)
 	}
-	if !ok || math.Abs(seconds) >= math.MaxInt64 {
+	if !ok || !(math.Abs(seconds) < math.MaxInt64) {
 		return nil, errIntervalRange()
 	}
 	i, err := types.Interval{Months: n[0]*12 + n[1], Days: n[2]*7 + n[3], Micros: hours}.Plus(types.Interval{Micros: n[5] * 60e6})
@@ -103,6 +106,8 @@ func truncatedInterval(name string, i types.Interval) (any, error) {
 	months := map[string]int64{"millennium": 12000, "century": 1200, "decade": 120, "year": 12, "quarter": 3, "month": 1}
 	micros := map[string]int64{"day": dayMicros, "hour": 3600e6, "minute": 60e6, "second": 1e6, "milliseconds": 1000, "microseconds": 1}
 	switch {
+	case i.InfinitySign() != 0 && months[name]+micros[name] > 0:
+		return i, nil
 	case months[name] > 0:
 		return types.Interval{Months: i.Months - i.Months%months[name]}, nil
 	case name == "day":
@@ -116,6 +121,9 @@ func truncatedInterval(name string, i types.Interval) (any, error) {
 
 // justified makes days of 24 hours, and months of 30 days, and gives all of them the same sign.
 func justified(i types.Interval, hours, days bool) types.Interval {
+	if i.InfinitySign() != 0 {
+		return i
+	}
 	carry := func(great, small *int64, size int64) {
 		*great, *small = *great+*small/size, *small%size
 		switch {

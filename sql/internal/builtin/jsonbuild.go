@@ -31,7 +31,7 @@ func ToJSON(e *Env, t types.Type, v any) string {
 	switch {
 	case t.Kind == types.Bool:
 		return map[string]string{"t": "true", "f": "false"}[text]
-	case t.IsNumber() && t.Kind != types.OID && !t.IsRegistered() && !strings.HasSuffix(text, "Infinity"), t.Kind == types.JSON, t.Kind == types.JSONB:
+	case t.IsNumber() && t.Kind != types.OID && !t.IsRegistered() && types.IsFinite(t, v), t.Kind == types.JSON, t.Kind == types.JSONB:
 		return text
 	case t.Kind == types.Date, t.Kind == types.Timestamp, t.Kind == types.TimestampTZ:
 		text = e.Style(t).JSON(t.Kind, v.(int64))

@@ -42,8 +42,14 @@ func moreNumbers(m Registry) {
 		_, fraction, _ := strings.Cut(v.(types.Decimal).String(), ".")
 		return len(strings.TrimRight(fraction, "0"))
 	}
-	m.Add("scale", "numeric", "integer", func(_ *Env, a []any) (any, error) { return int64(a[0].(types.Decimal).Scale()), nil })
-	m.Add("min_scale", "numeric", "integer", func(_ *Env, a []any) (any, error) { return int64(minScale(a[0])), nil })
+	for name, scale := range map[string]func(v any) int{"scale": func(v any) int { return v.(types.Decimal).Scale() }, "min_scale": minScale} {
+		m.Add(name, "numeric", "integer", func(_ *Env, a []any) (any, error) {
+			if !a[0].(types.Decimal).IsFinite() {
+				return nil, nil
+			}
+			return int64(scale(a[0])), nil
+		})
+	}
 	m.Add("trim_scale", "numeric", "numeric", func(_ *Env, a []any) (any, error) { return a[0].(types.Decimal).Round(minScale(a[0])), nil })
 	const radiansPerDegree = math.Pi / 180
 	m.Add("radians", "float8", "float8", func(_ *Env, a []any) (any, error) { return a[0].(float64) * radiansPerDegree, nil })

@@ -38,7 +38,7 @@ var Operators = sync.OnceValue(func() map[string][]*Overload {
 			typ := TypeNamed(t)
 			m.Add(op, t+" "+t, t, func(_ *Env, a []any) (any, error) {
 				x, y := a[0].(float64), a[1].(float64)
-				if y == 0 && op == "/" {
+				if y == 0 && op == "/" && !math.IsNaN(x) {
 					return nil, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
 				}
 				z, err := Finite(float(x, y), x, y)
@@ -69,19 +69,19 @@ var Operators = sync.OnceValue(func() map[string][]*Overload {
 	}, types.Decimal.Mod, nil)
 	powerOperators(m)
 
-	m.Add("+", "date integer", "date", func(_ *Env, a []any) (any, error) { return types.FitDate(a[0].(int64) + a[1].(int64)) })
-	m.Add("+", "integer date", "date", func(_ *Env, a []any) (any, error) { return types.FitDate(a[0].(int64) + a[1].(int64)) })
-	m.Add("-", "date integer", "date", func(_ *Env, a []any) (any, error) { return types.FitDate(a[0].(int64) - a[1].(int64)) })
-	m.Add("-", "date date", "integer", func(_ *Env, a []any) (any, error) { return a[0].(int64) - a[1].(int64), nil })
+	m.Add("+", "date integer", "date", func(_ *Env, a []any) (any, error) { return addDays(a[0].(int64), a[1].(int64)) })
+	m.Add("+", "integer date", "date", func(_ *Env, a []any) (any, error) { return addDays(a[1].(int64), a[0].(int64)) })
+	m.Add("-", "date integer", "date", func(_ *Env, a []any) (any, error) { return addDays(a[0].(int64), -a[1].(int64)) })
+	m.Add("-", "date date", "integer", daysBetween)
 	for _, t := range []string{"timestamptz", "timestamp"} {
-		m.Add("-", t+" "+t, "interval", func(_ *Env, a []any) (any, error) {
-			d := a[0].(int64) - a[1].(int64)
-			return types.Interval{Days: d / dayMicros, Micros: d % dayMicros}, nil
-		})
+		m.Add("-", t+" "+t, "interval", func(_ *Env, a []any) (any, error) { return timeBetween(a[0].(int64), a[1].(int64)) })
 	}
 	shiftOperators(m)
 	clock := func(sign int64) Function {
 		return func(_ *Env, a []any) (any, error) {
+			if a[1].(types.Interval).InfinitySign() != 0 {
+				return nil, sqlstate.New(sqlstate.DatetimeOverflow, "cannot shift a time by an infinite interval")
+			}
 			const day = 86400_000_000
 			return ((a[0].(int64)+sign*(a[1].(types.Interval).Micros%day))%day + day) % day, nil
 		}
@@ -93,7 +93,7 @@ var Operators = sync.OnceValue(func() map[string][]*Overload {
 	})
 	m.Add("+", "interval time", "time", swapped(clock(1)))
 	dateAndTime := func(_ *Env, a []any) (any, error) {
-		return types.FitTimestamp(types.MidnightOf(a[0].(int64)) + a[1].(int64))
+		return types.TimestampOf(a[0].(int64), a[1].(int64))
 	}
 	m.Add("+", "date time", "timestamp", dateAndTime)
 	m.Add("+", "time date", "timestamp", swapped(dateAndTime))
@@ -171,15 +171,12 @@ func multiply(a, b int64) (int64, bool) {
 
 // Finite refuses a float that left the range of its operands.
 func Finite(z float64, from ...float64) (any, error) {
-	if math.IsNaN(z) {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "NaN is not supported")
-	}
 	for _, x := range from {
-		if math.IsInf(x, 0) {
+		if !IsFinite(x) {
 			return z, nil
 		}
 	}
-	if math.IsInf(z, 0) {
+	if !IsFinite(z) {
 		return nil, sqlstate.New(sqlstate.OutOfRange, "value out of range: overflow")
 	}
 	return z, nil
@@ -192,7 +189,7 @@ func power(_ *Env, a []any) (any, error) {
 	if x == 0 && y < 0 {
 		return nil, sqlstate.New(sqlstate.BadPower, "zero raised to a negative power is undefined")
 	}
-	if x < 0 && y != math.Trunc(y) {
+	if x < 0 && y != math.Trunc(y) && !math.IsNaN(y) {
 		return nil, sqlstate.New(sqlstate.BadPower, "a negative number raised to a non-integer power yields a complex result")
 	}
 	z := math.Pow(x, y)

@@ -22,7 +22,13 @@ func powerFunctions(m Registry) {
 				return float(a[0].(float64))
 			})
 		}
-		m.Add(name, "numeric", "numeric", func(_ *Env, a []any) (any, error) { return exact(a[0].(types.Decimal)) })
+		m.Add(name, "numeric", "numeric", func(_ *Env, a []any) (any, error) {
+			d := a[0].(types.Decimal)
+			if !d.IsFinite() {
+				return asNumeric(float(d.Float()))
+			}
+			return exact(d)
+		})
 	}
 	one("exp", func(x float64) (any, error) {
 		if math.Exp(x) == 0 && !math.IsInf(x, 0) {
@@ -207,9 +213,12 @@ func logarithm(d types.Decimal, ten bool) (any, error) {
 
 func logarithmTo(base, d types.Decimal) (any, error) {
 	for _, x := range []types.Decimal{base, d} {
-		if x.Sign() <= 0 {
+		if x.Sign() <= 0 && !base.IsNaN() && !d.IsNaN() {
 			return nil, badLogarithm(float64(x.Sign()))
 		}
+	}
+	if !base.IsFinite() || !d.IsFinite() {
+		return d.Div(base) // PostgreSQL gives 0, Infinity or NaN, as this quotient does
 	}
 	if base.Cmp(types.DecimalOf(1)) == 0 {
 		return nil, sqlstate.New(sqlstate.DivisionByZero, "division by zero")
@@ -228,6 +237,9 @@ func logarithmTo(base, d types.Decimal) (any, error) {
 }
 
 func exactPower(x, y types.Decimal) (any, error) {
+	if !x.IsFinite() || !y.IsFinite() {
+		return specialPower(x, y)
+	}
 	whole := y.Cmp(y.Trunc(0)) == 0
 	switch {
 	case x.Sign() == 0 && y.Sign() < 0:

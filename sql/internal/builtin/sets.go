@@ -27,6 +27,12 @@ func Sets() Registry {
 			if direction == 0 {
 				return nil, sqlstate.New(sqlstate.InvalidParameter, "step size cannot equal zero")
 			}
+			if step.InfinitySign() != 0 {
+				return nil, sqlstate.New(sqlstate.InvalidParameter, "step size cannot be infinite")
+			}
+			if from == types.InfiniteTime(-direction) || to == types.InfiniteTime(direction) {
+				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "an endless series is not supported; give generate_series finite bounds")
+			}
 			zone := datetime.Zone{}
 			if t == "timestamptz" {
 				zone = e.Zone()

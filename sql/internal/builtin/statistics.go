@@ -20,6 +20,9 @@ var Statistics = map[string]func(t types.Type, values, direct []any) (any, error
 	"percentile_cont": func(_ types.Type, values, direct []any) (any, error) {
 		at := direct[0].(float64) * float64(len(values)-1)
 		low, high := values[int(math.Floor(at))].(float64), values[int(math.Ceil(at))].(float64)
+		if at == math.Floor(at) {
+			return low, nil // interpolation would make NaN of an infinity
+		}
 		return low + (at-math.Floor(at))*(high-low), nil
 	},
 	"percentile_disc": func(_ types.Type, values, direct []any) (any, error) {
@@ -85,8 +88,8 @@ func spread(sample, root bool) func(t types.Type, values, direct []any) (any, er
 		var sum, squares float64 // Youngs and Cramer: as PostgreSQL does it
 		for i, v := range values {
 			x, n := v.(float64), float64(i+1)
-			if sum += x; math.IsInf(x, 0) {
-				return Finite(math.NaN())
+			if sum += x; !IsFinite(x) {
+				return math.NaN(), nil
 			}
 			if i > 0 {
 				d := x*n - sum
@@ -108,6 +111,9 @@ func exactSpread(values []any, n, by int64, root bool) (any, error) {
 	var sum, squares types.Decimal
 	for _, v := range values {
 		d := v.(types.Decimal)
+		if !d.IsFinite() {
+			return asNumeric(math.NaN(), nil)
+		}
 		square, err := d.Mul(d)
 		if err != nil {
 			return nil, err

@@ -8,15 +8,20 @@ import (
 // timeTexts are the functions that write and read times by a pattern.
 func timeTexts(m Registry) {
 	add := func(t string, of func(v any) *pgfmt.Clock) {
-		m.Add("to_char", t+" text", "text", func(_ *Env, a []any) (any, error) { return of(a[0]).Write(a[1].(string)) })
+		typ := TypeNamed(t)
+		m.Add("to_char", t+" text", "text", func(_ *Env, a []any) (any, error) {
+			if !types.IsFinite(typ, a[0]) {
+				return nil, nil
+			}
+			return of(a[0]).Write(a[1].(string))
+		})
 	}
 	m.Add("to_char", "timestamptz text", "text", func(e *Env, a []any) (any, error) {
-		offset, abbrev := e.Zone().At(a[0].(int64))
-		local, err := types.FitTimestamp(a[0].(int64) + offset)
-		if err != nil {
-			return nil, err
+		if types.InfinitySign(a[0].(int64)) != 0 {
+			return nil, nil
 		}
-		return pgfmt.ClockOf(types.Time(local.(int64)), abbrev, offset).Write(a[1].(string))
+		offset, abbrev := e.Zone().At(a[0].(int64))
+		return pgfmt.ClockOf(types.Time(a[0].(int64)+offset), abbrev, offset).Write(a[1].(string))
 	})
 	add("timestamp", func(v any) *pgfmt.Clock { return pgfmt.ClockOf(types.Time(v.(int64)), "", 0) })
 	add("interval", func(v any) *pgfmt.Clock { return pgfmt.ClockOfInterval(v.(types.Interval)) })

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -18,14 +19,17 @@ func times(m Registry) {
 	m.Add("date_trunc", "text timestamp", "timestamp", func(_ *Env, a []any) (any, error) {
 		return truncatedIn(datetime.Zone{}, a[0].(string), a[1].(int64))
 	})
-	m.Add("age", "timestamp timestamp", "interval", func(_ *Env, a []any) (any, error) { return age(datetime.Zone{}, a[0].(int64), a[1].(int64)), nil })
+	m.Add("age", "timestamp timestamp", "interval", func(_ *Env, a []any) (any, error) { return age(datetime.Zone{}, a[0].(int64), a[1].(int64)) })
 	m.Add("age", "timestamp", "interval", func(e *Env, a []any) (any, error) {
-		return age(datetime.Zone{}, types.MidnightOf(today(e)), a[0].(int64)), nil
+		return age(datetime.Zone{}, types.MidnightOf(today(e)), a[0].(int64))
 	}).Varies = true
 	m.Add("to_timestamp", "float8", "timestamptz", func(_ *Env, a []any) (any, error) {
 		const unixEpoch = 946684800 // seconds before 2000
 		f := a[0].(float64)
-		if f < -1e11 || f > 3e11 {
+		if math.IsInf(f, 0) {
+			return types.InfiniteTime(cmp.Compare(f, 0)), nil
+		}
+		if !(math.Abs(f-unixEpoch)*1e6 < math.MaxInt64) {
 			return nil, sqlstate.New(sqlstate.DatetimeOverflow, "timestamp out of range")
 		}
 		return types.FitTimestamp(int64(math.RoundToEven((f - unixEpoch) * 1e6)))
@@ -37,7 +41,8 @@ func times(m Registry) {
 		m.Add("date_bin", "interval "+t+" "+t, t, func(_ *Env, a []any) (any, error) { return bin(a[0].(types.Interval), a[1].(int64), a[2].(int64)) })
 	}
 	for _, t := range []string{"timestamptz", "timestamp", "date", "interval"} {
-		m.Add("isfinite", t, "boolean", func(*Env, []any) (any, error) { return true, nil })
+		typ := TypeNamed(t)
+		m.Add("isfinite", t, "boolean", func(_ *Env, a []any) (any, error) { return types.IsFinite(typ, a[0]), nil })
 	}
 	intervals(m)
 	numberTexts(m)
@@ -61,16 +66,20 @@ func makeTimestamp(_ *Env, a []any) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return types.FitTimestamp(types.MidnightOf(day.(int64)) + clock.(int64))
+	return types.TimestampOf(day.(int64), clock.(int64))
 }
 
 func makeDate(_ *Env, a []any) (any, error) {
 	y, mo, d := int(a[0].(int64)), time.Month(a[1].(int64)), int(a[2].(int64))
-	t := time.Date(y, mo, d, 0, 0, 0, 0, time.UTC)
-	if t.Month() != mo || t.Day() != d || y < 1 || y > 9999 {
+	year := y
+	if y < 0 { // -1 is 1 BC, which package time calls 0
+		year++
+	}
+	t := time.Date(year, mo, d, 0, 0, 0, 0, time.UTC)
+	if t.Month() != mo || t.Day() != d || y == 0 {
 		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "date field value out of range: %d-%02d-%02d", y, mo, d)
 	}
-	return types.DateOf(types.Moment(t)), nil
+	return types.FitDate(types.DayNumber(t))
 }
 
 func makeTime(_ *Env, a []any) (any, error) {
@@ -86,7 +95,11 @@ func bin(stride types.Interval, at, origin int64) (any, error) {
 	days, ok := multiply(stride.Days, dayMicros)
 	size := days + stride.Micros
 	switch {
-	case !ok || (size > days) != (stride.Micros > 0):
+	case types.InfinitySign(at) != 0:
+		return at, nil
+	case types.InfinitySign(origin) != 0:
+		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "origin out of range")
+	case !ok || (size > days) != (stride.Micros > 0), stride.InfinitySign() != 0, (at-origin < 0) != (at < origin):
 		return nil, errIntervalRange()
 	case stride.Months != 0:
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "timestamps cannot be binned into intervals containing months or years")
@@ -101,11 +114,12 @@ func bin(stride types.Interval, at, origin int64) (any, error) {
 }
 
 // age is the time between two moments as people count it: in years, months and days.
-func age(z datetime.Zone, a, b int64) types.Interval {
-	if a < b {
-		return age(z, b, a).Neg()
+func age(z datetime.Zone, a, b int64) (any, error) {
+	if types.InfinitySign(a) != 0 || types.InfinitySign(b) != 0 {
+		return timeBetween(a, b)
 	}
-	a, b = z.Local(a), z.Local(b)
+	negative := a < b
+	a, b = z.Local(max(a, b)), z.Local(min(a, b))
 	late, early := types.Time(a), types.Time(b)
 	i := types.Interval{
 		Months: int64(late.Year()-early.Year())*12 + int64(late.Month()-early.Month()),
@@ -118,8 +132,14 @@ func age(z datetime.Zone, a, b int64) types.Interval {
 	for i.Days < 0 { // a month is as long as that of the earlier one
 		i.Months, i.Days = i.Months-1, i.Days+int64(time.Date(early.Year(), early.Month()+1, 0, 0, 0, 0, 0, time.UTC).Day())
 	}
-	return i
+	if negative {
+		i = i.Neg()
+	}
+	return i, nil
 }
+
+// floorDiv divides by a positive number, and rounds down.
+func floorDiv(a, b int) int { return (a - (a%b+b)%b) / b }
 
 // truncated is the beginning of the year, month and so on that a time lies in.
 func truncated(name string, t time.Time) (time.Time, error) {
@@ -129,14 +149,11 @@ func truncated(name string, t time.Time) (time.Time, error) {
 	}
 	switch name {
 	case "millennium":
-		return at((y-1)/1000*1000+1, 1, 1, 0, 0, 0)
+		return at(floorDiv(y-1, 1000)*1000+1, 1, 1, 0, 0, 0)
 	case "century":
-		return at((y-1)/100*100+1, 1, 1, 0, 0, 0)
+		return at(floorDiv(y-1, 100)*100+1, 1, 1, 0, 0, 0)
 	case "decade":
-		if y < 10 {
-			return t, sqlstate.New(sqlstate.FeatureNotSupported, "a decade that begins before year 1 is not supported")
-		}
-		return at(y/10*10, 1, 1, 0, 0, 0)
+		return at(floorDiv(y, 10)*10, 1, 1, 0, 0, 0)
 	case "year":
 		return at(y, 1, 1, 0, 0, 0)
 	case "quarter":

@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"math"
 	"strings"
 
 	"graven/sql/internal/datetime"
@@ -33,6 +34,9 @@ func present(m Registry) {
 
 // zoneArgument finds the zone that a name or an interval means at a time.
 func zoneArgument(v any, at int64, isLocal bool) (datetime.Zone, error) {
+	if types.InfinitySign(at) != 0 { // PostgreSQL does not look at the zone then
+		return datetime.Zone{}, nil
+	}
 	i, ok := v.(types.Interval)
 	if !ok {
 		return datetime.ZoneAt(v.(string), at, isLocal)
@@ -52,36 +56,38 @@ func zoneFunctions(m Registry) {
 			if err != nil {
 				return nil, err
 			}
-			return types.FitTimestamp(z.Local(a[1].(int64)))
+			return inZone(a[1].(int64), z.Local)
 		})
 		m.Add("timezone", zone+" timestamp", "timestamptz", func(_ *Env, a []any) (any, error) {
 			z, err := zoneArgument(a[0], a[1].(int64), true)
 			if err != nil {
 				return nil, err
 			}
-			return types.FitTimestamp(z.Instant(a[1].(int64)))
+			return inZone(a[1].(int64), z.Instant)
 		})
 	}
 	m.Add("date_trunc", "text timestamptz", "timestamptz", func(e *Env, a []any) (any, error) {
 		return truncatedIn(e.Zone(), a[0].(string), a[1].(int64))
 	}).Stable = true
 	m.Add("date_trunc", "text timestamptz text", "timestamptz", func(_ *Env, a []any) (any, error) {
-		z, err := zoneArgument(a[2], a[1].(int64), false)
+		z, err := zoneArgument(datetime.ZoneBehind(a[2].(string)), a[1].(int64), false)
 		if err != nil {
 			return nil, err
 		}
 		return truncatedIn(z, a[0].(string), a[1].(int64))
 	}).Stable = true
-	m.Add("age", "timestamptz timestamptz", "interval", func(e *Env, a []any) (any, error) { return age(e.Zone(), a[0].(int64), a[1].(int64)), nil })
+	m.Add("age", "timestamptz timestamptz", "interval", func(e *Env, a []any) (any, error) { return age(e.Zone(), a[0].(int64), a[1].(int64)) })
 	m.Add("age", "timestamptz", "interval", func(e *Env, a []any) (any, error) {
-		return age(e.Zone(), e.Zone().Instant(types.MidnightOf(today(e))), a[0].(int64)), nil
+		return age(e.Zone(), e.Zone().Instant(types.MidnightOf(today(e))), a[0].(int64))
 	}).Varies = true
 	m.Add("make_timestamptz", timestampFields, "timestamptz", makeTimestampTZ).Stable = true
 	m.Add("make_timestamptz", timestampFields+" text", "timestamptz", makeTimestampTZ).Stable = true
 	m.Add("date", "timestamptz", "date", func(e *Env, a []any) (any, error) {
-		return types.FitDate(types.DateOf(e.Zone().Local(a[0].(int64))))
+		return convertTime(e, a[0].(int64), types.Of(types.TimestampTZ), types.Of(types.Date))
 	}).Stable = true
-	m.Add("date", "timestamp", "date", func(_ *Env, a []any) (any, error) { return types.DateOf(a[0].(int64)), nil })
+	m.Add("date", "timestamp", "date", func(e *Env, a []any) (any, error) {
+		return convertTime(e, a[0].(int64), types.Of(types.Timestamp), types.Of(types.Date))
+	})
 	m.Add("date", "date", "date", func(_ *Env, a []any) (any, error) { return a[0], nil })
 	m.Add("date", "text", "date", func(e *Env, a []any) (any, error) { return e.Parse(types.Of(types.Date), a[0].(string)) }).Stable = true
 }
@@ -113,6 +119,9 @@ func truncatedIn(z datetime.Zone, unit string, at int64) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if types.InfinitySign(at) != 0 {
+		return at, nil
+	}
 	if isClockUnit(unit) {
 		return types.FitTimestamp(types.Moment(cut) - (local - at))
 	}
@@ -128,16 +137,21 @@ func swapped(do Function) Function {
 func shiftOperators(m Registry) {
 	for _, t := range []string{"timestamptz", "timestamp", "date"} {
 		shift := func(back bool) Function {
-			return func(e *Env, a []any) (any, error) {
+			return func(e *Env, a []any) (_ any, err error) {
 				at, by := a[0].(int64), a[1].(types.Interval)
 				if back {
+					if by.Micros == math.MinInt64 {
+						return nil, errIntervalRange()
+					}
 					by = by.Neg()
 				}
 				switch t {
 				case "timestamptz":
 					return e.Zone().Shift(at, by)
 				case "date":
-					at = types.MidnightOf(at)
+					if at, err = types.TimestampOf(at, 0); err != nil {
+						return nil, err
+					}
 				}
 				return types.Shift(at, by)
 			}

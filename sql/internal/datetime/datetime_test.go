@@ -30,7 +30,7 @@ func TestParse(t *testing.T) {
 		{types.Date, "today", "2026-07-01"},
 		{types.Date, "7/13/2021", sqlstate.DatetimeOverflow},
 		{types.Date, "2021-07", sqlstate.BadDatetime},
-		{types.Date, "0044-03-15 BC", sqlstate.FeatureNotSupported},
+		{types.Date, "0044-03-15 BC", "0044-03-15 BC"},
 		{types.TimestampTZ, "2026-03-29 02:30", "2026-03-29 01:30:00+00"}, // skipped
 		{types.TimestampTZ, "2026-10-25 02:30", "2026-10-25 01:30:00+00"}, // repeated
 		{types.TimestampTZ, "2021-07-04 10:00 CET", "2021-07-04 09:00:00+00"},

@@ -11,16 +11,16 @@ import (
 func (s Style) formatTime(kind types.Kind, v int64) string {
 	var offset int64
 	var abbrev string
-	switch kind {
-	case types.Date:
-		v = types.MidnightOf(v)
-	case types.TimestampTZ:
+	if kind == types.TimestampTZ {
 		offset, abbrev = s.Zone.At(v)
 	}
 	t := types.Time(v + offset)
+	if kind == types.Date {
+		t = types.DayStart(v)
+	}
 	era := ""
 	year := t.Year()
-	if year < 1 { // west of Greenwich, the first hours of the year 1
+	if year < 1 {
 		year, era = 1-year, " BC"
 	}
 	const clock = " 15:04:05.999999"
@@ -61,6 +61,9 @@ func (s Style) formatTime(kind types.Kind, v int64) string {
 
 // JSON writes a date or timestamp as to_json does: in ISO 8601, whatever DateStyle says.
 func (s Style) JSON(kind types.Kind, v int64) string {
+	if kind == types.Date || types.InfinitySign(v) != 0 {
+		return types.Format(types.Of(kind), v)
+	}
 	if kind != types.TimestampTZ {
 		return strings.Replace(Style{}.formatTime(kind, v), " ", "T", 1)
 	}

@@ -80,6 +80,9 @@ func (s *sum) add(unit string, whole int64, frac float64) {
 func (s Style) parseInterval(t types.Type, text string) (any, error) {
 	var total sum
 	fields, err := splitFields(text)
+	if len(fields) == 1 && isInfinity(fields[0].text) {
+		return types.Parse(t, fields[0].text)
+	}
 	if err == nil {
 		total, err = s.readInterval(fields, t.IntervalFields())
 	}

@@ -72,10 +72,12 @@ func (s Style) parseTime(t types.Type, text string) (any, error) {
 		return types.FitTime(t, r.total()), nil
 	case r.special == "epoch":
 		r = reader{year: 1970, month: 1, day: 1, seen: hasZone}
+	case r.special != "" && len(fields) > 1:
+		return nil, inputError(errSyntax, t, text)
 	case r.special != "":
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the %s %q is not supported", t.Plain(), text)
+		return types.Parse(t, r.special)
 	}
-	if r.year < -4713 || r.year > 5874897 || r.year > 294276 && t.Kind != types.Date {
+	if r.year < -4713 || r.year > 294277 && t.Kind != types.Date { // its microseconds could overflow into the valid range
 		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range: %q", t.Plain(), text)
 	}
 	var v any
@@ -88,10 +90,12 @@ func (s Style) parseTime(t types.Type, text string) (any, error) {
 		v, err = types.FitTimestamp(types.FitTime(t, local))
 	}
 	if err != nil {
-		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "the %s %q is not supported: years run from 1 to 9999", t.Plain(), text)
+		return nil, sqlstate.New(sqlstate.DatetimeOverflow, "%s out of range: %q", t.Plain(), text)
 	}
 	return v, nil
 }
+
+func isInfinity(word string) bool { return strings.TrimLeft(word, "+-") == "infinity" }
 
 // days counts from 2000-01-01.
 func (r *reader) days() int64 {
@@ -389,7 +393,7 @@ func (r *reader) word(i int) error {
 	case "now", "today", "tomorrow", "yesterday":
 		return r.present(word)
 	}
-	special := word == "epoch" || word == "infinity" || word == "-infinity"
+	special := word == "epoch" || isInfinity(word)
 	switch month := monthWords[word]; {
 	case labelWords[word] > 0:
 		r.label = word

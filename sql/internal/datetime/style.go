@@ -1,7 +1,6 @@
 package datetime
 
 import (
-	"math"
 	"strings"
 	"time"
 
@@ -128,7 +127,7 @@ func (s Style) Parse(t types.Type, text string) (any, error) {
 
 // Format writes a value of any type as a client reads it.
 func (s Style) Format(t types.Type, v any) string {
-	if !AffectsOutput(t) {
+	if !AffectsOutput(t) || !types.IsFinite(t, v) {
 		return types.Format(t, v)
 	}
 	switch x := v.(type) {
@@ -141,9 +140,7 @@ func (s Style) Format(t types.Type, v any) string {
 			return s.formatTime(t.Kind, x)
 		}
 	case float64:
-		if !math.IsInf(x, 0) {
-			return s.formatFloat(t, x)
-		}
+		return s.formatFloat(t, x)
 	case []byte:
 		if s.EscapeBytes {
 			return EscapeBytes(x)
@@ -174,7 +171,7 @@ func Pin(t types.Type, v any) string {
 	case []any:
 		return types.FormatArray(t, x, Pin)
 	case types.Interval:
-		if x.Months < 0 || x.Days < 0 { // sql_standard would apply a leading sign to all fields
+		if x.InfinitySign() == 0 && (x.Months < 0 || x.Days < 0) { // sql_standard would apply a leading sign to all fields
 			return isoInterval(x)
 		}
 	}

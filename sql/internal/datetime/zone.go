@@ -1,6 +1,7 @@
 package datetime
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -263,6 +264,10 @@ func ZoneAt(name string, at int64, isLocal bool) (Zone, error) {
 	return Zone{}, unknownZone(name)
 }
 
+// ZoneBehind returns the name of the zone of an abbreviation whose offset has changed, such as MSK. It returns any
+// other name as it is.
+func ZoneBehind(name string) string { return cmp.Or(abbreviations()[lowerASCII(name)].zone, name) }
+
 func unknownZone(name string) error {
 	return sqlstate.New(sqlstate.InvalidParameter, "time zone %.100q not recognized", name)
 }
@@ -278,7 +283,7 @@ func lowerASCII(s string) string {
 
 // Shift adds an interval to an instant. Months and days move the date on the zone's clocks, so that a day can have 23 or 25 hours.
 func (z Zone) Shift(instant int64, i types.Interval) (any, error) {
-	if z.rules == nil && z.offset == 0 {
+	if z.rules == nil && z.offset == 0 || types.InfinitySign(instant) != 0 || i.InfinitySign() != 0 {
 		return types.Shift(instant, i)
 	}
 	for _, step := range []types.Interval{{Months: i.Months}, {Days: i.Days}} {

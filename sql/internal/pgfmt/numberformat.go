@@ -278,6 +278,9 @@ func (f *NumberFormat) writeRoman(n int64) (string, error) {
 
 // Decimal writes a number: with EEEE as 1.23e+04, with V multiplied by 10 for each digit behind that.
 func (f *NumberFormat) Decimal(d types.Decimal) (string, error) {
+	if !d.IsFinite() {
+		return f.Float(d.Float(), 0)
+	}
 	if f.Has["RN"] {
 		n, err := roundToInt4(d)
 		if err != nil {
@@ -306,8 +309,8 @@ func (f *NumberFormat) Decimal(d types.Decimal) (string, error) {
 // Float is decimal for a number of which so many digits mean something.
 func (f *NumberFormat) Float(x float64, digits int) (string, error) {
 	switch {
-	case math.IsInf(x, 0):
-		return "", sqlstate.New(sqlstate.FeatureNotSupported, "infinity in to_char() is not supported")
+	case math.IsInf(x, 0), math.IsNaN(x):
+		return "", sqlstate.New(sqlstate.FeatureNotSupported, "%s in to_char() is not supported; cast the value to text", types.FormatFloat(x))
 	case f.Has["RN"]:
 		return f.writeRoman(int64(math.RoundToEven(max(x, 0))))
 	case f.Has["EEEE"]:

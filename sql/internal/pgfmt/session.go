@@ -7,8 +7,8 @@ import (
 )
 
 func compareNumeric(a, b string) int {
-	x, err1 := types.ParseDecimal(a)
-	y, err2 := types.ParseDecimal(b)
+	x, err1 := types.ParseNumeric(a)
+	y, err2 := types.ParseNumeric(b)
 	if err1 != nil || err2 != nil {
 		return strings.Compare(a, b)
 	}

@@ -94,10 +94,13 @@ func (c *Clock) number(key string) (n, digits int) {
 	weekday := int(c.date.Weekday())
 	switch key {
 	case "YYYY", "YYY", "YY", "Y":
-		return lastDigits(c.year, len(key)), len(key)
+		return lastDigits(c.inEra(c.year), len(key)), len(key)
 	case "IYYY", "IYY", "IY", "I":
-		return lastDigits(isoYear, len(key)), len(key)
+		return lastDigits(c.inEra(isoYear), len(key)), len(key)
 	case "CC":
+		if c.year < 1 {
+			return c.year/100 - 1, 2
+		}
 		return (c.year + 99) / 100, 2
 	case "Q":
 		return (c.month + 2) / 3, 1
@@ -146,6 +149,14 @@ func (c *Clock) number(key string) (n, digits int) {
 	return 0, 0
 }
 
+// inEra returns a year as it is written: the year 0 is 1 BC.
+func (c *Clock) inEra(year int) int {
+	if year < 1 && !c.length {
+		return 1 - year
+	}
+	return year
+}
+
 func lastDigits(n, digits int) int {
 	if digits == 4 {
 		return n
@@ -172,8 +183,14 @@ func (c *Clock) word(key string) (text string, width int) {
 	case "A.M.", "P.M.":
 		return []string{"A.M.", "P.M."}[half], 0
 	case "AD", "BC":
+		if c.year < 1 {
+			return "BC", 0
+		}
 		return "AD", 0
 	case "A.D.", "B.C.":
+		if c.year < 1 {
+			return "B.C.", 0
+		}
 		return "A.D.", 0
 	case "TZ":
 		return c.zone, 0
@@ -186,7 +203,7 @@ func (c *Clock) word(key string) (text string, width int) {
 	case "TZM":
 		return fmt.Sprintf("%02d", max(c.offset, -c.offset)%60), 0
 	case "Y,YYY":
-		return fmt.Sprintf("%d,%03d", c.year/1000, c.year%1000), 0
+		return fmt.Sprintf("%d,%03d", c.inEra(c.year)/1000, c.inEra(c.year)%1000), 0
 	}
 	return "", 0
 }

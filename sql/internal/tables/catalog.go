@@ -150,8 +150,8 @@ type Counters struct {
 	PublicComment *string `json:"publicComment,omitempty"` // nil: the standard comment
 }
 
-// Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition needs more.
-const Format = 2
+// Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition or a value needs more.
+const Format = specialVersion
 
 // Catalog is all that the ledger says of tables at one position. It is never changed.
 type Catalog struct {

@@ -91,6 +91,7 @@ func (r *Reader) PutRow(t *Table, key []byte, row []any) (err error) {
 	if err := r.Fills(t); err != nil {
 		return err
 	}
+	r.special = r.special || t.hasSpecial(row)
 	return r.put(key, &w)
 }
 

@@ -39,7 +39,7 @@ func (t *Table) Replaces(o *Table) bool {
 // WritesVersion2 reports whether the transaction has changed the catalogue, and left it at version 2.
 func (r *Reader) WritesVersion2() bool {
 	own, err := r.counters()
-	return err == nil && own.V > 1
+	return err == nil && own.V == 2
 }
 
 // Widens reports whether the values of one type have the same spelling as those of another, in rows and in keys.

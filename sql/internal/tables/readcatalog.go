@@ -177,6 +177,9 @@ var (
 
 // VersionOf returns the oldest version of the format that has a definition. text is its document.
 func VersionOf(doc any, text []byte) int {
+	if t, ok := doc.(*Table); ok && slices.ContainsFunc(t.Columns, Column.missingIsSpecial) {
+		return specialVersion
+	}
 	if t, ok := doc.(*Table); ok && (slices.ContainsFunc(t.Columns, func(c Column) bool {
 		return !slices.Contains(firstKinds, c.Typ.Kind) || strings.HasPrefix(c.Type, "bpchar")
 	}) || slices.ContainsFunc(t.Indexes, func(x Index) bool { return x.Computed() })) {

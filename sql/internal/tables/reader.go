@@ -46,6 +46,8 @@ type Reader struct {
 	Filled map[int64]*Table   // by number: the permanent tables that it has defined or put rows into
 	Admit  func(*Table) error // refuses a table that must take no rows; may be nil
 
+	special bool // it has put a row that needs specialVersion
+
 	*notes
 }
 

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from .keys import WHITE_SPACE
 
 _NINES = str.maketrans("0123456789", "9876543210")
+_SPECIAL = {"-Infinity": "m", "Infinity": "q", "NaN": "r"}
 _INTERVAL = re.compile(
     r"(?:([+-]?\d{1,9}) years? ?)?(?:([+-]?\d{1,2}) mons? ?)?(?:([+-]?\d{1,10}) days? ?)?"
     r"(?:([+-]?)(\d{2,10}):([0-5]\d):([0-5]\d)(?:\.(\d{1,6}))?)?",
@@ -38,6 +39,8 @@ def _integer(text: str) -> str:
 
 
 def _numeric(text: str) -> str:
+    if text in _SPECIAL:
+        return _SPECIAL[text]
     minus, whole, fraction = _match(r"(-?)([0-9]+)(?:\.([0-9]+))?", text).groups("")
     significant = (whole + fraction).lstrip("0")
     if not significant:
@@ -48,7 +51,17 @@ def _numeric(text: str) -> str:
     return f"p{spell_integer(exponent)}.{digits}"
 
 
+def _time(text: str) -> str:
+    if found := re.fullmatch(r"([0-9]{4})(-.*) BC", text):
+        text = f".{found[1].translate(_NINES)}{found[2]}"
+    elif found := re.fullmatch(r"([1-9][0-9]{4,6})(-.*)", text):
+        text = spell_integer(int(found[1])) + found[2]
+    return text.replace(" ", "T", 1).removesuffix("+00")
+
+
 def _interval(text: str) -> str:
+    if text in ("infinity", "-infinity"):
+        return _SPECIAL[text.title()]
     years, months, days, sign, hours, minutes, seconds, fraction = _match(_INTERVAL, text).groups("0")
     clock = ((int(hours) * 60 + int(minutes)) * 60 + int(seconds)) * 10**6 + int(fraction.ljust(6, "0"))
     micros = ((int(years) * 12 + int(months)) * 30 + int(days)) * 86_400 * 10**6 + (-clock if sign == "-" else clock)
@@ -74,7 +87,7 @@ def _network(text: str) -> str:
 _SPELLINGS: dict[str, Callable[[str], str]] = {
     'text|bpchar|character|character varying|name|"char"': _text,
     "smallint|integer|bigint": _integer,
-    "boolean|uuid|date|time(stamp)? with(out)? time zone": lambda text: text.replace(" ", "T", 1).removesuffix("+00"),
+    "boolean|uuid|date|time(stamp)? with(out)? time zone": _time,
     "bytea": lambda text: _match(r"\\x([0-9a-f]*)", text)[1],
     "numeric": _numeric,
     "real": lambda text: _double(text, single=True),
