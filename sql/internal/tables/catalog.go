@@ -83,6 +83,8 @@ type Index struct {
 	Shown bool `json:"shown,omitempty"`
 	// Sparse: it has one column, and no entry for a row in which that column is NULL.
 	Sparse bool `json:"sparse,omitempty"`
+	// PostgresRegexps: its regular expressions match as in PostgreSQL. It is set only if that can change an entry.
+	PostgresRegexps bool `json:"postgresRegexps,omitempty"`
 
 	// Keys are the keys as the statement gave them, if Columns does not say it all. An index that is partial, is on an
 	// expression or is Unbuilt has Keys and no Columns.
