@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"sync/atomic"
 
 	"graven/record"
 	"graven/sql/sqlstate"
@@ -142,6 +143,11 @@ type ViewDef struct {
 	Comment string   `json:"comment,omitempty"`
 	// ColumnComments are by the position of the column, and may be fewer than the columns.
 	ColumnComments []string `json:"columnComments,omitempty"`
+	// Sources are nil if release 0.1.0 or 0.2.0 wrote the document.
+	Sources []ViewSource `json:"sources,omitzero"`
+
+	Seq     uint64                        `json:"-"` // the record that wrote the document; 0 if it is not committed
+	Derived *atomic.Pointer[[]ViewSource] `json:"-"` // caches what replaces nil Sources; it is set with Seq
 }
 
 // Counters is the document at catalogKey.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"graven/sql/proven"
 	"graven/sql/sqlstate"
@@ -31,7 +32,7 @@ func ReadCatalog(r *Reader) (*Catalog, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := c.read(key, text, taken); err != nil {
+		if err := c.read(key, text, it.Entry.Seq, taken); err != nil {
 			return nil, fmt.Errorf("key %q of the catalogue: %w", key, err)
 		}
 	}
@@ -39,7 +40,7 @@ func ReadCatalog(r *Reader) (*Catalog, error) {
 }
 
 // read adds the document at a key to the catalogue. It ignores keys that hold no definition.
-func (c *Catalog) read(key string, text []byte, taken map[any]bool) (err error) {
+func (c *Catalog) read(key string, text []byte, seq uint64, taken map[any]bool) (err error) {
 	prefix := key[:strings.IndexByte(key, ' ')+1]
 	namespace, defines := namespaces[prefix]
 	if !defines && key != CatalogKey {
@@ -63,6 +64,9 @@ func (c *Catalog) read(key string, text []byte, taken map[any]bool) (err error) 
 		return sqlstate.New(sqlstate.DataCorrupted, "the name %q does not match the key, or another object has that name or the number %d", name, number)
 	}
 	taken[namespace+name], taken[number] = true, true
+	if v, is := doc.(*ViewDef); is {
+		v.Seq, v.Derived = seq, new(atomic.Pointer[[]ViewSource])
+	}
 	c.Add(doc)
 	return nil
 }
@@ -168,7 +172,7 @@ var (
 		default identity computed missing index unique rule building shown check notValid references refs onDelete onUpdate match
 		deferrable view query sequence start increment min max`)
 	// These members do not change how rows and entries are read, so a reader of version 1 can ignore them.
-	remarks    = []string{"options", "primaryOptions", "keys"}
+	remarks    = []string{"options", "primaryOptions", "keys", "sources"}
 	firstKinds = []types.Kind{
 		types.Bool, types.Int2, types.Int4, types.Int8, types.Float4, types.Float8, types.Numeric, types.Text, types.Varchar, types.Padded,
 		types.Name, types.Char, types.Bytea, types.UUIDs, types.Date, types.Timestamp, types.TimestampTZ, types.Time64, types.JSON, types.JSONB,
