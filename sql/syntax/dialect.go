@@ -29,6 +29,8 @@ func (p *parser) hintDialect(err *sqlstate.Error, first int) {
 	failed := p.at
 	if word := p.tokens[first].text; word == "grant" || word == "revoke" {
 		err.Hint = "Rights on tables are given with graven grant --table."
+	} else if word == "call" {
+		err.Hint = storedCodeHint
 	}
 	const window = 8 // tokens around the failure
 	for p.at = max(first, failed-window); err.Hint == "" && p.at <= failed+window && !p.peek().ends(); p.at++ {

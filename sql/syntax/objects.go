@@ -251,6 +251,9 @@ func (p *parser) columnName() (table Name, column string) {
 	return table, column
 }
 
+const storedCodeHint = "Graven runs no stored code. Every change is recorded without a trigger: see graven.TABLE_history. " +
+	"If an application needs stored code, keep it on PostgreSQL and record its changes with `graven ingest`."
+
 // refuseObject refuses a statement about a kind of object that Graven does not have, and names that kind.
 func (p *parser) refuseObject(verb string) {
 	t := p.peek()
@@ -267,7 +270,7 @@ func (p *parser) refuseObject(verb string) {
 	err.At = utf8.RuneCountInString(p.text[:t.at]) + 1
 	switch kind {
 	case "trigger", "constraint trigger", "event trigger", "function", "procedure", "aggregate", "rule":
-		err.Hint = "Graven runs no stored code. Every change is recorded without a trigger: see graven.TABLE_history."
+		err.Hint = storedCodeHint
 	case "database":
 		err.Hint = "Each vault is a database. Create one with `graven vault create`."
 	}
