@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Errors of [Manager.Acquire].
@@ -16,6 +17,9 @@ var (
 
 // Manager holds the locks of one database. It is safe for concurrent use.
 type Manager struct {
+	// Now, if set before the first request, tells when a wait begins.
+	Now func() time.Time
+
 	limit, groupLimit int
 
 	// mu guards everything below, and the fields of all owners. It is never held while a request waits.
@@ -23,17 +27,18 @@ type Manager struct {
 	locks    map[Name]*lock // those with a holder
 	advisory int            // holders of advisory locks
 	groups   map[string]int // the same, by the group of the owner
-	waiting  int
+	waiting  map[*waiter]bool
 }
 
 // New returns a manager that grants at most limit advisory locks, and at most groupLimit to the owners of one group.
 func New(limit, groupLimit int) *Manager {
-	return &Manager{limit: limit, groupLimit: groupLimit, locks: map[Name]*lock{}, groups: map[string]int{}}
+	return &Manager{limit: limit, groupLimit: groupLimit, locks: map[Name]*lock{}, groups: map[string]int{}, waiting: map[*waiter]bool{}}
 }
 
 // Owner holds locks. It is for one goroutine at a time.
 type Owner struct {
 	Group string // owners of one group share a limit
+	ID    int64  // names it in [Manager.List]; set it before the first request
 
 	held    []grant       // in the order of acquisition
 	lasting map[grant]int // how often each lasting lock was acquired
@@ -71,6 +76,7 @@ type Request struct {
 type waiter struct {
 	Request
 	owner   *Owner
+	since   time.Time
 	passes  bool          // it does not wait for the requests ahead of it
 	granted chan struct{} // closed when it is
 }
@@ -140,7 +146,10 @@ func (m *Manager) request(o *Owner, r Request) (*waiter, Outcome, error) {
 	}
 	w := &waiter{Request: r, owner: o, passes: asked.passes, granted: make(chan struct{})}
 	l.queue, o.waits = append(l.queue, w), w
-	m.waiting++
+	m.waiting[w] = true
+	if m.Now != nil {
+		w.since = m.Now()
+	}
 	if m.deadlocks(o) {
 		m.withdraw(w)
 		return nil, Busy, ErrDeadlock
@@ -206,7 +215,7 @@ func (m *Manager) withdraw(w *waiter) {
 	l := m.locks[w.Name]
 	l.queue = slices.DeleteFunc(l.queue, func(other *waiter) bool { return other == w })
 	w.owner.waits = nil
-	m.waiting--
+	delete(m.waiting, w)
 	m.wake(w.Name, l)
 }
 
@@ -220,7 +229,7 @@ func (m *Manager) wake(name Name, l *lock) {
 		}
 		m.grant(l, w)
 		w.owner.waits = nil
-		m.waiting--
+		delete(m.waiting, w)
 		close(w.granted)
 	}
 	clear(l.queue[len(still):])
@@ -297,5 +306,5 @@ func (m *Manager) Modes(o *Owner, name Name) Mode {
 func (m *Manager) Waiting() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.waiting
+	return len(m.waiting)
 }
