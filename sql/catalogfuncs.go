@@ -26,25 +26,22 @@ func catalogFunctions(m builtin.Registry) {
 	for _, name := range []string{"current_database", "current_catalog"} {
 		m.Add(name, "", "name", func(e *builtin.Env, _ []any) (any, error) { return sessionOf(e).db.opts.Name, nil })
 	}
-	for _, name := range []string{"pg_function_is_visible", "pg_collation_is_visible"} {
-		m.Add(name, "oid", "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
-	}
 	m.Add("pg_get_userbyid", "oid", "name", func(e *builtin.Env, a []any) (any, error) {
-		if a[0] == pgcatalog.DatabaseOwnerOID {
-			return "pg_database_owner", nil
+		r, err := sessionOf(e).visibleRole(a[0])
+		if r == nil {
+			return fmt.Sprintf("unknown (OID=%d)", a[0]), err
 		}
-		if a[0] != pgcatalog.UserOID {
-			return fmt.Sprintf("unknown (OID=%d)", a[0]), nil
-		}
-		return sessionOf(e).actor, nil
+		return r.name, nil
 	})
 	m.Add("pg_client_encoding", "", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
-	m.Add("pg_encoding_to_char", "integer", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
-	m.Add("pg_backend_pid", "", "integer", func(*builtin.Env, []any) (any, error) { return int64(0), nil })
+	m.Add("pg_tablespace_location", "oid", "text", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+		_, found := c.Lookup("pg_tablespace", a[0])
+		return ifFound("", found)
+	}))
 	m.Add("pg_is_in_recovery", "", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
 	for name, args := range map[string]string{
 		"shobj_description": "oid text", "pg_get_statisticsobjdef_columns": "oid",
-		"pg_get_partkeydef": "oid", "pg_get_function_result": "oid", "pg_get_function_arguments": "oid", "pg_tablespace_location": "oid",
+		"pg_get_partkeydef": "oid", "pg_get_function_result": "oid", "pg_get_function_arguments": "oid",
 		"pg_get_function_identity_arguments": "oid", "pg_get_functiondef": "oid", "pg_get_statisticsobjdef": "oid",
 	} {
 		m.Add(name, args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
@@ -52,20 +49,11 @@ func catalogFunctions(m builtin.Registry) {
 	for _, args := range []string{"oid", "oid boolean"} {
 		m.Add("pg_get_triggerdef", args, "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
 	}
-	// How large something is, and how often it was read, is not known of parts of a vault.
-	for name, args := range map[string]string{
-		"pg_relation_size": "oid", "pg_total_relation_size": "oid", "pg_table_size": "oid", "pg_indexes_size": "oid", "pg_database_size": "name", "pg_tablespace_size": "oid", "pg_stat_get_numscans": "oid",
-	} {
-		if args == "oid" && strings.HasSuffix(name, "_size") { // of a name, too
-			m.Add(name, "regclass", "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
-		}
-		m.Add(name, args, "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
-	}
-	m.Add("pg_database_size", "oid", "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil })
-	m.Add("pg_partition_ancestors", "regclass", "regclass", func(_ *builtin.Env, a []any) (any, error) { return a[0], nil })
+	m.Add("pg_stat_get_numscans", "oid", "bigint", func(*builtin.Env, []any) (any, error) { return nil, nil }) // scans are not counted
 	m.Add("pg_relation_is_publishable", "regclass", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
 	objectFunctions(m)
 	privilegeFunctions(m)
+	sizeFunctions(m)
 	setting := func(e *builtin.Env, a []any) (any, error) {
 		v, ok := sessionOf(e).setting(strings.ToLower(a[0].(string)))
 		if !ok && (len(a) == 1 || a[1] == false) {

@@ -75,7 +75,7 @@ func TestCatalogs(t *testing.T) {
 	psql(t, theirs, script(t, "catalog-schema.sql"))
 
 	questions := strings.Split(strings.TrimSpace(script(t, "catalog-questions.sql")), "\n")
-	all := "BEGIN;\n" + strings.Join(questions, "\n;ROLLBACK;\n\\echo ====\nBEGIN;\n")
+	all := "SET graven.list_history = off; BEGIN;\n" + strings.Join(questions, "\n;ROLLBACK;\n\\echo ====\nBEGIN;\n")
 	ourAnswers, theirAnswers := strings.Split(psql(t, ours, all), "===="), strings.Split(psql(t, theirs, all), "====")
 	for i, question := range questions {
 		compareLines(t, question, ourAnswers[i], theirAnswers[i])

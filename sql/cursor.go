@@ -73,7 +73,7 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 		return err
 	}
 	own.txn = &transaction{reader: now, began: s.began(), readOnly: true, level: s.level(), pinned: true}
-	own.lockless = true
+	own.lockless, own.backend = true, s.self()
 	own.temporaries.changes = s.temporaries.changes // the reader has the temporary tables
 	own.configured, own.numbers, own.indirect, own.may = s.configured, s.numbers, s.indirect, s.may
 	c := &portal{session: own, args: args}
@@ -474,19 +474,25 @@ func (p *Prepared) preparePortal() error {
 func cursorRows(s *Session) (rows [][]any) {
 	for _, name := range slices.Sorted(maps.Keys(s.cursors)) {
 		if c := s.cursors[name]; !strings.HasPrefix(name, streamed("")) {
-			rows = append(rows, []any{name, c.query.parsed.Text, c.hold, false, false, types.Moment(c.session.began())})
+			rows = append(rows, []any{name, c.query.parsed.Text, c.hold, false, false, types.Moment(c.query.created)})
 		}
 	}
 	return rows
 }
 
 func preparedRows(s *Session) (rows [][]any) {
-	for _, name := range slices.Sorted(maps.Keys(s.statements)) {
-		kinds := []any{}
-		for _, t := range s.statements[name].params {
-			kinds = append(kinds, t.String())
+	add := func(statements map[string]*Prepared, fromSQL bool) {
+		for _, name := range slices.Sorted(maps.Keys(statements)) {
+			p, kinds := statements[name], []any{}
+			for _, t := range p.params {
+				kinds = append(kinds, t.String())
+			}
+			rows = append(rows, []any{name, p.parsed.Text, types.Moment(p.created), kinds, fromSQL, p.runs, int64(0)})
 		}
-		rows = append(rows, []any{name, s.statements[name].parsed.Text, nil, kinds, true, int64(0), int64(0)})
+	}
+	add(s.statements, true)
+	if ofProtocol := s.self().Statements; ofProtocol != nil {
+		add(ofProtocol(), false)
 	}
 	return rows
 }

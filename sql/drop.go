@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -13,6 +14,13 @@ import (
 func (d *definer) drop(st *syntax.Drop) error {
 	var names []syntax.Name
 	for _, n := range st.Names {
+		// Tools that drop all schemas or views find these in the catalogues.
+		if st.Kind == "schema" && n.Name == pgcatalog.HistorySchema || st.Kind == "view" && n.Schema == pgcatalog.HistorySchema {
+			if err := d.session.unless(st.IfExists, errBuiltIn(st.Kind, n)); err != nil {
+				return err
+			}
+			continue
+		}
 		name, err := d.dropTarget(st.Kind, n)
 		if sqlstate.Of(err) == sqlstate.WrongObjectType {
 			return err

@@ -23,6 +23,7 @@ var functions = sync.OnceValue(func() builtin.Registry {
 	toolFunctions(m)
 	catalogFunctions(m)
 	lockFunctions(m)
+	backendFunctions(m)
 	sequenceFunctions(m)
 	registeredFunctions(m)
 	all, pure := builtin.Scalars(), builtin.Registry{}

@@ -39,6 +39,9 @@ func TestIntrospection(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.Session = k.session("postgres")
+	if err := k.Configure(listHistory, "off"); err != nil { // PostgreSQL has no such schema
+		t.Fatal(err)
+	}
 	list := statements(t, "introspection.sql")
 	for _, one := range list {
 		ours, err := answer(k.Session, one)

@@ -37,6 +37,7 @@ func (s *Session) lock(ctx context.Context, r locks.Request) (locks.Outcome, err
 		e.Hint = "Run LOCK TABLE ... IN EXCLUSIVE MODE first, which makes row locks unnecessary."
 		return locks.Busy, e
 	}
+	s.self() // pg_locks names the owner by its process ID
 	r.Waiting = func() (context.Context, context.CancelFunc) {
 		s.unclaim() // the holder may be waiting for that
 		return s.patience(ctx)

@@ -19,6 +19,10 @@ const (
 	ToRead Need = iota
 	ToWrite
 	ToAudit
+	// ToMonitor is for the rights and the statements of other users, and ToManage for ending their sessions. A guard
+	// is asked about these only if [Options.Users] is set. Otherwise they are refused.
+	ToMonitor
+	ToManage
 )
 
 // Action is a set of things that a user may do to a table, a view or a sequence.
@@ -65,6 +69,8 @@ type userRights struct {
 	ask    func(ctx context.Context, what Need) error
 	rights *RestrictedError // as of the last Admit; nil if the user is not restricted
 	lifted int              // above 0 while a query is bound whose tables the user needs no rights on
+
+	admitted context.Context // of the last Admit, because a statement has none while it is prepared
 }
 
 // Guard says who is asked whether the session's user may still do something; without one he may do all.
@@ -81,6 +87,7 @@ func (s *Session) Admit(ctx context.Context, st syntax.Statement) error {
 	if s.may == nil {
 		return nil
 	}
+	s.may.admitted = ctx
 	if e, named := st.(*syntax.Execute); named {
 		st = s.Named(e.Name)
 	}

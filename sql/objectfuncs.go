@@ -1,8 +1,6 @@
 package sql
 
 import (
-	"strings"
-
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
@@ -141,45 +139,4 @@ func schemaFunctions(m builtin.Registry) {
 	}))
 	// A session sees no temporary schema but its own.
 	m.Add("pg_is_other_temp_schema", "oid", "boolean", func(*builtin.Env, []any) (any, error) { return false, nil })
-}
-
-// privilegeFunctions answer for the session's user, who is the only one in pg_roles that can log in.
-func privilegeFunctions(m builtin.Registry) {
-	// onRelation answers for a relation at a position among the arguments, counted from the end.
-	onRelation := func(fromEnd int) builtin.Function {
-		return inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
-			oid, err := s.numbersOf(types.Regclass, a[len(a)-fromEnd])
-			if err != nil {
-				return nil, err
-			}
-			privileges := strings.ReplaceAll(strings.ToLower(a[len(a)-1].(string)), "usage", "select")
-			if name, found := c.CatalogName(oid.(int64)); found {
-				return s.hasPrivilege(c.Catalog, name, privileges), nil
-			}
-			_, _, isSystem := c.RelationName(oid.(int64))
-			return ifFound(strings.Contains(privileges, "select"), isSystem)
-		})
-	}
-	always := func(*builtin.Env, []any) (any, error) { return true, nil }
-	for _, user := range []string{"", "name ", "oid "} {
-		for _, object := range []string{"text ", "oid "} {
-			for _, name := range []string{"has_table_privilege", "has_any_column_privilege", "has_sequence_privilege"} {
-				m.Add(name, user+object+"text", "boolean", onRelation(2))
-			}
-			for _, column := range []string{"text ", "smallint "} {
-				m.Add("has_column_privilege", user+object+column+"text", "boolean", onRelation(3))
-			}
-			for _, name := range []string{"has_database_privilege", "has_type_privilege", "has_function_privilege", "pg_has_role"} {
-				m.Add(name, user+object+"text", "boolean", always)
-			}
-			m.Add("has_schema_privilege", user+object+"text", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
-				if name, is := a[len(a)-2].(string); is {
-					if _, found := c.SchemaOID(name); !found {
-						return nil, sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", name)
-					}
-				}
-				return true, nil
-			}))
-		}
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime/debug"
 	"slices"
+	"time"
 
 	"graven/record"
 	"graven/sql/engine"
@@ -33,6 +34,8 @@ type Prepared struct {
 	parsed   syntax.Parsed
 	given    []types.Type // of parameters, as the client has said
 	declared []types.Type // of parameters, as PREPARE has named them
+	created  time.Time
+	runs     int64
 	// feed, if set, inserts a batch of a COPY in place of the statement's one row, and returns the number of rows.
 	feed func(c *change, w *writer) (int, error)
 
@@ -115,6 +118,8 @@ func (s *Session) Prepare(st syntax.Parsed, given []types.Type) (*Prepared, erro
 		return nil, err
 	}
 	s.start = s.db.opts.Now()
+	p.created = s.start
+	s.observed.reset()
 	err := func() (err error) {
 		defer caught(&err)
 		return p.prepare()
@@ -309,6 +314,11 @@ func engineError(err error, text string) error {
 func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
 	s := p.session
 	s.ctx, s.rows, s.start = ctx, 0, s.db.opts.Now()
+	p.runs++
+	s.observed.reset()
+	if s.starting(p.parsed.Text) {
+		defer s.Idle()
+	}
 	alone, before := s.txn == nil, s.configured
 	defer func() {
 		if s.txn == nil { // what ends a transaction, or is one by itself

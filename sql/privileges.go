@@ -241,22 +241,6 @@ func (s *Session) mayProve(c *tables.Catalog, t *tables.Table) error {
 	return nil
 }
 
-// hasPrivilege answers has_table_privilege: whether the user has one of a comma-separated list of PostgreSQL's
-// privileges on a catalogue name.
-func (s *Session) hasPrivilege(c *tables.Catalog, name, privileges string) bool {
-	rights := s.rights()
-	if rights == nil {
-		return true
-	}
-	actions := map[string]Action{
-		"select": ActionSelect, "insert": ActionInsert, "update": ActionUpdate, "delete": ActionDelete,
-		"truncate": ActionDelete, "references": ActionDDL, "trigger": ActionDDL,
-	}
-	return slices.ContainsFunc(strings.Split(strings.ToLower(privileges), ","), func(p string) bool {
-		return rights.on(c, name)&actions[strings.TrimSpace(p)] != 0
-	})
-}
-
 // Redact removes from an error the values of rows that the session's user may not select. Pass every error
 // through it before showing it to a user with a [RestrictedError].
 func (s *Session) Redact(err error) error {

@@ -79,6 +79,11 @@ func (s *Session) registeredAs(kind types.Kind, name string) (any, error) {
 		if t != nil && (n.Schema == t.Schema || n.Schema == "" && t.Schema == "pg_catalog") {
 			return t.OID, nil
 		}
+		if n.Schema == pgcatalog.HistorySchema { // only with the schema: a migration may ask whether its own t_history exists
+			if oid, found := s.historyOID(c, n); found {
+				return oid, nil
+			}
+		}
 		if oid, found := pgcatalog.RelationOID(c, s.relationName(c, n)); found {
 			return oid, nil
 		}
@@ -89,8 +94,10 @@ func (s *Session) registeredAs(kind types.Kind, name string) (any, error) {
 		}
 		return nil, sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", n.Name)
 	case types.Regrole:
-		if oid, found := map[string]int64{"pg_database_owner": pgcatalog.DatabaseOwnerOID, s.actor: pgcatalog.UserOID}[n.Name]; found {
-			return oid, nil
+		if r, err := s.visibleRole(n.Name); err != nil {
+			return nil, err
+		} else if r != nil {
+			return r.oid, nil
 		}
 		return nil, sqlstate.New(sqlstate.UndefinedObject, "role %q does not exist", n.Name)
 	}
@@ -156,7 +163,11 @@ func (s *Session) nameOf(kind types.Kind, oid int64) (string, error) {
 			name = builtin.QuoteName(schema)
 		}
 	case types.Regrole:
-		name = map[int64]string{pgcatalog.UserOID: builtin.QuoteName(s.actor), pgcatalog.DatabaseOwnerOID: "pg_database_owner"}[oid]
+		if r, err := s.visibleRole(oid); err != nil {
+			return "", err
+		} else if r != nil {
+			name = builtin.QuoteName(r.name)
+		}
 	case types.Regproc:
 		name = pgcatalog.FunctionName(oid)
 	}

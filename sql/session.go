@@ -2,122 +2,19 @@ package sql
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
-	"io"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"graven"
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
-	"graven/sql/internal/builtin"
 	"graven/sql/internal/locks"
-	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"graven/sql/types"
 )
-
-// Ledger is what SQL needs of a vault.
-type Ledger interface {
-	View() View
-	Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, error)
-	StageBytes(ctx context.Context, b []byte, class string) (graven.Content, error)
-	// Await returns when there is a record behind seq.
-	Await(ctx context.Context, seq uint64) error
-}
-
-// Options of a database.
-type Options struct {
-	Rand io.Reader
-	Now  func() time.Time
-	// Name is what clients call the database; default "main".
-	Name string
-	// Rows is how many rows of tables a statement may look at; 0: any number.
-	Rows int64
-	// ProofURL is where somebody gets what graven_prove says to a query; nil: nobody serves it.
-	ProofURL func(query string) string
-	// ReadOnly: nothing can be written. Advisory locks are refused, since others would not hear of them.
-	ReadOnly bool
-	// ReadCommitted gives transactions the isolation level that they ask for, and READ COMMITTED if they name none.
-	// Writers then lock rows and wait for each other. Without it, every transaction is serializable and none waits.
-	ReadCommitted bool
-	// Confirm is called when all of a transaction is durable, with its last record, before the client hears so. Its error is
-	// the client's, and undoes nothing. Numbers of sequences and steps of an index do not wait for it. It may be nil.
-	Confirm func(ctx context.Context, seq uint64) error
-}
-
-// DB is a vault as a database. It is safe for concurrent use.
-type DB struct {
-	ledger Ledger
-	engine *engine.Engine
-	opts   Options
-	// prove is proveRows: a function that runs a query, and so cannot be named where functions are.
-	prove func(s *Session, ctx context.Context, text string) (any, error)
-	// check is checkTable, for the same reason.
-	check func(s *Session, r *tables.Reader, c *tables.Catalog, t *tables.Table) (int64, error)
-
-	memo     tables.Memo
-	locks    *locks.Manager
-	moves    atomic.Uint64 // commits that have changed a primary key, see Session.latest
-	limits   tables.Limits // of one record, except in tests
-	claims   claims
-	mu       sync.Mutex
-	catalogs map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
-	counters map[int64]*counter         // guarded by mu: numbers of sequences that were taken, by theirs
-	newest   uint64                     // guarded by mu: what the last id of a row began with
-}
-
-// engines: what SQLite is told stays for the life of the process, so it is told once.
-var engines = sync.OnceValues(func() (*engine.Engine, error) {
-	return engine.New(engine.Options{Aggregates: builtin.Aggregates, Compare: pgfmt.Collations()})
-})
-
-// Open makes a database of a vault. There is nothing to close.
-func Open(l Ledger, o Options) (*DB, error) {
-	e, err := engines()
-	if err == nil && o.Rand != nil {
-		err = e.Seed(o.Rand)
-	}
-	if o.Name == "" {
-		o.Name = "main"
-	}
-	return &DB{
-		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, check: (*Session).checkTable, catalogs: map[uint64]*tables.Catalog{}, counters: map[int64]*counter{},
-		claims: claims{life: claimLife},
-		locks:  locks.New(maxLocks, maxLocks/shareOfLocks), limits: tables.DefaultLimits(),
-	}, err
-}
-
-func (db *DB) random() (float64, error) {
-	var b [8]byte
-	if _, err := io.ReadFull(db.opts.Rand, b[:]); err != nil {
-		return 0, err
-	}
-	n := uint64(0)
-	for _, c := range b[:7] {
-		n = n<<8 | uint64(c)
-	}
-	return float64(n>>3) / (1 << 53), nil
-}
-
-// newID draws the id of a row without a primary key: a UUID of version 7 (RFC 9562), whose first 60 bits are
-// milliseconds and a counter. So rows that one process inserts stay in that order.
-func (db *DB) newID() (u types.UUID, err error) {
-	db.mu.Lock()
-	db.newest = max(uint64(db.opts.Now().UnixMilli())<<12, db.newest+1)
-	n := db.newest
-	db.mu.Unlock()
-	_, err = io.ReadFull(db.opts.Rand, u[8:])
-	binary.BigEndian.PutUint64(u[:], n>>12<<16|0x7000|n&0xfff)
-	u[8] = u[8]&0x3f | 0x80
-	return u, err
-}
 
 // Session is one client's use of the database: his transaction and settings. It is for one goroutine at a time.
 type Session struct {
@@ -151,6 +48,8 @@ type Session struct {
 	hashing     []*source           // tables whose rows the statement has hashed
 	erased      map[string]*leftOut // by table: the rows that the statement has left out
 	reasons     map[uint64]any      // by record: those that the statement has read
+	backend     *backend            // nil until others can see the session
+	observed    observed
 	warnings    receiptWarnings
 	naming      naming
 	temporaries temporaries
@@ -219,6 +118,7 @@ func (s *Session) Close() error {
 	}
 	s.unlock(0)
 	s.db.locks.FreeAll(s.owner)
+	s.detach()
 	return s.conn.Close()
 }
 
@@ -532,6 +432,9 @@ func (s *Session) Begin() error {
 func (s *Session) End(ctx context.Context) error {
 	if !s.Implicit() {
 		return nil
+	}
+	if s.backend != nil && s.backend.now.state != stateActive {
+		defer s.Idle()
 	}
 	defer s.unlock(0)
 	return s.end(ctx)

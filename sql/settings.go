@@ -20,7 +20,7 @@ import (
 // off, a size, or a number.
 var defaults = map[string]string{
 	"application_name": "", "bytea_output": "hex", "client_encoding": "UTF8", "client_min_messages": "notice", "datestyle": defaultDateStyle,
-	"default_transaction_isolation": "serializable", "default_transaction_read_only": "off", "extra_float_digits": "1", "graven.as_of": "", "graven.copy_in_parts": "off",
+	"default_transaction_isolation": "serializable", "default_transaction_read_only": "off", "extra_float_digits": "1", "graven.as_of": "", "graven.copy_in_parts": "off", listHistory: "on",
 	"integer_datetimes": "on", "intervalstyle": "postgres", "is_superuser": "off", "lc_collate": "C", "lc_ctype": "C", "max_identifier_length": "63", "max_index_keys": "32",
 	"row_security": "on", "search_path": `"$user", public`, "server_encoding": "UTF8", "server_version": version, "server_version_num": "150000",
 	"standard_conforming_strings": "on", "statement_timeout": "0", "lock_timeout": "0", "idle_in_transaction_session_timeout": "0", "idle_session_timeout": "0",
@@ -37,7 +37,7 @@ var defaults = map[string]string{
 	"enable_seqscan": "on", "enable_indexscan": "on", "enable_indexonlyscan": "on", "enable_bitmapscan": "on", "enable_tidscan": "on", "enable_sort": "on", "enable_incremental_sort": "on",
 	"enable_hashagg": "on", "enable_hashjoin": "on", "enable_mergejoin": "on", "enable_nestloop": "on", "enable_material": "on", "enable_memoize": "on", "enable_gathermerge": "on",
 	"enable_parallel_append": "on", "enable_parallel_hash": "on", "enable_partition_pruning": "on", "enable_partitionwise_join": "off", "enable_partitionwise_aggregate": "off",
-	"debug_print_plan": "off", "log_statement": "none", "log_duration": "off", "log_min_duration_statement": "-1", "log_min_messages": "warning", "track_activities": "on", "track_counts": "on",
+	"debug_print_plan": "off", "log_statement": "none", "log_duration": "off", "log_min_duration_statement": "-1", "log_min_messages": "warning", "track_activities": "on", "track_counts": "off",
 	"default_with_oids": "off", "role": "none", "timezone_abbreviations": "Default", "xmlbinary": "base64", "default_text_search_config": "pg_catalog.english", "restrict_nonsystem_relation_kind": "",
 	"force_parallel_mode": "off", "parallel_leader_participation": "on", "enable_async_append": "on", "jit_above_cost": "100000", "jit_inline_above_cost": "500000", "jit_optimize_above_cost": "500000",
 	"log_error_verbosity": "default", "log_min_error_statement": "error", "log_lock_waits": "off", "track_io_timing": "off", "deadlock_timeout": "1s", "client_connection_check_interval": "0",

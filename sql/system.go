@@ -3,6 +3,7 @@ package sql
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"graven/sql/engine"
@@ -12,6 +13,7 @@ import (
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
@@ -51,18 +53,13 @@ func sorted[V any](m map[string]V) (list []V) {
 
 // systemTable is how the engine names a table of the system.
 func (b *planner) systemTable(t *pgcatalog.Table) (string, []*bind.Attribute, error) {
-	c := b.session.system(b.Catalog)
-	r := &systemRows{live: t.Live}
+	if b.around.slot != 0 && slices.Contains(slices.Concat(roleViews, privilegeViews), t.Name) {
+		return "", nil, sqlstate.New(sqlstate.FeatureNotSupported, "AS OF is not supported on %s, which shows the present grants", t.Name)
+	}
+	r := &systemRows{session: b.session, table: t, catalog: b.session.system(b.Catalog), slot: b.around.slot}
 	var columns []Column
 	for _, f := range append(slices.Clip(t.Columns), builtin.Field{Name: "tableoid", Type: types.Of(types.OID)}) {
 		columns, r.types = append(columns, Column{Name: f.Name, Type: f.Type}), append(r.types, f.Type)
-	}
-	r.make = func() [][]any {
-		rows := t.Rows(c)
-		for i := range rows {
-			rows[i] = append(rows[i], t.OID)
-		}
-		return rows
 	}
 	text, as, err := b.known(columns, r)
 	if err == nil {
@@ -106,10 +103,9 @@ type catalogSession struct {
 	catalog *tables.Catalog
 }
 
-func (h catalogSession) User() string     { return h.session.actor }
 func (h catalogSession) Database() string { return h.session.db.opts.Name }
 
-func (h catalogSession) Dumping() bool { return h.session.settings["application_name"] == "pg_dump" }
+func (h catalogSession) Dumping() bool { return h.session.dumping() }
 
 func (h catalogSession) RelationVisible(name string) bool {
 	return h.session.relationVisible(h.catalog, name)
@@ -170,31 +166,75 @@ func (h catalogSession) Uses(text string, isQuery bool) (relations, userTypes []
 	return relations, userTypes
 }
 
-func (h catalogSession) Rows(table string) [][]any {
-	switch table {
-	case "pg_cursors":
-		return cursorRows(h.session)
-	case "pg_prepared_statements":
-		return preparedRows(h.session)
-	case "pg_timezone_names":
-		return zoneRows(types.Moment(h.session.began()))
-	case "pg_sequences":
-		return h.sequenceRows()
+// observed is what the running statement has learned about the state of the server. Each part is read once, so that
+// joins see one state.
+type observed struct {
+	statement int // counts the resets
+	directory *directory
+	rows      map[string][][]any // of Live system tables
+	extents   map[string]extent  // by key prefix
+}
+
+func (o *observed) reset() { *o = observed{statement: o.statement + 1} }
+
+func (h catalogSession) Rows(table string) (rows [][]any, err error) {
+	o := &h.session.observed
+	switch {
+	case o.rows[table] != nil:
+		rows = o.rows[table]
+	case slices.Contains(sessionViews, table):
+		rows, err = h.sessionRows(table)
+	case slices.Contains(roleViews, table):
+		rows, err = h.session.roleRows(table)
+	case slices.Contains(privilegeViews, table):
+		rows, err = h.privilegeRows(table)
+	case table == "pg_cursors":
+		rows = cursorRows(h.session)
+	case table == "pg_prepared_statements":
+		rows = preparedRows(h.session)
+	case table == "pg_timezone_names":
+		rows = zoneRows(types.Moment(h.session.began()))
+	case table == "pg_sequences":
+		rows = h.sequenceRows()
+	default:
+		rows = h.settingRows()
 	}
-	return h.settingRows()
+	if o.rows == nil {
+		o.rows = map[string][][]any{}
+	}
+	o.rows[table] = rows
+	return rows, err
 }
 
 func (h catalogSession) settingRows() (rows [][]any) {
-	for _, name := range slices.Sorted(maps.Keys(h.session.settings)) {
-		first, kind := defaults[name], "string"
-		if first == "on" || first == "off" {
+	s := h.session
+	for _, name := range slices.Sorted(maps.Keys(s.settings)) {
+		boot, reset := defaults[name], s.first.settings[name]
+		kind, context, source := "string", "user", "default"
+		switch _, err := strconv.ParseFloat(boot, 64); {
+		case settingChoices[name] != "":
+			kind = "enum"
+		case boot == "on" || boot == "off":
 			kind = "bool"
+		case err != nil:
+		case strings.Contains(boot, ".") || strings.HasSuffix(name, "_cost") || name == "hash_mem_multiplier":
+			kind = "real"
+		default:
+			kind = "integer"
 		}
-		value, _ := h.session.setting(name)
+		if slices.Contains(toldSettings, name) {
+			context = "internal"
+		}
+		if s.settings[name] != reset {
+			source = "session"
+		} else if reset != boot {
+			source = "client"
+		}
+		value, _ := s.setting(name)
 		if mixed := map[string]string{"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}[name]; mixed != "" {
 			name = mixed
 		}
-		rows = append(rows, []any{name, value, nil, "", "", "user", kind, "session", first, first})
+		rows = append(rows, []any{name, value, nil, "", "", context, kind, source, boot, reset})
 	}
 	return rows
 }
@@ -218,7 +258,7 @@ func (h catalogSession) sequenceRows() (rows [][]any) {
 		if schema == tables.Temp {
 			schema = pgcatalog.TempSchema
 		}
-		rows = append(rows, []any{schema, name, h.User(), int64(q.Typ().OID()), q.Start, q.Min, q.Max, q.Increment, false, int64(1), lastValue})
+		rows = append(rows, []any{schema, name, h.Owner(), int64(q.Typ().OID()), q.Start, q.Min, q.Max, q.Increment, false, int64(1), lastValue})
 	}
 	return rows
 }

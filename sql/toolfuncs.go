@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,26 +12,39 @@ import (
 
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
+// encodingNames are PostgreSQL's encodings, by number.
+var encodingNames = strings.Fields(`SQL_ASCII EUC_JP EUC_CN EUC_KR EUC_TW EUC_JIS_2004 UTF8 MULE_INTERNAL LATIN1 LATIN2 LATIN3 LATIN4 LATIN5 LATIN6 LATIN7
+	LATIN8 LATIN9 LATIN10 WIN1256 WIN1258 WIN866 WIN874 KOI8R WIN1251 WIN1252 ISO_8859_5 ISO_8859_6 ISO_8859_7 ISO_8859_8 WIN1250 WIN1253 WIN1254 WIN1255
+	WIN1257 KOI8U SJIS BIG5 GBK UHC GB18030 JOHAB SHIFT_JIS_2004`)
+
 // toolFunctions are those that PostgreSQL's own programs call, and some that people know from there.
 func toolFunctions(m builtin.Registry) {
-	for _, what := range strings.Fields("operator opclass opfamily conversion ts_config ts_dict ts_parser ts_template statistics_obj") {
-		m.Add("pg_"+what+"_is_visible", "oid", "boolean", func(*builtin.Env, []any) (any, error) { return true, nil })
+	for _, what := range strings.Fields("function collation operator opclass opfamily conversion ts_config ts_dict ts_parser ts_template statistics_obj") {
+		table := "pg_" + cmp.Or(map[string]string{"function": "proc", "statistics_obj": "statistic_ext"}[what], what)
+		m.Add("pg_"+what+"_is_visible", "oid", "boolean", inspecting(func(_ *Session, c *pgcatalog.Catalog, a []any) (any, error) {
+			return ifFound(c.IsVisible(table, a[0].(int64)))
+		}))
 	}
 	m.Add("getdatabaseencoding", "", "name", func(*builtin.Env, []any) (any, error) { return "UTF8", nil })
 	m.Add("pg_char_to_encoding", "name", "integer", func(_ *builtin.Env, a []any) (any, error) {
-		if name := strings.ToLower(a[0].(string)); name == "utf8" || name == "utf-8" {
-			return int64(6), nil
+		bare := strings.NewReplacer("-", "", "_", "").Replace
+		return int64(slices.IndexFunc(encodingNames, func(name string) bool { return strings.EqualFold(bare(name), bare(a[0].(string))) })), nil
+	})
+	m.Add("pg_encoding_to_char", "integer", "name", func(_ *builtin.Env, a []any) (any, error) {
+		if n := a[0].(int64); n >= 0 && n < int64(len(encodingNames)) {
+			return encodingNames[n], nil
 		}
-		return int64(-1), nil
+		return "", nil
 	})
 	m.Add("pg_get_function_sqlbody", "oid", "text", func(*builtin.Env, []any) (any, error) { return nil, nil })
-	m.Add("acldefault", `"char" oid`, "text[]", func(*builtin.Env, []any) (any, error) { return nil, nil }) // there are no roles that could have rights
+	m.Add("acldefault", `"char" oid`, "text[]", aclDefault)
 	m.Add("pg_export_snapshot", "", "text", func(e *builtin.Env, _ []any) (any, error) {
 		r, err := sessionOf(e).reader(false)
 		if err != nil {
@@ -77,7 +91,7 @@ func toolFunctions(m builtin.Registry) {
 	m.Add("pg_sleep", "float8", "void", func(e *builtin.Env, a []any) (any, error) { return sleep(sessionOf(e).ctx, a[0].(float64)) }).Wild = true
 }
 
-// toolSets are functions that return rows for PostgreSQL's tools. There are no partitions and no access lists.
+// toolSets are functions that return rows for PostgreSQL's tools. There are no partitions.
 func toolSets(m builtin.Registry) {
 	none := func(*builtin.Env, []any) (any, error) { return builtin.Rows(func(func([]any) bool) {}), nil }
 	text, oid := types.Of(types.Text), types.Of(types.OID)
@@ -96,9 +110,12 @@ func toolSets(m builtin.Registry) {
 		last, called, err := sessionOf(e).state(q)
 		return builtin.Rows(func(yield func([]any) bool) { yield([]any{last, int64(0), called}) }), err
 	}).Columns = []builtin.Field{{Name: "last_value", Type: types.Of(types.Int8)}, {Name: "log_cnt", Type: types.Of(types.Int8)}, {Name: "is_called", Type: types.Of(types.Bool)}}
-	m.Add("aclexplode", "text[]", "record", none).Columns = []builtin.Field{{Name: "grantor", Type: oid}, {Name: "grantee", Type: oid}, {Name: "privilege_type", Type: text}, {Name: "is_grantable", Type: types.Of(types.Bool)}}
+	m.Add("aclexplode", "text[]", "record", aclExplode).Columns = []builtin.Field{{Name: "grantor", Type: oid}, {Name: "grantee", Type: oid}, {Name: "privilege_type", Type: text}, {Name: "is_grantable", Type: types.Of(types.Bool)}}
 	m.Add("_pg_expandarray", "oid[]", "record", m["_pg_expandarray"][0].Do).Columns = []builtin.Field{{Name: "x", Type: oid}, {Name: "n", Type: types.Of(types.Int4)}}
 	m.Add("pg_options_to_table", "text[]", "record", optionRows).Columns = []builtin.Field{{Name: "option_name", Type: text}, {Name: "option_value", Type: text}}
+	for _, arg := range []string{"regclass", "oid"} {
+		m.Add("pg_partition_ancestors", arg, "regclass", none).Columns = []builtin.Field{{Name: "relid", Type: types.Of(types.Regclass)}}
+	}
 	m.Add("pg_partition_tree", "oid", "record", none).Columns = []builtin.Field{{Name: "relid", Type: oid}, {Name: "parentrelid", Type: oid}, {Name: "isleaf", Type: types.Of(types.Bool)}, {Name: "level", Type: types.Of(types.Int4)}}
 }
 

@@ -58,3 +58,5 @@ SELECT information_schema._pg_char_max_length(atttypid, atttypmod), information_
 SELECT pg_describe_object(classid, objid, objsubid), pg_describe_object(refclassid, refobjid, refobjsubid), deptype FROM pg_depend WHERE refobjid IN ('books.numbers'::regclass, 'cents'::regtype, '"Odd Name"'::regnamespace) AND classid <> 'pg_constraint'::regclass ORDER BY 1
 SELECT a.attname FROM (SELECT indrelid, indkey, generate_subscripts(indkey, 1) AS n FROM pg_index WHERE indexrelid = 'named_once'::regclass) i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = i.indkey[i.n] ORDER BY i.n
 SELECT * FROM pg_timezone_names WHERE name IN ('Asia/Kolkata', 'Europe/Berlin', 'UTC') ORDER BY 1
+SELECT n, pg_encoding_to_char(n), pg_char_to_encoding(pg_encoding_to_char(n)) FROM generate_series(-1, 42) AS n
+SELECT pg_function_is_visible(1), pg_collation_is_visible(100), pg_operator_is_visible(1), pg_tablespace_location(1663) = '', acldefault('r', 'admin'::regrole), (SELECT count(*) FROM pg_partition_ancestors('accounts'))

@@ -29,8 +29,9 @@ type conn struct {
 	out    *outlet
 	secure bool
 	tunnel *tunnel // nil unless it came through ServeTunnel
-	number uint32  // it and the secret end a statement from outside
-	secret []byte
+	secret []byte  // it and the process ID end a statement from outside
+
+	forwarded *sql.Origin // what a forwarding server says of the client, or nil
 
 	ctx      context.Context
 	session  *sql.Session
@@ -60,6 +61,9 @@ type conn struct {
 
 	mu   sync.Mutex
 	stop context.CancelFunc // guarded by mu: of the statement that runs; nil: none does
+
+	active   bool // guarded by mu: pg_stat_activity shows a query as running
+	canceled bool // guarded by mu: pg_cancel_backend was called for that query
 }
 
 // prepared is a statement with a name.
@@ -117,7 +121,9 @@ const forever time.Duration = 1<<63 - 1
 func (c *conn) cancellable(stop func()) (end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.stop = stop
+	if c.stop = stop; c.canceled {
+		stop()
+	}
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -132,13 +138,7 @@ func (c *conn) serve(ctx context.Context) {
 		if r := recover(); r != nil {
 			c.server.opts.Logger.Error("a connection was closed after a panic", "reason", r, "stack", string(debug.Stack()))
 		}
-		c.closePortals()
-		for name := range c.prepared {
-			_ = c.forget(name)
-		}
-		if c.session != nil {
-			_ = c.session.Close()
-		}
+		c.closeSession()
 		if c.unbind != nil {
 			c.unbind()
 		}
@@ -183,6 +183,18 @@ func (c *conn) serve(ctx context.Context) {
 	}
 }
 
+// closeSession rolls back the transaction and releases its locks. It may be called twice.
+func (c *conn) closeSession() {
+	c.closePortals()
+	for name := range c.prepared {
+		_ = c.forget(name)
+	}
+	if c.session != nil {
+		_ = c.session.Close()
+		c.session = nil
+	}
+}
+
 // awaitMessage returns an error if an idle client stays silent for longer than its session's idle timeout.
 // It leaves all other errors to receive.
 func (c *conn) awaitMessage() error {
@@ -214,6 +226,7 @@ func (c *conn) end(err error) {
 	_ = c.raw.SetDeadline(time.Now().Add(time.Second))
 	c.fail(err, "FATAL")
 	if c.out.Flush() == nil { // what he still sends would take the message from him
+		c.closeSession()
 		_, _ = io.CopyN(io.Discard, c.in, maxMessage)
 	}
 }
@@ -222,6 +235,7 @@ func (c *conn) end(err error) {
 func (c *conn) ready() {
 	if !c.dismissed {
 		c.idle = true
+		c.deactivate()
 		c.reported.sendChanges(c)
 		c.out.Send(&pgproto3.ReadyForQuery{TxStatus: c.session.Status()})
 	}
@@ -346,7 +360,10 @@ func guard(err *error) {
 }
 
 // asks notes the text of what is about to run: an error that comes before it does is about that text, too.
-func (c *conn) asks(text string) { c.query = func() string { return text } }
+func (c *conn) asks(text string) {
+	c.query = func() string { return text }
+	c.activate(text)
+}
 
 // means adds the query that a statement stands for to the text of what runs; false: it says itself what it asks.
 func (c *conn) means(st syntax.Statement) bool {

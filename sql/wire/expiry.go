@@ -10,18 +10,22 @@ import (
 // farewellWithin is how long a client whose credential has expired may take to read why.
 const farewellWithin = time.Second
 
-// expireWith ends the connection when the guest's credential expires, whether it is idle, running a
-// statement or waiting for the client to read. The caller calls stop when the connection ends.
-func (c *conn) expireWith(guest *Guest) (stop func()) {
-	if guest.Bind == nil {
-		return func() {}
-	}
+// expireWith ends the connection when the guest's credential expires or terminate is called, whether it is idle,
+// running a statement or waiting for the client to read. The caller calls c.unbind when the connection ends.
+func (c *conn) expireWith(guest *Guest) (terminate context.CancelCauseFunc) {
 	session := c.ctx
-	bound, unbind := guest.Bind(session)
+	bound, unbind := session, func() {}
+	if guest.Bind != nil {
+		bound, unbind = guest.Bind(session)
+	}
+	bound, terminate = context.WithCancelCause(bound)
 	c.ctx = bound
 	c.expired = func() error {
 		if bound.Err() == nil || session.Err() != nil {
 			return nil
+		}
+		if cause := context.Cause(bound); sqlstate.Of(cause) == sqlstate.Shutdown {
+			return cause
 		}
 		return sqlstate.New(sqlstate.BadAuthorization, "terminating connection: %v", context.Cause(bound))
 	}
@@ -32,13 +36,14 @@ func (c *conn) expireWith(guest *Guest) (stop func()) {
 			_ = c.raw.SetWriteDeadline(time.Now().Add(farewellWithin))
 		}
 	})
-	return func() {
+	c.unbind = func() {
 		unwatch()
 		unbind()
 	}
+	return terminate
 }
 
-// expiry returns the error that ends the connection once its credential has expired, and nil before.
+// expiry returns the error that ends the connection once its credential has expired or it was terminated, and nil before.
 func (c *conn) expiry() error {
 	if c.expired == nil {
 		return nil

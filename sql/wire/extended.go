@@ -282,6 +282,7 @@ func (c *conn) execute(name string, most int) (err error) {
 		return nil
 	}
 	c.query = o.asked()
+	c.activate(o.of.statement.Text)
 	c.means(o.of.statement.Statement)
 	if _, ok := o.of.statement.Statement.(*syntax.Copy); ok {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "COPY in the extended protocol is not supported")

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"encoding/binary"
+	"encoding/json"
 	"errors"
 	"io"
 	"time"
@@ -24,9 +25,12 @@ const (
 	passwordParameter   = "graven.password"
 )
 
+// originParameter has the client's origin in JSON. A server that does not know it ignores it, because of its prefix.
+const originParameter = "_pq_.graven_origin"
+
 // dropForwarded removes the parameters that only a forwarding server may set.
 func dropForwarded(parameters map[string]string) {
-	for _, name := range []string{vouched, credentialParameter, passwordParameter} {
+	for _, name := range []string{vouched, credentialParameter, passwordParameter, originParameter} {
 		delete(parameters, name)
 	}
 }
@@ -80,8 +84,9 @@ func (c *conn) forward(start *pgproto3.StartupMessage) error {
 		}
 		known = true
 	}
-	_ = c.raw.SetDeadline(time.Time{}) // whoever has the database sees to it
-	start.Parameters["database"] = name
+	_ = c.raw.SetDeadline(time.Time{})    // whoever has the database sees to it
+	origin, _ := json.Marshal(c.origin()) // it has only strings and a number
+	start.Parameters["database"], start.Parameters[originParameter] = name, string(origin)
 	greeting, err := start.Encode(nil)
 	if err != nil {
 		return err
@@ -134,7 +139,7 @@ func (c *conn) welcome(from *bufio.Reader, database string, known bool) error {
 		c.mu.Lock()
 		c.stop = func() { go c.cancelThere(database, &key) }
 		c.mu.Unlock()
-		b, err = (&pgproto3.BackendKeyData{ProcessID: c.number, SecretKey: c.secret}).Encode(nil)
+		b, err = c.server.cancelKey(c, key.ProcessID).Encode(nil)
 		if err == nil {
 			_, err = c.raw.Write(b)
 		}

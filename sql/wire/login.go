@@ -4,6 +4,7 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net"
 	"strconv"
@@ -86,6 +87,9 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 	case !c.server.opts.Led || start.Parameters[vouched] != user:
 		err = c.scram(user, password)
 	}
+	if origin := start.Parameters[originParameter]; err == nil && origin != "" && c.server.opts.Led {
+		err = json.Unmarshal([]byte(origin), &c.forwarded)
+	}
 	dropForwarded(start.Parameters)
 	if err != nil {
 		return err
@@ -107,10 +111,10 @@ func (c *conn) open(guest *Guest, database, user string, trusted bool, start *pg
 	}
 	c.ctx = withRights(c.ctx, guest.May)
 	unbound := c.ctx // the message that the credential has expired is shown too
-	c.unbind = c.expireWith(guest)
+	terminate := c.expireWith(guest)
 	c.session.Guard(guest.May)
 	if guest.Shown != nil {
-		c.asks("connect")
+		c.query = func() string { return "connect" }
 		c.out.tell = func(what func() Shown) error {
 			return guest.Shown(unbound, func() Shown {
 				s := what()
@@ -130,7 +134,7 @@ func (c *conn) open(guest *Guest, database, user string, trusted bool, start *pg
 	c.out.Send(&pgproto3.AuthenticationOk{})
 	c.reportSettings()
 	c.out.Send(&pgproto3.ParameterStatus{Name: "session_authorization", Value: user})
-	c.out.Send(&pgproto3.BackendKeyData{ProcessID: c.number, SecretKey: c.secret})
+	c.out.Send(c.server.cancelKey(c, c.attach(terminate)))
 	return nil
 }
 

@@ -52,7 +52,7 @@ func TestBackslash(t *testing.T) {
 		t.Error(out)
 	}
 	for command, want := range map[string]string{
-		`\dt+`: "public|pears|table|admin|permanent|heap||", `\d+ pears`: "id|integer||not null|nextval('pears_id_seq'::regclass)|plain", `\d+ ripe`: "name|text||||extended|",
+		`\dt+`: "public|pears|table|admin|permanent|heap|0 bytes|", `\d+ pears`: "id|integer||not null|nextval('pears_id_seq'::regclass)|plain", `\d+ ripe`: "name|text||||extended|",
 		`\sv ripe`: "CREATE OR REPLACE VIEW public.ripe AS", `\di+ pears_pkey`: "public|pears_pkey|index|admin|pears|permanent|btree|", `\l+`: "main|admin|UTF8|C|C", `\dp pears`: "public|pears|table",
 		"SHOW password_encryption": "scram-sha-256", "ALTER USER admin PASSWORD 'SCRAM-SHA-256$4096:x'": "the password is an access token", // as \password does
 	} {

@@ -3,13 +3,15 @@ package wire
 import (
 	"context"
 	"crypto/rand"
+	"crypto/subtle"
 	"crypto/tls"
-	"encoding/binary"
 	"errors"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
+
+	"github.com/jackc/pgx/v5/pgproto3"
 )
 
 // Options of a server.
@@ -52,7 +54,7 @@ type Server struct {
 	work sync.WaitGroup
 
 	mu      sync.Mutex
-	conns   map[uint32]*conn // guarded by mu: by their numbers, which clients know
+	conns   map[*conn]uint32 // guarded by mu: with the process IDs that their clients know, or 0
 	users   map[string]*user // guarded by mu: who was ever here
 	clients int              // guarded by mu: how many of conns have said who they are
 	bytes   int              // guarded by mu: what is kept for them
@@ -67,7 +69,7 @@ func New(o Options) *Server {
 	if o.Memory == 0 {
 		o.Memory = 1 << 30
 	}
-	return &Server{opts: o, conns: map[uint32]*conn{}, users: map[string]*user{}}
+	return &Server{opts: o, conns: map[*conn]uint32{}, users: map[string]*user{}}
 }
 
 // Serve answers who connects, until the listener is closed.
@@ -102,12 +104,9 @@ func (s *Server) admit(c *conn) bool {
 	if s.ended {
 		return false
 	}
-	for c.number == 0 || s.conns[c.number] != nil {
-		var b [8]byte
-		_, _ = rand.Read(b[:]) // it never fails
-		c.number, c.secret = binary.BigEndian.Uint32(b[:])>>1, b[4:]
-	}
-	s.conns[c.number] = c
+	c.secret = make([]byte, 4)
+	_, _ = rand.Read(c.secret) // it never fails
+	s.conns[c] = 0
 	s.work.Add(1)
 	return true
 }
@@ -116,18 +115,27 @@ func (s *Server) forget(c *conn) {
 	_ = c.raw.Close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.conns, c.number)
+	delete(s.conns, c)
 	s.leave(c)
 }
 
 // cancel ends the statement that a connection runs, for who knows its secret.
 func (s *Server) cancel(number uint32, secret []byte) {
 	s.mu.Lock()
-	c := s.conns[number]
-	s.mu.Unlock()
-	if c != nil && string(c.secret) == string(secret) {
-		c.interrupt()
+	defer s.mu.Unlock()
+	for c, pid := range s.conns { // sessions of two databases can have the same ID
+		if pid == number && subtle.ConstantTimeCompare(c.secret, secret) == 1 {
+			c.interrupt()
+		}
 	}
+}
+
+// cancelKey notes the process ID of a connection's session, and returns the message that tells the client.
+func (s *Server) cancelKey(c *conn, pid uint32) *pgproto3.BackendKeyData {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns[c] = pid
+	return &pgproto3.BackendKeyData{ProcessID: pid, SecretKey: c.secret}
 }
 
 // endWithin is how long Close waits for statements, most of which end at once.
@@ -137,7 +145,7 @@ const endWithin = 10 * time.Second
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.ended = true
-	for _, c := range s.conns {
+	for c := range s.conns {
 		c.interrupt()
 		_ = c.raw.Close()
 	}

@@ -9,6 +9,7 @@
 //	+0            the table, view, sequence, type, schema or extension
 //	+1            the array of a type, or the rule of a view
 //	+2 and up     constraints, or the labels of an enum, by position
+//	+1023         the history of a table
 //	+1024 and up  column defaults, by position
 //	+2048 and up  indexes, by number
 package pgcatalog
@@ -31,7 +32,13 @@ type Catalog struct {
 
 // Session supplies what depends on the session, or on binding an expression. Names are catalogue names.
 type Session interface {
-	User() string
+	// Owner returns the name of the role [UserOID], ACL an object's access list, and RowCount a table's number of rows.
+	Owner() Lazy
+	ACL(o Object) Lazy
+	RowCount(t *tables.Table) Lazy
+	// ListsHistory reports whether the catalogues show a table's history, and HistoryColumns returns its columns.
+	ListsHistory(t *tables.Table) bool
+	HistoryColumns(t *tables.Table) []tables.Column
 	Database() string
 	// Dumping reports whether the client is pg_dump, see [Catalog.RuleDef].
 	Dumping() bool
@@ -52,17 +59,23 @@ type Session interface {
 	// TypeOf returns the type of a stored expression over the columns of a table.
 	TypeOf(text string, over *tables.Table) types.Type
 	// Rows returns the rows of a table that is Live.
-	Rows(table string) [][]any
+	Rows(table string) ([][]any, error)
 }
+
+// Lazy is a value in a row that is computed whenever a statement reads it. It can change while the catalogue does not.
+type Lazy func() (any, error)
 
 // The identifiers that PostgreSQL gives these objects. Clients have some of them built in.
 const (
 	catalogOID = int64(11)
 	publicOID  = int64(2200)
 	schemaOID  = int64(13000) // information_schema
+	historyOID = int64(13001) // the schema graven, which only Graven has
 	tempOID    = int64(16383)
 
-	// UserOID is the role of the session.
+	// DatabaseOID is the database of the session.
+	DatabaseOID = int64(5)
+	// UserOID is the role that is shown as the owner of all objects.
 	UserOID = int64(10)
 	// DatabaseOwnerOID is the role pg_database_owner, which owns the schema public.
 	DatabaseOwnerOID = int64(6171)

@@ -12,7 +12,13 @@ import (
 // inPublic is a session whose search path is public, and which shows expressions as they are stored.
 type inPublic struct{}
 
-func (inPublic) User() string                     { return "ada" }
+func (inPublic) Owner() Lazy                 { return func() (any, error) { return "ada", nil } }
+func (inPublic) ACL(Object) Lazy             { return func() (any, error) { return []any{"ada=r/ada"}, nil } }
+func (inPublic) RowCount(*tables.Table) Lazy { return func() (any, error) { return int64(1), nil } }
+
+func (inPublic) ListsHistory(*tables.Table) bool                { return true }
+func (inPublic) HistoryColumns(t *tables.Table) []tables.Column { return t.Columns }
+
 func (inPublic) Dumping() bool                    { return false }
 func (inPublic) Database() string                 { return "main" }
 func (inPublic) RelationVisible(name string) bool { return !strings.Contains(name, ".") }
@@ -24,7 +30,7 @@ func (inPublic) Qualified(query string) string                     { return quer
 func (inPublic) Uses(string, bool) (relations, types []string)     { return nil, nil }
 func (inPublic) Spell(list string, _ *tables.Table, _ bool) string { return list }
 func (inPublic) TypeOf(string, *tables.Table) types.Type           { return types.Of(types.Text) }
-func (inPublic) Rows(string) [][]any                               { return nil }
+func (inPublic) Rows(string) ([][]any, error)                      { return nil, nil }
 
 // books has a table that was created with the number 2, and got the number 3 from a TRUNCATE.
 func books() *Catalog {
@@ -60,8 +66,9 @@ func TestDefinitions(t *testing.T) {
 // A dump that lost the option would restore a table that can be changed.
 func TestAppendOnlyIsAnOption(t *testing.T) {
 	class := Tables()["pg_class"]
+	rows, _ := class.Rows(books())
 	for i, f := range class.Columns {
-		if options, _ := class.Rows(books())[0][i].([]any); f.Name == "reloptions" && !slices.Equal(options, []any{"append_only=on"}) {
+		if options, _ := rows[0][i].([]any); f.Name == "reloptions" && !slices.Equal(options, []any{"append_only=on"}) {
 			t.Errorf("reloptions is %v", options)
 		}
 	}
@@ -70,8 +77,12 @@ func TestAppendOnlyIsAnOption(t *testing.T) {
 // TestRowsFitColumns finds a value that is in the wrong place of its row.
 func TestRowsFitColumns(t *testing.T) {
 	for name, table := range Tables() {
-		for _, row := range table.Rows(books()) {
+		rows, _ := table.Rows(books())
+		for _, row := range rows {
 			for i, f := range table.Columns {
+				if compute, lazy := row[i].(Lazy); lazy {
+					row[i], _ = compute()
+				}
 				fits := row[i] == nil
 				switch row[i].(type) {
 				case bool:

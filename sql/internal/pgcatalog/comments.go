@@ -35,10 +35,10 @@ func descriptionRows(c *Catalog) (rows [][]any) {
 }
 
 func columnComments(r relation) (comments []string) {
-	switch r.kind {
-	case "v":
+	switch {
+	case r.view != nil:
 		return r.view.ColumnComments
-	case "r":
+	case r.kind == "r":
 		for _, a := range r.table.Columns {
 			comments = append(comments, a.Comment)
 		}
@@ -94,7 +94,8 @@ func (c *Catalog) Describe(table, oid, column int64) string {
 		if !found {
 			return ""
 		}
-		text := map[string]string{"r": "table ", "i": "index ", "S": "sequence ", "v": "view "}[r.kind] + c.spelled(r.name, c.RelationVisible(r.name))
+		name, _, _ := c.RelationName(oid)
+		text := map[string]string{"r": "table ", "i": "index ", "S": "sequence ", "v": "view "}[r.kind] + name
 		if columns := c.columnsOf(r); column > 0 && column <= int64(len(columns)) {
 			return "column " + columns[column-1].Name + " of " + text
 		}

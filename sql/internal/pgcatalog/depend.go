@@ -170,6 +170,9 @@ func rewriteRows(c *Catalog) (rows [][]any) {
 // pg_dump writes a table's options before its rows and its primary key, which an append-only table could not take any
 // more. It writes rules after both. So pg_dump is shown that option as a rule, whose definition sets the option.
 func (c *Catalog) RuleDef(oid int64) string {
+	if r, _ := c.relation(oid - 1); r.view != nil {
+		return `CREATE RULE "_RETURN" AS ON SELECT TO ` + c.spelled(r.name, false) + " DO INSTEAD " + c.ViewDef(r.oid)
+	}
 	for _, t := range c.Tables {
 		if t.AppendOnly && TableOID(t)+1 == oid {
 			schema, local := c.Split(t.Name)

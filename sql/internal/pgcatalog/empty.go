@@ -33,7 +33,6 @@ information_schema.triggers: trigger_catalog name, trigger_schema name, trigger_
 pg_catalog.pg_aggregate: aggfnoid regproc, aggkind "char", aggnumdirectargs smallint, aggtransfn regproc, aggfinalfn regproc, aggcombinefn regproc, aggserialfn regproc,
   aggdeserialfn regproc, aggmtransfn regproc, aggminvtransfn regproc, aggmfinalfn regproc, aggfinalextra boolean, aggmfinalextra boolean, aggfinalmodify "char", aggmfinalmodify
   "char", aggsortop oid, aggtranstype oid, aggtransspace integer, aggmtranstype oid, aggmtransspace integer, agginitval text, aggminitval text
-pg_catalog.pg_auth_members: roleid oid, member oid, grantor oid, admin_option boolean
 pg_catalog.pg_cast: oid oid, castsource oid, casttarget oid, castfunc oid, castcontext "char", castmethod "char"
 pg_catalog.pg_conversion: oid oid, conname name, connamespace oid, conowner oid, conforencoding integer, contoencoding integer, conproc regproc, condefault boolean
 pg_catalog.pg_db_role_setting: setdatabase oid, setrole oid, setconfig text[]
@@ -42,11 +41,7 @@ pg_catalog.pg_event_trigger: oid oid, evtname name, evtevent name, evtowner oid,
 pg_catalog.pg_foreign_data_wrapper: oid oid, fdwname name, fdwowner oid, fdwhandler oid, fdwvalidator oid, fdwacl text[], fdwoptions text[]
 pg_catalog.pg_foreign_server: oid oid, srvname name, srvowner oid, srvfdw oid, srvtype text, srvversion text, srvacl text[], srvoptions text[]
 pg_catalog.pg_foreign_table: ftrelid oid, ftserver oid, ftoptions text[]
-pg_catalog.pg_group: groname name, grosysid oid, grolist oid[]
 pg_catalog.pg_inherits: inhrelid oid, inhparent oid, inhseqno integer, inhdetachpending boolean
-pg_catalog.pg_language: oid oid, lanname name, lanowner oid, lanispl boolean, lanpltrusted boolean, lanplcallfoid oid, laninline oid, lanvalidator oid, lanacl text[]
-pg_catalog.pg_locks: locktype text, database oid, relation oid, page integer, tuple smallint, virtualxid text, transactionid oid, classid oid, objid oid, objsubid smallint,
-  virtualtransaction text, pid integer, mode text, granted boolean, fastpath boolean, waitstart timestamptz
 pg_catalog.pg_matviews: schemaname name, matviewname name, matviewowner name, tablespace name, hasindexes boolean, ispopulated boolean, definition text
 pg_catalog.pg_operator: oid oid, oprname name, oprnamespace oid, oprowner oid, oprkind "char", oprcanmerge boolean, oprcanhash boolean, oprleft oid, oprright oid, oprresult
   oid, oprcom oid, oprnegate oid, oprcode regproc, oprrest regproc, oprjoin regproc
@@ -75,17 +70,9 @@ pg_catalog.pg_seclabels: objoid oid, classoid oid, objsubid integer, objtype tex
 pg_catalog.pg_seclabel: objoid oid, classoid oid, objsubid integer, provider text, label text
 pg_catalog.pg_shseclabel: objoid oid, classoid oid, provider text, label text
 pg_catalog.pg_shdescription: objoid oid, classoid oid, description text
-pg_catalog.pg_stat_activity: datid oid, datname name, pid integer, leader_pid integer, usesysid oid, usename name, application_name text, client_addr text, client_hostname
-  text, client_port integer, backend_start timestamptz, xact_start timestamptz, query_start timestamptz, state_change timestamptz, wait_event_type text, wait_event text, state
-  text, backend_xid oid, backend_xmin oid, query_id bigint, query text, backend_type text
-pg_catalog.pg_stat_database: datid oid, datname name, numbackends integer, xact_commit bigint, xact_rollback bigint, blks_read bigint, blks_hit bigint, tup_returned bigint,
-  tup_fetched bigint, tup_inserted bigint, tup_updated bigint, tup_deleted bigint, conflicts bigint, temp_files bigint, temp_bytes bigint, deadlocks bigint, checksum_failures
-  bigint, checksum_last_failure timestamptz, blk_read_time float8, blk_write_time float8, session_time float8, active_time float8, idle_in_transaction_time float8, sessions
-  bigint, sessions_abandoned bigint, sessions_fatal bigint, sessions_killed bigint, stats_reset timestamptz
 pg_catalog.pg_stat_replication: pid integer, usesysid oid, usename name, application_name text, client_addr text, client_hostname text, client_port integer, backend_start
   timestamptz, backend_xmin oid, state text, sent_lsn text, write_lsn text, flush_lsn text, replay_lsn text, write_lag interval, flush_lag interval, replay_lag interval,
   sync_priority integer, sync_state text, reply_time timestamptz
-pg_catalog.pg_stat_ssl: pid integer, ssl boolean, version text, cipher text, bits integer, client_dn text, client_serial numeric, issuer_dn text
 pg_catalog.pg_statistic_ext: oid oid, stxrelid oid, stxname name, stxnamespace oid, stxowner oid, stxstattarget integer, stxkeys int2vector, stxkind text[], stxexprs text
 pg_catalog.pg_stats: schemaname name, tablename name, attname name, inherited boolean, null_frac real, avg_width integer, n_distinct real, most_common_vals text,
   most_common_freqs real[], histogram_bounds text, correlation real, most_common_elems text, most_common_elem_freqs real[], elem_count_histogram real[]
@@ -129,14 +116,28 @@ information_schema.user_defined_types: user_defined_type_catalog name, user_defi
   integer, numeric_scale integer, datetime_precision integer, interval_type varchar, interval_precision integer, source_dtd_identifier name, ref_dtd_identifier name
 information_schema.triggered_update_columns: trigger_catalog name, trigger_schema name, trigger_name name, event_object_catalog name, event_object_schema name,
   event_object_table name, event_object_column name
+information_schema.routine_privileges: grantor name, grantee name, specific_catalog name, specific_schema name, specific_name name, routine_catalog name, routine_schema
+  name, routine_name name, privilege_type varchar, is_grantable varchar
+information_schema.view_routine_usage: table_catalog name, table_schema name, table_name name, specific_catalog name, specific_schema name, specific_name name`
+
+// liveTables are written like emptyTables. Their rows come from [Session.Rows].
+const liveTables = `pg_catalog.pg_auth_members: roleid oid, member oid, grantor oid, admin_option boolean
+pg_catalog.pg_group: groname name, grosysid oid, grolist oid[]
+pg_catalog.pg_locks: locktype text, database oid, relation oid, page integer, tuple smallint, virtualxid text, transactionid oid, classid oid, objid oid, objsubid smallint,
+  virtualtransaction text, pid integer, mode text, granted boolean, fastpath boolean, waitstart timestamptz
+pg_catalog.pg_stat_activity: datid oid, datname name, pid integer, leader_pid integer, usesysid oid, usename name, application_name text, client_addr inet, client_hostname
+  text, client_port integer, backend_start timestamptz, xact_start timestamptz, query_start timestamptz, state_change timestamptz, wait_event_type text, wait_event text, state
+  text, backend_xid oid, backend_xmin oid, query_id bigint, query text, backend_type text
+pg_catalog.pg_stat_database: datid oid, datname name, numbackends integer, xact_commit bigint, xact_rollback bigint, blks_read bigint, blks_hit bigint, tup_returned bigint,
+  tup_fetched bigint, tup_inserted bigint, tup_updated bigint, tup_deleted bigint, conflicts bigint, temp_files bigint, temp_bytes bigint, deadlocks bigint, checksum_failures
+  bigint, checksum_last_failure timestamptz, blk_read_time float8, blk_write_time float8, session_time float8, active_time float8, idle_in_transaction_time float8, sessions
+  bigint, sessions_abandoned bigint, sessions_fatal bigint, sessions_killed bigint, stats_reset timestamptz
+pg_catalog.pg_stat_ssl: pid integer, ssl boolean, version text, cipher text, bits integer, client_dn text, client_serial numeric, issuer_dn text
 information_schema.table_privileges: grantor name, grantee name, table_catalog name, table_schema name, table_name name, privilege_type varchar, is_grantable varchar,
   with_hierarchy varchar
 information_schema.column_privileges: grantor name, grantee name, table_catalog name, table_schema name, table_name name, column_name name, privilege_type varchar,
   is_grantable varchar
 information_schema.role_table_grants: grantor name, grantee name, table_catalog name, table_schema name, table_name name, privilege_type varchar, is_grantable varchar,
   with_hierarchy varchar
-information_schema.routine_privileges: grantor name, grantee name, specific_catalog name, specific_schema name, specific_name name, routine_catalog name, routine_schema
-  name, routine_name name, privilege_type varchar, is_grantable varchar
 information_schema.usage_privileges: grantor name, grantee name, object_catalog name, object_schema name, object_name name, object_type varchar, privilege_type varchar,
-  is_grantable varchar
-information_schema.view_routine_usage: table_catalog name, table_schema name, table_name name, specific_catalog name, specific_schema name, specific_name name`
+  is_grantable varchar`

@@ -13,7 +13,7 @@ import (
 
 func schemaFacts(c *Catalog) (rows []facts) {
 	for _, n := range c.namespaces() {
-		owner := c.User()
+		var owner any = c.Owner()
 		if n.owner == DatabaseOwnerOID {
 			owner = "pg_database_owner"
 		}
@@ -35,19 +35,25 @@ func tableFacts(c *Catalog) (rows []facts) {
 	for _, v := range sorted(c.Views) {
 		add(v.Name, "VIEW", false)
 	}
-	for _, r := range systemRelations() {
+	for _, r := range append(c.histories(), systemRelations()...) {
 		add(r.name, map[string]string{"r": "BASE TABLE", "v": "VIEW"}[r.kind], false)
-		rows[len(rows)-1]["table_schema"] = r.system.Schema
+		c.namedRelation(rows[len(rows)-1], r)
 	}
 	return rows
 }
 
 func viewFacts(c *Catalog) (rows []facts) {
-	for _, v := range sorted(c.Views) {
-		rows = append(rows, c.named(facts{
-			"view_definition": c.ViewDef(tables.OID(v.Number)), "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
+	add := func(r relation, definition string) {
+		rows = append(rows, c.namedRelation(facts{
+			"view_definition": definition, "check_option": "NONE", "is_updatable": "NO", "is_insertable_into": "NO",
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
-		}, "table", v.Name))
+		}, r))
+	}
+	for _, v := range sorted(c.Views) {
+		add(viewRelation(v), c.ViewDef(tables.OID(v.Number)))
+	}
+	for _, r := range c.histories() {
+		add(r, historyDef(r))
 	}
 	return rows
 }
@@ -89,12 +95,13 @@ func (c *Catalog) eachColumn(relations []relation, visit func(r relation, positi
 	}
 }
 
-func columnFacts(c *Catalog) (rows []facts) {
-	c.eachColumn(append(c.relations(), systemRelations()...), func(r relation, position int, a *tables.Column) {
-		f, notNull := c.named(c.typeFacts(a.Typ), "table", r.name), a.NotNull
-		if r.system != nil {
-			f["table_schema"] = r.system.Schema
-		}
+func columnFacts(c *Catalog) []facts {
+	return c.columnFactsOf(append(c.relations(), systemRelations()...))
+}
+
+func (c *Catalog) columnFactsOf(relations []relation) (rows []facts) {
+	c.eachColumn(relations, func(r relation, position int, a *tables.Column) {
+		f, notNull := c.namedRelation(c.typeFacts(a.Typ), r), a.NotNull
 		if d := c.Domains[a.Domain]; d != nil {
 			f, notNull = c.named(f, "domain", d.Name), notNull || d.NotNull
 		}

@@ -23,6 +23,13 @@ func (c *Catalog) named(f facts, prefix, name string) facts {
 	return f
 }
 
+// namedRelation is named with the prefix "table", for a relation of any schema.
+func (c *Catalog) namedRelation(f facts, r relation) facts {
+	o := c.objectOf(r)
+	f["table_catalog"], f["table_schema"], f["table_name"] = c.Database(), o.Schema, o.Local
+	return f
+}
+
 func yes(b bool) string {
 	if b {
 		return "YES"

@@ -19,7 +19,8 @@ type relation struct {
 	table   *tables.Table // also the table of an index
 	index   *tables.Index
 	view    *tables.ViewDef
-	system  *Table // its name is then not a catalogue name
+	system  *Table        // its name is then not a catalogue name
+	history *tables.Table // whose history it is; its name is then that in HistorySchema
 }
 
 // relationsOf returns a table and its indexes.
@@ -76,6 +77,9 @@ func (c *Catalog) tableOwning(oid int64) *tables.Table {
 
 func (c *Catalog) relation(oid int64) (relation, bool) {
 	if t := c.tableOwning(oid); t != nil {
+		if oid == HistoryOID(t) {
+			return historyRelation(t), true
+		}
 		for _, r := range c.relationsOf(t) {
 			if r.oid == oid {
 				return r, true
@@ -126,12 +130,18 @@ func (c *Catalog) RelationName(oid int64) (name string, visible, found bool) {
 	if !found {
 		return "", false, false
 	}
+	if r.history != nil {
+		return HistorySchema + "." + builtin.QuoteName(r.name), false, true
+	}
 	visible = c.RelationVisible(r.name)
 	return c.spelled(r.name, visible), visible, true
 }
 
 // columnsOf returns the columns of a relation. Those of a view or an index have only a name, a type and a comment.
 func (c *Catalog) columnsOf(r relation) []tables.Column {
+	if r.history != nil {
+		return c.HistoryColumns(r.history)
+	}
 	if r.system != nil {
 		columns := make([]tables.Column, len(r.system.Columns))
 		for i, f := range r.system.Columns {
@@ -165,6 +175,7 @@ type classRow struct {
 	columns, checks        int
 	indexed, linked, temp  bool
 	options                []string
+	acl                    any
 }
 
 func (r classRow) values() []any {
@@ -178,7 +189,7 @@ func (r classRow) values() []any {
 	const zero = int64(0)
 	return []any{
 		r.oid, r.name, r.namespace, zero, zero, UserOID, r.method, zero, zero, -1.0, zero, r.indexed, false, persistence, r.kind, int64(r.columns), int64(r.checks),
-		r.kind == "v", r.linked, false, false, false, true, identity, false, nil, textArray(r.options), nil, r.oid, zero, zero, zero, zero,
+		r.kind == "v", r.linked, false, false, false, true, identity, false, nil, textArray(r.options), r.acl, r.oid, zero, zero, zero, zero,
 	}
 }
 
@@ -196,8 +207,14 @@ func (c *Catalog) linkedTables() map[string]bool {
 
 func classRows(c *Catalog) (rows [][]any) {
 	linked := c.linkedTables()
-	for _, r := range c.relations() {
+	for _, r := range append(c.relations(), c.histories()...) {
 		row := classRow{oid: r.oid, namespace: c.namespaceOf(r.name), name: c.Local(r.name), kind: r.kind, linked: linked[r.name]}
+		if r.history != nil {
+			row.namespace, row.name, row.linked = historyOID, r.name, false
+		}
+		if r.index == nil {
+			row.acl = c.ACL(c.objectOf(r))
+		}
 		row.temp, row.columns = row.namespace == tempOID, len(c.columnsOf(r))
 		switch r.kind {
 		case "r":
@@ -221,9 +238,13 @@ func classRows(c *Catalog) (rows [][]any) {
 	return rows
 }
 
-func attributeRows(c *Catalog) (rows [][]any) {
+func attributeRows(c *Catalog) [][]any {
+	return c.attributesOf(append(c.relations(), systemRelations()...))
+}
+
+func (c *Catalog) attributesOf(relations []relation) (rows [][]any) {
 	identities := map[string]string{"always": "a", "by default": "d"}
-	for _, r := range append(c.relations(), systemRelations()...) {
+	for _, r := range relations {
 		for i, a := range c.columnsOf(r) {
 			t, dimensions := a.Typ, int64(0)
 			oid, modifier := c.typeOfColumn(&a)
@@ -279,6 +300,9 @@ func (c *Catalog) Expr(stored string, relation int64, pretty bool) string {
 // ViewDef is pg_get_viewdef. It returns "" for an identifier of no view.
 func (c *Catalog) ViewDef(oid int64) string {
 	r, _ := c.relation(oid)
+	if r.history != nil {
+		return historyDef(r)
+	}
 	if r.view == nil {
 		return ""
 	}

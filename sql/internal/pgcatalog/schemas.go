@@ -27,6 +27,9 @@ func (c *Catalog) namespaces() []namespace {
 	for _, s := range sorted(c.Schemas) {
 		list = append(list, namespace{c.schemaOID(s.Name), UserOID, s.Name, s.Comment})
 	}
+	if c.hasHistories() {
+		list = append(list, namespace{historyOID, UserOID, HistorySchema, "histories of tables"})
+	}
 	if c.HasTemp() {
 		list = append(list, namespace{tempOID, UserOID, TempSchema, ""})
 	}
@@ -96,7 +99,7 @@ func (c *Catalog) SchemaName(oid int64) (string, bool) {
 
 func namespaceRows(c *Catalog) (rows [][]any) {
 	for _, n := range c.namespaces() {
-		rows = append(rows, []any{n.oid, n.name, n.owner})
+		rows = append(rows, []any{n.oid, n.name, n.owner, c.ACL(Object{Kind: "schema", Name: n.name})})
 	}
 	return rows
 }

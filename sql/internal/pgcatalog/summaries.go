@@ -7,14 +7,17 @@ import "graven/sql/internal/tables"
 func tableSummaries(c *Catalog) (rows [][]any) {
 	linked := c.linkedTables()
 	for _, t := range sorted(c.Tables) {
-		rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), c.User(), nil, len(t.AllIndexes()) > 0, false, linked[t.Name], false})
+		rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), c.Owner(), nil, len(t.AllIndexes()) > 0, false, linked[t.Name], false})
 	}
 	return rows
 }
 
 func viewSummaries(c *Catalog) (rows [][]any) {
 	for _, v := range sorted(c.Views) {
-		rows = append(rows, []any{c.schemaName(v.Name), c.Local(v.Name), c.User(), c.ViewDef(tables.OID(v.Number))})
+		rows = append(rows, []any{c.schemaName(v.Name), c.Local(v.Name), c.Owner(), c.ViewDef(tables.OID(v.Number))})
+	}
+	for _, r := range c.histories() {
+		rows = append(rows, []any{HistorySchema, r.name, c.Owner(), historyDef(r)})
 	}
 	return rows
 }
@@ -39,6 +42,16 @@ func sequenceRows(c *Catalog) (rows [][]any) {
 func tableStatistics(c *Catalog) (rows [][]any) {
 	for _, t := range sorted(c.Tables) {
 		rows = append(rows, []any{TableOID(t), c.schemaName(t.Name), c.Local(t.Name)})
+	}
+	return rows
+}
+
+// tableCounts is tableStatistics with n_live_tup.
+func tableCounts(c *Catalog) [][]any {
+	rows := tableStatistics(c)
+	for i, t := range sorted(c.Tables) {
+		const unknown = 8 // from seq_scan to n_tup_hot_upd
+		rows[i] = append(append(rows[i], make([]any, unknown)...), c.RowCount(t))
 	}
 	return rows
 }

@@ -21,12 +21,15 @@ type Table struct {
 }
 
 // Rows computes the rows. Each has a value for every column.
-func (t *Table) Rows(c *Catalog) (rows [][]any) {
+func (t *Table) Rows(c *Catalog) ([][]any, error) {
 	if t.Live {
-		rows = c.Rows(t.Name)
-	} else {
-		rows = t.rows(c)
+		rows, err := c.Rows(t.Name)
+		return t.padded(rows), err
 	}
+	return t.padded(t.rows(c)), nil
+}
+
+func (t *Table) padded(rows [][]any) [][]any {
 	for i, row := range rows { // A row may leave out the NULLs at its end.
 		rows[i] = append(row, make([]any, len(t.Columns)-len(row))...)
 	}
@@ -60,11 +63,15 @@ func defineTables() {
 	for name, def := range informationSchema() {
 		add("information_schema", name, def.columns, func(c *Catalog) [][]any { return arrange(systemTables[name], def.rows(c)) })
 	}
-	for line := range strings.SplitSeq(strings.ReplaceAll(emptyTables, "\n  ", " "), "\n") {
-		name, columns, _ := strings.Cut(line, ": ")
-		schema, name, _ := strings.Cut(name, ".")
-		add(schema, name, columns, func(*Catalog) [][]any { return nil })
+	addAll := func(list string, rows func(*Catalog) [][]any) {
+		for line := range strings.SplitSeq(strings.ReplaceAll(list, "\n  ", " "), "\n") {
+			name, columns, _ := strings.Cut(line, ": ")
+			schema, name, _ := strings.Cut(name, ".")
+			add(schema, name, columns, rows)
+		}
 	}
+	addAll(emptyTables, func(*Catalog) [][]any { return nil })
+	addAll(liveTables, nil)
 	for i, name := range slices.Sorted(maps.Keys(systemTables)) {
 		if t := systemTables[name]; t.OID == 0 {
 			t.OID = firstOtherOID + int64(i)
@@ -127,8 +134,8 @@ func catalogTables() map[string]definition {
 		"pg_extension":                    {`oid oid, extname name, extowner oid, extnamespace oid, extrelocatable boolean, extversion text, extconfig oid[], extcondition text[]`, extensionRows},
 		"pg_available_extension_versions": {"name name, version text, installed boolean, superuser boolean, trusted boolean, relocatable boolean, schema name, requires name[], comment text", extensionVersionRows},
 		"pg_available_extensions":         {`name name, default_version text, installed_version text, comment text`, availableExtensionRows},
-		"pg_stat_all_tables":              {tableCounters, tableStatistics},
-		"pg_stat_user_tables":             {tableCounters, tableStatistics},
+		"pg_stat_all_tables":              {tableCounters, tableCounts},
+		"pg_stat_user_tables":             {tableCounters, tableCounts},
 		"pg_statio_all_tables":            {tableBlocks, tableStatistics},
 		"pg_statio_user_tables":           {tableBlocks, tableStatistics},
 		"pg_stat_all_indexes":             {indexCounters, indexStatistics},
@@ -136,23 +143,17 @@ func catalogTables() map[string]definition {
 		"pg_statio_all_indexes":           {indexBlocks, indexStatistics},
 		"pg_statio_user_indexes":          {indexBlocks, indexStatistics},
 		"pg_database": {`oid oid, datname name, datdba oid, encoding integer, datlocprovider "char", datistemplate boolean, datallowconn boolean, datconnlimit integer, dattablespace oid, datcollate text, datctype text, daticulocale text, datcollversion text, datacl text[], datfrozenxid oid, datminmxid oid`, func(c *Catalog) [][]any {
-			return [][]any{{int64(5), c.Database(), UserOID, int64(6), "c", false, true, int64(-1), int64(1663), "C", "C"}}
+			return [][]any{{DatabaseOID, c.Database(), UserOID, int64(6), "c", false, true, int64(-1), int64(1663), "C", "C", nil, nil, c.ACL(Object{Kind: "database"})}}
 		}},
-		"pg_roles": {"oid oid, rolname name, rolsuper boolean, rolinherit boolean, rolcreaterole boolean, rolcreatedb boolean, rolcanlogin boolean, rolreplication boolean, rolconnlimit integer, rolvaliduntil timestamptz, rolbypassrls boolean, rolpassword text, rolconfig text[]", func(c *Catalog) [][]any {
-			return [][]any{
-				{UserOID, c.User(), false, true, false, false, true, false, int64(-1), nil, false, "********"},
-				{DatabaseOwnerOID, "pg_database_owner", false, true, false, false, false, false, int64(-1), nil, false, "********"},
-			}
-		}},
-		"pg_user": {"usename name, usesysid oid, usecreatedb boolean, usesuper boolean, userepl boolean, usebypassrls boolean, passwd text, valuntil timestamptz, useconfig text[]", func(c *Catalog) [][]any {
-			return [][]any{{c.User(), UserOID, false, false, false, false, "********"}}
+		"pg_roles": {"oid oid, rolname name, rolsuper boolean, rolinherit boolean, rolcreaterole boolean, rolcreatedb boolean, rolcanlogin boolean, rolreplication boolean, rolconnlimit integer, rolvaliduntil timestamptz, rolbypassrls boolean, rolpassword text, rolconfig text[]", nil},
+		"pg_user":  {"usename name, usesysid oid, usecreatedb boolean, usesuper boolean, userepl boolean, usebypassrls boolean, passwd text, valuntil timestamptz, useconfig text[]", nil},
+		"pg_language": {"oid oid, lanname name, lanowner oid, lanispl boolean, lanpltrusted boolean, lanplcallfoid oid, laninline oid, lanvalidator oid, lanacl text[]", func(*Catalog) [][]any {
+			return [][]any{{int64(12), "internal", UserOID, false, false, int64(0), int64(0), int64(0)}}
 		}},
 		"pg_tablespace": {"oid oid, spcname name, spcowner oid, spcacl text[], spcoptions text[]", func(*Catalog) [][]any {
 			return [][]any{{int64(1663), "pg_default", UserOID}, {int64(1664), "pg_global", UserOID}}
 		}},
-		"pg_stat_gssapi": {"pid integer, gss_authenticated boolean, principal text, encrypted boolean", func(*Catalog) [][]any {
-			return [][]any{{int64(0), false, nil, false}}
-		}},
+		"pg_stat_gssapi": {"pid integer, gss_authenticated boolean, principal text, encrypted boolean", nil},
 		"pg_collation": {`oid oid, collname name, collnamespace oid, collowner oid, collprovider "char", collisdeterministic boolean, collencoding integer, collcollate text, collctype text, colliculocale text, collversion text`, func(*Catalog) [][]any {
 			return [][]any{
 				{int64(100), "default", catalogOID, UserOID, "d", true, int64(-1)},

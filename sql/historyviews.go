@@ -1,0 +1,71 @@
+package sql
+
+import (
+	"strings"
+
+	"graven/sql/internal/lineage"
+	"graven/sql/internal/pgcatalog"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
+)
+
+// listHistory is the setting that shows the schema graven and its views in the catalogues.
+const listHistory = "graven.list_history"
+
+// dumping reports whether the client is pg_dump. PGAPPNAME can change its name, but not what it sets.
+func (s *Session) dumping() bool {
+	return s.settings["application_name"] == "pg_dump" || s.settings["search_path"] == "" && s.settings["synchronize_seqscans"] == "off"
+}
+
+func (s *Session) listsHistory() bool { return s.settings[listHistory] == "on" && !s.dumping() }
+
+// ListsHistory leaves out a table that the user may not select from, or whose history's name would find another
+// relation in the search path.
+func (h catalogSession) ListsHistory(t *tables.Table) bool {
+	if c := h.catalog; h.session.listsHistory() && !t.Temporary() && h.session.mayTable(c, t, ActionSelect) == nil {
+		found := c.Find(h.session.path(), "", t.Name, func(name string) bool {
+			return c.Tables[name] != nil || c.Views[name] != nil || c.Sequences[name] != nil
+		})
+		return found == "" || found == t.Name
+	}
+	return false
+}
+
+func (h catalogSession) HistoryColumns(t *tables.Table) (columns []tables.Column) {
+	for _, c := range t.Columns {
+		columns = append(columns, tables.Column{Name: c.Name, Typ: c.Typ})
+	}
+	for _, c := range historyColumns {
+		for t.Column(c.Name) != nil {
+			c.Name = "graven_" + c.Name
+		}
+		columns = append(columns, tables.Column{Name: c.Name, Typ: c.Type})
+	}
+	return columns
+}
+
+// historyRows returns the rows of a system table that describe the columns of t's history. slot is the position.
+func (s *Session) historyRows(of *pgcatalog.Table, c *pgcatalog.Catalog, t *tables.Table, slot int) ([][]any, error) {
+	l, err := lineage.Read(s.readers[slot].View, t, s.catalogAt)
+	if err != nil {
+		return nil, err
+	}
+	return of.HistoryRows(c, l.Table), s.ctx.Err()
+}
+
+// historyOID returns the identifier of the history that a name after FROM would mean.
+func (s *Session) historyOID(c *tables.Catalog, n syntax.Name) (oid int64, found bool) {
+	name, past := s.readName(c, n, "_history")
+	if !past {
+		return 0, false
+	}
+	return pgcatalog.HistoryOID(c.Tables[strings.TrimSuffix(name, "_history")]), true
+}
+
+// errBuiltIn refuses to drop the schema graven or one of its views.
+func errBuiltIn(kind string, n syntax.Name) error {
+	e := sqlstate.New(sqlstate.DependentObjects, "cannot drop %s %s because it is required by the database system", kind, n)
+	e.Hint = "To hide the schema graven from a tool, connect with options='-c " + listHistory + "=off'."
+	return e
+}
