@@ -235,11 +235,9 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 		return nil, err
 	}
 	s.position(ctx, v.View().Size())
-	g := &d.grant
-	d.Desk = access.NewDesk(v, access.Rights{
-		Root: d.who.root, Public: s.opts.PublicLogs,
-		Actor: g.Actor, Prefix: g.Prefix, Roles: g.Roles, Tables: len(g.Tables) > 0, Expires: g.Expires, Expired: !g.live(d.now),
-	})
+	rights := d.grant.rights(d.now)
+	rights.Root, rights.Public = d.who.root, s.opts.PublicLogs
+	d.Desk = access.NewDesk(v, rights)
 	return d, nil
 }
 

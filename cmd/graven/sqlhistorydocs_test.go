@@ -11,3 +11,8 @@ func TestDocsSQLTransactions(t *testing.T) {
 	t.Parallel()
 	docsPlay(t, "docs/sql-transactions.md", 3)
 }
+
+func TestDocsSQLCatalogs(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/sql-catalogs.md", 5)
+}

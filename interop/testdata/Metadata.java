@@ -50,6 +50,9 @@ public class Metadata {
             DatabaseMetaData m = c.getMetaData();
             want(column(() -> m.getTables(null, "public", "%ars", new String[] {"TABLE"}), "TABLE_NAME"), List.of("jars"));
             want(column(() -> m.getColumns(null, "public", "jars", "%"), "TYPE_NAME"), List.of("serial", "varchar", "numeric", "timestamptz"));
+            want(column(() -> m.getTables(null, "graven", "jars%", new String[] {"VIEW"}), "TABLE_NAME"), List.of("jars_history"));
+            want(column(() -> m.getColumns(null, "graven", "jars_history", "seq"), "TYPE_NAME"), List.of("int8"));
+            want(column(() -> m.getTablePrivileges(null, "graven", "jars_history"), "PRIVILEGE"), List.of("SELECT"));
             want(column(() -> m.getPrimaryKeys(null, "public", "jars"), "COLUMN_NAME"), List.of("id"));
             want(column(() -> m.getImportedKeys(null, "public", "lids"), "PKTABLE_NAME"), List.of("jars"));
             want(column(() -> m.getExportedKeys(null, "public", "jars"), "FKTABLE_NAME"), List.of("lids"));

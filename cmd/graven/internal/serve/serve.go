@@ -321,6 +321,9 @@ func newHandler(ctx context.Context, store server.Store, options server.Options,
 	tables := &databases{open: map[string]*database{}, log: cmp.Or(options.Logger, slog.New(slog.DiscardHandler)), timeout: o.sqlTimeout, readCommitted: o.readCommitted}
 	options.SQL, options.SQLSession, options.Shred, options.TrustedProxies = tables.answer, tables.sessions(), sql.Shred, o.proxies
 	options.Retention = sql.Retention
+	if n, replicated := options.Cluster.(*node); replicated {
+		tables.node = n.Place
+	}
 	handler, err := server.New(store, options)
 	if err != nil {
 		return nil, nil, err

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"graven"
+	"graven/cmd/graven/internal/target"
 	"graven/server"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -31,7 +32,8 @@ type databases struct {
 	log     *slog.Logger
 	timeout time.Duration // of statements; 0: none
 
-	readCommitted bool // see sql.Options
+	readCommitted bool                      // see sql.Options
+	node          func() (place, nodes int) // likewise
 
 	mu   sync.Mutex
 	open map[string]*database // guarded by mu: by vault
@@ -73,6 +75,13 @@ func (d *database) confirm(ctx context.Context, seq uint64) error {
 	_, err := d.server.Witnessed(ctx, d.vault.Load(), seq, 0)
 	return err
 }
+
+func (d *database) users(ctx context.Context) ([]sql.User, error) {
+	return target.SQLUsers(d.server.SQLUsers(ctx, d.vault.Load()))
+}
+
+// Status is for pg_database_size.
+func (d *database) Status() graven.Status { return d.vault.Load().Status() }
 
 // StageBytes implements [sql.Ledger].
 func (d *database) StageBytes(ctx context.Context, b []byte, class string) (graven.Content, error) {
@@ -187,7 +196,7 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 	if d == nil {
 		d = &database{server: ds.server}
 		d.vault.Store(v)
-		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ReadCommitted: ds.readCommitted, Confirm: d.confirm, ProofURL: func(query string) string {
+		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ReadCommitted: ds.readCommitted, Confirm: d.confirm, Users: d.users, Node: ds.node, ProofURL: func(query string) string {
 			return ds.url + "/sql/" + url.PathEscape(name) + "/proof?" + url.Values{"query": {query}}.Encode()
 		}}); err != nil {
 			return nil, "", nil, err
@@ -195,8 +204,11 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 		ds.open[name] = d
 	}
 	return d.DB, actor, func(ctx context.Context, what sql.Need) error {
-		if what == sql.ToAudit {
+		switch what {
+		case sql.ToAudit:
 			return guest.Audit(ctx)
+		case sql.ToMonitor, sql.ToManage:
+			return guest.Oversee(ctx, what == sql.ToManage)
 		}
 		if err := ds.catchUp(ctx, name); err != nil {
 			return err
@@ -206,24 +218,10 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 			return err
 		}
 		if d.vault.Store(v); limits != nil {
-			return restriction(limits)
+			return target.Restriction(limits)
 		}
 		return nil
 	}, nil
-}
-
-// restriction translates a guest's limits for a SQL session, which enforces them.
-func restriction(limits *server.TableLimits) *sql.RestrictedError {
-	actions := map[string]sql.Action{
-		"select": sql.ActionSelect, "insert": sql.ActionInsert, "update": sql.ActionUpdate, "delete": sql.ActionDelete, "ddl": sql.ActionDDL,
-	}
-	rights := &sql.RestrictedError{Tables: make(map[string]sql.Action, len(limits.Tables)), Keys: limits.Keys, Proofs: limits.Proofs}
-	for _, t := range limits.Tables {
-		for _, name := range t.Actions {
-			rights.Tables[t.Table] |= actions[name]
-		}
-	}
-	return rights
 }
 
 // serve answers clients of PostgreSQL until end is called.

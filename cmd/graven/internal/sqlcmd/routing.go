@@ -35,7 +35,8 @@ func (s *sqlSession) route(ctx context.Context, a *cli.App, st sql.Statement, c 
 	}()
 	switch s.placeOf(st.Statement) {
 	case onServer:
-		s.changed, s.unverified = true, s.unverified || leavesState(st)
+		s.changed = s.changed || sql.Writes(st) || !aboutServer(st.Statement)
+		s.unverified = s.unverified || leavesState(st)
 		return runStatement(ctx, a, s, s.server, st, c)
 	case control:
 		_, commits := st.Statement.(*syntax.Commit)
@@ -109,7 +110,7 @@ func (s *sqlSession) placeOf(st syntax.Statement) place {
 	default:
 		return onServer
 	}
-	if s.changed || s.unverified || sql.Writes(sql.Statement{Statement: st}) {
+	if s.changed || s.unverified || sql.Writes(sql.Statement{Statement: st}) || aboutServer(st) {
 		return onServer
 	}
 	if s.server.status != 'I' {
@@ -134,6 +135,17 @@ func placeOfCall(name string) place {
 		return mirrored
 	}
 	return verified
+}
+
+// aboutServer reports whether only the server's session can answer a statement.
+func aboutServer(st syntax.Statement) bool {
+	switch st := st.(type) {
+	case *syntax.Query:
+		return sql.AboutServer(st)
+	case *syntax.Copy:
+		return st.Query != nil && sql.AboutServer(st.Query)
+	}
+	return false
 }
 
 func namesUser(st sql.Statement) (names bool) {

@@ -11,6 +11,8 @@ import (
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/reads"
+	"graven/server"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -40,8 +42,9 @@ const (
 // withSQL opens a session. parameters are for the session on a server, and a reason among them also for that here.
 func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
 	s := &sqlSession{}
+	var users func(context.Context) ([]sql.User, error)
 	on := func(l sql.Ledger) (err error) {
-		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, ReadOnly: a.Conf.Server != "" && want != loads})
+		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, Users: users, ReadOnly: a.Conf.Server != "" && want != loads})
 		if err != nil {
 			return err
 		}
@@ -62,7 +65,12 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return do(ctx, s)
 	}
 	if a.Conf.Server == "" {
-		return target.WithVault(ctx, a, want == onlyReads, func(v *graven.Vault) error { return on(target.SignedTables(a, v)) })
+		return target.WithVault(ctx, a, want == onlyReads, func(v *graven.Vault) error {
+			if _, isReadLedger := reads.Of(v.Name()); !isReadLedger { // its grants are in another vault
+				users = func(context.Context) ([]sql.User, error) { return target.SQLUsers(server.SQLUsers(v, v, time.Now())) }
+			}
+			return on(target.SignedTables(a, v))
+		})
 	}
 	s.remote, err = target.Dial(ctx, a)
 	// A grant on tables alone gets no checkpoints, but may write. A refusal must not turn a script of queries into

@@ -47,7 +47,7 @@ func runScript(ctx context.Context, a *cli.App, in io.Reader, source scriptSourc
 	o.Inspect = func(st sql.Statement) {
 		if sql.Writes(st) {
 			want = writes
-		} else if a.Conf.Server != "" && namesUser(st) {
+		} else if a.Conf.Server != "" && (namesUser(st) || aboutServer(st.Statement)) {
 			want = max(want, mayWrite) // only a session on the server tells the user's name
 		}
 	}
