@@ -28,6 +28,7 @@ type committer struct {
 	room       []byte                   // loop: memory for the lines of the next group
 	pending    map[artifactKey]struct{} // loop: on their way into blocks
 	held       *Request                 // loop: it is claimed, and waits until it can begin a group
+	syncing    *group                   // loop: it was handed to persist, so the blocks may lack its artifacts
 	pace       pace.Rounds              // loop
 	clock      clock
 	frames     []byte // persist: memory for the artifacts of a group
@@ -368,6 +369,7 @@ func (c *committer) Dispatch(g *group, result chan<- error) bool {
 		g.refuse(err)
 		return false
 	}
+	c.syncing = g
 	if persist := func() { result <- c.persist(g) }; c.persists != nil {
 		c.persists <- persist
 	} else {
@@ -380,6 +382,7 @@ func (c *committer) Dispatch(g *group, result chan<- error) bool {
 // answered already; if it was refused before its first byte, it and what was
 // built on it are taken back.
 func (c *committer) Persisted(g, next *group, err error) {
+	c.syncing = nil
 	if err == nil {
 		c.forgetPending(g)
 		if cap(g.lines) <= 1<<20 {

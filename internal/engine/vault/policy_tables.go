@@ -9,7 +9,9 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/format/appendonly"
+	"graven/internal/storage/index"
 	"graven/record"
+	"graven/state"
 )
 
 // AppendOnlyTables returns the names of the SQL tables that the vault's policy protects, in byte order.
@@ -38,7 +40,11 @@ func (c *committer) sequenceTables(g *group, r *Request, chain []rules.Link, kno
 	if err != nil {
 		return nil, err
 	}
-	next, err := known.Apply(r.Ops, ledger.TableSource{Edit: g.edit, Ops: r.Ops, Chain: chain, Read: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }})
+	src := ledger.TableSource{Edit: g.edit, Ops: r.Ops, Chain: chain, Read: func(op int) ([]byte, error) { return r.Contents[op].bytes, nil }}
+	next, err := known.Apply(r.Ops, src)
+	if err == nil {
+		err = known.CheckNames(next, r.Ops, c.ledger.Tip.Next, src, tablePast{c.ledger, g, c.syncing})
+	}
 	if errors.As(err, new(*appendonly.Breach)) {
 		return nil, fmt.Errorf("%w: %w", base.ErrDenied, err)
 	}
@@ -49,6 +55,56 @@ func (c *committer) sequenceTables(g *group, r *Request, chain []rules.Link, kno
 		err = c.extendPolicy(g, rules.FeatureAppendOnly, "--append-only-tables")
 	}
 	return &ledger.ProtectedTables{Set: next}, err
+}
+
+// tablePast is the log, with the groups that are being built and synced, as [appendonly.Past].
+type tablePast struct {
+	ledger         *ledger.Ledger
+	group, syncing *group
+}
+
+func sqlKey(key string) []byte { return append([]byte{record.SpaceSQL}, key...) }
+
+func (p tablePast) Last(key string, seq uint64) (appendonly.Stored, error) {
+	v, ok, err := p.ledger.Index.At(sqlKey(key), seq-1)
+	for err == nil && ok && !v.Live {
+		seq = v.Seq
+		v, ok, err = p.ledger.Index.At(sqlKey(key), seq-1)
+	}
+	if err != nil || !ok || v.Chunks != nil {
+		return appendonly.Stored{}, err
+	}
+	doc := p.group.artifact(v.Value)
+	if doc == nil && p.syncing != nil {
+		doc = p.syncing.artifact(v.Value)
+	}
+	if doc == nil {
+		doc, err = p.ledger.Artifact(v.Value)
+	}
+	return appendonly.Stored{Doc: doc, Since: v.Seq, Until: seq}, err
+}
+
+func (p tablePast) Written(prefix string, seq uint64) (keys []string, err error) {
+	err = p.scan(prefix, seq, func(it index.Item) bool {
+		if it.Version.Seq == seq {
+			keys = append(keys, string(it.Key[1:]))
+		}
+		return true
+	})
+	return keys, err
+}
+
+func (p tablePast) Any(prefix string, seq uint64) (found bool, err error) {
+	err = p.scan(prefix, seq-1, func(it index.Item) bool {
+		found = it.Version.Live
+		return !found
+	})
+	return found, err
+}
+
+func (p tablePast) scan(prefix string, seq uint64, visit func(index.Item) bool) error {
+	r := state.Under(sqlKey(prefix))
+	return p.ledger.Index.Scan(r.From, r.To, seq, false, visit)
 }
 
 // Artifact implements arriving.

@@ -182,3 +182,24 @@ func TestCheckFindsForgedAppendOnlyPolicy(t *testing.T) {
 		}
 	}
 }
+
+// Definitions that are written as keys cannot reuse a name either, within a group or after a restart.
+func TestAppendOnlyNames(t *testing.T) {
+	t.Parallel()
+	define := func(first, second, enum string) *vault.Tx {
+		return tableTx("/table 'journal ", fmt.Sprintf(`{"table":1,"name":"journal","columns":[{"column":1,"name":%q,"member":"a","type":"text"},`+
+			`{"column":2,"name":%q,"member":"b","type":"text","enum":%q}],"appendOnly":true}`, first, second, enum))
+	}
+	labels := func(name, list string) *vault.Tx { return tableTx("/enum '"+name+" ", `{"labels":[`+list+`]}`) }
+	s := vaulttest.NewScript(t, fsx.NewMem(), roomForTables)
+	defer s.Close()
+	s.Group(labels("side", `"in","out"`), labels("other", `"out"`), define("b", "a", "side"), define("a", "b", "side"), journalRow("{}"))
+	refusesBreach(t, s.Vault, define("b", "a", "side"))
+	refusesBreach(t, s.Vault, define("x", "b", "side"), define("y", "b", "side"), define("y", "x", "side"))
+	s.Close()
+	s.Reopen()
+	for _, tx := range []*vault.Tx{define("y", "a", "side"), define("y", "b", "other"), labels("side", `"out","in"`), labels("side", `"in","off"`)} {
+		refusesBreach(t, s.Vault, tx)
+	}
+	s.Group(labels("side", `"in","new","out"`), labels("other", `"off"`), define("a", "b", ""))
+}

@@ -6,7 +6,7 @@
 //
 // A table is protected from the record after the one that writes "appendOnly":true into its definition.
 // A [Set] holds the protected tables at one position of a log. [Set.Apply] judges the next transaction, and
-// returns the set after it or a [*Breach].
+// returns the set after it or a [*Breach]. A writer also calls [Set.CheckNames].
 //
 // # Invariants
 //

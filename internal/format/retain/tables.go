@@ -120,16 +120,7 @@ type Definition struct {
 }
 
 // DefinitionKey returns the key of a table's definition in the SQL space.
-func DefinitionKey(table string) []byte {
-	key := []byte(appendonly.TablePrefix + "'")
-	for _, b := range []byte(table) {
-		if b <= '!' {
-			key, b = append(key, '!'), b+0x40
-		}
-		key = append(key, b)
-	}
-	return append(key, ' ')
-}
+func DefinitionKey(table string) []byte { return appendonly.NameKey(appendonly.TablePrefix, table) }
 
 // ParseDefinition reads the value of a [DefinitionKey].
 func ParseDefinition(key, text []byte) (*Definition, error) {
