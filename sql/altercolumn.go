@@ -26,9 +26,6 @@ func (d *alteration) newColumn(t *tables.Table, c syntax.Change) error {
 	if err := d.numbered(t, added, &c.Def); err != nil {
 		return err
 	}
-	if err := d.viewsAllowName(t, added.Name); err != nil {
-		return err
-	}
 	if added.Identity != "" || added.Computed != "" {
 		d.fresh = append(d.fresh, added.Number)
 		return nil
