@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/maphash"
 	"maps"
+	"math"
 	"slices"
 
 	"graven"
@@ -15,10 +16,11 @@ import (
 // A row whose data key was shredded cannot be read. Statements leave it out and say so in a notice. If it is still
 // current, its keys stay taken.
 
-// leftOut describes the erased rows of one table that a statement has met.
+// leftOut describes what a statement's result cannot show of one table: erased rows, and changes of its definition.
 type leftOut struct {
 	rows        map[uint64]struct{} // by hash, since a join may meet a row many times
 	first, last uint64              // the records that erased them
+	altered     altered
 }
 
 // maxLeftOut is the number at which counting stops.
@@ -33,26 +35,35 @@ func (s *Session) leaveOut(t *tables.Table, row *graven.Entry, by *retention.Era
 // keysTable stands for graven.keys among the names of tables. It shows an erased value as NULL.
 const keysTable = ""
 
-func (s *Session) noteErased(table string, row []byte, by *retention.ErasedError) {
+func (s *Session) leftOutOf(table string) *leftOut {
 	if s.erased == nil {
 		s.erased = map[string]*leftOut{}
 	}
 	l := s.erased[table]
 	if l == nil {
-		l = &leftOut{rows: map[uint64]struct{}{}, first: by.Seq}
+		l = &leftOut{rows: map[uint64]struct{}{}, first: math.MaxUint64}
 		s.erased[table] = l
 	}
+	return l
+}
+
+func (s *Session) noteErased(table string, row []byte, by *retention.ErasedError) {
+	l := s.leftOutOf(table)
 	if l.first, l.last = min(l.first, by.Seq), max(l.last, by.Seq); len(l.rows) < maxLeftOut {
 		l.rows[maphash.Bytes(ids, row)] = struct{}{}
 	}
 }
 
-// tellErased reports the rows that were left out since the last call. The notices match [graven.ErrErased].
+// tellErased reports what was left out since the last call. The notices about rows match [graven.ErrErased].
 func (s *Session) tellErased() {
 	if s.erased == nil {
 		return
 	}
 	for _, table := range slices.Sorted(maps.Keys(s.erased)) {
+		s.erased[table].altered.tell(s)
+		if len(s.erased[table].rows) == 0 {
+			continue
+		}
 		n := sqlstate.New(sqlstate.Success, "%s", s.erased[table].describe(table))
 		n.Cause = graven.ErrErased
 		s.tell("NOTICE", n)

@@ -85,19 +85,19 @@ func TestEmptyTableWidensNothing(t *testing.T) {
 	k.wants("a_history by the primary key: id =", "EXPLAIN SELECT * FROM a_history WHERE id = 3")
 }
 
-// TestAddedAndDroppedColumns: a version shows a default only if it was current when the column was added.
+// TestAddedAndDroppedColumns: a default begins a version, and a name shows the column that had it.
 func TestAddedAndDroppedColumns(t *testing.T) {
 	k := newKit(t)
 	first := k.recorded("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a VALUES (1, 10), (2, 20), (3, 30)")
 	k.must("UPDATE a SET n = 11 WHERE id = 1; DELETE FROM a WHERE id = 2; ALTER TABLE a ADD ok boolean DEFAULT true")
 	k.must("ALTER TABLE a ALTER ok SET DEFAULT false; ALTER TABLE a ALTER n TYPE smallint; UPDATE a SET ok = false WHERE id = 3")
-	k.wants("1|10|\\N\n1|11|t\n2|20|\\N\n2|20|\\N\n3|30|t\n3|30|f", "SELECT id, n, ok FROM a_history")
-	k.wants("-|1|10|\\N\n+|1|11|t\n-|2|20|\\N\n-|3|30|t\n+|3|30|f", "SELECT * FROM a_diff("+first+", now())")
+	k.wants("1|10|\\N\n1|11|\\N\n1|11|t\n2|20|\\N\n2|20|\\N\n3|30|\\N\n3|30|t\n3|30|f", "SELECT id, n, ok FROM a_history")
+	k.wants("-|1|10|\\N\n+|1|11|t\n-|2|20|\\N\n-|3|30|\\N\n+|3|30|f", "SELECT * FROM a_diff("+first+", now())")
 	last := k.recorded("ALTER TABLE a RENAME n TO m")
 	k.must("ALTER TABLE a DROP m; ALTER TABLE a ADD m text DEFAULT 'new'")
-	k.wants("\\N\nnew", "SELECT m FROM a_history WHERE id = 1")
-	k.wants("10\n11", "SELECT m FROM a_history AS OF SYSTEM TIME "+last+" WHERE id = 1")
-	k.wants("", "SELECT * FROM a_diff("+last+", now())")
+	k.wants("\\N\n\\N\n11\nnew", "SELECT m FROM a_history WHERE id = 1")
+	k.wants("10\n11\n11", "SELECT m FROM a_history AS OF SYSTEM TIME "+last+" WHERE id = 1")
+	k.wants("-|1|t|11\n+|1|t|new\n-|3|f|30\n+|3|f|new", "SELECT * FROM a_diff("+last+", now())")
 }
 
 func TestHistoryAcrossTruncate(t *testing.T) {
@@ -205,10 +205,10 @@ func TestHistoryOfFirstRelease(t *testing.T) {
 		k.wants(strings.Join(r.Rows, "\n"), "SELECT * FROM pay AS OF SYSTEM TIME "+at[i]+" ORDER BY id")
 	}
 	k.wants(strings.Join([]string{
-		"100.49|Pear_Farm_Offshore|\\N|insert", "100.00|Pear_Farm|\\N|update", "100|Pear_Farm|t|update", "100|Pear_Farm|t|delete",
+		"100.49|Pear_Farm_Offshore|\\N|insert", "100.00|Pear_Farm|\\N|update", "100|Pear_Farm|\\N|update", "100|Pear_Farm|t|update", "100|Pear_Farm|t|delete",
 		"100|Pear_Farm|t|insert", "100|Pear_Farm|t|delete", "5|Fig|t|insert", "5|Fig|t|delete",
 	}, "\n"), "SELECT amount, payee, paid, operation FROM pay_history WHERE id = 1 ORDER BY seq, operation")
-	k.wants("-|1|100.49|Pear_Farm_Offshore\n+|1|100|Pear_Farm", "SELECT change, id, amount, payee FROM pay_diff("+at[1]+", "+at[5]+") ORDER BY change DESC")
+	k.wants("-|1|100.49|Pear_Farm_Offshore\n-|2|7.00|\\N\n+|1|100|Pear_Farm\n+|2|7|\\N", "SELECT change, id, amount, payee FROM pay_diff("+at[1]+", "+at[5]+") ORDER BY change DESC, id")
 }
 
 // countingView counts the rows and index entries that are read through a view.
@@ -310,13 +310,4 @@ func TestRenumberingConflicts(t *testing.T) {
 			}
 		}
 	}
-}
-
-// TestNewColumnAndViews: a view is stored as text, so a new name must not capture one of its references.
-func TestNewColumnAndViews(t *testing.T) {
-	k := newKit(t)
-	k.must("CREATE TABLE a (id int, n int); CREATE TABLE b (name text); CREATE VIEW v AS SELECT name, (SELECT max(id) FROM a WHERE name <> '') FROM b")
-	k.fails(sqlstate.FeatureNotSupported, "ALTER TABLE a ADD name text")
-	k.fails(sqlstate.FeatureNotSupported, "ALTER TABLE a RENAME n TO name")
-	k.must("ALTER TABLE a ADD title text")
 }

@@ -87,6 +87,7 @@ type Change struct {
 
 	prev     uint64      // the record that wrote the row's previous version, until that is looked up
 	bulk     uint64      // the record of a change whose rows only [Decoder.Rows] finds; else 0
+	reread   uint64      // the record of a definition that may give other values to rows that it does not write; else 0
 	was, now *definition // of the changed object, or of the row's table
 }
 

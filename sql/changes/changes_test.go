@@ -177,11 +177,23 @@ func TestTruncate(t *testing.T) {
 func TestRewrite(t *testing.T) {
 	d := newDatabase(t)
 	created := d.run("CREATE TABLE a (id int, n numeric); INSERT INTO a VALUES (1, 100.49), (2, 7)")
-	d.wantRecord(d.run("ALTER TABLE a ADD PRIMARY KEY (id), ADD ok boolean DEFAULT true"), "ALTER TABLE a")
+	d.wantRecord(d.run("ALTER TABLE a ADD PRIMARY KEY (id), ADD ok boolean"), "ALTER TABLE a")
 	narrowed := d.run("ALTER TABLE a ALTER n TYPE int")
-	d.wantRecord(narrowed, "ALTER TABLE a", "UPDATE a (id=1) [id = 1, n = 100.49, ok = 't'] [id = 1, n = 100, ok = 't']")
+	d.wantRecord(narrowed, "ALTER TABLE a", "UPDATE a (id=1) [id = 1, n = 100.49, ok = NULL] [id = 1, n = 100, ok = NULL]")
 	d.wantRecord(d.run("ALTER TABLE a ALTER id TYPE text"), "ALTER TABLE a")
-	d.wantDiff(created, narrowed, "ALTER TABLE a", "DELETE a (row ) [id = 1, n = 100.49] []", "INSERT a (id=1) [] [id = 1, n = 100, ok = 't']")
+	d.wantDiff(created, narrowed, "ALTER TABLE a", "DELETE a (row ) [id = 1, n = 100.49] []", "INSERT a (id=1) [] [id = 1, n = 100, ok = NULL]")
+}
+
+func TestDefinitionChangesRows(t *testing.T) {
+	t.Parallel()
+	d := newDatabase(t)
+	d.run("CREATE TABLE a (id int PRIMARY KEY, x int); INSERT INTO a VALUES (1, 1), (2, 2)")
+	d.wantRecord(d.run("ALTER TABLE a ADD y int DEFAULT 5; UPDATE a SET y = 2 WHERE id = 2"), "ALTER TABLE a",
+		"UPDATE a (id=2) [id = 2, x = 2] [id = 2, x = 2, y = 2]", "UPDATE a (id=1) [id = 1, x = 1] [id = 1, x = 1, y = 5]")
+	swapped := d.run("ALTER TABLE a RENAME x TO z; ALTER TABLE a RENAME y TO x; ALTER TABLE a RENAME z TO y")
+	want := []string{"ALTER TABLE a", "UPDATE a (id=1) [id = 1, x = 1, y = 5] [id = 1, y = 1, x = 5]"}
+	d.wantRecord(swapped, want...)
+	d.wantDiff(swapped-1, swapped, want...)
 }
 
 func TestOutlineListsNoTable(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/types"
 )
@@ -24,6 +25,7 @@ type definition struct {
 	number int64
 	entry  graven.Entry
 	rows   proven.Definition // of a table
+	table  *tables.Table     // nil unless SQL can read it as one
 
 	qualified bool // its name begins with that of a schema
 }
@@ -141,6 +143,7 @@ func (d *Decoder) readDefinition(e graven.Entry) (*definition, error) {
 	}
 	if def.object == Table {
 		def.rows, err = proven.ReadDefinition(text)
+		def.table, _ = tables.ReadTable(text) // its rows are shown even if it has an unknown type
 	}
 	key, _ := types.AppendKey([]byte("/"+word+" "), types.Of(types.Text), def.Name) // text always has a key
 	if err != nil || def.number == 0 || !bytes.Equal(key, e.Key) {

@@ -8,6 +8,7 @@
 // Tables are identified by their first number, never by name, so changes stay correct across renames and after a
 // table was dropped. A row that a rewrite only carried to the table's new number has not changed. A row that a large
 // transaction wrote early belongs to the record that published the number, and to none if no record did.
+// A row has also changed if a definition gives it other values, as a new column with a default does.
 //
 // Index entries, sequence counters and the catalogue's version follow from the
 // changes and are not reported. A key or document that cannot be decoded is reported as an [Unknown]

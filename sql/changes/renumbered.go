@@ -19,6 +19,9 @@ import (
 // markBulk notes whether a change of a table at record seq has rows that no op of the record stands for. If the
 // definition is otherwise unchanged, it names the action after what happened to the rows.
 func (d *Decoder) markBulk(c *Change, seq uint64, before *catalog) error {
+	if rereads(c.was, c.now) {
+		c.reread = seq
+	}
 	if c.Object != Table || c.now == nil || c.was != nil && !c.now.replaces(c.was) {
 		return nil
 	}
@@ -53,6 +56,11 @@ func (d *definition) replaces(o *definition) bool {
 	return d.number != o.number || tables.Replacements(d.Members) != tables.Replacements(o.Members)
 }
 
+// rereads reports whether two definitions of a table have the same stored rows, but may read them differently.
+func rereads(was, now *definition) bool {
+	return was != now && was != nil && now != nil && was.table != nil && now.table != nil && !now.replaces(was) && !lineage.SameReading(was.table, now.table)
+}
+
 // onlyRenumbered reports whether a table had all rows replaced and is otherwise defined as it was.
 func (c *Change) onlyRenumbered() bool {
 	return c.was != nil && c.now != nil && c.Object == Table && c.now.replaces(c.was) && slices.Equal(c.was.lines(), c.now.lines())
@@ -66,14 +74,18 @@ func (d *Decoder) hasRows(at uint64, table *definition) (bool, error) {
 }
 
 // Rows yields the changes of rows that [Decoder.Outline] leaves out for a change of a table: those that TRUNCATE
-// deleted, that a rewrite changed, or that a large transaction wrote. It reads the whole table. Their Op is that of
-// the table's definition. For any other change, Rows yields nothing. An error ends the sequence.
+// deleted, that a rewrite or a definition changed, or that a large transaction wrote. It reads the whole table. Their Op is
+// that of the table's definition. For any other change, Rows yields nothing. An error ends the sequence.
 func (d *Decoder) Rows(table *Change) iter.Seq2[Change, error] {
 	return func(yield func(Change, error) bool) {
-		if table.bulk == 0 {
+		seq := cmp.Or(table.bulk, table.reread)
+		if seq == 0 {
 			return
 		}
-		for c, err := range d.changedRows(table.bulk-1, table.bulk, table.was, table.now) {
+		for c, err := range d.changedRows(seq-1, seq, table.was, table.now) {
+			if err == nil && table.reread != 0 && (c.After == nil || c.After.Seq == seq) {
+				continue // an op stands for it
+			}
 			if c.Op = table.Op; !yield(c, err) {
 				return
 			}
@@ -86,6 +98,9 @@ func (d *Decoder) changedRows(from, to uint64, was, now *definition) iter.Seq2[C
 	pairs := graven.Diff(d.rows(from, was), d.rows(to, now))
 	if differ, ok := d.source.(Differ); ok && was != nil && now != nil && !now.replaces(was) {
 		pairs = differ.Diff(from, to, proven.RowPrefix(now.number))
+	}
+	if rereads(was, now) {
+		pairs = d.unequalRows(from, to, was, now)
 	}
 	if was != nil && now != nil && now.replaces(was) {
 		if pairs = d.unequalRows(from, to, was, now); !sameKeys(was, now) {
@@ -111,7 +126,7 @@ func sameKeys(a, b *definition) bool {
 	return slices.Equal(a.Primary, b.Primary) && !slices.ContainsFunc(a.Primary, func(n int) bool { return a.column(n).Type != b.column(n).Type })
 }
 
-// unequalRows pairs the rows under two numbers by their ids, and leaves out those that have the same values.
+// unequalRows pairs the rows under two definitions by their ids, and leaves out those that have the same values.
 func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[graven.Change, error] {
 	return func(yield func(graven.Change, error) bool) {
 		next := [2]func() (graven.Entry, error, bool){}
@@ -145,7 +160,8 @@ func (d *Decoder) unequalRows(from, to uint64, was, now *definition) iter.Seq2[g
 				default:
 					before, err1 := d.fingerprint(pair.Before, was, now)
 					after, err2 := d.fingerprint(pair.After, now, now)
-					same, err = before == after, cmp.Or(err1, err2)
+					written := pair.Before.Value != pair.After.Value && !now.replaces(was)
+					same, err = before == after && !written, cmp.Or(err1, err2)
 				}
 			}
 			if err != nil {
@@ -196,7 +212,7 @@ func (d *Decoder) unmatched(pairs iter.Seq2[graven.Change, error], was, now *def
 	}
 }
 
-// fingerprint identifies the values that a row of table has, or would have, in the columns of a later definition. A
+// fingerprint identifies the values that a row of table has under the column names of a later definition. A
 // row that is too large, erased or cannot be decoded is identified by its bytes.
 func (d *Decoder) fingerprint(e *graven.Entry, table, later *definition) (lineage.Fingerprint, error) {
 	opaque := lineage.Fingerprint(e.Value[:len(lineage.Fingerprint{})])
@@ -216,8 +232,11 @@ func (d *Decoder) fingerprint(e *graven.Entry, table, later *definition) (lineag
 	}
 	texts := make([]*string, len(later.Columns))
 	for i, c := range later.Columns {
-		texts[i] = c.Missing
-		if at := slices.IndexFunc(table.Columns, func(o column) bool { return o.Column == c.Column }); at >= 0 {
+		at := slices.IndexFunc(table.Columns, func(o column) bool { return o.Name == c.Name })
+		if at < 0 {
+			at = slices.IndexFunc(table.Columns, func(o column) bool { return o.Column == c.Column })
+		}
+		if at >= 0 {
 			texts[i] = values[at]
 		}
 	}

@@ -28,7 +28,7 @@ func FingerprintOf(values []*string) Fingerprint {
 	return Fingerprint(sum[:len(Fingerprint{})])
 }
 
-// MaxBag is the number of rows that a [Bag] holds. Each takes at most 48 bytes.
+// MaxBag is the number of rows that a [Bag] holds. Each takes at most 64 bytes, and what its note points to.
 const MaxBag = 4_000_000
 
 // A Bag is a multiset of rows, each with a note. It matches rows by their values where their keys cannot be

@@ -1,11 +1,9 @@
 package lineage
 
 import (
-	"bytes"
 	"errors"
 	"iter"
 
-	"graven"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -46,7 +44,7 @@ func Compare(from Side, to, typesOf *tables.Table, catalogs Catalogs) (*Differen
 			widen(d.Table, from.Table)
 		}
 	}
-	d.Keyed = sameKeys(d.Table, to) && (from.Table == nil || sameKeys(to, from.Table))
+	d.Keyed = sameKeys(d.Table, to) && (from.Table == nil || findsRows(to, from.Table))
 	return d, nil
 }
 
@@ -55,9 +53,6 @@ func Compare(from Side, to, typesOf *tables.Table, catalogs Catalogs) (*Differen
 func (d *Difference) Rows(from, to tables.View, s tables.Span, tick func() error) iter.Seq2[*Version, error] {
 	return sequence(func(emit func(Version) error) error {
 		c := &comparison{Difference: d, sides: [2]Side{{from, d.from}, {to, d.to}}, span: s, tick: tick}
-		if err := c.findAdded(); err != nil {
-			return err
-		}
 		if d.from == nil || d.to == nil || d.Keyed && len(d.Table.Primary) > 0 {
 			return c.unequal(func(_ int, v *Version) error { return emit(*v) })
 		}
@@ -91,60 +86,14 @@ type comparison struct {
 	sides [2]Side
 	span  tables.Span
 	tick  func() error
-	added map[int]era // by column number: when a column that only the later side has was added
-}
-
-// findAdded finds the definitions that added the columns which the first side does not have yet.
-func (c *comparison) findAdded() error {
-	var eras []era
-	c.added = map[int]era{}
-	for _, column := range c.Table.Columns {
-		if c.from == nil || c.from.ByNumber(column.Number) != nil || column.Number <= c.from.Last {
-			continue
-		}
-		if eras == nil {
-			var err error
-			if eras, err = readEras(c.sides[1].View, c.to.Identity(), c.catalogs); err != nil {
-				return err
-			}
-		}
-		c.added[column.Number] = era{table: c.to} // until an earlier one is found
-		for _, e := range eras {
-			if e.table.ByNumber(column.Number) != nil {
-				c.added[column.Number] = e
-				break
-			}
-		}
-	}
-	return nil
-}
-
-// addedDefault returns the default that a column was added with, if the version was still current then.
-func (c *comparison) addedDefault(v *Version, column *tables.Column) (*string, error) {
-	e := c.added[column.Number]
-	if e.since == 0 || e.table.Replaces(v.table) {
-		return nil, nil
-	}
-	first := e.table.ByNumber(column.Number)
-	if first.Missing == nil || Holding(column.Typ, first.Typ) != column.Typ {
-		return nil, nil
-	}
-	w, err := e.end.At(e.since)
-	if err != nil {
-		return nil, tables.LedgerError(err)
-	}
-	then, err := w.Get(v.Entry.Key)
-	if errors.Is(err, graven.ErrNotFound) || err == nil && then.Seq != v.Entry.Seq {
-		return nil, nil
-	}
-	return first.Missing, tables.LedgerError(err)
 }
 
 // unequal calls do for each row that the other side does not have with the same id and the same values.
 func (c *comparison) unequal(do func(side int, v *Version) error) error {
 	var all []*listing
 	views := [2]tables.View{c.sides[0].View, c.sides[1].View}
-	if c.from != nil && c.to != nil && c.from.Number == c.to.Number {
+	alike := c.from != nil && c.to != nil && SameReading(c.from, c.to)
+	if alike && c.from.Number == c.to.Number {
 		views[0], views[1] = tables.OnlyChanged(views[0], views[1])
 	}
 	for i, s := range c.sides {
@@ -152,22 +101,18 @@ func (c *comparison) unequal(do func(side int, v *Version) error) error {
 			all = append(all, newListing(i, views[i], Under(s.Table, c.span), false))
 		}
 	}
-	layout := len(all) == 2 && sameLayout(c.from, c.to)
 	return merge(all, func(hits []hit) error {
 		if err := c.tick(); err != nil {
 			return err
 		}
-		if len(hits) == 2 {
-			a, b := hits[0].entry, hits[1].entry
-			if a.Seq == b.Seq && bytes.Equal(a.Key, b.Key) || layout && a.Value == b.Value {
-				return nil
-			}
+		if len(hits) == 2 && alike && hits[0].entry.Value == hits[1].entry.Value {
+			return nil
 		}
 		var versions [2]Version
 		for _, h := range hits {
 			s := c.sides[h.source]
 			versions[h.source] = Version{
-				Operation: [2]Operation{Removed, Added}[h.source], Seq: h.entry.Seq, Entry: h.entry, view: s.View, table: s.Table, absent: c.addedDefault,
+				Operation: [2]Operation{Removed, Added}[h.source], Seq: h.entry.Seq, Entry: h.entry, view: s.View, table: s.Table,
 			}
 		}
 		if len(hits) == 2 {
@@ -186,9 +131,8 @@ func (c *comparison) unequal(do func(side int, v *Version) error) error {
 	})
 }
 
-// fingerprint identifies the values of a row that count in the comparison. A column that was added between the
-// positions counts as having had its default before. One that was dropped between them does not count. Values of a
-// column whose type has changed are compared in the type that holds both, so 1.5 equals 1.50.
+// fingerprint identifies the values that the result shows for a row. Values of a column whose type has changed are
+// compared in the type that holds both, so 1.5 equals 1.50.
 func (c *comparison) fingerprint(v *Version) (Fingerprint, error) {
 	if v.Erased() != nil {
 		return v.erasedPrint(), nil
@@ -199,14 +143,10 @@ func (c *comparison) fingerprint(v *Version) (Fingerprint, error) {
 	texts := make([]*string, len(c.Table.Columns))
 	for i := range c.Table.Columns {
 		column := &c.Table.Columns[i]
-		before, after := c.from.ByNumber(column.Number), c.to.ByNumber(column.Number)
-		e, added := c.added[column.Number]
-		text, has := v.stored(column.Number)
+		before := counterpart(c.from, column)
+		text, _ := v.stored(v.source(column))
 		switch {
-		case added && !has:
-			texts[i] = e.table.ByNumber(column.Number).Missing
-		case before == nil && !added:
-		case before == nil || before.Typ.Same(after.Typ) || text == nil:
+		case before == nil || before.Typ.Same(c.to.Columns[i].Typ) || text == nil:
 			texts[i] = text
 		default:
 			value, err := v.Value(column)

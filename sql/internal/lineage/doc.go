@@ -9,8 +9,10 @@
 //
 // The invariants are:
 //
-//   - A version is read with the definition that was in force while it was current, and its text is never cast.
+//   - A version is read with the definition that was in force when it began, and its text is never cast.
 //     [Holding] chooses a type that can hold the text of all versions.
+//   - While a version is current, each column and each name has one value. A definition that gives a live row another
+//     one begins a new version. A new column that is NULL under a new name does not.
 //   - A write counts only while its number is the table's published number. What was written earlier belongs to
 //     the publishing record, and what was written later belongs to no table.
 //   - A row whose stored values are the same before and after a rewrite has no new version.

@@ -32,7 +32,7 @@ func sequence(walk func(emit func(Version) error) error) iter.Seq2[*Version, err
 // at, and its error ends the sequence.
 func (l *Lineage) History(w tables.View, s tables.Span, tick func() error) iter.Seq2[*Version, error] {
 	return sequence(func(emit func(Version) error) error {
-		h := &walker{stages: l.stages, view: w, span: s, tick: tick, emit: emit}
+		h := &walker{Lineage: l, view: w, span: s, tick: tick, emit: emit}
 		for h.first = 0; h.first < len(h.stages); h.first = h.last + 1 {
 			for h.last = h.first; h.last+1 < len(h.stages) && sameKeys(h.stages[h.last].last(), h.stages[h.last+1].first()); {
 				h.last++
@@ -49,6 +49,15 @@ func (l *Lineage) History(w tables.View, s tables.Span, tick func() error) iter.
 type origin struct {
 	n, seq   uint64
 	inserted bool
+	// values is the row as it was stored when the version began. In a bag it is nil, unless a result can show a
+	// column that the later copy lacks.
+	values *storedRow
+}
+
+// A storedRow is an entry with the definition that it is read with.
+type storedRow struct {
+	entry graven.Entry
+	table *tables.Table
 }
 
 func (o origin) operation() Operation {
@@ -61,11 +70,11 @@ func (o origin) operation() Operation {
 // walker produces a history. It works on one run at a time: a sequence of stages in which a row keeps its id. From
 // one run to the next, where the primary key changes, rows are recognised by their values.
 type walker struct {
-	stages []stage
-	view   tables.View
-	span   tables.Span
-	tick   func() error
-	emit   func(Version) error
+	*Lineage
+	view tables.View
+	span tables.Span
+	tick func() error
+	emit func(Version) error
 
 	first, last        int          // the stages of the run
 	incoming, outgoing *Bag[origin] // the rows that existed at the end of the previous run, and at the end of this one
@@ -74,7 +83,7 @@ type walker struct {
 	origin
 	live  bool
 	stage int          // where entry is
-	entry graven.Entry // of the current version
+	entry graven.Entry // the newest copy of the current version
 }
 
 func (h *walker) run() error {
@@ -92,12 +101,12 @@ func (h *walker) run() error {
 	end := s.eras[len(s.eras)-1].end
 	return merge([]*listing{newListing(0, end, Under(s.first(), h.span), false)}, func(hits []hit) error {
 		h.entry = hits[0].entry
-		v := h.current(s.until)
+		v := h.under(s.last())
 		f, err := v.fingerprint(h.stages[h.first].first())
 		if err = errors.Join(err, h.tick()); err != nil {
 			return err
 		}
-		if h.origin, h.live = h.incoming.Take(f); h.live {
+		if h.take(f, s.last()) {
 			return h.delete(s.until)
 		}
 		return nil
@@ -116,20 +125,28 @@ func (h *walker) follow(hits []hit) error {
 		return nil
 	}
 	until := h.stages[h.stage].until
-	v := h.current(until)
 	switch {
 	case h.stage < h.last:
 		return h.delete(until)
 	case h.last == len(h.stages)-1:
-		v.Until = 0
-		v.absent = func(_ *Version, c *tables.Column) (*string, error) { return c.Missing, nil } // the column is not committed yet
-		return h.emit(v)
+		return h.emit(h.current(0))
 	}
-	f, err := v.fingerprint(h.stages[h.last+1].first())
+	f, err := h.under(h.stages[h.stage].last()).fingerprint(h.stages[h.last+1].first())
 	if err != nil {
 		return err
 	}
+	if len(h.reused) == 0 {
+		h.values = nil
+	}
 	return h.outgoing.Add(f, h.origin)
+}
+
+// take continues a row of the previous run with this fingerprint, if one is left. t is the definition of h.entry.
+func (h *walker) take(f Fingerprint, t *tables.Table) bool {
+	if h.origin, h.live = h.incoming.Take(f); h.live && h.values == nil {
+		h.values = &storedRow{h.entry, t}
+	}
+	return h.live
 }
 
 // through follows the row through one stage. newest is its last entry under that stage's number.
@@ -143,6 +160,9 @@ func (h *walker) through(i int, newest graven.Entry) error {
 		err = h.enter(i, initial)
 	}
 	for _, e := range later {
+		if err == nil {
+			err = h.reread(e.Seq)
+		}
 		switch {
 		case err != nil:
 			return err
@@ -152,7 +172,32 @@ func (h *walker) through(i int, newest graven.Entry) error {
 			err = h.delete(e.Seq)
 		}
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return h.reread(s.until)
+}
+
+// reread begins a version at each definition before record end that gives the stored row other values.
+func (h *walker) reread(end uint64) error {
+	if !h.live {
+		return nil
+	}
+	eras := h.stages[h.stage].eras
+	for i := eraAt(eras, h.seq) + 1; i < len(eras) && eras[i].since < end; i++ {
+		e := &eras[i]
+		if !e.rereads {
+			continue
+		}
+		differs, _, err := h.differs(new(h.current(e.since)), h.under(e.table))
+		if err = errors.Join(err, h.tick()); err == nil && differs {
+			err = h.write(h.stage, h.entry, e.since)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // entries returns the state of a key when a stage was published, and its later versions in that stage, oldest first.
@@ -190,37 +235,39 @@ func (h *walker) entries(s *stage, newest graven.Entry) (initial graven.Entry, l
 // enter takes a row into stage i, which had it when it was published.
 func (h *walker) enter(i int, e graven.Entry) error {
 	s := &h.stages[i]
-	now := Version{Entry: e, view: h.view, table: s.first()}
-	carried := false
-	switch {
-	case h.live:
-		was := h.current(s.since)
-		if carried = was.Entry.Value == e.Value && sameLayout(was.table, now.table); carried {
-			break
-		}
-		before, err1 := was.fingerprint(now.table)
-		after, err2 := now.fingerprint(now.table)
-		if err := errors.Join(err1, err2); err != nil {
-			return err
-		}
-		carried = before == after
-	case i == h.first && h.incoming != nil && h.incoming.Len() > 0:
+	same := h.live && h.entry.Value == e.Value
+	h.stage, h.entry = i, e
+	now := h.under(s.first())
+	if !h.live && i == h.first && h.incoming != nil && h.incoming.Len() > 0 {
 		f, err := now.fingerprint(now.table)
 		if err != nil {
 			return err
 		}
-		h.origin, carried = h.incoming.Take(f)
+		same = h.take(f, now.table)
 	}
-	if carried {
-		h.live, h.stage, h.entry = true, i, e
+	if same && !s.eras[0].rereads {
 		return nil
+	}
+	if h.live {
+		differs, erased, err := h.differs(new(h.current(s.since)), now)
+		if err != nil || !differs && (same || !erased) {
+			return err
+		}
 	}
 	return h.write(i, e, s.since)
 }
 
-// current returns the current version of the row, as it was just before record end.
+// under returns the newest copy of the row, to be read with a definition.
+func (h *walker) under(t *tables.Table) *Version {
+	return &Version{Entry: h.entry, view: h.view, table: t}
+}
+
+// current returns the current version of the row, which record end ends. end is 0 if none does.
 func (h *walker) current(end uint64) Version {
-	return Version{Operation: h.operation(), N: h.n, Seq: h.seq, Until: end, Entry: h.entry, view: h.view, table: h.stages[h.stage].before(end)}
+	return Version{
+		Operation: h.operation(), N: h.n, Seq: h.seq, Until: end, Entry: h.values.entry,
+		view: h.view, table: h.values.table, of: h.Lineage, began: h.seq, first: h.eras[eraAt(h.eras, h.seq)].table,
+	}
 }
 
 // write ends the current version, if there is one, and begins another at record seq.
@@ -228,7 +275,7 @@ func (h *walker) write(i int, e graven.Entry, seq uint64) (err error) {
 	if h.live {
 		err = h.emit(h.current(seq))
 	}
-	h.origin = origin{n: h.n + 1, seq: seq, inserted: !h.live}
+	h.origin = origin{n: h.n + 1, seq: seq, inserted: !h.live, values: &storedRow{e, h.stages[i].before(seq + 1)}}
 	h.live, h.stage, h.entry = true, i, e
 	return err
 }

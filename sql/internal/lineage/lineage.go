@@ -2,6 +2,7 @@ package lineage
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"math"
 	"slices"
@@ -9,6 +10,9 @@ import (
 
 	"graven"
 	"graven/sql/internal/tables"
+	"graven/sql/proven"
+	"graven/sql/sqlstate"
+	"graven/sql/types"
 )
 
 // Catalogs returns the catalogue at the position of a view.
@@ -19,6 +23,13 @@ type era struct {
 	since uint64
 	table *tables.Table
 	end   tables.View // its last position
+
+	rereads bool // a stored row may read differently than before
+}
+
+// eraAt returns the index of the era that was in force after a record, or 0 if there was none yet.
+func eraAt(eras []era, seq uint64) int {
+	return max(sort.Search(len(eras), func(i int) bool { return eras[i].since > seq })-1, 0)
 }
 
 // A stage is the time between two replacements of all rows: the records from since up to, but not including, until.
@@ -32,8 +43,7 @@ func (s *stage) last() *tables.Table  { return s.eras[len(s.eras)-1].table }
 
 // before returns the definition that was in force just before a record.
 func (s *stage) before(seq uint64) *tables.Table {
-	i := sort.Search(len(s.eras), func(i int) bool { return s.eras[i].since >= seq })
-	return s.eras[max(i-1, 0)].table
+	return s.eras[eraAt(s.eras, seq-1)].table
 }
 
 // A Lineage is the sequence of definitions that a table has had. It does not change, and is safe for concurrent use.
@@ -44,7 +54,9 @@ type Lineage struct {
 	// be asked for.
 	Keyed bool
 
+	eras   []era
 	stages []stage
+	reused map[string][]meaning // of each name that several columns have had, the oldest first
 }
 
 // Read returns the lineage of t up to the position of w, which is a view of the SQL space. t may have changes that
@@ -54,16 +66,17 @@ func Read(w tables.View, t *tables.Table, catalogs Catalogs) (*Lineage, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &Lineage{Table: t.Clone(), Keyed: true}
+	l := &Lineage{Table: t.Clone(), Keyed: true, eras: eras}
+	l.traceNames()
 	for _, e := range slices.Backward(eras) {
-		if fits(l.Table, e.table) && sameKeys(t, e.table) {
+		if fits(l.Table, e.table) && findsRows(t, e.table) {
 			continue
 		}
 		if used, err := hasRows(e.end, e.table, true); err != nil {
 			return nil, err
 		} else if used { // migrations often change tables that are still empty
 			widen(l.Table, e.table)
-			l.Keyed = l.Keyed && sameKeys(t, e.table)
+			l.Keyed = l.Keyed && findsRows(t, e.table)
 		}
 	}
 	l.Keyed = l.Keyed && sameKeys(t, l.Table)
@@ -94,7 +107,7 @@ func LastUsed(w tables.View, t *tables.Table, catalogs Catalogs, match func(*tab
 	return 0, err
 }
 
-// readEras returns the committed definitions of a table, the oldest first.
+// readEras returns the committed definitions of a table, the oldest first. It may omit some from before its first row.
 func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err error) {
 	for {
 		c, err := catalogs(w)
@@ -116,14 +129,14 @@ func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err
 			versions = append(versions, v)
 		}
 		for _, v := range versions {
-			t, err := readTable(w, v, catalogs)
+			t, err := readTable(w, v, c)
 			if err != nil {
 				return nil, err
 			}
 			if t.Identity() != identity { // another table had the name before
 				break
 			}
-			list = append(list, era{v.Seq, t, w})
+			list = append(list, era{since: v.Seq, table: t, end: w})
 			if w, err = w.At(v.Seq - 1); err != nil {
 				return nil, tables.LedgerError(err)
 			}
@@ -131,26 +144,51 @@ func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err
 		if len(list) == known {
 			break
 		}
+		if oldest := list[len(list)-1].table; len(oldest.Earlier) == 0 { // this spares reading another catalogue
+			if used, err := hasRows(w, oldest, true); err != nil {
+				return nil, err
+			} else if !used {
+				break
+			}
+		}
 	}
 	slices.Reverse(list)
 	return list, nil
 }
 
-// readTable reads the definition that is in force at w.
-func readTable(w tables.View, e graven.Entry, catalogs Catalogs) (*tables.Table, error) {
+// readTable reads the definition that is in force at w, with the labels that its enums have there. c is a catalogue
+// of that time or a later one.
+func readTable(w tables.View, e graven.Entry, c *tables.Catalog) (*tables.Table, error) {
 	text, err := w.Bytes(e)
 	if err != nil {
 		return nil, tables.LedgerError(err)
 	}
 	t, err := tables.ReadTable(text)
-	if err != nil || !slices.ContainsFunc(t.Columns, func(c tables.Column) bool { return c.Enum != "" }) {
-		return t, err
+	for i := 0; err == nil && i < len(t.Columns); i++ {
+		if column := &t.Columns[i]; column.Enum != "" {
+			var enum tables.Enum
+			err = readDocument(w, tables.DocKey(tables.EnumPrefix, column.Enum), &enum)
+			c.Define(&enum)
+			column.Typ.Kind, column.Typ.Def = types.Enum, enum.Typ.Def
+		}
 	}
-	c, err := catalogs(w) // it has the labels of that time
-	if err != nil || c.Tables[t.Name] == nil {
-		return t, err
+	return t, err
+}
+
+// readDocument decodes the value of a key into doc, which stays as it is if there is none.
+func readDocument(w tables.View, key []byte, doc any) error {
+	e, err := w.Get(key)
+	if errors.Is(err, graven.ErrNotFound) {
+		return nil
 	}
-	return c.Tables[t.Name], nil
+	var text []byte
+	if err == nil {
+		text, err = w.Bytes(e)
+	}
+	if err == nil && errors.Join(proven.CheckDefinition(text), json.Unmarshal(text, doc)) != nil {
+		return sqlstate.New(sqlstate.DataCorrupted, "the definition at %q in record %d cannot be read", key, e.Seq)
+	}
+	return tables.LedgerError(err)
 }
 
 // hasRows reports whether there is a row under the number of t. With deleted, one that was deleted counts too.
@@ -165,7 +203,7 @@ func hasRows(w tables.View, t *tables.Table, deleted bool) (bool, error) {
 // fits reports whether the columns of t hold all values that they could have under another definition.
 func fits(t, other *tables.Table) bool {
 	return !slices.ContainsFunc(t.Columns, func(c tables.Column) bool {
-		o := other.ByNumber(c.Number)
+		o := counterpart(other, &c)
 		return o != nil && Holding(c.Typ, o.Typ) != c.Typ
 	})
 }
@@ -174,7 +212,7 @@ func fits(t, other *tables.Table) bool {
 func widen(t, other *tables.Table) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if o := other.ByNumber(c.Number); o != nil {
+		if o := counterpart(other, c); o != nil {
 			c.Typ = Holding(c.Typ, o.Typ)
 		}
 	}

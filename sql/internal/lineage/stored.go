@@ -43,8 +43,7 @@ func (s Stage) Versions(key []byte) iter.Seq2[*Version, error] {
 			if err != nil {
 				return tables.LedgerError(err)
 			}
-			missing := func(_ *Version, c *tables.Column) (*string, error) { return c.Missing, nil }
-			if err := emit(Version{Seq: e.Seq, Entry: e, view: s.view, table: s.stage.before(e.Seq + 1), absent: missing}); err != nil {
+			if err := emit(Version{Seq: e.Seq, Entry: e, view: s.view, table: s.stage.before(e.Seq + 1), asStored: true}); err != nil {
 				return err
 			}
 		}

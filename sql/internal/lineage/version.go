@@ -37,8 +37,27 @@ type Version struct {
 	view  tables.View
 	table *tables.Table // the definition that Entry is read with
 	row   []any         // by the columns of table; nil until it is read
-	// absent returns the text of a column that table does not have. If absent or its result is nil, the column is NULL.
-	absent func(*Version, *tables.Column) (*string, error)
+	// asStored: columns are found by their numbers, and one that table lacks has the value that it was added with.
+	asStored bool
+
+	// In a history: the lineage, the record that gave the row these values, and the definition of that time.
+	of    *Lineage
+	began uint64
+	first *tables.Table
+}
+
+// source returns the number of the column that holds the value for a result column, or 0 for NULL.
+func (v *Version) source(c *tables.Column) int {
+	switch {
+	case v.asStored:
+		return c.Number
+	case v.of != nil:
+		return v.of.source(v, c)
+	}
+	if o := counterpart(v.table, c); o != nil {
+		return o.Number
+	}
+	return 0
 }
 
 func (v *Version) read() error {
@@ -76,13 +95,9 @@ func (v *Version) Value(c *tables.Column) (any, error) {
 		return nil, err
 	}
 	var text string
-	switch i := v.table.Place(c.Number); {
-	case i < 0 && v.absent != nil:
-		missing, err := v.absent(v, c)
-		if missing == nil || err != nil {
-			return nil, err
-		}
-		text = *missing
+	switch i := v.table.Place(v.source(c)); {
+	case i < 0 && v.asStored && c.Missing != nil:
+		text = *c.Missing
 	case i < 0 || v.row[i] == nil:
 		return nil, nil
 	case v.table.Columns[i].Typ.Plain().Same(c.Typ.Plain()):
@@ -126,15 +141,4 @@ func (v *Version) fingerprint(later *tables.Table) (Fingerprint, error) {
 		}
 	}
 	return FingerprintOf(texts), nil
-}
-
-// sameLayout reports whether equal documents have the same values under two definitions.
-func sameLayout(earlier, later *tables.Table) bool {
-	for _, c := range later.Columns {
-		o := earlier.ByNumber(c.Number)
-		if o != nil && (o.Member != c.Member || (o.Missing == nil) != (c.Missing == nil) || o.Missing != nil && *o.Missing != *c.Missing) {
-			return false
-		}
-	}
-	return true
 }
