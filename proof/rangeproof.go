@@ -384,7 +384,7 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 	if p.Counting {
 		return Counted{Subject: p.Subject, At: at, Live: got.Live}, nil
 	}
-	list := Listed{Subject: p.Subject, At: at, More: p.Subject.Limit > 0 && uint64(len(ops)) == p.Subject.Limit}
+	list := Listed{Subject: p.Subject, At: at, More: p.Subject.Limit > 0 && uint64(len(ops)) == p.Subject.Limit, Leaves: got.Leaves}
 	for _, l := range got.Leaves {
 		if l.Seq >= commit.Seq {
 			return nil, newerLeaf(l, commit)

@@ -14,6 +14,7 @@ import (
 
 	"graven/merkle"
 	"graven/record"
+	"graven/state"
 )
 
 // Result is what a verified proof file proves. Only Verifier.Verify makes one; it
@@ -107,6 +108,9 @@ type Listed struct {
 	// Deleted are the keys there that had a value and have none now, in the same
 	// direction; of a compact list they are not known.
 	Deleted [][]byte
+	// Leaves are those of the state for Entries and Deleted, always in key order. They
+	// say which records wrote each key first and last.
+	Leaves []state.Leaf `json:"-"`
 }
 
 // Counted: so many keys of a range have a value at the commit. Counts of whole

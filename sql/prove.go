@@ -9,11 +9,13 @@ import (
 	"graven"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/proven"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
+	"graven/sql/types"
 )
 
 // proofFunctions make files that anybody can verify with the log's key: see package proven.
@@ -56,6 +58,15 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 		return nil, err
 	}
 	t := c.Tables[s.relationNamed(c, a[0].(string))]
+	if t == nil { // the history has the table's present name
+		now, err := s.catalogOf(r)
+		if err != nil {
+			return nil, err
+		}
+		if t = now.Tables[s.relationNamed(now, a[0].(string))]; t != nil {
+			t = c.TableNumbered(t.Identity())
+		}
+	}
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 	}
@@ -63,7 +74,16 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 	if !isList {
 		parts = []any{a[1]}
 	}
-	if len(parts) != len(t.Primary) || len(parts) == 0 {
+	names := t.ColumnNames(t.Primary)
+	if len(names) == 0 {
+		id, _ := a[1].(string)
+		key := keyOfRowID(t, id)
+		if key == nil {
+			return nil, sqlstate.New(sqlstate.InvalidParameter, "table %q has no primary key at record %d; give the row's hidden column %s instead", t.Name, w.Seq(), bind.RowID)
+		}
+		names, parts = []string{bind.RowID}, []any{string(key)}
+	}
+	if len(parts) != len(names) {
 		return nil, sqlstate.New(sqlstate.InvalidParameter, "the primary key of table %q has %d columns, and %d values were given", t.Name, len(t.Primary), len(parts))
 	}
 	table := builtin.QuoteName(c.Local(t.Name))
@@ -71,7 +91,7 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 		table = builtin.QuoteName(c.SchemaOf(t.Name)) + "." + table
 	}
 	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", table, w.Seq())
-	for i, name := range t.ColumnNames(t.Primary) {
+	for i, name := range names {
 		if parts[i] == nil {
 			return nil, nil
 		}
@@ -110,10 +130,6 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 			return nil, err
 		}
 	}
-	asked := w
-	if w, err = committed(s.db.view(), w); err != nil {
-		return nil, err
-	}
 	r := tables.NewReader(w, true)
 	in.txn = &transaction{reader: r, readOnly: true, began: s.began(), level: serializable, pinned: true} // so it keeps r, and notes what it reads
 	c, err := s.catalogOf(r)
@@ -140,11 +156,11 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if s.rows += in.rows; err != nil {
 		return nil, err
 	}
+	if key := storedKeyOf(t, list[0]); key != nil {
+		return s.proveRange(t, r, key, tables.After(key), n)
+	}
 	from, to, err := readRange(t, r)
 	if err != nil {
-		return nil, err
-	}
-	if err := unchanged(tables.NewReader(asked, false), r, from, to); err != nil {
 		return nil, err
 	}
 	return s.proveRange(t, r, from, to, n)
@@ -168,25 +184,29 @@ func committed(newest, at tables.View) (tables.View, error) {
 	return at, nil
 }
 
-// unchanged refuses to prove rows that another transaction of the same commit has changed after the position that was
-// asked for.
-func unchanged(asked, proven *tables.Reader, from, to []byte) error {
-	if asked.View.Seq() == proven.View.Seq() {
+// storedKeyOf returns the key of the one row that a provable query selects by graven_key, or nil.
+func storedKeyOf(t *tables.Table, query syntax.Parsed) []byte {
+	x, ok := query.Statement.(*syntax.Query).Body.(*syntax.Select).Where.(*syntax.Binary)
+	if !ok || x.Op != "=" {
 		return nil
 	}
-	var versions [2][]uint64
-	for i, r := range []*tables.Reader{asked, proven} {
-		for it, err := range (&tables.Reader{View: r.View}).Scan(from, to, false) {
-			if err != nil {
-				return err
-			}
-			versions[i] = append(versions[i], it.Entry.Seq)
-		}
+	column, isColumn := x.L.(*syntax.Column)
+	key, isConst := x.R.(*syntax.Const)
+	if !isColumn || !isConst || column.Name.Name != bind.RowID || key.Text != string(keyOfRowID(t, key.Text)) {
+		return nil
 	}
-	if !slices.Equal(versions[0], versions[1]) {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "record %d was committed in a group with later records that changed these rows; the log has signed only their state at record %d", asked.View.Seq(), proven.View.Seq())
+	return keyOfRowID(t, key.Text)
+}
+
+// keyOfRowID returns the key of a row in a table without a primary key, or nil. text is its id, or its graven_key.
+func keyOfRowID(t *tables.Table, text string) []byte {
+	text = strings.TrimSpace(text)
+	id, err := types.Parse(types.Of(types.UUIDs), text[strings.LastIndexByte(text, ' ')+1:])
+	if err != nil || len(t.Primary) > 0 {
+		return nil
 	}
-	return nil
+	key, _ := types.AppendKey(t.RowPrefix(0), types.Of(types.UUIDs), id) // every id has a key
+	return key
 }
 
 // provable finds the table of a query that reads one, and the position that it names.
@@ -278,16 +298,14 @@ func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte,
 	if err != nil {
 		return nil, err
 	}
-	schema, err := r.View.ProveList(graven.Query{From: key, To: tables.After(key)})
-	if err != nil {
-		return nil, tables.LedgerError(err)
+	p, err := s.proveInLedger(r.View, key, graven.Query{From: from, To: to})
+	switch {
+	case err != nil:
+		return nil, err
+	case p.within:
+		return string(proven.MakeWithin(table, rows, keys, p.schema, p.list, p.earlier)), nil
+	case t.Encrypted():
+		return string(proven.MakeEncrypted(table, rows, keys, p.schema, p.list)), nil
 	}
-	list, err := r.View.ProveList(graven.Query{From: from, To: to})
-	if err != nil {
-		return nil, tables.LedgerError(err)
-	}
-	if t.Encrypted() {
-		return string(proven.MakeEncrypted(table, rows, keys, schema, list)), nil
-	}
-	return string(proven.Make(table, rows, schema, list)), nil
+	return string(proven.Make(table, rows, p.schema, p.list)), nil
 }

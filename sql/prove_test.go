@@ -169,13 +169,4 @@ func TestProveBeforeAndAfter(t *testing.T) {
 			t.Errorf("after record %d: %+v, %v; wanted %s", x.seq, r, err, x.want)
 		}
 	}
-
-	// Of a commit in which the row has changed after that record, only the end can be proven.
-	old, err := k.db.view().At(seq - 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := unchanged(tables.NewReader(old, false), tables.NewReader(k.db.view(), false), []byte("a"), []byte("b")); sqlstate.Of(err) != sqlstate.FeatureNotSupported {
-		t.Errorf("the row has changed between: %v", err)
-	}
 }

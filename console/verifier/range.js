@@ -103,6 +103,9 @@ function survey(top, [from, to], counting, compact) {
   return { leaves, count: top ? visit(top, state.wholeSpace(from[0])) : 0n };
 }
 
+// For the entries of a list: all leaves in its range, those of deleted keys too.
+export const leavesOf = new WeakMap();
+
 export function rangeClaim({ r, kind, json, log }) {
   const counting = kind === "count";
   const subject = parse(counting ? countSubject : listSubject, json);
@@ -126,5 +129,6 @@ export function rangeClaim({ r, kind, json, log }) {
   const about = { space: subject.space ?? "6b", commit: state.commitOf(commit), at };
   if (counting) return { ...about, count: Number(count) };
   const entries = leaves.filter((leaf) => leaf.op).map(state.versionOf);
+  leavesOf.set(entries, leaves.filter(({ key }) => range[0] <= key && key < range[1]));
   return { ...about, entries: subject.reverse ? entries.reverse() : entries, more: entries.length === subject.limit };
 }

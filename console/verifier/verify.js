@@ -33,11 +33,12 @@ const claims = {
   transition: transitionClaim,
 };
 
-function begins(r, magic) {
+// Returns the version, or false for another kind of file.
+function begins(r, magic, versions = [1n]) {
   if (!r.skip(magic)) return false;
   const version = decimal(r.until("\n"));
-  need(version === 1n, "version", `the file has the unknown version ${version}: use a newer verifier`);
-  return true;
+  need(versions.includes(version), "version", `the file has the unknown version ${version}: use a newer verifier`);
+  return version;
 }
 
 function readTail(r, keys) {
@@ -87,7 +88,8 @@ export function verify(file, vkeys, { subject, actor } = {}) {
   const keys = vkeys.map(parseKey);
   need(!(file.length > 4 * MAX_FILE), "format", "the file has more than 256 MiB");
   const r = new Reader(rawOf(file));
-  const result = begins(r, "graven-rows ") ? rowsClaim(r, (raw) => openProof(raw, keys)) : openProof(r.raw, keys, actor);
+  const rows = begins(r, "graven-rows ", [1n, 3n]);
+  const result = rows ? rowsClaim(r, (raw) => openProof(raw, keys), rows === 3n) : openProof(r.raw, keys, actor);
   if (subject !== undefined) {
     need(subject === result.subject || subject === subjectAtEnd(result), "subject", `the proof is about ${show(result.subject)}, expected ${show(String(subject))}`);
   }

@@ -34,7 +34,7 @@ func isHeader(line []byte) bool {
 // have become a no-break space.
 func headerIndex(text []byte) int {
 	first := -1
-	for _, header := range []string{keyHeader + "1", recordHeader + "1", rowsHeader + "1", rowsHeader + "2", proposalHeader + "1"} {
+	for _, header := range []string{keyHeader + "1", recordHeader + "1", rowsHeader + "1", rowsHeader + "2", rowsHeader + "3", proposalHeader + "1"} {
 		for _, form := range [][]byte{[]byte(header), bytes.Replace([]byte(header), []byte(" "), []byte("\u00a0"), 1)} {
 			if i := bytes.Index(text, form); i >= 0 {
 				first, text = i, text[:i]

@@ -13,7 +13,8 @@
 //	<proof file>
 //
 // Both proofs are lists (docs/format.md, section 10) of the space of SQL, under one checkpoint and one commit. The rows
-// of an encrypted table are in version 2 of the file: see [MagicEncrypted].
+// of an encrypted table are in version 2 of the file: see [MagicEncrypted]. Version 3 is for rows that changed again
+// before their commit: see [MagicWithin].
 package proven
 
 import (
@@ -52,6 +53,8 @@ type Rows struct {
 	// Time is when the newest group of records was committed that counts, by the log's clock.
 	Time       time.Time
 	Checkpoint proof.Checkpoint
+	// Within reports that the log's links between versions lead from a later commit back to At. Time is that commit's.
+	Within bool
 }
 
 // Make writes a file. The proofs must be of the same view.
@@ -65,83 +68,113 @@ func Make(table []byte, rows [][]byte, schema, list []byte) []byte {
 	return fmt.Appendf(b, "rows %d\n%s", len(list), list)
 }
 
+func wrong(format string, args ...any) error {
+	return fmt.Errorf("%w: "+format, append([]any{ErrRows}, args...)...)
+}
+
+// file is the part of a file that has not been read yet.
+type file struct {
+	verifier   *proof.Verifier
+	rest       []byte
+	checkpoint *proof.Checkpoint // of the proofs so far
+}
+
+func (f *file) take(word string) ([]byte, bool) {
+	line, more, ended := bytes.Cut(f.rest, []byte("\n"))
+	text, is := bytes.CutPrefix(line, []byte(word+" "))
+	if is && ended {
+		f.rest = more
+	}
+	return text, is && ended
+}
+
+var errMoments = wrong("the table definition and the rows were proven at different points in the log")
+
+// proof verifies the next proof, which must have the checkpoint of the earlier ones.
+func (f *file) proof(word string) (*proof.Result, error) {
+	length, ok := f.take(word)
+	n, err := strconv.Atoi(string(length))
+	if !ok || err != nil || n < 0 || n > len(f.rest) || strconv.Itoa(n) != string(length) {
+		return nil, wrong("a line %q with a length is missing", word)
+	}
+	r, err := f.verifier.Verify(f.rest[:n])
+	if err != nil {
+		return nil, fmt.Errorf("the proof of %s: %w", word, err)
+	}
+	if f.checkpoint != nil && *f.checkpoint != r.Checkpoint() {
+		return nil, errMoments
+	}
+	f.rest, f.checkpoint = f.rest[n:], new(r.Checkpoint())
+	return r, nil
+}
+
+func (f *file) listed(word string) (l proof.Listed, commit proof.Commit, err error) {
+	r, err := f.proof(word)
+	if err != nil {
+		return l, commit, err
+	}
+	l, ok := r.Claim().(proof.Listed)
+	if !ok || l.Subject.Space != record.SpaceSQL || l.More || l.Subject.Limit != 0 || l.Subject.Reverse || l.Subject.Compact || l.Subject.Prefix != nil {
+		return l, commit, wrong("the proof of %s has the unexpected subject %s", word, r.Subject())
+	}
+	commit, _ = r.Commit()
+	return l, commit, nil
+}
+
+// atCommit verifies the proofs of versions 1 and 2.
+func (f *file) atCommit() (schema []proof.Present, list proof.Listed, commit proof.Commit, err error) {
+	table, first, err := f.listed("schema")
+	if err == nil {
+		list, commit, err = f.listed("rows")
+	}
+	if err == nil && (first != commit || table.At != list.At || !table.Subject.Time.Equal(list.Subject.Time)) {
+		err = errMoments
+	}
+	list.At = min(list.At, commit.Seq) // a list proves nothing about the records after its commit
+	return table.Entries, list, commit, err
+}
+
 // Verify checks a file. Errors wrap ErrRows or are those of package proof.
-func Verify(v *proof.Verifier, file []byte) (*Rows, error) {
-	wrong := func(format string, args ...any) error {
-		return fmt.Errorf("%w: "+format, append([]any{ErrRows}, args...)...)
+func Verify(v *proof.Verifier, text []byte) (*Rows, error) {
+	if !IsRows(text) {
+		return nil, wrong("the file does not begin with %q, %q or %q", Magic, MagicEncrypted, MagicWithin)
 	}
-	rest, ok := bytes.CutPrefix(file, []byte(Magic))
-	encrypted := false
-	if !ok {
-		rest, encrypted = bytes.CutPrefix(file, []byte(MagicEncrypted))
-	}
-	if !ok && !encrypted {
-		return nil, wrong("the file does not begin with %q or %q", Magic, MagicEncrypted)
-	}
-	take := func(word string) ([]byte, bool) {
-		line, more, ended := bytes.Cut(rest, []byte("\n"))
-		text, is := bytes.CutPrefix(line, []byte(word+" "))
-		if is && ended {
-			rest = more
-		}
-		return text, is && ended
-	}
-	table, ok := take("table")
+	magic, f := string(text[:len(Magic)]), &file{verifier: v, rest: text[len(Magic):]}
+	table, ok := f.take("table")
 	if !ok {
 		return nil, wrong("a line \"table …\" is missing")
 	}
 	var rows [][]byte
 	for {
-		r, ok := take("row")
+		r, ok := f.take("row")
 		if !ok {
 			break
 		}
 		rows = append(rows, r)
 	}
-	listed := func(word string) (*proof.Result, proof.Listed, error) {
-		length, ok := take(word)
-		n, err := strconv.Atoi(string(length))
-		if !ok || err != nil || n < 0 || n > len(rest) || strconv.Itoa(n) != string(length) {
-			return nil, proof.Listed{}, wrong("a line %q with a length is missing", word)
-		}
-		r, err := v.Verify(rest[:n])
-		if err != nil {
-			return nil, proof.Listed{}, fmt.Errorf("the proof of %s: %w", word, err)
-		}
-		rest = rest[n:]
-		l, ok := r.Claim().(proof.Listed)
-		if !ok || l.Subject.Space != record.SpaceSQL || l.More || l.Subject.Limit != 0 || l.Subject.Reverse || l.Subject.Compact || l.Subject.Prefix != nil {
-			return nil, l, wrong("the proof of %s has the unexpected subject %s", word, r.Subject())
-		}
-		return r, l, nil
+	proofs := f.atCommit
+	if magic == MagicWithin {
+		proofs = f.within
 	}
-	r1, schema, err := listed("schema")
+	schema, list, commit, err := proofs()
 	if err != nil {
 		return nil, err
 	}
-	r2, list, err := listed("rows")
-	if err != nil {
-		return nil, err
-	}
-	if len(rest) > 0 {
-		return nil, wrong("%d unexpected bytes at the end of the file", len(rest))
-	}
-	c1, _ := r1.Commit()
-	c2, _ := r2.Commit()
-	if r1.Checkpoint() != r2.Checkpoint() || c1 != c2 || schema.At != list.At || !schema.Subject.Time.Equal(list.Subject.Time) {
-		return nil, wrong("the table definition and the rows were proven at different points in the log")
+	if len(f.rest) > 0 {
+		return nil, wrong("%d unexpected bytes at the end of the file", len(f.rest))
 	}
 	doc, err := readTable(table)
 	if err != nil {
 		return nil, wrong("the table definition: %v", err)
 	}
-	if len(schema.Entries) != 1 || !same(schema.Entries[0], table) || string(schema.Entries[0].Key) != string(TableKey(doc.name)) {
+	if len(schema) != 1 || !same(schema[0], table) || string(schema[0].Key) != string(TableKey(doc.name)) {
 		return nil, wrong("the table definition does not match its proof")
 	}
+	encrypted := magic == MagicEncrypted || magic == MagicWithin && doc.class != ""
 	if encrypted && doc.class == "" {
 		return nil, wrong("the file has version 2, but the table is not encrypted")
 	}
-	out := &Rows{Table: doc.name, At: list.At, Time: c2.Time, Checkpoint: r2.Checkpoint()}
+	out := &Rows{Table: doc.name, At: list.At, Time: commit.Time, Within: magic == MagicWithin, Checkpoint: *f.checkpoint}
 	for _, c := range doc.columns {
 		out.Columns = append(out.Columns, Column{c.name, c.kind})
 	}

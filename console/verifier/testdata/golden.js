@@ -79,9 +79,10 @@ for (const v of load("proof/transitions").filter((v) => v.want !== "ok")) {
 for (const v of load("sql/keys").filter((v) => v.value !== null)) {
   check(`${v.type} ${v.value}`, "ok", () => equal(spell(v.type.replace(/\(.*\)/, ""), v.value) + " ", rawOf(v.key)));
 }
-const sql = load("sql/rows");
-for (const v of sql.files) {
-  check(v.what, v.rows ? "ok" : "refused", () => verify(v.file, [sql.vkey]), (r) => equal(r.rows, v.rows));
+for (const sql of [load("sql/rows"), load("sql/rows3")]) {
+  for (const v of sql.files) {
+    check(v.what, v.rows ? "ok" : "refused", () => verify(v.file, [sql.vkey]), (r) => equal([r.rows, r.at], [v.rows, v.at ?? r.at]));
+  }
 }
 for (const name of readdirSync(new URL("record", folder)).filter((name) => name.startsWith("record-"))) {
   for (const v of JSON.parse(read("record/" + name))) {

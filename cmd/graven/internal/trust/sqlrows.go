@@ -51,7 +51,14 @@ func verifyRows(a *cli.App, name string, file []byte, t trust, o verifyOptions) 
 		if len(r.Rows) == 1 {
 			shown = fmt.Sprintf("This is the only row of %s, as it was", of)
 		}
-		fmt.Fprintf(w, "\n%s after %s of log %s.\nThat state was committed at %s, according to the log's own clock.\nThe log has signed the checkpoint that covers these rows.\nNot proven: that the data in the rows is true, that no newer checkpoint exists, or that others were shown the same log.\n",
-			shown, position, cli.OneLine(r.Checkpoint.Origin), cli.FormatTime(r.Time))
+		when := "at"
+		if r.Within {
+			when = "no later than"
+		}
+		fmt.Fprintf(w, "\n%s after %s of log %s.\nThat state was committed %s %s, according to the log's own clock.\nThe log has signed the checkpoint that covers these rows.\nNot proven: that the data in the rows is true, that no newer checkpoint exists, or that others were shown the same log.\n",
+			shown, position, cli.OneLine(r.Checkpoint.Origin), when, cli.FormatTime(r.Time))
+		if r.Within {
+			fmt.Fprintln(w, "The order of versions is the log's own claim. Run `graven audit` against the log's server to check it.")
+		}
 	})
 }

@@ -127,4 +127,5 @@ def verify_rows(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
     rows = [table.read_row(lines[i], entry.key) for i, entry in enumerate(listed.entries)]
     columns = [column["name"] for column in table.columns]
     head = "rows", listed.subject, listed.checkpoint, r.data
-    return RowsResult(*head, listed.commit, listed.at, table.name, columns, rows, (start, end) == (low, high))
+    at = min(listed.at, listed.commit.seq)  # a list proves nothing about the records after its commit
+    return RowsResult(*head, listed.commit, at, table.name, columns, rows, (start, end) == (low, high))
