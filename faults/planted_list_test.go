@@ -415,6 +415,33 @@ var planted = []row{
 		`p = proof.KeyProof{Space: w.Space(), Key: key, Commit: w.CommitText(), Checkpoint: w.Note()}; if BUG { p.Checkpoint = w.Ledger().View().Note() }`,
 	},
 
+	// The history of a table.
+	{
+		"a definition begins no version", "sql TestSeededHistory", "sql/internal/lineage/history.go",
+		`if !e.rereads {`,
+		`if !e.rereads || BUG {`,
+	},
+	{
+		"a history follows columns whose names were swapped", "sql TestSeededHistory", "sql/internal/lineage/names.go",
+		`number = m.column`,
+		`if !BUG { number = m.column }`,
+	},
+	{
+		"a version belongs to the record before its cause", "sql TestSeededHistory", "sql/internal/lineage/history.go",
+		`err = h.write(h.stage, h.entry, e.since)`,
+		`err = h.write(h.stage, h.entry, e.since); if BUG { h.seq-- }`,
+	},
+	{
+		"rows are proven with a later definition", "sql TestSeededHistory", "sql/proveledger.go",
+		`p.within = p.within || redefined`,
+		`p.within = p.within || redefined && !BUG`,
+	},
+	{
+		"a proof hides a row that its commit deleted", "sql TestGoldenRowsWithinCommit", "sql/proven/within.go",
+		`if leaf.Seq > list.At {`,
+		`if leaf.Seq > list.At && (!BUG || len(f.rest) > 0) {`,
+	},
+
 	// A cluster.
 	{
 		"a cluster acknowledges before a majority has it", "cluster TestNoReceiptWithoutAMajority", "cluster/loop.go",

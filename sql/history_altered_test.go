@@ -1,0 +1,74 @@
+package sql
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"graven/sql/sqlstate"
+)
+
+const swapDebitAndCredit = "ALTER TABLE j RENAME debit TO x; ALTER TABLE j RENAME credit TO debit; ALTER TABLE j RENAME x TO credit"
+
+func TestDefinitionsAreAttributed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ change, before, after, notice string }{
+		{"ALTER TABLE j ADD ok boolean DEFAULT true", `1|100|0|\N`, "1|100|0|t", `added column "ok"`},
+		{"CREATE DOMAIN d AS int DEFAULT 7; ALTER TABLE j ADD n d, DROP CONSTRAINT j_pkey", `1|100|0|\N`, "1|100|0|7", `added column "n"`},
+		{swapDebitAndCredit, "1|0|100", "1|100|0", `renamed column "debit" to "credit", renamed column "credit" to "debit"`},
+		{"ALTER TABLE j DROP debit, ADD debit int", "1|0|100", `1|0|\N`, `dropped column "debit", added column "debit"`},
+		{"ALTER TABLE j DROP debit", "", "", `dropped column "debit"`},
+		{"ALTER TABLE j ALTER debit TYPE text", "", "", `changed the type of column "debit" from integer to text`},
+	} {
+		k := newKit(t)
+		then := k.recorded("CREATE TABLE j (id int PRIMARY KEY, debit int); ALTER TABLE j ADD credit int; INSERT INTO j VALUES (1, 100, 0)")
+		k.Session = k.session("bob")
+		seq := k.recorded("BEGIN; " + c.change + "; COMMIT")
+		var notices []string
+		k.Notify = func(_ string, what *sqlstate.Error) { notices = append(notices, what.Message) }
+		history, diff := "alice|insert|"+then, ""
+		if c.after != "" {
+			history, diff = history+"\nbob|update|"+seq, "-|"+c.before+"\n+|"+c.after
+		}
+		k.wants(history, "SELECT actor, operation, seq FROM j_history WHERE id IN (1, 2)")
+		k.wants(diff, "SELECT * FROM j_diff("+then+", now()) ORDER BY change DESC")
+		if want := fmt.Sprintf(`table "j": record %s by actor "bob" %s`, seq, c.notice); !slices.Equal(notices, []string{want, want}) {
+			t.Errorf("%s: the notices are %q, expected twice %q", c.change, notices, want)
+		}
+	}
+}
+
+// A condition on the name of the primary key also finds versions in which another column had that name.
+func TestHistoryOfSwappedKeyName(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	then := k.recorded("CREATE TABLE j (debit int PRIMARY KEY, credit int); INSERT INTO j VALUES (100, 0)")
+	k.must(swapDebitAndCredit)
+	k.wants("100|insert", "SELECT debit, operation FROM j_history WHERE credit = 0")
+	k.wants("-|100", "SELECT change, debit FROM j_diff("+then+", now()) WHERE credit = 0")
+}
+
+func TestAppendOnlyKeepsNames(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.must("CREATE SCHEMA s; CREATE TABLE j (debit int, credit int) WITH (append_only); CREATE TABLE other (debit int);" + swapDebitAndCredit)
+	k.must("INSERT INTO j (debit, credit) VALUES (100, 0)")
+	for _, c := range [][2]string{ // an allowed change, and then a refused one
+		{"", "BEGIN; " + swapDebitAndCredit + "; COMMIT"},
+		{"", "BEGIN; ALTER TABLE j RENAME TO x; ALTER TABLE other RENAME TO j; COMMIT"},
+		{"ALTER TABLE j RENAME debit TO owed", "ALTER TABLE j ADD debit int"},
+		{"ALTER TABLE j RENAME TO book", "ALTER TABLE book RENAME credit TO debit"},
+		{"ALTER TABLE book RENAME owed TO debit", "CREATE TABLE j (debit int)"},
+		{"CREATE VIEW j AS SELECT * FROM book; DROP VIEW j", "CREATE VIEW j AS SELECT credit AS debit FROM book"},
+		{"CREATE VIEW j AS SELECT debit FROM book; DROP VIEW j", "CREATE VIEW j (debit) AS SELECT credit FROM book"},
+		{"ALTER TABLE book SET SCHEMA s", "ALTER TABLE other RENAME TO book"},
+		{"ALTER SCHEMA s RENAME TO old; CREATE SCHEMA s", "CREATE TABLE s.book (debit int)"},
+		{"ALTER TABLE old.book SET SCHEMA public; ALTER TABLE book RENAME TO j", "ALTER TABLE j RENAME credit TO owed"},
+	} {
+		k.must(c[0])
+		k.fails(sqlstate.InsufficientPrivilege, c[1])
+	}
+	k.must("DROP TABLE other; CREATE TABLE other (id int)")
+	k, _ = k.regrouped(2) // the vault must find definitions that are still being synced
+	k.wants("100|0|insert", "SELECT debit, credit, operation FROM j_history")
+}
