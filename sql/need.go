@@ -115,6 +115,34 @@ func (s *Session) Admit(ctx context.Context, st syntax.Statement) error {
 	return nil
 }
 
+// Writes reports whether a statement may change the ledger. A COMMIT does if something before it has.
+func Writes(st Statement) bool {
+	switch s := st.Statement.(type) {
+	case *syntax.Query:
+		return takesNumbers(s)
+	case *syntax.Begin, *syntax.Commit, *syntax.Rollback, *syntax.Savepoint, *syntax.Release, *syntax.Set, *syntax.SetConstraints, *syntax.Show, *syntax.Discard, *syntax.Deallocate, *syntax.Chore,
+		*syntax.Declare, *syntax.Fetch, *syntax.Close:
+		return false
+	case *syntax.Explain:
+		return s.Analyze && takesNumbers(s.Query)
+	case *syntax.Prepare:
+		return Writes(s.Of)
+	case *syntax.Copy:
+		return s.From || s.Change != nil || s.Query != nil && takesNumbers(s.Query)
+	}
+	return true
+}
+
+// takesNumbers reports whether a query changes a sequence.
+func takesNumbers(q *syntax.Query) (found bool) {
+	syntax.Walk(q, func(x any) bool {
+		c, is := x.(*syntax.Call)
+		found = found || is && (c.Name.Name == "nextval" || c.Name.Name == "setval")
+		return !found
+	})
+	return found
+}
+
 // allowed asks the guard about the entire vault, while a statement runs.
 func (s *Session) allowed(what Need) error {
 	if s.may == nil {

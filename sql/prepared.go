@@ -77,34 +77,6 @@ func (p *plan) close(c *engine.Conn) error {
 // Statement is a statement that was read.
 type Statement = syntax.Parsed
 
-// Writes reports whether a statement may change the ledger. A COMMIT does if something before it has.
-func Writes(st Statement) bool {
-	switch s := st.Statement.(type) {
-	case *syntax.Query:
-		return takesNumbers(s)
-	case *syntax.Begin, *syntax.Commit, *syntax.Rollback, *syntax.Savepoint, *syntax.Release, *syntax.Set, *syntax.SetConstraints, *syntax.Show, *syntax.Discard, *syntax.Deallocate, *syntax.Chore,
-		*syntax.Declare, *syntax.Fetch, *syntax.Close:
-		return false
-	case *syntax.Explain:
-		return s.Analyze && takesNumbers(s.Query)
-	case *syntax.Prepare:
-		return Writes(s.Of)
-	case *syntax.Copy:
-		return s.From || s.Change != nil || s.Query != nil && takesNumbers(s.Query)
-	}
-	return true
-}
-
-// takesNumbers reports whether a query changes a sequence.
-func takesNumbers(q *syntax.Query) (found bool) {
-	syntax.Walk(q, func(x any) bool {
-		c, is := x.(*syntax.Call)
-		found = found || is && (c.Name.Name == "nextval" || c.Name.Name == "setval")
-		return !found
-	})
-	return found
-}
-
 // Parse reads statements that are separated by semicolons; prepare each by itself.
 func Parse(text string) ([]syntax.Parsed, error) { return bind.ParseCounted(text, engines) }
 
