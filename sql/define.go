@@ -108,6 +108,9 @@ func (d *definer) save(prefix, name string, doc any) error {
 			return err
 		}
 	}
+	if v, is := doc.(*tables.ViewDef); is { // one that cannot be bound can still be renamed, and stays without sources
+		v.Sources, _ = d.session.planner(d.catalog, "").sourcesOf(v)
+	}
 	text, err := tables.Document(doc)
 	if err != nil {
 		return err

@@ -74,11 +74,13 @@ func (s *Session) positionOf(w tables.View, text string) (tables.View, error) {
 	if err != nil {
 		return nil, err
 	}
-	end := types.Time(t.(int64)).Add(time.Microsecond - 1)
+	// No record is outside these years, and a request to a server cannot name every other time.
+	year := func(n int) int64 { return types.Moment(time.Date(n, 1, 1, 0, 0, 0, 0, time.UTC)) }
+	end := types.Time(min(max(t.(int64), year(1000)), year(9999))).Add(time.Microsecond - 1)
 	at, err := w.AtTime(end)
 	if err != nil {
 		if first, e := writtenAt(w, 0); e == nil && first.After(end) {
-			refused := sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: the vault begins at %s", momentText(end), momentText(first))
+			refused := sqlstate.New(sqlstate.InvalidParameter, "AS OF %s: the vault begins at %s", types.Format(types.Of(types.TimestampTZ), t), momentText(first))
 			if _, err := time.Parse(time.DateOnly, text); err == nil && first.Sub(end) < 24*time.Hour {
 				refused.Hint = "In AS OF, a date means the start of that day. Give a time of that day, or leave out AS OF for the present."
 			}

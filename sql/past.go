@@ -20,20 +20,9 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 	if !ok || t == nil || f.Name.Schema != "" && f.Name.Schema != "graven" {
 		return "", nil, nil
 	}
-	w := at.view
-	if w == nil {
-		r, err := b.session.reader(false)
-		if err != nil {
-			return "", nil, err
-		}
-		w = r.View
-	}
-	l, err := lineage.Read(w, t, b.session.catalogAt)
+	l, err := b.lineageOf(t, at)
 	if err != nil {
 		return "", nil, err
-	}
-	if at.slot == 0 { // TRUNCATE changes the history without writing a row
-		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
 	}
 	s := b.session
 	p := &pastRows{table: l.Table, own: historyColumns, last: true, keyed: l.Keyed}
@@ -45,7 +34,23 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 		lines := map[uint64]*record.Record{}
 		return l.History(r.View, span, s.tick), func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
 	}
-	return b.past(p)
+	return b.past(p, at)
+}
+
+// lineageOf reads the lineage of a table up to a moment.
+func (b *planner) lineageOf(t *tables.Table, at moment) (*lineage.Lineage, error) {
+	w := at.view
+	if w == nil {
+		r, err := b.session.reader(false)
+		if err != nil {
+			return nil, err
+		}
+		w = r.View
+	}
+	if at.slot == 0 { // TRUNCATE changes the history without writing a row
+		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))
+	}
+	return lineage.Read(w, t, b.session.catalogAt)
 }
 
 // historyColumns are what _history says of a version, behind the columns of the table.
@@ -67,7 +72,7 @@ func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Att
 	var at [2]moment
 	var sides [2]*tables.Table
 	for i, x := range f.Call.Args {
-		if at[i], err = b.position(&syntax.TableRef{Name: syntax.Name{Name: name, At: f.Call.At}, AsOf: x}); err != nil {
+		if at[i], err = b.fixedPosition(&syntax.TableRef{Name: syntax.Name{Name: name, At: f.Call.At}, AsOf: x}); err != nil {
 			return "", nil, err
 		}
 		full, _ := b.session.readName(at[i].catalog, f.Call.Name, "_diff")
@@ -99,7 +104,7 @@ func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Att
 		rows := d.Rows(s.readers[at[0].slot].View, s.readers[at[1].slot].View, span, s.tick)
 		return rows, func(v *lineage.Version, _ int) (any, error) { return string(v.Operation), nil }
 	}
-	return b.past(p)
+	return b.past(p, at[1])
 }
 
 // everyType returns a table's columns with types that hold all of its versions, or nil if it no longer exists. A
@@ -119,7 +124,27 @@ func (b *planner) everyType(identity int64) (*tables.Table, error) {
 
 // past is how the engine names a table of old rows. The ledger's own columns go by two names: with graven_ before it
 // always, and without it unless the table has such a column.
-func (b *planner) past(p *pastRows) (text string, columns []*bind.Attribute, err error) {
+func (b *planner) past(p *pastRows, at moment) (text string, columns []*bind.Attribute, err error) {
+	declared, columns, err := b.pastColumns(p, at, false)
+	if err != nil {
+		return "", nil, err
+	}
+	text, number, err := b.session.conn.Table(declared, p)
+	b.Numbers = append(b.Numbers, number)
+	return text, columns, err
+}
+
+// longName returns the name of one of the ledger's columns that no column of t has.
+func longName(t *tables.Table, c Column) (name string) {
+	for name = "graven_" + c.Name; t.Column(name) != nil; {
+		name = "graven_" + name
+	}
+	return name
+}
+
+// pastColumns checks the right to read p, and returns its columns for the engine and for the binder. With hide, the
+// ledger's columns have no short names and are not among *.
+func (b *planner) pastColumns(p *pastRows, at moment, hide bool) (_ string, columns []*bind.Attribute, err error) {
 	if err := b.maySelect(p.table); err != nil {
 		return "", nil, err
 	}
@@ -127,6 +152,7 @@ func (b *planner) past(p *pastRows) (text string, columns []*bind.Attribute, err
 	var declared []string
 	add := func(name string, t types.Type) *bind.Attribute {
 		a := &bind.Attribute{Name: name, Typ: t, Text: "c" + itoa(len(declared)+1)}
+		a.Origin = bind.Origin{Table: p.table.Identity(), Fixed: at.view != nil}
 		one := a.Text
 		if t.Kind == types.Numeric && !t.Array {
 			one += " COLLATE numeric"
@@ -138,12 +164,10 @@ func (b *planner) past(p *pastRows) (text string, columns []*bind.Attribute, err
 	own := func() {
 		for _, c := range p.own {
 			a := add(c.Name, c.Type)
+			a.Origin.Ledger = c.Name
 			long := *a
-			for long.Name = "graven_" + c.Name; p.table.Column(long.Name) != nil; {
-				long.Name = "graven_" + long.Name
-			}
-			if p.table.Column(c.Name) != nil {
-				a.Name = long.Name
+			if long.Name = longName(p.table, c); hide || p.table.Column(c.Name) != nil {
+				a.Name, a.Hidden = long.Name, hide
 				continue
 			}
 			long.Hidden = true
@@ -154,12 +178,10 @@ func (b *planner) past(p *pastRows) (text string, columns []*bind.Attribute, err
 		own()
 	}
 	for _, c := range p.table.Columns {
-		add(c.Name, c.Typ)
+		add(c.Name, c.Typ).Origin.Number = c.Number
 	}
 	if p.last {
 		own()
 	}
-	text, number, err := b.session.conn.Table(strings.Join(declared, ","), p)
-	b.Numbers = append(b.Numbers, number)
-	return text, append(columns, always...), err
+	return strings.Join(declared, ","), append(columns, always...), nil
 }

@@ -25,12 +25,15 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 			s.InSchema(schema)
 		}
 	}()
-	at, err := b.position(f)
+	at, when, err := b.systemTime(f, s)
 	if err != nil {
 		return "", err
 	}
 	if f.Alias == "" {
 		schema = b.SchemaOf(at.catalog, f.Name)
+	}
+	if when != nil {
+		return b.timedTable(f, at, when, s)
 	}
 	if t, ok := pgcatalog.Tables()[f.Name.Name]; ok && t.Schema == f.Name.Schema || ok && f.Name.Schema == "" && t.Schema == "pg_catalog" {
 		if f.AsOf != nil && presentOnly(t.Name) {
@@ -60,11 +63,11 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 		}
 		return e
 	}
-	written := f.Name
+	written, history := f.Name, b.View.ReadsHistory(f)
 	if f = b.catalogRef(f, at.catalog); f == nil {
 		return "", missing(written)
 	}
-	ours := f.Name.Schema == ""
+	ours := f.Name.Schema == "" && !history // a newer table may have taken the name
 	if v := at.catalog.Views[f.Name.Name]; v != nil && ours {
 		if at.slot == 0 {
 			b.depends(string(tables.DocKey(tables.ViewPrefix, v.Name)))
@@ -81,7 +84,7 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 		if err != nil {
 			return "", err
 		}
-		text, err = b.Named(s, text, columns, alias, f.Columns, f.Name.At)
+		text, err = b.NamedStored(s, text, columns, alias, f.Columns, f.Name.At)
 		return b.explains(text, at.catalog.Tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
 	}
 	if at.slot == 0 {
@@ -94,7 +97,11 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 	if err != nil {
 		return "", err
 	}
-	text, err = b.Named(s, text, attributesOf(t), alias, f.Columns, f.Name.At)
+	columns := attributesOf(t)
+	for i, c := range t.Columns {
+		columns[i].Origin = bind.Origin{Table: t.Identity(), Number: c.Number, Fixed: at.view != nil}
+	}
+	text, err = b.NamedStored(s, text, columns, alias, f.Columns, f.Name.At)
 	if err == nil {
 		noteIndexes(s, f, t, at.slot)
 	}
@@ -131,30 +138,23 @@ func attributesOf(t *tables.Table) (columns []*bind.Attribute) {
 
 // view writes a view's query in place of its name. Its tables are read at the position that the view is.
 func (b *planner) view(v *tables.ViewDef, f *syntax.TableRef, alias string, s *bind.Scope) (string, error) {
-	if b.Depth++; b.Depth > 50 {
-		return "", b.Wrong(f.Name.At, sqlstate.TooComplex, "view %q refers to itself", v.Name)
-	}
-	defer func() { b.Depth-- }()
-	defer b.session.storedNames()()
 	leave, err := b.enterView(v)
 	if err != nil {
 		return "", err
 	}
 	defer leave()
-	list, err := syntax.Parse(v.Query)
-	if err != nil || len(list) != 1 {
-		return "", sqlstate.New(sqlstate.DataCorrupted, "the query of view %q cannot be read: %v", v.Name, err)
-	}
-	defer b.ReadStored(false)()
-	q, err := b.Subquery(list[0].Statement.(*syntax.Query), nil)
+	q, view, err := b.openView(v)
 	if err != nil {
 		return "", err
 	}
-	text, columns := q.Text, q.Columns
+	text, columns, err := b.bindView(v.Name, q, view)
+	if err != nil {
+		return "", err
+	}
 	if columns, err = b.Renamed(columns, v.Columns, f.Name.At, v.Name); err != nil {
 		return "", err
 	}
-	return b.Named(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
+	return b.NamedStored(s, "("+text+")", columns, alias, f.Columns, f.Name.At)
 }
 
 // SchemaOf returns the schema of the relation that a name after FROM means in a catalogue.

@@ -54,11 +54,13 @@ func (d *definer) createView(st *syntax.CreateView) error {
 	if err := d.session.conn.Forget(b.Numbers); err != nil {
 		return err
 	}
-	if allColumns(st.Query) { // those of now, whatever the tables get
-		var names []string
-		for _, c := range columns {
-			names = append(names, builtin.QuoteName(c.Name))
+	var names []string
+	for _, c := range columns {
+		if name := builtin.QuoteName(c.Name); !slices.Contains(names, name) {
+			names = append(names, name)
 		}
+	}
+	if allColumns(st.Query) && len(names) == len(columns) { // for clients of 0.1.0 and 0.2.0, which ignore Sources
 		text = "SELECT " + strings.Join(names, ", ") + " FROM (" + text + "\n) AS " + builtin.QuoteName(st.Name.Name)
 	}
 	v := tables.ViewDef{Name: n.Name}
@@ -71,6 +73,9 @@ func (d *definer) createView(st *syntax.CreateView) error {
 		}
 	}
 	v.Columns, v.Query = st.Columns, text
+	if v.Sources, err = d.session.planner(d.catalog, "").pinColumns(&v); err != nil {
+		return err
+	}
 	return d.save(tables.ViewPrefix, v.Name, &v)
 }
 

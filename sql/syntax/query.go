@@ -227,7 +227,9 @@ func (p *parser) operand() Body {
 			}
 		}
 	case p.takes("table"):
-		return &Select{At: t.at, Items: []Item{{Star: true, At: t.at}}, From: []From{&TableRef{Name: p.qualified()}}}
+		r := &TableRef{Name: p.qualified()}
+		r.At = p.extent(r.Name.At, p.peek().at)
+		return &Select{At: t.at, Items: []Item{{Star: true, At: t.at}}, From: []From{r}}
 	case p.takes("select"):
 		return p.selection(t.at)
 	}
@@ -413,21 +415,30 @@ func (p *parser) table() From {
 		f := &FuncRef{Call: p.call(name)}
 		f.Ordinal = p.takes("with ordinality")
 		p.noAsOf("a function")
+		alias := p.peek().at
 		p.definedAs(f)
+		f.At = p.extent(t.at, alias)
 		p.noAsOf("a function")
 		return f
 	}
 	p.takes("*")
 	r := &TableRef{Name: name}
 	p.asOf(r)
+	alias := p.peek().at
 	r.Alias, r.Columns = p.alias()
+	r.At = p.extent(t.at, alias)
 	if r.AsOf == nil {
 		p.asOf(r)
 	}
-	if p.takes("tablesample") {
+	if r.At.End = p.peek().at; p.takes("tablesample") {
 		return p.sample(r, t.at)
 	}
 	return r
+}
+
+// extent returns the extent of a table whose alias was just read.
+func (p *parser) extent(start, alias int) Extent {
+	return Extent{Start: start, End: p.peek().at, Alias: alias, AliasEnd: p.peek().at}
 }
 
 // definedAs reads a function's alias. It may say the columns: AS t(id int, name text).
@@ -470,6 +481,7 @@ func (p *parser) sample(r *TableRef, at int) From {
 		s.Alias, s.Of = r.Name.Name, &r.Name
 	}
 	r.Alias, r.Columns = "", nil
+	r.At.End, r.At.Sampled = p.peek().at, true
 	chance := &Call{Name: Name{Name: "random", At: at}, At: at}
 	s.Query = &Query{At: at, Body: &Select{At: at, Items: []Item{{Star: true, At: at}}, From: []From{r}, Where: &Binary{"<", chance, part, at}}}
 	return s
@@ -522,16 +534,27 @@ func (p *parser) row(width int) []Expr {
 	}
 }
 
-// asOf reads FOR SYSTEM_TIME AS OF X, or AS OF SYSTEM TIME X.
+// asOf reads FOR SYSTEM_TIME with a position or a period, or AS OF SYSTEM TIME X.
 func (p *parser) asOf(r *TableRef) {
-	if p.takes("for system_time as of") || p.takes("as of system time") {
+	switch closed := p.is("for system_time between"); {
+	case p.takes("for system_time as of"), p.takes("as of system time"):
 		r.AsOf = p.above(bindOther)
+	case p.takes("for system_time all"):
+		r.AsOf = &Period{}
+	case p.takes("for system_time between"), p.takes("for system_time from"):
+		if p.is("symmetric") {
+			p.refuse(p.peek().at, "FOR SYSTEM_TIME BETWEEN SYMMETRIC")
+		}
+		_ = closed && p.takes("asymmetric")
+		from := p.above(bindOther)
+		p.want(map[bool]string{true: "and", false: "to"}[closed])
+		r.AsOf = &Period{From: from, To: p.above(bindOther), Closed: closed}
 	}
 }
 
 // noAsOf refuses AS OF after something that is not the name of a table or view.
 func (p *parser) noAsOf(what string) {
-	if p.is("for system_time as of") || p.is("as of system time") {
+	if p.is("for system_time") || p.is("as of system time") {
 		panic(wrongAt(p.text, p.peek().at, sqlstate.FeatureNotSupported, "AS OF is not supported on %s; put it after the name of each table or view", what))
 	}
 }

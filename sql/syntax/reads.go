@@ -127,6 +127,7 @@ func (r reader) from(list ...From) {
 			if f.Name.Schema == "" && !slices.Contains(r.defined, f.Name.Name) {
 				*r.found = append(*r.found, Read{f, r.in, r.within})
 			}
+			r.exprs(f.AsOf)
 		case *SubQuery:
 			r.query(f.Query)
 		case *Join:

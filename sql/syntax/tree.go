@@ -102,7 +102,21 @@ type TableRef struct {
 	Name    Name
 	Alias   string
 	Columns []string
-	AsOf    Expr // nil: now, or what the session says
+	AsOf    Expr // nil: now, or what the session says; a *Period: the versions of that time
+	At      Extent
+}
+
+// Extent has the offsets of a table or function in FROM, and of its alias with the list of columns.
+type Extent struct {
+	Start, End      int
+	Alias, AliasEnd int  // equal if there is none
+	Sampled         bool // it ends with TABLESAMPLE
+}
+
+// Period is FOR SYSTEM_TIME BETWEEN From AND To, FROM From TO To, or ALL, which has no bounds.
+type Period struct {
+	From, To Expr
+	Closed   bool // BETWEEN: a version that begins at To is included
 }
 
 // SubQuery is a query in parentheses that is used as a table.
@@ -123,6 +137,7 @@ type FuncRef struct {
 	Types   []types.Type // of the columns, if the statement says which they are
 	Ordinal bool         // WITH ORDINALITY
 	Of      *Name        // as in SubQuery
+	At      Extent
 }
 
 // Join combines two tables.

@@ -103,6 +103,8 @@ func Walk(x any, visit func(x any) bool) {
 		}
 	case *TableRef:
 		Walk(x.AsOf, visit)
+	case *Period:
+		each([]Expr{x.From, x.To})
 	case *FuncRef:
 		Walk(x.Call, visit)
 	case *SetOp:

@@ -27,6 +27,7 @@ type Binder struct {
 	calls     map[string]int64 // functions that were given to the engine, by what they compute
 	Numbers   []int64          // what the engine is to forget when the statement goes
 	Depth     int              // of views in views
+	View      *View            // whose query is bound; nil: none
 	Beside    *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
 	Late      bool             // constants that cannot be converted are an error when they are needed, not before
 
@@ -61,6 +62,7 @@ type Relation struct {
 	scalar  bool         // its name stands for its one column, not for a row
 
 	rowNames []string      // of the fields of its whole row, which a list of aliases does not change for a table; nil: its columns'
+	present  []*Attribute  // in a view: the columns that a stored relation has now
 	Indexed  *IndexedTable // nil unless it is a table with a partial or expression index
 }
 
@@ -77,6 +79,8 @@ type Attribute struct {
 	fields  []*Attribute // of a row: what it is made of
 	Table   int64        // oid of the table that has it, and its place there, from 1; 0: it was computed
 	Place   int
+	Origin  Origin
+	pin     *Pin // in a view: the stored column that it is
 }
 
 // Scope is where names are looked up.
@@ -99,6 +103,7 @@ type Scope struct {
 	Target   bool                   // the first table is to change: those beside it cannot use it
 	nullable bool                   // a join may put NULL in place of rows that are bound here
 	mentions func(name string) bool // whether the query has that name alone; nil: nobody knows
+	query    *syntax.Query          // the SELECT with its order; nil: nobody knows
 
 	beside *Scope // what stands before a join in the same FROM, see aside
 	sets   bool   // set-returning functions are allowed here
@@ -289,7 +294,7 @@ func (b *Binder) column(name syntax.Name, s *Scope) (*Node, error) {
 		case len(found) == 1:
 			same := *found[0]
 			same.At = name.At
-			return b.seen(&same, at, s)
+			return b.seen(same.use(), at, s)
 		}
 	}
 	if row, err := b.wholeRow(name, s); row != nil || err != nil {

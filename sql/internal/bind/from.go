@@ -120,7 +120,11 @@ func (b *Binder) Named(s *Scope, text string, columns []*Attribute, alias string
 		text, r.here = "(SELECT *,1 AS here FROM "+text+")", name+".here"
 	}
 	for _, c := range columns {
-		c.Text, c.of = name+"."+c.Text, r
+		if c.of = r; c.Text == "" { // it was dropped, and a view keeps its place
+			c.Text = "NULL"
+		} else {
+			c.Text = name + "." + c.Text
+		}
 		c.fields = copied(c.fields, func(f *Attribute) string { return name + "." + f.Text })
 		if c.Key {
 			r.key = append(r.key, c)
@@ -161,7 +165,7 @@ func (b *Binder) inView() bool { return b.Depth > 0 }
 
 // joinText writes a join.
 func (b *Binder) joinText(j *syntax.Join, s *Scope) (string, error) {
-	in := &Scope{Outer: s.Outer, With: s.With, NoAggs: "JOIN conditions", NoWindows: "JOIN conditions", beside: s.aside(), mentions: s.mentions}
+	in := &Scope{Outer: s.Outer, With: s.With, NoAggs: "JOIN conditions", NoWindows: "JOIN conditions", beside: s.aside(), mentions: s.mentions, query: s.query}
 	in.nullable = s.nullable || j.Kind == "right" || j.Kind == "full"
 	left, err := b.relation(j.Left, in)
 	if err != nil {
@@ -220,6 +224,9 @@ func (b *Binder) alias(j *syntax.Join, s *Scope) error {
 	r := &Relation{Name: j.Alias}
 	for _, c := range s.Columns {
 		r.Columns = append(r.Columns, &Attribute{Name: c.name, Typ: c.node.Typ, Text: b.Emit(c.node), fields: c.node.fields})
+		if c.node.isColumn() {
+			r.Columns[len(r.Columns)-1].pin = c.node.Cols[0].pin
+		}
 	}
 	var err error
 	if r.Columns, err = b.Renamed(r.Columns, j.Columns, j.At, j.Alias); err != nil {
@@ -313,7 +320,7 @@ func (b *Binder) shared(s *Scope, name, side string, at int) (found *Node, err e
 		if found != nil {
 			return nil, b.Wrong(at, sqlstate.AmbiguousColumn, "common column name %q appears more than once in %s table", name, side)
 		}
-		found = c.node
+		found = c.node.use()
 	}
 	if found == nil {
 		return nil, b.Wrong(at, sqlstate.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", name, side)
@@ -332,7 +339,7 @@ func (b *Binder) funcRef(f *syntax.FuncRef, s *Scope) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		return b.Named(s, text, columns, alias, f.Columns, at)
+		return b.NamedStored(s, text, columns, alias, f.Columns, at)
 	}
 	within := s.aside()
 	within.NoAggs, within.NoWindows = "functions in FROM", "functions in FROM"

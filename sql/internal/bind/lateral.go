@@ -21,6 +21,40 @@ func (s *Scope) aside() *Scope {
 	return seen
 }
 
+// Position checks an expression of FOR SYSTEM_TIME, which may use the tables before it and those of outer queries.
+func (b *Binder) Position(x syntax.Expr, s *Scope) (*Node, error) {
+	within := s.aside()
+	within.NoAggs, within.NoWindows = "AS OF", "AS OF"
+	n, err := b.Expr(x, within)
+	if err != nil {
+		return nil, err
+	}
+	return b.typed(n)
+}
+
+// Asks reports whether the SELECT of a scope names a matching column that can only be meant to be one of f.
+func (s *Scope) Asks(f *syntax.TableRef, match func(column string) bool) (found bool) {
+	if s.query == nil {
+		return false
+	}
+	from := s.query.Body.(*syntax.Select).From
+	alone := len(from) == 1 && from[0] == syntax.From(f) && !s.nested()
+	var walk func(q *syntax.Query)
+	walk = func(q *syntax.Query) {
+		syntax.Walk(q, func(x any) bool {
+			if inner, is := x.(*syntax.Query); is && inner != q {
+				walk(inner)
+				return false
+			}
+			c, is := x.(*syntax.Column)
+			found = found || is && (c.Schema == AliasOf(f) || c.Schema == "" && alone && q == s.query) && match(c.Name.Name)
+			return !found
+		})
+	}
+	walk(s.query)
+	return found
+}
+
 // lateral writes a query that may use the tables before it. The engine has none such, but an argument of a table may
 // hold a query that does: it packs all rows into one value, and the table unpacks them.
 func (b *Binder) lateral(f *syntax.SubQuery, s *Scope) (string, error) {

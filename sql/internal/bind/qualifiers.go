@@ -69,7 +69,7 @@ func (b *Binder) qualifiedColumn(name syntax.Name, s *Scope) (*Node, error) {
 	if found == nil {
 		return nil, b.Wrong(name.At, sqlstate.UndefinedColumn, "column %s does not exist", name)
 	}
-	return b.seen(found, in, s)
+	return b.seen(found.use(), in, s)
 }
 
 // InSchema lets a schema qualify the relation that was added last.

@@ -209,6 +209,7 @@ func (b *Binder) output(x syntax.Expr, columns []*Attribute, same func(i, j int)
 			if err != nil || n < 1 || n > int64(len(columns)) {
 				return -1, b.Wrong(x.At, sqlstate.BadColumnReference, "position %s is not in select list", x.Text)
 			}
+			columns[n-1].pin.use()
 			return int(n) - 1, nil
 		}
 		if !b.inView() {
@@ -224,6 +225,7 @@ func (b *Binder) output(x syntax.Expr, columns []*Attribute, same func(i, j int)
 			case c.Name != x.Name.Name:
 			case found < 0:
 				found = i
+				c.pin.use()
 			case !same(found, i):
 				return -1, b.Wrong(x.At, sqlstate.AmbiguousColumn, "ORDER BY %q is ambiguous", x.Name.Name)
 			}
@@ -304,6 +306,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 	for i := range lc {
 		l, r := Native(lc[i].Typ, lc[i].Text), Native(rc[i].Typ, rc[i].Text)
 		l.At, r.At = op.At, op.At
+		pin := b.View.combined(op, lc[i].pin, rc[i].pin)
 		var known []*Node // a literal takes the type of the other side
 		if !lc[i].Loose {
 			known = append(known, l)
@@ -326,7 +329,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 				return "", nil, b.At(err, op.At)
 			}
 		}
-		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose}
+		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
 		columns = append(columns, c)
 		ls, rs = append(ls, b.Ordered(l)+" AS "+c.Text), append(rs, b.Ordered(r)+" AS "+c.Text)
 	}

@@ -53,7 +53,7 @@ func (b *Binder) wholeRow(name syntax.Name, s *Scope) (*Node, error) {
 	}
 	var columns []*Node
 	var names []string
-	for _, c := range r.Columns {
+	for _, c := range r.presentColumns() {
 		if !c.Hidden {
 			columns, names = append(columns, c.node(name.At)), append(names, c.Name)
 		}
@@ -75,7 +75,13 @@ func (b *Binder) wholeRow(name syntax.Name, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n.At = name.At
+	if n.At = name.At; r.present == nil {
+		n.use()
+	} else {
+		for i, f := range n.fields {
+			f.pin = r.present[i].pin
+		}
+	}
 	return b.seen(n, of, s)
 }
 
@@ -122,7 +128,9 @@ func (b *Binder) field(x *syntax.Field, s *Scope) (*Node, error) {
 		return n, nil
 	}
 	for _, f := range n.fields {
-		if f.Name == x.Name {
+		if b.fieldName(f) == x.Name {
+			f.pin.use()
+			b.spellFields(x, n, []*Attribute{f}, false)
 			out := n.part(f)
 			out.At = x.At
 			return s.shown(out), nil
@@ -146,7 +154,7 @@ func (b *Binder) row(x *syntax.Row, s *Scope) (*Node, error) {
 			return nil, err
 		}
 		if all, ok := e.(*syntax.Field); ok && all.Name == "*" {
-			for _, f := range n.fields {
+			for _, f := range b.expanded(all, n, false) {
 				list = append(list, n.part(f))
 			}
 			continue

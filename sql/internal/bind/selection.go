@@ -19,10 +19,9 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 	if sel.Into != nil {
 		return "", nil, b.Wrong(sel.Into.At, sqlstate.Syntax, "SELECT ... INTO is not allowed here")
 	}
-	s.windows = sel.Windows
+	s.windows, s.query = sel.Windows, &syntax.Query{Body: sel, Order: order}
 	s.mentions = func(name string) (found bool) {
-		all := &syntax.Query{Body: sel, Order: order}
-		syntax.Walk(all, func(x any) bool {
+		syntax.Walk(s.query, func(x any) bool {
 			c, ok := x.(*syntax.Column)
 			found = found || ok && c.Schema == "" && c.Name.Name == name
 			return !found
@@ -66,6 +65,7 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 		if err := b.outputColumn(r, i, s); err != nil {
 			return "", nil, err
 		}
+		r.columns[i].pin = b.View.through(sel, r.items[i])
 		if err := pgfmt.Comparable(r.nodes[i].Typ); err != nil && sel.Distinct {
 			return "", nil, b.At(err, sel.At)
 		}
@@ -236,8 +236,8 @@ func (b *Binder) Expand(items []syntax.Item, s *Scope) (out []Output, err error)
 			if err != nil {
 				return nil, err
 			}
-			for _, f := range n.fields {
-				out = append(out, Output{Item: it, Node: n.part(f), as: f.Name})
+			for _, f := range b.expanded(f, n, true) {
+				out = append(out, Output{Item: it, Node: n.part(f), as: b.fieldName(f)})
 			}
 			continue
 		}
@@ -249,6 +249,7 @@ func (b *Binder) Expand(items []syntax.Item, s *Scope) (out []Output, err error)
 			if len(s.Relations) == 0 {
 				return nil, b.Wrong(it.At, sqlstate.Syntax, "SELECT * with no tables specified is not valid")
 			}
+			b.spellStar(it, nil, s)
 			for _, c := range s.Columns {
 				out = append(out, Output{Item: it, Node: c.node, as: c.name})
 			}
@@ -261,9 +262,13 @@ func (b *Binder) Expand(items []syntax.Item, s *Scope) (out []Output, err error)
 		if r == nil {
 			return nil, b.Wrong(it.At, sqlstate.UndefinedTable, "missing FROM-clause entry for table %q", it.Table)
 		}
+		b.spellStar(it, r, s)
 		for _, c := range r.Columns {
 			if c.Hidden {
 				continue
+			}
+			if of != s {
+				c.pin.use()
 			}
 			n, err := b.seen(c.node(it.At), of, s)
 			if err != nil {
