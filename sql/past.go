@@ -32,7 +32,8 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 			r.Read(span.From, span.To)
 		}
 		lines := map[uint64]*record.Record{}
-		return l.History(r.View, span, s.tick), func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
+		rows := s.noting(p, l.Alterations, l.History(r.View, span, s.tick))
+		return rows, func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
 	}
 	return b.past(p, at)
 }
@@ -101,7 +102,8 @@ func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Att
 	}
 	p := &pastRows{table: d.Table, own: []Column{{Name: "change", Type: types.Of(types.Text)}}, keyed: d.Keyed}
 	p.rows = func(span tables.Span) (versions, describer) {
-		rows := d.Rows(s.readers[at[0].slot].View, s.readers[at[1].slot].View, span, s.tick)
+		from, to := s.readers[at[0].slot].View, s.readers[at[1].slot].View
+		rows := s.noting(p, func() ([]lineage.Alteration, error) { return d.Alterations(from, to) }, d.Rows(from, to, span, s.tick))
 		return rows, func(v *lineage.Version, _ int) (any, error) { return string(v.Operation), nil }
 	}
 	return b.past(p, at[1])

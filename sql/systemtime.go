@@ -198,7 +198,9 @@ func (r *timedRows) selected(w tables.View, bounds []string) (_ func(tables.Span
 				return nil, err
 			}
 		}
-		return func(span tables.Span) versions { return l.During(w, span, first, last, s.tick) }, nil
+		return func(span tables.Span) versions {
+			return s.noting(&r.pastRows, l.Alterations, l.During(w, span, first, last, s.tick))
+		}, nil
 	}
 	at := w
 	if bounds != nil {

@@ -3,7 +3,6 @@ package lineage
 import (
 	"iter"
 	"slices"
-	"sort"
 
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -11,11 +10,10 @@ import (
 
 // DefinitionAt returns the definition that was in force right after a record, or nil if the table did not exist.
 func (l *Lineage) DefinitionAt(seq uint64) *tables.Table {
-	i := sort.Search(len(l.stages), func(i int) bool { return l.stages[i].since > seq })
-	if i == 0 {
+	if len(l.eras) == 0 || seq < l.eras[0].since {
 		return nil
 	}
-	return l.stages[i-1].before(seq + 1)
+	return l.eras[eraAt(l.eras, seq)].table
 }
 
 // During is [Lineage.History] for the versions that began at or before record last, and had not ended by record first.
