@@ -23,8 +23,8 @@ func (d *definer) createSchema(st *syntax.CreateSchema) error {
 		e := sqlstate.New(reservedName, "unacceptable schema name %q", name)
 		e.Detail = `The prefix "pg_" is reserved for system schemas.`
 		return e
-	case name == "graven":
-		return sqlstate.New(reservedName, "the schema name %q is reserved for the ledger's own tables", name)
+	case name == "graven": // frameworks list it in their schema files, because the catalogues do
+		return d.session.unless(true, sqlstate.New(reservedName, "the schema name %q is reserved for the ledger's own tables", name))
 	case d.catalog.HasSchema(name) || slices.Contains(systemSchemas, name):
 		return d.session.unless(st.IfNotExists, sqlstate.New(duplicateSchema, "schema %q already exists", name))
 	case name == tables.Public:

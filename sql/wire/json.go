@@ -97,6 +97,9 @@ func AnswerJSON(ctx context.Context, db *sql.DB, actor string, may func(ctx cont
 	}
 	defer s.Close() // what was committed is, whatever the engine says to the end
 	s.Guard(may)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.Attach(sql.Client{Cancel: cancel, Terminate: cancel})
 	a := answerer{session: s, keep: keep}
 	ctx = withRights(ctx, may)
 	var answers []Answer
@@ -200,6 +203,7 @@ func (a *answerer) all(ctx context.Context, steps []step, requests int) (answers
 	}()
 	a.size, answers = 0, make([]Answer, requests)
 	for _, st := range steps {
+		s.Active(st.Text)
 		if len(steps) > 1 {
 			if err := s.Begin(); err != nil {
 				return nil, err
