@@ -77,6 +77,9 @@ func TestSpecialValuesInProofsAndHistory(t *testing.T) {
 		for i, value := range values {
 			where := "id >= '" + value + "'"
 			r, err := proven.Verify(v, []byte(k.must("SELECT graven_prove($1)", "SELECT * FROM of_"+typ+" WHERE "+where)[0]))
+			if typeOf(t, typ).IsNumber() {
+				where = "id >= " + value
+			}
 			if err != nil || r.Between != where || !slices.EqualFunc(r.Rows, values[i:], func(row []*string, want string) bool { return *row[0] == want }) {
 				t.Errorf("the proof of %s %s gives %+v, %v", typ, where, r, err)
 			}

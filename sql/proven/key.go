@@ -146,7 +146,7 @@ func (d *document) values(key string) (list []string, behind bool, err error) {
 		if again, err := types.AppendKey(nil, t, v); err != nil || string(again) != part+" " {
 			return nil, false, errKey
 		}
-		if !t.IsNumber() || !types.IsFinite(t, v) {
+		if !t.IsNumber() {
 			text = "'" + strings.ReplaceAll(text, "'", "''") + "'"
 		}
 		list = append(list, text)

@@ -62,7 +62,7 @@ export const quoteName = (name) => (/^[a-z_][a-z0-9_]*$/.test(name) ? name : `"$
  */
 export function literal({ type }, value) {
   if (value === null) return 'NULL';
-  return /^(smallint|integer|bigint|numeric(\(.*\))?|real|double precision)$/.test(type) && /\d/.test(value) ? value : `'${value.replaceAll("'", "''")}'`;
+  return /^(smallint|integer|bigint|numeric(\(.*\))?|real|double precision)$/.test(type) ? value : `'${value.replaceAll("'", "''")}'`;
 }
 
 /**
