@@ -250,6 +250,8 @@ func TestGoldenTables(t *testing.T) {
 			t.Fatalf("there are %d entries and %d tables", len(want.Entries), len(want.Tables))
 		}
 		readsGolden(t, want)
+		view := &want.Entries[slices.IndexFunc(want.Entries, func(e goldenEntry) bool { return e.Key == "/view 'tall " })]
+		view.Value = strings.TrimSuffix(view.Value, "}") + sourcesOfTall + "}"
 		const lastTable = "a6 " // the one that is rewritten
 		rest := func(list []goldenEntry) string {
 			return fmt.Sprint(slices.DeleteFunc(list, func(e goldenEntry) bool {

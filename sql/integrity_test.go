@@ -194,7 +194,7 @@ func TestViewStays(t *testing.T) {
 	k.wants("1|2|3", "SELECT * FROM v")
 	k.wants("1|2|3\n1|2|3", "SELECT * FROM w")
 	k.wants("1|2", "SELECT p, y FROM u")
-	for _, text := range []string{"ALTER TABLE a RENAME x TO q", "ALTER TABLE a RENAME TO b", "ALTER VIEW v RENAME TO b"} {
+	for _, text := range []string{"ALTER TABLE a DROP x", "ALTER TABLE a RENAME TO b", "ALTER VIEW v RENAME TO b"} {
 		k.fails(sqlstate.DependentObjects, text)
 	}
 	k.must("DROP VIEW v, w, u; ALTER TABLE a RENAME x TO q")
