@@ -44,7 +44,9 @@ export const decodeInteger = (raw) => (raw >= "a" ? raw.slice(1) : "-" + raw.sli
 function decodeValue(type, raw) {
   if (/^(smallint|integer|bigint)$/.test(type)) return decodeInteger(raw);
   if (raw.startsWith("'")) return textOf(raw.slice(1).replace(/!(.)/g, (_, c) => byte(c.charCodeAt(0) - 0x40)));
-  return type === "uuid" || type === "date" ? raw : null;
+  if (type === "date" && raw.startsWith(".")) return `${String(9999 - Number(raw.slice(1, 5))).padStart(4, "0")}${raw.slice(5)} BC`;
+  if (type === "date") return raw.replace(/^[e-g]/, ""); // a year after 9999 has its length before it (§19.9)
+  return type === "uuid" ? raw : null;
 }
 
 /**
