@@ -46,7 +46,7 @@ func (s *Server) admit(next http.Handler) http.Handler {
 		if err == nil {
 			ctx, err = b.enter(who, term, want)
 		}
-		if err = cmp.Or(err, malformed); err != nil {
+		if err = cmp.Or(err, malformed, b.known.parse(r.Header)); err != nil {
 			if strings.HasPrefix(r.URL.Path, "/graven.") { // the observer will not see it
 				s.observe(r.Pattern, err, time.Now())
 			}
@@ -121,6 +121,7 @@ type body struct {
 	control *http.ResponseController
 	who     caller
 	lease   *lease
+	known   knownHead
 	patient bool        // it may wait for something to say
 	end     time.Time   // when it has to be there; zero: it may take as long as it moves
 	most    int64       // what it may take in memory

@@ -84,7 +84,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	by := d.author(ctx)
 	b := &builder{s: l.s, desk: d, vault: v, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	b.retains = retains(v)
-	receipt, err := b.commit(ctx, r)
+	receipt, err := b.commit(context.WithValue(ctx, knownSizeKey{}, r.KnownSize), r)
 	if errors.Is(err, uploads.ErrEnded) {
 		err = b.happened(err)
 	}
@@ -95,7 +95,9 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		return nil, d.Hush(err)
 	}
 	for _, up := range b.sent {
-		up.Taken()
+		if up.Taken(); b.encrypted && r.Prove && readsBack(ctx) {
+			up.AllowReadBack(receipt.Seq)
+		}
 	}
 	receipt, w, err := l.s.confirmReceipt(ctx, v, receipt, r.KnownSize)
 	if err != nil {

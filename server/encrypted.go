@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 )
 
@@ -130,6 +131,13 @@ var errOldClient = fmt.Errorf("%w: the value is in an encrypted class, which the
 func isOldCall(ctx context.Context) bool {
 	r := bodyOf(ctx).request
 	return strings.HasPrefix(r.UserAgent(), "connect-go/") && r.Header.Get("Content-Type") == "application/proto"
+}
+
+// readsBack reports whether a call comes from the Go client of Graven 0.2.0. That client ignores the provisional key of an
+// upload. If its file is closed, it downloads the value to verify the receipt, and then deletes the upload.
+func readsBack(ctx context.Context) bool {
+	r := bodyOf(ctx).request
+	return r.UserAgent() == "graven-client/2" && !routes.Prefers(r.Header, routes.PreferBoundClass)
 }
 
 // isOldDownload reports whether a request for a value comes from that client.

@@ -134,6 +134,9 @@ func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 			said["erased"] = erased
 		}
 	}
+	if disposed, is := errors.AsType[*disposedError](err); is {
+		said["firstRecord"] = disposed.first
+	}
 	_ = json.NewEncoder(w).Encode(said) // who has gone hears nothing
 }
 

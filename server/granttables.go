@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -95,7 +96,11 @@ func (g *Guest) EnterTables(ctx context.Context, writes bool) (v *graven.Vault, 
 		return nil, "", nil, err
 	}
 	if writes && g.body != nil {
-		if err := g.server.sqlWrites.Check(g.body.request); err != nil {
+		err := g.server.sqlWrites.Check(g.body.request)
+		if v := cmp.Or(d.Granted(), d.ForTables()); err == nil && v != nil { // at the commit, SQL would call it an internal error
+			err = g.server.checkKnowledge(ctx, v)
+		}
+		if err != nil {
 			g.refusal.Store(&err)
 			return nil, "", nil, err
 		}

@@ -325,6 +325,9 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		return nil, invalid("subject: a value is required")
 	}
 	a, prefix := scopeOf(r.Msg.Subject)
+	if a == prove && prefix == nil {
+		prefix = l.s.shredScope(ctx, r.Msg)
+	}
 	v, err := l.vault(ctx, r.Msg.Vault, a, prefix)
 	if err != nil {
 		return nil, err
@@ -475,7 +478,10 @@ func (l *ledger) ProveConsistency(ctx context.Context, r *connect.Request[ledger
 	if n := len(r.Msg.OldSizes); n == 0 || n > maxSizes {
 		return nil, invalid("oldSizes: got %d sizes, expected 1 to %d", n, maxSizes)
 	}
-	w := v.View()
+	w, err := l.s.viewWith(ctx, v, slices.Max(r.Msg.OldSizes)) // a client would take a lagging node for a rollback
+	if err != nil {
+		return nil, err
+	}
 	out := &ledgerpb.ProveConsistencyResponse{}
 	for _, size := range r.Msg.OldSizes {
 		file, err := w.ProveConsistency(size)

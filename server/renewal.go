@@ -16,6 +16,9 @@ const heartbeat = 10 * time.Second
 // renewal ends with its request, and the next request resumes it.
 func (s *Server) postRenewal(w http.ResponseWriter, r *http.Request) {
 	v, err := s.stamping(r)
+	if err == nil {
+		err = s.checkKnowledge(r.Context(), v)
+	}
 	if err != nil {
 		fail(w, err)
 		return

@@ -131,6 +131,9 @@ func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bo
 		_, err = destroy()
 		return nil, err
 	}
+	if err := l.s.checkKnowledge(ctx, v); err != nil { // the stamp is a write too
+		return nil, err
+	}
 	if _, repeated := signedwire.Nonce(ctx); !repeated { // another stamp could outdate the signed draft
 		warnings = l.s.stampFirst(ctx, v)
 	}

@@ -153,6 +153,8 @@ type Server struct {
 	sqlWrites *routes.Rules // for a request to /sql/ once a statement writes
 	failures  *rate.Limiter // of lines in the log
 
+	contradictions rate.Sometimes // logs refusals by [Server.checkKnowledge]
+
 	downloads    *budget.Pool[caller] // memory of responses
 	downloadWait time.Duration
 
@@ -197,6 +199,7 @@ func New(store Store, o Options) (*Server, error) {
 	s.drained, s.setDrain = context.WithCancel(context.Background())
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
+	s.contradictions.Interval = time.Minute
 	s.s3 = newS3Gate(s)
 	s.downloads, s.downloadWait = newDownloads(o.Memory), downloadWait
 	s.offerRoutes()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -26,7 +27,13 @@ type sqlSession struct {
 // openSQLSession runs a session for as long as the client reads the response. So a client that is killed leaves no
 // transaction and no lock behind.
 func (s *Server) openSQLSession(w http.ResponseWriter, r *http.Request) {
-	if _, err := s.desk(r.Context(), r.PathValue("vault")); err != nil {
+	d, err := s.desk(r.Context(), r.PathValue("vault"))
+	if err == nil {
+		if v := cmp.Or(d.Granted(), d.ForTables()); v != nil { // the session's writes come without a request
+			err = s.checkKnowledge(r.Context(), v)
+		}
+	}
+	if err != nil {
 		fail(w, err)
 		return
 	}

@@ -124,7 +124,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Va
 		}
 	}
 	if err != nil {
-		fail(w, err)
+		fail(w, s.withFirstRecord(r.Context(), v, e.Value, err))
 		return
 	}
 	selected, err := selectFrom(r, state, size)
@@ -187,7 +187,9 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 		return nil, 0, nil, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path)
 	}
 	if v, err = d.vault(read, nil); err != nil {
-		return nil, 0, nil, err
+		if v = d.Granted(); to != from+1 || !s.uploads.MayReadBack(v, d.who, seq) {
+			return nil, 0, nil, err
+		}
 	}
 	view := v.View()
 	if err := reserve(r.Context(), opsMemory(view, seq)); err != nil {

@@ -24,8 +24,8 @@ const (
 	dataWrite writeKind = iota
 	// documentWrite changes the policy or the authority.
 	documentWrite
-	// controlWrite is any other administration. It is always admitted, because revoking a token or placing a hold
-	// must work while witnesses cannot be reached.
+	// controlWrite is any other administration. It is admitted without witnesses, because revoking a token or placing
+	// a hold must work while they cannot be reached.
 	controlWrite
 )
 
@@ -36,6 +36,9 @@ func (d *desk) author(ctx context.Context) retention.Change {
 
 // write admits a change that the caller has the right to make, lets apply make it, and counts it.
 func (s *Server) write(ctx context.Context, v *graven.Vault, kind writeKind, apply func() error) error {
+	if err := s.checkKnowledge(ctx, v); err != nil {
+		return err
+	}
 	if kind == dataWrite {
 		if err := lanes.RefuseDirectWrite(v); err != nil {
 			return err

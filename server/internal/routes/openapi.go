@@ -69,7 +69,7 @@ func OpenAPI(routes []Route) []byte {
 		}
 	}
 	text := object{"type": "string"}
-	schemas := object{"Error": object{"type": "object", "required": []string{"code", "message"}, "properties": object{"code": text, "message": text, "reason": text, "erased": reference("Erased")}}}
+	schemas := object{"Error": object{"type": "object", "required": []string{"code", "message"}, "properties": object{"code": text, "message": text, "reason": text, "erased": reference("Erased"), "firstRecord": object{"type": "integer"}}}}
 	for m := range Each(file.Messages()) {
 		schemas[string(m.Name())] = messageSchema(m, said)
 	}

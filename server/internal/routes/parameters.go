@@ -11,6 +11,7 @@ import (
 // A parameter of a route is written as "query NAME: description" or "header NAME: description".
 
 const aboutRequests = "A query parameter or header that a route does not list is ignored, unless that could change the result; then it is refused with 400. " +
+	"With the header Prefer: " + PreferKnown + `="VAULT SIZE ROOT", a write is refused unless the vault's log extends that checkpoint. ` +
 	"Every route checks Content-Digest, Repr-Digest, Digest and Content-MD5 before it changes anything. Every GET route outside the typed API also accepts HEAD."
 
 const (

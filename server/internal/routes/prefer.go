@@ -11,12 +11,21 @@ const (
 	PreferPackage2   = "graven-package-2"   // version 2 of audit packages
 )
 
+// PreferKnown has the client's newest checkpoint as its value: "VAULT SIZE ROOT".
+const PreferKnown = "graven-known"
+
 // Prefers reports whether a request has a preference that takes no value.
 func Prefers(h http.Header, preference string) bool {
+	value, given := Preference(h, preference)
+	return given && value == ""
+}
+
+// Preference returns the value of a preference, without its quotes.
+func Preference(h http.Header, preference string) (value string, given bool) {
 	for token := range strings.SplitSeq(strings.Join(h.Values("Prefer"), ","), ",") {
-		if strings.EqualFold(strings.TrimSpace(token), preference) {
-			return true
+		if name, value, _ := strings.Cut(token, "="); strings.EqualFold(strings.TrimSpace(name), preference) {
+			return strings.Trim(value, ` "`), true
 		}
 	}
-	return false
+	return "", false
 }
