@@ -50,6 +50,7 @@ type Op struct {
 // Refusal is an error that a client raised.
 type Refusal struct {
 	Kind, Message string
+	ID            string // the idempotency id of a failed commit
 	// Known, Shown and Proof are the evidence of a fork.
 	Known, Shown, Proof []byte
 }

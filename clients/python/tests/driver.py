@@ -17,6 +17,7 @@ KINDS = [
     (graven.ForkError, "fork"),
     (graven.VerificationError, "lie"),
     (graven.NotFoundError, "not_found"),
+    (graven.ErasedError, "erased"),
     (graven.ConflictError, "conflict"),
     (graven.GravenError, "other"),
     (Exception, "crash"),
@@ -126,6 +127,7 @@ def answer(request):
     except Exception as error:
         kind = next(name for error_class, name in KINDS if isinstance(error, error_class))
         report = {"kind": kind, "message": traceback.format_exc() if kind == "crash" else str(error)}
+        report["id"] = getattr(error, "id", "")
         if kind == "fork":
             report |= {"known": b64(error.known), "shown": b64(error.shown), "proof": b64(error.proof)}
         return {"result": call.result, "error": report}

@@ -60,7 +60,7 @@ class RetentionTest(ServerTest):
     def test_a_server_that_does_not_encrypt(self):
         def drop_the_subject(request):
             fields = json.loads(request.body)
-            del fields["dataSubject"]
+            fields.pop("dataSubject", None)
             request.body = json.dumps(fields).encode()
             request.headers.replace_header("Content-Length", str(len(request.body)))
 
@@ -87,6 +87,11 @@ class RetentionTest(ServerTest):
         for claim["erased"] in (None, dated, {**dated, "dataKey": data_key}):
             for key in ("clear", "kept"):
                 self.assertRaises(graven.VerificationError, ledger.open, key)
+        claim["erased"] = {"seq": 2, "dataKey": data_key}
+        self.assertRaisesRegex(graven.VerificationError, "trust_erasures", ledger.open, "kept")
+        with self.assertRaises(graven.ErasedError) as erased:
+            self.store.client(proxy.url, trust_erasures=True).open("kept")
+        self.assertFalse(erased.exception.proven)
 
     def test_expired_value(self):
         receipt = self.ledger.put("b/1", "for a second", retention_class="brief")

@@ -97,8 +97,12 @@ class TrustTest(ServerTest):
         store, state = Store(self).serve(), self.temporary() / "checkpoint"
         ledger = store.client(state=state)
         first = ledger.put("a", "1", id="before")
-        store.run("key", "rotate")
-        new_key = store.run("key", "rotate").split()[0]
+        old_states = [shutil.copy(state, self.temporary()) for _ in range(2)]
+        keys = [store.run("key", "rotate").split()[0] for _ in range(2)]
+        for new_key in keys:
+            old_state = old_states.pop()
+            self.assertEqual(store.client(state=old_state, log_key=new_key).get("a").value, b"1")
+            self.assertEqual(store.client(state=old_state).log_key, keys[1])
         proof = ledger.get("a").proof
         self.assertEqual((ledger.log_key, store.client(state=state).log_key), (new_key, new_key))
         self.assertEqual(ledger.put("a", "1", id="before").seq, first.seq)

@@ -3,6 +3,7 @@ import { BaseClient, type ClientOptions } from "./client.js";
 import { blobContent } from "./content.js";
 import { IndexedDBStore } from "./indexeddb.js";
 import type { Platform } from "./session.js";
+import type { URLs } from "./transport.js";
 import { SHA256 } from "./verifier.js";
 
 export * from "./api.js";
@@ -20,8 +21,8 @@ const platform: Platform = {
 
 /** Reads and writes a vault of a Graven server, and returns only what is proven. */
 export class Client extends BaseClient {
-  /** Sends no request. `url` is that of the server, with the path prefix of a proxy or a tenant if there is one. */
-  constructor(url: string | URL, options: ClientOptions) {
+  /** Sends no request. `url` is that of the server, with the path prefix of a proxy or a tenant if there is one, or a list of nodes. */
+  constructor(url: URLs, options: ClientOptions) {
     super(url, options, platform);
   }
 }

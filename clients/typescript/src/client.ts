@@ -11,7 +11,7 @@ import { type Entry, type Found, get, history, lookup } from "./read.js";
 import { type LogEntry, type Platform, Session } from "./session.js";
 import { MemoryStore, type Store, reporting } from "./store.js";
 import { type DeleteOptions, type PutOptions, Transaction, type TransactionOptions } from "./transaction.js";
-import { Transport, type TransportOptions } from "./transport.js";
+import { Transport, type TransportOptions, type URLs } from "./transport.js";
 import { Trust, trivialProof } from "./trust.js";
 import { type Bytes, type Checkpoint, type LogRecord, type Op, type Result, readText, subjects } from "./verifier.js";
 import { type Deletion, type Version, storedOf } from "./version.js";
@@ -21,9 +21,11 @@ export interface ClientOptions extends TransportOptions {
   logKey: Bytes;
   /**
    * Where the newest checkpoint is kept: a file in Node, the name of an item of IndexedDB in browsers, or a store of your
-   * own. The default depends on the URL and the vault. With null, the checkpoint is forgotten with the client.
+   * own. The default depends on the first URL and the vault. With null, the checkpoint is forgotten with the client.
    */
   state?: string | Store | null;
+  /** Accepts that a value is erased although that cannot be verified. The server can then hide any value. */
+  trustErasures?: boolean;
 }
 
 export interface CallOptions {
@@ -84,12 +86,12 @@ const signalOf = (options: CallOptions) => checkOptions(options, "signal").signa
 export class BaseClient {
   readonly #session: Session;
 
-  protected constructor(url: string | URL, options: ClientOptions, platform: Platform) {
-    const { logKey, state } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "headers", "fetch");
+  protected constructor(url: URLs, options: ClientOptions, platform: Platform) {
+    const { logKey, state, trustErasures } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "headers", "fetch", "purpose", "case", "trustErasures");
     const transport = new Transport(url, options);
     if (state === "") throw new TypeError("state is empty; give a name, or null to keep the checkpoint in memory only");
-    const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, transport.url, transport.vault);
-    this.#session = new Session(transport, new Trust(transport, reporting(store), logKey), platform);
+    const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, transport.urls[0], transport.vault);
+    this.#session = new Session(transport, new Trust(transport, reporting(store), logKey), platform, trustErasures === true);
   }
 
   /** The log's verifier key as of the last call: the given one, or the one that has taken its place. */

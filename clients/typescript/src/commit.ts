@@ -2,18 +2,20 @@
 import { isId, toBase64 } from "./bytes.js";
 import { type Content, Source, contentParts } from "./content.js";
 import { Digest, encOf } from "./digest.js";
-import { ConflictError, UnavailableError, VerificationError, checked, hasCode } from "./errors.js";
+import { ConflictError, GravenError, UnsupportedError, VerificationError, checked, hasCode } from "./errors.js";
 import type { Message } from "./message.js";
 import { isRequestOf } from "./request.js";
 import type { Proven, Session } from "./session.js";
 import type { Step, Transaction } from "./transaction.js";
 import { checkSize } from "./trust.js";
 import { Upload, hasStatus } from "./upload.js";
-import { type Checkpoint, type LogRecord, OVERHEAD, type Op, openCheckpoint, show } from "./verifier.js";
+import { type Checkpoint, type LogRecord, OVERHEAD, type Op, hasWebCrypto, openCheckpoint, show } from "./verifier.js";
 import type { Signal } from "./waiting.js";
 
 /** The longest value that travels with its transaction. A longer one is uploaded first. */
 const MAX_INLINE = 256 << 10;
+/** The kinds of refusal for a client that knows a longer log, or another one. */
+const CONTRADICTIONS = ["records that exist elsewhere are missing here", "fork"];
 
 /** Says where a transaction is in the log. It is proven that the record has the ops that were sent. */
 export interface Receipt {
@@ -57,9 +59,14 @@ class Commit {
 
   async run(): Promise<Receipt> {
     try {
-      await this.#session.trust.knownSize(this.#signal); // nothing is sent if the saved checkpoint is unusable
+      if (!hasWebCrypto() && (this.#tx.dataSubject || this.#steps.some(({ fields }) => fields.dataSubject))) {
+        throw new UnsupportedError("nothing was written, because the receipt for an encrypted value cannot be verified without WebCrypto; use HTTPS");
+      }
+      await this.#session.checkWrite(this.#signal);
+      const before = await this.#session.trust.knownSize(this.#signal); // nothing is sent if the saved checkpoint is unusable
       for (const step of this.#steps) await this.#prepare(step);
-      return await this.#receipt(await this.#session.proven((knownSize) => this.#send(knownSize), this.#signal));
+      const receipt = await this.#receipt(await this.#session.proven((knownSize) => this.#send(knownSize), this.#signal));
+      return { ...receipt, replayed: receipt.replayed || receipt.seq < before };
     } finally {
       await Promise.all(this.#steps.flatMap(({ upload, content }) => [upload?.discard(), content?.close?.()]));
     }
@@ -81,6 +88,8 @@ class Commit {
     try {
       return await this.#post(knownSize);
     } catch (error) {
+      // The update throws the proven error, and saves the evidence of a fork.
+      if (hasCode(error, "failed_precondition") && CONTRADICTIONS.includes(error.kind)) await this.#session.update(this.#signal);
       // A server that restarts loses its uploads. If it has the id already, it reports that as a conflict.
       if (!hasCode(error, "not_found") && !(error instanceof ConflictError && error.usedBy !== null)) throw error;
       const names = () => this.#steps.map(({ upload }) => upload?.name).join();
@@ -92,13 +101,14 @@ class Commit {
   }
 
   async #post(knownSize: number): Promise<Message> {
-    const { transport, platform } = this.#session;
+    const { transport, trust, platform } = this.#session;
     const { id, class: valueClass, dataSubject } = this.#tx;
     const signal = this.#signal;
     const ops = this.#steps.map(({ kind, fields, inline, upload }) => ({ [kind]: { ...fields, bytes: inline, upload: upload?.name } }));
     const body = transport.encode({ id, ops, class: valueClass, dataSubject, prove: true, knownSize: String(knownSize) });
+    const headers = trust.newest ? { Prefer: `graven-known="${transport.vault} ${trust.newest.size} ${trust.newest.root}"` } : undefined;
     try {
-      return await transport.post("Commit", { body, signal });
+      return await transport.post("Commit", { headers, body, signal });
     } catch (error) {
       if (!hasStatus(error, 413)) throw error;
     }
@@ -106,7 +116,7 @@ class Commit {
     const upload = new Upload(this.#session, await new Source(body).open(platform.spool, signal), { "Graven-Upload": "request" });
     try {
       await upload.send(signal);
-      return await transport.post("Commit", { headers: { "Graven-Body": `${transport.vault}/${upload.name}` }, signal });
+      return await transport.post("Commit", { headers: { ...headers, "Graven-Body": `${transport.vault}/${upload.name}` }, signal });
     } finally {
       await upload.discard();
     }
@@ -175,7 +185,11 @@ export async function commit(session: Session, tx: Transaction, signal: Signal):
   try {
     return await new Commit(session, tx, signal).run();
   } catch (error) {
-    if (error instanceof UnavailableError) error.id = tx.id;
+    if (error instanceof Error && error === signal?.reason && Object.isExtensible(error)) {
+      // One signal can end several writes with the same object.
+      const ids = [...((error as { ids?: string[] }).ids ?? []), tx.id];
+      Object.assign(error, { ids, id: ids.length === 1 ? tx.id : undefined });
+    } else if (error instanceof GravenError) error.id = tx.id;
     throw error;
   }
 }

@@ -79,7 +79,7 @@ export class Download {
         digest.expect(stored);
         return yield last;
       } catch (error) {
-        if (error instanceof ErasureClaim) throw await checkErasure(this.#session, error, this.#seq, stored.enc, signal);
+        if (error instanceof ErasureClaim) throw await checkErasure(this.#session, error, this.#seq, stored, signal);
         await attempts.failed(denied(error));
       } finally {
         if (!response?.body?.locked) response?.body?.cancel().catch(() => {}); // it was refused before it was read

@@ -1,4 +1,5 @@
 // Checks a server's claim that a value was erased (docs/format.md §25 and §28).
+import type { Stored } from "./digest.js";
 import { ErasedError, VerificationError, hasCode } from "./errors.js";
 import { SYSTEM_SPACE, list } from "./list.js";
 import type { ErasureClaim } from "./refusal.js";
@@ -9,7 +10,7 @@ import type { Signal } from "./waiting.js";
 
 const SHRED = "retention/shred/";
 const DISPOSE = "retention/dispose/";
-const DISPOSAL = /^{"v":1,"record":(0|[1-9]\d*),"from":(0|[1-9]\d*),"to":(0|[1-9]\d*),(?:"list":"sha256:[0-9a-f]{64}",)?"table":"sha256:[0-9a-f]{64}"}$/;
+const DISPOSAL = /^{"v":1,"record":(0|[1-9]\d*),"from":(0|[1-9]\d*),"to":(0|[1-9]\d*),(?:"list":"(sha256:[0-9a-f]{64})",)?"table":"sha256:[0-9a-f]{64}"}$/;
 
 async function isShredded(session: Session, claim: ErasureClaim, enc: string | null, signal: Signal): Promise<boolean> {
   if (enc !== `ctr1.${claim.dataKey}`) throw new VerificationError("proof", "the server says that the value was shredded with a key that does not encrypt it");
@@ -18,35 +19,55 @@ async function isShredded(session: Session, claim: ErasureClaim, enc: string | n
   return version?.deleted === false && version.seq === claim.seq;
 }
 
-// The claimed record must be a disposal, and a disposed block must be able to hold the value. That block may have
+// The claimed record must be a disposal, and a disposed block must have held the value. That block may have
 // another record: if several classes had the same bytes, a server names the disposal of any one.
-async function isDisposed(session: Session, claim: ErasureClaim, seq: number, enc: string | null, signal: Signal): Promise<boolean> {
-  const valueClass = await session.classOf(await session.transaction(seq, signal), signal);
+async function isDisposed(session: Session, claim: ErasureClaim, seq: number, { id, enc }: Stored, signal: Signal): Promise<boolean> {
+  const own = await session.valuesOf(seq, signal);
+  /** Reports whether one of the records from `first` to `last` put the value into a block. */
+  async function held(block: number, first: number, last: number): Promise<boolean> {
+    if (first > last) return false;
+    const { record } = await session.record(block, { signal });
+    if (record.kind !== "block" || record.class !== (await session.classOf(own.record, signal))) return false;
+    for (let at = first; at <= last; at++) {
+      const other = await session.valuesOf(at, signal);
+      if (other.lists.get(id) === own.lists.get(id) && other.record.class === own.record.class) return true;
+    }
+    return false;
+  }
   const range = { space: SYSTEM_SPACE, prefix: DISPOSE, from: "", to: "", reverse: false, limit: Infinity };
+  const earlier: [block: number, from: number, to: number][] = [];
   let [named, covered] = [false, false];
   for await (const { version, value } of list(session, range, {}, { signal, values: true })) {
     named ||= version.seq === claim.seq;
-    const [, block, from, to] = (DISPOSAL.exec(rawOf(value ?? "")) ?? []).map(Number);
+    const fields = [...(DISPOSAL.exec(rawOf(value ?? "")) ?? [])];
+    const [, block, from, to] = fields.map(Number);
     // Ciphertext is unique, but a later record may repeat a plain value, and then refers to the earlier block.
-    if (!covered && seq >= from && seq <= version.seq && (enc === null || (seq <= to && version.seq === claim.seq))) {
-      const { record } = await session.record(block, { signal });
-      covered = record.kind === "block" && record.class === valueClass;
+    if (!covered && (fields[4] ?? "") === own.lists.get(id) && seq >= from && seq <= version.seq && (enc === null || (seq <= to && version.seq === claim.seq))) {
+      if (seq > to) earlier.push([block, from, to]);
+      const at = seq > to ? claim.firstRecord : seq;
+      covered = await held(block, Math.max(at, from), Math.min(at, to));
     }
     if (named && covered) return true;
   }
+  for (const disposal of named ? earlier : []) if (await held(...disposal)) return true;
   return false;
 }
 
+function unproven({ trustErasures }: Session, claim: ErasureClaim): Error {
+  const error = new ErasedError(claim.seq, false);
+  return trustErasures ? error : new VerificationError("proof", `${error.message}; use a grant that may read the entire vault, or set trustErasures`);
+}
+
 /** Returns the error for a value of record `seq` that the server says is erased. A false claim is no ErasedError. */
-export async function checkErasure(session: Session, claim: ErasureClaim, seq: number, enc: string | null, signal: Signal): Promise<Error> {
+export async function checkErasure(session: Session, claim: ErasureClaim, seq: number, stored: Stored, signal: Signal): Promise<Error> {
   if (claim.seq === 0) return new VerificationError("proof", "the server says that the value is erased, but names no record");
   try {
-    if (await (claim.dataKey ? isShredded(session, claim, enc, signal) : isDisposed(session, claim, seq, enc, signal))) return new ErasedError(claim.seq, true);
+    if (await (claim.dataKey ? isShredded(session, claim, stored.enc, signal) : isDisposed(session, claim, seq, stored, signal))) return new ErasedError(claim.seq, true);
   } catch (error) {
-    if (hasCode(error, "permission_denied")) return new ErasedError(claim.seq, false);
+    if (hasCode(error, "permission_denied")) return unproven(session, claim);
     throw error;
   }
   // A server whose keyring is newer than its ledger cannot date the record. A disposal is then beyond the ledger's end.
-  if (!claim.dated && (claim.dataKey || claim.seq >= (await session.trust.knownSize(signal)))) return new ErasedError(claim.seq, false);
+  if (!claim.dated && (claim.dataKey || claim.seq >= (await session.trust.knownSize(signal)))) return unproven(session, claim);
   return new VerificationError("proof", `the server says that record ${claim.seq} erased the value, but the ledger has no such erasure`);
 }

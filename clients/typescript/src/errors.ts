@@ -3,6 +3,8 @@ import { ProofError } from "./verifier.js";
 /** The base of all errors of this package. A wrong argument is a TypeError or a RangeError instead. */
 export class GravenError extends Error {
   override name = "GravenError";
+  /** The idempotency id, if the request was a write. */
+  id?: string;
 }
 
 /** An answer or a file does not prove what it must. Nothing of it was used. */
@@ -61,7 +63,7 @@ export class ErasedError extends GravenError {
   override name = "ErasedError";
   /** The record that erased the value. */
   readonly seq: number;
-  /** False if the token may not read that record, or if the server's keyring is newer than its ledger. */
+  /** False only with `trustErasures`: the token may not read that record, or the server's keyring is newer than its ledger. */
   readonly proven: boolean;
 
   constructor(seq: number, proven: boolean) {
@@ -80,6 +82,8 @@ export class ServerError extends GravenError {
   status = 0;
   /** Refines the code, as "no_key" does. It is empty for most errors. */
   reason = "";
+  /** The header Graven-Error, which tells apart the errors that share a code. */
+  kind = "";
 
   constructor(code: string, message: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -97,8 +101,6 @@ export class ConflictError extends ServerError {
 /** The server did not answer within `patience`. A write may have happened: repeat it with the same id. */
 export class UnavailableError extends ServerError {
   override name = "UnavailableError";
-  /** The idempotency id, if the request was a write. */
-  id?: string;
   /** The pause that the server asked for, in seconds. */
   retryAfter = 0;
 
@@ -125,6 +127,8 @@ export class UnsupportedError extends GravenError {
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
 export const hasCode = (error: unknown, ...codes: string[]): error is ServerError => error instanceof ServerError && codes.includes(error.code);
+
+export const isAccessError = (error: unknown): boolean => hasCode(error, "unauthenticated", "permission_denied");
 
 export const isSignatureError = (error: unknown): error is VerificationError => error instanceof VerificationError && error.code === "signature";
 

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { mkdir, open, readFile, readdir, rename, rm } from "node:fs/promises";
+import { mkdir, open, readFile, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
 import { sameBytes } from "./bytes.js";
@@ -48,6 +48,12 @@ export class FileStore implements Store {
       if (isMissing(error)) return null;
       throw error;
     }
+  }
+
+  async probe(): Promise<void> {
+    const path = `${this.name}.staged-${randomUUID()}`; // after a crash, the next swap removes it
+    await makeFolder(dirname(path));
+    await writeFile(path, "\n", { flag: "wx", mode: 0o600 }).finally(() => rm(path, { force: true }));
   }
 
   // Node has no flock, and a lock file would outlive a crash. So a writer stages its file, removes the staged files of

@@ -1,10 +1,12 @@
-import { UnavailableError, VerificationError, checked } from "./errors.js";
+import { UnavailableError, VerificationError, checked, isAccessError } from "./errors.js";
 import type { LogEntry, Session } from "./session.js";
 import { Tree, parseRecord, show } from "./verifier.js";
 import type { Signal } from "./waiting.js";
 
 /** A stream must have been open for so many milliseconds to count as idle. */
 const MIN_IDLE = 10;
+/** A stream that is denied within so many milliseconds was never allowed. */
+const MIN_TOKEN_LIFE = 1000;
 
 /** Reads one stream. It returns if another call has followed a handover, because buffered messages may have the retired key. */
 async function* followOnce({ transport, trust }: Session, from: number, signal: Signal): AsyncGenerator<LogEntry, void> {
@@ -41,6 +43,7 @@ async function isIdle(session: Session, next: number, signal: Signal): Promise<b
 /** Yields the log from a record on, without end. Each batch is checked against a signed checkpoint before its first record is yielded. */
 export async function* follow(session: Session, from: number, signal: Signal): AsyncGenerator<LogEntry, void> {
   for (let next = from, attempts = session.transport.attempts(signal); ; ) {
+    const token = await session.transport.token(signal);
     const began = performance.now();
     try {
       for await (const entry of followOnce(session, next, signal)) {
@@ -50,6 +53,7 @@ export async function* follow(session: Session, from: number, signal: Signal): A
       }
     } catch (error) {
       if (error instanceof UnavailableError && performance.now() - began >= MIN_IDLE && (await isIdle(session, next, signal))) attempts.progressed();
+      if (isAccessError(error) && performance.now() - began >= MIN_TOKEN_LIFE && token !== (await session.transport.token(signal))) attempts.progressed();
       await attempts.failed(error);
     }
   }

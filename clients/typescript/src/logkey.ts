@@ -64,7 +64,12 @@ export class LogKey {
    * handover tells which keys came before.
    */
   async openCheckpoint(note: Uint8Array, fetchHandover: () => Promise<Handover>): Promise<Checkpoint> {
-    const remedies = [() => this.followSaved(), async () => void (this.#former = (await fetchHandover()).keys)];
+    const learnKeys = async () => {
+      const handover = await fetchHandover();
+      this.#former = handover.keys;
+      if (handover.logKey === this.current) await this.follow(handover); // clients with the old key need it for this store
+    };
+    const remedies = [() => this.followSaved(), learnKeys];
     for (;;) {
       try {
         return checked(() => openSavedCheckpoint(note, [...new Set([this.current, ...this.#former])]));

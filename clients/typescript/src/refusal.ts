@@ -9,6 +9,8 @@ export class ErasureClaim extends ServerError {
   /** The shredded key, or empty if the value's block was disposed of. */
   dataKey = "";
   dated = false;
+  /** The first record that wrote a disposed value, or 0. */
+  firstRecord = 0;
 }
 
 /** Makes text from the network safe for a terminal. */
@@ -48,7 +50,7 @@ export function errorOf(said: Message): ServerError {
   if (conflict) return Object.assign(new ConflictError(code, message), { usedBy: conflict.has(5) ? Number(conflict.get(6) ?? 0) : null });
   if (reason === "erased") {
     const erased = said.message("erased");
-    return Object.assign(new ErasureClaim(code, message), { reason, seq: erased.integer("seq"), dataKey: erased.text("dataKey"), dated: erased.has("time") });
+    return Object.assign(new ErasureClaim(code, message), { reason, seq: erased.integer("seq"), dataKey: erased.text("dataKey"), dated: erased.has("time"), firstRecord: said.integer("firstRecord") });
   }
   return Object.assign(code === "unavailable" || code === "deadline_exceeded" ? new UnavailableError(message) : new ServerError(code, message), { reason });
 }
@@ -77,6 +79,7 @@ export function refusalOf({ status, headers }: Response, body: Uint8Array): Serv
     // A proxy may answer in JSON of its own, and a response to HEAD has no body. The status describes both.
   }
   error.status = status;
+  error.kind = headers.get("Graven-Error") ?? "";
   if (error instanceof UnavailableError) error.retryAfter = Number(headers.get("Retry-After")) || 0;
   return error;
 }

@@ -3,7 +3,7 @@ import type { Hash } from "./bytes.js";
 import { UnsupportedError, VerificationError, checked, denied, hasCode } from "./errors.js";
 import type { Content } from "./content.js";
 import type { When } from "./input.js";
-import type { Message } from "./message.js";
+import { Message } from "./message.js";
 import type { WitnessPolicy } from "./policy.js";
 import { isRequestOf } from "./request.js";
 import type { Store } from "./store.js";
@@ -16,6 +16,7 @@ import type { Signal } from "./waiting.js";
 const MAX_OP_LINES = 256 << 20;
 /** The default class of the vaults that Graven creates. */
 const DEFAULT_CLASS = "main";
+const KEPT_RECORDS = 7;
 
 /** What differs between Node and browsers. */
 export interface Platform {
@@ -48,6 +49,12 @@ export interface LogEntry {
   record: LogRecord;
 }
 
+/** A record, and the ids of its values, each with the id of its chunk list or "". */
+export interface StoredValues {
+  record: LogRecord;
+  lists: Map<unknown, unknown>;
+}
+
 /** Takes the moment out of a subject. Canonical JSON escapes the quotes in a key, so a key cannot look like a moment. */
 function splitMoment(subject: string): [timeless: string, when: When] {
   const found = /^(past|history|list|count):/.test(subject) ? /,?"(?:at":(\d+)|time":"([^"]+)")}$/.exec(subject) : null;
@@ -78,11 +85,15 @@ export class Session {
   readonly transport: Transport;
   readonly trust: Trust;
   readonly platform: Platform;
+  readonly trustErasures: boolean;
+  readonly #values: StoredValues[] = [];
+  #updated = false;
 
-  constructor(transport: Transport, trust: Trust, platform: Platform) {
+  constructor(transport: Transport, trust: Trust, platform: Platform, trustErasures: boolean) {
     this.transport = transport;
     this.trust = trust;
     this.platform = platform;
+    this.trustErasures = trustErasures;
   }
 
   /** Sends a request that can be repeated, verifies the proof in the answer, and accepts its checkpoint. */
@@ -116,9 +127,17 @@ export class Session {
 
   /** Fetches and accepts the newest checkpoint. */
   async update(signal: Signal): Promise<void> {
-    const knownSize = await this.trust.knownSize(signal);
-    const [file] = await this.trust.consistency([Math.max(knownSize, 1)], signal);
-    await this.trust.proven(file, knownSize, file, signal);
+    await this.proven(async (knownSize) => {
+      const [file] = await this.trust.consistency([Math.max(knownSize, 1)], signal);
+      return new Message({ proof: file, consistency: file });
+    }, signal);
+    this.#updated = true;
+  }
+
+  /** Finds what would fail after a write. Only the first call asks the server, which compares the logs from then on. */
+  async checkWrite(signal: Signal): Promise<void> {
+    await this.trust.probe();
+    if (!this.#updated) await this.update(signal);
   }
 
   async record(seq: number, asking: Asking): Promise<LogEntry & { proof: string }> {
@@ -146,6 +165,15 @@ export class Session {
     const ops = checked(() => wideOps(record, lines));
     if (!isRequestOf(record, ops)) throw new VerificationError("damaged", `the ops of record ${seq} do not match its request`);
     return ops;
+  }
+
+  /** Keeps the last results, because the values of a wide transaction are often read one after the other. */
+  async valuesOf(seq: number, signal: Signal): Promise<StoredValues> {
+    const kept = this.#values.at(seq % KEPT_RECORDS);
+    if (kept?.record.seq === seq) return kept;
+    const { record } = await this.record(seq, { signal });
+    const writes = (await this.ops(record, signal)).filter(({ op }) => op === "put" || op === "append");
+    return (this.#values[seq % KEPT_RECORDS] = { record, lists: new Map(writes.map(({ value, chunks }) => [value, chunks ?? ""])) });
   }
 
   /** Returns the retention class of a transaction. A record does not name the vault's default class. */

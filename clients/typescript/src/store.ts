@@ -14,6 +14,8 @@ export interface Store {
   read(suffix: string): Promise<Uint8Array | null>;
   /** Replaces an item atomically and durably if it still is `expected`. After false, the client reads it again. */
   swap(suffix: string, expected: Uint8Array | null, next: Uint8Array): Promise<boolean>;
+  /** Rejects if `swap` would fail. The client calls it before each write. */
+  probe?(): Promise<void>;
 }
 
 /** Forgets everything when the program ends, so the next run can be shown an older history. */
@@ -41,5 +43,6 @@ export function reporting(store: Store): Store {
     name: store.name,
     read: (suffix) => store.read(suffix).catch(fail("read", suffix)),
     swap: (suffix, expected, next) => store.swap(suffix, expected, next).catch(fail("save", suffix)),
+    probe: async () => store.probe?.().catch(fail("save", "")),
   };
 }

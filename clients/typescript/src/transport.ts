@@ -4,8 +4,8 @@ import { UnavailableError, VerificationError, messageOf } from "./errors.js";
 import { checkText } from "./input.js";
 import { Message } from "./message.js";
 import { errorOf, refusalOf } from "./refusal.js";
-import { show } from "./verifier.js";
-import { Attempts, type Signal } from "./waiting.js";
+import { rawOf, show } from "./verifier.js";
+import { Attempts, type Signal, abortable } from "./waiting.js";
 
 /** The longest answer, in bytes. A proof file has at most as many. */
 export const MAX_ANSWER = 64 << 20;
@@ -15,14 +15,21 @@ const SERVICE = "/graven.v1.LedgerService/";
 const ENVELOPE = 5;
 const END_OF_STREAM = 2;
 
+/** A server, or several nodes of a cluster. Requests go to one until it fails. */
+export type URLs = string | URL | readonly (string | URL)[];
+
 export interface TransportOptions {
-  /** The access token. */
-  token?: string;
+  /** The access token, or a function that returns the present one. It is called for each request. */
+  token?: string | (() => string | Promise<string>);
+  /** What the reads are for, if the vault records them. */
+  purpose?: string;
+  /** The case that the reads belong to. */
+  case?: string;
   /** The name of the vault. The default is "main". */
   vault?: string;
   /** For how many milliseconds a request is repeated while the server does not answer. The default is 15,000. */
   patience?: number;
-  /** Sent with every request, such as Graven-Purpose or Graven-Tenant. */
+  /** Sent with every request, such as Graven-Tenant. */
   headers?: Record<string, string>;
   /** Replaces the global fetch, for example to present a client certificate. */
   fetch?: typeof fetch;
@@ -46,46 +53,68 @@ function checkURL(url: string | URL): string {
   return text.replace(/\/$/, "");
 }
 
+function checkToken(token: unknown): string {
+  const secret = checkText(token, "token").trim(); // a token from a file may have a byte order mark and a line ending
+  if (/[^!-~]/.test(secret)) throw new TypeError("the token must be printable ASCII without spaces");
+  return secret;
+}
+
 export class Transport {
-  readonly url: string;
+  readonly urls: string[];
+  /** Where the next request goes. */
+  url: string;
   readonly vault: string;
   readonly #patience: number;
   readonly #headers: Headers;
   readonly #fetch: typeof fetch | undefined;
+  readonly #token: NonNullable<TransportOptions["token"]>;
+  readonly #origins = new WeakMap<Response, string>();
 
-  constructor(url: string | URL, options: TransportOptions) {
+  constructor(url: URLs, options: TransportOptions) {
     const { token = "", vault = "main", patience = 15_000 } = options;
-    this.url = checkURL(url);
+    this.urls = [...new Set([url].flat().map(checkURL))];
+    if (this.urls.length === 0) throw new TypeError("the list of URLs is empty");
+    this.url = this.urls[0];
     this.vault = checkText(vault, "vault");
     if (!/^[a-z0-9][a-z0-9._-]{0,62}$/.test(vault)) throw new TypeError(`vault is ${show(vault)}, expected a name of lower-case letters, digits and ._-`);
     if (!(patience >= 0)) throw new RangeError(`patience is ${patience}, expected a number of milliseconds`);
     this.#patience = patience;
     this.#fetch = options.fetch;
     this.#headers = new Headers(options.headers);
-    const secret = checkText(token, "token").trim(); // a token from a file may have a byte order mark and a line ending
-    if (/[^!-~]/.test(secret)) throw new TypeError("the token must be printable ASCII without spaces");
-    if (secret) this.#headers.set("Authorization", `Bearer ${secret}`);
+    for (const name of ["purpose", "case"] as const) {
+      const text = checkText(options[name] ?? "", name);
+      if (/\p{Cc}/u.test(text)) throw new TypeError(`${name} must not contain control characters`);
+      if (text) this.#headers.set(`Graven-${name}`, rawOf(utf8(text)));
+    }
+    this.#token = typeof token === "function" ? token : checkToken(token);
+  }
+
+  async token(signal: Signal): Promise<string> {
+    const token = this.#token;
+    return typeof token === "function" ? checkToken(await abortable(Promise.resolve(token()), signal)) : token;
   }
 
   attempts(signal: Signal): Attempts {
-    return new Attempts(this.#patience, signal);
+    return new Attempts(this.#patience, this.urls.length - 1, typeof this.#token === "function", signal);
   }
 
   /** Sends one request. The caller must read or cancel the body of the response. */
   async send(method: string, path: string, { headers = {}, body, signal }: Request): Promise<Response> {
-    const all = new Headers(this.#headers);
+    const [url, all, token] = [this.url, new Headers(this.#headers), await this.token(signal)];
+    if (token) all.set("Authorization", `Bearer ${token}`);
     for (const [name, value] of Object.entries(headers)) all.set(name, value);
     const send = this.#fetch ?? fetch;
     let response;
     try {
       // A redirect would take the token and the values to another server.
-      response = await send(this.url + path, { method, headers: all, body: body as BodyInit | undefined, signal, redirect: "manual", cache: "no-store" });
+      response = await send(url + path, { method, headers: all, body: body as BodyInit | undefined, signal, redirect: "manual", cache: "no-store" });
     } catch (error) {
-      throw this.#broken(error, signal);
+      throw this.#broken(url, error, signal);
     }
+    this.#origins.set(response, url);
     if (response.ok) return response;
     const text = await this.#read(response, MAX_ERROR, signal).catch(() => new Uint8Array()); // the status is enough without it
-    throw refusalOf(response, text);
+    throw this.#failed(url, refusalOf(response, text));
   }
 
   /** Sends one request whose response has only headers. */
@@ -100,7 +129,7 @@ export class Transport {
     try {
       if (response.body) yield* chunksOf(response.body);
     } catch (error) {
-      throw this.#broken(error, signal);
+      throw this.#broken(this.#origins.get(response) ?? this.url, error, signal);
     }
   }
 
@@ -136,7 +165,7 @@ export class Transport {
     new DataView(body.buffer).setUint32(1, request.length);
     const response = await this.send("POST", SERVICE + method, { headers: { "Content-Type": "application/connect+json" }, body, signal });
     for await (const [flags, message] of envelopes(this.chunks(response, signal))) {
-      if (flags === END_OF_STREAM && message.has("error")) throw errorOf(message.message("error"));
+      if (flags === END_OF_STREAM && message.has("error")) throw this.#failed(this.#origins.get(response), errorOf(message.message("error")));
       if (flags === END_OF_STREAM) return;
       yield message;
     }
@@ -153,14 +182,21 @@ export class Transport {
     return concat(parts);
   }
 
-  #broken(error: unknown, signal: Signal): unknown {
-    if (signal?.aborted) return signal.reason;
+  /** Moves on to the next URL if this one is unavailable or too slow, and returns the error. */
+  #failed(url: string | undefined, error: unknown): unknown {
+    const away = error instanceof UnavailableError || (error instanceof Error && error.name === "TimeoutError");
+    if (away && url === this.url) this.url = this.urls[(this.urls.indexOf(url) + 1) % this.urls.length];
+    return error;
+  }
+
+  #broken(url: string, error: unknown, signal: Signal): unknown {
+    if (signal?.aborted) return this.#failed(url, signal.reason);
     // Node names the cause. A browser hides it, also when it has blocked the response itself.
     const cause = error instanceof Error && error.cause ? messageOf(error.cause) : "";
-    const foreign = typeof location !== "undefined" && location.origin !== new URL(this.url).origin;
+    const foreign = typeof location !== "undefined" && location.origin !== new URL(url).origin;
     const untrusted = /self.signed|unable to (verify|get)/.test(cause) ? "; to trust a private CA, name its file in NODE_EXTRA_CA_CERTS" : "";
     const advice = foreign ? `; if the server is running, start it with --allow-origin ${location.origin}` : untrusted;
-    return new UnavailableError(`${this.url}: ${cause || messageOf(error)}${advice}`, { cause: error });
+    return this.#failed(url, new UnavailableError(`${url}: ${cause || messageOf(error)}${advice}`, { cause: error }));
   }
 }
 

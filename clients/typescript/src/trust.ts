@@ -4,7 +4,7 @@
 //   - Every accepted checkpoint is proven to be consistent with all others, also with those of clients that share the store.
 //   - The newest checkpoint is durable before any data that is proven under it is returned.
 //   - If two checkpoints contradict each other, both are kept as evidence.
-import { utf8 } from "./bytes.js";
+import { sameBytes, utf8 } from "./bytes.js";
 import { ForkError, StateError, UnavailableError, VerificationError, checked, denied, hasCode, isSignatureError, messageOf } from "./errors.js";
 import { type Handover, LogKey, openHandover } from "./logkey.js";
 import type { Store } from "./store.js";
@@ -49,7 +49,8 @@ export class Trust {
   newest: Checkpoint | null = null;
   readonly #transport: Transport;
   readonly #store: Store;
-  #loaded = false;
+  /** What the store had when it was last read or written. */
+  #seen: Uint8Array | null | undefined;
   /** Checkpoints of the newest one's history. Concurrent answers often share one, which is then compared once. */
   readonly #compared = new Set<string>();
   // A task of #comparing may wait for #following, but never the reverse.
@@ -62,18 +63,16 @@ export class Trust {
     this.key = new LogKey(logKey, store);
   }
 
-  /** Returns the size of the newest checkpoint, or 0. The first call reads the store. */
+  /** Takes over what other clients have saved, and returns the size of the newest checkpoint, or 0. */
   async knownSize(signal: Signal): Promise<number> {
     signal?.throwIfAborted();
-    if (!this.#loaded) {
-      await this.#comparing.run(signal, async () => {
-        if (this.#loaded) return;
-        await this.key.followSaved();
-        this.newest = await this.#openSaved(await this.#store.read(""), signal);
-        this.#loaded = true;
-      });
-    }
+    if (this.#seen === undefined || !sameBytes(await this.#store.read(""), this.#seen)) await this.#comparing.run(signal, () => this.#reload(signal));
     return this.newest?.size ?? 0;
+  }
+
+  /** Throws a StateError if a checkpoint could not be saved. */
+  async probe(): Promise<void> {
+    await this.#store.probe?.();
   }
 
   /** Verifies a proof that was requested when the log had `minSize` records, and accepts its checkpoint. */
@@ -152,24 +151,29 @@ export class Trust {
   /** Saves a checkpoint that is consistent with the newest. It returns false if the store has a newer one, to be compared too. */
   async #save(shown: Checkpoint, signal: Signal): Promise<boolean> {
     for (const known = this.newest; ; ) {
-      const bytes = await this.#store.read("");
-      const saved = await this.#openSaved(bytes, signal);
-      if (saved && saved.size === known?.size && !same(saved, known)) throw await this.#fork(known, saved, trivialProof(saved));
-      if (saved && saved.size > (known?.size ?? 0)) {
-        this.newest = saved;
-        this.#compared.clear();
-        return false;
-      }
+      const bytes = await this.#reload(signal);
+      if (this.newest !== known) return false;
       if (known && shown.size <= known.size) return true;
       if (await this.#store.swap("", bytes, utf8(shown.note))) {
         this.newest = structuredClone(shown); // the caller gets the original
+        this.#seen = utf8(shown.note);
         return true;
       }
     }
   }
 
-  async #openSaved(note: Uint8Array | null, signal: Signal): Promise<Checkpoint | null> {
-    return note && this.key.openCheckpoint(note, () => this.#fetchHandover(this.key.current, signal));
+  /** Takes the store's checkpoint if it is newer, and returns its bytes. It runs in a turn of #comparing. */
+  async #reload(signal: Signal): Promise<Uint8Array | null> {
+    const [known, bytes] = [this.newest, await this.#store.read("")];
+    if (this.#seen === undefined) await this.key.followSaved();
+    else if (sameBytes(bytes, this.#seen)) return bytes;
+    const saved = bytes && (await this.key.openCheckpoint(bytes, () => this.#fetchHandover(this.key.current, signal)));
+    if (saved && saved.size === known?.size && !same(saved, known)) throw await this.#fork(known, saved, trivialProof(saved));
+    if (saved && saved.size > (known?.size ?? 0)) {
+      this.newest = saved;
+      this.#compared.clear();
+    }
+    return (this.#seen = bytes);
   }
 
   /** Saves the evidence of a fork as two files that `graven verify` reads, and returns the error. */

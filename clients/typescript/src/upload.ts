@@ -91,10 +91,10 @@ export class Upload {
 
   async #create(signal: Signal): Promise<number> {
     this.name = "";
+    const base = new URL(this.#transport.url + this.#folder);
     const headers = await this.#transport.exchange("POST", this.#folder, { headers: { ...TUS, ...this.#headers, "Upload-Length": String(this.#content.size) }, signal });
     // Only the name is taken from the location. A proxy may have changed the rest, and the token goes to this server alone.
     const location = headers.get("Location") ?? "";
-    const base = new URL(this.#transport.url + this.#folder);
     const target = URL.canParse(location, base) ? new URL(location, base) : null;
     const [, folder, name] = /^(.*)\/([\w-]+)$/.exec(target?.pathname ?? "") ?? [];
     if (target?.host !== base.host || !folder?.endsWith(this.#folder)) {

@@ -1,5 +1,5 @@
 // Retries and turns. All waiting ends when the caller's signal aborts.
-import { UnavailableError } from "./errors.js";
+import { UnavailableError, isAccessError } from "./errors.js";
 
 export type Signal = AbortSignal | undefined;
 
@@ -30,10 +30,17 @@ async function sleep(milliseconds: number, signal: Signal): Promise<void> {
 export class Attempts {
   readonly #patience: number;
   readonly #signal: Signal;
-  #failures = 0;
+  readonly #otherURLs: number;
+  readonly #renewable: boolean;
+  #failures: number;
+  #renewed = false;
   #since = 0;
 
-  constructor(patience: number, signal: Signal) {
+  /** Before `patience` starts, each of the other URLs gets an attempt. So does a new token, if the token is renewable. */
+  constructor(patience: number, otherURLs: number, renewable: boolean, signal: Signal) {
+    this.#failures = -otherURLs;
+    this.#otherURLs = otherURLs;
+    this.#renewable = renewable;
     this.#patience = patience;
     this.#signal = signal;
   }
@@ -41,15 +48,21 @@ export class Attempts {
   /** Waits until the next attempt is due. It throws the error if another attempt would not help, or patience has run out. */
   async failed(error: unknown): Promise<void> {
     this.#signal?.throwIfAborted();
+    if (isAccessError(error) && this.#renewable && !this.#renewed) {
+      this.#renewed = true;
+      return;
+    }
     if (!(error instanceof UnavailableError)) throw error;
-    if (++this.#failures === 1) this.#since = performance.now();
+    if (++this.#failures <= 0) return;
+    if (this.#failures === 1) this.#since = performance.now();
     const pause = Math.max(Math.min(50 * this.#failures ** 2, 2000), 1000 * Math.min(error.retryAfter, 10));
     if (performance.now() - this.#since + pause > this.#patience) throw error;
     await sleep(pause, this.#signal);
   }
 
   progressed(): void {
-    this.#failures = 0;
+    this.#failures = -this.#otherURLs;
+    this.#renewed = false;
   }
 }
 

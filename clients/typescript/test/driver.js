@@ -3,7 +3,7 @@ import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import graven from "./package.js";
 
-const { Client, ConflictError, ForkError, GravenError, NotFoundError, Transaction, VerificationError } = graven;
+const { Client, ConflictError, ErasedError, ForkError, GravenError, NotFoundError, Transaction, VerificationError } = graven;
 const clients = new Map();
 const decode = (text = "") => Buffer.from(text, "base64");
 const encode = (data) => (data ? Buffer.from(data).toString("base64") : null);
@@ -73,10 +73,10 @@ const operations = {
 };
 
 function describeError(error) {
-  const kinds = { fork: ForkError, lie: VerificationError, not_found: NotFoundError, conflict: ConflictError, other: GravenError };
+  const kinds = { fork: ForkError, lie: VerificationError, not_found: NotFoundError, erased: ErasedError, conflict: ConflictError, other: GravenError };
   const kind = Object.keys(kinds).find((name) => error instanceof kinds[name]) ?? "crash";
   const evidence = kind === "fork" ? { known: encode(error.known), shown: encode(error.shown), proof: encode(error.proof) } : {};
-  return { kind, message: kind === "crash" ? error.stack : error.message, ...evidence };
+  return { kind, id: error.id, message: kind === "crash" ? error.stack : error.message, ...evidence };
 }
 
 for await (const line of createInterface({ input: process.stdin })) {

@@ -6,7 +6,7 @@ import { cpSync, readFileSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { all, newFolder, newStore, run, serve, served, text } from "./kit.js";
+import { all, newFolder, newStore, run, serve, served, text, token } from "./kit.js";
 import graven, { entryPoint } from "./package.js";
 
 const { ForkError, StateError, Transaction, verifyCheckpoint, verifyProof } = graven;
@@ -98,6 +98,21 @@ test("a write and a follower outlast a restart that loses the upload and the rec
   await assert.rejects(current.client({ patience: 100 }).put("a", "1", { id: "mine" }), { name: "UnavailableError", id: "mine" });
   await assert.rejects(current.client({ patience: Infinity }).get("a", { signal: AbortSignal.timeout(20) }), { name: "TimeoutError" });
   await run("check", "--store", current.store);
+});
+
+test("several URLs, a renewed token and a purpose", served, async () => {
+  const [down, tokens, purposes] = [`${server.url}/down`, ["expired", "expired"], new Set()];
+  function nodes(url, init) {
+    purposes.add(Buffer.from(init.headers.get("Graven-Purpose"), "latin1").toString());
+    if (url.startsWith(down)) throw new TypeError("fetch failed");
+    return fetch(url, init);
+  }
+  const options = { logKey: server.logKey, state: null, patience: 0, fetch: nodes, purpose: "Prüfung €", token: async () => tokens.pop() ?? token };
+  const ledger = new graven.Client([down, server.url], options);
+  await ledger.put("moved", randomBytes(300_000));
+  assert.deepEqual([(await ledger.get("moved")).size, tokens, [...purposes]], [300_000, [], ["Prüfung €"]]);
+  await assert.rejects(server.client({ token: () => "wrong" }).get("moved"), { code: "unauthenticated" });
+  await assert.rejects(ledger.put("a", "1", { id: "mine", signal: AbortSignal.abort() }), { name: "AbortError", id: "mine" });
 });
 
 test("values and transactions pass a proxy that limits bodies", served, async () => {

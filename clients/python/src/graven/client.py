@@ -6,7 +6,7 @@ import builtins
 import os
 import re
 import ssl
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import datetime
 from io import BufferedReader
@@ -24,7 +24,7 @@ from .listing import Item, Query, list_items
 from .session import Session
 from .state import State, default_file
 from .transaction import Condition, Receipt, Tx
-from .transport import Transport
+from .transport import Endpoint, Transport
 from .verify import (
     Checkpoint,
     CountResult,
@@ -61,10 +61,10 @@ class Client:
 
     def __init__(
         self,
-        url: str,
+        url: str | Sequence[str],
         *,
         log_key: Text,
-        token: str | None = None,
+        token: str | Callable[[], str] | None = None,
         vault: str = "main",
         state: str | os.PathLike[str] | Literal[False] | None = None,
         witnesses: Policy | Text | None = None,
@@ -72,8 +72,13 @@ class Client:
         ssl_context: ssl.SSLContext | None = None,
         timeout: float = 60,
         patience: float = 15,
+        purpose: str = "",
+        case: str = "",
+        trust_erasures: bool = False,
     ) -> None:
         """
+        url: the server, or several nodes of a cluster. The client moves on to the next when one fails.
+        token: the access token, or a function that returns the present one. Any thread may call it for any request.
         log_key: the output of `graven key`, or a `pathlib.Path` to it. Get it from a source that you trust.
         state: the file for the newest checkpoint. The default is the graven command's; False keeps it in memory.
         witnesses: a tlog-policy whose quorum must have cosigned whatever the client returns.
@@ -81,6 +86,8 @@ class Client:
         ssl_context: any other TLS settings, such as a client certificate.
         timeout: how many seconds a connection may be silent.
         patience: for how many seconds to repeat a request after a temporary failure.
+        purpose, case: what the reads are for, if the vault records them.
+        trust_erasures: accept that a value is erased although it cannot be verified. The server can then hide values.
         """
         if ca_file is not None and ssl_context is not None:
             raise ValueError("pass either ca_file or ssl_context")
@@ -93,12 +100,14 @@ class Client:
         except ProofError as error:
             raise ProofError(f"log_key: {error}; to name a file, pass a pathlib.Path", error.code) from None
         tls = ssl_context if ca_file is None else ssl.create_default_context(cafile=os.fspath(ca_file))
-        transport = Transport(url, vault, token or "", tls, timeout, patience)
+        endpoints = [Endpoint(one, tls, timeout) for one in ([url] if isinstance(url, str) else url)]
+        headers = {"Graven-Purpose": purpose, "Graven-Case": case}
+        transport = Transport(endpoints, vault, token or "", headers, patience)
         if state is None:
-            state = default_file(transport.url, vault, Key.parse(key).name)
+            state = default_file(endpoints[0].url, vault, Key.parse(key).name)
         file = None if state is False else Path(state).absolute()
         policy = witnesses if witnesses is None or isinstance(witnesses, Policy) else read_policy(witnesses)
-        self._session = Session(transport, State(file, Verifier(key)), policy)
+        self._session = Session(transport, State(file, Verifier(key), transport.handover), policy, trust_erasures)
 
     def close(self) -> None:
         """Close the idle connections. This is optional, and the client stays usable."""
@@ -127,7 +136,8 @@ class Client:
     def commit(self, tx: Tx) -> Receipt:
         """Commit a transaction, and return when it is proven to be in the log.
 
-        After a TransportError or an UnavailableError it may have been committed. Commit the same Tx again to find out.
+        After a TransportError or an UnavailableError it may have been committed. Commit the same Tx again to find out,
+        or the same ops with the error's `id`.
         """
         return commit(self._session, tx)
 

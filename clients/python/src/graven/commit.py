@@ -6,8 +6,9 @@ import secrets
 from contextlib import ExitStack
 
 from .content import Content
-from .errors import ConflictError, ServerError, VerificationError
+from .errors import ConflictError, GravenError, ServerError, VerificationError
 from .messages import Message
+from .retry import is_temporary
 from .session import Session
 from .transaction import Receipt, Request, Tx
 from .upload import Upload, has_status
@@ -16,16 +17,27 @@ from .verify.encryption import OVERHEAD, ValueKey
 from .verify.reader import encode64, show, to_bytes
 from .verify.records import check_request, request_id
 
+# The kinds of refusal for a client that knows a longer log, or another one.
+_CONTRADICTIONS = ("records that exist elsewhere are missing here", "fork")
+
 
 def commit(session: Session, tx: Tx) -> Receipt:
     if not tx.requests:
         raise ValueError("the transaction has no ops")
     tx.id = tx.id or secrets.token_hex(16)
     try:
-        tx.receipt = _Commit(session, tx).run()
-    except _UploadLost:
-        # A server that restarts loses its uploads. The id still makes the transaction happen once.
-        tx.receipt = _Commit(session, tx, last_try=True).run()
+        session.trust.check_write()
+        try:
+            tx.receipt = _Commit(session, tx).run()
+        except _UploadLost:
+            # A server that restarts loses its uploads. The id still makes the transaction happen once.
+            tx.receipt = _Commit(session, tx, last_try=True).run()
+    except GravenError as error:
+        if not isinstance(error, ConflictError):  # there, the id says that it belongs to another request
+            error.id = tx.id
+        if is_temporary(error):
+            error.args = (f"{error} (the write has the idempotency id {tx.id!r})",)
+        raise
     return tx.receipt
 
 
@@ -41,6 +53,7 @@ class _Commit:
         self._uploads: dict[int, Upload] = {}
         self._cleanup = ExitStack()
         self._uploaded = False
+        self._known_size = session.state.refresh()
 
     def run(self) -> Receipt:
         tx = self._tx
@@ -50,6 +63,8 @@ class _Commit:
             try:
                 result, answer = self._session.trust.ask(lambda size: self._send({**fields, "knownSize": size}))
             except ServerError as error:
+                if error.kind in _CONTRADICTIONS:
+                    self._session.trust.update()  # it raises the proven error, and saves the evidence of a fork
                 maybe_lost = error.code == "not_found" or isinstance(error, ConflictError) and error.id
                 if maybe_lost and self._uploaded and not self._last_try:
                     raise _UploadLost from error
@@ -64,7 +79,7 @@ class _Commit:
         return upload
 
     def _message(self, number: int, request: Request) -> dict[str, object]:
-        message = {name: value for name, value in request.message.items() if value is not None}
+        message = {name: value for name, value in request.message.items() if value not in (None, "")}
         if request.content and request.content.inline is not None:
             message["bytes"] = encode64(request.content.inline)
         elif request.content:
@@ -75,14 +90,17 @@ class _Commit:
         return {request.name: message}
 
     def _send(self, fields: dict[str, object]) -> Message:
-        body = self._transport.encode({**fields, "prove": True})
+        given = {name: value for name, value in fields.items() if value}  # release 0.1.0 refuses newer fields
+        body = self._transport.encode({**given, "prove": True})
+        vault, known = self._transport.vault, self._session.state.newest
+        headers = {"Prefer": f'graven-known="{vault} {known.size} {encode64(known.root)}"'} if known else {}
         try:
-            return self._transport.call_encoded("Commit", body, {})
+            return self._transport.call_encoded("Commit", body, headers)
         except ServerError as error:
             if not has_status(error, 413):
                 raise
         upload = self._upload(Content(body), {"Graven-Upload": "request"})  # in parts that the proxy accepts
-        return self._transport.call_encoded("Commit", b"", {"Graven-Body": f"{self._transport.vault}/{upload.name}"})
+        return self._transport.call_encoded("Commit", b"", {**headers, "Graven-Body": f"{vault}/{upload.name}"})
 
     def _receipt(self, result: Result, answer: Message) -> Receipt:
         record = result.record if isinstance(result, RecordResult) else None
@@ -92,6 +110,7 @@ class _Commit:
         self._check_class(record)
         self._check_ops(record, answer)
         checkpoint = self._first_checkpoint(record, answer, result.checkpoint) if replayed else result.checkpoint
+        replayed = replayed or record.seq < self._known_size
         warnings = tuple(answer.texts("warnings"))
         return Receipt(record.seq, record.time, self._tx.id, replayed, checkpoint, result.file, warnings)
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import tempfile
 from dataclasses import dataclass, field
-from functools import cached_property
 from io import BufferedReader, BytesIO
 from typing import IO, TYPE_CHECKING
 
@@ -50,12 +49,14 @@ class Entry(Version):
             raise not_found(self.key, self, self.proof)
         return Download(self._session, self)
 
-    @cached_property
+    @property  # before Python 3.12, cached_property holds one lock for all instances
     def _plaintext(self) -> Plaintext:
         if self._received:
             return self._received
         download = self._download()
-        return Plaintext(b"".join(download.parts()), download.key)
+        plaintext = Plaintext(b"".join(download.parts()), download.key)
+        object.__setattr__(self, "_received", plaintext)
+        return plaintext
 
     @property
     def value(self) -> bytes:

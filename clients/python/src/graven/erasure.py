@@ -5,7 +5,7 @@ from __future__ import annotations
 from .errors import AccessError, ErasedError, ErasureClaim, GravenError, ProofError, ServerError, VerificationError
 from .listing import Query, list_items
 from .session import Session
-from .verify import KeyResult, Op, subjects
+from .verify import KeyResult, Op, Record, subjects
 from .verify import canonical as c
 from .verify.records import SYSTEM_SPACE
 
@@ -29,12 +29,24 @@ def _is_shredded(session: Session, claim: ErasureClaim, op: Op) -> bool:
     return fact is not None and not fact.deleted and fact.seq == claim.seq
 
 
+def _block_held(session: Session, disposal: c.Fields, first: int, last: int, own: Record, op: Op) -> bool:
+    """Report whether one of the records from `first` to `last` put the value of an op into a disposed block."""
+    records = range(max(first, disposal["from"]), min(last, disposal["to"]) + 1)
+    block = session.record(disposal["record"]) if records else None
+    if not block or block.kind != "block" or block.fields.get("class") != session.class_of(own):
+        return False
+    return any(
+        lists.get(op.id, "") == disposal.get("list") and record.fields.get("class") == own.fields.get("class")
+        for record, lists in map(session.values_of, records)
+    )
+
+
 def _is_disposed_of(session: Session, claim: ErasureClaim, seq: int, op: Op) -> bool:
-    """Check that the claimed record is a disposal, and that a disposed block can hold the value of record `seq`.
+    """Check that the claimed record is a disposal, and that a disposed block held the value of record `seq`.
 
     These may be two disposals: if several classes had the same bytes, a server names that of any one.
     """
-    retention_class = session.class_of(session.record(seq))
+    own, earlier = session.values_of(seq).record, []
     named = covered = False
     for fact, _, value in list_items(session, Query(b"retention/dispose/", values=True, space=SYSTEM_SPACE)):
         named = named or fact.seq == claim.seq
@@ -44,12 +56,16 @@ def _is_disposed_of(session: Session, claim: ErasureClaim, seq: int, op: Op) -> 
             continue
         # Ciphertext is unique. A later record may repeat a value in clear text, and then refers to the earlier block.
         exact = not op.enc or seq <= disposal["to"] and fact.seq == claim.seq
-        if not covered and exact and disposal["from"] <= seq <= fact.seq:
-            block = session.record(disposal["record"])
-            covered = block.kind == "block" and block.fields.get("class") == retention_class
+        same_kind = disposal.get("list") == op.fields.get("chunks")
+        if not covered and exact and same_kind and disposal["from"] <= seq <= fact.seq:
+            at = seq
+            if seq > disposal["to"]:
+                at = claim.first_record
+                earlier.append(disposal)
+            covered = _block_held(session, disposal, at, at, own, op)
         if named and covered:
             return True
-    return False
+    return named and any(_block_held(session, disposal, 0, seq, own, op) for disposal in earlier)
 
 
 def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> GravenError:
@@ -66,6 +82,11 @@ def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> Grav
         beyond_ledger = not claim.dated and (claim.data_key or claim.seq >= session.state.refresh())
         if not proven and not beyond_ledger:
             return VerificationError(f"the ledger does not show that record {claim.seq} erased the value")
+    if not proven and not session.trust_erasures:
+        return VerificationError(
+            f"the server says that record {claim.seq} erased the value, but that could not be verified; "
+            "use a grant that may read the entire vault, or pass trust_erasures=True"
+        )
     how = f"shredded data key {claim.data_key}" if claim.data_key else "disposed of its block"
     doubt = "" if proven else "; the server says so, but the client could not verify it"
     error = ErasedError(f"the value was erased by record {claim.seq}, which {how}{doubt}")

@@ -10,7 +10,9 @@ ProofCode = Literal[
 
 
 class GravenError(Exception):
-    """The base of all exceptions of this package."""
+    """The base of all exceptions of this package. After a failed commit, `id` is its idempotency id."""
+
+    id: str = ""
 
 
 class VerificationError(GravenError):
@@ -52,7 +54,7 @@ class NotFoundError(GravenError, LookupError):
 class ErasedError(GravenError):
     """Record `seq` destroyed the value, because it had expired or its data subject was erased.
 
-    `proven` is false if the client could not check the server's claim, which requires the right to read the vault.
+    `proven` is false only with `trust_erasures`, if the client could not check the server's claim.
     """
 
     seq: int = 0
@@ -73,10 +75,11 @@ class TransportError(GravenError):
 class ServerError(GravenError):
     """The server, or a proxy in front of it, refused a request. A refusal is not proven.
 
-    `code` and `reason` are those of docs/http.md, and `status` is the HTTP status.
+    `code` and `reason` are those of docs/http.md, `kind` is the header Graven-Error, and `status` is the HTTP status.
     """
 
     code: str = "unknown"
+    kind: str = ""
     status: int = 0
     reason: str = ""
     retry_after: float = 0
@@ -111,3 +114,4 @@ class ErasureClaim(NamedTuple):
     seq: int
     data_key: str
     dated: bool
+    first_record: int = 0

@@ -6,7 +6,7 @@ import time
 from collections.abc import Generator
 from contextlib import closing, suppress
 
-from .errors import GravenError, TransportError, VerificationError
+from .errors import AccessError, GravenError, TransportError, VerificationError
 from .session import Session
 from .verify import ConsistencyResult, Record
 from .verify.merkle import Tree
@@ -14,6 +14,7 @@ from .verify.reader import decode_hash, to_bytes
 from .verify.records import parse_proven
 
 _MIN_IDLE_SECONDS = 0.01
+_MIN_TOKEN_SECONDS = 1  # a stream that is denied sooner was never allowed
 
 
 def _stream(session: Session, start: int) -> Generator[Record, None, None]:
@@ -47,7 +48,7 @@ def follow(session: Session, start: int, end: int | None) -> Generator[Record, N
     """Yield the records from `start` up to `end`, or for ever. Resume if the stream breaks."""
     position, attempts = start, session.transport.attempts()
     while end is None or position < end:
-        opened, keys = time.monotonic(), session.state.verifier.log_keys
+        token, opened, keys = session.transport.token(), time.monotonic(), session.state.verifier.log_keys
         try:
             with closing(_stream(session, position)) as records:
                 for record in records:
@@ -59,7 +60,9 @@ def follow(session: Session, start: int, end: int | None) -> Generator[Record, N
         except GravenError as error:
             if session.trust.overtaken(error, keys):
                 continue
-            if _was_idle(session, error, opened, position):
+            lasted = time.monotonic() - opened >= _MIN_TOKEN_SECONDS
+            expired = isinstance(error, AccessError) and session.transport.token() != token and lasted
+            if expired or _was_idle(session, error, opened, position):
                 attempts.progressed()
             if not attempts.again(error):
                 raise

@@ -128,8 +128,8 @@ def parse_refusal(said: Message, default_code: str = "unknown") -> ServerError:
     error = refusal(said.text("code") or default_code, said.text("message"))
     error.reason = said.text("reason")
     if said.has("erased"):
-        erased = said.message("erased")
-        error.erasure = ErasureClaim(erased.number("seq"), erased.text("dataKey"), erased.has("time"))
+        erased, first = said.message("erased"), said.number("firstRecord")
+        error.erasure = ErasureClaim(erased.number("seq"), erased.text("dataKey"), erased.has("time"), first)
     details = _details(said)
     if retention := details.get("graven.v1.RetentionError"):
         error.reason = retention.text(1)

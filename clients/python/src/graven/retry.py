@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from typing import TypeVar
 
-from .errors import GravenError, ServerError, TransportError, UnavailableError
+from .errors import AccessError, GravenError, ServerError, TransportError, UnavailableError
 
 T = TypeVar("T")
 
@@ -16,19 +16,25 @@ def is_temporary(error: GravenError) -> bool:
 
 
 class Attempts:
-    """Consecutive failures of one operation. It gives up `patience` seconds after the first of them."""
+    """Consecutive failures of one operation. It gives up `patience` seconds after the first of them.
 
-    def __init__(self, patience: float) -> None:
-        self._patience = patience
-        self._failures = 0
+    Before that time starts, each of `other_urls` gets an attempt. So does a new token, if the token is `renewable`.
+    """
+
+    def __init__(self, patience: float, other_urls: int, renewable: bool) -> None:
+        self._patience, self._other_urls, self._renewable = patience, other_urls, renewable
         self._since = 0.0
+        self.progressed()
 
     def progressed(self) -> None:
-        self._failures = 0
+        self._failures = -self._other_urls
+        self._may_renew = self._renewable
 
     def wait(self, error: GravenError) -> bool:
         """Wait before the next attempt, or return False at once if there is no time for one."""
         self._failures += 1
+        if self._failures <= 0:
+            return True
         if self._failures == 1:
             self._since = time.monotonic()
         pause = min(0.05 * self._failures**2, 2)
@@ -40,6 +46,9 @@ class Attempts:
         return True
 
     def again(self, error: GravenError) -> bool:
+        if isinstance(error, AccessError) and self._may_renew:
+            self._may_renew = False
+            return True
         return is_temporary(error) and self.wait(error)
 
     def run(self, attempt: Callable[[], T]) -> T:

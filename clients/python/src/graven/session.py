@@ -22,6 +22,7 @@ DEFAULT_CLASS = "main"
 
 # The size of a wide transaction is only the log's claim. 100,000 ops with the longest keys have half of this.
 _MAX_OP_LINES = 256 << 20
+_KEPT_RECORDS = 7
 # A quotation mark inside a key is escaped, so these match only the subject's own last member.
 _TIME = re.compile(r',?"time":"([^"]*)"}\Z')
 _POSITION = re.compile(r'"at":([0-9]{1,20})}\Z')
@@ -43,6 +44,13 @@ class Proven(Generic[R]):
 
     def value_of(self, op: Op) -> Plaintext | None:
         return self.values.get((op.id, op.enc))
+
+
+class StoredValues(NamedTuple):
+    """A record, and the ids of its values, each with the id of its chunk list if it has one."""
+
+    record: Record
+    lists: dict[str, str | None]
 
 
 def _values(answer: Message) -> dict[tuple[str, str], Plaintext]:
@@ -78,9 +86,10 @@ def _answering(result: Result, subject: str) -> str:
 class Session:
     """The verified requests from which the operations of a Client are built."""
 
-    def __init__(self, transport: Transport, state: State, witnesses: Policy | None) -> None:
-        self.transport, self.state = transport, state
+    def __init__(self, transport: Transport, state: State, witnesses: Policy | None, trust_erasures: bool) -> None:
+        self.transport, self.state, self.trust_erasures = transport, state, trust_erasures
         self.trust = Trust(transport, state, witnesses)
+        self._values: dict[int, StoredValues] = {}
 
     def ask(self, method: str, fields: dict[str, object], subject: str, kind: type[R]) -> tuple[R, Message]:
         """Call a method whose answer must prove the subject."""
@@ -114,6 +123,15 @@ class Session:
         ops = ops_of(record, lines)
         check_request(record, ops)
         return ops
+
+    def values_of(self, seq: int) -> StoredValues:
+        """Keep the last results, because the values of a wide transaction are often read one after the other."""
+        values = self._values.get(seq % _KEPT_RECORDS)
+        if not values or values.record.seq != seq:
+            record = self.record(seq)
+            lists = {op.id: op.fields.get("chunks") for op in self.ops(record) if op.kind in ("put", "append")}
+            values = self._values[seq % _KEPT_RECORDS] = StoredValues(record, lists)
+        return values
 
     def class_of(self, tx: Record) -> str:
         """Return the retention class of a transaction. Its record does not name the vault's default class."""

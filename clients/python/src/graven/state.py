@@ -11,9 +11,10 @@ The files are those of the Go client, so clients in any language and process can
 from __future__ import annotations
 
 import os
+import tempfile
 import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from urllib.parse import quote
 
@@ -46,17 +47,24 @@ def default_file(url: str, vault: str, origin: str) -> Path:
     return own if taken or own.exists() else shared
 
 
+class _UnknownKey(StateError):
+    """The saved checkpoint may be from before the log changed to the configured key."""
+
+
 class State:
     """What a client knows about its log. It is safe for threads. Without a file it lasts as long as the object."""
 
-    def __init__(self, file: Path | None, verifier: Verifier) -> None:
+    def __init__(self, file: Path | None, verifier: Verifier, fetch_handover: Callable[[], bytes]) -> None:
         self.file = file
         self.verifier = verifier
         self.newest: Checkpoint | None = None
         self._lock = threading.RLock()
         self._saved: bytes | None = None
+        self._fetch_handover = fetch_handover
+        self._every_key: Verifier | None = None  # only for the saved checkpoint
         self._follow_saved_handover()
-        self.refresh()
+        with suppress(_UnknownKey):  # the first call asks the server
+            self._reload()
 
     def _sibling(self, suffix: str) -> Path:
         return Path(f"{self.file}{suffix}")
@@ -85,10 +93,29 @@ class State:
             if error.code != "signature":
                 raise
         self._follow_saved_handover()  # another client may have been led to a newer key
+        if self._every_key:
+            with suppress(ProofError):
+                return self._every_key.open_kept(note)
         return self.verifier.open_kept(note)
 
     def refresh(self) -> int:
         """Take over what other clients have saved, and return the size of the newest checkpoint."""
+        with suppress(_UnknownKey):
+            return self._reload()
+        with suppress(ProofError):  # the key is none of this log's, which _reload reports
+            handover = self._fetch_handover()
+            self._every_key = self.verifier.follow(handover)
+            if self._every_key.log_keys == self.verifier.log_keys:  # clients with the old key need it for this file
+                self.hand_over(handover)
+        return self._reload()
+
+    def probe(self) -> None:
+        """Raise StateError if a checkpoint could not be saved."""
+        if self.file:
+            with self._saving(), tempfile.TemporaryFile(dir=self.file.parent) as file:
+                file.write(b"\n")
+
+    def _reload(self) -> int:
         with self._lock:
             try:
                 note = files.read(self.file, MAX_SMALL_FILE) if self.file else None
@@ -96,9 +123,10 @@ class State:
                     self._take(read_checkpoint(note, self._open_saved))
                     self._saved = note
             except (OSError, ProofError) as error:
-                raise StateError(
-                    f"cannot use the checkpoint saved in {self.file}: {error}. If the log has a new key, pass the "
-                    "earlier key, and the client follows the handover. Remove the file only if you accept any history."
+                kind = _UnknownKey if isinstance(error, ProofError) and error.code == "signature" else StateError
+                raise kind(
+                    f"cannot use the checkpoint saved in {self.file}: {error}. "
+                    "Check log_key. Remove the file only if you accept any history."
                 ) from error
             return self.newest.size if self.newest else 0
 
@@ -111,7 +139,7 @@ class State:
     def advance(self, old: Checkpoint | None, new: Checkpoint) -> bool:
         """Save a checkpoint that extends `old`. Return False if `old` is no longer the newest."""
         with self._saving():
-            size = self.refresh()
+            size = self._reload()
             if self.newest != old:
                 return False
             if new.size > size:

@@ -1,4 +1,4 @@
-"""HTTP requests to one server. Redirects are never followed, because they would take the token elsewhere."""
+"""HTTP requests to a server. Redirects are never followed, because they would take the token elsewhere."""
 
 from __future__ import annotations
 
@@ -6,14 +6,15 @@ import http.client
 import json
 import os
 import re
+import socket
 import ssl
 import threading
 import weakref
-from collections.abc import Generator, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from urllib.parse import quote, urlsplit
 
-from .errors import ServerError, TransportError, VerificationError
+from .errors import ServerError, TransportError, UnavailableError, VerificationError
 from .messages import Message, parse_refusal, refusal
 from .retry import Attempts
 from .verify.prooffile import MAX_FILE
@@ -40,7 +41,7 @@ class Response:
     """A response whose body has not been read yet."""
 
     def __init__(self, raw: http.client.HTTPResponse, url: str) -> None:
-        self._raw, self._url = raw, url
+        self._raw, self.url = raw, url
         self.status = raw.status
         self.complete = raw.length == 0
 
@@ -49,7 +50,7 @@ class Response:
 
     def read_some(self, most: int) -> bytes:
         """Return at least one byte, or nothing at the end of the body."""
-        with _network(self._url):
+        with _network(self.url):
             part = self._raw.read1(min(most, 1 << 20))
             if not part and self._raw.length:
                 raise http.client.IncompleteRead(b"", self._raw.length)
@@ -66,7 +67,7 @@ class Response:
     def read_exactly(self, size: int) -> bytes:
         data = self.read(size)
         if len(data) < size:
-            raise TransportError(f"{self._url} ended a stream early")
+            raise TransportError(f"{self.url} ended a stream early")
         return data
 
     def read_all(self, limit: int) -> bytes:
@@ -82,11 +83,11 @@ class Response:
         code = {401: "unauthenticated", 403: "permission_denied"}.get(self.status, "unknown")
         code = "unavailable" if temporary else code
         redirect = "redirects are not followed; use the URL of the server itself " if self.status < 400 else ""
-        error = refusal(code, f"{self._url} answered {self.status}: {redirect}{body[:300].decode(errors='replace')}")
+        error = refusal(code, f"{self.url} answered {self.status}: {redirect}{body[:300].decode(errors='replace')}")
         if self.header("Content-Type").startswith("application/json"):
             with suppress(VerificationError):
                 error = parse_refusal(Message.parse(body), code)
-        error.status = self.status
+        error.status, error.kind = self.status, self.header("Graven-Error")
         if re.fullmatch("[0-9]{1,9}", self.header("Retry-After")):
             error.retry_after = int(self.header("Retry-After"))
         return error
@@ -97,12 +98,10 @@ def _close_all(connections: list[http.client.HTTPConnection]) -> None:
         connections.pop().close()
 
 
-class Transport:
-    """The connections to one vault of a server. It is safe for threads. A forked process opens its own."""
+class Endpoint:
+    """The connections to one URL. It is safe for threads. A forked process opens its own."""
 
-    def __init__(
-        self, url: str, vault: str, token: str, tls: ssl.SSLContext | None, timeout: float, patience: float
-    ) -> None:
+    def __init__(self, url: str, tls: ssl.SSLContext | None, timeout: float) -> None:
         parts = urlsplit(url)
         if parts.username is not None:
             raise ValueError("the URL must not contain a user or a password; pass token= instead")
@@ -110,17 +109,11 @@ class Transport:
             raise ValueError(f"url={url!r}: expected a URL such as http://localhost:7410, without a query")
         if tls and parts.scheme == "http":
             raise ValueError(f"url={url!r}: TLS settings require a URL that begins with https://")
-        if not re.fullmatch("[a-z0-9][a-z0-9._-]{0,62}", vault):
-            raise ValueError(f"vault={vault!r}: expected 1 to 63 of a-z, 0-9, '.', '_' and '-'")
-        token = token.lstrip("\ufeff").strip()  # it is often the content of a file
-        if not re.fullmatch("[ -~]*", token):
-            raise ValueError("the token has characters that no token has; pass only the token itself")
-        self.url, self.vault, self.patience = url.rstrip("/"), vault, patience
+        self.url = url.rstrip("/")
         self._tls = tls or (ssl.create_default_context() if parts.scheme == "https" else None)
         self._address = parts.hostname, parts.port or (443 if self._tls else 80)
         self._prefix = quote(parts.path.rstrip("/"), safe="/%")
         self._timeout = timeout
-        self._headers = {"User-Agent": "graven-python"} | ({"Authorization": f"Bearer {token}"} if token else {})
         self._lock = threading.Lock()
         self._idle: list[http.client.HTTPConnection] = []
         self._process = os.getpid()
@@ -129,9 +122,6 @@ class Transport:
     def close(self) -> None:
         with self._lock:
             _close_all(self._idle)
-
-    def attempts(self) -> Attempts:
-        return Attempts(self.patience)
 
     def _take_connection(self) -> http.client.HTTPConnection:
         with self._lock:
@@ -153,7 +143,7 @@ class Transport:
                 connection.connect()
             # A server that refuses a request may stop reading it. Its answer then says why.
             with suppress(BrokenPipeError, ConnectionResetError):
-                connection.request(method, self._prefix + path, body or None, {**self._headers, **headers})
+                connection.request(method, self._prefix + path, body or None, headers)
             return connection.getresponse()
         except (ConnectionError, ssl.SSLEOFError, http.client.ResponseNotReady):
             if not reused:
@@ -162,14 +152,12 @@ class Transport:
         return self._exchange(connection, method, path, body, headers)
 
     @contextmanager
-    def request(
-        self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None
-    ) -> Iterator[Response]:
+    def request(self, method: str, path: str, body: bytes, headers: Mapping[str, str]) -> Iterator[Response]:
         """Send one request. A status of 300 or more is a ServerError."""
         connection, raw, response = self._take_connection(), None, None
         try:
             with _network(self.url):
-                raw = self._exchange(connection, method, path, body, headers or {})
+                raw = self._exchange(connection, method, path, body, headers)
             response = Response(raw, self.url)
             if response.status >= 300:
                 raise response.refusal()
@@ -184,6 +172,66 @@ class Transport:
                     self._idle.append(connection)
                 else:
                     connection.close()
+
+
+class Transport:
+    """The requests to one vault. They go to one endpoint until that fails. It is safe for threads."""
+
+    def __init__(
+        self,
+        endpoints: Sequence[Endpoint],
+        vault: str,
+        token: str | Callable[[], str],
+        headers: Mapping[str, str],
+        patience: float,
+    ) -> None:
+        if not endpoints:
+            raise ValueError("url is empty: expected at least one URL")
+        if not re.fullmatch("[a-z0-9][a-z0-9._-]{0,62}", vault):
+            raise ValueError(f"vault={vault!r}: expected 1 to 63 of a-z, 0-9, '.', '_' and '-'")
+        if re.search(r"[\x00-\x1f\x7f]", "".join(headers.values())):
+            raise ValueError("purpose and case must not contain control characters")
+        self.vault, self._token, self._patience = vault, token, patience
+        self._endpoints, self._current = endpoints, 0
+        self._headers = {name: text.encode().decode("latin-1") for name, text in headers.items() if text}  # as UTF-8
+        self._headers["User-Agent"] = "graven-python"
+        if not callable(token):
+            self.token()
+
+    def token(self) -> str:
+        token = self._token() if callable(self._token) else self._token
+        if not isinstance(token, str):
+            raise TypeError(f"the token must be a str, not {type(token).__name__}")
+        token = token.lstrip("\ufeff").strip()  # it is often the content of a file
+        if not re.fullmatch("[ -~]*", token):
+            raise ValueError("the token has characters that no token has; pass only the token itself")
+        return token
+
+    def close(self) -> None:
+        for endpoint in self._endpoints:
+            endpoint.close()
+
+    def attempts(self) -> Attempts:
+        return Attempts(self._patience, len(self._endpoints) - 1, callable(self._token))
+
+    @contextmanager
+    def request(
+        self, method: str, path: str, body: bytes = b"", headers: Mapping[str, str] | None = None
+    ) -> Iterator[Response]:
+        """Send one request. A status of 300 or more is a ServerError."""
+        number, token = self._current, self.token()
+        sent = {**self._headers, **(headers or {})} | ({"Authorization": f"Bearer {token}"} if token else {})
+        try:
+            with self._endpoints[number].request(method, path, body, sent) as response:
+                yield response
+        except (TransportError, UnavailableError) as error:
+            idle = path.endswith("/Follow") and isinstance(error.__cause__, socket.timeout)
+            if self._current == number and not idle:
+                self._current = (number + 1) % len(self._endpoints)
+            raise
+
+    def handover(self) -> bytes:
+        return self.fetch("GET", f"/log/{self.vault}/handover", MAX_FILE)
 
     def fetch(
         self, method: str, path: str, limit: int, body: bytes = b"", headers: Mapping[str, str] | None = None

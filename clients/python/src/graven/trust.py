@@ -13,7 +13,6 @@ from .transport import Transport
 from .verify import Checkpoint, ConsistencyResult, HandoverResult, Policy, Result, Verifier
 from .verify.checkpoint import open_checkpoint
 from .verify.keys import Key
-from .verify.prooffile import MAX_FILE
 from .verify.reader import show
 
 # The key may change again while a handover is checked. These bounds stop a server that only pretends so.
@@ -38,6 +37,7 @@ class Trust:
     def __init__(self, transport: Transport, state: State, witnesses: Policy | None) -> None:
         self._transport, self._state, self._witnesses = transport, state, witnesses
         self._witnessed_size = 0
+        self._updated = False
         self._comparing = threading.Lock()
         self._changing_key = threading.Lock()
 
@@ -65,9 +65,18 @@ class Trust:
         return isinstance(error, ProofError) and error.code == "signature" and self._state.verifier.log_keys != keys
 
     def update(self) -> Checkpoint:
-        size = self._state.refresh()
-        (file,) = self._consistency_proofs(max(size, 1))
-        return self.proven(size, file, file).checkpoint
+        return self.ask(self._newest)[0].checkpoint
+
+    def check_write(self) -> None:
+        """Find what would fail after a write. Only the first call asks the server, which compares the logs later."""
+        self._state.probe()
+        if not self._updated:
+            self.update()
+            self._updated = True
+
+    def _newest(self, known_size: int) -> Message:
+        (file,) = self._consistency_proofs(max(known_size, 1))
+        return Message({"proof": file, "consistency": file})
 
     def accept(self, shown: Checkpoint, consistency: str = "") -> None:
         """Compare a signed checkpoint with the known history. `consistency` may prove that it extends the newest."""
@@ -145,7 +154,7 @@ class Trust:
         """Return a handover in the known history, or None if the log still has the verifier's key."""
         number = 0
         for _ in range(_MAX_HANDOVERS):
-            file = self._transport.fetch("GET", f"/log/{self._transport.vault}/handover", MAX_FILE)
+            file = self._transport.handover()
             successor = verifier.follow(file)
             handover = successor.verify(file)
             if successor.log_keys == verifier.log_keys or not isinstance(handover, HandoverResult):

@@ -9,7 +9,6 @@ from urllib.parse import urljoin, urlsplit
 
 from .content import MAX_INLINE, Content
 from .errors import GravenError, ServerError, VerificationError
-from .retry import is_temporary
 from .transport import Response, Transport
 from .verify.encryption import StoredHash
 from .verify.reader import show
@@ -56,7 +55,7 @@ class Upload:
                     continue
                 self._part = max(self._part // 2, min(self._part, MAX_INLINE))
                 lost = has_status(error, 404) and (started or self._arrived > 0)
-                if not ((lost or has_status(error, 409) or is_temporary(error)) and attempts.wait(error)):
+                if not (attempts.wait(error) if lost or has_status(error, 409) else attempts.again(error)):
                     raise
 
     def discard(self) -> None:
@@ -76,7 +75,7 @@ class Upload:
         self.name = ""
         response = self._request("POST", headers={"Upload-Length": str(self._content.size), **self._headers})
         # Only the name is used, because a proxy may have changed the rest, and the token goes to this server alone.
-        base, location = self._transport.url + self._folder, response.header("Location")
+        base, location = response.url + self._folder, response.header("Location")
         with suppress(ValueError):
             target = urlsplit(urljoin(base, location))
             folder, _, name = target.path.rpartition("/")
