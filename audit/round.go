@@ -165,6 +165,7 @@ func (r *round) dial(ctx context.Context) (vkey string, err error) {
 	r.client, err = client.New(client.Options{
 		URL: r.target.server, Vault: r.target.vault, VKey: vkey, State: r.path(checkpointFile),
 		Token: r.o.Token, HTTP: r.http, Patience: r.o.Patience,
+		TrustErasures: true, // erasedValue judges each claim
 	})
 	if err != nil {
 		return "", fmt.Errorf("%v; restore the file, or remove its folder to start over", err) // no fault of the log

@@ -128,6 +128,8 @@ func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick
 			if err := r.erasedValue(ctx, seq, tx, &ops[i], erased); err != nil {
 				return err
 			}
+		case ops[i].Enc == "" && errors.Is(err, client.ErrNotDisposed):
+			return found(Lost, "the value of record %d, key %q: %v", seq, ops[i].Key, err)
 		case ops[i].Kind.WritesKey() && ops[i].Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
 			r.Withheld++
 		default:

@@ -66,9 +66,13 @@ func patient(patience time.Duration) connect.ClientOption {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 			for tries := (attempts{patience: patience}); ; {
 				answer, err := next(ctx, r)
-				if err == nil || !tries.again(ctx, err) {
-					return answer, err
+				if err != nil && tries.again(ctx, err) {
+					continue
 				}
+				if err != nil && tries.n > 1 {
+					err = &repeatedError{err}
+				}
+				return answer, err
 			}
 		}
 	}))

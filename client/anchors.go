@@ -31,6 +31,11 @@ func (a *Anchors) call(ctx context.Context, method, rest string, body []byte, an
 
 // callJSON sends a request once, and decodes the answer. body may be nil.
 func (c *Client) callJSON(ctx context.Context, method, path string, body []byte, answer any) error {
+	if method != http.MethodGet {
+		if err := c.CheckWrite(ctx); err != nil {
+			return err
+		}
+	}
 	response, err := c.line.ask(ctx, method, path, bytes.NewReader(body), int64(len(body)), "Content-Type", "application/json")
 	if err != nil {
 		return err
@@ -99,7 +104,10 @@ type TimedOptions struct {
 // ProveTimed returns the time proof of a subject, as [Client.Prove] takes it. The claim is verified. To verify the time, use
 // [timed.Result.CheckStamp] or [timed.Result.CheckAnchor]. It requires the right to prove all keys.
 func (c *Client) ProveTimed(ctx context.Context, subject string, o TimedOptions) (file []byte, _ *timed.Result, err error) {
-	known := c.memory.newest().Size
+	known, err := c.memory.refresh()
+	if err != nil {
+		return nil, nil, err
+	}
 	query := url.Values{"subject": {subject}}
 	for name, set := range map[string]bool{"stamped": o.Stamped, "anchored": o.Anchored, "cosigned": o.Cosigned} {
 		query.Set(name, strconv.FormatBool(set))

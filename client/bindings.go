@@ -52,7 +52,10 @@ func (r *Retention) put(ctx context.Context, route string, request any, expected
 	if err != nil {
 		return 0, err
 	}
-	known := r.c.memory.newest().Size
+	known, err := r.c.memory.refresh()
+	if err != nil {
+		return 0, err
+	}
 	var answer struct{ Seq uint64 }
 	if err := r.c.callJSON(signedwire.ExpectOnly(ctx, expected...), http.MethodPut, "/retention/"+r.c.vault+"/"+route, body, &answer); err != nil {
 		return 0, err

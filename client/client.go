@@ -46,6 +46,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"connectrpc.com/connect"
@@ -86,6 +87,9 @@ type Options struct {
 	// Patience is how long a request is sent again that the server does not answer, or not now.
 	// Default: 15 seconds.
 	Patience time.Duration
+	// TrustErasures accepts the server's claim that a value is erased if it cannot be verified; see [ErrUnproven].
+	// The server can then hide any value.
+	TrustErasures bool
 }
 
 // Client is a vault of a server. It is safe for concurrent use.
@@ -95,6 +99,10 @@ type Client struct {
 	api    ledgerpbconnect.LedgerServiceClient
 	memory memory
 	shared *sharing
+
+	trustErasures bool
+	verified      atomic.Bool // [Client.Update] has succeeded
+	stored        [7]atomic.Pointer[storedValues]
 }
 
 // New makes a client. It asks the server nothing yet.
@@ -106,7 +114,9 @@ func New(o Options) (*Client, error) {
 	if o.Vault == "" {
 		return nil, errors.New("client: a vault name is required")
 	}
-	c := &Client{vault: o.Vault, line: l}
+	c := &Client{vault: o.Vault, trustErasures: o.TrustErasures}
+	l.known = func() proof.Checkpoint { return c.memory.newest().Checkpoint }
+	c.line = l
 	c.shared = newSharing(l, c.memory.advance)
 	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, patient(l.patience), c.shared.option())
 	vkey, err := saved.ReadVKey(strings.NewReader(o.VKey), proof.TypeEd25519)
@@ -161,7 +171,8 @@ func (u *unpacker) Read(p []byte) (int, error) {
 
 // Raw returns the services of a server as they are; of the options it needs neither vault nor
 // key. Nothing that they answer is proven. They are for what no proof is of: which vaults there
-// are, how one is, its snapshots, its grants.
+// are, how one is, its snapshots, its grants. With Vault and State, the server refuses a write that
+// contradicts the saved checkpoint, as it does for [Call] and [DialSQL].
 func Raw(o Options) (ledgerpbconnect.LedgerServiceClient, ledgerpbconnect.AdminServiceClient, error) {
 	l, err := o.dial()
 	if err != nil {
@@ -195,6 +206,10 @@ type line struct {
 	url, token string
 	patience   time.Duration
 	limit      *bodyLimit
+	reached    *atomic.Bool // a request has succeeded, so the URL is right
+
+	vault string
+	known func() proof.Checkpoint // of vault; the server refuses a write that contradicts it
 }
 
 func (o *Options) dial() (line, error) {
@@ -212,7 +227,8 @@ func (o *Options) dial() (line, error) {
 	// A redirect would take the token to another port of the same host, and what is written to anybody.
 	straight := *way
 	straight.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience, limit: &bodyLimit{}}
+	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience, limit: &bodyLimit{}, reached: new(atomic.Bool)}
+	l.vault, l.known = o.Vault, func() proof.Checkpoint { return savedHead(o.State) }
 	if l.patience <= 0 {
 		l.patience = defaultPatience
 	}
@@ -227,7 +243,7 @@ func (l line) Do(r *http.Request) (*http.Response, error) {
 	a, err := l.send(r)
 	if err == nil && a.StatusCode >= http.StatusMultipleChoices && !proxy.FromServer(a) {
 		defer a.Body.Close()
-		return nil, proxyError(a, typedCode(a.StatusCode))
+		return nil, l.proxyError(a, typedCode(a.StatusCode))
 	}
 	if err == nil && !strings.HasPrefix(r.Header.Get("Content-Type"), "application/connect+") { // a stream may be of any length
 		a.Body = http.MaxBytesReader(nil, a.Body, proof.MaxFile+1)
@@ -258,8 +274,16 @@ func (l line) send(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	r.Header.Set("User-Agent", userAgent)
-	r.Header.Set("Prefer", "graven-bound-class, graven-package-2") // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
-	return l.http.Do(r)
+	prefer := "graven-bound-class, graven-package-2" // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
+	if head := l.known(); head.Size > 0 && l.vault != "" && r.Method != http.MethodGet {
+		prefer += fmt.Sprintf(`, graven-known="%s %d %v"`, url.QueryEscape(l.vault), head.Size, head.Root)
+	}
+	r.Header.Set("Prefer", prefer)
+	a, err := l.http.Do(r)
+	if err == nil && a.StatusCode == http.StatusOK {
+		l.reached.Store(true)
+	}
+	return a, err
 }
 
 // ask sends a plain request. headers are names and values. What the server refuses is a
@@ -279,7 +303,7 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 	}
 	defer a.Body.Close()
 	if !proxy.FromServer(a) {
-		return nil, &refusal{a.StatusCode, proxyError(a, plainCode(a.StatusCode))}
+		return nil, &refusal{a.StatusCode, l.proxyError(a, plainCode(a.StatusCode))}
 	}
 	said := struct {
 		Code    connect.Code
@@ -287,13 +311,14 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 		Reason  string
 		State   string `json:"sqlstate"`
 		Erased  *retention.ErasedError
+		First   uint64 `json:"firstRecord"`
 	}{Code: plainCode(a.StatusCode), Message: method + " " + path + ": " + a.Status}
 	_ = json.NewDecoder(io.LimitReader(a.Body, 64<<10)).Decode(&said) // somebody on the way may have answered in its place
 	refused := connect.NewError(said.Code, errors.New(said.Message))
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
 	refused.Meta().Set(errorKindHeader, a.Header.Get(errorKindHeader))
 	refused.Meta().Set("Sqlstate", said.State)
-	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased)
+	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased, said.First)
 }
 
 // errorKindHeader tells apart the errors that share a code. conflictKind is its value for a condition that is not met.
@@ -328,18 +353,23 @@ func (c *Client) Checkpoint() (proof.Checkpoint, []byte) {
 
 // Update asks for the newest checkpoint, and accepts it.
 func (c *Client) Update(ctx context.Context) error {
-	known := c.memory.newest()
-	size := max(known.Size, 1)
+	known, err := c.memory.refresh()
+	if err != nil {
+		return err
+	}
+	size := max(known, 1)
 	a, err := c.api.ProveConsistency(ctx, connect.NewRequest(&ledgerpb.ProveConsistencyRequest{Vault: c.vault, OldSizes: []uint64{size}}))
-	if known.Size > 0 && connect.CodeOf(err) == connect.CodeNotFound {
-		return lie(fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known.Size, err))
+	if code := connect.CodeOf(err); known > 0 && (code == connect.CodeNotFound || code == connect.CodeOutOfRange) {
+		return lie(fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known, err))
 	} else if err != nil {
 		return err
 	}
 	if n := len(a.Msg.Proofs); n != 1 {
 		return lie(fmt.Errorf("got %d consistency proofs, expected 1", n))
 	}
-	_, err = c.proven(ctx, known.Size, a.Msg.Proofs[0], a.Msg.Proofs[0])
+	if _, err = c.proven(ctx, known, a.Msg.Proofs[0], a.Msg.Proofs[0]); err == nil {
+		c.verified.Store(true)
+	}
 	return err
 }
 

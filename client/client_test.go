@@ -168,14 +168,14 @@ func TestCutAnswer(t *testing.T) {
 		}
 		maps.Copy(w.Header(), a.Header)
 		w.WriteHeader(a.StatusCode)
-		if requests++; requests == 1 {
+		if requests++; requests == 2 { // the first one fetches a checkpoint
 			b = b[:len(b)/2]
 		}
 		_, _ = w.Write(b)
 	}))
 	defer s.Close()
 	mustCommit(t, dial(t, s.URL, vkey, ""), put("a", "1"))
-	if f, err := dial(t, url, vkey, "").Get(t.Context(), []byte("a"), record.Moment{}); err != nil || f.N != 1 || requests != 2 {
+	if f, err := dial(t, url, vkey, "").Get(t.Context(), []byte("a"), record.Moment{}); err != nil || f.N != 1 || requests != 3 {
 		t.Errorf("%d requests: %+v, %v", requests, f, err)
 	}
 }

@@ -132,7 +132,7 @@ type Receipt struct {
 	// Checkpoint covers the transaction, and Note is it as the log has signed it.
 	Checkpoint proof.Checkpoint
 	Note       []byte
-	// Replayed: the server says that this is the first receipt again.
+	// Replayed: the server says that this is the first receipt again, or the client knew the record already.
 	Replayed bool
 	// Proof is the file that shows it to others.
 	Proof []byte
@@ -142,8 +142,8 @@ type Receipt struct {
 }
 
 // Commit commits a transaction, and returns when it is proven that it is in the log. What may
-// have been lost on the way is sent again, and happens once. After an error that is not the
-// server's word, such as that of ctx, it may have happened: commit the same Tx again to know.
+// have been lost on the way is sent again, and happens once. After an [*UnconfirmedError],
+// which may wrap that of ctx, it may have happened: commit the same Tx again to know.
 // If the server has lost a staged value meanwhile, and the id is in the log, it says in which
 // record, as a [ledgerpb.Conflict].
 //
@@ -166,15 +166,18 @@ func (c *Client) Commit(ctx context.Context, t *Tx) (*Receipt, error) {
 	if err != nil {
 		return nil, err
 	}
-	known := c.memory.newest().Size
-	expecting := signedwire.Expect(ctx, signedwire.Expected{ID: &t.ID, Class: t.Class, Accepts: t.isDraft})
-	a, err := c.sendCommit(expecting, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known, Class: t.Class, DataSubject: t.DataSubject})
+	known, err := c.beforeCommit(ctx)
 	if err != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}
+	expecting := signedwire.Expect(ctx, signedwire.Expected{ID: &t.ID, Class: t.Class, Accepts: t.isDraft})
+	a, err := c.sendCommit(expecting, &ledgerpb.CommitRequest{Vault: c.vault, Id: t.ID, Ops: t.sent, Prove: true, KnownSize: known, Class: t.Class, DataSubject: t.DataSubject})
+	if err != nil {
+		return nil, c.commitError(ctx, t.ID, err)
+	}
 	r, err := c.receipt(ctx, t, known, a.Msg)
 	if err != nil {
-		return nil, err // and the server keeps what was staged, for who commits it again
+		return nil, &UnconfirmedError{t.ID, err} // and the server keeps what was staged, for who commits it again
 	}
 	for _, v := range t.staged {
 		_ = c.Discard(ctx, v) // the transaction has it; what the server does not hear it finds out in an hour
@@ -224,7 +227,7 @@ func (c *Client) receipt(ctx context.Context, t *Tx, size uint64, a *ledgerpb.Co
 	if err := t.sameOps(&claim, tx, ops); err != nil {
 		return nil, err
 	}
-	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed, Proof: []byte(a.Proof), Warnings: a.Warnings}
+	out := &Receipt{Seq: claim.Seq, Time: claim.Record.Time, Checkpoint: r.Checkpoint(), Note: r.Note(), Replayed: a.Replayed || claim.Seq < size, Proof: []byte(a.Proof), Warnings: a.Warnings}
 	if !a.Replayed {
 		return out, nil
 	}

@@ -49,7 +49,10 @@ type DocumentReceipt struct {
 
 // Policy returns the policy in force. It requires the role audit.
 func (d *Documents) Policy(ctx context.Context) (*CurrentPolicy, error) {
-	size := d.c.memory.newest().Size
+	size, err := d.c.memory.refresh()
+	if err != nil {
+		return nil, err
+	}
 	text, err := d.c.line.get(ctx, d.path("policy", ""), proof.MaxFile)
 	if err != nil {
 		return nil, err
@@ -81,7 +84,10 @@ func (d *Documents) Policy(ctx context.Context) (*CurrentPolicy, error) {
 
 // Authority returns the authority in force, proven from the first record on. Every role may call it.
 func (d *Documents) Authority(ctx context.Context) (*proof.Handover, error) {
-	size := d.c.memory.newest().Size
+	size, err := d.c.memory.refresh()
+	if err != nil {
+		return nil, err
+	}
 	file, err := d.c.LogFile(ctx, "handover")
 	if err != nil {
 		return nil, err
@@ -113,6 +119,9 @@ func (d *Documents) Enact(ctx context.Context, p *proof.Proposal) (*DocumentRece
 }
 
 func (d *Documents) change(ctx context.Context, method, path string, body []byte, want *proof.Proposal) (*DocumentReceipt, error) {
+	if err := d.c.CheckWrite(ctx); err != nil {
+		return nil, err
+	}
 	text, repeated, err := d.send(ctx, method, path, body)
 	if err != nil {
 		return nil, err
@@ -133,6 +142,9 @@ func (d *Documents) change(ctx context.Context, method, path string, body []byte
 // change. warning is the server's, and usually empty. Rotate requires the server's own token.
 func (d *Documents) Rotate(ctx context.Context) (now *proof.Handover, warning string, err error) {
 	before, err := d.Authority(ctx)
+	if err == nil {
+		err = d.c.memory.probe()
+	}
 	if err != nil {
 		return nil, "", err
 	}

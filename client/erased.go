@@ -18,9 +18,12 @@ import (
 var (
 	// ErrRule means that a rule of retention refuses a change, and that no grant would allow it.
 	ErrRule = retentionwire.ErrRule
-	// ErrUnproven comes with [retention.ErrErased] if the erasure could not be verified. That requires the role read for
-	// the entire vault, and a ledger that has the record, which one from an older backup may not.
+	// ErrUnproven means that the server calls a value erased, and that this could not be verified. A disposal requires the
+	// role read for the entire vault, and a ledger from an older backup may lack the record. The error also matches
+	// [retention.ErrErased] only with [Options.TrustErasures].
 	ErrUnproven = errors.New("that could not be verified")
+	// ErrNotDisposed comes with [ErrLie] if the server names a real disposal that has not destroyed the value.
+	ErrNotDisposed = errors.New("no disposal in the log covers this value")
 )
 
 var errNotRecorded = errors.New("the ledger has no such erasure of this value")
@@ -29,13 +32,14 @@ var errNotRecorded = errors.New("the ledger has no such erasure of this value")
 type explainedError struct {
 	said    error
 	meaning error
+	first   uint64 // the first record that wrote a disposed value, or 0
 }
 
 func (e *explainedError) Error() string   { return e.said.Error() }
 func (e *explainedError) Unwrap() []error { return []error{e.said, e.meaning} }
 
 // explain adds to a server's error the meaning of the reason that it gave.
-func explain(said error, reason string, erased *retention.ErasedError) error {
+func explain(said error, reason string, erased *retention.ErasedError, first uint64) error {
 	meaning := retentionwire.FromReason(reason, erased)
 	if meaning == nil {
 		return said
@@ -43,7 +47,7 @@ func explain(said error, reason string, erased *retention.ErasedError) error {
 	if connect.CodeOf(said) == connect.CodePermissionDenied {
 		meaning = errors.Join(meaning, ErrRule)
 	}
-	return &explainedError{said, meaning}
+	return &explainedError{said, meaning, first}
 }
 
 // retentionDetail returns what an error of the typed API says about retention, or nil.
@@ -66,16 +70,28 @@ var explained = connect.WithInterceptors(connect.UnaryInterceptorFunc(func(next 
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		answer, err := next(ctx, r)
 		if detail := retentionDetail(err); detail != nil {
-			err = explain(err, detail.Reason, retentionwire.FromErased(detail.Erased))
+			err = explain(err, detail.Reason, retentionwire.FromErased(detail.Erased), 0)
+		}
+		switch r.Any().(type) {
+		case *ledgerpb.ProveRequest, *ledgerpb.ProveConsistencyRequest:
+			err = neverErased(err)
 		}
 		return answer, err
 	}
 }))
 
-// checkErasure verifies a server's claim that the value of record seq is erased. enc is how the value is proven to be
-// encrypted. Any other error is returned unchanged. The result for a false claim does not match [retention.ErrErased].
-func (c *Client) checkErasure(ctx context.Context, said error, seq uint64, enc string) error {
-	if !errors.Is(said, retention.ErrErased) {
+// neverErased refuses a claim of erasure in the answer to a request for a proof or a part of the log.
+func neverErased(err error) error {
+	if errors.Is(err, retention.ErrErased) {
+		return lie(errors.New("the server says that a part of the log is erased"))
+	}
+	return err
+}
+
+// checkErasure verifies a server's claim that the value of a stream is erased. Any other error is returned unchanged.
+func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error {
+	answer, ok := errors.AsType[*explainedError](said)
+	if !ok || !errors.Is(said, retention.ErrErased) {
 		return said
 	}
 	claim, ok := errors.AsType[*retention.ErasedError](said)
@@ -84,56 +100,24 @@ func (c *Client) checkErasure(ctx context.Context, said error, seq uint64, enc s
 	}
 	var err error
 	if claim.DataKey == "" {
-		err = c.proveDisposal(ctx, claim.Seq, seq, enc != "")
+		err = c.proveDisposal(ctx, claim.Seq, answer.first, s)
 	} else {
-		err = c.proveShred(ctx, claim, enc)
+		err = c.proveShred(ctx, claim, s.enc)
+	}
+	if err == nil {
+		if _, claim.Time, err = c.transaction(ctx, claim.Seq); err == nil || connect.CodeOf(err) == connect.CodePermissionDenied {
+			return claim // without a time for a grant with a prefix
+		}
 	}
 	// A server whose keyring is newer than its ledger cannot date the record. A disposal is then beyond the ledger's end.
 	undated := claim.Time.IsZero() && (claim.DataKey != "" || claim.Seq >= c.memory.newest().Size)
-	switch {
-	case err == nil:
-		return claim
-	case connect.CodeOf(err) == connect.CodePermissionDenied, undated && errors.Is(err, errNotRecorded):
-		return fmt.Errorf("the server says that %w; %w", claim, ErrUnproven)
-	default:
+	switch unproven := connect.CodeOf(err) == connect.CodePermissionDenied || undated && errors.Is(err, errNotRecorded); {
+	case !unproven:
 		return fmt.Errorf("the server says that %s, but: %w", claim.Error(), err)
+	case c.trustErasures:
+		return fmt.Errorf("the server says that %w; %w", claim, ErrUnproven)
 	}
-}
-
-// proveDisposal checks that record by is a disposal, and that a disposed block can hold the value which record seq wrote.
-// That block may have another record: if several classes had the same bytes, a server names the disposal of any one.
-func (c *Client) proveDisposal(ctx context.Context, by, seq uint64, encrypted bool) error {
-	tx, _, err := c.transaction(ctx, seq)
-	if err != nil {
-		return err
-	}
-	class, err := c.className(ctx, tx.Class)
-	if err != nil {
-		return err
-	}
-	var named, covered bool
-	for it, err := range c.List(ctx, record.RangeSubject{Prefix: []byte(retain.DisposePrefix)}, ListOptions{Values: true, System: true}) {
-		if err != nil {
-			return err
-		}
-		if named = named || it.Seq == by; named && covered {
-			return nil
-		}
-		// Ciphertext is unique, but a later record may repeat a value in clear text, and then refers to the earlier block.
-		d, err := retain.ParseDisposal(it.Content)
-		if err != nil || covered || seq < d.From || seq > it.Seq || encrypted && (seq > d.To || it.Seq != by) {
-			continue
-		}
-		r, err := c.Record(ctx, d.Record)
-		if err != nil {
-			return err
-		}
-		block, ok := r.Record.Body.(*record.Block)
-		if covered = ok && block.Class == class; named && covered {
-			return nil
-		}
-	}
-	return lie(errNotRecorded)
+	return fmt.Errorf("the server says that %s; %w", claim.Error(), ErrUnproven)
 }
 
 func (c *Client) proveShred(ctx context.Context, claim *retention.ErasedError, enc string) error {

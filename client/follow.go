@@ -61,7 +61,10 @@ func (c *Client) wasIdle(ctx context.Context, err error, next uint64) bool {
 func (c *Client) followOnce(ctx context.Context, from uint64, yield func(line []byte) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	size := c.memory.newest().Size
+	size, err := c.memory.refresh()
+	if err != nil {
+		return err
+	}
 	stream, err := c.api.Follow(ctx, connect.NewRequest(&ledgerpb.FollowRequest{Vault: c.vault, From: from}))
 	if err != nil {
 		return &brokenStream{err}

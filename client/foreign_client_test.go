@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -16,6 +17,7 @@ import (
 	"graven/clients/conformance"
 	"graven/proof"
 	"graven/record"
+	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
 
@@ -124,6 +126,8 @@ func (f *foreign) ask(q conformance.Request, result any) (err error) {
 		return fmt.Errorf("%w: %w", &client.ForkError{Known: refusal.Known, Shown: refusal.Shown, Proof: refusal.Proof}, refusal)
 	case "not_found":
 		return fmt.Errorf("%w: %w", client.ErrNotFound, refusal)
+	case "erased":
+		return fmt.Errorf("%w: %w", retention.ErrErased, refusal)
 	case "conflict":
 		return connect.NewError(connect.CodeFailedPrecondition, refusal)
 	case "other":
@@ -292,6 +296,9 @@ func (f *foreign) Commit(_ context.Context, tx *client.Tx) (*client.Receipt, err
 	}
 	var r *client.Receipt
 	err := f.ask(q, &r)
+	if refusal, is := errors.AsType[*conformance.Refusal](err); is && refusal.ID != "" {
+		err = &client.UnconfirmedError{ID: refusal.ID, Err: err}
+	}
 	return r, err
 }
 

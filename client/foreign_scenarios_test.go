@@ -26,6 +26,7 @@ func (l *language) runScenarios(t *testing.T) {
 	t.Run("lost answer", l.lostAnswer)
 	t.Run("shared state", l.sharedState)
 	t.Run("unusable state", l.unusableState)
+	knowledgeScenarios(t, l.dial)
 	if testing.Short() {
 		return // the others start more processes and stores
 	}

@@ -26,6 +26,7 @@ import (
 
 	"graven/client"
 	"graven/proof"
+	"graven/record/retention"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
 )
@@ -263,7 +264,7 @@ func TestLies(t *testing.T) {
 
 // lies are told to the clients of every language.
 func (s *scene) lies() []lie {
-	return slices.Concat(s.keyLies(), s.listLies(), s.historyLies(), s.writeLies(), s.logLies(), s.followLies(), s.valueLies(), s.wayLies(), s.uploadLies())
+	return slices.Concat(s.keyLies(), s.listLies(), s.historyLies(), s.writeLies(), s.logLies(), s.followLies(), s.valueLies(), s.wayLies(), s.uploadLies(), s.refusalLies())
 }
 
 func (s *scene) tell(t *testing.T, lies []lie, dial dialer) {
@@ -299,7 +300,7 @@ func (s *scene) try(t *testing.T, url string, lie *lie, dial dialer) {
 		t.Errorf("it is believed: %.200q", got)
 	case !lie.other && !errors.Is(err, client.ErrLie):
 		t.Errorf("it is refused for another reason: %v", err)
-	case errors.Is(err, client.ErrNotFound):
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, retention.ErrErased):
 		t.Errorf("it seems to be proven that nothing is there: %v", err)
 	case errors.As(err, &fork) != lie.fork:
 		t.Errorf("evidence of two histories: %v, wanted %v: %v", !lie.fork, lie.fork, err)

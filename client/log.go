@@ -28,18 +28,18 @@ func (e *DamagedError) Unwrap() error { return e.err }
 // LogFile returns a file of the vault's log, by its path in C2SP tlog-tiles or "handover". A file of
 // more than [MaxLogFile] bytes is [ErrLie]. Nothing else about it is verified.
 func (c *Client) LogFile(ctx context.Context, path string) ([]byte, error) {
-	return c.line.get(ctx, "/log/"+url.PathEscape(c.vault)+"/"+path, MaxLogFile)
+	file, err := c.line.get(ctx, "/log/"+url.PathEscape(c.vault)+"/"+path, MaxLogFile)
+	return file, neverErased(err)
 }
 
 // Accept holds a signed checkpoint that came by another way against the history that the client
 // knows. It may be an older one; the log's key of now must have signed it. If it is of another
 // history, the error is a [*ForkError].
 func (c *Client) Accept(ctx context.Context, note []byte) error {
-	n, err := proof.ParseNote(note)
-	if err != nil {
-		return lie(err)
+	if _, err := c.memory.refresh(); err != nil {
+		return err
 	}
-	head, err := proof.ParseCheckpointText(n.Text)
+	head, err := parseHead(note)
 	if err != nil {
 		return lie(err)
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type memory struct {
 
 	mu   sync.Mutex // held while the file is read and written
 	file string     // empty: none
+
+	unwritable atomic.Bool // the last attempt to write next to file failed
 
 	following sync.Mutex                     // held while the key of the log changes
 	verifier  atomic.Pointer[proof.Verifier] // with its key of now, as far as is known
@@ -76,6 +79,9 @@ func (m *memory) read() (k known, err error) {
 
 // openKept verifies the checkpoint from the file.
 func (m *memory) openKept(note []byte) (k known, err error) {
+	if last := m.newest(); last.Size > 0 && bytes.Equal(note, last.note) {
+		return last, nil
+	}
 	k.note = note
 	k.Checkpoint, err = m.verifier.Load().OpenKept(note)
 	if errors.Is(err, proof.ErrSignature) { // another client may have been led to a newer key
@@ -93,6 +99,35 @@ func (m *memory) newest() known {
 	return known{}
 }
 
+// refresh takes over what other clients have saved, and returns the size of the newest checkpoint.
+func (m *memory) refresh() (size uint64, err error) {
+	if m.file == "" {
+		return m.newest().Size, nil
+	}
+	if note, unreadable := os.ReadFile(m.file); unreadable != nil || !bytes.Equal(note, m.newest().note) {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		err = m.reload()
+	}
+	return m.newest().Size, err
+}
+
+// reload takes the checkpoint from the file if it is newer. The caller holds mu.
+func (m *memory) reload() error {
+	kept, err := m.read()
+	if err != nil {
+		return err
+	}
+	last := m.newest()
+	if kept.Size == last.Size && kept.Checkpoint != last.Checkpoint { // somebody has put it there
+		return m.fork(last, kept, nil)
+	}
+	if kept.Size > last.Size {
+		m.take(kept)
+	}
+	return nil
+}
+
 // keep keeps a checkpoint that is consistent with one that was kept, unless there is a newer
 // one by now: then it reports false, and that one has to be compared too.
 func (m *memory) keep(k, with known) (done bool, err error) {
@@ -103,21 +138,14 @@ func (m *memory) keep(k, with known) (done bool, err error) {
 		unlock, err = flock(m.file + ".lock")
 	}
 	if err != nil {
+		m.unwritable.Store(true)
 		return false, fmt.Errorf("client: saving the newest checkpoint: %w", err)
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	kept, err := m.read()
-	if err != nil {
+	if err := m.reload(); err != nil {
 		return false, err
 	}
 	last := m.newest()
-	if kept.Size == last.Size && kept.Checkpoint != last.Checkpoint { // somebody has put it there
-		return false, m.fork(last, kept, nil)
-	}
-	if kept.Size > last.Size {
-		m.take(kept)
-		last = kept
-	}
 	if last.Checkpoint != with.Checkpoint {
 		return false, nil
 	}
@@ -126,6 +154,7 @@ func (m *memory) keep(k, with known) (done bool, err error) {
 	}
 	if m.file != "" {
 		if err := replace(m.file, k.note); err != nil {
+			m.unwritable.Store(true)
 			return false, fmt.Errorf("client: saving the newest checkpoint: %w", err)
 		}
 	}

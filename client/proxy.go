@@ -17,8 +17,10 @@ import (
 )
 
 // proxyError describes an error response that does not come from Graven's API.
-func proxyError(a *http.Response, code connect.Code) *connect.Error {
-	e := connect.NewError(code, proxy.ReadError(a))
+func (l line) proxyError(a *http.Response, code connect.Code) *connect.Error {
+	page := proxy.ReadError(a)
+	page.Reached = l.reached.Load()
+	e := connect.NewError(code, page)
 	e.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
 	return e
 }

@@ -79,12 +79,15 @@ type ProveOptions struct {
 // Prove asks for a proof of a subject, as [proof.Result.Subject] writes it. Of a time behind
 // which the log has no record yet, the proof is about now.
 func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Proof, error) {
-	known := c.memory.newest().Size
+	known, err := c.memory.refresh()
+	if err != nil {
+		return nil, err
+	}
 	a, err := c.api.Prove(ctx, connect.NewRequest(&ledgerpb.ProveRequest{Vault: c.vault, Subject: subject, KnownSize: known, Cosigned: o.Cosigned || o.Witnesses != nil, Values: o.Values}))
 	at, about := parseSubject(subject)
 	if err != nil { // no proof says that there is no such op, signature or group, or that the log is younger
 		unproven := strings.HasPrefix(subject, "op:") || strings.HasPrefix(subject, "signed:") || strings.HasPrefix(subject, "transition:") || !at.Time.IsZero()
-		return nil, denied(err, known > 0 && !unproven)
+		return nil, c.checkMoment(ctx, denied(err, known > 0 && !unproven), at, known)
 	}
 	r, err := c.proven(ctx, known, a.Msg.Proof, a.Msg.Consistency)
 	if err != nil {
@@ -103,6 +106,23 @@ func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Pr
 		return nil, err
 	}
 	return p, nil
+}
+
+// checkMoment refutes a server's claim that a moment is outside a log of known records. Other errors stay as they are.
+func (c *Client) checkMoment(ctx context.Context, said error, at record.Moment, known uint64) error {
+	switch code := connect.CodeOf(said); {
+	case code == connect.CodeOutOfRange && at.At > 0 && at.At < known:
+		return lie(said)
+	case code == connect.CodeNotFound && !at.Time.IsZero() && known > 0:
+		created, err := c.Record(ctx, 1)
+		if err != nil {
+			return err
+		}
+		if !created.Record.Time.After(at.Time) {
+			return lie(said)
+		}
+	}
+	return said
 }
 
 // parseSubject takes the moment out of a subject; about gives the same subject for another.
@@ -152,7 +172,7 @@ type Found struct {
 }
 
 // Get returns the version of a key that is in force now, or was at a moment. [ErrNotFound] is
-// proven too, and so is [retention.ErrErased], unless it comes with [ErrUnproven].
+// proven too, and so is [retention.ErrErased], unless [Options.TrustErasures] is set.
 func (c *Client) Get(ctx context.Context, key []byte, at record.Moment) (*Found, error) {
 	return c.find(ctx, key, at, false)
 }
@@ -163,7 +183,10 @@ func (c *Client) Lookup(ctx context.Context, key []byte, at record.Moment) (*Fou
 }
 
 func (c *Client) find(ctx context.Context, key []byte, at record.Moment, withoutValue bool) (*Found, error) {
-	known := c.memory.newest().Size
+	known, err := c.memory.refresh()
+	if err != nil {
+		return nil, err
+	}
 	q := &ledgerpb.GetRequest{Vault: c.vault, Key64: key, Prove: true, WithoutValue: withoutValue, KnownSize: known}
 	switch {
 	case !at.Time.IsZero():
@@ -179,7 +202,7 @@ func (c *Client) find(ctx context.Context, key []byte, at record.Moment, without
 		return c.findErased(ctx, key, at)
 	}
 	if err != nil {
-		return nil, denied(err, known > 0 && at.Time.IsZero()) // an absent key has a proof; not so that the log is younger
+		return nil, c.checkMoment(ctx, denied(err, known > 0 && at.Time.IsZero()), at, known) // an absent key has a proof; not so that the log is younger
 	}
 	r, err := c.proven(ctx, known, a.Msg.Proof, a.Msg.Consistency)
 	if err == nil {
@@ -267,7 +290,7 @@ func (c *Client) OpLines(ctx context.Context, seq uint64, wide *record.Wide) ([]
 	}
 	b, err := c.line.get(ctx, fmt.Sprintf("/records/%s/%d", c.vault, seq), int64(wide.Size))
 	if err != nil {
-		return nil, denied(err, true)
+		return nil, denied(neverErased(err), true)
 	}
 	if id := record.IDOf(b); id != wide.Lines {
 		return nil, lie(fmt.Errorf("the op lines received for record %d are %d bytes with id %v, but the record says %d bytes with id %v", seq, len(b), id, wide.Size, wide.Lines))

@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
+	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
@@ -24,7 +25,7 @@ import (
 // [retention.Manager], which documents the methods. It is safe for concurrent use.
 //
 // It proves the record of each change, the classes, the bindings, the holds, and the shreds in a report. The rest is unverified:
-// what [Retention.Show] explains, what blocks a shred, the number of holds, the clock and the keyring.
+// what [Retention.Show] explains, what blocks a shred, the clock and the keyring.
 //
 // A refusal has the code [connect.CodePermissionDenied]. If the rules refuse and not the caller's grant, it also
 // matches [ErrRule]. A change is sent only once, so after a lost connection check whether it was made.
@@ -41,7 +42,7 @@ func (c *Client) Retention() *Retention {
 	return &Retention{
 		c:       c,
 		reads:   ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, explained, patient(c.line.patience)),
-		changes: ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, explained),
+		changes: ledgerpbconnect.NewRetentionServiceClient(c.line, c.line.url, maxAnswer, connect.WithInterceptors(connect.UnaryInterceptorFunc(c.checkingWrites)), explained),
 	}
 }
 
@@ -61,6 +62,12 @@ func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 		}
 		o.Classes = append(o.Classes, *f.note.Class)
 	}
+	holds := record.RangeSubject{Space: record.SpaceSystem, Prefix: []byte(retain.HoldPrefix)}
+	count, err := r.c.Prove(ctx, "count:"+holds.Format(), ProveOptions{})
+	if err != nil {
+		return nil, err
+	}
+	o.Holds = int(count.Claim().(proof.Counted).Live) // its subject says so
 	if o.Bindings, err = r.bindings(ctx); err != nil {
 		return nil, err
 	}
@@ -150,7 +157,10 @@ func (r *Retention) ConfirmClock(ctx context.Context, by retention.Change) (uint
 func change[Request any](ctx context.Context, r *Retention, send func(context.Context, *connect.Request[Request]) (*connect.Response[ledgerpb.RetentionReceipt], error),
 	q *Request, expected ...func(record.Op) bool,
 ) (uint64, error) {
-	known := r.c.memory.newest().Size
+	known, err := r.c.memory.refresh()
+	if err != nil {
+		return 0, err
+	}
 	a, err := send(signedwire.ExpectOnly(ctx, expected...), connect.NewRequest(q))
 	if err != nil {
 		return 0, err

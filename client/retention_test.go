@@ -37,6 +37,11 @@ type retaining struct {
 func serveRetention(t *testing.T) *retaining {
 	t.Helper()
 	t.Parallel()
+	return newRetaining(t)
+}
+
+func newRetaining(t *testing.T) *retaining {
+	t.Helper()
 	s := &retaining{Fixture: retentiontest.New(t, graven.Options{}), t: t}
 	s.Class("people", "none", retention.Governance, true)
 	h, err := server.New(s.Store, server.Options{Token: token})
@@ -167,7 +172,7 @@ func TestEncryptedValues(t *testing.T) {
 			t.Errorf("the stored bytes of %s: %v", key, err)
 		}
 	}
-	if _, err := s.as("k/", "read", "prove").Get(ctx, []byte("k/1"), record.Moment{}); !errors.Is(err, retention.ErrErased) || !errors.Is(err, client.ErrUnproven) {
+	if _, err := s.as("k/", "read", "prove").Get(ctx, []byte("k/1"), record.Moment{}); !errors.Is(err, retention.ErrErased) || errors.Is(err, client.ErrUnproven) {
 		t.Errorf("with a prefix: %v", err)
 	}
 	for it, err := range s.c.List(ctx, record.RangeSubject{Prefix: []byte("w/"), Limit: 2}, client.ListOptions{Values: true}) {

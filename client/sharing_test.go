@@ -185,9 +185,12 @@ func commitTogether(t testing.TB, c *client.Client, callers, each int) {
 }
 
 func TestCommitsShareAStream(t *testing.T) {
+	var asked atomic.Bool
 	s := serveStreams(t, server.Options{}, inFront{
 		"ProveConsistency": func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-			t.Error("the stream's consistency proofs were not sufficient")
+			if asked.Swap(true) { // one request comes before the first commit
+				t.Error("the stream's consistency proofs were not sufficient")
+			}
 			next.ServeHTTP(w, r)
 		},
 	})
@@ -480,6 +483,8 @@ func TestLoneCommitIsOneWrite(t *testing.T) {
 	}}
 	defer way.CloseIdleConnections()
 	c := serveStreams(t, server.Options{}, nil).dial(t, client.Options{HTTP: &http.Client{Transport: way}})
+	mustCommit(t, c, put("a", "0")) // the first one also fetches a checkpoint
+	writes.Store(0)
 	mustCommit(t, c, put("a", "1"))
 	if n := writes.Load(); n != 1 {
 		t.Errorf("the request took %d writes, expected 1", n)

@@ -30,14 +30,17 @@ func TestSharedState(t *testing.T) {
 	known, _ := behind.Checkpoint()
 	mustCommit(t, dial(t, s.url, s.vkey, ""), put("a", "1"))
 	old := must(s, s.real.Get, &ledgerpb.GetRequest{Vault: "main", Key: "a", Prove: true, KnownSize: known.Size})
-	mustCommit(t, dial(t, s.url, s.vkey, state), put("a", "2"))
-	newest, _ := dial(t, s.url, s.vkey, state).Checkpoint()
+	ahead := dial(t, s.url, s.vkey, state)
 	s.now.Store(&lie{after: on(func(_ *ledgerpb.GetRequest, a *ledgerpb.GetResponse) {
+		if _, err := ahead.Commit(t.Context(), put("a", "2")); err != nil {
+			t.Error(err)
+		}
 		a.Proof, a.Value, a.Consistency = old.Proof, old.Value, old.Consistency
 	})})
 	if _, err := behind.Get(t.Context(), []byte("a"), record.Moment{}); err != nil {
 		t.Errorf("an answer that was on its way when others learnt more: %v", err)
 	}
+	newest, _ := ahead.Checkpoint()
 	if now, _ := dial(t, s.url, s.vkey, state).Checkpoint(); now.Size < newest.Size {
 		t.Errorf("the file went back from size %d to %d", newest.Size, now.Size)
 	}
@@ -183,6 +186,16 @@ func size(t *testing.T, vkey, note string) uint64 {
 	return c.Size
 }
 
+// moveDuringCommit renames a folder while the next receipt is on its way.
+func (s *scene) moveDuringCommit(from, to string) {
+	s.now.Store(&lie{after: on(func(*ledgerpb.CommitRequest, *ledgerpb.CommitResponse) {
+		s.now.Store(nil)
+		if err := os.Rename(from, to); err != nil {
+			s.t.Error(err)
+		}
+	})})
+}
+
 // TestUnkept: a checkpoint that cannot be kept proves nothing, and what was kept stays.
 func TestUnkept(t *testing.T) {
 	url, vkey := serve(t, filepath.Join(t.TempDir(), "store"))
@@ -191,13 +204,12 @@ func TestUnkept(t *testing.T) {
 		t.Fatal(err)
 	}
 	state := filepath.Join(folder, "checkpoint")
-	c := dial(t, url, vkey, state)
+	s := &scene{t: t, url: url, real: api(url)}
+	c := dial(t, s.open(), vkey, state)
 	mustCommit(t, c, put("a", "1"))
 	before, _ := c.Checkpoint()
 	away := folder + ".away" // a folder that is not there refuses root too
-	if err := os.Rename(folder, away); err != nil {
-		t.Fatal(err)
-	}
+	s.moveDuringCommit(folder, away)
 	if r, err := c.Commit(t.Context(), put("a", "2")); err == nil || errors.Is(err, client.ErrLie) || r != nil {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -223,15 +235,14 @@ func TestStagedAgain(t *testing.T) {
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	c := dial(t, url, vkey, filepath.Join(folder, "checkpoint"))
+	s := &scene{t: t, url: url, real: api(url)}
+	c := dial(t, s.open(), vkey, filepath.Join(folder, "checkpoint"))
 	v, err := c.Stage(t.Context(), bytes.NewReader(make([]byte, 1<<20)), 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	tx := (&client.Tx{}).Put([]byte("a"), v, client.PutOptions{})
-	if err := os.Rename(folder, folder+".away"); err != nil {
-		t.Fatal(err)
-	}
+	s.moveDuringCommit(folder, folder+".away")
 	if _, err := c.Commit(t.Context(), tx); err == nil {
 		t.Error("the checkpoint was kept nowhere")
 	}

@@ -57,16 +57,7 @@ func (t *Timestamps) call(ctx context.Context, method, rest string, sent, answer
 			return err
 		}
 	}
-	a, err := t.c.line.ask(ctx, method, t.path(rest), bytes.NewReader(body), int64(len(body)), "Content-Type", "application/json")
-	if err != nil {
-		return err
-	}
-	defer a.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(a.Body, proof.MaxFile))
-	if err == nil && json.Unmarshal(text, answer) != nil {
-		err = lie(fmt.Errorf("%s %s: the answer is not the expected JSON", method, t.path(rest)))
-	}
-	return err
+	return t.c.callJSON(ctx, method, t.path(rest), body, answer)
 }
 
 // proposal is the body of a request with settings, and also what the ledger stores of them.
@@ -83,7 +74,11 @@ func propose(s stamping.Settings, reason string) proposal {
 // Set requires the role admin. An authority with a new URL requires the server's own token. The server records the caller as
 // the actor, so only [retention.Change.Reason] is used. The request is sent only once.
 func (t *Timestamps) Set(ctx context.Context, s stamping.Settings, by retention.Change) (uint64, error) {
-	known, sent := t.c.memory.newest().Size, propose(s, by.Reason)
+	known, err := t.c.memory.refresh()
+	if err != nil {
+		return 0, err
+	}
+	sent := propose(s, by.Reason)
 	var receipt struct{ Seq uint64 }
 	if err := t.call(ctx, http.MethodPut, "", sent, &receipt); err != nil {
 		return 0, err
@@ -143,6 +138,9 @@ func (t *Timestamps) Renew(ctx context.Context, r stamping.RenewRequest, progres
 		path += "?hash=" + url.QueryEscape(r.Hash)
 	}
 	total, tries := &stamping.Report{Stamps: []stamping.Stamp{}}, attempts{patience: t.c.line.patience}
+	if err := t.c.CheckWrite(ctx); err != nil {
+		return total, err
+	}
 	furthest := map[stamping.Kind]uint64{}
 	for {
 		report, err := t.renewOnce(ctx, path, func(p stamping.Progress) {
@@ -175,7 +173,7 @@ func (e *lateError) err() error {
 	if e == nil {
 		return nil
 	}
-	return explain(EventError(&e.Error), e.Reason, nil)
+	return explain(EventError(&e.Error), e.Reason, nil, 0)
 }
 
 func (t *Timestamps) renewOnce(ctx context.Context, path string, progress func(stamping.Progress)) (*stamping.Report, error) {

@@ -129,7 +129,7 @@ func TestTimestamps(t *testing.T) {
 	s.Must(err)
 	var cut atomic.Bool
 	s.intercept(func(w http.ResponseWriter, r *http.Request, honest http.Handler) {
-		if !cut.Swap(true) {
+		if r.URL.Path == "/timestamps/main/renewals" && !cut.Swap(true) {
 			fmt.Fprintln(w, "{}")
 			return
 		}

@@ -108,7 +108,7 @@ func (s *stream) Read(p []byte) (n int, err error) {
 		if err != nil {
 			_ = s.Close() // the line is of no use any more
 			if !s.tries.again(s.ctx, err) {
-				s.err = s.client.checkErasure(s.ctx, err, s.seq, s.enc)
+				s.err = s.client.checkErasure(s.ctx, err, s)
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"path"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -178,6 +179,25 @@ func (c *conn) Ping(ctx context.Context) error { return c.client.Update(ctx) }
 // CheckNamedValue implements [driver.NamedValueChecker]: pgx's codecs know what to make of a value.
 func (c *conn) CheckNamedValue(*driver.NamedValue) error { return nil }
 
+// checkWriter refuses a new connection to a server that lacks records which the client knows. Once is enough,
+// because a server cannot return to an older copy of its store and keep its connections.
+func (c *conn) checkWriter(ctx context.Context) error {
+	if err := c.client.CheckWrite(ctx); err != nil {
+		return err
+	}
+	known, _ := c.client.Checkpoint()
+	var position uint64 // the SQL address may lead to another server; a node catches up before it answers
+	var text string
+	err := c.writer.Conn().QueryRow(ctx, "SHOW graven.position", pgx.QueryExecModeSimpleProtocol).Scan(&text)
+	if err == nil {
+		position, err = strconv.ParseUint(text, 10, 64)
+	}
+	if err == nil && position+1 < known.Size {
+		err = fmt.Errorf("%w: the SQL server is at record %d, but this client knows of %d records", client.ErrLie, position, known.Size)
+	}
+	return err
+}
+
 // dial makes the connection for changes.
 func (c *conn) dial(ctx context.Context) error {
 	if c.writer != nil {
@@ -191,6 +211,9 @@ func (c *conn) dial(ctx context.Context) error {
 		return err
 	}
 	c.writer = w.(*stdlib.Conn)
+	if err := c.checkWriter(ctx); err != nil {
+		return errors.Join(err, c.hangUp())
+	}
 	for _, set := range c.settings {
 		if _, err := c.writer.Conn().Exec(ctx, set); err != nil {
 			return errors.Join(err, c.hangUp())

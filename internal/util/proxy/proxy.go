@@ -58,6 +58,8 @@ type Error struct {
 	Status int
 	Server string // the Server header, if there was one
 	Text   string // the first line of a plain-text body, if there was one
+	// Reached is set by a client whose other requests to the same server have succeeded.
+	Reached bool
 }
 
 // maxText limits how much of a response is quoted in a message, in bytes.
@@ -87,8 +89,16 @@ func firstLine(text string) string {
 	}, text))
 }
 
+// NoRoute reports whether the response is the one that a Graven server gives for a route that it lacks.
+func (e *Error) NoRoute() bool {
+	return e.Status == http.StatusNotFound && e.Text == "404 page not found" || e.Status == http.StatusMethodNotAllowed && e.Text == "Method Not Allowed"
+}
+
 // Error gives the status and its likely cause.
 func (e *Error) Error() string {
+	if e.Reached && e.NoRoute() {
+		return fmt.Sprintf("the server is too old for this request (HTTP %d)", e.Status)
+	}
 	text := strings.TrimSpace(fmt.Sprint("HTTP ", e.Status, " ", http.StatusText(e.Status)))
 	if e.Server != "" {
 		text += " from " + e.Server
