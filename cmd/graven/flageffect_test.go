@@ -94,6 +94,7 @@ var unseenFlags = map[string]string{
 	"lock-wait":                 "needs a locked store",
 	"signer-socket":             "needs a vault without its keys",
 	"trust-first-key":           "needs a server that is not known",
+	"trust-erasures":            "needs an erasure that cannot be proven",
 	"name":                      "only changes a new key",
 	"init if-missing":           "needs an existing store",
 	"backup verify":             "needs a damaged backup",

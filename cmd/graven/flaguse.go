@@ -22,7 +22,7 @@ const (
 	storeFlags  = " store lock-wait" + keyFlags
 	callFlags   = cli.LoginFlags + " consistency read-for read-case"
 	trustFlags  = " log-key trust-first-key"
-	serverFlags = " server" + callFlags + trustFlags
+	serverFlags = " server trust-erasures" + callFlags + trustFlags
 )
 
 // flagUse lists the global flags that some commands use. All use --config and --no-color.
@@ -43,7 +43,7 @@ var flagUses = []flagUse{
 		"vault output actor sign", storeFlags, serverFlags,
 	},
 	{"shred, dispose, timestamp set", "vault output actor sign", storeFlags + " tsa-credentials", serverFlags},
-	{"fetch", "vault output actor sign read-for read-case", storeFlags, serverFlags},
+	{"fetch", "vault output actor sign read-for read-case trust-erasures", storeFlags, serverFlags},
 	{"sql", "vault output", storeFlags + " actor sign", serverFlags},
 	{"anchor set", "vault output actor sign", storeFlags + " anchor-token-file", serverFlags},
 	{"anchor off", "vault output actor sign", storeFlags, serverFlags},

@@ -30,7 +30,7 @@ func globalFlagSections(firstTitle string) []flagSection {
 		{"Flags for encrypted values:", []string{"master-key-file"}},
 		{"Flags for time stamps and anchors:", []string{"tsa-credentials", "anchor-token-file"}},
 		{"Flags for connecting to a server:", []string{
-			"token-file", "log-key", "trust-first-key", "server-ca", "client-cert", "client-key",
+			"token-file", "log-key", "trust-first-key", "trust-erasures", "server-ca", "client-cert", "client-key",
 			"consistency", "read-for", "read-case",
 		}},
 	}

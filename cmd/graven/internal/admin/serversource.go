@@ -38,7 +38,7 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 	}
 	list, err := s.server.Vaults(ctx)
 	if err != nil {
-		return nil, c, target.AnsweredExactly(err)
+		return nil, c, target.Answered(err)
 	}
 	for _, v := range list {
 		if err := graven.CheckName(v.Name); err != nil { // it becomes the name of a folder
@@ -84,7 +84,7 @@ func (s *serverSource) check(ctx context.Context, name string, o inspect.Options
 		}
 	}})
 	if err != nil {
-		failed := []inspect.Result{{Vault: name, Err: target.AnsweredExactly(err)}}
+		failed := []inspect.Result{{Vault: name, Err: target.Answered(err)}}
 		if o.Ledger {
 			failed = append(failed, inspect.Result{Vault: name + reads.Suffix, Err: failed[0].Err})
 		}
@@ -92,7 +92,7 @@ func (s *serverSource) check(ctx context.Context, name string, o inspect.Options
 	}
 	var results []inspect.Result
 	for _, one := range said {
-		r := inspect.Result{Vault: one.Vault, Err: target.AnsweredExactly(client.EventError(one.Error))}
+		r := inspect.Result{Vault: one.Vault, Err: target.Answered(client.EventError(one.Error))}
 		if one.Report != nil {
 			r.Report, err = inspect.DecodeReport(one.Vault, one.Report)
 		}
@@ -151,7 +151,7 @@ func (s *serverSource) vault(ctx context.Context, name string) (graven.BackupSou
 	from := graven.BackupSource{Name: name, Ask: func(ctx context.Context, request []byte) (io.ReadCloser, error) {
 		body, err := s.server.Backup(ctx, name, request)
 		if err != nil {
-			return nil, target.AnsweredExactly(err)
+			return nil, target.Answered(err)
 		}
 		return answeredBody{body}, nil
 	}}
@@ -167,7 +167,7 @@ type answeredBody struct{ io.ReadCloser }
 
 func (b answeredBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	return n, target.AnsweredExactly(err)
+	return n, target.Answered(err)
 }
 
 // onServer completes advice that names commands which work on the files of a store.

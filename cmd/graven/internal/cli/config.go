@@ -61,6 +61,8 @@ type Config struct {
 	ReadCase string `koanf:"read-case"`
 	// TrustFirstKey is a flag alone: nobody is to trust anew every day.
 	TrustFirstKey bool `koanf:"trust-first-key"`
+	// TrustErasures accepts a server's claim of an erasure that cannot be verified.
+	TrustErasures bool `koanf:"trust-erasures"`
 	// VaultGiven is true if a flag, a variable or the settings file chose Vault.
 	VaultGiven bool `koanf:"-"`
 	// VaultFlag is true if --vault was given, which overrides VaultSetting.
@@ -145,6 +147,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("read-for", "", "purpose of your reads, if the server records them; see graven reads")
 	f.String("read-case", "", "case reference to record with your reads")
 	f.Bool("trust-first-key", false, "if no verifier key is known yet, trust the one that the server presents")
+	f.Bool("trust-erasures", false, "trust the server that a value is erased, if that cannot be verified")
 	f.Bool("no-color", false, "disable coloured output (or set NO_COLOR)")
 	f.String("config", "", "settings file (default "+configFile+" in the store)")
 }

@@ -62,5 +62,6 @@ func (r *Remote) grantAccessKey(ctx context.Context, g server.Grant) (_ server.G
 	if id, ok := strings.CutPrefix(g.Credential, server.S3Credential); !ok || !accesskey.Valid(id) || !plainSecret.MatchString(a.Msg.Token) {
 		return g, "", fmt.Errorf("the server answered with a malformed access key, for the credential %.100q", g.Credential)
 	}
-	return g, a.Msg.Token, nil
+	key, value := g.Stored()
+	return g, a.Msg.Token, r.checkGrant(ctx, g.Seq, key, value)
 }

@@ -2,17 +2,11 @@ package target
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"os"
 	"path/filepath"
 
-	"connectrpc.com/connect"
-
-	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/util/proxy"
 )
 
 // knowsKey reports whether [Dial] has a verifier key for the chosen vault of the server, or may take the server's.
@@ -59,17 +53,4 @@ func dialAnyKey(ctx context.Context, a *cli.App) (*Remote, error) {
 	}
 	r.Client, err = client.New(o)
 	return r, err
-}
-
-// AnsweredExactly is [Answered] for the routes of administration, which older servers lack.
-func AnsweredExactly(err error) error {
-	said, is := errors.AsType[*connect.Error](err)
-	if !is || errors.Is(err, client.ErrLie) {
-		return Answered(err)
-	}
-	if page, is := errors.AsType[*proxy.Error](said); is && page.Status == http.StatusNotFound {
-		return cli.WithHint(&AnsweredError{page.Error(), graven.ErrUnsupported},
-			"Check the address in --server. If it is right, the server runs an older version of Graven: upgrade it, or use --store on its machine.")
-	}
-	return Answered(err)
 }

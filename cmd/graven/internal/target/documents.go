@@ -138,7 +138,7 @@ type remoteDocuments struct {
 
 func (r remoteDocuments) Policy(ctx context.Context) (*client.CurrentPolicy, error) {
 	now, err := r.docs.Policy(ctx)
-	return now, AnsweredExactly(err)
+	return now, Answered(err)
 }
 
 func (r remoteDocuments) SetPolicy(ctx context.Context, doc record.Policy, after uint64) (*graven.Receipt, error) {
@@ -230,5 +230,5 @@ func documentError(err error) error {
 	case errors.Is(err, client.ErrRule):
 		return cli.SignedBy(Answered(err))
 	}
-	return AnsweredExactly(err)
+	return Answered(err)
 }

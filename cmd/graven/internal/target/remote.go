@@ -69,7 +69,17 @@ func Options(a *cli.App) (o client.Options, err error) {
 	way := http.DefaultTransport.(*http.Transport).Clone()
 	way.TLSClientConfig = secure
 	o.HTTP = &http.Client{Transport: roundTripper{way, a}}
+	o.TrustErasures = a.Conf.TrustErasures
 	return o, nil
+}
+
+// writeOptions is [Options] for a write without a verifying client. The server compares its log with the saved checkpoint.
+func writeOptions(a *cli.App) (client.Options, error) {
+	o, err := Options(a)
+	if dir, homeless := stateDir(a); homeless == nil {
+		o.State = filepath.Join(dir, keptCheckpoint)
+	}
+	return o, err
 }
 
 func readClientCert(certFile, keyFile string) (tls.Certificate, error) {
@@ -275,9 +285,14 @@ func Answered(err error) error {
 	var unreachable *net.OpError
 	var stranger *tls.CertificateVerificationError
 	var signal cli.SignalError
+	var unconfirmed *client.UnconfirmedError
 	switch {
 	case err == nil, errors.Is(err, client.ErrLie), errors.Is(err, context.Canceled), errors.As(err, &signal):
 		return err
+	case errors.As(err, &unconfirmed):
+		return &client.UnconfirmedError{ID: unconfirmed.ID, Err: Answered(unconfirmed.Err)}
+	case errors.Is(err, client.ErrUnproven) && !errors.Is(err, graven.ErrErased):
+		return cli.WithHint(&AnsweredError{err.Error(), graven.ErrDenied}, "Use a grant that may read the entire vault, or accept the server's claim with --trust-erasures.")
 	case errors.Is(err, client.ErrNotFound):
 		return &AnsweredError{err.Error(), graven.ErrNotFound}
 	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):
@@ -285,7 +300,7 @@ func Answered(err error) error {
 	case errors.As(err, &stranger):
 		return cli.WithHint(stranger, "Pass the CA that signed the server's certificate with --server-ca FILE.")
 	case errors.As(err, &unreachable):
-		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only if it had an --id.")
+		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case errors.As(err, &said):
 	case errors.As(err, &broken):
 		return &AnsweredError{err.Error(), graven.ErrBusy}
@@ -325,10 +340,14 @@ func proxyAnswered(page *proxy.Error) error {
 	switch status := page.Status; {
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
 		kind = graven.ErrDenied
+	case page.NoRoute() && page.Reached:
+		kind, advice = graven.ErrUnsupported, "Upgrade the server to this version of Graven."
+	case page.NoRoute(), status == http.StatusNotFound:
+		kind, advice = graven.ErrUnsupported, "Check the address in --server. If it is right, the server is too old for this request: upgrade it, or use --store on its machine."
 	case status == http.StatusRequestEntityTooLarge:
 		kind = graven.ErrLimit
 	case status == http.StatusTooManyRequests, status >= http.StatusBadGateway:
-		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; it is safe to repeat only if it had an --id."
+		kind, advice = graven.ErrBusy, "A write that was in flight may have been committed; it is safe to repeat only with the same --id."
 	}
 	return cli.WithHint(&AnsweredError{page.Error(), kind}, advice)
 }
@@ -338,7 +357,7 @@ func AskNode(ctx context.Context, a *cli.App, method, path string, body []byte, 
 	if a.Conf.Server == "" {
 		return cli.Usage("--server is required: give the URL of a running cluster node, such as http://localhost:7410")
 	}
-	o, err := Options(a)
+	o, err := writeOptions(a)
 	if err != nil {
 		return err
 	}

@@ -133,7 +133,7 @@ func (r *Remote) Encrypted(c Content, f Filing) Content {
 
 // Retention implements [Ledger].
 func (r *Remote) Retention() retention.Manager {
-	return remoteRetention{r.Client.Retention(), r.App.Conf.Sign != ""}
+	return remoteRetention{r.Client.Retention(), r.App.Conf.Sign != "", r}
 }
 
 // Warnings implements [Ledger].
@@ -291,7 +291,7 @@ func (r *Remote) DropSnapshot(ctx context.Context, number uint64) error {
 func (r *Remote) VerifySnapshot(ctx context.Context, number uint64, o graven.SnapshotOptions) (*graven.SnapshotReport, error) {
 	said, err := r.Client.Maintenance().VerifySnapshot(ctx, r.Name(), number, o.Replay)
 	if err != nil {
-		return nil, AnsweredExactly(err)
+		return nil, Answered(err)
 	}
 	return inspect.DecodeSnapshot(said)
 }
@@ -322,7 +322,12 @@ func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
 	if err != nil {
 		return 0, Answered(err)
 	}
-	return a.Msg.Grant.GetSeq(), tablesGranted(m, a.Msg.Grant)
+	seq := a.Msg.Grant.GetSeq()
+	if err := tablesGranted(m, a.Msg.Grant); err != nil {
+		return seq, err
+	}
+	key, value := g.Stored()
+	return seq, r.checkGrant(ctx, seq, key, value)
 }
 
 // Revoke implements [Ledger].
@@ -336,7 +341,7 @@ func (r *Remote) Revoke(ctx context.Context, credential string) (uint64, error) 
 	if err != nil {
 		return 0, Answered(err)
 	}
-	return a.Msg.Seq, nil
+	return a.Msg.Seq, r.checkGrant(ctx, a.Msg.Seq, key, nil)
 }
 
 func tableMessages(list []server.TableGrant) (messages []*ledgerpb.TableGrant) {

@@ -17,6 +17,7 @@ import (
 type remoteRetention struct {
 	remote *client.Retention
 	signs  bool
+	vault  *Remote
 }
 
 func answeredResult[T any](result T, err error) (T, error) { return result, Answered(err) }
@@ -65,7 +66,13 @@ func (r remoteRetention) Coverage(ctx context.Context, prefix string) (*retentio
 }
 
 func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
-	return answeredResult(r.remote.Show(ctx, key))
+	versions, err := r.remote.Show(ctx, key)
+	for _, v := range versions {
+		if v.Erased != nil && err == nil {
+			err = r.vault.checkErased(ctx, key, v)
+		}
+	}
+	return versions, Answered(err)
 }
 
 func (r remoteRetention) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {

@@ -15,7 +15,7 @@ func Rules(ctx context.Context, v Ledger) (filing.Rules, error) {
 		return filing.Read(ctx, v.Retention())
 	}
 	rules, err := filing.Read(ctx, r.Client.Retention())
-	if err = AnsweredExactly(err); errors.Is(err, graven.ErrUnsupported) {
+	if err = Answered(err); errors.Is(err, graven.ErrUnsupported) {
 		err = nil
 	}
 	return rules, err

@@ -15,6 +15,7 @@ const SourceTokenVariable = "GRAVEN_SOURCE_TOKEN"
 // DialSource reaches another party's vault. conf has all that is sent there: nothing is taken from the user's own
 // settings or from GRAVEN_TOKEN. The key and the newest checkpoint are kept as for any server.
 func DialSource(ctx context.Context, a *cli.App, conf cli.Config) (*Remote, error) {
+	conf.TrustErasures = a.Conf.TrustErasures
 	source := &cli.App{In: a.In, Out: a.Out, Err: a.Err, Now: a.Now, Conf: conf}
 	o, err := Options(source)
 	if err != nil {

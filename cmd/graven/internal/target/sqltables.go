@@ -49,7 +49,7 @@ func SQLOptions(a *cli.App) (client.Options, error) {
 	if a.Conf.Actor != "" || a.Conf.Sign != "" {
 		return client.Options{}, cli.Usage("for SQL, --actor and --sign work only with --store; omit them with --server, which records the actor that the token or certificate was granted to")
 	}
-	return Options(a)
+	return writeOptions(a)
 }
 
 // SignedTables returns a vault for SQL, whose transactions are signed with the key of --sign if there is one.

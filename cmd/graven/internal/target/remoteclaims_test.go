@@ -1,0 +1,45 @@
+package target
+
+import (
+	"errors"
+	"net/http/httptest"
+	"testing"
+
+	"graven"
+	"graven/client"
+	"graven/internal/testkit/retentiontest"
+	"graven/record/retention"
+	"graven/server"
+)
+
+func TestFalseClaimsAreRefused(t *testing.T) {
+	t.Parallel()
+	f, ctx, token := retentiontest.New(t, graven.Options{}), t.Context(), server.NewToken()
+	h, err := server.New(f.Store, server.Options{Token: token})
+	f.Must(err)
+	defer h.Close()
+	web := httptest.NewServer(h)
+	defer web.Close()
+	r := &Remote{}
+	r.Client, err = client.New(client.Options{URL: web.URL, Vault: "main", VKey: f.Vault.VKeys()[0], Token: token})
+	f.Must(err)
+	refused := func(what string, err error) {
+		t.Helper()
+		if !errors.Is(err, client.ErrLie) {
+			t.Errorf("%s: %v", what, err)
+		}
+	}
+
+	g := server.Grant{Credential: server.TokenCredential(server.NewToken()), Actor: "ann", Roles: []string{"read"}}
+	key, value := g.Stored()
+	seq, err := g.Put(ctx, f.Vault, "admin")
+	f.Must(err)
+	refused("a grant as its revocation", r.checkGrant(ctx, seq, key, nil))
+	refused("an old grant as a new one", r.checkGrant(ctx, seq, key, value))
+
+	f.Class("people", "none", retention.Governance, true)
+	f.Put("k", []byte("v"), "people", "c-1")
+	versions, err := f.Vault.Retention().Show(ctx, []byte("k"))
+	f.Must(err)
+	refused("a readable value as erased", r.checkErased(ctx, []byte("k"), versions[0]))
+}
