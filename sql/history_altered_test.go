@@ -38,6 +38,18 @@ func TestDefinitionsAreAttributed(t *testing.T) {
 	}
 }
 
+func TestSwappedTableIsNamed(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t)
+	k.must("CREATE TABLE j (n int); CREATE TABLE draft AS SELECT 1 AS n; ALTER TABLE draft RENAME TO other; ALTER TABLE j RENAME TO old")
+	seq := k.recorded("ALTER TABLE other RENAME TO j")
+	k.wants("1", "SELECT n FROM j_history")
+	want := `table "j": record ` + seq + ` by actor "alice" renamed the table from "other" to "j", a name that was used before`
+	if !slices.Equal(k.notices, []string{want}) {
+		t.Errorf("the notices are %q, expected %q", k.notices, want)
+	}
+}
+
 // A condition on the name of the primary key also finds versions in which another column had that name.
 func TestHistoryOfSwappedKeyName(t *testing.T) {
 	t.Parallel()

@@ -4,11 +4,12 @@ import (
 	"fmt"
 	"strings"
 
+	"graven"
 	"graven/sql/internal/tables"
 )
 
-// An Alteration is a record that changed the name or the columns of a table that had rows. The fixed columns of a
-// result cannot show that.
+// An Alteration is a record that changed the columns of a table that had rows, or gave it a name that was used before.
+// The fixed columns of a result cannot show that.
 type Alteration struct {
 	Seq  uint64
 	What string // such as: dropped column "note"
@@ -20,24 +21,29 @@ func alterations(eras []era) (list []Alteration, err error) {
 	for i := 1; i < len(eras); i++ {
 		was, now := eras[i-1], eras[i]
 		what := describe(was.table, now.table)
-		if !used && (what != "" || now.table.Number != was.table.Number) {
+		if name := now.table.Name; name != was.table.Name {
+			key := tables.DocKey(tables.TablePrefix, name)
+			for _, err := range was.end.List(graven.Query{From: key, To: tables.After(key), Deleted: true}) {
+				if err != nil {
+					return nil, tables.LedgerError(err)
+				}
+				what = append(what, fmt.Sprintf("renamed the table from %q to %q, a name that was used before", was.table.Name, name))
+			}
+		}
+		if !used && (what != nil || now.table.Number != was.table.Number) {
 			if used, err = hasRows(was.end, was.table, true); err != nil {
 				return nil, err
 			}
 		}
-		if used && what != "" {
-			list = append(list, Alteration{now.since, what})
+		if used && what != nil {
+			list = append(list, Alteration{now.since, strings.Join(what, ", ")})
 		}
 	}
 	return list, nil
 }
 
-func describe(was, now *tables.Table) string {
-	var parts []string
+func describe(was, now *tables.Table) (parts []string) {
 	add := func(format string, args ...any) { parts = append(parts, fmt.Sprintf(format, args...)) }
-	if was.Name != now.Name {
-		add("renamed the table from %q to %q", was.Name, now.Name)
-	}
 	for _, o := range was.Columns {
 		c := now.ByNumber(o.Number)
 		if c == nil {
@@ -56,7 +62,7 @@ func describe(was, now *tables.Table) string {
 			add("added column %q", c.Name)
 		}
 	}
-	return strings.Join(parts, ", ")
+	return parts
 }
 
 // Alterations returns those of the table, the oldest first.
@@ -64,7 +70,7 @@ func (l *Lineage) Alterations() ([]Alteration, error) { return alterations(l.era
 
 // Alterations returns those between two positions, the oldest first, unless they cancel each other out.
 func (d *Difference) Alterations(from, to tables.View) ([]Alteration, error) {
-	if d.from == nil || d.to == nil || describe(d.from, d.to) == "" {
+	if d.from == nil || d.to == nil || describe(d.from, d.to) == nil {
 		return nil, nil
 	}
 	if from.Seq() > to.Seq() {
