@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -142,10 +143,11 @@ func (w *writer) look(o owed, all bool) (waits bool, err error) {
 		if there, err := w.holds(parent, key); err != nil || there {
 			return false, err
 		}
-		if wrong = a.lost(f); o.gone {
+		if wrong = cmp.Or(w.removedSince(w.session.snapshot, key), a.lost(f)); o.gone {
 			wrong = g.referred(child, f)
 		}
 	}
+	f.OnDelete = "" // this check changes no row, whatever the action of a delete is
 	if left, err := w.referring(g, child, f, o.gone); err != nil || len(left) == 0 {
 		return false, err
 	}

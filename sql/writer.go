@@ -2,6 +2,7 @@ package sql
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -242,11 +243,7 @@ func (w *writer) refers(a touched, f tables.ForeignKey) error {
 	if err := w.uses(parent); err != nil { // the key may be found by another index soon
 		return err
 	}
-	row := make([]any, len(parent.Columns))
-	for i, n := range f.Columns {
-		row[parent.Place(f.Refs[i])] = a.now[a.table.Place(n)]
-	}
-	key, err := parent.KeyOf(f.Refs, row)
+	key, err := a.parentKey(parent, f)
 	if err != nil {
 		return err
 	}
@@ -259,7 +256,16 @@ func (w *writer) refers(a touched, f tables.ForeignKey) error {
 			return err // a foreign key has changed the row since, and it is looked at as it is now
 		}
 	}
-	return a.lost(f)
+	return cmp.Or(w.removedSince(w.session.snapshot, key), a.lost(f))
+}
+
+// parentKey is the unique key of the row that a row refers to.
+func (a touched) parentKey(parent *tables.Table, f tables.ForeignKey) ([]byte, error) {
+	row := make([]any, len(parent.Columns))
+	for i, n := range f.Columns {
+		row[parent.Place(f.Refs[i])] = a.now[a.table.Place(n)]
+	}
+	return parent.KeyOf(f.Refs, row)
 }
 
 // half is the error for a row that refers to another one with some of its columns, where it must be all or none.
@@ -335,6 +341,9 @@ func (w *writer) follow(gone []touched) error {
 				}
 			}
 			for _, key := range keys {
+				if changesRows(foreignAction(l.key, g)) && w.changedSince(w.session.snapshot, key) {
+					return stale()
+				}
 				c := found[string(key)]
 				if c == nil {
 					if _, _, err := w.reader.Note(key); err != nil {
@@ -419,17 +428,24 @@ func (w *writer) referring(g touched, t *tables.Table, f tables.ForeignKey, fina
 		return nil, err
 	}
 	mode := locks.ForKeyShare
-	if action := foreignAction(f, g); action == "cascade" || action == "set null" || action == "set default" {
+	if changesRows(foreignAction(f, g)) {
 		mode = locks.ForNoKeyUpdate
 	}
 	w.catchUp()
 	for seq := uint64(0); seq != w.reader.View.Seq(); { // a wait for one of them moves the reader
-		seq = w.reader.View.Seq()
+		found := w.reader.View
+		seq = found.Seq()
 		if keys, err = w.rowKeys(t, number, len(columns), from); err != nil {
 			return nil, err
 		}
 		for _, key := range keys {
 			if _, err := w.lock(t, key, mode); err != nil {
+				return nil, err
+			}
+			if mode != locks.ForKeyShare && w.changedSince(found, key) {
+				return nil, stale()
+			}
+			if err := w.removedSince(found, key); err != nil {
 				return nil, err
 			}
 		}
@@ -471,7 +487,10 @@ func (w *writer) settle(c *touched, g touched, f tables.ForeignKey) error {
 		return nil
 	}
 	if action == "set default" {
-		return w.setDefault(c, f)
+		if err := w.setDefault(c, f); err != nil {
+			return err
+		}
+		return w.seesDefault(*c, g.table, f)
 	}
 	if action != "cascade" && action != "set null" {
 		return g.referred(c.table, f)
