@@ -68,6 +68,9 @@ func TestLoadQuestions(t *testing.T) {
 		{"id,note\n1,é\n2,\xe9\n", "line 3: ", "", ""},
 		{"id\tnote\n1\t\"a\" b\n", "--quote none", "--quote none", `"""a"" b"`},
 		{"id,note\n1,\"a\nb\"\n2\n", `line 4, column "note"`, "", ""},
+		{"id\tnote\tn\n1\t\"\t2\n3\t\"\t4\n", "quotes join lines 2 to 3", "--quote none", `3,,,4,,""""`},
+		{"id,note\r\n1,\"\r\n2,x\r\n3,12\"\r\n", "quotes join lines 2 to 4", `--quote "`, "2,x\r\n3,12"},
+		{"id,note,tags\n1,\",\"\n", "--quote none", "", ""},
 		{"id,note\n1,a,b\n", "line 2: the row has 3 values", "", ""},
 		{`{"id":1,"note":"\ud83d"}`, "half of a character", "", ""},
 		{`{"id":1,"id":2}`, "twice", "", ""},
@@ -110,6 +113,47 @@ func TestLoadQuestions(t *testing.T) {
 	s.wantRun("a\n1\n", []string{"load", "new", "-"}, cli.ExitUsage, "--create")
 	if code, _, stderr := runWords(t, "load", "t", "-", "--server", "no-url", "--trust-first-key"); code != cli.ExitUsage || !strings.Contains(stderr, "expected a URL") {
 		t.Errorf("with --server: exit code %d: %s", code, stderr)
+	}
+}
+
+// TestLoadReportsGuesses also follows the advice of each note or error, which must then be gone.
+func TestLoadReportsGuesses(t *testing.T) {
+	t.Parallel()
+	s := newScratchStore(t)
+	s.ok("", "sql", "CREATE TABLE old (a numeric, b text)")
+	for _, c := range []struct {
+		words, text  string
+		code         int
+		said, advice string
+	}{
+		{"new", "a,b\n1,\"x\ny, z\"\n", cli.ExitOK, "each is a complete row", "--quote none"},
+		{"new", "\"a\" x,b\nc,d\ne,f\n", cli.ExitOK, "line 1 has a misplaced quote", "--quote none"},
+		{"new", "Mar 1 10:00:01 up\nMar 1 10:00:02 down\n", cli.ExitUsage, "like the values below", "--no-header"},
+		{"new", "ann,a@example.com\nbob,b@example.com\n", cli.ExitUsage, "like the values below", "--header-line 1"},
+		{"new", "ann,n/a\nbob,3\n", cli.ExitOK, "taken as the header", "--no-header"},
+		{"old --columns b", "ann\nbob\n", cli.ExitOK, "taken as the header", "--no-header"},
+		{"new", "a,b\n\"101,102\",1.5\n", cli.ExitOK, "the number 101102", "--type a=text"},
+		{"new", "a;b\n101,102;1,5\n", cli.ExitOK, "the number 101.102", "--type a=text"},
+		{"new", "a;b\n101,102;x\n", cli.ExitUsage, "ambiguous", "--type a=text"},
+		{"new", "a,b\n\"1,2\",x\n", cli.ExitOK, "the number 1.2", "--type a=text"},
+		{"new", "a,b\n171 234 567,1.5\n", cli.ExitOK, "the number 171234567", "--type a=text"},
+		{"new", "a\n1.9\n1.10\n", cli.ExitOK, "the number 1.10", "--type a=text"},
+		{"new", "Phone\n555.0123\n", cli.ExitOK, "the number 555.0123", "--type phone=text"},
+		{"new --first-year 2000 --date-order dmy", "version\n1.2.10\n", cli.ExitOK, "the date 2010-02-01", "--type version=text"},
+		{"old", "a,b\n+49171,x\n", cli.ExitOK, "the number 49171", "--ignore a"},
+		{"old", `{"a":"192.168.100.200","b":"x"}`, cli.ExitOK, "the number 192168100200", "--ignore a"},
+		{"new", "a;b\n192.168.100.200;1,5\n", cli.ExitOK, "(a text, b numeric)", ""},
+		{"new", "a,b\n192.168.100.200,1.234\n", cli.ExitOK, "(a text, b numeric)", ""},
+		{"new", "a,b\nNan,Infinity\nInf,infinity\n", cli.ExitOK, "(a text, b text)", ""},
+	} {
+		words := "load " + c.words + " - --create --dry-run "
+		s.wantRun(c.text, strings.Fields(words), c.code, c.said, c.advice)
+		if c.advice == "" {
+			continue
+		}
+		if code, _, stderr := s.run(strings.NewReader(c.text), strings.Fields(words+c.advice)...); code != cli.ExitOK || strings.Contains(stderr, c.said) {
+			t.Errorf("%q with %s: exit code %d: %s", c.text, c.advice, code, stderr)
+		}
 	}
 }
 

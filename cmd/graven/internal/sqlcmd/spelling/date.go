@@ -49,6 +49,8 @@ func Dates(text string, firstYear int) (dates [3]string, traits Traits) {
 	} else if len(text) == 8 && allDigits(text) {
 		traits = Doubtful
 		same(text[:4], text[4:6], text[6:])
+	} else if strings.EqualFold(strings.TrimPrefix(text, "-"), "infinity") {
+		return [3]string{text, text, text}, Doubtful
 	} else {
 		return dates, 0
 	}

@@ -29,6 +29,7 @@ const (
 	Shifted          // has a UTC offset other than zero
 	Local            // has no UTC offset
 	ShortYear        // has a year of two digits
+	Parts            // has thousands separators and no decimal mark, so it may be a list or an address
 )
 
 // The decimal marks.
@@ -69,6 +70,9 @@ func Number(text string, mark int) (number string, traits Traits) {
 			return "", 0
 		} else if separator != ',' {
 			traits |= Grouped
+		}
+		if !marked {
+			traits |= Parts
 		}
 	}
 	if len(whole) > 1 && whole[0] == '0' {

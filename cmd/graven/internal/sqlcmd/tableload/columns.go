@@ -21,6 +21,7 @@ type column struct {
 	name      string
 	typ       types.Type // Unknown: it is still to be chosen from the values
 	typeText  string     // as --type gave it
+	inferred  bool       // the type was chosen from the values
 	generated bool
 
 	position   int // in the table

@@ -85,14 +85,14 @@ func occursOnce(clock string, zone *time.Location) bool {
 	return before == after || shows(before) != shows(after)
 }
 
-// checkLosses refuses values that the column would change. isNew is set if its type was chosen from them.
-func (l *Load) checkLosses(c *column, isNew bool) error {
+// checkLosses refuses values that the column would change.
+func (l *Load) checkLosses(c *column) error {
 	p := &c.profile.losses
 	switch scale := int(c.typ.Mod & 0xffff); {
 	case c.typ.Array:
 	case c.typ.Kind == types.TimestampTZ && p.unclear[c.convention].Line > 0:
 		return wrongValue(c, p.unclear[c.convention], "does not exist or occurs twice in %s, where the clocks change then; add its UTC offset in the file", l.opts.TimeZone)
-	case p.shortened.Line > 0 && (c.typ.IsInteger() || isNew && isNumber(c.typ)):
+	case p.shortened.Line > 0 && (c.typ.IsInteger() || c.inferred && isNumber(c.typ)):
 		return wrongValue(c, p.shortened, "looks like a long number that a spreadsheet has shortened; format the column as text and save "+
 			"the file again, or load it into a column of type numeric (--type)")
 	case c.typ.Kind == types.Numeric && c.typ.Mod != 0 && p.decimals[c.convention] > scale && !l.opts.Round:

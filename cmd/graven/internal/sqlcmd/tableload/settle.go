@@ -50,6 +50,9 @@ func (q *question) plain(c *column) bool {
 }
 
 func wrongValue(c *column, value spelling.Example, format string, args ...any) error {
+	if c.inferred {
+		format, args = format+"; to keep the values as they are, set --type %s=text", append(args, c.name)
+	}
 	return tabular.Errorf(value.Line, c.name, "%.80q "+format, append([]any{value.Text}, args...)...)
 }
 
@@ -60,7 +63,7 @@ func (l *Load) settleSpellings() error {
 	var open []*column
 	for _, c := range l.columns {
 		if c.typ.Kind == types.Unknown {
-			c.typ, open = l.broadType(c, numbers, dates), append(open, c)
+			c.typ, c.inferred, open = l.broadType(c, numbers, dates), true, append(open, c)
 		}
 	}
 	for _, q := range []*question{numbers, dates} {
@@ -77,9 +80,10 @@ func (l *Load) settleSpellings() error {
 				return err
 			}
 		}
-		if err := l.checkLosses(c, slices.Contains(open, c)); err != nil {
+		if err := l.checkLosses(c); err != nil {
 			return err
 		}
+		l.noteGuess(c)
 	}
 	return nil
 }
@@ -92,6 +96,10 @@ func (l *Load) broadType(c *column, numbers, dates *question) types.Type {
 		return types.Of(types.JSONB)
 	case p.booleans > 0 && p.booleans == p.values:
 		return types.Of(types.Bool)
+	case numbers.plain(c) && p.lookalikes.addresses == p.values:
+		value := p.lookalikes.first
+		l.note("column %q is text, because %.40q on line %d looks like an IP address (--type)", c.name, value.Text, value.Line)
+		return types.Of(types.Text)
 	case numbers.plain(c):
 		return types.Of(types.Numeric)
 	case dates.plain(c):

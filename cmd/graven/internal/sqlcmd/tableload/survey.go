@@ -57,6 +57,7 @@ type profile struct {
 	values, booleans, nested int
 	numbers, dates           spelling.Evidence
 	losses                   losses
+	lookalikes               lookalikes
 }
 
 // isNull reports whether a cell holds no value, whatever the type of its column.
@@ -102,6 +103,7 @@ func (l *Load) observe(profiles []*profile, row tabular.Row) {
 			numbers, traits := numbersOf(c, text)
 			p.numbers.Add(value, numbers[:], traits[:])
 			p.losses.addNumber(value, numbers)
+			p.lookalikes.add(c, value, traits)
 		}
 		if p.dates.Valid*2 >= p.values-patience || len(p.dates.Fitting()) > 0 {
 			dates, traits := l.datesOf(text)
@@ -141,6 +143,9 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	grow()
 	if l.checksum = rows.Checksum(); rows.Skipped > 0 {
 		l.note("empty rows are skipped: %d", rows.Skipped)
+	}
+	if rows.Joined != "" {
+		l.note("%s", rows.Joined)
 	}
 	if !l.file.JSON && l.Rows > 2 {
 		if l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {

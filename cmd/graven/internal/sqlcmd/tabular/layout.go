@@ -2,6 +2,7 @@ package tabular
 
 import (
 	"bufio"
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -25,6 +26,7 @@ type sample struct {
 	regular   int   // rows that have that number
 	known     int   // the most expected names in one row
 	knownAt   int   // the first such row
+	misquoted int   // the first line that was left out for its quotes; 0: none
 }
 
 // separatorLine is Excel's way to name the delimiter.
@@ -91,6 +93,12 @@ func (f *File) findLayout(head string) (err error) {
 	for _, c := range header.Cells {
 		f.Header = append(f.Header, strings.TrimSpace(c.Text))
 	}
+	if f.above > header.Line && o.Quote == "" {
+		f.note("quotes join lines %d to %d into the header; %s", header.Line, f.above, quoteAdvice)
+	}
+	if s.misquoted > 0 && s.misquoted < header.Line {
+		f.note("line %d has a misplaced quote, and is skipped; %s", s.misquoted, quoteAdvice)
+	}
 	if o.HeaderLine == 0 && at > 0 {
 		f.note("the header is on line %d; the lines above it are skipped (--header-line)", header.Line)
 	}
@@ -115,6 +123,7 @@ func (f *File) split(head string, delimiter byte, skip int) *sample {
 		if isEOF(err) {
 			break
 		} else if err != nil {
+			s.misquoted = cmp.Or(s.misquoted, row.Line)
 			_, _ = in.wholeLine()
 			in.line--
 			continue
@@ -216,7 +225,7 @@ func (f *File) findHeader(s *sample) (int, error) {
 	if !gap && (at+1 == len(s.rows) || valueIn(s.rows[at+1]) == "") {
 		return 0, Errorf(header.Line, "", "this line or one above it could be the header; name the right one with --header-line")
 	}
-	return at, nil
+	return at, f.judgeHeader(s, at)
 }
 
 // valueIn returns the first cell of a row that is a number or a date, or "".

@@ -164,11 +164,13 @@ func (f *File) raw() io.Reader { return io.NewSectionReader(f.data, 0, f.data.Si
 
 // Rows reads a file from its first row to its last.
 type Rows struct {
-	Skipped int // empty rows so far
+	Skipped int    // empty rows so far
+	Joined  string // a note about a row of several lines; empty: there was none
 
 	file   *File
 	source *tally
 	lines  *splitter
+	quotes bool // a value has shown that its writer doubles quotes, as it would a ditto mark
 }
 
 // tally counts and checksums what is read.
@@ -216,12 +218,12 @@ func (r *Rows) Next() (Row, error) {
 				}
 				return f.object(r.lines.line, line)
 			}
-			if _, err := r.lines.record(); err != nil { // as a record, because it may have line breaks
+			if _, err := r.record(); err != nil { // as a record, because it may have line breaks
 				return Row{}, err
 			}
 			continue
 		}
-		row, err := r.lines.record()
+		row, err := r.record()
 		if err != nil {
 			return row, err
 		}
@@ -239,12 +241,12 @@ func (f *File) fit(row *Row) error {
 		named--
 	}
 	if len(row.Cells) < named {
-		return Errorf(row.Line, f.Header[len(row.Cells)], "the row has %d of %d values; complete it, or if it is a footer, end before it with --last-line %d",
-			len(row.Cells), named, row.Line-1)
+		return Errorf(row.Line, f.Header[len(row.Cells)], "the row has %d of %d values; complete it, or if it is a footer, end before it with --last-line %d%s",
+			len(row.Cells), named, row.Line-1, f.adviceOnQuotes(*row))
 	}
 	if n := width(*row); n > len(f.Header) {
-		return Errorf(row.Line, "", "the row has %d values, and there are %d columns; put a value that contains %q in quotes, or set --delimiter",
-			n, len(f.Header), string(f.Delimiter))
+		return Errorf(row.Line, "", "the row has %d values, and there are %d columns; put a value that contains %q in quotes, or set --delimiter%s",
+			n, len(f.Header), string(f.Delimiter), f.adviceOnQuotes(*row))
 	}
 	for len(row.Cells) < len(f.Header) {
 		row.Cells = append(row.Cells, Cell{Kind: Plain})

@@ -1,0 +1,45 @@
+package tabular
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// dataShapes match values, other than numbers and dates, that hardly name a column of such values.
+var dataShapes = sync.OnceValue(func() (list []*regexp.Regexp) {
+	for _, shape := range []string{
+		`\d:\d\d:\d\d`, `\d{4}[-/]\d\d[-/]\d\d`, `\d\.\d+\.\d`, // a time, a date, an address or a version within text
+		`\w@[\w-]+\.\w`, `\w://\w`, `(?i)[\da-f]{12}`, // an email address, a URL, a hash or a UUID
+		`^\+?[\d ()/-]{10,}$`, `(?i)^(true|false)$`, // a phone number, a boolean
+	} {
+		list = append(list, regexp.MustCompile(shape))
+	}
+	return list
+})
+
+// judgeHeader examines a header that only its position suggests. It refuses a row that looks like the data below it.
+// Any other row of text can still be data, so a note reports the choice.
+func (f *File) judgeHeader(s *sample, at int) error {
+	header, below := s.rows[at], s.rows[at+1:]
+	distinct, data := false, ""
+	for i, c := range header.Cells {
+		name := strings.TrimSpace(c.Text)
+		for _, shape := range dataShapes() {
+			alike := func(row Row) bool { return shape.MatchString(strings.TrimSpace(row.Cell(i).Text)) }
+			if data == "" && shape.MatchString(name) && slices.ContainsFunc(below, alike) {
+				data = name
+			}
+		}
+		distinct = distinct || name != "" && len(below) > 0 && valueIn(Row{Cells: []Cell{below[0].Cell(i)}}) != ""
+	}
+	switch {
+	case data != "" && !distinct:
+		return Errorf(header.Line, "", "expected the names of the columns, found %.80q, which is like the values below it; "+
+			"set --no-header, or --header-line %d if this is the header", data, header.Line)
+	case at == 0 || !distinct || data != "":
+		f.note("line %d is taken as the header; if it is data, set --no-header", header.Line)
+	}
+	return nil
+}
