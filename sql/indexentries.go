@@ -29,6 +29,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	}
 	b := s.planner(c, "")
 	b.ReadStored(true)
+	b.Env.EarlierRegexps = bind.HasEarlierRegexps(x)
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
@@ -72,10 +73,13 @@ func (s *Session) indexProgram(c *tables.Catalog, t *tables.Table, x *tables.Ind
 		return p, nil
 	}
 	p, err := s.compileIndex(c, t, x)
-	if err == nil {
-		s.programs.keep(x, p)
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	if s.programs.keep(x, p); p.binder.Env.EarlierRegexps {
+		s.tell("WARNING", sqlstate.New(sqlstate.Warning, "index %q matches regular expressions as release 0.2.0 did, and queries do not use it; drop it and create it again", x.Name))
+	}
+	return p, nil
 }
 
 // entry returns the key and the value of a row's entry in an index. The key is nil if the row has no entry.

@@ -93,6 +93,7 @@ func (d *definer) indexOf(t *tables.Table, st *syntax.CreateIndex) (x tables.Ind
 		x.Keys = append(x.Keys, tables.Key{Expr: k.Expr, Class: k.Class, Order: k.Order})
 		plain = plain && k.Class == "" && k.Order == ""
 	}
+	x.PostgresRegexps = bind.HasEarlierRegexps(&x)
 	p, err := d.session.compileIndex(d.catalog, t, &x)
 	if err != nil {
 		return x, err
@@ -231,6 +232,7 @@ func (d *definer) likeIndexes(t, from *tables.Table) (err error) {
 		}
 		t.Last++
 		x.Number, x.Name, x.Comment, x.Building, x.Shown = t.Last, d.indexName(t, append(keyNames(st), st.Include...)), "", false, false
+		x.PostgresRegexps = x.PostgresRegexps || bind.HasEarlierRegexps(&x)
 		t.Indexes = append(t.Indexes, x)
 	}
 	return nil

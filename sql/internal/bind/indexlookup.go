@@ -20,7 +20,9 @@ type IndexedTable struct {
 	Lookup func(x *tables.Index, values []*Node) builtin.Function
 }
 
-func UsableComputed(x tables.Index) bool { return x.Computed() && !x.Unbuilt && !x.Building }
+func UsableComputed(x tables.Index) bool {
+	return x.Computed() && !x.Unbuilt && !x.Building && !HasEarlierRegexps(&x)
+}
 
 // whereFacts is what the conjuncts of a WHERE say, by the keys of their nodes.
 type whereFacts struct {

@@ -22,6 +22,8 @@ type Env struct {
 	// Fixed says that the result is stored, as that of a generated column or an index is. All of the expression is
 	// then computed in UTC and ISO.
 	Fixed bool
+	// EarlierRegexps says that regular expressions choose their matches and groups as in release 0.2.0.
+	EarlierRegexps bool
 	// Definition collects what is found in an expression that is about to be stored. It is nil for other expressions.
 	Definition *Definition
 }

@@ -1,7 +1,6 @@
 package builtin
 
 import (
-	"regexp"
 	"strings"
 
 	"graven/sql/sqlstate"
@@ -9,9 +8,9 @@ import (
 
 // regexps are functions of regular expressions, with options or without.
 func regexps(m Registry) {
-	add := func(name, ret string, do func(re *regexp.Regexp, text string) (any, error)) {
-		f := func(_ *Env, a []any) (any, error) {
-			re, all, err := expression(a[0].(string), a[1].(string), a[2:]...)
+	add := func(name, ret string, do func(re finder, text string) (any, error)) {
+		f := func(e *Env, a []any) (any, error) {
+			re, all, err := expression(e, a[0].(string), a[1].(string), a[2:]...)
 			if err != nil {
 				return nil, err
 			}
@@ -23,27 +22,30 @@ func regexps(m Registry) {
 		m.Add(name, "text text", ret, f)
 		m.Add(name, "text text text", ret, f)
 	}
-	add("regexp_match", "text[]", func(re *regexp.Regexp, text string) (any, error) {
-		at := re.FindStringSubmatchIndex(text)
-		if at == nil {
-			return nil, nil
+	add("regexp_match", "text[]", func(re finder, text string) (any, error) {
+		found, err := fits(re, false)
+		if len(found) == 0 {
+			return nil, err
 		}
-		return captured(text, at), nil
+		return captured(text, found[0]), nil
 	})
-	add("regexp_like", "boolean", func(re *regexp.Regexp, text string) (any, error) { return re.MatchString(text), nil })
-	add("regexp_split_to_array", "text[]", func(re *regexp.Regexp, text string) (any, error) { return between(re, text) })
+	add("regexp_like", "boolean", func(re finder, _ string) (any, error) {
+		found, err := fits(re, false)
+		return len(found) > 0, err
+	})
+	add("regexp_split_to_array", "text[]", func(re finder, text string) (any, error) { return between(re, text) })
 }
 
 // regexpSets are those that return rows.
 func regexpSets(m Registry) {
 	for _, args := range []string{"text text", "text text text"} {
-		m.Add("regexp_matches", args, "text[]", func(_ *Env, a []any) (any, error) {
+		m.Add("regexp_matches", args, "text[]", func(e *Env, a []any) (any, error) {
 			text := a[0].(string)
-			re, all, err := expression(text, a[1].(string), a[2:]...)
+			re, all, err := expression(e, text, a[1].(string), a[2:]...)
 			if err != nil {
 				return nil, err
 			}
-			found, err := fits(re, text, all)
+			found, err := fits(re, all)
 			return Rows(func(yield func([]any) bool) {
 				for _, at := range found {
 					if !yield([]any{captured(text, at)}) {
@@ -52,8 +54,8 @@ func regexpSets(m Registry) {
 				}
 			}), err
 		})
-		m.Add("regexp_split_to_table", args, "text", func(_ *Env, a []any) (any, error) {
-			re, all, err := expression(a[0].(string), a[1].(string), a[2:]...)
+		m.Add("regexp_split_to_table", args, "text", func(e *Env, a []any) (any, error) {
+			re, all, err := expression(e, a[0].(string), a[1].(string), a[2:]...)
 			if err != nil {
 				return nil, err
 			}
@@ -72,7 +74,7 @@ func regexpSets(m Registry) {
 }
 
 // expression reads a regular expression and its options, which may be missing. all: they have g.
-func expression(text, pattern string, options ...any) (re *regexp.Regexp, all bool, err error) {
+func expression(e *Env, text, pattern string, options ...any) (re finder, all bool, err error) {
 	flags := ""
 	for _, list := range options {
 		for _, o := range list.(string) {
@@ -85,23 +87,26 @@ func expression(text, pattern string, options ...any) (re *regexp.Regexp, all bo
 				flags = ""
 			case o == 's': // as it is anyway
 			case strings.ContainsRune("bemnpqtwx", o):
-				return nil, false, sqlstate.New(sqlstate.FeatureNotSupported, "option %q of a regular expression is not supported", string(o))
+				return re, false, sqlstate.New(sqlstate.FeatureNotSupported, "option %q of a regular expression is not supported", string(o))
 			default:
-				return nil, false, sqlstate.New(sqlstate.InvalidParameter, "invalid regular expression option: %q", string(o))
+				return re, false, sqlstate.New(sqlstate.InvalidParameter, "invalid regular expression option: %q", string(o))
 			}
 		}
 	}
-	re, err = compileToExtract(flags, pattern, text)
+	re, err = compileToExtract(e, flags, pattern, text)
 	return re, all, err
 }
 
 // fits are where an expression fits: the first one, or all.
-func fits(re *regexp.Regexp, text string, all bool) ([][]int, error) {
+func fits(re finder, all bool) ([][]int, error) {
 	limit := 1
 	if all {
-		limit = MaxValue / (24 + 16*(1+re.NumSubexp())) // each place takes so many bytes
+		limit = MaxValue / (24 + 16*(1+re.groups)) // each place takes so many bytes
 	}
-	found := re.FindAllStringSubmatchIndex(text, limit)
+	found, err := re.find(limit)
+	if err != nil {
+		return nil, err
+	}
 	if all && len(found) == limit {
 		return nil, sqlstate.New(sqlstate.LimitExceeded, "the regular expression matches more than %d times", limit)
 	}
@@ -124,8 +129,8 @@ func captured(text string, at []int) (found []any) {
 }
 
 // between is what stands between the places. Where nothing fits, a text is cut only within.
-func between(re *regexp.Regexp, text string) (list []any, err error) {
-	found, err := fits(re, text, true)
+func between(re finder, text string) (list []any, err error) {
+	found, err := fits(re, true)
 	last := 0
 	for _, at := range found {
 		if at[1] > at[0] || at[0] > last && at[0] < len(text) {

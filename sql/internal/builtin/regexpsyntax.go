@@ -5,8 +5,8 @@ import (
 	"regexp"
 	"regexp/syntax"
 	"strings"
-	"unicode"
 
+	"graven/sql/internal/regex"
 	"graven/sql/sqlstate"
 )
 
@@ -19,8 +19,48 @@ const (
 	mixedMatch               // the shortest, in spite of greedy quantifiers; package regexp cannot find it
 )
 
+// finder finds the matches of a regular expression in one text.
+type finder struct {
+	groups int
+	find   func(limit int) ([][]int, error)
+}
+
 // compileToExtract is [Compile] for a caller that uses the text of the match.
-func compileToExtract(flags, pattern, text string) (*regexp.Regexp, error) {
+func compileToExtract(e *Env, flags, pattern, text string) (finder, error) {
+	if e.EarlierRegexps {
+		re, err := compileEarlier(flags, pattern, text)
+		if err != nil {
+			return finder{}, err
+		}
+		return finder{re.NumSubexp(), func(limit int) ([][]int, error) { return re.FindAllStringSubmatchIndex(text, limit), nil }}, nil
+	}
+	re, err := compileExact(flags, pattern, text)
+	if err != nil {
+		return finder{}, err
+	}
+	return finder{re.Groups, func(limit int) ([][]int, error) { return re.Find(e.Context(), text, limit) }}, nil
+}
+
+func compileExact(flags, pattern, text string) (*regex.Regexp, error) {
+	if _, err := Compile(flags, pattern, text); err != nil { // for its checks of syntax and size
+		return nil, err
+	}
+	pattern, fold, _ := respellRegexp(pattern, flags != "")
+	re, err := regex.Compile(pattern, fold)
+	if err != nil {
+		return nil, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %.300v", err)
+	}
+	return re, nil
+}
+
+// MatchesAsBefore reports whether [Env.EarlierRegexps] is certain to make no difference for a pattern.
+func MatchesAsBefore(pattern string) bool {
+	re, err := compileExact("", pattern, "")
+	return err == nil && re.AgreesWithRegexp()
+}
+
+// compileEarlier serves [Env.EarlierRegexps].
+func compileEarlier(flags, pattern, text string) (*regexp.Regexp, error) {
 	re, err := Compile(flags, pattern, text)
 	if err != nil || !strings.Contains(pattern, "?") {
 		return re, err
@@ -31,9 +71,8 @@ func compileToExtract(flags, pattern, text string) (*regexp.Regexp, error) {
 	return re, nil
 }
 
-// translateRegexp turns a regular expression of PostgreSQL into one for package regexp. With fold, it ignores the case
-// of ASCII letters only, as C collation does. It also returns which match PostgreSQL would prefer.
-func translateRegexp(pattern string, fold bool) (translated string, prefers preference, err error) {
+// respellRegexp writes the escapes of PostgreSQL as package regexp does, and turns a leading (?i) into fold.
+func respellRegexp(pattern string, fold bool) (respelled string, folds bool, err error) {
 	unsupported := func(what string) error {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "%s in a regular expression is not supported", what)
 	}
@@ -41,10 +80,9 @@ func translateRegexp(pattern string, fold bool) (translated string, prefers pref
 		pattern, fold = rest, true
 	}
 	if strings.HasPrefix(pattern, "***") || strings.Contains(pattern, "[[:<:]]") || strings.Contains(pattern, "[[:>:]]") || strings.Contains(pattern, "[[.") || strings.Contains(pattern, "[[=") {
-		return "", 0, unsupported("a director, a word boundary in brackets or a collating element")
+		return "", false, unsupported("a director, a word boundary in brackets or a collating element")
 	}
 	var b strings.Builder
-	b.WriteString("(?s)")
 	inClass := false
 	for i := 0; i < len(pattern); i++ {
 		c, rest := pattern[i], pattern[i+1:]
@@ -52,7 +90,7 @@ func translateRegexp(pattern string, fold bool) (translated string, prefers pref
 		case c == '[' && !inClass, c == ']' && !strings.HasSuffix(pattern[:i], ":"):
 			inClass = c == '['
 		case c == '(' && !inClass && strings.HasPrefix(rest, "?") && !strings.HasPrefix(rest, "?:"):
-			return "", 0, unsupported("lookaround or an embedded option")
+			return "", false, unsupported("lookaround or an embedded option")
 		}
 		if c != '\\' || rest == "" {
 			b.WriteByte(c)
@@ -67,14 +105,24 @@ func translateRegexp(pattern string, fold bool) (translated string, prefers pref
 			b.WriteString(`\x{` + rest[1:1+digits] + `}`)
 			i += digits
 		case strings.IndexByte("123456789mMc", rest[0]) >= 0:
-			return "", 0, unsupported(`\` + rest[:1])
+			return "", false, unsupported(`\` + rest[:1])
 		case strings.IndexByte("pPQEzCx", rest[0]) >= 0:
-			return "", 0, sqlstate.New(sqlstate.BadRegexp, `invalid regular expression: invalid escape \ sequence`)
+			return "", false, sqlstate.New(sqlstate.BadRegexp, `invalid regular expression: invalid escape \ sequence`)
 		default:
 			b.WriteString(pattern[i-1 : i+1])
 		}
 	}
-	tree, err := syntax.Parse(b.String(), syntax.Perl)
+	return b.String(), fold, nil
+}
+
+// translateRegexp turns a regular expression of PostgreSQL into one for package regexp. With fold, it ignores the case
+// of ASCII letters only, as C collation does. It also returns which match [compileEarlier] prefers.
+func translateRegexp(pattern string, fold bool) (translated string, prefers preference, err error) {
+	if translated, fold, err = respellRegexp(pattern, fold); err != nil {
+		return "", 0, err
+	}
+	translated = "(?s)" + translated
+	tree, err := syntax.Parse(translated, syntax.Perl)
 	if e := (*syntax.Error)(nil); errors.As(err, &e) {
 		return "", 0, sqlstate.New(sqlstate.BadRegexp, "invalid regular expression: %s: %.200q", e.Code, e.Expr)
 	}
@@ -95,58 +143,11 @@ func translateRegexp(pattern string, fold bool) (translated string, prefers pref
 			visit(sub)
 		}
 		if fold {
-			foldASCII(re)
+			regex.FoldASCII(re)
 		}
 	}
 	if visit(tree); fold {
 		return tree.String(), prefers, nil
 	}
-	return b.String(), prefers, nil
-}
-
-// foldASCII makes a literal or a class match both cases of ASCII letters.
-func foldASCII(re *syntax.Regexp) {
-	switch re.Op {
-	case syntax.OpLiteral:
-		var parts []*syntax.Regexp
-		for _, r := range re.Rune {
-			part := &syntax.Regexp{Op: syntax.OpLiteral, Rune: []rune{r}}
-			if lower := r | 0x20; lower >= 'a' && lower <= 'z' {
-				part.Op, part.Rune = syntax.OpCharClass, []rune{lower - 0x20, lower - 0x20, lower, lower}
-			}
-			parts = append(parts, part)
-		}
-		*re = syntax.Regexp{Op: syntax.OpConcat, Sub: parts}
-	case syntax.OpCharClass:
-		has := func(r rune) bool {
-			for i := 0; i < len(re.Rune); i += 2 {
-				if re.Rune[i] <= r && r <= re.Rune[i+1] {
-					return true
-				}
-			}
-			return false
-		}
-		negated := has(unicode.MaxRune) // the parser has already turned [^a] into the ranges around a
-		var ranges []rune
-		for r := rune(0); r <= unicode.MaxASCII; r++ {
-			in := has(r)
-			if lower := r | 0x20; lower >= 'a' && lower <= 'z' && has(r^0x20) != in {
-				in = !negated
-			}
-			if n := len(ranges); in && n > 0 && ranges[n-1] == r-1 {
-				ranges[n-1] = r
-			} else if in {
-				ranges = append(ranges, r, r)
-			}
-		}
-		for i := 0; i < len(re.Rune); i += 2 {
-			low, high := max(re.Rune[i], unicode.MaxASCII+1), re.Rune[i+1]
-			if n := len(ranges); low <= high && n > 0 && ranges[n-1] == low-1 {
-				ranges[n-1] = high
-			} else if low <= high {
-				ranges = append(ranges, low, high)
-			}
-		}
-		re.Rune = ranges
-	}
+	return translated, prefers, nil
 }

@@ -25,15 +25,16 @@ func MoreTexts(m Registry) {
 	m.Add("string_to_array", "text text text", "text[]", split).Lenient = true
 	m.Add("parse_ident", "text", "text[]", func(_ *Env, a []any) (any, error) { return NameParts(a[0].(string)) })
 
-	m.Add("substring", "text text", "text", func(_ *Env, a []any) (any, error) {
-		re, err := compileToExtract("", a[1].(string), a[0].(string))
+	m.Add("substring", "text text", "text", func(e *Env, a []any) (any, error) {
+		re, err := compileToExtract(e, "", a[1].(string), a[0].(string))
 		if err != nil {
 			return nil, err
 		}
-		if at := re.FindStringSubmatchIndex(a[0].(string)); at != nil {
-			return captured(a[0].(string), at)[0], nil
+		found, err := fits(re, false)
+		if len(found) == 0 {
+			return nil, err
 		}
-		return nil, nil
+		return captured(a[0].(string), found[0])[0], nil
 	})
 	m.Add("substring", "text text text", "text", func(*Env, []any) (any, error) {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "substring with a SIMILAR pattern is not supported; use a regular expression")
@@ -66,9 +67,11 @@ func MoreTexts(m Registry) {
 		return quoteLiteral(a[0].(string)), nil
 	}).Lenient = true
 	regexps(m)
-	m.Add("regexp_replace", "text text text", "text", func(_ *Env, a []any) (any, error) { return replaced(a[0].(string), a[1].(string), a[2].(string), "") })
-	m.Add("regexp_replace", "text text text text", "text", func(_ *Env, a []any) (any, error) {
-		return replaced(a[0].(string), a[1].(string), a[2].(string), a[3].(string))
+	m.Add("regexp_replace", "text text text", "text", func(e *Env, a []any) (any, error) {
+		return replaced(e, a[0].(string), a[1].(string), a[2].(string), "")
+	})
+	m.Add("regexp_replace", "text text text text", "text", func(e *Env, a []any) (any, error) {
+		return replaced(e, a[0].(string), a[1].(string), a[2].(string), a[3].(string))
 	})
 }
 
@@ -269,12 +272,12 @@ func NameParts(text string) (any, error) {
 
 // replaced puts another text where a pattern fits first, or with g among the options everywhere. In it \1 is what the
 // first parentheses hold, and \& all that fits.
-func replaced(text, pattern, by, options string) (any, error) {
-	re, all, err := expression(text, pattern, options)
+func replaced(e *Env, text, pattern, by, options string) (any, error) {
+	re, all, err := expression(e, text, pattern, options)
 	if err != nil {
 		return nil, err
 	}
-	found, err := fits(re, text, all)
+	found, err := fits(re, all)
 	if err != nil {
 		return nil, err
 	}

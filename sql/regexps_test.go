@@ -1,0 +1,117 @@
+package sql
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/testkit/tally"
+	"graven/record"
+	"graven/sql/internal/builtin"
+	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
+)
+
+func randomRegexp(r *rand.Rand, depth int) (pattern string) {
+	oneOf := func(list string) string { words := strings.Fields(list); return words[r.IntN(len(words))] }
+	for range 1 + r.IntN(3) {
+		switch n := r.IntN(14); {
+		case n < 2:
+			pattern += oneOf(`| | | | ^ $ \y \Y`)
+			continue
+		case n < 8 && depth > 0:
+			pattern += oneOf("( ( ( (?:") + randomRegexp(r, depth-1) + ")"
+		default:
+			pattern += oneOf(`a a a b b ab . . é [ab] [^a] [Aa] []-] [[:upper:]b] \w \W \u0061 (a|ab) ()`)
+		}
+		if r.IntN(2) == 0 {
+			pattern += oneOf("* * * + + ? ? *? *? +? ?? {0} {1} {2} {2}? {1,1} {1,1}? {0,2} {0,2}? {1,3} {1,2}? {2,} {2,}?")
+		}
+	}
+	return pattern
+}
+
+// TestRegexpsAgainstPostgres also checks that a pattern whose index gets no mark matches as it did in release 0.2.0.
+func TestRegexpsAgainstPostgres(t *testing.T) {
+	k, o := newKit(t), newOracle(t)
+	for seed := range tally.Cases(3, 8, 300) {
+		r := rand.New(rand.NewPCG(uint64(seed), 55))
+		var cases []string
+		for i := range 100 {
+			pattern, text := randomRegexp(r, 1+r.IntN(3)), ""
+			for range r.IntN(9) {
+				text += string([]rune("aaaabbbAé-")[r.IntN(10)])
+			}
+			cases = append(cases, fmt.Sprintf("(%d, '%s', '%s')", i, text, pattern))
+			k.compareEarlierRegexp(text, pattern)
+		}
+		query := `SELECT s, p, s ~ p, regexp_like(s, p), regexp_match(s, p, 'i'), substring(s FROM p), regexp_split_to_array(s, p),
+			regexp_replace(s, p, '<\&:\1:\2>', 'g'), ARRAY(SELECT m::text FROM regexp_matches(s, p, 'g') m), ARRAY(SELECT regexp_split_to_table(s, p))
+			FROM (VALUES ` + strings.Join(cases, ", ") + ") v (i, s, p) ORDER BY i"
+		want, err := o.run(query)
+		got := k.must(query)
+		if err != nil || len(got) != len(want) {
+			t.Fatalf("seed %d: %d rows, and from PostgreSQL %d: %v", seed, len(got), len(want), err)
+		}
+		for i := range want {
+			if got[i] != want[i] {
+				t.Errorf("seed %d gives\n%s, and PostgreSQL\n%s", seed, got[i], want[i])
+			}
+		}
+	}
+}
+
+func (k *kit) compareEarlierRegexp(text, pattern string) {
+	if !builtin.MatchesAsBefore(pattern) {
+		return
+	}
+	e, replace := k.env(), functions()["regexp_replace"][1].Do
+	args := []any{text, pattern, `<\&:\1:\2:\3:\4>`, "g"}
+	now, _ := replace(e, args)
+	e.EarlierRegexps = true
+	if before, err := replace(e, args); err != nil || before != now {
+		k.t.Errorf("%q in %q gives %v, and by the earlier rules %v, %v", pattern, text, now, before, err)
+	}
+}
+
+func TestIndexWithEarlierRegexps(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	const title = `substring(name FROM '^(Mr|Mrs).*')`
+	const index, lookup = "CREATE UNIQUE INDEX title ON t (" + title + ");", "SELECT id FROM t WHERE " + title + " = 'Mrs'"
+	k.must(`CREATE TABLE t (id int PRIMARY KEY, name text); CREATE INDEX ON t (regexp_replace(name, '\W+', '', 'g'), substring(name FROM ' (.*)'), substring(name, 2));` + index)
+
+	// Without its mark, the definition is the one that release 0.2.0 stores.
+	r, key := tables.NewReader(tables.Stored(k.vault.View()), false), tables.DocKey(tables.TablePrefix, "t")
+	it, _, err := r.Get(key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const mark = `"postgresRegexps":true,`
+	doc, err := r.Text(it)
+	if err != nil || strings.Count(string(doc), mark) != 1 {
+		t.Fatalf("expected one index with %s in %s: %v", mark, doc, err)
+	}
+	tx := &graven.Tx{}
+	tx.In(record.SpaceSQL)
+	tx.Put(key, graven.Bytes([]byte(strings.Replace(string(doc), mark, "", 1))), graven.PutOptions{})
+	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
+		t.Fatal(err)
+	}
+
+	k = k.reopened(Vault{k.vault}, false)
+	var notices []string
+	k.Notify = func(_ string, n *sqlstate.Error) { notices = append(notices, n.Code) }
+	if k.must("INSERT INTO t VALUES (1, 'Mrs A'), (2, 'B'), (3, 'C')"); !slices.Equal(notices, []string{sqlstate.Warning}) {
+		t.Errorf("the notices are %q, expected one warning", notices)
+	}
+	k.fails(sqlstate.UniqueViolation, "INSERT INTO t VALUES (4, 'Mr D')")
+	k.wants("1", lookup)
+	k.wants("3", "UPDATE t SET name = name || '.'; SELECT graven_check('t')")
+	k.must("DROP INDEX title;" + index + "INSERT INTO t SELECT generate_series(5, 30); INSERT INTO t VALUES (4, 'Mr D')")
+	k.db.opts.Rows = 10
+	k.wants("1", lookup)
+}
