@@ -50,12 +50,11 @@ func (m *model) unprotected() map[string]retention.CoverageGroup {
 
 // place returns the group of a value, and the binding that is in force there now.
 func (m *model) place(v *value) (kind, name string, b retention.Binding) {
-	if v.table == nil {
-		b, _ = m.binding(v.key)
-		return "prefix", v.key[:len(folders[0])], b
+	if v.table != nil {
+		return "table", v.table.name(), m.tableBinding(v.table)
 	}
-	if v.table.binding != nil {
-		b = *v.table.binding
+	if b, _ = m.binding(v.key); v.key == "" {
+		return "appended", "", b
 	}
-	return "table", v.table.name(), b
+	return "prefix", v.key[:len(folders[0])], b
 }

@@ -2,6 +2,7 @@ package protection
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,6 +21,8 @@ import (
 	"graven/record/encryption"
 	"graven/record/retention"
 	"graven/sql"
+	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 )
 
 var (
@@ -50,11 +53,12 @@ func TestReportsTellTheTruth(t *testing.T) {
 	histories, ran, events := tally.Cases(3, 9, 600), 0, map[string]int{}
 	for seed := range histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			newHistory(t, uint64(seed), events).run()
+			newHistory(t, uint64(seed), events).run(seed%3 == 1)
 			ran++
 		})
 	}
 	required := []string{"refused", "warned", "shredded", "blocked", "waiting", "earlier", "readable key", "readable row", "disposed"}
+	required = append(required, "insert", "copy", "create table as", "deleted row", "deleted key", "appended", "under the vault's binding", encryptedMain)
 	for _, w := range ways {
 		required = append(required, w.name)
 	}
@@ -73,8 +77,9 @@ func newHistory(t *testing.T, seed uint64, events map[string]int) *history {
 		random: rand.New(rand.NewPCG(seed, 54)), secrets: map[string]value{}, events: events,
 	}
 	h.model = model{now: h.Clock.Now, bindings: map[string]retention.Binding{}, tables: []*table{{names: []string{"s"}}, {names: []string{"t"}}}}
+	h.defaultClass, h.live = "main", map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(classes)) {
-		if name != "main" {
+		if name != "main" && name != encryptedMain {
 			h.setClass(name)
 		}
 	}
@@ -82,17 +87,25 @@ func newHistory(t *testing.T, seed uint64, events map[string]int) *history {
 }
 
 func (h *history) setClass(name string) {
-	c := retention.Class{Name: name, Mode: retention.Governance, Encrypt: classes[name].encrypt, Closed: h.closed}
+	c := retention.Class{Name: filing{class: name}.className(), Mode: retention.Governance, Encrypt: classes[name].encrypt, Closed: h.closed}
 	c.Keep.Seconds = int64(classes[name].keep / time.Second)
 	_, err := h.Vault.Retention().SetClass(h.T.Context(), c, retentiontest.By)
 	h.Must(err)
 }
 
-func (h *history) run() {
+func (h *history) run(encryptsDefault bool) {
 	times := func(n int, step func()) []func() { return slices.Repeat([]func(){step}, n) }
-	writing := slices.Concat(times(18, h.writeKey), times(6, h.writeRow), times(3, h.bindPrefix), times(2, h.bindTable), times(2, h.alterTable))
+	writing := slices.Concat(times(15, h.writeKey), times(6, h.writeRow), times(3, h.bindPrefix), times(2, h.bindTable), times(2, h.alterTable))
+	writing = slices.Concat(writing, times(3, h.appendValue), times(3, h.deleteKey), times(2, h.deleteRow), times(3, h.correctKey))
 	erasing := slices.Concat(times(4, h.placeHold), times(2, h.releaseHold), times(2, h.wait), times(5, h.shred), times(2, h.dispose), times(1, h.reopen))
-	for range 130 {
+	for i := range 130 {
+		if encryptsDefault && i == 15 {
+			h.setClass(encryptedMain)
+			h.defaultClass = encryptedMain
+		}
+		if i == 65 { // not earlier, because nothing warns under this binding
+			writing = append(writing, times(4, h.bindVault)...)
+		}
 		h.step(pick(h, slices.Concat(writing, erasing)...))
 	}
 	h.closed = true // values in clear text can now be disposed of
@@ -129,18 +142,30 @@ func (h *history) newSecret(v value) string {
 	return secret
 }
 
-func (h *history) writeKey() {
-	by, w := pick(h, ways...), write{key: h.anyKey()}
+func (h *history) writeKey()    { h.write(pick(h, ways...), write{key: h.anyKey()}) }
+func (h *history) appendValue() { h.write(pick(h, appendWays...), write{}) }
+
+// correctKey writes a key with a data subject again in the same class, often without that subject.
+func (h *history) correctKey() {
+	for _, key := range slices.Backward(slices.Sorted(maps.Keys(h.live))) {
+		if was := h.versions(key)[0]; was.subject != "" && was.class != encryptedMain {
+			h.write(pick(h, appendWays...), write{key: key, filing: filing{class: was.class}})
+			return
+		}
+	}
+}
+
+func (h *history) write(by way, w write) {
 	b, bound := h.binding(w.key)
 	switch {
-	case by.name == "s3":
+	case strings.HasPrefix(by.name, "s3"), w.class != "":
 	case bound:
 		w.class = pick(h, "", "", "", b.Class, h.anyClass())
 	default:
 		w.class = pick(h, "", h.anyClass(), h.anyClass())
 	}
 	if f, _ := h.file(w.key, w.filing); by.name != "lane" && (f.encrypted() || h.oneIn(10)) {
-		own := strings.Split(w.key, "/")[1]
+		own := strings.Split(cmp.Or(w.key, h.anyKey()), "/")[1]
 		w.subject = pick(h, "", "", own, own, pick(h, people...))
 	}
 	f, refusal := h.file(w.key, w.filing)
@@ -152,7 +177,7 @@ func (h *history) writeKey() {
 		w.text = append(w.text, make([]byte, record.DefaultGenesis().ValueLimit)...)
 	}
 	w.reason = pick(h, "", "because of "+secret)
-	h.T.Logf("put %s by %s as %q, with %d bytes of %s and the reason %q", w.key, by.name, w.filing, len(w.text), secret, w.reason)
+	h.T.Logf("write %q by %s as %q, with %d bytes of %s and the reason %q", w.key, by.name, w.filing, len(w.text), secret, w.reason)
 
 	warns, before := h.warns(w.key, f), len(h.versions(w.key))
 	warnings, err := by.write(h, w)
@@ -173,23 +198,68 @@ func (h *history) writeKey() {
 	}
 }
 
+func (h *history) deleteKey() {
+	if len(h.live) == 0 {
+		return
+	}
+	by, w := pick(h, deleteWays...), write{key: pick(h, slices.Sorted(maps.Keys(h.live))...)}
+	want := len(h.values)
+	if !h.oneIn(4) {
+		w.reason, want = "because of "+h.newSecret(value{filing: h.fileDelete(w.key), key: w.key}), want+1
+	}
+	h.T.Logf("delete %s by %s, with the reason %q", w.key, by.name, w.reason)
+	_, err := by.write(h, w)
+	if h.readLog(); err != nil || len(h.values) != want {
+		h.T.Fatalf("the log has %d values, expected %d: %v", len(h.values), want, err)
+	}
+	delete(h.live, w.key)
+	h.events["deleted key"]++
+}
+
 func personOf(row int) string { return people[row%len(people)] }
 
 func (h *history) writeRow() {
-	t, row := pick(h, h.tables...), h.random.IntN(4)
-	if !t.exists {
+	t, row, by := pick(h, h.tables...), h.random.IntN(4), pick(h, "insert", "insert", "insert", "copy")
+	if !t.exists && t == h.tables[0] {
+		by = "create table as"
+	} else if !t.exists {
 		h.sql("CREATE TABLE %s (id int PRIMARY KEY, person text NOT NULL, note text, n int)", t.name())
-		t.exists = true
-		t.fit()
 	}
+	if t.exists = true; by == "copy" {
+		row = 4 + len(h.secrets) // it replaces no row
+	}
+	h.fitTables()
 	secret := h.newSecret(value{table: t, row: row})
-	h.T.Logf("write %s to row %d of %s", secret, row, t.name())
-	h.sql("INSERT INTO %s VALUES (%d, '%s', '%s', 0) ON CONFLICT (id) DO UPDATE SET note = excluded.note", t.name(), row, personOf(row), secret)
+	h.T.Logf("write %s to row %d of %s by %s", secret, row, t.name(), by)
+	warned := false
+	h.session.Notify = func(_ string, what *sqlstate.Error) {
+		warned = warned || strings.Contains(what.Message, "default class")
+	}
+	switch h.events[by]++; by {
+	case "insert":
+		h.sql("INSERT INTO %s VALUES (%d, '%s', '%s', 0) ON CONFLICT (id) DO UPDATE SET note = excluded.note", t.name(), row, personOf(row), secret)
+	case "copy":
+		parsed, err := sql.Parse("COPY " + t.name() + " FROM STDIN")
+		h.Must(err)
+		in, err := h.session.CopyIn(parsed[0].Statement.(*syntax.Copy))
+		h.Must(err)
+		_, err = in.Load(h.T.Context(), strings.NewReader(fmt.Sprintf("%d\t%s\t%s\t0\n", row, personOf(row), secret)), sql.CopyControl{})
+		h.Must(errors.Join(err, in.Close()))
+	default:
+		h.sql("BEGIN")
+		h.sql("CREATE TABLE %s AS SELECT %d AS id, '%s' AS person, '%s' AS note, 0 AS n", t.name(), row, personOf(row), secret)
+		h.sql("ALTER TABLE %s ADD PRIMARY KEY (id)", t.name())
+		h.sql("COMMIT")
+	}
+	if warns := h.defaultClass == encryptedMain && h.fileRow(t, row).class == "main"; warned != warns {
+		h.T.Fatalf("a warning about the default class: %t, expected %t", warned, warns)
+	}
 }
 
-func (t *table) fit() {
-	if t.exists && t.binding != nil && classes[t.binding.Class].encrypt {
-		t.encrypted = t.binding.Class
+func (h *history) deleteRow() {
+	if t, person := pick(h, h.tables...), pick(h, people...); t.exists {
+		h.T.Logf("delete the rows of %s from %s", person, t.name())
+		h.events["deleted row"] += len(h.sql("DELETE FROM %s WHERE person = '%s' RETURNING id", t.name(), person))
 	}
 }
 
@@ -233,11 +303,41 @@ func (h *history) bindPrefix() {
 	h.bindings[b.Scope.Value] = b
 }
 
+// bindVault binds or unbinds everything that has no other binding.
+func (h *history) bindVault() {
+	b := retention.Binding{Class: h.anyClass(), Scope: retention.Scope{Kind: retention.OfPrefix}}
+	_, bound := h.bindings[""]
+	if bound && !h.oneIn(4) {
+		h.unbind(b.Scope)
+		delete(h.bindings, "")
+		return
+	}
+	keepsOwn := func(t *table) bool {
+		return t.binding == nil && t.encrypted != "" && t.misfits(b.Class) && (!bound || !classes[b.Class].encrypt)
+	}
+	if err := h.bind(b); !slices.ContainsFunc(h.tables, keepsOwn) {
+		h.Must(err)
+		h.bindings[""] = b
+		h.fitTables()
+	} else if !errors.Is(err, graven.ErrDenied) {
+		h.T.Fatalf("binding the vault against the class of a table: %v", err)
+	}
+}
+
 func (h *history) bindTable() {
 	t := pick(h, h.tables...)
 	if t.binding != nil && (t.binding.Scope.Value != t.name() || h.oneIn(2)) {
-		h.unbind(t.binding.Scope)
+		was := *t.binding
+		h.unbind(was.Scope)
 		t.binding = nil
+		if all, bound := h.bindings[""]; bound && t.misfits(all.Class) {
+			_, err := h.try("INSERT INTO %s VALUES (-1, 'ann', '%s', 0)", t.name(), h.newSecret(value{table: t}))
+			if !errors.Is(err, graven.ErrDenied) {
+				h.T.Fatalf("a row for %s, which does not fit the vault's binding: %v", t.name(), err)
+			}
+			was.Scope.Value, t.binding = t.name(), &was
+			h.Must(h.bind(was)) // as the error advises
+		}
 		return
 	}
 	b := retention.Binding{Class: h.anyClass(), Scope: retention.Scope{Kind: retention.OfTable, Value: t.name()}}
@@ -247,7 +347,7 @@ func (h *history) bindTable() {
 	if err := h.bind(b); t.encrypted == "" || classes[b.Class].encrypt {
 		h.Must(err)
 		t.binding = &b
-		t.fit()
+		h.fitTables()
 	} else if !errors.Is(err, graven.ErrDenied) {
 		h.T.Fatalf("binding an encrypted table to a class in clear text: %v", err)
 	}
@@ -336,10 +436,21 @@ func (h *history) readLog() {
 
 func (h *history) add(v *value) {
 	if v.table != nil {
-		v.filing = v.table.filing(personOf(v.row))
-	} else {
-		v.companion = v.op.Space != record.SpaceUser || string(v.op.Key) != v.key
+		v.filing = h.fileRow(v.table, v.row)
+	} else if v.key == "" {
+		v.companion = v.op.IsReason()
+		h.events["appended"]++
+	} else if v.companion = v.op.Space != record.SpaceUser || string(v.op.Key) != v.key; !v.companion {
+		h.live[v.key] = true
 	}
+	_, _, b := h.place(v)
+	if v.companion && v.op.Kind == record.OpAppend && v.op.Enc != "" && b.Class != "" && !v.encrypted() {
+		v.class = h.defaultClass // a binding in clear text does not take the default encryption from a reason or a custody record
+	}
+	if b.Class != "" && b.Scope.Value == "" {
+		h.events["under the vault's binding"]++
+	}
+	h.events[v.class]++
 	if id, err := encryption.ParseName(v.op.Enc); err == nil {
 		v.dataKey = id.String()
 	}

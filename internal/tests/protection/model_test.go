@@ -15,16 +15,20 @@ import (
 
 const day = 24 * time.Hour
 
+// encryptedMain stands for the class "main" from the time at which it encrypts.
+const encryptedMain = "main, encrypted"
+
 var classes = map[string]struct {
 	keep    time.Duration
 	encrypt bool
-}{"main": {}, "books": {10 * day, false}, "people": {0, true}, "short": {5 * day, true}, "long": {30 * day, true}}
+}{"main": {}, encryptedMain: {0, true}, "books": {10 * day, false}, "people": {0, true}, "short": {5 * day, true}, "long": {30 * day, true}}
 
 type filing struct{ class, subject string }
 
-func (f filing) encrypted() bool { return classes[f.class].encrypt }
+func (f filing) encrypted() bool   { return classes[f.class].encrypt }
+func (f filing) className() string { return strings.TrimSuffix(f.class, ", encrypted") }
 
-// value is a version of a key or of a row, or a companion of one.
+// value is a version of a key or of a row, an appended value, or a companion. Appended values count as versions of the key "".
 type value struct {
 	filing
 	key       string
@@ -50,19 +54,39 @@ type table struct {
 	names     []string // from the oldest to the present one
 	exists    bool
 	encrypted string // its class, which outlasts a binding
+	personal  bool   // it has a subject column
 	binding   *retention.Binding
 }
 
 func (t *table) name() string { return t.names[len(t.names)-1] }
 
-func (t *table) filing(person string) filing {
-	switch {
-	case t.encrypted != "":
-		return filing{t.encrypted, person}
-	case t.binding != nil:
-		return filing{class: t.binding.Class}
+func (m *model) tableBinding(t *table) retention.Binding {
+	if t.binding != nil {
+		return *t.binding
 	}
-	return filing{class: "main"}
+	return m.bindings[""]
+}
+
+// fileRow returns how a row's next version is stored. The default class encrypts no row.
+func (m *model) fileRow(t *table, row int) filing {
+	if t.personal {
+		return filing{t.encrypted, personOf(row)}
+	}
+	return filing{class: cmp.Or(t.encrypted, m.tableBinding(t).Class, "main")}
+}
+
+// fitTables gives each table what its binding demands.
+func (m *model) fitTables() {
+	for _, t := range m.tables {
+		if b := m.tableBinding(t); t.exists && classes[b.Class].encrypt {
+			t.encrypted, t.personal = b.Class, t.personal || b.SubjectColumn != ""
+		}
+	}
+}
+
+// misfits reports whether a table must be written again before it can have a class.
+func (t *table) misfits(class string) bool {
+	return t.exists && t.encrypted != class && (t.encrypted != "" || classes[class].encrypt)
 }
 
 type hold struct {
@@ -87,16 +111,18 @@ func (h hold) covers(v *value) bool {
 }
 
 type model struct {
-	now      func() time.Time
-	bindings map[string]retention.Binding // by prefix
-	tables   []*table
-	holds    []hold
-	values   []*value // from the oldest to the newest
-	closed   bool     // the class "books" is
+	now          func() time.Time
+	bindings     map[string]retention.Binding // by prefix; that of the whole vault has ""
+	defaultClass string
+	live         map[string]bool // the keys that can be deleted
+	tables       []*table
+	holds        []hold
+	values       []*value // from the oldest to the newest
+	closed       bool     // the class "books" is
 }
 
 func (m *model) binding(key string) (b retention.Binding, found bool) {
-	for n := len(key); n > 0 && !found; n-- {
+	for n := len(key); n >= 0 && !found; n-- {
 		b, found = m.bindings[key[:n]]
 	}
 	return b, found
@@ -105,7 +131,7 @@ func (m *model) binding(key string) (b retention.Binding, found bool) {
 // file returns how a key's next value is stored, or a pattern for the reasons for which it is refused.
 func (m *model) file(key string, asked filing) (f filing, refusal string) {
 	b, bound := m.binding(key)
-	f = filing{cmp.Or(b.Class, asked.class, "main"), asked.subject}
+	f = filing{cmp.Or(b.Class, asked.class, m.defaultClass), asked.subject}
 	if b.SubjectSegment != 0 {
 		f.subject = strings.Split(key, "/")[b.SubjectSegment-1]
 	}
@@ -120,6 +146,15 @@ func (m *model) file(key string, asked filing) (f filing, refusal string) {
 	return f, ""
 }
 
+// fileDelete returns how the reason for deleting a key is stored, if the writer names no class and no subject.
+func (m *model) fileDelete(key string) filing {
+	f, _ := m.file(key, filing{})
+	if _, bound := m.binding(key); bound && f.encrypted() {
+		f.subject = cmp.Or(f.subject, m.versions(key)[0].subject)
+	}
+	return f
+}
+
 func (m *model) versions(key string) (list []*value) {
 	for _, v := range slices.Backward(m.values) {
 		if v.isVersionOf(key) {
@@ -129,11 +164,14 @@ func (m *model) versions(key string) (list []*value) {
 	return list
 }
 
-// warns reports whether a key's next value has less protection than its previous one, without a binding that says so.
+// warns reports whether a key's next value has less protection than its previous one or the default class, and no binding.
 func (m *model) warns(key string, f filing) bool {
 	versions := m.versions(key)
-	if _, bound := m.binding(key); bound || len(versions) == 0 {
+	if _, bound := m.binding(key); bound {
 		return false
+	}
+	if belowDefault := m.defaultClass == encryptedMain && !f.encrypted(); belowDefault || key == "" || len(versions) == 0 {
+		return belowDefault
 	}
 	was := versions[0]
 	return classes[f.class].keep < classes[was.class].keep || was.encrypted() && !f.encrypted() || was.subject != "" && was.subject != f.subject
@@ -201,7 +239,9 @@ func (m *model) leftReadable(subject string) (list []*value) {
 		next, _ := m.file(v.key, filing{})
 		theirs := next.subject == subject || slices.ContainsFunc(m.versions(v.key), func(o *value) bool { return o.subject == subject })
 		if v.table != nil {
-			theirs = v.table.filing(personOf(v.row)).subject == subject
+			theirs = m.fileRow(v.table, v.row).subject == subject
+		} else if v.key == "" {
+			continue
 		}
 		if theirs && !v.gone && (!v.companion || v.op.IsReason()) && v.subject != subject {
 			list = append(list, v)

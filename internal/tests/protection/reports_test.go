@@ -56,7 +56,7 @@ func (h *history) compareDisk() {
 func (h *history) compareShow() {
 	var keys []string
 	for _, v := range h.values {
-		if v.table == nil {
+		if v.key != "" {
 			keys = append(keys, v.key)
 		}
 	}
@@ -69,7 +69,7 @@ func (h *history) compareShow() {
 }
 
 func (h *history) describes(shown retention.Version, v *value) bool {
-	if shown.Seq != v.seq || shown.Class != v.class || shown.DataKey != v.dataKey || (shown.Pseudonym == "") != (v.subject == "") || (shown.Erased != nil) != v.gone {
+	if shown.Seq != v.seq || shown.Class != v.className() || shown.DataKey != v.dataKey || (shown.Pseudonym == "") != (v.subject == "") || (shown.Erased != nil) != v.gone {
 		return false
 	}
 	return v.gone || shown.Kept == h.kept(v) && shown.Until.Equal(v.until()) && slices.Equal(mattersOf(shown.Rules), h.matters(v))
@@ -133,14 +133,14 @@ func (h *history) compareErasure(r retention.ShredRequest, report *retention.Rep
 func (h *history) compareDataKey(k retention.KeyReport, values []*value) {
 	var keys, matters []string
 	for _, v := range values {
-		if v.isVersionOf(v.key) {
+		if v.key != "" && v.isVersionOf(v.key) {
 			keys = append(keys, v.key)
 		}
 		if !v.gone {
 			matters = append(matters, h.matters(v)...)
 		}
 	}
-	if len(values) == 0 || int(k.Values) != len(values) || k.Class != values[0].class ||
+	if len(values) == 0 || int(k.Values) != len(values) || k.Class != values[0].className() ||
 		!slices.Equal(sortedSet(k.Keys), sortedSet(keys)) || !slices.Equal(mattersOf(k.Rules), sortedSet(matters)) {
 		h.T.Fatalf("the report has %+v, but the model has %v, held for %q", k, values, matters)
 	}
@@ -194,9 +194,18 @@ func (h *history) dispose() {
 		erased, is := errors.AsType[*retention.ErasedError](err)
 		if v.gone = is && slices.ContainsFunc(report.Disposed, func(b retention.BlockReport) bool { return b.Seq == erased.Seq }); v.gone {
 			h.events["disposed"]++
-		} else if v.op.Chunks != nil {
+		} else if v.op.Chunks != nil && !h.staysInDefaultClass(v, report) {
 			h.T.Fatalf("%v has expired in a block of its own, but the report is %+v", v, report)
 		}
 	}
 	h.compareRows()
+}
+
+// staysInDefaultClass reports whether a value shares its record with a companion of the default class, and the report
+// says that a block of its size stays for that reason.
+func (h *history) staysInDefaultClass(v *value, report *retention.DisposeReport) bool {
+	return slices.ContainsFunc(h.values, func(o *value) bool { return o.seq == v.seq && o.class == encryptedMain }) &&
+		slices.ContainsFunc(report.Kept, func(b retention.BlockReport) bool {
+			return b.Class == "main" && b.Because == "not-closed" && int(b.Bytes) == len(v.text)
+		})
 }

@@ -2,8 +2,10 @@ package protection
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +34,7 @@ type served struct {
 	*retentiontest.Fixture
 	server  *server.Server
 	api, s3 *httptest.Server
+	http2   *http.Client
 	client  *client.Client
 	session *sql.Session
 }
@@ -50,13 +53,20 @@ func (s *served) start() {
 	s.Must(err)
 	s.server, err = server.New(s.Store, server.Options{Token: token})
 	s.Must(err)
-	s.api, s.s3 = httptest.NewServer(s.server), httptest.NewServer(s.server.S3())
+	s.api, s.s3 = httptest.NewUnstartedServer(s.server), httptest.NewServer(s.server.S3())
+	var protocols http.Protocols
+	protocols.SetUnencryptedHTTP2(true)
+	s.http2 = &http.Client{Transport: &http.Transport{Protocols: new(protocols)}}
+	protocols.SetHTTP1(true)
+	s.api.Config.Protocols = &protocols
+	s.api.Start()
 	s.client, err = client.New(client.Options{URL: s.api.URL, Vault: "main", VKey: s.Vault.View().LogKey(), Token: token, HTTP: s.api.Client()})
 	s.Must(err)
 }
 
 func (s *served) stop() {
 	s.client.Close()
+	s.http2.CloseIdleConnections()
 	s.api.Close()
 	s.s3.Close()
 	s.server.Close()
@@ -64,8 +74,14 @@ func (s *served) stop() {
 }
 
 // sql runs one statement, and returns the first column of its rows.
-func (s *served) sql(format string, args ...any) (column []string) {
+func (s *served) sql(format string, args ...any) []string {
 	s.T.Helper()
+	column, err := s.try(format, args...)
+	s.Must(err)
+	return column
+}
+
+func (s *served) try(format string, args ...any) (column []string, err error) {
 	statements, err := sql.Parse(fmt.Sprintf(format, args...))
 	s.Must(err)
 	p, err := s.session.Prepare(statements[0], nil)
@@ -74,11 +90,10 @@ func (s *served) sql(format string, args ...any) (column []string) {
 		column = append(column, fmt.Sprint(row[0]))
 		return nil
 	})
-	s.Must(errors.Join(err, p.Close()))
-	return column
+	return column, errors.Join(err, p.Close())
 }
 
-// write is a put as its writer asks for it.
+// write is a put as its writer asks for it. Without a key it is an append, and without a text a delete.
 type write struct {
 	filing
 	key, reason string
@@ -91,9 +106,16 @@ type way struct {
 	write func(*history, write) (warnings []string, err error)
 }
 
-var ways = []way{{"api", byAPI}, {"http", byHTTP}, {"client", byClient}, {"s3", byS3}, {"lane", byLane}, {"fetch", byFetch}}
+var (
+	appendWays = []way{{"api", byAPI}, {"client", byClient}, {"grpc", byCall}, {"grpc stream", byStream}, {"upload", byUpload}}
+	ways       = append([]way{{"http", byHTTP}, {"s3", byS3}, {"s3 multipart", byMultipart}, {"lane", byLane}, {"fetch", byFetch}}, appendWays...)
+	deleteWays = []way{{"client", byClient}, {"grpc", byCall}, {"http", byHTTP}, {"s3", byS3}}
+)
 
 func byAPI(h *history, w write) ([]string, error) {
+	if b, _ := h.binding(w.key); h.defaultClass == encryptedMain && !classes[b.Class].encrypt {
+		w.class = cmp.Or(w.class, b.Class) // StageBytes does not know the key, and would encrypt
+	}
 	content, err := h.Vault.StageBytes(h.T.Context(), w.text, w.class)
 	if err != nil {
 		return nil, err
@@ -110,16 +132,32 @@ func byClient(h *history, w write) ([]string, error) {
 		return nil, err
 	}
 	tx := &client.Tx{Class: w.class, DataSubject: w.subject, Reason: w.reason}
-	receipt, err := h.client.Commit(h.T.Context(), tx.Put([]byte(w.key), content, client.PutOptions{}))
+	switch {
+	case w.key == "":
+		tx.Append(content, "")
+	case w.text == nil:
+		tx.Delete([]byte(w.key), client.DeleteOptions{})
+	default:
+		tx.Put([]byte(w.key), content, client.PutOptions{})
+	}
+	receipt, err := h.client.Commit(h.T.Context(), tx)
 	if err != nil {
 		return nil, err
 	}
 	return receipt.Warnings, nil
 }
 
-func (h *history) request(base string, w write) *http.Request {
-	r, err := http.NewRequestWithContext(h.T.Context(), http.MethodPut, base+"/main/"+w.key, bytes.NewReader(w.text))
+func (w write) method() string {
+	if w.text == nil {
+		return http.MethodDelete
+	}
+	return http.MethodPut
+}
+
+func (h *history) request(method, url string, w write) *http.Request {
+	r, err := http.NewRequestWithContext(h.T.Context(), method, url, bytes.NewReader(w.text))
 	h.Must(err)
+	r.Header.Set("Authorization", "Bearer "+token)
 	for name, text := range map[string]string{"Graven-Class": w.class, "Graven-Data-Subject": w.subject, "Graven-Reason": w.reason} {
 		if text != "" {
 			r.Header.Set(name, text)
@@ -128,29 +166,53 @@ func (h *history) request(base string, w write) *http.Request {
 	return r
 }
 
-func (h *history) send(r *http.Request) ([]string, error) {
+func (h *history) send(r *http.Request) (http.Header, []byte, error) {
 	a, err := h.api.Client().Do(r)
 	h.Must(err)
 	defer a.Body.Close()
 	text, err := io.ReadAll(a.Body)
-	if h.Must(err); a.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", a.Status, text)
+	if h.Must(err); a.StatusCode >= http.StatusMultipleChoices {
+		return nil, nil, fmt.Errorf("%s: %s", a.Status, text)
 	}
-	return a.Header.Values("Graven-Warning"), nil
+	return a.Header, text, nil
+}
+
+func warningsOf(header http.Header, _ []byte, err error) ([]string, error) {
+	return header.Values("Graven-Warning"), err
 }
 
 func byHTTP(h *history, w write) ([]string, error) {
-	r := h.request(h.api.URL+"/values", w)
-	r.Header.Set("Authorization", "Bearer "+token)
+	return warningsOf(h.send(h.request(w.method(), h.api.URL+"/values/main/"+w.key, w)))
+}
+
+// sendToS3 gives the object metadata with the secret of a text.
+func (h *history) sendToS3(method, query string, w write, about []byte) (http.Header, []byte, error) {
+	r, digest := h.request(method, h.s3.URL+"/main/"+w.key+query, w), record.IDOf(w.text).Hex()
+	if about != nil {
+		r.Header.Set("X-Amz-Meta-Note", "about "+string(secretText.Find(about)))
+	}
+	r.Header.Set("X-Amz-Content-Sha256", digest)
+	h.Must(sigv4.NewSigner().SignHTTP(r.Context(), aws.Credentials{AccessKeyID: "admin", SecretAccessKey: token}, r, digest, "s3", "us-east-1", time.Now()))
 	return h.send(r)
 }
 
 func byS3(h *history, w write) ([]string, error) {
-	r, digest := h.request(h.s3.URL, w), record.IDOf(w.text).Hex()
-	r.Header.Set("X-Amz-Meta-Note", "about "+string(secretText.Find(w.text)))
-	r.Header.Set("X-Amz-Content-Sha256", digest)
-	h.Must(sigv4.NewSigner().SignHTTP(r.Context(), aws.Credentials{AccessKeyID: "admin", SecretAccessKey: token}, r, digest, "s3", "us-east-1", time.Now()))
-	return h.send(r)
+	return warningsOf(h.sendToS3(w.method(), "", w, w.text))
+}
+
+func byMultipart(h *history, w write) ([]string, error) {
+	_, text, err := h.sendToS3(http.MethodPost, "?uploads", write{filing: w.filing, key: w.key, reason: w.reason}, w.text)
+	if err != nil {
+		return nil, err
+	}
+	var created struct {
+		ID string `xml:"UploadId"`
+	}
+	h.Must(xml.Unmarshal(text, &created))
+	part, _, err := h.sendToS3(http.MethodPut, "?partNumber=1&uploadId="+created.ID, write{key: w.key, text: w.text}, nil)
+	h.Must(err)
+	list := "<CompleteMultipartUpload><Part><PartNumber>1</PartNumber><ETag>" + part.Get("ETag") + "</ETag></Part></CompleteMultipartUpload>"
+	return warningsOf(h.sendToS3(http.MethodPost, "?uploadId="+created.ID, write{key: w.key, text: []byte(list)}, nil))
 }
 
 func byFetch(h *history, w write) ([]string, error) {
