@@ -26,6 +26,8 @@ type Env struct {
 	EarlierRegexps bool
 	// Definition collects what is found in an expression that is about to be stored. It is nil for other expressions.
 	Definition *Definition
+
+	regexps regexpCache
 }
 
 // Definition is what must be known about an expression before the catalogue stores it.

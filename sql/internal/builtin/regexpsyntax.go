@@ -34,11 +34,36 @@ func compileToExtract(e *Env, flags, pattern, text string) (finder, error) {
 		}
 		return finder{re.NumSubexp(), func(limit int) ([][]int, error) { return re.FindAllStringSubmatchIndex(text, limit), nil }}, nil
 	}
-	re, err := compileExact(flags, pattern, text)
+	re, err := e.regexps.compile(flags, pattern, text)
 	if err != nil {
 		return finder{}, err
 	}
 	return finder{re.Groups, func(limit int) ([][]int, error) { return re.Find(e.Context(), text, limit) }}, nil
+}
+
+// regexpCache keeps the first few short patterns of a statement, so that they are not compiled again for each row.
+type regexpCache map[[2]string]checkedRegexp
+
+type checkedRegexp struct {
+	*regex.Regexp
+	textBytes int // [Compile] has allowed it for a text of this length
+}
+
+func (c *regexpCache) compile(flags, pattern, text string) (*regex.Regexp, error) {
+	const maxPatterns, maxBytes = 8, 200
+	key := [2]string{flags, pattern}
+	cached, found := (*c)[key]
+	if found && len(text) <= cached.textBytes {
+		return cached.Regexp, nil
+	}
+	re, err := compileExact(flags, pattern, text)
+	if err == nil && (found || len(*c) < maxPatterns && len(pattern) <= maxBytes) {
+		if *c == nil {
+			*c = regexpCache{}
+		}
+		(*c)[key] = checkedRegexp{re, len(text)}
+	}
+	return re, err
 }
 
 func compileExact(flags, pattern, text string) (*regex.Regexp, error) {
