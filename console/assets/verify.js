@@ -1,5 +1,6 @@
 // A proof file, verified without the server.
 import { ProofError, idOf, originOf, verify } from '../verifier/saved.js';
+import { within } from '../verifier/within.js';
 import { merklePath, statePath } from './lib/draw.js';
 import { fillFromFile, keyInFile, pastedKey } from './lib/keyfile.js';
 import { action, alarm, growing, isLie, latest, start } from './lib/page.js';
@@ -53,7 +54,7 @@ async function check(file, value) {
   const known = memory.known(origin);
   const vkey = typed || known?.vkey;
   if (!vkey) throw new Error(`The file names the log ${origin}, but this browser does not know its verifier key. Enter the verifier key above.`);
-  const r = verify(file, [vkey, ...witnesses.keys()]);
+  const r = verify(file, [vkey, ...witnesses.keys()], { within });
   if (known?.vkey === vkey) await oneHistory(r.checkpoint, known);
   if (value && !('version' in r)) throw new Error('A document can only be compared with a proof about a single key. Reload the page to verify this file without a document.');
   if (value && (!r.version?.live || idOf(value) !== r.version.value)) throw new ProofError('proof', `The proof is valid, but the document does not match the proven value. The document's hash is ${idOf(value)}.`);

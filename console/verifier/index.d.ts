@@ -77,7 +77,7 @@ export type Result = { subject: string; checkpoint: Checkpoint } & (
  * Returns what a file proves under the keys of a log and its cosigners, or throws a ProofError.
  * `subject` is what it must be about; `actor` the verifier key that must have signed its transaction.
  */
-export function verify(file: Bytes, vkeys: string[], options?: { subject?: string; actor?: string }): Result;
+export function verify(file: Bytes, vkeys: string[], options?: { subject?: string; actor?: string; within?: object }): Result;
 /** Returns a checkpoint that its log has signed, or throws a ProofError. */
 export function openCheckpoint(note: Bytes, vkeys: string[]): Checkpoint;
 /** The origin that a proof or a checkpoint names, to choose a key by. Nothing is verified. */

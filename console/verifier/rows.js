@@ -1,11 +1,10 @@
-// Rows of SQL (§19.4, §19.9).
+// Rows of SQL (§19.4).
 import { need, rawID, rawOf, show } from "./bytes.js";
 import { integer, parse } from "./json.js";
-import { leavesOf, listSubject } from "./range.js";
-import { versionOf } from "./state.js";
+import { listSubject } from "./range.js";
 import { readRow, readTable, spell } from "./table.js";
 
-function readList(r, word, open) {
+export function readList(r, word, open) {
   const list = open(r.take(parse(integer, r.line(word))));
   need(list.kind === "list", "proof", `the proof of the ${word} is not a list`);
   const { space, from, to, at, time, ...rest } = parse(listSubject, rawOf(list.subject.slice("list:".length)));
@@ -14,33 +13,10 @@ function readList(r, word, open) {
   return { ...list, from, to, view: [origin, size, root, list.commit.seq, at, time].join(" ") };
 }
 
-function readPast(r, word, open) {
-  const past = open(r.take(parse(integer, r.line(word))));
-  need(past.kind === "past" && past.space === "73" && past.subject.endsWith(`"at":${past.at}}`), "proof", `the proof of the ${word} is not an SQL key at a position`);
-  return { ...past, entries: past.version?.live ? [past.version] : [] };
-}
-
 function atCommit(r, open) {
   const [schema, list] = [readList(r, "schema", open), readList(r, "rows", open)];
   need(schema.view === list.view, "proof", "table and rows have different checkpoints or positions");
   return [schema, { ...list, at: Math.min(list.at, list.commit.seq) }];
-}
-
-// Takes the list of a later commit back to the position of the schema.
-function withinGroup(r, open) {
-  const [schema, list] = [readPast(r, "schema", open), readList(r, "rows", open)];
-  const { at } = schema;
-  const sameLog = ({ checkpoint }) => ["origin", "size", "root"].every((name) => checkpoint[name] === schema.checkpoint[name]);
-  need(sameLog(list) && at < list.commit.seq, "proof", "table and rows have different checkpoints or positions");
-  const entries = leavesOf.get(list.entries).flatMap((leaf) => {
-    if (leaf.created > at) return [];
-    if (leaf.seq <= at) return leaf.op ? [versionOf(leaf)] : [];
-    const past = readPast(r, "rows", open);
-    need(sameLog(past) && past.at === at && rawOf(past.key) === leaf.key.slice(1), "proof", `expected the key ${show(leaf.key)} after record ${at}`);
-    return past.entries;
-  });
-  const subject = list.subject.replace(/(,"at":\d+|,"time":"[^"]*")?}$/, `,"at":${at}}`);
-  return [schema, { ...list, subject, at, entries }];
 }
 
 function checkValues({ entries }, lines) {
@@ -49,12 +25,11 @@ function checkValues({ entries }, lines) {
 }
 
 // `open` verifies a proof file.
-export function rowsClaim(r, open, within) {
+export function rowsClaim(r, open, proofs = atCommit) {
   const [line, lines] = [r.line("table"), r.lines("row")];
-  const [schema, list] = (within ? withinGroup : atCommit)(r, open);
+  const [schema, list] = proofs(r, open);
   r.end();
   checkValues(schema, [line]);
-  need(!within || !list.entries.some(({ enc }) => enc), "version", "the rows are encrypted: use graven verify");
   checkValues(list, lines);
   const table = readTable(line);
   const { name, columns, stem } = table;

@@ -84,12 +84,12 @@ function subjectAtEnd({ subject, steps, key, space, at, commit }) {
   return at === 0 ? `${subject.slice(0, -1)}${subject.endsWith("{}") ? "" : ","}"at":${commit.seq}}` : subject;
 }
 
-export function verify(file, vkeys, { subject, actor } = {}) {
+export function verify(file, vkeys, { subject, actor, within } = {}) {
   const keys = vkeys.map(parseKey);
   need(!(file.length > 4 * MAX_FILE), "format", "the file has more than 256 MiB");
   const r = new Reader(rawOf(file));
-  const rows = begins(r, "graven-rows ", [1n, 3n]);
-  const result = rows ? rowsClaim(r, (raw) => openProof(raw, keys), rows === 3n) : openProof(r.raw, keys, actor);
+  const rows = begins(r, "graven-rows ", within && [1n, 3n]);
+  const result = rows ? rowsClaim(r, (raw) => openProof(raw, keys), rows === 3n ? within : undefined) : openProof(r.raw, keys, actor);
   if (subject !== undefined) {
     need(subject === result.subject || subject === subjectAtEnd(result), "subject", `the proof is about ${show(result.subject)}, expected ${show(String(subject))}`);
   }

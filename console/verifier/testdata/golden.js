@@ -9,6 +9,7 @@ import { parseKey } from "../note.js";
 import { checkRequest, isKnown, jump, readOp } from "../record.js";
 import { readAuthority } from "../signed.js";
 import { spell } from "../table.js";
+import { within } from "../within.js";
 
 const folder = new URL("../../../testdata/format/", import.meta.url);
 const read = (name) => readFileSync(new URL(name, folder), "utf8");
@@ -81,7 +82,7 @@ for (const v of load("sql/keys").filter((v) => v.value !== null)) {
 }
 for (const sql of [load("sql/rows"), load("sql/rows3")]) {
   for (const v of sql.files) {
-    check(v.what, v.rows ? "ok" : "refused", () => verify(v.file, [sql.vkey]), (r) => equal([r.rows, r.at], [v.rows, v.at ?? r.at]));
+    check(v.what, v.rows ? "ok" : "refused", () => verify(v.file, [sql.vkey], { within }), (r) => equal([r.rows, r.at], [v.rows, v.at ?? r.at]));
   }
 }
 for (const name of readdirSync(new URL("record", folder)).filter((name) => name.startsWith("record-"))) {
