@@ -1,4 +1,4 @@
-// Rows of SQL inside a group (§19.9); within.d.ts describes it.
+// Rows of SQL inside a group (§19.10); within.d.ts describes it.
 import { need, rawOf, show } from "./bytes.js";
 import { integer, parse } from "./json.js";
 import { leavesOf } from "./range.js";

@@ -11,7 +11,7 @@ import (
 
 // MagicWithin begins a file with rows as they were inside a group, before later records of that group changed them
 // or their table. The list of rows is that of a later commit. The definition, and each key that was written again
-// before that commit, have a proof of the past (docs/format.md, section 19.9).
+// before that commit, have a proof of the past (docs/format.md, section 19.10).
 const MagicWithin = "graven-rows 3\n"
 
 // MakeWithin is [Make] for a position inside a group. schema proves the table's key at that position, and list the
