@@ -46,11 +46,15 @@ func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, wa
 		return 0, nil, err
 	}
 	bound, rebinds := graven.Bound{Binding: b}, false
-	bound.Encrypted = slices.ContainsFunc(overview.Classes, func(c retention.Class) bool { return c.Name == b.Class && c.Encrypt })
+	var class retention.Class
+	if i := slices.IndexFunc(overview.Classes, func(c retention.Class) bool { return c.Name == b.Class }); i >= 0 {
+		class = overview.Classes[i]
+	}
+	bound.Encrypted = class.Encrypt
 	for _, t := range sorted(f.catalog.Tables) {
 		if slices.Contains(names, t.Name) {
 			present, err := tables.BindingOf(f.view, t)
-			if err = cmp.Or(err, f.plan(ctx, t, bound)); err != nil {
+			if err = cmp.Or(err, keepsIngest(t, class), f.plan(ctx, t, bound)); err != nil {
 				return 0, nil, err
 			}
 			rebinds = rebinds || present.Class != ""
@@ -84,6 +88,9 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 		if b.Encrypted = true; b.Class == c.Name && !t.Encrypted() {
 			err = f.plan(ctx, t, b)
 		}
+		if b.Class == c.Name || t.Class == c.Name {
+			err = cmp.Or(err, keepsIngest(t, c))
+		}
 		if err != nil {
 			return 0, nil, err
 		}
@@ -92,6 +99,16 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 		err = f.alter(ctx)
 	}
 	return seq, f.warnings, err
+}
+
+// keepsIngest refuses a class under which the state of an ingest from PostgreSQL would expire.
+func keepsIngest(t *tables.Table, c retention.Class) error {
+	state := slices.DeleteFunc(slices.Clone(positionTables), func(name string) bool { return !strings.HasPrefix(name, "graven_ingest") })
+	if !slices.Contains(state, t.Name) || !c.Encrypt || c.Keep.IsZero() || c.Keep.Unlimited {
+		return nil
+	}
+	return refusedFitting(fmt.Sprintf("table %q cannot expire with class %q", t.Name, c.Name), hinted(sqlstate.NotInState, "graven ingest could not resume without it",
+		"First bind each of "+strings.Join(state, ", ")+" to a class with --keep unlimited."))
 }
 
 // Bind takes the names literally, because a client compares the stored binding with its request.

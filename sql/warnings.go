@@ -13,7 +13,7 @@ import (
 )
 
 // positionTables are where loads and ingests keep their positions. They have no values of encrypted rows.
-var positionTables = strings.Fields("graven_loads graven_ingest graven_ingest_sources graven_ingest_tables graven_ingest_erased graven_immudb")
+var positionTables = strings.Fields("graven_loads graven_ingest graven_ingest_sources graven_ingest_tables graven_ingest_gaps graven_ingest_erased graven_immudb")
 
 // receiptWarnings collects those of a transaction's records, which several goroutines may commit.
 type receiptWarnings struct {
