@@ -17,8 +17,12 @@ import (
 // A row does not count if it was removed before its erasure: by TRUNCATE, or by a transaction that also wrote other
 // rows, as one that moves a cursor does.
 type ErasedRows struct {
+	// Removed makes those rows count too. They come back if the other database is restored from a backup.
+	Removed bool
+
 	session *Session
 	key     []int // the numbers of the columns that identify a row
+	subject string
 	stages  []lineage.Stage
 	writes  map[uint64]bool // by record: it puts rows
 }
@@ -54,9 +58,15 @@ func (s *Session) ErasedRows(table string, key []string) (*ErasedRows, error) {
 	}
 	e := &ErasedRows{session: s, writes: map[uint64]bool{}}
 	e.stages = slices.DeleteFunc(l.Stages(), func(s lineage.Stage) bool { return !s.Table.Encrypted() })
+	if t.Subject != 0 {
+		e.subject = t.ByNumber(t.Subject).Name
+	}
 	e.key, err = t.NumbersOf(key)
 	return e, err
 }
+
+// Subject returns the name of the column with the data subject, or "".
+func (e *ErasedRows) Subject() string { return e.subject }
 
 func (e *ErasedRows) identifies(s lineage.Stage) bool {
 	return len(e.key) > 0 && tables.SameSet(s.Table.Primary, e.key)
@@ -134,10 +144,10 @@ func (e *ErasedRows) fate(s lineage.Stage, key []byte) (RowFate, error) {
 		if by == nil {
 			return RowFate{Seq: v.Seq}, err
 		}
-		if deleted == 0 && by.Seq > s.Until {
+		if !e.Removed && deleted == 0 && by.Seq > s.Until {
 			return RowFate{Seq: v.Seq}, nil
 		}
-		if deleted != 0 && deleted != by.Seq { // a large shred deletes in records of their own
+		if !e.Removed && deleted != 0 && deleted != by.Seq { // a large shred deletes in records of their own
 			if writes, err := e.putsRows(deleted); writes || err != nil {
 				return RowFate{Seq: v.Seq}, err
 			}

@@ -37,6 +37,10 @@ func postgresSource(a *cli.App) source {
 	f.StringVar(&c.Slot, "slot", "", "PostgreSQL: the `NAME` of the replication slot that the first run creates")
 	f.BoolVar(&c.Once, "once", false, "PostgreSQL: stop when the ledger has caught up")
 	f.BoolVar(&c.compare, "compare", false, "PostgreSQL: report the rows in which the source differs from the ledger, and write nothing")
+	f.DurationVar(&c.CompareEvery, "compare-every", 0, "PostgreSQL: compare all rows at this `INTERVAL`, such as 24h, and record and repair differences")
+	f.StringArrayVar(&c.Retire, "retire", nil, "PostgreSQL: close the gap of a `TABLE` that has left the publication on purpose")
+	f.StringArrayVar(&c.CopyMissing, "copy-missing", nil, "PostgreSQL: state that the source has no erased row of `TABLE` any more, and copy the rows that were withheld")
+	f.BoolVar(&c.Retype, "retype", false, "PostgreSQL: convert the columns that were stored as text, and can have their own types now")
 	f.BoolVar(&c.Resync, "resync", false, "PostgreSQL: replace the slot, and record all differences from a new snapshot")
 	f.BoolVar(&c.dropSlot, "drop-slot", false, "PostgreSQL: drop the replication slot, so that the source keeps no more WAL for this ledger")
 	f.StringVar(&c.debug, "debug-listen", "", "PostgreSQL: loopback `ADDRESS` for Prometheus metrics; open to all local users")
@@ -62,6 +66,10 @@ func (c *postgresCommand) run(ctx context.Context, address, reason string) (err 
 		return cli.Usage("--slot %q: expected up to 63 lower-case letters, digits and underscores", c.Slot)
 	case (c.compare || c.dropSlot) && reason != "":
 		return cli.Usage("--compare and --drop-slot write no record, so they take no --reason")
+	case c.CompareEvery < 0:
+		return cli.Usage("--compare-every %v: expected a positive interval, such as 24h", c.CompareEvery)
+	case (c.compare || c.dropSlot) && (c.CompareEvery != 0 || c.Retype || len(c.Retire)+len(c.CopyMissing) > 0):
+		return cli.Usage("--compare and --drop-slot write no record, so they take no --compare-every, --retire, --copy-missing or --retype")
 	case c.compare && c.dropSlot, (c.compare || c.dropSlot) && ingests:
 		return cli.Usage("--compare and --drop-slot do not ingest, and cannot be combined with each other or with --once, --resync, --slot or --debug-listen")
 	}

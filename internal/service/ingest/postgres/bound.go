@@ -2,10 +2,28 @@ package postgres
 
 import (
 	"context"
+	"strings"
 
 	"graven"
 	"graven/internal/service/ingest"
 )
+
+// checkStateClasses refuses bindings under which the ingest's own rows would expire, or could not be written.
+func checkStateClasses(ctx context.Context, db *ingest.DB) error {
+	all, err := db.Bindings(ctx)
+	if err != nil {
+		return err
+	}
+	for _, name := range ownTables {
+		b := all.TableBinding("public", name)
+		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Keep.IsZero() && !c.Keep.Unlimited {
+			hint := "Run: graven retention set ingest --encrypt --keep unlimited; for t in " + strings.Join(ownTables, " ") +
+				"; do graven retention bind ingest --table $t --override --reason 'state of the ingest'; done"
+			return ingest.Errorf(graven.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
+		}
+	}
+	return nil
+}
 
 // checkSubjects refuses to copy a table whose binding would refuse a row.
 func (s *snapshot) checkSubjects(ctx context.Context, t *table, b graven.Bound) error {
@@ -30,7 +48,7 @@ func provisionalName() string { return "graven_ingest_copy_" + randomSuffix() }
 
 // hideStaged gives provisional names to the new tables that were created under their own. They keep their bindings.
 func (in *ingester) hideStaged(ctx context.Context, sources []*table) error {
-	p := in.state.plan()
+	p := in.state.plan(stepDefinition)
 	for _, source := range sources {
 		if t := p.tables[source.OID]; t.Staged && t.sameName(source) {
 			hidden := t.clone()
@@ -38,8 +56,5 @@ func (in *ingester) hideStaged(ctx context.Context, sources []*table) error {
 			p.rename(t, hidden)
 		}
 	}
-	if p.empty() {
-		return nil
-	}
-	return in.commit(ctx, p)
+	return in.commitChanges(ctx, p)
 }

@@ -21,6 +21,8 @@ type catalogFacts struct {
 	Generated   []string           // columns that the stream leaves out
 	Implicit    bool               // it is published with its schema or database, and so not while it is unlogged
 	Misfit      string             // a partition whose changes would not identify their rows in this table
+	Silent      string             // the table or a partition, if it is unlogged or foreign
+	Dropped     map[int]uint32     // by number: the transaction that dropped a column
 	Missing     map[string]*string // by column: its value in rows that are older than it
 }
 
@@ -32,13 +34,14 @@ type catalogFacts struct {
 const publishedTables = `
 SELECT json_build_object(
 	'oid', c.oid::int8, 'schema', n.nspname, 'name', c.relname, 'file', c.relfilenode::int8, 'last_number', c.relnatts,
-	'columns', (SELECT json_agg(json_build_object('name', attname, 'number', attnum, 'source_type', atttypid::int8, 'source_modifier', atttypmod) ORDER BY attnum)
+	'columns', (SELECT json_agg(json_build_object('name', attname, 'number', attnum, 'source_type', atttypid::int8, 'source_modifier', atttypmod,
+			'version', xmin::text) ORDER BY attnum)
 		FROM pg_attribute WHERE attrelid = c.oid AND attname = ANY (p.attnames) AND (attgenerated = '' OR v.generated)),
 	'key', k.names,
 	'attributes', (SELECT md5(string_agg(xmin::text, ' ' ORDER BY attnum)) FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0),
 	'shape', md5(concat_ws('/', b.oid, b.xmin,
 		(SELECT string_agg(oid::text, ' ' ORDER BY oid) FROM pg_publication_rel WHERE prpubid = b.oid
-			AND (prrelid = c.oid OR prrelid IN (SELECT relid FROM pg_partition_ancestors(c.oid)))),
+			AND prrelid = ANY (c.oid || ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)))),
 		(SELECT oid FROM pg_publication_namespace WHERE pnpubid = b.oid AND pnnspid = n.oid),
 		(SELECT string_agg(xmin::text, ' ' ORDER BY inhseqno) FROM pg_inherits WHERE inhrelid = c.oid),
 		(SELECT string_agg(l.relfilenode || ':' || h.xmin, ' ' ORDER BY l.oid) FROM pg_partition_tree(c.oid) t, pg_class l, pg_inherits h
@@ -64,12 +67,15 @@ SELECT json_build_object(
 		JOIN pg_index i ON i.indrelid = l.oid AND CASE l.relreplident WHEN 'i' THEN i.indisreplident WHEN 'd' THEN i.indisprimary END
 		WHERE t.isleaf AND t.level > 0 AND (k.names IS NULL OR NOT k.names <@
 			(SELECT array_agg(attname) FROM pg_attribute WHERE attrelid = l.oid AND attnum = ANY ((i.indkey::int2[])[0:i.indnkeyatts - 1])))),
-	'Missing', (SELECT json_object_agg(attname, array_to_string(attmissingval, '')) FROM pg_attribute WHERE attrelid = c.oid AND atthasmissing AND NOT attisdropped))
+	'Silent', (SELECT min(oid::regclass::text) FROM pg_class WHERE oid = ANY (tree.oids) AND (relkind = 'f' OR relkind = 'r' AND relpersistence <> 'p')),
+	'Dropped', (SELECT json_object_agg(attnum, xmin::text::int8) FROM pg_attribute WHERE attrelid = c.oid AND attisdropped),
+	'Missing', (SELECT json_object_agg(attname, array_to_string(attmissingval, '')) FROM pg_attribute WHERE attrelid = ANY (tree.oids) AND atthasmissing AND NOT attisdropped))
 FROM pg_publication_tables p JOIN pg_publication b USING (pubname)
 JOIN pg_namespace n ON n.nspname = p.schemaname JOIN pg_class c ON c.relnamespace = n.oid AND c.relname = p.tablename,
 LATERAL (SELECT array_agg(a.attname ORDER BY k.n) FROM pg_index i, unnest(i.indkey::int2[]) WITH ORDINALITY k (attnum, n), pg_attribute a
 	WHERE i.indrelid = c.oid AND i.indimmediate AND i.indisvalid AND CASE c.relreplident WHEN 'i' THEN i.indisreplident ELSE i.indisprimary END
 	AND k.n <= i.indnkeyatts AND a.attrelid = c.oid AND a.attnum = k.attnum) k (names),
+LATERAL (SELECT c.oid || ARRAY(SELECT relid::oid FROM pg_partition_tree(c.oid))) tree (oids),
 (SELECT current_setting('server_version_num')::int >= 180000) v (generated) -- earlier releases list generated columns, but never send them
 WHERE p.pubname = $1 AND $2::oid IN (0, c.oid) ORDER BY n.nspname, c.relname`
 

@@ -162,7 +162,7 @@ func (s *source) behind(ctx context.Context, db *ingest.DB, lsn pglogrepl.LSN) (
 	if err != nil || ledger.lsn >= lsn {
 		return "", err
 	}
-	if err := s.checkSlot(ctx, ledger); ingest.Temporary(err) {
+	if _, err := s.checkSlot(ctx, ledger); ingest.Temporary(err) {
 		return "", err
 	} else if err != nil {
 		return err.Error(), nil
@@ -212,10 +212,14 @@ func (c *comparer) seek(ctx context.Context, publication string, low uint64) err
 }
 
 func (c *comparer) run(ctx context.Context) error {
-	if !c.ledger.consistent() {
+	if !c.ledger.atRest() {
 		return errRepairing
 	}
-	for _, t := range c.ledger.departed(c.snap.tables) {
+	published := byOID(c.snap.tables)
+	for _, t := range c.ledger.sorted() {
+		if published[t.OID] != nil || t.Left && !c.ledger.hasGap(t.OID, gapLeft) {
+			continue
+		}
 		if err := c.report(Difference{Table: t.String(), Kind: Definition, Detail: "the source no longer publishes the table"}); err != nil {
 			return err
 		}
@@ -242,7 +246,7 @@ func (c *comparer) compareRows(ctx context.Context, t, source *table) error {
 	if err != nil {
 		return err
 	}
-	var absent sieve
+	absent := sieve{mixed: c.ledger.hasGap(t.OID, gapErased)}
 	if absent.erasures, err = readErasures(ctx, c.db, t); err != nil {
 		return err
 	}
@@ -251,7 +255,7 @@ func (c *comparer) compareRows(ctx context.Context, t, source *table) error {
 	}
 	err = c.snap.scan(ctx, source, func(row []*string) error {
 		c.result.Rows++
-		found, same := held.take(row)
+		found, same := held.take(t.convert(row))
 		if same {
 			return nil
 		}
@@ -274,7 +278,7 @@ func (c *comparer) compareRows(ctx context.Context, t, source *table) error {
 		return err
 	}
 	c.result.Erased += absent.erased()
-	return held.rest(ctx, c.db, func(row []*string) error { return differs(OnlyInLedger, nil, row) })
+	return held.rest(ctx, c.db, func(row storedRow) error { return differs(OnlyInLedger, nil, row.values) })
 }
 
 func (t *table) byName(row []*string) map[string]*string {

@@ -3,21 +3,13 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"graven"
 	"graven/internal/service/ingest"
 	"graven/record/retention"
 )
-
-// Rows from a snapshot are committed in batches of at most so many rows and bytes.
-const (
-	copyRows  = 5000
-	copyBytes = 4 << 20
-)
-
-// maxKeylessDeletes is the most rows that a repair deletes singly from a table without a key. Each reads the whole table.
-const maxKeylessDeletes = 100
 
 // firstCopy brings the tables to the snapshot of a new slot.
 func (in *ingester) firstCopy(ctx context.Context) error {
@@ -40,10 +32,11 @@ func (in *ingester) firstCopy(ctx context.Context) error {
 	if len(snap.tables) == 0 {
 		in.Note(fmt.Sprintf("publication %q has no tables yet", in.Publication))
 	}
-	last, err := in.copyTables(ctx, snap)
+	last, err := in.copyTables(ctx, snap, false)
 	if err != nil {
 		return err
 	}
+	last.last = commitID{point: snap.point}
 	// A crash before the commit leaves a slot that the next run drops. After it, the slot has all that the copy lacks.
 	if _, err := in.src.row(ctx, "SELECT pg_copy_logical_replication_slot($1, $2, false)", snap.slot, in.state.slot); err != nil {
 		return err
@@ -51,102 +44,138 @@ func (in *ingester) firstCopy(ctx context.Context) error {
 	return in.finishCopy(ctx, last)
 }
 
-// checkTables repairs from a snapshot what the stream has not brought: new definitions, new tables and stale rows.
-func (in *ingester) checkTables(ctx context.Context) error {
-	if err := in.src.checkPublication(ctx); err != nil {
-		return err
+// copyTables makes all tables like those of a snapshot. It returns the last transaction, which closes the gaps, and gives
+// new tables their names, so that no query sees one half copied.
+func (in *ingester) copyTables(ctx context.Context, snap *snapshot, compares bool) (*plan, error) {
+	unpublished, err := in.defineTables(ctx, snap)
+	if err == nil && compares {
+		err = in.compareTables(ctx, snap)
 	}
-	published, err := in.src.published(ctx, in.src.conn, 0)
 	if err != nil {
-		return err
+		return nil, advise(err)
 	}
-	if len(in.state.departed(published)) == 0 && !slices.ContainsFunc(published, func(t *table) bool { return !in.state.tables[t.OID].current(t) }) {
-		return nil
+	var work []*copier
+	for _, source := range snap.tables {
+		if in.state.tables[source.OID].Stale {
+			if err := snap.pin(ctx, source); err != nil {
+				return nil, err
+			}
+			work = append(work, &copier{in: in, source: source})
+		}
 	}
-	snap, err := in.src.snapshot(ctx)
-	if err != nil {
-		return err
+	for _, c := range work {
+		if err := in.copyTable(ctx, snap, c); err != nil {
+			return nil, fmt.Errorf("copying table %s: %w", c.source, advise(err))
+		}
 	}
-	defer snap.close()
-	if err := in.followTo(ctx, snap.lsn); err != nil {
-		return err
+	p := in.state.plan(stepState)
+	if compares || p.lsn == 0 || p.doubtsAll() {
+		p.compared, p.timeline = snap.point, in.src.timeline
+		p.saveSource()
 	}
-	last, err := in.copyTables(ctx, snap)
-	if err != nil {
-		return err
+	for _, c := range work {
+		t := p.rename(p.tables[c.source.OID], c.source).clone()
+		remaining := c.remaining(t)
+		for cause := range remedies {
+			if detail := remaining[cause]; detail != "" {
+				p.openGap(t, cause, "%s", detail)
+			} else if p.hasGap(t.OID, cause) {
+				p.closeGap(gap{t.OID, cause}, snap.point)
+			}
+		}
+		for i := 0; i < len(t.Columns) && c.withheld == 0; i++ {
+			t.Columns[i].Unsure, t.Columns[i].WasKey = false, false
+		}
+		t.Stale, t.Staged, t.Incomplete, t.repaired = false, false, len(remaining) > 0, true
+		p.save(t)
 	}
-	return in.finishCopy(ctx, last)
+	for g := range p.gaps {
+		if !in.lasts(p.state, g, unpublished) {
+			p.closeGap(g, snap.point)
+		}
+	}
+	if p.lsn = max(p.lsn, snap.lsn); !in.state.consistent() {
+		p.reach(snap.time)
+		p.complete = snap.point
+	}
+	return p, nil
 }
 
-// departed returns the tables that were published until now.
-func (s state) departed(published []*table) []*table {
-	return slices.DeleteFunc(s.sorted(), func(t *table) bool {
-		return t.Left || slices.ContainsFunc(published, func(other *table) bool { return other.OID == t.OID })
-	})
-}
-
-// copyTables makes all tables like those of a snapshot. It returns the last transaction, which gives new tables their
-// names, so that no query sees one half copied.
-func (in *ingester) copyTables(ctx context.Context, snap *snapshot) (*plan, error) {
-	p := in.state.plan()
+// defineTables gives the ledger the definitions of a snapshot. It returns what [ingester.survey] does.
+func (in *ingester) defineTables(ctx context.Context, snap *snapshot) (unpublished map[uint32]bool, err error) {
+	p := in.state.plan(stepDefinition)
 	if p.lsn != 0 {
 		p.lsn = max(p.lsn, snap.lsn)
+	}
+	if unpublished, err = in.survey(ctx, p, snap.conn, snap.tables); err != nil {
+		return nil, err
 	}
 	for _, t := range p.departed(snap.tables) {
 		t = t.clone()
 		t.Left, t.relation = true, nil
 		p.save(t)
-		p.notef("table %s was dropped or has left the publication; the ledger keeps its last rows", t)
+	}
+	changed := slices.DeleteFunc(slices.Clone(snap.tables), func(source *table) bool { return p.tables[source.OID].current(source) })
+	for _, source := range changed {
+		if old := p.tables[source.OID]; old != nil && old.losesKey(source, true) {
+			p.dropKey(old)
+		}
+	}
+	if err := in.commit(ctx, p); err != nil {
+		return nil, err
+	}
+	for _, source := range changed {
+		if err := in.chooseEnums(ctx, snap.conn, source); err != nil {
+			return nil, err
+		}
 	}
 	bindings, err := in.db.Bindings(ctx)
 	if err != nil {
 		return nil, err
 	}
-	in.db.WarnOfExpiry(bindings, ownTables...)
-	var work []*table
-	for _, source := range snap.tables {
-		if old := p.tables[source.OID]; old == nil {
-			if err := in.stage(ctx, p, snap, source, bindings.TableBinding(source.Schema, source.Name)); err != nil {
+	p = in.state.plan(stepDefinition)
+	for _, source := range changed {
+		if old := p.tables[source.OID]; old != nil {
+			p.alter(old, source, source)
+		} else if err := in.stage(ctx, p, snap, source, bindings.TableBinding(source.Schema, source.Name)); err != nil {
+			return nil, err
+		}
+	}
+	if err := in.commitChanges(ctx, p); err != nil {
+		return nil, err
+	}
+	for _, source := range changed {
+		if in.state.tables[source.OID].canGetKey(source.Key) {
+			if err := in.addKey(ctx, source); err != nil {
 				return nil, err
 			}
-		} else if !old.current(source) {
-			p.alter(old, source, true)
 		}
-		if p.tables[source.OID].Stale {
-			if err := snap.pin(ctx, source); err != nil {
-				return nil, err
+	}
+	return unpublished, in.hideStaged(ctx, changed)
+}
+
+// copyTable writes the rows of a table, and then gives it the types and the key that had to wait for them.
+func (in *ingester) copyTable(ctx context.Context, snap *snapshot, c *copier) error {
+	if c.plan = in.state.plan(stepRepair); c.table().Staged {
+		c.plan.kind = stepCopy
+	}
+	if err := c.run(ctx, snap); err != nil || c.withheld > 0 {
+		return err
+	}
+	p := in.state.plan(stepDefinition)
+	t := p.tables[c.source.OID].clone()
+	for i, was := range t.Columns {
+		if column := &t.Columns[i]; was.provisional() && c.fits[i] && !c.source.needsText(was) {
+			if column.AsText, column.Interim = false, (storedType{}); column.declared() != was.declared() {
+				p.retype(t, *column, "text")
 			}
-			work = append(work, source)
+			p.save(t)
 		}
 	}
-	if err := in.commit(ctx, p); err != nil {
-		return nil, advise(err)
+	if err := in.commitChanges(ctx, p); err != nil || len(t.Key) == len(c.source.Key) {
+		return err
 	}
-	if err := in.hideStaged(ctx, work); err != nil {
-		return nil, advise(err)
-	}
-	fits := make([][]bool, len(work))
-	for i, source := range work {
-		c := copier{in: in, plan: in.state.plan(), source: source}
-		if err := c.run(ctx, snap); err != nil {
-			return nil, fmt.Errorf("copying table %s: %w", source, advise(err))
-		}
-		fits[i] = c.fits
-	}
-	p = in.state.plan()
-	p.lsn = max(p.lsn, snap.lsn)
-	for i, source := range work {
-		t := p.rename(p.tables[source.OID], source).clone()
-		for k := range t.Columns {
-			if c := &t.Columns[k]; c.AsText && fits[i][k] && !t.needsText(*c) {
-				c.AsText = false
-				p.retype(t, *c)
-			}
-		}
-		t.Stale, t.Staged = false, false
-		p.save(t)
-	}
-	return p, nil
+	return in.addKey(ctx, c.source)
 }
 
 // stage plans an empty table under a provisional name. If its own name is bound, it has that until [ingester.hideStaged].
@@ -154,7 +183,7 @@ func (in *ingester) stage(ctx context.Context, p *plan, snap *snapshot, source *
 	if err := snap.checkSubjects(ctx, source, b); err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(in.state.sorted(), source.sameName) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(in.state.tables)), source.sameName) {
 		rows, err := in.db.Rows(ctx, "SELECT 1 WHERE to_regclass($1) IS NOT NULL", new(source.sqlName()))
 		if err != nil {
 			return err
@@ -180,136 +209,8 @@ func (in *ingester) finishCopy(ctx context.Context, last *plan) error {
 		return advise(err)
 	}
 	seq, err := newestRecord(ctx, in.db)
-	if err == nil {
+	if err == nil && in.state.consistent() {
 		in.Note(fmt.Sprintf("the tables are consistent as of record %d, at LSN %s", seq, in.state.lsn))
 	}
 	return err
-}
-
-// copier writes the differences between a table and its snapshot.
-type copier struct {
-	in      *ingester
-	source  *table
-	plan    *plan
-	rows    int // in plan
-	size    int
-	total   int
-	sieve   sieve
-	dropped bool   // the keys of erased rows are free
-	fits    []bool // by column: its own type holds all values of the snapshot
-}
-
-func (c *copier) table() *table { return c.plan.tables[c.source.OID] }
-
-func (c *copier) run(ctx context.Context, snap *snapshot) error {
-	extra, err := c.addRows(ctx, snap)
-	if err != nil {
-		return err
-	}
-	if len(c.source.Key) == 0 && len(extra) > maxKeylessDeletes {
-		c.plan.add("TRUNCATE " + c.table().sqlName())
-		if err := c.flush(ctx); err != nil {
-			return err
-		}
-		if extra, err = c.addRows(ctx, snap); err != nil {
-			return err
-		}
-	}
-	for _, row := range extra {
-		c.plan.deleteRow(c.table(), row, true)
-		if err := c.wrote(ctx, row); err != nil {
-			return err
-		}
-	}
-	if err := c.flush(ctx); err != nil {
-		return err
-	}
-	c.in.Note(fmt.Sprintf("table %s: rows written from the snapshot: %d", c.source, c.total))
-	return nil
-}
-
-// addRows writes the rows that the ledger lacks or has with other values. It returns those that only the ledger has.
-func (c *copier) addRows(ctx context.Context, snap *snapshot) (extra [][]*string, err error) {
-	held, err := readRowSet(ctx, c.in.db, c.table())
-	if err != nil {
-		return nil, err
-	}
-	if c.sieve = (sieve{}); !c.table().Staged {
-		if c.sieve.erasures, err = readErasures(ctx, c.in.db, c.table()); err != nil {
-			return nil, err
-		}
-	}
-	c.fits = slices.Repeat([]bool{true}, len(c.source.Columns))
-	err = snap.scan(ctx, c.source, func(row []*string) error {
-		t := c.plan.accommodate(c.table(), row, c.source)
-		for i, column := range t.Columns {
-			c.fits[i] = c.fits[i] && (!column.AsText || holds(column.Type.sql(), row[i]))
-		}
-		switch found, same := held.take(row); {
-		case same:
-			return nil
-		case found:
-			c.plan.updateRow(t, row, row, nil, true)
-		case t.Staged:
-			c.plan.insertRow(t, row, mustBeNew)
-		default:
-			return c.addMissing(ctx, row)
-		}
-		return c.wrote(ctx, row)
-	})
-	if n := c.sieve.erased(); n > 0 {
-		c.in.Note(fmt.Sprintf("table %s: erased rows that were not copied again: %d", c.source, n))
-	}
-	if c.sieve.mixed > 0 {
-		c.sieve.settle(c.plan, c.sieve.mixed)
-	}
-	if err == nil {
-		err = c.flush(ctx)
-	}
-	if err != nil {
-		return nil, err
-	}
-	err = held.rest(ctx, c.in.db, func(row []*string) error { extra = append(extra, row); return nil })
-	return extra, err
-}
-
-// addMissing writes a row that the ledger lacks, unless it is erased.
-func (c *copier) addMissing(ctx context.Context, row []*string) error {
-	rows, err := c.sieve.pass(ctx, row)
-	if c.sieve.mixed > 0 {
-		c.in.db.Warnf("table %s: the repair copies erased rows again (%d), because no key tells them from other missing rows; repeat those erasures with graven shred", c.source, c.sieve.mixed)
-	}
-	if c.sieve.taken && len(rows) > 0 && !c.dropped {
-		c.plan.statements, c.dropped = append(c.plan.statements, ingest.DropErased(c.table().sqlName())...), true
-	}
-	for i := 0; i < len(rows) && err == nil; i++ {
-		c.plan.insertRow(c.table(), rows[i], replaceOld) // the key may be there with another text, as 1.0 is for 1.00
-		err = c.wrote(ctx, rows[i])
-	}
-	return err
-}
-
-func (c *copier) wrote(ctx context.Context, row []*string) error {
-	for _, v := range row {
-		if c.size += 16; v != nil {
-			c.size += len(*v)
-		}
-	}
-	if c.rows++; c.rows < copyRows && c.size < copyBytes {
-		return nil
-	}
-	return c.flush(ctx)
-}
-
-func (c *copier) flush(ctx context.Context) error {
-	if c.plan.empty() {
-		return nil
-	}
-	if err := c.in.commit(ctx, c.plan); err != nil {
-		return err
-	}
-	c.in.report.Copied += int64(c.rows)
-	c.in.Metrics.copied.Add(float64(c.rows))
-	c.plan, c.total, c.rows, c.size = c.in.state.plan(), c.total+c.rows, 0, 0
-	return ctx.Err()
 }

@@ -38,8 +38,10 @@ type event struct {
 	end       pglogrepl.LSN // where that ends; 0 if more changes follow
 	first     int           // how many changes of the transaction came before these
 	changes   []change
-	size      int // of the messages, in bytes
-	refusals  int // how often it did not fit the ledger's rows
+	size      int  // of the messages, in bytes
+	refusals  int  // how often it did not fit the ledger's rows
+	defined   bool // the tables fit its changes
+	claims    []claim
 }
 
 // A transaction beyond these sizes is not held in memory. It is far beyond what one record takes.
@@ -78,6 +80,11 @@ func (d *decoder) decode(data []byte) (*event, error) {
 	case *pglogrepl.RelationMessage:
 		d.relations[m.RelationID] = m
 	case *pglogrepl.TypeMessage, *pglogrepl.OriginMessage:
+	case *pglogrepl.LogicalDecodingMessage:
+		if m.Transactional && m.Prefix == claimPrefix && d.open != nil {
+			d.open.addClaim(m.Content)
+		}
+		return nil, nil
 	case *pglogrepl.InsertMessage:
 		err = d.add(inserted, m.RelationID, 0, nil, m.Tuple)
 	case *pglogrepl.UpdateMessage:
@@ -105,7 +112,7 @@ func (d *decoder) decode(data []byte) (*event, error) {
 	if e.size += len(data); len(e.changes) < maxEventChanges && e.size < maxEventBytes {
 		return nil, nil
 	}
-	d.open = &event{xid: e.xid, committed: e.committed, commit: e.commit, first: e.first + len(e.changes)}
+	d.open = &event{xid: e.xid, committed: e.committed, commit: e.commit, first: e.first + len(e.changes), claims: slices.Clip(e.claims)}
 	return e, nil
 }
 
@@ -116,6 +123,9 @@ func (d *decoder) add(kind int, oid uint32, oldType uint8, old, row *pglogrepl.T
 	}
 	c.old, _ = values(old, nil)
 	c.row, c.unchanged = values(row, c.old)
+	if n := len(c.relation.Columns); c.row != nil && len(c.row) != n || c.old != nil && len(c.old) != n {
+		return fmt.Errorf("a row of table %s does not have the %d columns that the stream has announced", c.relation.RelationName, n)
+	}
 	d.open.changes = append(d.open.changes, c)
 	return nil
 }

@@ -61,15 +61,25 @@ func (s rowSet) take(row []*string) (found, same bool) {
 	return found, found && held.row == digestOf(row)
 }
 
+// storedRow is a row with its key in the ledger, which is valid until the table is rewritten.
+type storedRow struct {
+	key    *string
+	values []*string
+}
+
+func (r storedRow) where(_ []*string, args *arguments) string {
+	return " WHERE graven_key = " + args.add(r.key)
+}
+
 // rest passes the rows that were not taken to give.
-func (s rowSet) rest(ctx context.Context, db *ingest.DB, give func(row []*string) error) error {
+func (s rowSet) rest(ctx context.Context, db *ingest.DB, give func(storedRow) error) error {
 	if len(s.rows) == 0 {
 		return nil
 	}
 	return db.Query(ctx, func(row []*string) error {
-		if found, _ := s.take(row); found {
-			return give(row)
+		if found, _ := s.take(row[1:]); found {
+			return give(storedRow{row[0], row[1:]})
 		}
 		return nil
-	}, s.table.ledgerQuery())
+	}, "SELECT graven_key, "+s.table.columnList()+" FROM "+s.table.sqlName())
 }

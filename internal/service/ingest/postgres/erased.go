@@ -6,6 +6,7 @@ package postgres
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"graven/internal/service/ingest"
@@ -21,10 +22,18 @@ const (
 
 // The names of marks begin with their version. That of a key has the count 1 if an erased row has moved to the key, and
 // 0 if it has left.
-const (
-	truncatedMark = "v1:truncated" // the source has none of the earlier rows
-	settledMark   = "v1:settled"   // counts the unidentified rows that the source has deleted, or a repair has copied
-)
+const truncatedMark = "v1:truncated" // the source has none of the earlier rows
+
+// settledMark counts the unidentified rows that the source has deleted. Which rows are unidentified depends on the key.
+func (e *erasures) settledMark() string {
+	name := "v1:settled"
+	for _, c := range e.table.Columns {
+		if slices.Contains(e.table.Key, c.Name) {
+			name += ":" + strconv.Itoa(c.Number)
+		}
+	}
+	return name
+}
 
 func keyMark(key []*string) string { return fmt.Sprintf("v1:%x", digestOf(key)) }
 
@@ -65,7 +74,7 @@ func readErasures(ctx context.Context, db *ingest.DB, t *table) (_ *erasures, er
 	if e.created, e.stored = err == nil, len(rows) > 0; err != nil && sqlstate.Of(err) != sqlstate.UndefinedTable {
 		return nil, err
 	}
-	for _, name := range []string{truncatedMark, settledMark} {
+	for _, name := range []string{truncatedMark, e.settledMark()} {
 		if e.marks[name], err = e.mark(ctx, name); err != nil {
 			return nil, err
 		}
@@ -119,33 +128,65 @@ func (e *erasures) unsettled(ctx context.Context) (int, error) {
 		}
 		e.unidentified = &n
 	}
-	return max(0, *e.unidentified-e.marks[settledMark].count), nil
+	return max(0, *e.unidentified-e.settled()), nil
 }
 
-func (e *erasures) settle(p *plan, n int) { e.setMark(p, settledMark, e.marks[settledMark].count+n) }
+func (e *erasures) settled() int {
+	if m := e.marks[e.settledMark()]; m.seq > e.marks[truncatedMark].seq {
+		return m.count
+	}
+	return 0
+}
+
+func (e *erasures) settle(p *plan, n int) { e.setMark(p, e.settledMark(), e.settled()+n) }
+
+// moved reports whether erased rows may have other keys in the source, because a migration has rewritten the key's columns.
+func (e *erasures) moved(ctx context.Context) (bool, error) {
+	if !e.table.unsure(e.table.Key) {
+		return false, nil
+	}
+	if _, err := e.unsettled(ctx); err != nil {
+		return false, err
+	}
+	all, err := e.db.ErasedRows(ctx, e.table.sqlName(), nil)
+	if err != nil {
+		return false, err
+	}
+	n, err := all.Unidentified(ctx, e.marks[truncatedMark].seq)
+	return n > *e.unidentified, err
+}
+
+// count returns how many rows of the ledger have the key of old. If row is not nil, they must also have its subject.
+func (e *erasures) count(ctx context.Context, old, row []*string) (n int, err error) {
+	var args arguments
+	text := "SELECT 1 FROM " + e.table.sqlName() + e.table.where(old, &args)
+	if subject := e.rows.Subject(); row != nil && subject != "" {
+		text += " AND " + e.table.sameText([]string{subject}, row, &args)
+	}
+	err = e.db.Query(ctx, func([]*string) error { n++; return nil }, text, args...)
+	return n, err
+}
 
 // sieve separates the erased rows from the other rows of a snapshot that the ledger lacks.
 type sieve struct {
 	*erasures             // nil: no row is erased
 	known     int         // rows that were recognised by their keys
 	doubtful  [][]*string // rows that count as erased, as long as there are no more than unsettled ones
-	mixed     int         // erased rows that are among the others, because they cannot be told apart
-	taken     bool        // an erased row has the key of the last one
+	mixed     bool        // erased rows are among the others, because they cannot be told apart
 }
 
-// pass takes a missing row, and returns the rows that turn out to need a copy.
+// pass takes a missing row, and returns the rows that turn out to be differences.
 func (s *sieve) pass(ctx context.Context, row []*string) (missing [][]*string, err error) {
 	if s.erasures == nil {
 		return [][]*string{row}, nil
 	}
-	var erased bool
-	if erased, s.taken, err = s.has(ctx, row); erased || err != nil {
+	if erased, _, err := s.has(ctx, row); erased || err != nil {
 		s.known++
 		return nil, err
 	}
 	n, err := s.unsettled(ctx)
-	if s.doubtful = append(s.doubtful, row); s.mixed > 0 || len(s.doubtful) > n {
-		missing, s.doubtful, s.mixed = s.doubtful, nil, n
+	if s.doubtful = append(s.doubtful, row); s.mixed || len(s.doubtful) > n {
+		missing, s.doubtful, s.mixed = s.doubtful, nil, true
 	}
 	return missing, err
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"graven/internal/service/ingest"
-	"graven/sql/sqlstate"
 )
 
 // errNotNext means that an event must be compared with the ledger's rows, so the events before it must commit first.
@@ -19,9 +17,7 @@ const maxRefusals = 3
 // screen finds the changes of erased rows of one table in one event.
 type screen struct {
 	*erasures
-	follows *table         // the planned table that places is for
-	places  []int          // for each column of erasures.table, its place in the rows of the stream
-	blind   bool           // the ledger does not have the columns of the key yet
+	shifted bool           // see [erasures.moved]
 	added   map[digest]int // by key: the rows that the event has added so far, less those that it has removed
 	emptied bool
 	dropped bool // the keys of erased rows are free
@@ -29,26 +25,27 @@ type screen struct {
 
 // omits reports whether a change is about an erased row, and plans to remember what became of that row. A change of a
 // missing row fails, so the ledger is asked only after that, or where nothing would fail.
-func (in *ingester) omits(ctx context.Context, p *plan, e *event, t *table, c *change) (bool, error) {
-	was := in.state.tables[t.OID]
-	if was == nil || in.unencrypted[t.OID] || e.refusals == 0 && !t.Stale && c.kind != truncated ||
-		c.row != nil && len(c.row) != len(t.Columns) || c.old != nil && len(c.old) != len(t.Columns) {
+func (in *ingester) omits(ctx context.Context, p *plan, e *event, c *change) (_ bool, err error) {
+	t := p.tables[c.relation.RelationID]
+	if in.unencrypted[t.OID] || e.refusals == 0 && !t.lenient() && c.kind != truncated {
 		return false, nil
 	}
 	s := p.screens[t.OID]
-	if s == nil || !s.follows.sameColumns(t) || !slices.Equal(s.follows.Key, t.Key) {
-		next, err := newScreen(ctx, in.db, was, t)
-		if err != nil || next.erasures == nil {
+	if s == nil {
+		if s = (&screen{added: map[digest]int{}}); len(t.Key) == 0 {
+			t = t.withKey(identityOf(c.relation))
+		}
+		if s.erasures, err = readErasures(ctx, in.db, t); err != nil || s.erasures == nil {
 			in.unencrypted[t.OID] = err == nil
 			return false, err
 		}
 		if p.step != in.state.step+1 {
 			return false, errNotNext
 		}
-		if s != nil {
-			next.marks, next.added, next.emptied = s.marks, s.added, s.emptied
+		if s.shifted, err = s.moved(ctx); err != nil {
+			return false, err
 		}
-		s, p.screens[t.OID] = next, next
+		p.screens[t.OID] = s
 	}
 	omit, err := s.omits(ctx, p, t, c)
 	if note := "table " + t.String() + ": changes of erased rows are left out"; omit && !slices.Contains(p.notes, note) {
@@ -57,45 +54,15 @@ func (in *ingester) omits(ctx context.Context, p *plan, e *event, t *table, c *c
 	return omit, err
 }
 
-// newScreen prepares to look up the rows of t in was, which may have other columns.
-func newScreen(ctx context.Context, db *ingest.DB, was, t *table) (s *screen, err error) {
-	s = &screen{follows: t, added: map[digest]int{}}
-	common := &table{Schema: was.Schema, Name: was.Name}
-	from, _ := matchColumns(was, t)
-	for i, at := range from {
-		if at >= 0 {
-			common.Columns, s.places = append(common.Columns, was.Columns[at]), append(s.places, i)
-		}
-	}
-	for _, name := range t.Key {
-		if at := from[t.column(name)]; at >= 0 {
-			common.Key = append(common.Key, was.Columns[at].Name)
-		}
-	}
-	if s.blind = len(common.Key) < len(t.Key) || len(common.Columns) == 0; s.blind {
-		common.Key = nil
-	}
-	s.erasures, err = readErasures(ctx, db, common)
-	return s, err
-}
-
-func (s *screen) project(row []*string) (values []*string) {
-	for i := 0; i < len(s.places) && row != nil; i++ {
-		values = append(values, row[s.places[i]])
-	}
-	return values
-}
-
 func (s *screen) omits(ctx context.Context, p *plan, t *table, c *change) (bool, error) {
 	if c.kind == truncated {
 		s.setMark(p, truncatedMark, 0)
-		s.setMark(p, settledMark, 0)
 		s.emptied = true
 	}
 	if s.emptied {
 		return false, nil
 	}
-	old, row := s.project(c.old), s.project(c.row)
+	old, row := c.old, c.row
 	if old == nil {
 		old = row
 	}
@@ -118,7 +85,7 @@ func (s *screen) omits(ctx context.Context, p *plan, t *table, c *change) (bool,
 
 // omitsOld decides about an update, or about a delete if row is nil.
 func (s *screen) omitsOld(ctx context.Context, p *plan, old, row []*string) (bool, error) {
-	if there, err := s.present(ctx, old); there || err != nil {
+	if there, err := s.present(ctx, old, row); there || err != nil {
 		return false, err
 	}
 	switch erased, _, err := s.has(ctx, old); {
@@ -126,10 +93,10 @@ func (s *screen) omitsOld(ctx context.Context, p *plan, old, row []*string) (boo
 		return false, err
 	case !erased:
 		n, err := s.unsettled(ctx)
-		if n > 0 && row == nil && !s.blind {
+		if n > 0 && row == nil && !s.table.lenient() { // in a gap, other rows are missing too
 			s.settle(p, 1)
 		}
-		return n > 0, err
+		return n > 0 || s.shifted, err
 	case row == nil:
 		s.setMark(p, keyMark(s.table.keyOf(old)), 0)
 	case !sameValues(s.table.keyOf(old), s.table.keyOf(row)):
@@ -139,17 +106,15 @@ func (s *screen) omitsOld(ctx context.Context, p *plan, old, row []*string) (boo
 	return true, nil
 }
 
-// present reports whether the ledger has a row after the event's changes so far.
-func (s *screen) present(ctx context.Context, row []*string) (bool, error) {
-	n := s.added[digestOf(s.table.keyOf(row))]
-	if n > 0 || s.blind {
-		return n > 0, nil
+// present reports whether the ledger has the row old after the event's changes so far. row is what it becomes, or nil.
+func (s *screen) present(ctx context.Context, old, row []*string) (bool, error) {
+	added := s.added[digestOf(s.table.keyOf(old))]
+	if added > 0 {
+		return true, nil
 	}
-	var args arguments
-	text := "SELECT 1 FROM " + s.table.sqlName() + s.table.where(row, &args)
-	err := s.db.Query(ctx, func([]*string) error { n++; return nil }, text, args...)
-	if err != nil && strings.HasPrefix(sqlstate.Of(err), "22") { // the column's earlier type has no such value
-		return false, nil
+	if !s.shifted {
+		row = nil
 	}
-	return n > 0, err
+	n, err := s.count(ctx, old, row)
+	return added+n > 0, err
 }

@@ -24,8 +24,6 @@ const (
 	batchBytes   = 4 << 20
 	// While only unpublished tables change, the position is recorded at this interval, so that the slot can advance.
 	idleEvery = 5 * time.Second
-	// idleBytes is the least WAL for which a run with Options.Once does so. PostgreSQL writes some even when it is idle.
-	idleBytes = 4 << 10
 )
 
 // followTo applies all transactions that end up to a position, and no others.
@@ -88,18 +86,33 @@ func (in *ingester) take(ctx context.Context, wait bool) (e *event, err error) {
 
 // recordPosition moves the cursor past WAL that has no published changes.
 func (in *ingester) recordPosition(ctx context.Context) error {
-	p := in.state.plan()
-	p.lsn = in.position
+	p := in.state.plan(stepState)
+	if p.part == 0 {
+		p.lsn = max(p.lsn, in.position)
+	}
 	return in.commit(ctx, p)
 }
 
-// applyAll commits each event as one ledger transaction. It halves one that is too large.
-func (in *ingester) applyAll(ctx context.Context, batch []*event) error {
+// applyAll commits each event as one ledger transaction, or as several if it must.
+func (in *ingester) applyAll(ctx context.Context, batch []*event) (err error) {
+	for len(batch) > 0 && err == nil {
+		batch, err = in.applySome(ctx, batch)
+	}
+	return err
+}
+
+// applySome commits the first events, and returns the rest. It halves one that is too large.
+func (in *ingester) applySome(ctx context.Context, batch []*event) ([]*event, error) {
 	in.unencrypted = map[uint32]bool{}
 	var plans []*plan
 	var planned []*event
 	var unplanned error // it is reported after the transactions before it are durable
 	for s := in.state; len(batch) > 0; batch = batch[1:] {
+		if batch, unplanned = in.prepare(ctx, s, batch); unplanned != nil {
+			break
+		} else if len(plans) == 0 {
+			s = in.state
+		}
 		var p *plan
 		if p, unplanned = in.planEvent(ctx, s, batch[0]); unplanned != nil {
 			break
@@ -112,58 +125,83 @@ func (in *ingester) applyAll(ctx context.Context, batch []*event) error {
 		in.count(e)
 	}
 	if err == nil && errors.Is(unplanned, errNotNext) {
-		return in.applyAll(ctx, batch)
+		return batch, nil
 	} else if err == nil {
-		return unplanned
+		return nil, unplanned
 	}
-	failed := planned[done]
+	failed, rest := planned[done], slices.Concat(planned[done:], batch)
 	if misfits(err) && failed.refusals < maxRefusals { // its rows may be erased
 		failed.refusals++
-		return in.applyAll(ctx, slices.Concat(planned[done:], batch))
+		return rest, nil
+	}
+	p := in.state.plan(stepDefinition)
+	if p.dropBrokenKey(failed, err); !p.empty() {
+		return rest, in.commit(ctx, p)
 	}
 	if !ingest.TooLarge(err) || len(failed.changes) < 2 {
-		return refused(failed, err)
+		return nil, refused(failed, err)
 	}
-	head, tail, half := *failed, *failed, len(failed.changes)/2
-	head.changes, head.end = failed.changes[:half], 0
-	tail.changes, tail.first = failed.changes[half:], failed.first+half
-	return in.applyAll(ctx, slices.Concat([]*event{&head, &tail}, planned[done+1:], batch))
+	return splitFirst(rest, len(failed.changes)/2), nil
 }
 
-// planEvent returns the ledger transaction for an event after a state, or nil if there is nothing to write.
-func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan, error) {
+// splitFirst divides the first event after n changes.
+func splitFirst(batch []*event, n int) []*event {
+	head, tail := *batch[0], *batch[0]
+	head.changes, head.end = head.changes[:n], 0
+	tail.changes, tail.first = tail.changes[n:], tail.first+n
+	return append([]*event{&head, &tail}, batch[1:]...)
+}
+
+// prepare makes the tables fit the first event, which it may have to divide.
+func (in *ingester) prepare(ctx context.Context, after state, batch []*event) ([]*event, error) {
+	e := batch[0]
 	if after.part > 0 && e.commit != after.lsn || e.commit < after.lsn {
-		return nil, ingest.Errorf(graven.ErrConflict, resyncHint, "the stream continues with a transaction at LSN %s, which does not follow the ledger's position %s", e.commit, after.lsn)
+		return batch, loss(gapSlot, ingest.Errorf(graven.ErrConflict, resyncHint, "the stream continues with a transaction at LSN %s, which does not follow the ledger's position %s", e.commit, after.lsn))
 	}
 	if known := min(after.part-e.first, len(e.changes)); known > 0 { // an earlier run has written these
 		e.changes, e.first = e.changes[known:], e.first+known
 	}
+	if e.defined {
+		return batch, nil
+	}
+	n, err := in.define(ctx, after, e)
+	if err != nil {
+		return batch, advise(err)
+	}
+	if n < len(e.changes) {
+		batch = splitFirst(batch, n)
+	}
+	batch[0].defined = true
+	return batch, nil
+}
+
+// planEvent returns the ledger transaction for an event after a state, or nil if there is nothing to write.
+func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan, error) {
 	if len(e.changes) == 0 && (e.end == 0 || after.part == 0) {
 		return nil, nil
 	}
-	p := after.plan()
+	p := after.plan(stepTransaction)
 	p.screens = map[uint32]*screen{}
 	if p.xid, p.committed, p.lsn, p.part = e.xid, e.committed, e.end, 0; e.end == 0 {
 		p.lsn, p.part = e.commit, e.first+len(e.changes)
 		if after.part == 0 {
-			p.notef("source transaction %d is too large for one ledger transaction, and is written in parts; graven_ingest.consistent is false until the last", e.xid)
+			p.notef("source transaction %d alters a table between its changes or is too large for one ledger transaction, and is written in parts; graven_ingest.consistent is false until the last", e.xid)
 		}
 	}
+	p.last = commitID{point{p.lsn, e.committed}, e.xid}
+	p.reach(e.committed)
+	whole := true
 	for i := range e.changes {
 		c := &e.changes[i]
-		t, err := p.describe(ctx, in.src, c)
-		omit := false
-		if err == nil {
-			omit, err = in.omits(ctx, p, e, t, c)
-		}
-		if err == nil && !omit {
-			err = p.apply(t, c)
+		omit, err := in.omits(ctx, p, e, c)
+		if whole = whole && !omit; err == nil && !omit {
+			err = p.apply(c)
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
-	return p, nil
+	return p, in.attribute(ctx, p, e, whole)
 }
 
 func (in *ingester) count(e *event) {
@@ -189,7 +227,8 @@ func refused(e *event, err error) error {
 	}
 	what := fmt.Sprintf("source transaction %d at LSN %s, which changes %s", e.xid, e.commit, strings.Join(names, ", "))
 	if misfits(err) {
-		return ingest.Errorf(graven.ErrConflict, resyncHint, "%s, does not fit the ledger's rows: %v", what, err)
+		what += ", does not fit the ledger's rows"
+		return &lossError{ingest.Errorf(graven.ErrConflict, resyncHint, "%s: %v", what, err), gapDiffers, what}
 	}
 	return fmt.Errorf("%s: %w", what, advise(err))
 }

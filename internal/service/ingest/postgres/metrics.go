@@ -11,7 +11,7 @@ import (
 // Metrics describe a run. They are safe for concurrent use.
 type Metrics struct {
 	transactions, changes, copied, retries prometheus.Counter
-	connected, consistent                  prometheus.Gauge
+	connected, consistent, gaps, lastGap   prometheus.Gauge
 
 	source, ledger atomic.Uint64 // LSNs
 	complete       atomic.Int64  // Unix nanoseconds up to which the ledger has all commits; 0: not known yet
@@ -34,10 +34,12 @@ func NewMetrics(registry prometheus.Registerer, publication string) *Metrics {
 		copied:       counter("copied_rows_total", "Rows that were written from snapshots."),
 		retries:      counter("retries_total", "Failures after which the ingest connected again."),
 		connected:    gauge("connected", "1 while the replication stream is open."),
-		consistent:   gauge("consistent", "0 during a copy, a repair, or a transaction that is written in parts."),
+		consistent:   gauge("consistent", "0 during a copy, a gap, or a transaction that is written in parts."),
+		gaps:         gauge("open_gaps", "Gaps that are not repaired yet."),
+		lastGap:      gauge("last_gap_timestamp_seconds", "When this process last found a gap, other than that of a new or altered table; 0 if never."),
 	}
 	started := time.Now()
-	registry.MustRegister(m.transactions, m.changes, m.copied, m.retries, m.connected, m.consistent,
+	registry.MustRegister(m.transactions, m.changes, m.copied, m.retries, m.connected, m.consistent, m.gaps, m.lastGap,
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts(options("lag_bytes", "WAL that the source had at its last answer, and the ledger has not reached.")), func() float64 {
 			source := m.source.Load()
 			return float64(source - min(source, m.ledger.Load()))
@@ -52,8 +54,9 @@ func NewMetrics(registry prometheus.Registerer, publication string) *Metrics {
 	return m
 }
 
-func (m *Metrics) setConsistent(is bool) {
-	if is {
+func (m *Metrics) setState(s state) {
+	m.gaps.Set(float64(len(s.gaps)))
+	if s.consistent() {
 		m.consistent.Set(1)
 	} else {
 		m.consistent.Set(0)

@@ -6,17 +6,21 @@
 // Invariants:
 //
 //  1. The slot is never confirmed beyond the cursor. So a slot that is ahead of the cursor proves that changes are lost.
-//  2. A table whose rows the stream may have left out is marked stale, in the transaction that finds this out
-//     (schema.go). Its changes are still applied, and it is repaired from a snapshot as soon as the stream has reached one.
-//  3. A change that does not fit a table that is not stale stops the ingest, unless its row was erased (erased.go).
+//  2. Wherever the stream may have left out changes, the transaction that finds this out records a gap (gaps.go). The
+//     ledger is not consistent while one is open. A stale table still takes the changes that fit it, and is repaired from
+//     a snapshot as soon as the stream has reached one (check.go).
+//  3. A change that does not fit a table without a gap stops the ingest, unless its row was erased (erased.go).
+//  4. The record of a source transaction has only its changes. Definitions (define.go) and repairs have other records.
 //
 // docs/ingest.md is the manual.
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pglogrepl"
@@ -33,6 +37,11 @@ type Options struct {
 	Once        bool   // return when the ledger has caught up
 	Resync      bool   // replace the slot, and repair all tables from a new snapshot
 
+	CompareEvery time.Duration // compare all rows at this interval, and repair differences; 0: never
+	Retire       []string      // tables that have left the publication on purpose
+	CopyMissing  []string      // tables of which the source no longer has any erased row
+	Retype       bool          // give text columns the types that a first copy would give them
+
 	Note    func(text string) // tells the operator what happens
 	Metrics *Metrics
 }
@@ -46,6 +55,7 @@ type Report struct {
 	Copied       int64  `json:"copied"` // rows that were written from snapshots
 	Transactions int64  `json:"transactions"`
 	Changes      int64  `json:"changes"`
+	OpenGaps     int    `json:"open_gaps,omitempty"`
 }
 
 const (
@@ -56,6 +66,8 @@ const (
 	// The source is asked for its position, and for its definitions, at these intervals.
 	positionEvery = time.Second
 	catalogEvery  = 5 * time.Second
+	// completeEvery is the interval at which the ledger records that an idle source is still idle.
+	completeEvery = 10 * time.Minute
 )
 
 const resyncHint = "Run the command with --compare to see the differences. --resync then records them in the ledger and follows the source again."
@@ -67,10 +79,13 @@ type ingester struct {
 	state   state
 	report  Report
 	written time.Time // of the last commit
+	stored  time.Time // state.complete as the ledger has it
+	locked  bool      // this run has had the source's lock
 	known   bool      // the source has answered once, in this run or an earlier one
 	healthy bool      // this attempt has come as far as following
 
-	unencrypted map[uint32]bool // by OID: the tables that the present batch has found so
+	unencrypted map[uint32]bool     // by OID: the tables that the present batch has found so
+	enums       map[string][]string // the labels of the ledger's enums, by their quoted names
 
 	src      *source
 	stream   *stream
@@ -90,6 +105,7 @@ func Run(ctx context.Context, db *ingest.DB, o Options) (Report, error) {
 			wait, since, said = firstBackoff, time.Now(), ""
 		}
 		in.report.Slot, in.report.LSN, in.report.Consistent = in.state.slot, in.state.lsn.String(), in.state.consistent()
+		in.report.OpenGaps = len(in.state.gaps)
 		switch {
 		case err != nil && ctx.Err() != nil:
 			return in.report, ctx.Err()
@@ -124,11 +140,16 @@ func sleep(ctx context.Context, d time.Duration) error {
 
 // attempt connects, and ingests until something fails.
 func (in *ingester) attempt(ctx context.Context) (err error) {
+	if err := checkStateClasses(ctx, in.db); err != nil {
+		return err
+	}
 	if err := in.load(ctx); err != nil {
 		return err
 	}
 	in.known = in.known || in.state.slot != ""
-	if in.src, err = connect(ctx, in.Source, in.Publication); err != nil {
+	if in.src, err = connect(ctx, in.Source, in.Publication); errors.Is(err, errStandby) && in.locked {
+		return busy("%v", err) // it may be about to be promoted
+	} else if err != nil {
 		return err
 	}
 	defer in.src.close()
@@ -136,15 +157,27 @@ func (in *ingester) attempt(ctx context.Context) (err error) {
 	if err := in.claim(ctx); err != nil {
 		return err
 	}
+	for repairs := true; repairs; {
+		repairs, err = in.recordLoss(ctx, in.follow(ctx))
+	}
+	return err
+}
+
+// follow copies the tables if it must, and then reads the slot.
+func (in *ingester) follow(ctx context.Context) error {
+	if err := in.src.checkPublication(ctx); err != nil {
+		return err
+	}
 	if in.state.lsn == 0 {
 		if err := in.firstCopy(ctx); err != nil {
 			return err
 		}
 	}
-	if err := in.src.checkSlot(ctx, in.state); err != nil {
+	found, err := in.src.checkSlot(ctx, in.state)
+	if err != nil {
 		return err
 	}
-	if in.stream, err = startStream(ctx, in.src, in.state.slot, in.state.lsn); err != nil {
+	if in.stream, err = startStream(ctx, in.src, in.state.slot, found); err != nil {
 		return err
 	}
 	defer func() {
@@ -153,10 +186,24 @@ func (in *ingester) attempt(ctx context.Context) (err error) {
 		in.Metrics.connected.Set(0)
 		in.src.awaitRelease(in.state.slot)
 	}()
-	if err := in.src.checkSlot(ctx, in.state); err != nil { // only now can nobody else move it
+	if found, err = in.src.checkSlot(ctx, in.state); err != nil { // only now can nobody else move it
 		return err
 	}
 	in.position, in.next = in.state.lsn, nil
+	if err := in.checkHistory(ctx, found.confirmed); err != nil {
+		return err
+	}
+	in.stream.confirm(in.state.lsn)
+	if p := in.state.plan(stepState); p.timeline != in.src.timeline {
+		if p.timeline != 0 {
+			p.notef("the source has moved from timeline %d to %d, and the slot has every change", p.timeline, in.src.timeline)
+		}
+		p.timeline = in.src.timeline
+		p.saveSource()
+		if err := in.commit(ctx, p); err != nil {
+			return err
+		}
+	}
 	in.Metrics.connected.Set(1)
 	in.Note(fmt.Sprintf("following publication %q from LSN %s, with slot %s", in.Publication, in.state.lsn, in.state.slot))
 	return in.keepUp(ctx)
@@ -165,16 +212,19 @@ func (in *ingester) attempt(ctx context.Context) (err error) {
 func (in *ingester) load(ctx context.Context) error {
 	s, err := loadState(ctx, in.db, in.Publication)
 	if err == nil {
-		in.state = s
-		in.Metrics.setConsistent(s.consistent())
+		in.state, in.stored = s, s.complete.time
+		in.Metrics.setState(s)
 	}
 	return err
 }
 
 // claim makes this process the only one that ingests the publication into the vault, and removes what a crash has left.
 func (in *ingester) claim(ctx context.Context) error {
-	if err := in.src.checkPublication(ctx); err != nil {
-		return err
+	// Otherwise the publication is checked later, when a gap can be recorded.
+	if in.state.identity != in.src.identity || in.Resync {
+		if err := in.src.checkPublication(ctx); err != nil {
+			return err
+		}
 	}
 	if in.state.slot == "" {
 		if err := in.register(ctx); err != nil {
@@ -193,7 +243,24 @@ func (in *ingester) claim(ctx context.Context) error {
 	if err := in.src.checkIdentity(in.state); err != nil && !in.Resync {
 		return err
 	}
-	p := in.state.plan()
+	for _, name := range slices.Concat(in.Retire, in.CopyMissing) {
+		if !slices.ContainsFunc(in.state.sorted(), func(t *table) bool { return t.named(name) }) {
+			return ingest.Errorf(graven.ErrNotFound, "Write it as SCHEMA.TABLE, without quotes.", "the ledger has no table %s from publication %q", name, in.Publication)
+		}
+	}
+	if !in.locked {
+		for g := range in.state.gaps {
+			in.tellGap(g)
+		}
+	}
+	in.locked = true
+	if err := in.loadEnums(ctx); err != nil {
+		return err
+	}
+	p := in.state.plan(stepState)
+	if err := in.upgrade(ctx, p); err != nil {
+		return err
+	}
 	for _, t := range p.sorted() {
 		if t.Staged {
 			p.add("DROP TABLE IF EXISTS " + t.sqlName())
@@ -205,10 +272,7 @@ func (in *ingester) claim(ctx context.Context) error {
 			return err
 		}
 	}
-	if p.empty() {
-		return nil
-	}
-	err := in.commit(ctx, p)
+	err := in.commitChanges(ctx, p)
 	in.Resync = in.Resync && err != nil
 	return err
 }
@@ -231,37 +295,32 @@ func (in *ingester) register(ctx context.Context) error {
 	return err
 }
 
-// restart plans that the ledger forgets its position, so that the next step is a copy.
-func (in *ingester) restart(ctx context.Context, p *plan) error {
-	published, err := in.src.published(ctx, in.src.conn, 0)
-	if err != nil {
-		return err
+// upgrade plans that a state of version 1 gets the present one.
+func (in *ingester) upgrade(ctx context.Context, p *plan) error {
+	if p.version == stateVersion {
+		return nil
 	}
-	old := p.sorted()
-	for _, t := range old {
-		p.forget(t)
-	}
-	for _, t := range old {
-		t = t.clone()
-		if t.Stale = true; p.identity != in.src.identity && !t.adopt(published) {
-			continue
+	p.saveSource()
+	for _, t := range p.sorted() {
+		if t.Stale && !t.Left && !t.Staged {
+			p.doubt(t, gapUnpublished, unpublishedDetail, t)
 		}
-		p.save(t)
 	}
-	p.setIdentity(in.src.identity)
-	p.lsn, p.part = 0, 0
-	return nil
+	_, err := in.db.Commit(ctx, createState()) // a crash after this leaves version 1 with columns that it ignores
+	return err
 }
 
 // keepUp follows the stream, and looks for what the stream does not report whenever it has caught up.
 func (in *ingester) keepUp(ctx context.Context) error {
-	if in.Once {
-		if err := in.src.awaitFlush(ctx); err != nil {
+	for checked := (time.Time{}); ; {
+		asked, checks := time.Now(), time.Since(checked) > catalogEvery || !in.state.atRest()
+		now, err := in.src.now(ctx)
+		if err == nil && checks {
+			err = in.src.awaitFlush(ctx)
+		}
+		if err != nil {
 			return err
 		}
-	}
-	for checked := (time.Time{}); ; {
-		asked := time.Now()
 		goal, err := in.src.flushed(ctx)
 		if err != nil {
 			return err
@@ -271,17 +330,20 @@ func (in *ingester) keepUp(ctx context.Context) error {
 			return err
 		}
 		in.Metrics.completeAt(asked)
-		if time.Since(checked) > catalogEvery || !in.state.consistent() {
-			if err := in.checkTables(ctx); err != nil {
+		if checks {
+			if err := in.checkTables(ctx, point{goal, now}); err != nil {
 				return err
 			}
 			checked = time.Now()
+			// A busy source's next transaction carries the result of the check.
+			if quiet := time.Since(in.written); in.Once || quiet > completeEvery || quiet > positionEvery && in.state.sourceTime.After(in.stored) {
+				if err := in.recordPosition(ctx); err != nil {
+					return err
+				}
+			}
 		}
 		if in.healthy = true; in.Once {
-			if in.position < in.state.lsn+idleBytes {
-				return nil
-			}
-			return in.recordPosition(ctx)
+			return in.state.refusedRows()
 		}
 		for pause := time.Now(); time.Since(pause) < positionEvery; {
 			if err := in.step(ctx, noLimit); err != nil {
@@ -297,22 +359,37 @@ func (in *ingester) commit(ctx context.Context, p *plan) error {
 	return err
 }
 
+// commitChanges commits a plan, unless it changes only what is in memory.
+func (in *ingester) commitChanges(ctx context.Context, p *plan) error {
+	if p.empty() {
+		in.state.tables = p.tables
+		return nil
+	}
+	return in.commit(ctx, p)
+}
+
 // commitAll commits plans of which each continues the one before it, and returns how many are durable.
 func (in *ingester) commitAll(ctx context.Context, plans []*plan) (done int, err error) {
 	list := make([]ingest.Transaction, len(plans))
 	for i, p := range plans {
 		list[i] = p.transaction()
+		if p.reason != "" || i > 0 && plans[i-1].reason != "" { // a series keeps the setting
+			list[i] = append(list[i], ingest.Because(cmp.Or(p.reason, in.db.Reason())))
+		}
 	}
 	// A crash before a commit leaves the old cursor, and the source sends the transaction again. A crash after it leaves
 	// the new one, from which the stream resumes whatever the slot was told.
 	done, err = in.db.Commit(context.WithoutCancel(ctx), list...)
 	for _, p := range plans[:done] {
-		in.state, in.written = p.state, time.Now()
+		in.state, in.written, in.stored = p.state, time.Now(), p.complete.time
+		for _, g := range p.opened {
+			in.tellGap(g)
+		}
 		for _, text := range p.notes {
 			in.Note(text)
 		}
 	}
-	in.Metrics.setConsistent(in.state.consistent())
+	in.Metrics.setState(in.state)
 	if in.stream != nil {
 		in.stream.confirm(in.state.lsn)
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -22,26 +23,32 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// TestStoredState reads the golden state of version 1, moves its cursor, and refuses version 2.
-func TestStoredState(t *testing.T) {
+// openGolden returns a vault with the statements of a file, and with the publication "new".
+func openGolden(t *testing.T, file string) (*ingest.DB, []byte) {
 	ctx := t.Context()
-	golden, err := os.ReadFile("testdata/state1.sql")
+	golden, err := os.ReadFile("testdata/" + file)
 	must(t, err)
 	store, err := local.Create(ctx, t.TempDir(), graven.CreateOptions{}, graven.Options{})
 	must(t, err)
-	defer store.Close()
+	t.Cleanup(func() { must(t, store.Close()) })
 	v, err := store.Vault(ctx, "main")
 	must(t, err)
 	db, err := ingest.Local(sql.Vault{Vault: v}, "main", "")
 	must(t, err)
-	defer db.Close()
+	t.Cleanup(func() { must(t, db.Close()) })
 	var tx ingest.Transaction
 	for line := range strings.Lines(string(golden)) {
 		tx = append(tx, ingest.Statement{SQL: line})
 	}
 	_, err = db.Commit(ctx, tx, registration("new", "s", identity{"1", "2"}))
 	must(t, err)
+	return db, golden
+}
 
+// TestStoredState reads the golden state of version 1, and moves its cursor.
+func TestStoredState(t *testing.T) {
+	ctx := t.Context()
+	db, golden := openGolden(t, "state1.sql")
 	s, err := loadState(ctx, db, "p")
 	must(t, err)
 	if s.identity != (identity{"7400000000000000001", "5"}) || s.slot != "graven_p_abc" || s.step != 17 || s.lsn != 1<<32|0x2A || s.part != 9 || len(s.tables) != 1 {
@@ -55,11 +62,66 @@ func TestStoredState(t *testing.T) {
 	if got := table.Columns[0].sqlType().String() + " " + table.Columns[1].sqlType().String(); got != "numeric(8,2) text" {
 		t.Errorf("the columns have the types %s", got)
 	}
-	if done, err := db.Commit(ctx, s.plan().transaction(), s.plan().transaction()); done != 1 || !errors.Is(err, ingest.ErrNoRow) {
+	if done, err := db.Commit(ctx, s.plan(stepState).transaction(), s.plan(stepState).transaction()); done != 1 || !errors.Is(err, ingest.ErrNoRow) {
 		t.Errorf("of two writers with the same cursor, %d committed: %v", done, err)
 	}
+	if last, err := lastOfVersion1(ctx, db, "p"); err != nil || last.xid != 735 || last.lsn != s.lsn || !last.time.Equal(s.last.time) {
+		t.Errorf("the last transaction is %+v: %v", last, err)
+	}
+}
+
+// TestStoredStateOfVersion2 writes the golden state back as it was read, and refuses version 3.
+func TestStoredStateOfVersion2(t *testing.T) {
+	ctx := t.Context()
+	db, _ := openGolden(t, "state2.sql")
+	read := func() string {
+		rows, err := db.Rows(ctx, `SELECT concat(to_jsonb(c) - 'step', to_json(s), definition) FROM graven_ingest c
+			JOIN graven_ingest_sources s USING (publication) JOIN graven_ingest_tables USING (publication)`)
+		must(t, err)
+		return *rows[0][0]
+	}
+	s, err := loadState(ctx, db, "p")
+	if must(t, err); s.timeline != 2 || s.last.xid != 735 || len(s.gaps) != 1 || s.gaps[gap{16384, gapKey}].step != 15 {
+		t.Fatalf("the state is %+v", s)
+	}
+	before, p := read(), s.plan(stepRepair)
+	p.saveSource()
+	p.save(s.tables[16384])
+	_, err = db.Commit(ctx, p.transaction())
+	if must(t, err); read() != before {
+		t.Errorf("the state\n%s\nis now written as\n%s", before, read())
+	}
 	if _, err := loadState(ctx, db, "future"); !errors.Is(err, graven.ErrUnsupported) {
-		t.Errorf("version 2: %v", err)
+		t.Errorf("version 3: %v", err)
+	}
+}
+
+// TestDefiningTablesIsLinear counts the allocations of the two transactions of a first copy that name every table.
+func TestDefiningTablesIsLinear(t *testing.T) {
+	allocations := func(n uint32) uint64 {
+		db, _ := openGolden(t, "state2.sql")
+		s, err := loadState(t.Context(), db, "new")
+		must(t, err)
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		created := s.plan(stepDefinition)
+		for oid := range n {
+			created.create(&table{OID: oid, Schema: "sales", Name: provisionalName(), Columns: []column{{Name: "id", Type: stored(textType)}}, Key: []string{"id"}}, "")
+		}
+		named := created.plan(stepState)
+		for _, staged := range created.sorted() {
+			named.rename(staged, &table{OID: staged.OID, Schema: "sales", Name: withSuffix("t", staged.OID)})
+		}
+		for _, p := range []*plan{created, named} {
+			_, err = db.Commit(t.Context(), p.transaction())
+			must(t, err)
+		}
+		runtime.ReadMemStats(&after)
+		return after.Mallocs - before.Mallocs
+	}
+	few, many := allocations(40), allocations(160)
+	if t.Logf("%d allocations for 40 tables, and %d for 160", few, many); many > 5*few {
+		t.Error("four times the tables take more than five times the allocations")
 	}
 }
 

@@ -16,42 +16,43 @@ func (a *arguments) add(value *string) string {
 	return "$" + strconv.Itoa(len(*a))
 }
 
-// What an insert does if the key is taken.
-const (
-	mustBeNew = iota
-	keepOld
-	replaceOld
-)
-
-func (p *plan) insertRow(t *table, row []*string, conflict int) {
+// insertRow inserts a row. With replace, it deletes one that has the same key.
+func (p *plan) insertRow(t *table, row []*string, replace bool) {
 	var args arguments
 	params := make([]string, len(row))
 	for i, value := range row {
 		params[i] = args.add(value)
 	}
-	if conflict == replaceOld && len(t.Key) > 0 {
-		p.deleteRow(t, row, false)
+	if replace && len(t.Key) > 0 {
+		p.deleteRow(t, t.where, row, false)
 	}
-	text := "INSERT INTO " + t.sqlName() + " (" + t.columnList() + ") VALUES (" + strings.Join(params, ", ") + ")"
-	if conflict == keepOld {
-		text += " ON CONFLICT DO NOTHING"
-	}
-	p.add(text, args...)
+	p.add("INSERT INTO "+t.sqlName()+" ("+t.columnList()+") VALUES ("+strings.Join(params, ", ")+")", args...)
 }
 
 // columnsAtOnce keeps statements about a table of PostgreSQL's 1,600 columns within the limits of Graven's SQL.
 const columnsAtOnce = 200
 
-// where returns the condition that finds a row. Without a key it compares text, since json has no equality and 1.0 equals 1.00.
+// finder returns the WHERE clause for a row.
+type finder func(row []*string, args *arguments) string
+
+// where finds the rows with the key of one, or all equal rows.
 func (t *table) where(row []*string, args *arguments) string {
+	if len(t.Key) == 0 {
+		return " WHERE " + t.sameText(t.columnNames(), row, args)
+	}
 	var terms []string
 	for _, name := range t.Key {
 		terms = append(terms, ingest.Quote(name)+" = "+args.add(row[t.column(name)]))
 	}
-	if len(t.Key) == 0 {
-		for i, c := range t.Columns {
-			terms = append(terms, ingest.Quote(c.Name)+"::text IS NOT DISTINCT FROM "+args.add(row[i])+"::"+c.sqlType().Declared()+"::text")
-		}
+	return " WHERE " + strings.Join(terms, " AND ")
+}
+
+// sameText compares columns as text, since json has no equality and 1.0 equals 1.00.
+func (t *table) sameText(columns []string, row []*string, args *arguments) string {
+	var terms []string
+	for _, name := range columns {
+		i := t.column(name)
+		terms = append(terms, ingest.Quote(name)+"::text IS NOT DISTINCT FROM "+args.add(row[i])+"::"+t.Columns[i].sqlType().Declared()+"::text")
 	}
 	var groups []string
 	for group := range slices.Chunk(terms, columnsAtOnce) {
@@ -60,29 +61,28 @@ func (t *table) where(row []*string, args *arguments) string {
 	if len(groups) > 1 {
 		terms = groups
 	}
-	return " WHERE " + strings.Join(terms, " AND ")
+	return strings.Join(terms, " AND ")
+}
+
+// whereOne finds one row of a table that has no primary key in the ledger. If a migration has changed values, a row is
+// also recognised by the other columns, provided that it is the only one.
+func (t *table) whereOne(row []*string, args *arguments) string {
+	found := "(SELECT graven_key FROM " + t.sqlName() + t.where(row, args) + " LIMIT 1)"
+	if sure := t.sureColumns(); len(t.Key) == 0 && len(sure) > 0 && len(sure) < len(t.Columns) {
+		found = "coalesce(" + found + ", (SELECT min(graven_key) FROM " + t.sqlName() + " WHERE " + t.sameText(sure, row, args) + " HAVING count(*) = 1))"
+	}
+	return " WHERE graven_key = " + found
 }
 
 // deleteRow deletes one row. With must, the transaction fails if it is not there.
-func (p *plan) deleteRow(t *table, row []*string, must bool) {
+func (p *plan) deleteRow(t *table, find finder, row []*string, must bool) {
 	var args arguments
-	from := t.sqlName() + t.where(row, &args)
-	text := "DELETE FROM " + from
-	if len(t.Key) > 0 {
-		p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must, From: from})
-		return
-	}
-	// SQL cannot name one of several equal rows, so the others are put back.
-	result := "count(*)"
-	if must {
-		result = "1 / count(*)"
-	}
-	p.add("WITH graven_gone AS ("+text+" RETURNING *), graven_kept AS (INSERT INTO "+t.sqlName()+" SELECT * FROM graven_gone OFFSET 1) SELECT "+result+" FROM graven_gone", args...)
+	from := t.sqlName() + find(row, &args)
+	p.statements = append(p.statements, ingest.Statement{SQL: "DELETE FROM " + from, Args: args, One: must, From: from})
 }
 
-// updateRow sets the columns that the stream has sent, in a table with a key. A wide row takes several statements, and
-// the last one changes the key.
-func (p *plan) updateRow(t *table, old, row []*string, unchanged []bool, must bool) {
+// updateRow sets the columns that the stream has sent. A wide row takes several statements, and the last one changes the key.
+func (p *plan) updateRow(t *table, find finder, old, row []*string, unchanged []bool, must bool) {
 	var key, others []int
 	for i, c := range t.Columns {
 		switch {
@@ -94,18 +94,22 @@ func (p *plan) updateRow(t *table, old, row []*string, unchanged []bool, must bo
 		}
 	}
 	for ; len(others) > columnsAtOnce; others = others[columnsAtOnce:] {
-		p.setColumns(t, old, row, others[:columnsAtOnce], must)
+		p.setColumns(t, find, old, row, others[:columnsAtOnce], must)
+		old = slices.Clone(old)
+		for _, i := range others[:columnsAtOnce] {
+			old[i] = row[i]
+		}
 	}
-	p.setColumns(t, old, row, append(key, others...), must)
+	p.setColumns(t, find, old, row, append(key, others...), must)
 }
 
-func (p *plan) setColumns(t *table, old, row []*string, columns []int, must bool) {
+func (p *plan) setColumns(t *table, find finder, old, row []*string, columns []int, must bool) {
 	var args arguments
 	var terms []string
 	for _, i := range columns {
 		terms = append(terms, ingest.Quote(t.Columns[i].Name)+" = "+args.add(row[i]))
 	}
-	where := t.where(old, &args)
+	where := find(old, &args)
 	text := "UPDATE " + t.sqlName() + " SET " + strings.Join(terms, ", ") + where
 	p.statements = append(p.statements, ingest.Statement{SQL: text, Args: args, One: must, From: t.sqlName() + where})
 }
@@ -114,58 +118,49 @@ func sameValues(a, b []*string) bool {
 	return slices.EqualFunc(a, b, func(x, y *string) bool { return x == y || x != nil && y != nil && *x == *y })
 }
 
-// apply plans one change of the stream. A stale table takes it whatever rows it has.
-func (p *plan) apply(t *table, c *change) error {
-	if c.kind == truncated {
+// apply plans one change of the stream. In a gap, an update of a row that the ledger lacks is left to the repair, because
+// the history would show it as an insert.
+func (p *plan) apply(c *change) error {
+	if c = p.withoutOversized(c); c == nil {
+		return nil
+	}
+	t := p.tables[c.relation.RelationID]
+	replace := t.lenient() && !hidesKey(c.relation) // the source has the key too, so the other row is gone there
+	switch {
+	case c.kind == truncated:
 		p.add("TRUNCATE " + t.sqlName())
 		t = t.clone()
-		t.emptied = true
+		t.emptied, t.repaired = true, false
 		p.keep(t)
 		return nil
-	}
-	if c.row != nil && len(c.row) != len(t.Columns) || c.old != nil && len(c.old) != len(t.Columns) {
-		return ingest.Errorf(nil, resyncHint, "a row of table %s does not have the %d columns that the stream has announced", t, len(t.Columns))
-	}
-	t = p.accommodate(p.accommodate(t, c.old, t), c.row, t)
-	if c.kind == inserted {
-		if c.unchanged != nil && !t.Stale { // an update has moved the row into the publication's filter
-			t = t.clone()
-			t.Stale = true
-			p.save(t)
-			p.notef("PostgreSQL has left a large value out of a new row of table %s; it will be read from a snapshot", t)
-		}
-		conflict := mustBeNew
-		if t.Stale {
-			conflict = replaceOld
-		}
-		p.insertRow(t, c.row, conflict)
+	case c.kind == inserted && c.unchanged != nil: // an update has moved the row into the publication's filter
+		p.doubt(t, gapUnpublished, "PostgreSQL has left a large value out of a new row of table %s; it will be read from a snapshot", t)
 		return nil
-	}
-	if t.catalog.Misfit != "" {
+	case c.kind == inserted:
+		p.insertRow(t, c.row, replace)
+		return nil
+	case t.catalog.Misfit != "":
 		return t.misfitError()
 	}
-	if len(t.Key) == 0 && !c.wholeOld {
-		return ingest.Errorf(nil, "Give the table a primary key or REPLICA IDENTITY FULL, also on each partition. Then run the command with --resync.",
-			"a change of table %s does not say which row it is about", t)
+	find, old := t.where, c.old
+	if len(t.Key) == 0 {
+		// Under a root without an identity, partitions with FULL send whole rows that are not marked as such.
+		identity := identityOf(c.relation)
+		if find = t.withKey(identity).whereOne; identity == nil && !c.wholeOld && (old == nil || !t.catalog.Partitioned) {
+			return ingest.Errorf(nil, "Give the table a primary key or REPLICA IDENTITY FULL, also on each partition. Then run the command with --resync.",
+				"a change of table %s does not say which row it is about", t)
+		}
 	}
-	old := c.old
 	if old == nil {
 		old = c.row
 	}
-	switch {
-	case c.kind == deleted:
-		p.deleteRow(t, old, !t.Stale)
-	case len(t.Key) == 0:
-		p.deleteRow(t, old, !t.Stale)
-		p.insertRow(t, c.row, mustBeNew)
-	case t.Stale:
-		if !sameValues(t.keyOf(old), t.keyOf(c.row)) {
-			p.deleteRow(t, c.row, false)
-		}
-		p.updateRow(t, old, c.row, c.unchanged, false)
-		p.insertRow(t, c.row, keepOld)
-	default:
-		p.updateRow(t, old, c.row, c.unchanged, true)
+	if c.kind == deleted {
+		p.deleteRow(t, find, old, !t.lenient())
+		return nil
 	}
+	if replace && len(t.Key) > 0 && !sameValues(t.keyOf(old), t.keyOf(c.row)) {
+		p.deleteRow(t, find, c.row, false)
+	}
+	p.updateRow(t, find, old, c.row, c.unchanged, !t.lenient())
 	return nil
 }

@@ -1,65 +1,14 @@
 package postgres
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
 	"graven/internal/service/ingest"
+	"graven/sql/types"
 )
-
-// describe returns the ledger's table for a change in the stream, after it has planned what the change's description of the
-// table requires.
-func (p *plan) describe(ctx context.Context, src *source, c *change) (*table, error) {
-	r := c.relation
-	old := p.tables[r.RelationID]
-	if old != nil && old.relation == r {
-		return old, nil
-	}
-	next := &table{OID: r.RelationID, Schema: r.Namespace, Name: r.RelationName}
-	for _, c := range r.Columns {
-		next.Columns = append(next.Columns, column{Name: c.Name, SourceType: c.DataType, SourceModifier: c.TypeModifier})
-		if c.Flags&1 != 0 && r.ReplicaIdentity != 'f' {
-			next.Key = append(next.Key, c.Name)
-		}
-	}
-	if err := src.chooseTypes(ctx, next); err != nil {
-		return nil, err
-	}
-	// The catalog is of the present, and the stream of the past. It helps only if both show the same table.
-	list, err := src.published(ctx, src.conn, next.OID)
-	if err != nil {
-		return nil, err
-	}
-	if len(list) == 1 && old != nil {
-		// If a TRUNCATE explains a new file, the changes go on as they are, and the next snapshot checks the rows.
-		list[0].catalog.Implicit = list[0].catalog.Implicit && !old.emptied && c.kind != truncated
-		next.Stale = old.mayDiffer(list[0]) // this change may be about a row that the ledger was never sent
-	}
-	if len(list) == 1 && list[0].sameColumns(next) {
-		now := list[0]
-		next.Columns, next.File, next.catalog = now.Columns, now.File, now.catalog
-		if sameSet(now.Key, next.Key) || now.catalog.PartialKey {
-			next.Key = now.Key // the stream gives neither the order nor unpublished columns
-		}
-		// With these identities, the stream does not name a key. A key is kept, but it is added only from a snapshot.
-		if wholeRow := r.ReplicaIdentity == 'f' || r.ReplicaIdentity == 'n'; wholeRow && (old == nil || sameSet(now.Key, old.Key)) {
-			next.Key = now.Key
-		}
-	}
-	if old == nil {
-		next.Stale, next.File = true, 0
-		p.create(next, next.String())
-		p.notef("table %s is new in the publication; its earlier rows will be copied", next)
-	} else {
-		p.alter(old, next, false)
-	}
-	t := p.tables[next.OID].clone()
-	t.relation, t.catalog = r, next.catalog
-	p.keep(t)
-	return t, nil
-}
 
 func sameSet(a, b []string) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(name string) bool { return !slices.Contains(b, name) })
@@ -72,7 +21,7 @@ func (p *plan) create(t *table, name string) {
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		c.AsText = c.AsText || t.needsText(*c)
-		parts = append(parts, ingest.Quote(c.Name)+" "+c.sqlType().Declared())
+		parts = append(parts, ingest.Quote(c.Name)+" "+c.declared())
 	}
 	if len(t.Key) > 0 {
 		parts = append(parts, t.newKey())
@@ -95,18 +44,23 @@ func (p *plan) vacate(t *table) {
 	if t.Schema != "public" {
 		p.add("CREATE SCHEMA IF NOT EXISTS " + ingest.Quote(t.Schema))
 	}
-	for _, other := range p.sorted() {
+	for _, other := range p.tables {
 		if other.OID != t.OID && other.sameName(t) {
 			p.notef("another source table is now named %s; the ledger keeps the earlier one as %s", t, p.setAside(other))
+			return
 		}
 	}
+}
+
+func withSuffix[T int | uint32](name string, n T) string {
+	return fmt.Sprintf("%s_%d", strings.ToValidUTF8(name[:min(len(name), 50)], ""), n)
 }
 
 // setAside renames a table to a name that no other has.
 func (p *plan) setAside(t *table) *table {
 	aside := t.clone()
-	aside.Name = fmt.Sprintf("%s_%d", strings.ToValidUTF8(t.Name[:min(len(t.Name), 50)], ""), t.OID)
-	if aside.relation = nil; aside.Name != t.Name {
+	aside.Name = withSuffix(t.Name, t.OID)
+	if aside.Name != t.Name {
 		p.add("ALTER TABLE " + t.sqlName() + " RENAME TO " + ingest.Quote(aside.Name))
 	}
 	p.save(aside)
@@ -131,56 +85,29 @@ func (p *plan) rename(t, like *table) *table {
 	return t
 }
 
-// alter plans that a table becomes like the source's. exact says that source is from a snapshot at the ledger's position.
-func (p *plan) alter(old, source *table, exact bool) {
+// alter plans that a table gets the name and the columns of source. Its key must allow that; see [table.losesKey]. now is
+// the table in the catalog, or nil. It is source itself if that is from a snapshot at the ledger's position.
+func (p *plan) alter(old, source, now *table) {
 	before := len(p.statements)
-	t := p.rename(old, source).clone()
-	t.Left, t.Stale = false, old.Stale || old.Left || source.Stale || exact && old.mayDiffer(source)
-	t.Columns = slices.Clone(source.Columns)
+	old = p.rename(p.suspect(old, now), source)
+	t := old.clone()
+	t.Left, t.Key, t.Columns = false, old.keyIn(source), slices.Clone(source.Columns)
 	from, guessed := matchColumns(old, source)
-	var key []string // the old key in the new names
-	for _, name := range old.Key {
-		if i := slices.Index(from, old.column(name)); i >= 0 {
-			key = append(key, source.Columns[i].Name)
+	p.alterColumns(old, now, t, from)
+	if now == source {
+		t.File, t.LastNumber, t.Attributes, t.Shape, t.emptied = now.File, now.LastNumber, now.Attributes, now.Shape, false
+		for i, c := range now.Columns {
+			t.Columns[i].Version = c.Version
 		}
 	}
-	rekey := len(key) != len(old.Key) || !sameSet(key, source.Key) || exact && !slices.Equal(key, source.Key)
-	alter := "ALTER TABLE " + t.sqlName()
-	if t.Key = key; rekey && len(old.Key) > 0 {
-		p.add(alter + " DROP CONSTRAINT " + old.KeyName)
-		for _, name := range old.Key {
-			// The subject column of an encrypted table stays NOT NULL.
-			p.add("DO " + ingest.Literal(new("BEGIN "+alter+" ALTER COLUMN "+ingest.Quote(name)+" DROP NOT NULL; EXCEPTION WHEN dependent_objects_still_exist THEN NULL; END")))
-		}
-	}
-	t.Stale = !p.alterColumns(old, source, t, from) || guessed || t.Stale
-	if rekey {
-		if t.Key, t.KeyName = source.Key, ""; len(t.Key) > 0 {
-			if t.Stale { // the rows may lack their new key
-				p.add("TRUNCATE " + t.sqlName())
-			}
-			for i := range t.Columns {
-				if c := &t.Columns[i]; !c.AsText && t.needsText(*c) {
-					c.AsText = true
-					p.retype(t, *c)
-				}
-			}
-			p.add(alter + " ADD " + t.newKey())
-		}
-	}
-	if exact {
-		t.File, t.LastNumber, t.Attributes, t.Shape = source.File, source.LastNumber, source.Attributes, source.Shape
-		t.emptied = false
-	}
-	changed := len(p.statements) > before
-	if changed {
+	if len(p.statements) > before {
 		p.notef("table %s has a new definition", t)
 	}
-	if t.Stale && !old.Stale {
-		p.notef("rows of table %s may have changed in a way that PostgreSQL does not publish; they will be checked against a snapshot", t)
-	}
-	if changed || exact || t.Stale != old.Stale || old.Left || !slices.Equal(t.Columns, old.Columns) {
+	if now == source || old.Left || !slices.Equal(t.Columns, old.Columns) {
 		p.save(t)
+		if !t.Stale && (guessed || len(t.sureColumns()) < len(t.Columns)) {
+			p.doubt(t, gapDefinition, unpublishedDetail, t)
+		}
 	}
 }
 
@@ -203,9 +130,10 @@ func matchColumns(old, source *table) (from []int, guessed bool) {
 	return from, guessed
 }
 
-// alterColumns plans that the columns of old become those of t. It reports whether the rows then have the source's values.
-func (p *plan) alterColumns(old, source, t *table, from []int) (certain bool) {
-	alter, certain, dropped := "ALTER TABLE "+t.sqlName(), true, false
+// alterColumns plans that the columns of old become those of t. It marks those that may then lack the source's values.
+func (p *plan) alterColumns(old, now, t *table, from []int) {
+	alter, dropped := "ALTER TABLE "+t.sqlName(), false
+	rewritten := now == nil || now.File != old.File || now.catalog.Partitioned && now.Shape != old.Shape
 	for i, c := range old.Columns {
 		if to := slices.Index(from, i); to < 0 {
 			p.add(alter + " DROP COLUMN " + ingest.Quote(c.Name))
@@ -219,11 +147,15 @@ func (p *plan) alterColumns(old, source, t *table, from []int) (certain bool) {
 		name := ingest.Quote(c.Name)
 		if from[i] < 0 {
 			// The catalog has the value of earlier rows, unless the table was rewritten or the column was only hidden so far.
-			certain = certain && !dropped && c.Number == t.LastNumber+1 && source.File == old.File && source.File != 0
-			t.LastNumber = max(t.LastNumber, c.Number)
-			missing := source.catalog.Missing[c.Name]
-			c.AsText = !holds(c.sqlType(), missing)
-			p.add(alter + " ADD COLUMN " + name + " " + c.sqlType().Declared() + " DEFAULT " + ingest.Literal(missing))
+			var missing *string
+			is := now.numbered(c.Number)
+			known := is.SourceType == c.SourceType && is.SourceModifier == c.SourceModifier && c.Number > t.LastNumber
+			if known {
+				missing = c.convert(now.catalog.Missing[is.Name])
+			}
+			c.Unsure = !known || rewritten || dropped || c.Number != t.LastNumber+1
+			t.LastNumber, c.Version, c.AsText = max(t.LastNumber, c.Number), is.Version, !holds(c.sqlType(), missing)
+			p.add(alter + " ADD COLUMN " + name + " " + c.declared() + " DEFAULT " + ingest.Literal(missing))
 			p.add(alter + " ALTER COLUMN " + name + " DROP DEFAULT")
 			continue
 		}
@@ -231,27 +163,37 @@ func (p *plan) alterColumns(old, source, t *table, from []int) (certain bool) {
 		if was.Name != c.Name {
 			p.add(fmt.Sprintf("%s RENAME COLUMN graven_renamed_%d TO %s", alter, i, name))
 		}
-		if c.Number == 0 {
-			c.Number = was.Number
+		if c.succeed(was, rewritten); now != nil && old.Shape != "" {
+			altered := now.Attributes != old.Attributes && now.numbered(c.Number).Version != was.Version
+			_, native := nativeType(c.SourceType, c.SourceModifier)
+			c.Unsure = c.Unsure || rewritten && altered || now.Shape != old.Shape && !native && c.Type.sql().Kind == types.Text
 		}
-		if c.AsText = was.AsText; was.SourceType == c.SourceType && was.SourceModifier == c.SourceModifier {
-			c.Type = was.Type
-			continue
-		}
-		// The stream does not show the USING clause. Text holds both the old and the new values until the repair.
-		lossless := was.Type == c.Type || widens(was.Type.sql(), c.Type.sql())
-		certain = certain && lossless && source.File == old.File
-		if c.AsText = c.AsText || !lossless; c.sqlType() != was.sqlType() {
+		if c.declared() != was.declared() {
 			p.retype(t, *c)
 		}
 	}
-	return certain
 }
 
-// retype plans that a column gets the type that c says.
-func (p *plan) retype(t *table, c column) {
-	name, to := ingest.Quote(c.Name), c.sqlType().Declared()
-	p.add("ALTER TABLE " + t.sqlName() + " ALTER COLUMN " + name + " TYPE " + to + " USING " + name + "::" + to)
+// succeed decides how the ledger stores a column of the source that it has as was so far.
+func (c *column) succeed(was column, rewritten bool) {
+	was.Name, was.Number = c.Name, cmp.Or(c.Number, was.Number)
+	if was.SourceType == c.SourceType && was.SourceModifier == c.SourceModifier && (c.Enum == was.Enum || c.Enum == "" || was.Enum == "") {
+		*c = was
+		return
+	}
+	// The stream does not show the USING clause, so the old values stay as they are until the repair.
+	lossless := was.declared() == c.declared() || c.Enum == "" && widens(was.sqlType(), c.sqlType())
+	c.Number, c.Version, c.WasKey, c.Unsure = was.Number, was.Version, was.WasKey, was.Unsure || rewritten || !lossless
+	if !lossless {
+		c.Interim = interimType(was.sqlType(), c.sqlType())
+		c.AsText = c.Interim.OID == 0
+	}
+}
+
+// retype plans that a column gets the type that c says. With through, the values are cast to that type first.
+func (p *plan) retype(t *table, c column, through ...string) {
+	name, to := ingest.Quote(c.Name), c.declared()
+	p.add("ALTER TABLE " + t.sqlName() + " ALTER COLUMN " + name + " TYPE " + to + " USING " + strings.Join(slices.Concat([]string{name}, through, []string{to}), "::"))
 }
 
 // accommodate turns each column into text whose type does not hold its value in a row, and returns the table after that.

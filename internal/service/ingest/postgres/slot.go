@@ -33,42 +33,39 @@ func newSlotName(publication string) string {
 // slot is the state of a replication slot.
 type slot struct {
 	active, lost bool
+	local        bool // the server has failover slots, and this is none
 	confirmed    pglogrepl.LSN
 }
 
 // slot returns nil if there is none of that name.
 func (s *source) slot(ctx context.Context, name string) (*slot, error) {
-	row, err := s.row(ctx, "SELECT active, wal_status, coalesce(confirmed_flush_lsn, '0/0') FROM pg_replication_slots WHERE slot_name = $1", name)
+	row, err := s.row(ctx, "SELECT active, wal_status, coalesce(confirmed_flush_lsn, '0/0'), to_json(s) ->> 'failover' FROM pg_replication_slots s WHERE slot_name = $1", name)
 	if row == nil {
 		return nil, err
 	}
 	confirmed, err := pglogrepl.ParseLSN(row[2])
-	return &slot{row[0] == "t", row[1] == "lost", confirmed}, err
+	return &slot{row[0] == "t", row[1] == "lost", row[3] == "false", confirmed}, err
 }
 
 // checkSlot makes sure that the slot has every change after the ledger's cursor.
-func (s *source) checkSlot(ctx context.Context, ledger state) error {
+func (s *source) checkSlot(ctx context.Context, ledger state) (*slot, error) {
 	found, err := s.slot(ctx, ledger.slot)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	end, err := s.flushed(ctx)
-	var why string
-	switch {
+	switch end, err := s.flushed(ctx); {
 	case err != nil:
-		return err
-	case found == nil:
-		why = "no longer exists"
-	case found.lost:
-		why = "was invalidated, because it needed more WAL than max_slot_wal_keep_size allows"
-	case found.confirmed > ledger.lsn:
-		why = fmt.Sprintf("is already at LSN %s, because something else has read it or the ledger was restored from a backup", found.confirmed)
+		return nil, err
 	case end < ledger.lsn:
-		why = fmt.Sprintf("is in a database whose WAL ends at LSN %s, so that was restored to an earlier state", end)
-	default:
-		return nil
+		return nil, s.lost(ledger, gapRestored, fmt.Sprintf("is in a database whose WAL ends at LSN %s, so that was restored to an earlier state", end))
+	case found == nil:
+		return nil, s.lost(ledger, gapSlot, "no longer exists")
+	case found.lost:
+		return nil, s.lost(ledger, gapSlot, "was invalidated, because it needed more WAL than max_slot_wal_keep_size allows")
+	case found.confirmed > ledger.lsn:
+		return nil, loss(gapSlot, unreadable(ledger, fmt.Sprintf("is already at LSN %s, because something else has read it or the ledger was restored from a backup", found.confirmed)))
 	}
-	return ingest.Errorf(graven.ErrConflict, resyncHint, "the changes after LSN %s cannot be read: replication slot %s %s", ledger.lsn, ledger.slot, why)
+	return found, nil
 }
 
 // awaitRelease gives the server a moment to notice that the stream has ended, so that the next command finds the slot free.

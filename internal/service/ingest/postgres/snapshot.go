@@ -14,7 +14,7 @@ import (
 // snapshot shows the source with exactly the transactions that end up to one LSN. Only a new slot gives such a pair. The
 // slot is temporary, so a crash leaves nothing that holds back the source's WAL.
 type snapshot struct {
-	lsn    pglogrepl.LSN
+	point
 	slot   string
 	tables []*table
 	holder *pgconn.PgConn // keeps the slot alive
@@ -39,6 +39,9 @@ func (s *source) snapshot(ctx context.Context) (_ *snapshot, err error) {
 	if snap.lsn, err = pglogrepl.ParseLSN(created.ConsistentPoint); err != nil {
 		return nil, err
 	}
+	if snap.time, err = s.now(ctx); err != nil {
+		return nil, err
+	}
 	if snap.conn, err = s.address.dial(ctx, false); err != nil {
 		return nil, err
 	}
@@ -61,8 +64,8 @@ func (s *snapshot) close() {
 // look empty under it, so that is an error.
 func (s *snapshot) pin(ctx context.Context, t *table) error {
 	oid := strconv.FormatUint(uint64(t.OID), 10)
-	const moved = `SELECT 1 FROM pg_class WHERE (oid = $1::oid OR oid IN (SELECT relid FROM pg_partition_tree($1::oid)))
-		AND relfilenode <> coalesce(pg_relation_filenode(oid), 0) OR oid = $1::oid AND to_regclass($2)::oid IS DISTINCT FROM oid`
+	const moved = `SELECT 1 FROM pg_class WHERE oid = ANY ($1::oid || ARRAY(SELECT relid::oid FROM pg_partition_tree($1::oid)))
+		AND (relfilenode <> coalesce(pg_relation_filenode(oid), 0) OR oid = $1::oid AND to_regclass($2)::oid IS DISTINCT FROM oid)`
 	changed := busy("table %s was altered while its snapshot was taken", t)
 	if err := s.conn.Exec(ctx, t.sourceQuery()+" LIMIT 0").Close(); err != nil {
 		if e, is := err.(*pgconn.PgError); is && (e.Code == "42P01" || e.Code == "42703") {

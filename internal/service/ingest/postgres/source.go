@@ -128,8 +128,12 @@ type source struct {
 	address     *Address
 	publication string
 	conn        *pgconn.PgConn
-	types       map[uint32]storedType
+	types       map[uint32]mapping
+	timeline    uint32
+	moneyScale  int // digits after the point
 }
+
+var errStandby = ingest.Errorf(nil, "Give the URL of the primary.", "the source is a standby")
 
 // connect connects, and checks that the server can be followed.
 func connect(ctx context.Context, a *Address, publication string) (*source, error) {
@@ -137,9 +141,10 @@ func connect(ctx context.Context, a *Address, publication string) (*source, erro
 	if err != nil {
 		return nil, err
 	}
-	s := &source{address: a, publication: publication, conn: conn, types: map[uint32]storedType{}}
+	s := &source{address: a, publication: publication, conn: conn, types: map[uint32]mapping{}}
 	row, err := s.row(ctx, `SELECT current_setting('server_version_num'), current_setting('wal_level'), pg_is_in_recovery(),
-		(SELECT system_identifier FROM pg_control_system()), (SELECT oid FROM pg_database WHERE datname = current_database())`)
+		(SELECT system_identifier FROM pg_control_system()), (SELECT oid FROM pg_database WHERE datname = current_database()),
+		CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END, scale(0::money::numeric)`)
 	if err == nil {
 		s.identity = identity{row[3], row[4]}
 		switch version, _ := strconv.Atoi(row[0]); {
@@ -148,7 +153,9 @@ func connect(ctx context.Context, a *Address, publication string) (*source, erro
 		case row[1] != "logical":
 			err = ingest.Errorf(nil, "Run ALTER SYSTEM SET wal_level = logical, and restart PostgreSQL.", "the source has wal_level = %s, and logical replication requires logical", row[1])
 		case row[2] == "t":
-			err = ingest.Errorf(nil, "Give the URL of the primary.", "the source is a standby")
+			err = errStandby
+		default:
+			_, err = fmt.Sscanf(row[5]+" "+row[6], "%x %d", &s.timeline, &s.moneyScale)
 		}
 	}
 	if err != nil {
@@ -193,10 +200,10 @@ func (s *source) checkPublication(ctx context.Context) error {
 	case err != nil:
 		return err
 	case row == nil:
-		return ingest.Errorf(graven.ErrNotFound, "Create it in that database with: CREATE PUBLICATION "+name+" FOR TABLE …", "publication %q does not exist", s.publication)
+		return loss(gapPublication, ingest.Errorf(graven.ErrNotFound, "Create it in that database with: CREATE PUBLICATION "+name+" FOR TABLE …", "publication %q does not exist", s.publication))
 	case row[0] != "t":
-		return ingest.Errorf(nil, "Run: ALTER PUBLICATION "+name+" SET (publish = 'insert, update, delete, truncate')",
-			"publication %q does not publish all kinds of change, so the ledger would differ from the source", s.publication)
+		return loss(gapPublication, ingest.Errorf(nil, "Run: ALTER PUBLICATION "+name+" SET (publish = 'insert, update, delete, truncate')",
+			"publication %q does not publish all kinds of change, so the ledger would differ from the source", s.publication))
 	}
 	return nil
 }
@@ -217,6 +224,15 @@ func (s *source) lock(ctx context.Context, slot string) error {
 		return ingest.Errorf(graven.ErrBusy, "Stop that process first.", "another graven ingest is using slot %s", slot)
 	}
 	return err
+}
+
+// now reads the source's clock, which also gives the times of commits.
+func (s *source) now(ctx context.Context) (time.Time, error) {
+	row, err := s.row(ctx, "SELECT clock_timestamp()")
+	if err != nil {
+		return time.Time{}, err
+	}
+	return time.Parse(timeLayout, row[0])
 }
 
 // flushed returns the position up to which the source's WAL is durable. The stream never goes beyond it.

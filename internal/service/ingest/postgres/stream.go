@@ -36,19 +36,26 @@ type stream struct {
 	queued    atomic.Int64  // bytes in events
 }
 
-func startStream(ctx context.Context, src *source, slot string, from pglogrepl.LSN) (*stream, error) {
+// startStream reads a slot from its own position on.
+func startStream(ctx context.Context, src *source, name string, from *slot) (*stream, error) {
 	conn, err := src.address.dial(ctx, true)
 	if err != nil {
 		return nil, err
 	}
 	names := ingest.Quote(src.publication)
-	o := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "publication_names " + ingest.Literal(&names)}}
-	if err := pglogrepl.StartReplication(ctx, conn, ingest.Quote(slot), from, o); err != nil {
+	o := pglogrepl.StartReplicationOptions{PluginArgs: []string{"proto_version '1'", "messages 'true'", "publication_names " + ingest.Literal(&names)}}
+	if from.local {
+		err = conn.Exec(ctx, "ALTER_REPLICATION_SLOT "+ingest.Quote(name)+" (FAILOVER true)").Close()
+	}
+	if err == nil {
+		err = pglogrepl.StartReplication(ctx, conn, ingest.Quote(name), from.confirmed, o)
+	}
+	if err != nil {
 		hangUp(conn)
 		return nil, sourceError(err)
 	}
 	s := &stream{conn: conn, events: make(chan *event, aheadEvents)}
-	s.confirm(from)
+	s.confirm(from.confirmed)
 	ctx, s.stop = context.WithCancel(ctx)
 	go func() {
 		defer close(s.events)

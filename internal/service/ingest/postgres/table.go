@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -24,11 +25,13 @@ type table struct {
 	Attributes string `json:"attributes"`
 	Shape      string `json:"shape"`
 
-	Stale  bool `json:"stale,omitempty"`  // rows may differ from the source
-	Staged bool `json:"staged,omitempty"` // it is being copied, under a provisional name
-	Left   bool `json:"left,omitempty"`   // it is no longer published
+	Stale      bool `json:"stale,omitempty"`      // rows may differ from the source
+	Staged     bool `json:"staged,omitempty"`     // it is being copied, under a provisional name
+	Left       bool `json:"left,omitempty"`       // it is no longer published
+	Incomplete bool `json:"incomplete,omitempty"` // it has a gap that a repair alone cannot close
 
 	catalog  catalogFacts
+	repaired bool      // another repair of an incomplete table would gain nothing now
 	emptied  bool      // the stream has truncated it since the last snapshot
 	relation *relation // the stream's description that it agrees with; may be nil
 }
@@ -40,14 +43,36 @@ type column struct {
 	SourceModifier int32      `json:"source_modifier"`
 	Type           storedType `json:"type"`
 	AsText         bool       `json:"as_text,omitempty"` // the column is text for now, because Type does not hold all its values or cannot be in a key
+
+	Interim storedType `json:"interim,omitzero"`  // until the repair, this type holds the values before and after a change of type
+	Enum    string     `json:"enum,omitempty"`    // the ledger's enum, quoted; Type is then text or an array of it
+	Money   bool       `json:"money,omitempty"`   // the source's text is converted to a number
+	Scale   int        `json:"scale,omitempty"`   // of that number
+	Version string     `json:"version,omitempty"` // of its row in pg_attribute, at the last snapshot
+	Unsure  bool       `json:"unsure,omitempty"`  // a migration may have given the rows other values
+	WasKey  bool       `json:"was_key,omitempty"` // it was in a key that was dropped since the last repair
 }
 
-// sqlType is the type that the column has in the ledger.
+// provisional reports whether the column has another type than its own.
+func (c column) provisional() bool { return c.AsText || c.Interim.OID != 0 }
+
+// declared is the column's type in SQL.
+func (c column) declared() string {
+	switch {
+	case c.Enum == "" || c.AsText:
+		return c.sqlType().Declared()
+	case c.sqlType().Array:
+		return c.Enum + "[]"
+	}
+	return c.Enum
+}
+
+// sqlType is the type that the column has in the ledger, with text in place of an enum.
 func (c column) sqlType() types.Type {
 	if c.AsText {
 		return textType
 	}
-	return c.Type.sql()
+	return cmp.Or(c.Interim, c.Type).sql()
 }
 
 func (t *table) clone() *table {
@@ -62,6 +87,40 @@ func (t *table) sqlName() string { return ingest.Quote(t.Schema) + "." + ingest.
 func (t *table) String() string { return t.Schema + "." + t.Name }
 
 func (t *table) sameName(other *table) bool { return t.Schema == other.Schema && t.Name == other.Name }
+
+// named reports whether a name on the command line means the table.
+func (t *table) named(name string) bool { return t.String() == name || t.String() == "public."+name }
+
+func byOID(list []*table) map[uint32]*table {
+	found := make(map[uint32]*table, len(list))
+	for _, t := range list {
+		found[t.OID] = t
+	}
+	return found
+}
+
+// numbered returns the column with a number in the source, or the zero value. t may be nil.
+func (t *table) numbered(n int) column {
+	for i := 0; t != nil && n != 0 && i < len(t.Columns); i++ {
+		if t.Columns[i].Number == n {
+			return t.Columns[i]
+		}
+	}
+	return column{}
+}
+
+func (t *table) columnsThat(match func(column) bool) (names []string) {
+	for _, c := range t.Columns {
+		if match(c) {
+			names = append(names, c.Name)
+		}
+	}
+	return names
+}
+
+func (t *table) sureColumns() []string {
+	return t.columnsThat(func(c column) bool { return !c.Unsure })
+}
 
 // column returns the place of a column, or -1.
 func (t *table) column(name string) int {
@@ -91,11 +150,30 @@ func (t *table) keyOf(row []*string) []*string {
 	if len(t.Key) == 0 {
 		return row
 	}
-	key := make([]*string, len(t.Key))
-	for i, name := range t.Key {
-		key[i] = row[t.column(name)]
+	return t.valuesOf(t.Key, row)
+}
+
+func (t *table) valuesOf(columns []string, row []*string) []*string {
+	values := make([]*string, len(columns))
+	for i, name := range columns {
+		values[i] = row[t.column(name)]
 	}
-	return key
+	return values
+}
+
+// withKey returns a description by which rows are looked up with other columns.
+func (t *table) withKey(key []string) *table {
+	other := *t
+	other.Key = key
+	return &other
+}
+
+// lenient reports whether a change may be about a row that the table lacks.
+func (t *table) lenient() bool { return t.Stale || t.Incomplete }
+
+// unsure reports whether one of the columns is.
+func (t *table) unsure(columns []string) bool {
+	return slices.ContainsFunc(columns, func(name string) bool { return t.Columns[t.column(name)].Unsure })
 }
 
 // sameColumns compares names and source types.
@@ -108,7 +186,7 @@ func (t *table) sameColumns(other *table) bool {
 // mayDiffer reports whether rows of the source table can have changed without a word from the stream. A new file alone
 // is a TRUNCATE, which the stream reports, or a VACUUM FULL. But it is also all that shows of a time without logging.
 func (t *table) mayDiffer(source *table) bool {
-	return t.Stale || t.Left || t.Shape != source.Shape || t.File != source.File && (t.Attributes != source.Attributes || source.catalog.Implicit)
+	return t.Shape != source.Shape || t.File != source.File && (t.Attributes != source.Attributes || source.catalog.Implicit)
 }
 
 // needsText reports whether a column is in the key, and has a type that Graven's keys cannot have.
@@ -119,7 +197,8 @@ func (t *table) needsText(c column) bool {
 
 // current reports whether the table needs no work to be like the source's.
 func (t *table) current(source *table) bool {
-	return t != nil && !t.mayDiffer(source) && t.sameName(source) && t.sameColumns(source) && slices.Equal(t.Key, source.Key) &&
+	return t != nil && !t.Stale && !t.Left && !t.mayDiffer(source) && t.sameName(source) && t.sameColumns(source) &&
+		(slices.Equal(t.Key, source.Key) || t.Incomplete && len(t.Key) == 0) &&
 		slices.EqualFunc(t.Columns, source.Columns, func(a, b column) bool { return a.Number == b.Number })
 }
 
@@ -129,9 +208,9 @@ func (t *table) adopt(published []*table) bool {
 	if i < 0 {
 		return false
 	}
-	t.OID = published[i].OID
+	t.OID, t.Attributes = published[i].OID, published[i].Attributes
 	for i := range t.Columns {
-		t.Columns[i].Number = 0
+		t.Columns[i].Number, t.Columns[i].Version = 0, ""
 	}
 	return true
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"graven/sql/types"
 )
@@ -50,44 +51,145 @@ func nativeType(oid uint32, modifier int32) (_ storedType, ok bool) {
 	return stored(t), true
 }
 
-// chooseTypes gives the columns of a source table their types in the ledger.
-func (s *source) chooseTypes(ctx context.Context, t *table) (err error) {
+// OIDs of PostgreSQL's types.
+const (
+	oidType          = 26
+	moneyType        = 790
+	timeWithZoneType = 1266
+)
+
+// mapping is how the ledger stores a type of the source.
+type mapping struct {
+	storedType
+	enum  uint32 // the OID of the enum of which the values or their elements are
+	money bool
+}
+
+// chooseTypes gives the columns of a source table their types in the ledger, except for [ingester.chooseEnums].
+func (s *source) chooseTypes(ctx context.Context, t *table) error {
 	for i := range t.Columns {
 		c := &t.Columns[i]
-		if c.Type, err = s.typeFor(ctx, c.SourceType, c.SourceModifier); err != nil {
+		m, err := s.typeFor(ctx, c.SourceType, c.SourceModifier)
+		if err != nil {
 			return err
+		}
+		if c.Type, c.Money = m.storedType, m.money; m.money {
+			c.Scale = s.moneyScale
 		}
 	}
 	return nil
 }
 
 // typeFor maps a domain to its base type, an array of another type to an array, and everything unknown to text.
-func (s *source) typeFor(ctx context.Context, oid uint32, modifier int32) (storedType, error) {
+func (s *source) typeFor(ctx context.Context, oid uint32, modifier int32) (mapping, error) {
 	if t, ok := nativeType(oid, modifier); ok {
-		return t, nil
+		return mapping{storedType: t}, nil
 	}
-	if t, ok := s.types[oid]; ok {
-		return t, nil
+	if m, ok := s.types[oid]; ok {
+		return m, nil
 	}
-	row, err := s.row(ctx, "SELECT typbasetype, typtypmod, typinput = 'array_in'::regproc AND typdelim = ',' FROM pg_type WHERE oid = $1", strconv.FormatUint(uint64(oid), 10))
-	t := stored(textType)
+	row, err := s.row(ctx, "SELECT coalesce(nullif(typbasetype, 0), typelem), typtypmod, typinput = 'array_in'::regproc AND typdelim = ',', typtype FROM pg_type WHERE oid = $1", *number(oid))
+	m := mapping{storedType: stored(textType)}
 	switch {
 	case err != nil, row == nil: // the type may have been dropped since
-		return t, err
-	case row[0] != "0":
+		return m, err
+	case oid == oidType:
+		m.storedType = stored(types.Of(types.Int8))
+	case oid == moneyType:
+		m.storedType, m.money = stored(types.Of(types.Numeric)), true
+	case row[3] == "e":
+		m.enum = oid
+	case row[3] == "d", row[2] == "t":
 		base, _ := strconv.ParseUint(row[0], 10, 32)
 		baseModifier, _ := strconv.ParseInt(row[1], 10, 32)
-		if t, err = s.typeFor(ctx, uint32(base), int32(baseModifier)); err != nil {
-			return t, err
+		if m, err = s.typeFor(ctx, uint32(base), int32(baseModifier)); err != nil {
+			return m, err
 		}
-	case row[2] == "t":
-		t = stored(types.ArrayOf(textType))
 	}
-	s.types[oid] = t
-	return t, nil
+	if element := m.sql(); row[2] == "t" && (element.Array || element.IsText() && m.enum == 0 || element.Kind == types.Padded || m.money) {
+		m = mapping{storedType: stored(types.ArrayOf(textType))}
+	} else if row[2] == "t" {
+		m.storedType = stored(types.ArrayOf(types.Of(element.Kind)))
+	}
+	s.types[oid] = m
+	return m, nil
 }
 
-// holds reports whether a type has a value with exactly the text that PostgreSQL sent. It lacks NaN and infinite dates, for example.
+// convert replaces the source's texts in a row by the ledger's, and returns the row. A second call changes nothing.
+func (t *table) convert(row []*string) []*string {
+	for i, value := range row {
+		row[i] = t.Columns[i].convert(value)
+	}
+	return row
+}
+
+// convert writes an amount of money as a number. In every locale, it has all digits of the fraction.
+func (c *column) convert(value *string) *string {
+	if !c.Money || value == nil {
+		return value
+	}
+	text := strings.Join(strings.FieldsFunc(*value, func(r rune) bool { return r < '0' || r > '9' }), "")
+	if whole := len(text) - c.Scale; c.Scale > 0 && whole > 0 {
+		text = text[:whole] + "." + text[whole:]
+	}
+	if strings.ContainsAny(*value, "-(") {
+		text = "-" + text
+	}
+	return &text
+}
+
+// interimType returns a type that holds the values of two others and keeps their order, or the zero value.
+func interimType(a, b types.Type) storedType {
+	exact := []types.Kind{types.Int2, types.Int4, types.Int8, types.Numeric}
+	for _, family := range [][]types.Kind{exact, append(slices.Clip(exact), types.Float4, types.Float8)} {
+		if !a.Array && !b.Array && slices.Contains(family, a.Kind) && slices.Contains(family, b.Kind) {
+			return stored(types.Of(family[len(family)-1]))
+		}
+	}
+	if a == types.Of(types.Date) && b == types.Of(types.Timestamp) {
+		return stored(b)
+	}
+	return storedType{}
+}
+
+// checkTypes warns of text columns that do not compare as in the source. With [Options.Retype], it plans to convert those
+// that can have a better type.
+func (in *ingester) checkTypes(ctx context.Context, published []*table) error {
+	for _, source := range published {
+		for _, now := range source.Columns {
+			t := in.state.tables[source.OID]
+			c := t.numbered(now.Number)
+			if c.SourceType != now.SourceType || c.SourceModifier != now.SourceModifier || c.Unsure {
+				continue
+			}
+			const warning = "column %q of table %s is text in the ledger, so it does not compare as in the source"
+			switch better := c.Type != now.Type || c.Enum == "" && in.src.types[c.SourceType].enum != 0 || c.AsText && !t.needsText(c); {
+			case c.SourceType == timeWithZoneType:
+				in.db.Warnf(warning, c.Name, t)
+			case better && !in.Retype:
+				in.db.Warnf(warning+"; run the command once with --retype to convert it if its values allow that", c.Name, t)
+			case better:
+				if err := in.chooseEnums(ctx, in.src.conn, source); err != nil {
+					return err
+				}
+				p, next := in.state.plan(stepDefinition), source.numbered(c.Number)
+				t = p.tables[t.OID].clone()
+				next.Name, next.Version, next.AsText, next.Unsure = c.Name, c.Version, true, next.Money
+				t.Columns[t.column(c.Name)] = next
+				p.retype(t, next) // it fails now, and not after the repair, if a view uses the column
+				p.save(t)
+				p.doubt(t, gapDefinition, "--retype converts columns of table %s", t)
+				if err := in.commit(ctx, p); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	in.Retype = false
+	return nil
+}
+
+// holds reports whether a type has a value with exactly the text that PostgreSQL sent. It lacks arrays that do not start at 1, for example.
 func holds(t types.Type, text *string) bool {
 	switch t.Kind {
 	case types.Bool, types.Int2, types.Int4, types.Int8, types.Text, types.Varchar, types.Padded, types.Bytea, types.UUIDs:
