@@ -223,3 +223,26 @@ groups:
         annotations:
           summary: The tlog mirror cannot download the values of {{ $labels.log }}
           description: The source is unreachable, rejects the access token, or has a damaged value.
+
+      - alert: GravenIngestGap
+        expr: graven_ingest_last_gap_timestamp_seconds > 0 and time() - graven_ingest_last_gap_timestamp_seconds < 3600
+        labels: { severity: warning }
+        annotations:
+          summary: The ledger may have missed changes of publication {{ $labels.publication }}
+          description: The table graven_ingest_gaps has the cause and the time. A repair brings the rows, but not the missed history.
+
+      - alert: GravenIngestIncomplete
+        expr: graven_ingest_open_gaps > 0
+        for: 30m
+        labels: { severity: critical }
+        annotations:
+          summary: A gap in publication {{ $labels.publication }} is not repaired
+          description: The output of graven ingest says what to do; see docs/ingest-gaps.md.
+
+      - alert: GravenIngestBehind
+        expr: graven_ingest_lag_seconds > 300 or (max_over_time(graven_ingest_connected[1d]) unless on (publication) graven_ingest_connected)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The ingest of publication {{ $labels.publication }} is behind or has stopped
+          description: Check its output. The source keeps its WAL until the ledger has it.

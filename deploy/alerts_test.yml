@@ -131,3 +131,20 @@ tests:
         exp_samples:
           - { labels: '{alertname="GravenScheduleOverdue", task="shred"}', value: 1 }
           - { labels: '{alertname="GravenScheduleFailing", task="dispose"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x120" }
+      - { series: 'graven_ingest_last_gap_timestamp_seconds{publication="repaired"}', values: "0x10 600x110" }
+      - { series: 'graven_ingest_open_gaps{publication="left"}', values: "0x10 1x50 0x60" }
+      - { series: 'graven_ingest_lag_seconds{publication="slow"}', values: "1x10 900x50 1x60" }
+      - { series: 'graven_ingest_connected{publication="stopped"}', values: "1x10 _x50 1x60" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS)', eval_time: 5m, exp_samples: [] }
+      - expr: 'count by (alertname, publication) (ALERTS{alertstate="firing"})'
+        eval_time: 50m
+        exp_samples:
+          - { labels: '{alertname="GravenIngestGap", publication="repaired"}', value: 1 }
+          - { labels: '{alertname="GravenIngestIncomplete", publication="left"}', value: 1 }
+          - { labels: '{alertname="GravenIngestBehind", publication="slow"}', value: 1 }
+          - { labels: '{alertname="GravenIngestBehind", publication="stopped"}', value: 1 }
+      - { expr: 'count(ALERTS)', eval_time: 100m, exp_samples: [] }

@@ -28,6 +28,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/serve"
 	"graven/cosign/anchors"
+	"graven/internal/service/ingest/postgres"
 	"graven/internal/testkit/anchortest"
 	"graven/local"
 	"graven/mirror"
@@ -371,6 +372,7 @@ func exportedByWatchers(t *testing.T, vkey string) (names []string) {
 	}
 	all := prometheus.NewRegistry()
 	all.MustRegister(m, a)
+	postgres.NewMetrics(all, "p")
 	families, err := all.Gather()
 	if err := errors.Join(err, m.Close(), a.Close()); err != nil {
 		t.Fatal(err)
