@@ -15,7 +15,10 @@ import (
 
 func TestIngest(t *testing.T) {
 	c := newSourceCluster(t)
-	for name, test := range map[string]func(*ingestPair){"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare, "erased": ingestErased} {
+	for name, test := range map[string]func(*ingestPair){
+		"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare, "erased": ingestErased,
+		"rewrites": ingestRewrites, "withheld": ingestWithheld,
+	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 		t.Run(name+" on a server", func(t *testing.T) {
 			p := c.pair(t, "")
@@ -26,6 +29,7 @@ func TestIngest(t *testing.T) {
 	for name, test := range map[string]func(*ingestPair){
 		"publication": ingestPublication, "large": ingestLarge, "slot": ingestSlot, "following": ingestFollowing,
 		"unpublished": ingestUnpublished, "shapes": ingestShapes, "parameters": ingestParameters,
+		"gaps": ingestGaps, "time": ingestSourceTime, "order": ingestOrder, "expiring": ingestExpiring,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 	}
@@ -43,7 +47,7 @@ func ingestTypes(p *ingestPair) {
 	p.exec(`CREATE TYPE mood AS ENUM ('sad', 'ok'); CREATE DOMAIN cents AS numeric(8,2); CREATE TYPE pair AS (a int, b text);
 		CREATE SCHEMA "Odd Schema"; CREATE TABLE "Odd Schema"."a ""$1' table" (id bigint PRIMARY KEY, "select" boolean, "$2" smallint, r real, d float8, n numeric,
 			n2 numeric(8,2), n3 numeric(3,-2), t text, v varchar(5), c char(4), bp bpchar, b bytea, u uuid, day date, at time, ts timestamp(3), tz timestamptz, iv interval,
-			j json, jb jsonb, ip inet, net cidr, ints int[], texts text[], m mood, moods mood[], dom cents, doms cents[], comp pair, ttz timetz, cash money, bits bit(3),
+			j json, jb jsonb, ip inet, net cidr, ints int[], texts text[], m mood, moods mood[], dom cents, doms cents[], comp pair, ttz timetz, cash money[], bits bit(3),
 			rng int4range, pt point, boxes box[], o oid, reg regclass, x xml, tsv tsvector, ch "char", chars char(2)[]);
 		CREATE TABLE odd (id numeric PRIMARY KEY, n numeric, f float8, day date, tz timestamptz, a int[], z float8, j json);
 		CREATE PUBLICATION p FOR ALL TABLES`,
@@ -52,17 +56,17 @@ func ingestTypes(p *ingestPair) {
 	insert := func(id int) string {
 		return fmt.Sprintf(`INSERT INTO %s VALUES (%d, true, -3, 1.1, '-Infinity', 1.500, 4, 1234, E'a\\b''c\n$1 €', 'ab ', 'x', 'y  ', '\x00ff', gen_random_uuid(), '2024-02-29',
 			'12:00:01.5', '2024-01-01 10:00:00.123', '2024-06-01 10:00+05:30', '1 year -2 days 03:04:05.6', '{"b": 1,  "a": 2}', '{"b": 1.50, "a": ["é"]}', '10.0.0.1', '10.0.0.0/8',
-			'{{1,2},{3,NULL}}', '{"a b","",NULL,"NULL"}', 'ok', '{sad,ok}', 3, '{1.5}', '(1,"x y")', '10:00+02', 12.5, B'101', '[1,5)', '(1,2)', '{(1,1),(0,0);(2,2),(1,1)}', 7,
+			'{{1,2},{3,NULL}}', '{"a b","",NULL,"NULL"}', 'ok', '{sad,ok}', 3, '{1.5}', '(1,"x y")', '10:00+02', '{12.5}', B'101', '[1,5)', '(1,2)', '{(1,1),(0,0);(2,2),(1,1)}', 7,
 			'pg_class', '<a/>', 'a b', 'q', '{a}'); INSERT INTO %[1]s (id) VALUES (-%[2]d)`, table, id)
 	}
 	p.exec(insert(1), "INSERT INTO odd VALUES (1.0, 'NaN', 0.1, '2020-01-01', '2020-01-01', '{1}', '-0', 'null')")
 	p.wantEqual(table, "odd")
 	p.exec(insert(2), "UPDATE "+table+" SET d = 1e-300 WHERE id = 1",
 		`INSERT INTO odd VALUES (2, 1, 'NaN', '0044-03-15 BC', 'infinity', '[0:1]={1,2}', 0, '"\u0000"')`, "UPDATE odd SET id = 1.00 WHERE id = 1", "INSERT INTO odd (id) VALUES ('NaN')", "DELETE FROM odd WHERE id = 2")
-	p.catchUp(`column "tz" of table public.odd is now text`)
+	p.catchUp(`column "a" of table public.odd is now text`)
 	p.wantEqual(table, "odd")
 	p.wantValue("SELECT concat_ws(' ', pg_typeof(n2), pg_typeof(tz), pg_typeof(jb), pg_typeof(ints), pg_typeof(dom), pg_typeof(m), pg_typeof(moods), pg_typeof(iv), pg_typeof(d), pg_typeof(j), pg_typeof(ip)) FROM "+table+" WHERE id = 2",
-		"numeric timestamp with time zone jsonb integer[] numeric text text[] interval double precision json inet")
+		"numeric timestamp with time zone jsonb integer[] numeric mood mood[] interval double precision json inet")
 	p.want(0, p.words("--compare"), "differences=0")
 }
 
@@ -147,7 +151,9 @@ func ingestPublication(p *ingestPair) {
 	p.exec("ALTER TABLE parts ATTACH PARTITION high FOR VALUES FROM (10) TO (20)", "UPDATE parts SET v = 'e' WHERE id = 11")
 	p.wantEqual("parts")
 	p.exec("ALTER PUBLICATION p DROP TABLE later", "ALTER PUBLICATION p SET (publish_via_partition_root = false)", "INSERT INTO parts VALUES (3, 'd')")
-	p.catchUp("public.later was dropped or has left the publication")
+	p.want(0, p.words("--once"), "public.later was dropped or has left the publication", "consistent=false")
+	p.want(3, p.words("--once", "--retire", "other"), "no table other")
+	p.want(0, p.words("--once", "--retire", "later", "--retire", "public.parts"), "consistent=true")
 	p.wantEqual("low", "later")
 	p.want(0, p.words("--compare"), "differences=0")
 }
@@ -163,7 +169,7 @@ func ingestLarge(p *ingestPair) {
 	p.wantValue("SELECT string_agg(part || ' ' || consistent, ', ' ORDER BY step) FROM graven.graven_ingest_history WHERE xid IS NOT NULL", "25500 false, 0 true")
 	p.exec("INSERT INTO long VALUES ('a'), (repeat('x', 2000))")
 	p.want(7, p.words("--once"), "public.long", "the limit is", "replica identity")
-	p.wantValue("SELECT count(*) FROM long", "0")
+	p.wantValue("SELECT count(*) FROM long", "1")
 }
 
 func ingestCompare(p *ingestPair) {
@@ -178,6 +184,7 @@ func ingestCompare(p *ingestPair) {
 	p.want(1, p.words("--compare"), "lacks 3 of the source's transactions")
 	p.want(6, p.words("--once"), "does not fit the ledger's rows", "--resync")
 	p.wantValue("SELECT v FROM t WHERE id = 3", "d")
+	p.wantOpenGaps("differs")
 	p.want(0, p.words("--once", "--resync"), "copied=5 ")
 	p.wantEqual("t", "log")
 }
@@ -190,6 +197,7 @@ func ingestSlot(p *ingestPair) {
 	p.want(6, p.words("--once"), "something else has read it", "--resync")
 	p.want(0, p.words("--drop-slot"), "dropped slot mine")
 	p.want(6, p.words("--once"), "no longer exists")
+	p.wantOpenGaps("slot")
 	p.want(1, p.words("--compare"), "no longer exists", "only in the source")
 	p.want(0, p.words("--once", "--resync"), "copied=1 ")
 	p.exec("INSERT INTO t VALUES (2)")
@@ -215,7 +223,7 @@ func ingestFollowing(p *ingestPair) {
 	defer answer.Body.Close()
 	metrics, err := io.ReadAll(answer.Body)
 	mustIngest(p.T, err)
-	for _, line := range []string{`transactions_total{publication="p"} 1`, `connected{publication="p"} 1`, `consistent{publication="p"} 1`, "lag_bytes{", "lag_seconds{"} {
+	for _, line := range []string{`transactions_total{publication="p"} 1`, `connected{publication="p"} 1`, `consistent{publication="p"} 1`, `open_gaps{publication="p"} 0`, "lag_bytes{", "lag_seconds{"} {
 		if !strings.Contains(string(metrics), "\ngraven_ingest_"+line) {
 			p.Errorf("the metrics lack %s", line)
 		}

@@ -29,22 +29,26 @@ const ingestToken = "a-token-of-the-ingest-tests"
 
 // sourceCluster is a PostgreSQL server of one test.
 type sourceCluster struct {
-	t       *testing.T
-	dir     string
-	port    int
-	user    *syscall.Credential
-	server  *ingestProcess
-	created int // databases
+	t        *testing.T
+	programs string
+	dir      string
+	data     string // in dir
+	port     int
+	user     *syscall.Credential
+	server   *ingestProcess
+	created  int // databases
 }
 
-func newSourceCluster(t *testing.T) *sourceCluster {
-	if _, err := os.Stat(filepath.Join(postgresPrograms, "initdb")); err != nil {
-		t.Skip("skipped: PostgreSQL 15 is not here; apt-get install postgresql-15")
+func newSourceCluster(t *testing.T) *sourceCluster { return newSourceClusterOf(t, postgresPrograms) }
+
+func newSourceClusterOf(t *testing.T, programs string) *sourceCluster {
+	if _, err := os.Stat(filepath.Join(programs, "initdb")); err != nil {
+		t.Skip("skipped: PostgreSQL is not in " + programs + "; run .ci/install")
 	}
 	dir, err := os.MkdirTemp("", "graven-source") // t.TempDir is closed to other users
 	mustIngest(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	c := &sourceCluster{t: t, dir: dir}
+	c := &sourceCluster{t: t, programs: programs, dir: dir, data: "data"}
 	if os.Getuid() == 0 { // PostgreSQL refuses to run as root
 		u, err := user.Lookup("postgres")
 		mustIngest(t, err)
@@ -54,7 +58,7 @@ func newSourceCluster(t *testing.T) *sourceCluster {
 		mustIngest(t, os.Chown(dir, uid, gid))
 	}
 	c.port = sure(net.ResolveTCPAddr("tcp", proctest.Address(t))).Port
-	if out, err := c.command("initdb", "-D", "data", "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
+	if out, err := c.command("initdb", "-D", c.data, "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
 	c.start("logical")
@@ -70,7 +74,7 @@ func mustIngest(t *testing.T, err error) {
 }
 
 func (c *sourceCluster) command(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(postgresPrograms, name), args...)
+	cmd := exec.Command(filepath.Join(c.programs, name), args...)
 	cmd.Dir, cmd.SysProcAttr = c.dir, &syscall.SysProcAttr{Credential: c.user}
 	return cmd
 }
@@ -87,11 +91,20 @@ func (c *sourceCluster) start(walLevel string) {
 	c.server = nil
 	awaitIngest(c.t, "PostgreSQL to start", func() bool {
 		if c.server == nil || c.server.ended() {
-			c.server = startIngestProcess(c.t, c.command("postgres", "-D", "data", "-k", c.dir, "-h", "127.0.0.1", "-p", strconv.Itoa(c.port), "-c", "wal_level="+walLevel,
-				"-c", "fsync=off", "-c", "shared_buffers=16MB", "-c", "max_replication_slots=40", "-c", "autovacuum=off", "-c", "wal_writer_delay=10ms"))
+			c.server = startIngestProcess(c.t, c.command("postgres", "-D", c.data, "-k", c.dir, "-h", "127.0.0.1", "-p", strconv.Itoa(c.port), "-c", "wal_level="+walLevel,
+				"-c", "fsync=off", "-c", "shared_buffers=16MB", "-c", "max_replication_slots=40", "-c", "autovacuum=off", "-c", "wal_writer_delay=10ms", "-c", "hot_standby_feedback=on"))
 		}
 		return db.Ping() == nil
 	})
+}
+
+// whileStopped runs a shell script in the cluster's folder between a shutdown and a start.
+func (c *sourceCluster) whileStopped(script string) {
+	c.server.end(syscall.SIGINT)
+	cmd := exec.Command("sh", "-c", script)
+	cmd.Dir = c.dir
+	mustIngest(c.t, cmd.Run())
+	c.start("logical")
 }
 
 // awaitIngest polls for something that another process brings about.
