@@ -104,8 +104,11 @@ func (m *migration) versions() map[string][]auditedRow {
 	written := ledgerJSON[ingestedTable](m.ingestPair, queries...)
 	queries = nil
 	for _, w := range written {
-		then := names[slices.IndexFunc(names, func(t ingestedTable) bool { return t.OID == w.OID && t.Seq <= w.Seq })]
-		queries = append(queries, fmt.Sprintf("SELECT '%d %d' AS place, * FROM graven.%s_history AS OF SYSTEM TIME %[1]d WHERE seq = %[1]d", w.Seq, w.OID, then.Name))
+		then := slices.IndexFunc(names, func(t ingestedTable) bool { return t.OID == w.OID && t.Seq <= w.Seq })
+		if then < 0 {
+			m.Fatalf("the ingest has taken a table for another: %v", names)
+		}
+		queries = append(queries, fmt.Sprintf("SELECT '%d %d' AS place, * FROM graven.%s_history AS OF SYSTEM TIME %[1]d WHERE seq = %[1]d", w.Seq, w.OID, names[then].Name))
 	}
 	found := map[string][]auditedRow{}
 	for _, v := range ledgerJSON[auditedRow](m.ingestPair, queries...) {

@@ -18,7 +18,7 @@ import (
 
 // TestIngestMigrations runs random changes of rows and definitions through the ingest, with lag, kills, a restored source
 // and a promoted standby. The history must equal what triggers in the source have recorded, or a gap must be marked.
-// GRAVEN_INGEST_SEED is the first seed.
+// GRAVEN_INGEST_SEED is the first seed, and GRAVEN_NEWEST_POSTGRES another folder with the programs of release 17 or later.
 func TestIngestMigrations(t *testing.T) {
 	t.Parallel()
 	first, _ := strconv.ParseUint(os.Getenv("GRAVEN_INGEST_SEED"), 10, 64)
