@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -125,7 +126,8 @@ func (j *factJudge) needsApproval(a *approvals, c change, next Note) (bool, erro
 	switch kind, rest, _ := strings.Cut(strings.TrimPrefix(c.key, Prefix), "/"); Prefix + kind + "/" {
 	case ClassPrefix:
 		earlier := j.before.Get(rest)
-		weakens, hastens = earlier != nil && next.Class.Weakens(earlier) != "", expiresSooner(next.Class, earlier)
+		weakens = earlier != nil && next.Class.Weakens(earlier) != ""
+		hastens = expiresSooner(next.Class, cmp.Or(earlier, &retention.Class{})) // a class can have values before it has rules
 	case BindPrefix:
 		scope, _ := parseScope(rest) // it was judged
 		earlier, b := j.before.bound.ofScope(scope), j.after.bound.ofScope(scope)

@@ -3,6 +3,7 @@ package retentiontest
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,6 +24,20 @@ func TestApprovalExpiresByTheRecordsTime(t *testing.T) {
 	if _, err := r.ReleaseHold(ctx, "m", nil, By); !errors.Is(err, graven.ErrDenied) {
 		t.Errorf("a release after the expiry: %v", err)
 	}
+}
+
+// Otherwise one actor could give the default class a period of a second, and dispose of its values.
+func TestFirstPeriodNeedsApproval(t *testing.T) {
+	t.Parallel()
+	f := New(t, graven.Options{})
+	r := f.Vault.Retention()
+	_, err := r.SetApprovers(t.Context(), retention.Approvers{Actions: []retention.ActionKind{retention.ActionShred}, Actors: []string{"second"}}, By)
+	f.Must(err)
+	_, err = r.SetClass(t.Context(), retention.Class{Name: "main", Mode: retention.Governance, Keep: retention.Period{Seconds: 1}}, By)
+	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "approve override class/main") {
+		t.Errorf("the first period: %v", err)
+	}
+	f.Class("people", "none", retention.Governance, true)
 }
 
 func TestCoverageIsBoundedAndNamesUnknownValues(t *testing.T) {
