@@ -62,7 +62,8 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Waiting = append(p.report.Waiting, p.report.Shredded[done:]...)
 			p.report.Shredded = p.report.Shredded[:done]
 		}
-		p.report.Pending, p.report.Warnings = a.pending(ctx, p.report), slices.Concat(p.report.Warnings, p.remaining(ctx, r.DataSubject), a.Warnings())
+		p.report.Warnings = slices.Concat(p.report.Warnings, p.remaining(ctx, r.DataSubject), a.Warnings())
+		p.report.Pending = a.pending(ctx, p.report)
 		return p.report, err
 	}
 }
@@ -113,7 +114,8 @@ func (a *Admin) carryOut(ctx context.Context, p *plan, r retention.ShredRequest,
 	return done, nil
 }
 
-// pending names the places where the shredded keys of a report may still exist.
+// pending names the places where the shredded keys of a report may still exist. It adds a warning for the one place
+// of which the vault cannot know that.
 func (a *Admin) pending(ctx context.Context, r *retention.Report) []string {
 	var seq uint64
 	for _, k := range slices.Concat(r.Shredded, r.Earlier) {
@@ -145,6 +147,9 @@ func (a *Admin) pending(ctx context.Context, r *retention.Report) []string {
 	}
 	if ring.Rotated < seq {
 		pending = append(pending, `freed disk sectors may hold an earlier version of the keyring; run "graven keyring rotate", and destroy the key or passphrase that protected it`)
+	} else {
+		r.Warnings = append(r.Warnings, "freed disk sectors may hold the keyring from before its rotation; the keys are gone only if a key or "+
+			"passphrase protected the old master key and you have destroyed it, or once the disk is securely erased")
 	}
 	return pending
 }

@@ -64,6 +64,9 @@ func TestTheReportSaysWhatIsPending(t *testing.T) {
 		if !slices.EqualFunc(r.Pending, want, strings.Contains) {
 			t.Fatalf("pending: %q, expected %q", r.Pending, want)
 		}
+		if all := strings.Join(append(r.Pending, r.Warnings...), "\n"); strings.Count(all, "disk sectors") != 1 {
+			t.Errorf("the report must name freed sectors once, also after a rotation:\n%s", all)
+		}
 	}
 	pending("backup safe", "backup drawer", "disk sectors")
 	f.backUpKeyring(safe, "safe")
