@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"runtime"
 	"time"
 
 	"graven/internal/engine/base"
@@ -88,9 +89,16 @@ func (f factLog) History(key string) iter.Seq2[retain.Fact, error] {
 
 func (f factLog) Value(fact retain.Fact) ([]byte, error) { return f.ledger.Artifact(fact.Value) }
 
+// yieldEvery is the number of records after which a scan lets other goroutines run. Go preempts it only after 10 to 20 ms,
+// and while all processors are busy, a commit would wait that long at each of its steps.
+const yieldEvery = 32
+
 // Line checks the line against the tree if there is a view, so that a corrupt line cannot hide a value from the rule.
 // A check has no view, and has verified the whole log before it replays.
 func (f factLog) Line(seq uint64) ([]byte, error) {
+	if seq%yieldEvery == 0 {
+		runtime.Gosched()
+	}
 	if w := f.ledger.View(); w != nil && seq < w.Size() {
 		return w.Record(seq)
 	}
