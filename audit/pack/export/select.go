@@ -81,7 +81,7 @@ func noHolds(matter string, position uint64, earlier layout.Basis) error {
 		return fmt.Errorf("matter %q: %w: it has had no hold up to record %d", matter, graven.ErrNotFound, position)
 	}
 	released := earlier[len(earlier)-1].Seq
-	return fmt.Errorf("matter %q: %w: record %d released its last hold; select the position %d or an earlier one", matter, graven.ErrNotFound, released, released-1)
+	return fmt.Errorf("matter %q: %w: record %d released its last hold; select the position %d or an earlier one (--at)", matter, graven.ErrNotFound, released, released-1)
 }
 
 func noTable(name string, position uint64, err error) error {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"graven/internal/format/stampkeys"
-	"graven/record"
 	"graven/record/retention"
 )
 
@@ -127,37 +126,9 @@ func holdRule(matter string, s retention.Scope, seq uint64) retention.Rule {
 	}
 }
 
-// userKey returns the key by which prefixes and keys select a value. It is empty outside the users' key space.
-func (u *Use) userKey() string {
-	if u.Op.Kind.WritesKey() && u.Op.Space == record.SpaceUser {
-		return string(u.Op.Key)
-	}
-	return ""
-}
-
-// scopes returns those that select a value, except for prefixes.
-func (r *Reader) scopes(u *Use) []retention.Scope {
-	key := u.userKey()
-	scopes := []retention.Scope{{Kind: retention.OfClass, Value: u.Class}, {Kind: retention.OfPseudonym, Value: u.Pseudonym}, {Kind: retention.OfKey, Value: key}}
-	if key != "" {
-		scopes = append(scopes, retention.VersionScope(u.Op.Key, u.Op.N))
-	}
-	table, _ := TableOf(u.Op)
-	for _, name := range r.classes.tables[table] {
-		scopes = append(scopes, tableScope(name))
-	}
-	return scopes
-}
-
 // covering returns the extensions or the events whose scope selects a value.
 func (r *Reader) covering(prefix string, u *Use) (facts []Fact, scopes []retention.Scope, err error) {
-	candidates := r.scopes(u)
-	if key := u.userKey(); r.used[prefix+string(retention.OfPrefix)] {
-		for n := range min(len(key), retention.MaxScope) + 1 {
-			candidates = append(candidates, retention.Scope{Kind: retention.OfPrefix, Value: key[:n]})
-		}
-	}
-	for _, s := range candidates {
+	for _, s := range r.classes.Scopes(u, r.used[prefix+string(retention.OfPrefix)]) {
 		if !r.used[prefix+string(s.Kind)] || len(s.Value) > retention.MaxScope {
 			continue
 		}
@@ -198,7 +169,7 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 			Text: fmt.Sprintf("record %d keeps %v until %s", f.Seq, scopes[i], timeText(n.Until)),
 		})
 	}
-	scopes, key := r.scopes(&u), u.userKey()
+	scopes, key := r.classes.Scopes(&u, false), u.userKey()
 	for _, prefix := range r.prefixes {
 		if strings.HasPrefix(key, prefix) {
 			scopes = append(scopes, retention.Scope{Kind: retention.OfPrefix, Value: prefix})

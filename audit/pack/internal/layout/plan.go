@@ -88,7 +88,7 @@ type Plan struct {
 	defined   map[string]*Table                     // the newest definition under each key
 	rows      map[string]*Table                     // by the prefix of row keys, for every number that a table has had
 	retired   map[string]bool                       // the prefixes that are no table's at the position
-	heldAs    map[string][]string                   // by the same prefixes, the names under which tables are held
+	held      map[string]bool                       // the prefixes of tables under a hold
 	holds     map[retention.Scope][]retention.Dates // what is selected, and for which dates
 	classes   retain.Classes
 	walk
@@ -103,7 +103,7 @@ var wholeVault = retention.Scope{Kind: retention.OfPrefix}
 func NewPlan(version int, s pack.Selection, basis Basis) (*Plan, error) {
 	p := &Plan{
 		Version: version, Named: Named{}, selection: s, dated: !s.Dates.IsZero(), holds: map[retention.Scope][]retention.Dates{},
-		defined: map[string]*Table{}, rows: map[string]*Table{}, retired: map[string]bool{}, heldAs: map[string][]string{},
+		defined: map[string]*Table{}, rows: map[string]*Table{}, retired: map[string]bool{}, held: map[string]bool{},
 		walk: walk{filtered: map[Digest]bool{}, versions: map[Digest]bool{}, authors: map[Digest]Remarks{}, omitted: map[string]uint64{}},
 	}
 	if err := p.readHolds(basis); err != nil {
@@ -207,7 +207,7 @@ func (p *Plan) addScopes() (keys []Range, tables bool) {
 // holdTable takes note of a table's marker.
 func (p *Plan) holdTable(name string, number int64) {
 	if prefix := string(proven.RowPrefix(number)); p.holds[retention.Scope{Kind: retention.OfTable, Value: name}] != nil {
-		p.heldAs[prefix] = append(p.heldAs[prefix], name)
+		p.held[prefix] = true
 	}
 }
 
@@ -231,13 +231,13 @@ func (p *Plan) readTables(basis Basis) error {
 		}
 	}
 	for prefix := range p.rows {
-		if p.all || p.heldAs[prefix] != nil {
+		if p.all || p.held[prefix] {
 			p.Ranges, p.retired[prefix] = append(p.Ranges, prefixRange(record.SpaceSQL, []byte(prefix))), true
 		}
 	}
 	for _, t := range slices.SortedFunc(maps.Values(live), func(a, b *Table) int { return cmp.Compare(a.Number, b.Number) }) {
 		prefix := string(proven.RowPrefix(t.Number))
-		if delete(p.retired, prefix); !p.dated && (p.all || p.heldAs[prefix] != nil) {
+		if delete(p.retired, prefix); !p.dated && (p.all || p.held[prefix]) {
 			p.Tables = append(p.Tables, t)
 		}
 	}
@@ -291,7 +291,7 @@ func (p *Plan) Notes(position uint64) []string {
 		}
 		notes = append(notes, "None of "+which+" is missing, deleted ones included, and the history of each is complete.")
 	}
-	if (p.all || len(p.heldAs) > 0) && len(p.rows) > 0 {
+	if (p.all || len(p.held) > 0) && len(p.rows) > 0 {
 		which := "the selected tables"
 		if !p.all {
 			which = "the tables under a hold on a table"

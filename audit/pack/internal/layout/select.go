@@ -3,8 +3,6 @@ package layout
 import (
 	"bytes"
 	"cmp"
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -145,26 +143,10 @@ func (p *Plan) selectValue(r *Record, op *record.Op, s Selected, facts Facts) (S
 
 // holdsOn reports whether a scope names an op, and whether the dates of such a scope contain a time.
 func (p *Plan) holdsOn(op *record.Op, filed retain.DataKey, at time.Time) (held, during bool) {
-	try := func(kind retention.ScopeKind, value string) {
-		dates := p.holds[retention.Scope{Kind: kind, Value: value}]
+	for _, scope := range p.classes.Scopes(&retain.Use{Op: op, Class: filed.Class, Pseudonym: filed.Pseudonym}, true) {
+		dates := p.holds[scope]
 		held = held || len(dates) > 0
 		during = during || slices.ContainsFunc(dates, func(d retention.Dates) bool { return d.Contains(at) })
-	}
-	try(retention.OfClass, filed.Class)
-	try(retention.OfPseudonym, filed.Pseudonym)
-	var key string
-	if op.Kind.WritesKey() && op.Space == record.SpaceUser {
-		key = string(op.Key)
-		try(retention.OfKey, key)
-		try(retention.OfVersion, fmt.Sprintf("%x#%d", sha256.Sum256(op.Key), op.N))
-	}
-	for i := range len(key) + 1 {
-		try(retention.OfPrefix, key[:i])
-	}
-	if _, isRow := retain.TableOf(op); isRow {
-		for _, name := range p.heldAs[rowPrefix(op.Key)] {
-			try(retention.OfTable, name)
-		}
 	}
 	return held, during
 }
