@@ -236,6 +236,6 @@ func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) e
 	out := cli.PackageItem(r, signed)
 	out["dir"] = dir
 	return a.Print(out, func(w io.Writer) {
-		fmt.Fprintf(w, "entries=%d keys=%d values=%d erased=%d stamped=%d tables=%d rows=%d seq=%d\n", r.Entries, r.Keys, r.Values, r.Erased, r.Stamped, r.Tables, r.Rows, r.Position)
+		fmt.Fprintf(w, "%s seq=%d\n", cli.PackageCounts(r), r.Position)
 	})
 }

@@ -122,8 +122,7 @@ func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) 
 		fmt.Fprintf(w, "verified\n\nselection  %s\n", a.Bold(cli.OneLine(report.Selection.String())))
 		fmt.Fprintf(w, "position   record %d, committed at %s by the log's clock\n", report.Position, cli.FormatTime(report.Time))
 		fmt.Fprintf(w, "log        %s, with %s\n", cli.OneLine(report.Checkpoint.Origin), cli.CountOf(report.Checkpoint.Size, "record"))
-		fmt.Fprintf(w, "contents   entries=%d keys=%d values=%d erased=%d stamped=%d tables=%d rows=%d\n\n",
-			report.Entries, report.Keys, report.Values, report.Erased, report.Stamped, report.Tables, report.Rows)
+		fmt.Fprintf(w, "contents   %s\n\n", cli.PackageCounts(report))
 		for _, line := range says {
 			fmt.Fprintln(w, cli.OneLine(line))
 		}
