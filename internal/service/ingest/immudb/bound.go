@@ -3,6 +3,7 @@ package immudb
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"graven"
@@ -81,6 +82,16 @@ func (w *tableWriter) overErased(id uint32, name string, key []*string) (ingest.
 		return ingest.DropErased(name), err
 	}
 	return nil, err
+}
+
+// overErased warns of a new version of a data subject's key, if the version from an earlier run is erased.
+func (w *keyWriter) overErased(key []byte) {
+	if b := w.bindings.Binding(key); !b.NeedsSubject() {
+		return
+	}
+	if _, _, err := w.Read(key); errors.Is(err, graven.ErrErased) {
+		w.warn("the source has a newer version of the erased key %q; it is imported, so erase it again unless its data subject has returned", keyText(key))
+	}
 }
 
 // ErasedError is the error of [Keys.Read] for a value that was erased.

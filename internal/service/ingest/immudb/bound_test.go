@@ -23,6 +23,8 @@ type expiredKeys struct {
 func (k *expiredKeys) Refresh(context.Context) error { return nil }
 func (k *expiredKeys) Any([]byte) (bool, error)      { return false, nil }
 
+func (k *expiredKeys) Seq([]byte, uint64) (uint64, error) { return 1, nil }
+
 func (k *expiredKeys) Read([]byte) ([]byte, uint64, error) {
 	if k.cursor.Key == nil {
 		return nil, 0, nil
@@ -31,6 +33,9 @@ func (k *expiredKeys) Read([]byte) ([]byte, uint64, error) {
 }
 
 func (k *expiredKeys) Commit(ctx context.Context, writes []Write) (uint64, error) {
+	if k.cursor.Key != nil && writes[0].If == unchangedSince(0) {
+		return 0, graven.ErrConflict
+	}
 	tx := &graven.Tx{}
 	for _, k.cursor = range writes {
 		tx.Put(k.cursor.Key, graven.Bytes(k.cursor.Value), graven.PutOptions{Type: k.cursor.Type})
@@ -86,5 +91,8 @@ func TestImportUnderBindings(t *testing.T) {
 	}
 	if want := cursorType + ";v1=3.1.1.0007" + strings.Repeat("0", 60); keys.cursor.Type != want {
 		t.Errorf("the cursor has the type %q, expected %q", keys.cursor.Type, want)
+	}
+	if f.Must(r.commitPart(ctx, write("\x00a/ada", "\x00again"))); !strings.Contains(warned, `erased key "in/a/ada"`) {
+		t.Errorf("the warnings after a new version of an erased key: %q", warned)
 	}
 }

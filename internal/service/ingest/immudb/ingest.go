@@ -89,7 +89,7 @@ func (r *run) resume(ctx context.Context) (err error) {
 	if r.keys.bindings, err = r.Tables.Bindings(ctx); err != nil {
 		return err
 	}
-	r.tables.bindings = r.keys.bindings
+	r.tables.bindings, r.keys.warn = r.keys.bindings, r.Tables.Warnf
 	r.Tables.WarnOfExpiry(r.tables.bindings, "graven_immudb")
 	if r.at = ofKeys; ofTables.after(ofKeys) {
 		r.at = ofTables

@@ -51,6 +51,7 @@ type keyWriter struct {
 	names     layout
 	overwrite bool
 	bindings  filing.Rules
+	warn      func(format string, args ...any)
 	cursorSeq uint64 // the record that wrote the cursor; 0 if there is none
 	crowded   bool   // this is the first run, and there are keys under the prefix already
 	// written has the records that wrote recent keys. It saves a lookup for the condition of their next write.
@@ -164,6 +165,9 @@ func (w *keyWriter) commit(ctx context.Context, t *transaction, c *cursor, total
 			seq, foreign, err := w.lookup(writes[i].Key, t)
 			if err != nil {
 				return err
+			}
+			if seq > 0 && !writes[i].Delete {
+				w.overErased(writes[i].Key)
 			}
 			if writes[i].If = unchangedSince(seq); foreign {
 				c.Entries[origins[i]].note(Overwritten)
