@@ -18,6 +18,7 @@ import (
 var functions = sync.OnceValue(func() builtin.Registry {
 	m := builtin.Registry{}
 	proofFunctions(m)
+	sourceFunctions(m)
 	checkFunctions(m)
 	reasonFunctions(m)
 	toolFunctions(m)

@@ -143,7 +143,7 @@ func (b *planner) enterView(v *tables.ViewDef) (leave func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if present := now.Views[v.Name]; present == nil || present.Number != v.Number || present.Query != v.Query {
+	if !b.showsNoMore(v, now.Views[v.Name]) {
 		return func() {}, nil
 	}
 	return s.unchecked(), nil

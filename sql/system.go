@@ -124,7 +124,9 @@ func (h catalogSession) ViewColumns(v *tables.ViewDef) (columns []tables.Column)
 	return columns
 }
 
-func (h catalogSession) Qualified(query string) string { return h.qualified(query, refs.Query) }
+func (h catalogSession) ViewQuery(v *tables.ViewDef) string {
+	return h.qualified(h.session.viewText(h.catalog, v), refs.Query)
+}
 
 // qualified gives each name in a stored text the schema that the session needs to find the same object.
 func (h catalogSession) qualified(text string, form refs.Form) string {

@@ -93,8 +93,11 @@ func isRow(x syntax.Expr) bool {
 
 // indexCondition returns the condition for the index of a relation of which WHERE fixes the most keys, or "".
 func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
-	alone := &Scope{Relations: []*Relation{r}}
-	for _, a := range r.Columns {
+	table := *r // an index knows the present names, and does not make a view depend on them
+	table.Columns = copied(r.presentColumns(), func(a *Attribute) string { return a.Text })
+	alone := &Scope{Relations: []*Relation{&table}}
+	for _, a := range table.Columns {
+		a.pin = nil
 		alone.Columns = append(alone.Columns, visible{a.Name, a.node(0)})
 	}
 	t := r.Indexed.Table

@@ -49,8 +49,8 @@ type Session interface {
 	SchemaVisible(name string) bool
 	// ViewColumns returns the columns of a view, or nil if its query is no longer valid.
 	ViewColumns(v *tables.ViewDef) []tables.Column
-	// Qualified returns a stored query with the schemas that the search path requires.
-	Qualified(query string) string
+	// ViewQuery returns a query that gives the session the same result as a view.
+	ViewQuery(v *tables.ViewDef) string
 	// Uses returns the relations and the types that a stored expression or query names.
 	Uses(text string, isQuery bool) (relations, types []string)
 	// Spell returns PostgreSQL's spelling of a list of stored expressions over the columns of a table, which may be

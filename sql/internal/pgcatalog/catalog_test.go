@@ -26,7 +26,7 @@ func (inPublic) RelationVisible(name string) bool { return !strings.Contains(nam
 func (inPublic) TypeVisible(name string) bool                      { return !strings.Contains(name, ".") }
 func (inPublic) SchemaVisible(name string) bool                    { return name == tables.Public }
 func (inPublic) ViewColumns(*tables.ViewDef) []tables.Column       { return nil }
-func (inPublic) Qualified(query string) string                     { return query }
+func (inPublic) ViewQuery(v *tables.ViewDef) string                { return v.Query }
 func (inPublic) Uses(string, bool) (relations, types []string)     { return nil, nil }
 func (inPublic) Spell(list string, _ *tables.Table, _ bool) string { return list }
 func (inPublic) TypeOf(string, *tables.Table) types.Type           { return types.Of(types.Text) }

@@ -306,7 +306,7 @@ func (c *Catalog) ViewDef(oid int64) string {
 	if r.view == nil {
 		return ""
 	}
-	query := c.Qualified(syntax.Plain(r.view.Query)) // Plain removes the comments that older versions stored.
+	query := c.ViewQuery(r.view)
 	if r.view.Columns == nil {
 		return query + ";"
 	}
