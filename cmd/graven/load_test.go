@@ -120,7 +120,7 @@ func TestLoadQuestions(t *testing.T) {
 func TestLoadReportsGuesses(t *testing.T) {
 	t.Parallel()
 	s := newScratchStore(t)
-	s.ok("", "sql", "CREATE TABLE old (a numeric, b text)")
+	s.ok("", "sql", "CREATE TABLE old (a numeric, b text); CREATE TABLE coarse (cents numeric(6,2), whole numeric(6), at timestamp(0))")
 	for _, c := range []struct {
 		words, text  string
 		code         int
@@ -130,6 +130,18 @@ func TestLoadReportsGuesses(t *testing.T) {
 		{"new", "\"a\" x,b\nc,d\ne,f\n", cli.ExitOK, "line 1 has a misplaced quote", "--quote none"},
 		{"new", "Mar 1 10:00:01 up\nMar 1 10:00:02 down\n", cli.ExitUsage, "like the values below", "--no-header"},
 		{"new", "ann,a@example.com\nbob,b@example.com\n", cli.ExitUsage, "like the values below", "--header-line 1"},
+		{"new", "level=info msg=up\nlevel=warn msg=slow\n", cli.ExitUsage, "like the values below", "--no-header"},
+		{"new", "GET /a\nGET /b,c\n", cli.ExitUsage, "could be the header", "--no-header --delimiter none"},
+		{"new --no-header", "GET /a\nGET /b,c\n", cli.ExitUsage, "1 of 2 values", "--delimiter none"},
+		{"new", "a|b\n-+-\n1|x\n2|y\n", cli.ExitUsage, "1 of 2 values", "--first-line 3"},
+		{"new", "a,b\n1,x\n2\n3,y\n", cli.ExitUsage, "leave out the complete row on line 4", ""},
+		{"new", "a,b\n1,x\nend\n,\n", cli.ExitUsage, "footer", "--last-line 2"},
+		{"new", "a,b\nx,y\n\uFEFFa,b\n", cli.ExitOK, "line 3 repeats the header", ""},
+		{"new", "a, b\n1, \"Lee, K\"\n2, \"Wu, J\"\n", cli.ExitOK, "(a bigint, b text)", ""},
+		{"new", "a\n2021-03-04T10:00:00.123456000+01\n2021-03-04T10:00:00.1234567Z\n", cli.ExitOK, "line 3 are rounded to 6", "--round"},
+		{"coarse", "at\n2021-03-04 23:59:59.6\n", cli.ExitOK, "rounded to 0", "--round"},
+		{"coarse", "cents\n0.239\n", cli.ExitUsage, "than the 2 that", "--round"},
+		{"coarse", "whole\n2.5\n", cli.ExitUsage, "than the 0 that", "--round"},
 		{"new", "ann,n/a\nbob,3\n", cli.ExitOK, "taken as the header", "--no-header"},
 		{"old --columns b", "ann\nbob\n", cli.ExitOK, "taken as the header", "--no-header"},
 		{"new", "a,b\n\"101,102\",1.5\n", cli.ExitOK, "the number 101102", "--type a=text"},

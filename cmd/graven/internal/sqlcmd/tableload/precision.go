@@ -1,6 +1,7 @@
 package tableload
 
 import (
+	"cmp"
 	"regexp"
 	"strconv"
 	"strings"
@@ -12,12 +13,14 @@ import (
 
 // losses are the values of one column of the file that a table's column might not keep as they are.
 type losses struct {
-	decimals  [2]int              // the most that a value has, by decimal mark
-	finest    [2]spelling.Example // a value with that many
-	shortened spelling.Example    // an integer that a spreadsheet has cut to six digits
-	withUnit  spelling.Example    // a number with a currency or percent sign
-	units     int                 // how many values have one
-	unclear   [3]spelling.Example // by date order: a local time that the zone skips or repeats
+	decimals   [2]int              // the most that a value has, by decimal mark
+	finest     [2]spelling.Example // a value with that many
+	shortened  spelling.Example    // an integer that a spreadsheet has cut to six digits
+	withUnit   spelling.Example    // a number with a currency or percent sign
+	units      int                 // how many values have one
+	unclear    [3]spelling.Example // by date order: a local time that the zone skips or repeats
+	seconds    int                 // the most decimal places that the seconds of a time have
+	finestTime spelling.Example    // a value with that many
 }
 
 var (
@@ -62,6 +65,14 @@ func decimalsOf(number string) int {
 	return places
 }
 
+func (p *losses) addTime(value spelling.Example, readings [3]string) {
+	_, fraction, _ := strings.Cut(cmp.Or(readings[:]...), ".")
+	offset := strings.TrimLeft(fraction, "0123456789")
+	if n := len(strings.TrimRight(strings.TrimSuffix(fraction, offset), "0")); n > p.seconds {
+		p.seconds, p.finestTime = n, value
+	}
+}
+
 func (p *losses) addLocalTime(value spelling.Example, readings [3]string, zone *time.Location) {
 	for order, text := range readings {
 		if len(text) >= len(time.DateTime) && !occursOnce(text[:len(time.DateTime)], zone) {
@@ -85,10 +96,10 @@ func occursOnce(clock string, zone *time.Location) bool {
 	return before == after || shows(before) != shows(after)
 }
 
-// checkLosses refuses values that the column would change.
+// checkLosses refuses values that the column would change, and notes those whose seconds it rounds.
 func (l *Load) checkLosses(c *column) error {
 	p := &c.profile.losses
-	switch scale := int(c.typ.Mod & 0xffff); {
+	switch scale := int(c.typ.Mod-1) & 0xffff; {
 	case c.typ.Array:
 	case c.typ.Kind == types.TimestampTZ && p.unclear[c.convention].Line > 0:
 		return wrongValue(c, p.unclear[c.convention], "does not exist or occurs twice in %s, where the clocks change then; add its UTC offset in the file", l.opts.TimeZone)
@@ -97,6 +108,14 @@ func (l *Load) checkLosses(c *column) error {
 			"the file again, or load it into a column of type numeric (--type)")
 	case c.typ.Kind == types.Numeric && c.typ.Mod != 0 && p.decimals[c.convention] > scale && !l.opts.Round:
 		return wrongValue(c, p.finest[c.convention], "has more decimal places than the %d that the column keeps; correct it, or set --round", scale)
+	case c.typ.Kind == types.Timestamp || c.typ.Kind == types.TimestampTZ:
+		if c.typ.Mod == 0 {
+			scale = 6
+		}
+		if p.seconds > scale && !l.opts.Round {
+			l.note("column %q: the seconds of %.40q on line %d are rounded to %d decimal places; a column of type text keeps them (--type, --round)",
+				c.name, p.finestTime.Text, p.finestTime.Line, scale)
+		}
 	}
 	return nil
 }

@@ -108,6 +108,7 @@ func (l *Load) observe(profiles []*profile, row tabular.Row) {
 		if p.dates.Valid*2 >= p.values-patience || len(p.dates.Fitting()) > 0 {
 			dates, traits := l.datesOf(text)
 			p.dates.Add(value, dates[:], []spelling.Traits{traits, traits, traits})
+			p.losses.addTime(value, dates)
 			if l.zone != nil && traits&spelling.Timed != 0 && traits&spelling.Local != 0 {
 				p.losses.addLocalTime(value, dates, l.zone)
 			}
@@ -124,7 +125,7 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	}
 	var first tabular.Row
 	var sums totals
-	lastLine := 0
+	lastLine, repeated := 0, false
 	rows, err := l.each(ctx, "checking", func(row tabular.Row) error {
 		if grow(); l.Rows == 0 {
 			first = row // it is compared with the others below
@@ -133,6 +134,10 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 		}
 		if l.Rows++; !l.file.JSON {
 			sums.add(row)
+		}
+		if !repeated && l.file.RepeatsHeader(row) {
+			repeated = true
+			l.note("line %d repeats the header, and counts as a row; if files were joined, remove such lines or load each file by itself", row.Line)
 		}
 		lastLine = row.Line
 		return nil

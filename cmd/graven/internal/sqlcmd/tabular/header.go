@@ -13,11 +13,21 @@ var dataShapes = sync.OnceValue(func() (list []*regexp.Regexp) {
 		`\d:\d\d:\d\d`, `\d{4}[-/]\d\d[-/]\d\d`, `\d\.\d+\.\d`, // a time, a date, an address or a version within text
 		`\w@[\w-]+\.\w`, `\w://\w`, `(?i)[\da-f]{12}`, // an email address, a URL, a hash or a UUID
 		`^\+?[\d ()/-]{10,}$`, `(?i)^(true|false)$`, // a phone number, a boolean
+		`^[\w.]+=\S`, // a field of a structured log
 	} {
 		list = append(list, regexp.MustCompile(shape))
 	}
 	return list
 })
+
+const logAdvice = "to load each line of a log as one value, set --no-header --delimiter none"
+
+// RepeatsHeader reports whether a row has the names of the header, as in files that were joined.
+func (f *File) RepeatsHeader(row Row) bool {
+	return !f.JSON && !f.opts.NoHeader && slices.EqualFunc(row.Cells, f.Header, func(c Cell, name string) bool {
+		return strings.Trim(c.Text, "\uFEFF\" \t") == name // a byte order mark hides the quotes after it
+	})
+}
 
 // judgeHeader examines a header that only its position suggests. It refuses a row that looks like the data below it.
 // Any other row of text can still be data, so a note reports the choice.

@@ -77,6 +77,7 @@ func (f *File) findLayout(head string) (err error) {
 		f.Header = make([]string, max(len(s.rows[0].Cells), s.columns))
 		return nil
 	}
+	s = f.withPadding(head, s)
 	at, err := f.findHeader(s)
 	if err != nil {
 		return err
@@ -103,6 +104,22 @@ func (f *File) findLayout(head string) (err error) {
 		f.note("the header is on line %d; the lines above it are skipped (--header-line)", header.Line)
 	}
 	return nil
+}
+
+// withPadding splits a sample again if its rows are wider than the first only because spaces hide their quotes.
+func (f *File) withPadding(head string, s *sample) *sample {
+	first := s.rows[0]
+	if s.known > 0 || s.columns <= len(first.Cells) || width(first) < 2 || !isPadded(first) {
+		return s
+	}
+	trial := *f
+	trial.padded = true
+	padded := trial.split(head, s.delimiter, first.Line-1)
+	if padded.misquoted > 0 || padded.columns != len(first.Cells) {
+		return s
+	}
+	padded.rows[0], padded.misquoted = first, s.misquoted // the header keeps the spaces that show the padding
+	return padded
 }
 
 // isPadded reports whether every name of a header but the first begins with a space.
@@ -218,12 +235,12 @@ func (f *File) findHeader(s *sample) (int, error) {
 	}
 	header := s.rows[at]
 	if value := valueIn(header); value != "" {
-		return 0, Errorf(header.Line, "", "expected the names of the columns, found the value %q; name the header's line with --header-line, or set --no-header", value)
+		return 0, Errorf(header.Line, "", "expected the names of the columns, found the value %q; name the header's line with --header-line, or set --no-header; %s", value, logAdvice)
 	}
 	// Without a gap or a change from names to values, a row of text could as well be data.
 	gap := at == 0 || header.Line > s.ends[at-1]+1
 	if !gap && (at+1 == len(s.rows) || valueIn(s.rows[at+1]) == "") {
-		return 0, Errorf(header.Line, "", "this line or one above it could be the header; name the right one with --header-line")
+		return 0, Errorf(header.Line, "", "this line or one above it could be the header; name the right one with --header-line; %s", logAdvice)
 	}
 	return at, f.judgeHeader(s, at)
 }

@@ -171,6 +171,7 @@ type Rows struct {
 	source *tally
 	lines  *splitter
 	quotes bool // a value has shown that its writer doubles quotes, as it would a ditto mark
+	begun  bool // a row has fitted the header
 }
 
 // tally counts and checksums what is read.
@@ -228,21 +229,22 @@ func (r *Rows) Next() (Row, error) {
 			return row, err
 		}
 		if filled(row) > 0 || len(f.Header) == 1 && row.Cells[0].Kind == Quoted {
-			return row, f.fit(&row)
+			return row, r.fit(&row)
 		}
 		r.Skipped++
 	}
 }
 
 // fit checks that a row has the columns of the header. Empty cells without a name may be added or missing.
-func (f *File) fit(row *Row) error {
+func (r *Rows) fit(row *Row) error {
+	f := r.file
 	named := len(f.Header)
 	for named > 0 && f.Header[named-1] == "" && !f.opts.NoHeader {
 		named--
 	}
 	if len(row.Cells) < named {
-		return Errorf(row.Line, f.Header[len(row.Cells)], "the row has %d of %d values; complete it, or if it is a footer, end before it with --last-line %d%s",
-			len(row.Cells), named, row.Line-1, f.adviceOnQuotes(*row))
+		return Errorf(row.Line, f.Header[len(row.Cells)], "the row has %d of %d values; %s%s",
+			len(row.Cells), named, r.adviceOnShort(*row, named), f.adviceOnQuotes(*row))
 	}
 	if n := width(*row); n > len(f.Header) {
 		return Errorf(row.Line, "", "the row has %d values, and there are %d columns; put a value that contains %q in quotes, or set --delimiter%s",
@@ -251,11 +253,44 @@ func (f *File) fit(row *Row) error {
 	for len(row.Cells) < len(f.Header) {
 		row.Cells = append(row.Cells, Cell{Kind: Plain})
 	}
-	row.Cells = row.Cells[:len(f.Header)]
+	row.Cells, r.begun = row.Cells[:len(f.Header)], true
 	for i := 0; f.opts.Trim && i < len(row.Cells); i++ {
 		row.Cells[i].Text = strings.TrimSpace(row.Cells[i].Text)
 	}
 	return nil
+}
+
+// adviceOnShort says what to do about a row with too few values. It reads ahead, because ending the load at a row
+// that is no footer would lose the rows after it.
+func (r *Rows) adviceOnShort(row Row, columns int) string {
+	advice := "complete or remove it"
+	if !r.begun {
+		advice += fmt.Sprintf(", or skip it with --first-line %d", r.lines.line+1)
+	} else if line := r.nextComplete(columns); line > 0 {
+		advice += fmt.Sprintf("; --last-line would also leave out the complete row on line %d", line)
+	} else {
+		advice = fmt.Sprintf("complete it, or if it is a footer, end before it with --last-line %d", row.Line-1)
+	}
+	if r.file.opts.NoHeader {
+		return advice + "; " + logAdvice
+	} else if !r.begun {
+		return advice + fmt.Sprintf("; if line %d is not the header, set --header-line", r.file.above)
+	}
+	return advice
+}
+
+// nextComplete returns the line of a nearby later row that has so many values, or 0.
+func (r *Rows) nextComplete(columns int) int {
+	for range sampleRecords {
+		row, err := r.lines.record()
+		if err != nil {
+			break
+		}
+		if len(row.Cells) >= columns && filled(row) > 0 {
+			return row.Line
+		}
+	}
+	return 0
 }
 
 // filled counts the cells that are not blank.
