@@ -3,6 +3,7 @@ package postgres
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 
@@ -21,17 +22,35 @@ const (
 )
 
 // claim is unverified. Anyone who can write in the source can send any.
-type claim struct {
-	Actor  string `json:"actor"`
-	Reason string `json:"reason"`
+type claim struct{ Actor, Reason string }
+
+// parseClaim reads a message. If it holds anything but an actor and a reason, all of it counts as the reason.
+func parseClaim(content []byte) claim {
+	var members map[string]json.RawMessage
+	var c claim
+	other := json.Unmarshal(content, &members) != nil
+	for _, name := range slices.Sorted(maps.Keys(members)) {
+		value := members[name]
+		field := map[string]*string{"actor": &c.Actor, "reason": &c.Reason}[strings.ToLower(name)]
+		switch {
+		case field == nil || *field != "":
+			other = true
+		case json.Unmarshal(value, field) == nil:
+		case json.Unmarshal(value, new(json.Number)) == nil: // the id of a user or a ticket
+			*field = string(value)
+		default:
+			other = true
+		}
+	}
+	if other || c == (claim{}) {
+		c.Reason = string(content)
+	}
+	return c
 }
 
-// addClaim takes the content of a message. One that is not the expected JSON counts as a reason.
+// addClaim takes the content of a message.
 func (e *event) addClaim(content []byte) {
-	var c claim
-	if json.Unmarshal(content, &c) != nil || c == (claim{}) {
-		c = claim{Reason: string(content)}
-	}
+	c := parseClaim(content)
 	c = claim{storable(c.Actor, maxActor), storable(c.Reason, record.MaxReason)}
 	if len(e.claims) < maxClaims && !slices.Contains(e.claims, c) {
 		e.claims = append(e.claims, c)
