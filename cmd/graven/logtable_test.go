@@ -31,6 +31,8 @@ func TestTableNames(t *testing.T) {
 			{"log --table nosuch", "never had a table named nosuch", cli.ExitNotFound},
 			{`diff --from 0 --table "Sales"`, `never had a table named "Sales"`, cli.ExitNotFound},
 			{"log --follow --to 1 --table NoSuch", "named nosuch; waiting", cli.ExitOK},
+			{"log --table sales --actor nobody", "see them with --table old", cli.ExitOK},
+			{"log --table old", "see them with --table sales", cli.ExitOK},
 			{"log --table ÄPFEL", "äpfel", cli.ExitNotFound},
 			{"diff --from 2001-01-01", "--from 0", cli.ExitNotFound},
 		} {

@@ -32,6 +32,50 @@ func (d *Decoder) FindTable(at uint64, text string) (name string, found bool, er
 	return names[min(best, len(names)-1)], best < len(names), nil
 }
 
+// OtherNames finds the last table that had a name up to record at, and returns the other names that it had in the
+// records from first to last, newest first.
+func (d *Decoder) OtherNames(at uint64, name string, first, last uint64) (names []string, err error) {
+	table, err := d.lastNamed(at, name)
+	if table == nil {
+		return nil, err
+	}
+	for last >= max(first, 1) {
+		c, err := d.catalogAt(last)
+		if err != nil {
+			return nil, err
+		}
+		switch def := c.table(table.identity()); {
+		case def != nil:
+			if def.Name != name && !slices.Contains(names, def.Name) {
+				names = append(names, def.Name)
+			}
+			last = max(def.entry.Seq, 1) - 1
+		case c.first > table.entry.Seq: // it had been dropped
+			last = c.first - 1
+		default:
+			return names, nil
+		}
+	}
+	return names, nil
+}
+
+// lastNamed returns the newest definition of a table with this name up to record at, or nil.
+func (d *Decoder) lastNamed(at uint64, name string) (*definition, error) {
+	for at > 0 {
+		c, err := d.catalogAt(at)
+		if err != nil {
+			return nil, err
+		}
+		for _, def := range c.tables {
+			if def.Name == name {
+				return def, nil
+			}
+		}
+		at = max(c.first, 1) - 1
+	}
+	return nil, nil
+}
+
 // readings returns the names that text can mean, from the literal one to that of SQL.
 func readings(text string) []string {
 	bare := publicSchema().ReplaceAllString(text, "")

@@ -73,17 +73,26 @@ func (p *logPrinter) list(ctx context.Context, w target.View) error {
 	p.filter.table = table
 	first, end, err := p.filter.span(w)
 	p.tables.use(w)
+	low, high := end, first // the records that were examined
 	for i := first; err == nil && i < end && !p.full(); i++ {
 		seq := i
 		if !p.filter.ascending {
 			seq = end - 1 - (i - first)
 		}
+		low, high = min(low, seq), max(high, seq)
 		var r *logRecord
 		if r, err = readLogRecord(ctx, w, seq); err == nil {
 			err = p.offer(r)
 		}
 	}
-	return err
+	if err != nil || table == "" || first >= end {
+		return err
+	}
+	others, err := p.tables.OtherNames(w.Seq(), table, low, high)
+	for _, name := range others {
+		p.out.App.Talk("note: the table was renamed, and changes under its other name are not listed; see them with --table %s", cli.Quote(cli.OneLine(name)))
+	}
+	return p.tables.tolerate(err)
 }
 
 // full reports whether as many records were printed as the limit allows.
