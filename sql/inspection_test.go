@@ -26,6 +26,8 @@ func TestPrivilegesAgreeWithStatements(t *testing.T) {
 		"has_table_privilege(@'sales.t_history', 'select')":  "SELECT * FROM sales.t_history",
 		"has_table_privilege(@'ids'::regclass, 'SELECT')":    "SELECT * FROM ids",
 		"has_table_privilege(@'sales.t', 'truncate')":        "TRUNCATE sales.t",
+		"has_table_privilege(@'graven.log', 'select')":       "SELECT * FROM graven.log",
+		"has_table_privilege(@'graven.keys', 'select')":      "SELECT * FROM graven.keys",
 		"has_column_privilege(@'t', 'v', 'update')":          "UPDATE t SET v = 2",
 		"has_any_column_privilege(@'t', 'insert')":           "INSERT INTO t VALUES (2)",
 		"has_sequence_privilege(@'t_n_seq', 'usage')":        "SELECT nextval('t_n_seq')",
@@ -58,6 +60,7 @@ func TestPrivilegesAgreeWithStatements(t *testing.T) {
 	k.wants("t_n_seq", "SELECT object_name FROM information_schema.usage_privileges WHERE grantee = 'guest'")
 	k.wants(`t|f|f|f|\N`, `SELECT has_table_privilege('guest', 't', 'select, insert'), has_table_privilege('guest', 't', 'insert with grant option'),
 		has_table_privilege('public', 't', 'select'), has_table_privilege('graven.t_history', 'insert'), has_column_privilege('t', 9::int2, 'select')`)
+	k.wants("t|f", "SELECT has_table_privilege('graven.log', 'select'), has_table_privilege('graven.keys', 'insert')")
 	k.fails(sqlstate.UndefinedObject, "SELECT has_table_privilege('nobody', 't', 'select')")
 	k.fails(sqlstate.InvalidParameter, "SELECT has_table_privilege('t', 'select, usage')")
 	k.fails(sqlstate.UndefinedColumn, "SELECT has_column_privilege('t', 'nothing', 'select')")

@@ -42,6 +42,11 @@ func (s *Session) permits(c *tables.Catalog, u User, o pgcatalog.Object, privile
 	switch q := c.Sequences[o.Name]; {
 	case !u.connects(), temporary && u.Name != s.actor, o.ReadOnly && privilege != "SELECT":
 		return false, nil
+	case o.Kind == "ledger" && s.db.remote():
+		return false, errOnlyServerKnows("rights on graven." + o.Local)
+	case o.Kind == "ledger":
+		need := ledgerTables[o.Local].need
+		return u.may(need) || need == ToRead && u.Restricted != nil && u.Restricted.Keys, nil
 	case o.Kind == "sequence":
 		check := map[string]func(*tables.Sequence) error{"SELECT": s.maySeeNumber, "UPDATE": s.maySetNumber, "USAGE": s.mayAdvance}[privilege]
 		if check == nil {
@@ -210,6 +215,9 @@ func (s *Session) securedRelation(c *pgcatalog.Catalog, kind string, a []any) (o
 	oid, err := s.numbersOf(types.Regclass, a[0])
 	if name, isName := a[0].(string); isName && sqlstate.Of(err) == sqlstate.UndefinedTable {
 		n, _ := syntax.ParseName(name)
+		if n.Schema == "graven" && ledgerTables[n.Name] != nil && (kind == "table" || kind == "any_column") { // it has no identifier
+			return pgcatalog.Object{Kind: "ledger", Local: n.Name, ReadOnly: true}, true, nil
+		}
 		if history, is := s.historyOID(c.Catalog, n); is { // queries also find it without the schema graven
 			oid, err = history, nil
 		}

@@ -137,6 +137,11 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 		return nil, err
 	}
 	t := c.Tables[s.relationName(c, table)]
+	if _, past := s.readName(c, table, "_history"); past {
+		e := sqlstate.New(sqlstate.UndefinedTable, "%q is a history, and only the rows of a table can be proven", table)
+		e.Hint = "Prove each version with graven_proof(table, key, graven_seq)."
+		return nil, e
+	}
 	if t == nil {
 		return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", table)
 	}

@@ -60,6 +60,15 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 		e := b.Wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)
 		if at.view != nil {
 			e.Message += " at record " + strconv.FormatUint(at.view.Seq(), 10)
+			name, past := b.session.readName(b.Catalog, n, "_history")
+			if past {
+				name = strings.TrimSuffix(name, "_history")
+			}
+			if now := b.Catalog.Tables[name]; now != nil && !now.Temporary() {
+				if then := at.catalog.TableNumbered(now.Identity()); then != nil {
+					e.Hint = "The table was named " + strconv.Quote(then.Name) + " at that position. Use that name."
+				}
+			}
 		}
 		return e
 	}

@@ -300,7 +300,7 @@ func (b *Binder) column(name syntax.Name, s *Scope) (*Node, error) {
 	if row, err := b.wholeRow(name, s); row != nil || err != nil {
 		return row, err
 	}
-	return nil, b.Wrong(name.At, sqlstate.UndefinedColumn, "column %q does not exist", name.Name)
+	return nil, hintVersions(name, b.Wrong(name.At, sqlstate.UndefinedColumn, "column %q does not exist", name.Name))
 }
 
 // seen is a column of a query as another one sees it that lies in that, or is the same.

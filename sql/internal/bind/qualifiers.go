@@ -67,9 +67,18 @@ func (b *Binder) qualifiedColumn(name syntax.Name, s *Scope) (*Node, error) {
 		found = c.node(name.At)
 	}
 	if found == nil {
-		return nil, b.Wrong(name.At, sqlstate.UndefinedColumn, "column %s does not exist", name)
+		return nil, hintVersions(name, b.Wrong(name.At, sqlstate.UndefinedColumn, "column %s does not exist", name))
 	}
 	return b.seen(found.use(), in, s)
+}
+
+// hintVersions says where to find a missing column, if it is one that describes the versions of rows.
+func hintVersions(column syntax.Name, e *sqlstate.Error) *sqlstate.Error {
+	switch column.Name {
+	case "graven_seq", "graven_time", "graven_actor", "graven_version", "graven_operation", "graven_until", "graven_until_time":
+		e.Hint = "A table has this column if you read it FOR SYSTEM_TIME ALL. Its current rows are those where graven_until IS NULL."
+	}
+	return e
 }
 
 // InSchema lets a schema qualify the relation that was added last.
