@@ -28,6 +28,9 @@ class TransportTest(ServerTest):
         self.assertEqual((tokens, purposes), ([], {"Prüfung €".encode()}))
         self.assertRaises(graven.AccessError, self.store.client(token=lambda: "wrong").update)
         self.assertRaises(ValueError, self.store.client, purpose="two\nlines")
+        self.assertRaisesRegex(TypeError, "case must be a str", self.store.client, case=7)
+        self.assertRaisesRegex(ValueError, "as a list", self.store.client, f"{proxy.url},{proxy.url}")
+        self.store.client(purpose=None, case=None).update()
 
     def test_a_stalled_download_blocks_no_other(self):
         stalled, resume = threading.Event(), threading.Event()

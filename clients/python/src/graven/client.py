@@ -72,8 +72,8 @@ class Client:
         ssl_context: ssl.SSLContext | None = None,
         timeout: float = 60,
         patience: float = 15,
-        purpose: str = "",
-        case: str = "",
+        purpose: str | None = "",
+        case: str | None = "",
         trust_erasures: bool = False,
     ) -> None:
         """
@@ -93,6 +93,9 @@ class Client:
             raise ValueError("pass either ca_file or ssl_context")
         if not isinstance(log_key, (str, bytes, os.PathLike)):
             raise TypeError(f"log_key must be the output of graven key, not {type(log_key).__name__}")
+        for name, text in ("purpose", purpose), ("case", case):
+            if not isinstance(text, (str, type(None))):
+                raise TypeError(f"{name} must be a str, not {type(text).__name__}")
         if not (timeout > 0 and patience >= 0):
             raise ValueError(f"timeout={timeout} must be positive, and patience={patience} must not be negative")
         try:
@@ -101,7 +104,7 @@ class Client:
             raise ProofError(f"log_key: {error}; to name a file, pass a pathlib.Path", error.code) from None
         tls = ssl_context if ca_file is None else ssl.create_default_context(cafile=os.fspath(ca_file))
         endpoints = [Endpoint(one, tls, timeout) for one in ([url] if isinstance(url, str) else url)]
-        headers = {"Graven-Purpose": purpose, "Graven-Case": case}
+        headers = {"Graven-Purpose": purpose or "", "Graven-Case": case or ""}
         transport = Transport(endpoints, vault, token or "", headers, patience)
         if state is None:
             state = default_file(endpoints[0].url, vault, Key.parse(key).name)

@@ -103,6 +103,8 @@ class Endpoint:
 
     def __init__(self, url: str, tls: ssl.SSLContext | None, timeout: float) -> None:
         parts = urlsplit(url)
+        if re.search(r",\s*https?://", url):
+            raise ValueError("url has several URLs in one string; pass them as a list")
         if parts.username is not None:
             raise ValueError("the URL must not contain a user or a password; pass token= instead")
         if parts.scheme not in ("http", "https") or not parts.hostname or re.search(r"[?#\x00-\x20\x7f]", url):
