@@ -83,8 +83,23 @@ func TestIndexWithEarlierRegexps(t *testing.T) {
 	const title = `substring(name FROM '^(Mr|Mrs).*')`
 	const index, lookup = "CREATE UNIQUE INDEX title ON t (" + title + ");", "SELECT id FROM t WHERE " + title + " = 'Mrs'"
 	k.must(`CREATE TABLE t (id int PRIMARY KEY, name text); CREATE INDEX ON t (regexp_replace(name, '\W+', '', 'g'), substring(name FROM ' (.*)'), substring(name, 2));` + index)
+	k = k.withEarlierIndex()
+	var notices []string
+	k.Notify = func(_ string, n *sqlstate.Error) { notices = append(notices, n.Code) }
+	if k.must("INSERT INTO t VALUES (1, 'Mrs A'), (2, 'B'), (3, 'C')"); !slices.Equal(notices, []string{sqlstate.Warning}) {
+		t.Errorf("the notices are %q, expected one warning", notices)
+	}
+	k.fails(sqlstate.UniqueViolation, "INSERT INTO t VALUES (4, 'Mr D')")
+	k.wants("1", lookup)
+	k.wants("3", "UPDATE t SET name = name || '.'; SELECT graven_check('t')")
+	k.must("DROP INDEX title;" + index + "INSERT INTO t SELECT generate_series(5, 30); INSERT INTO t VALUES (4, 'Mr D')")
+	k.db.opts.Rows = 10
+	k.wants("1", lookup)
+}
 
-	// Without its mark, the definition is the one that release 0.2.0 stores.
+// withEarlierIndex removes the one mark from table t. The definition is then the one that release 0.2.0 stores.
+func (k *kit) withEarlierIndex() *kit {
+	t := k.t
 	r, key := tables.NewReader(tables.Stored(k.vault.View()), false), tables.DocKey(tables.TablePrefix, "t")
 	it, _, err := r.Get(key)
 	if err != nil {
@@ -101,17 +116,34 @@ func TestIndexWithEarlierRegexps(t *testing.T) {
 	if _, err := k.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
+	return k.reopened(Vault{k.vault}, false)
+}
 
-	k = k.reopened(Vault{k.vault}, false)
-	var notices []string
-	k.Notify = func(_ string, n *sqlstate.Error) { notices = append(notices, n.Code) }
-	if k.must("INSERT INTO t VALUES (1, 'Mrs A'), (2, 'B'), (3, 'C')"); !slices.Equal(notices, []string{sqlstate.Warning}) {
-		t.Errorf("the notices are %q, expected one warning", notices)
+func TestIndexWithEarlierClasses(t *testing.T) {
+	t.Parallel()
+	for _, test := range []string{`s ~ '\s'`, `s !~* '\S'`, `regexp_like(s, '\s')`, `regexp_replace(s, '\s', '') = ''`, `s SIMILAR TO '\s'`, `s SIMILAR TO '#W' ESCAPE '#'`} {
+		k := newKit(t)
+		k.must(`CREATE TABLE t (n int, s text); CREATE INDEX ON t (n) WHERE s ~ '\\s|a*' AND s SIMILAR TO '[a-z]\_%'; CREATE UNIQUE INDEX ON t (n) WHERE ` + test)
+		const insert = "INSERT INTO t VALUES (1, chr(11)), (1, chr(11));"
+		k.fails(sqlstate.UniqueViolation, insert)
+		k.withEarlierIndex().wants("2", insert+"SELECT count(*) FROM t WHERE n = 1 AND "+test)
 	}
-	k.fails(sqlstate.UniqueViolation, "INSERT INTO t VALUES (4, 'Mr D')")
-	k.wants("1", lookup)
-	k.wants("3", "UPDATE t SET name = name || '.'; SELECT graven_check('t')")
-	k.must("DROP INDEX title;" + index + "INSERT INTO t SELECT generate_series(5, 30); INSERT INTO t VALUES (4, 'Mr D')")
-	k.db.opts.Rows = 10
-	k.wants("1", lookup)
+}
+
+func TestClassesAgainstPostgres(t *testing.T) {
+	k, o := newKit(t), newOracle(t)
+	for _, pattern := range strings.Fields(`\s \S [\s] [^\S] [a\S] []\s] [a:]|\s \\s [\\s] \d [\d_] \w\y \t [[:alpha:]_] [^[:digit:]%] []_] [^]%] [a]%`) {
+		k.agrees(o, fmt.Sprintf(`SELECT s ~ '%s', regexp_replace(s, '%[1]s', '+') = s, s SIMILAR TO '%[1]s'
+			FROM unnest(ARRAY[chr(11), chr(9), ' ', '1', 'd', 's', '\s', '_', '.', ']', 'ab']) s`, pattern))
+	}
+}
+
+// agrees requires that a query gives PostgreSQL's rows, in the same order.
+func (k *kit) agrees(o *oracle, query string) {
+	k.t.Helper()
+	want, err := o.run(query)
+	if err != nil {
+		k.t.Fatalf("PostgreSQL: %s: %v", query, err)
+	}
+	k.wants(strings.Join(want, "\n"), query)
 }

@@ -83,9 +83,11 @@ func toolFunctions(m builtin.Registry) {
 		return string(s), nil
 	})
 	for _, t := range []string{"character", "text"} {
-		m.Add("similar_to", t+" text", "boolean", func(_ *builtin.Env, a []any) (any, error) { return similar(a[0].(string), a[1].(string), `\`) })
-		m.Add("similar_to", t+" text text", "boolean", func(_ *builtin.Env, a []any) (any, error) {
-			return similar(a[0].(string), a[1].(string), a[2].(string))
+		m.Add("similar_to", t+" text", "boolean", func(e *builtin.Env, a []any) (any, error) {
+			return builtin.Similar(e, a[0].(string), a[1].(string), `\`)
+		})
+		m.Add("similar_to", t+" text text", "boolean", func(e *builtin.Env, a []any) (any, error) {
+			return builtin.Similar(e, a[0].(string), a[1].(string), a[2].(string))
 		})
 	}
 	m.Add("pg_sleep", "float8", "void", func(e *builtin.Env, a []any) (any, error) { return sleep(sessionOf(e).ctx, a[0].(float64)) }).Wild = true
@@ -220,55 +222,4 @@ func canceled(ctx context.Context) error {
 		return sqlstate.New(sqlstate.Canceled, "canceling statement due to statement timeout")
 	}
 	return sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
-}
-
-// similar reports whether all of a text fits a pattern of SIMILAR TO: one of regular expressions, but with % and _.
-func similar(text, pattern, escape string) (any, error) {
-	if len([]rune(escape)) > 1 {
-		return nil, sqlstate.New(sqlstate.BadEscape, "invalid escape string")
-	}
-	var b strings.Builder
-	b.WriteString("^(?:")
-	escaped, class := false, false
-	for _, r := range pattern {
-		switch {
-		case escaped:
-			if r == '"' {
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "escape-double-quote separators in a SIMILAR TO pattern are not supported")
-			}
-			if strings.ContainsRune(`\.+*?()|[]{}^$%_-`, r) {
-				b.WriteByte('\\')
-			}
-			b.WriteRune(r)
-			escaped = false
-		case escape != "" && string(r) == escape:
-			escaped = true
-		case class:
-			if r == '\\' {
-				b.WriteByte('\\')
-			}
-			b.WriteRune(r)
-			class = r != ']'
-		case r == '%':
-			b.WriteString(".*")
-		case r == '_':
-			b.WriteByte('.')
-		case r == '(':
-			b.WriteString("(?:")
-		case strings.ContainsRune(`\.^$`, r):
-			b.WriteByte('\\')
-			b.WriteRune(r)
-		default:
-			b.WriteRune(r)
-			class = r == '['
-		}
-	}
-	if err := builtin.Short(b.Len()); err != nil {
-		return nil, err
-	}
-	re, err := builtin.Compile("", b.String()+")$", text)
-	if err != nil {
-		return nil, err
-	}
-	return re.MatchString(text), nil
 }

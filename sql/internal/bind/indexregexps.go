@@ -18,7 +18,8 @@ func HasEarlierRegexps(x *tables.Index) bool {
 }
 
 func dependsOnRules(text string) (depends bool) {
-	if lower := strings.ToLower(text); !strings.Contains(lower, "regexp_") && !strings.Contains(lower, "substring") {
+	lower := strings.ToLower(text)
+	if !slices.ContainsFunc([]string{"regexp_", "substring", "similar", "~"}, func(word string) bool { return strings.Contains(lower, word) }) {
 		return false
 	}
 	x, err := syntax.ParseExpr(text)
@@ -26,13 +27,39 @@ func dependsOnRules(text string) (depends bool) {
 		return false // binding the index reports it
 	}
 	syntax.Walk(x, func(x any) bool {
-		if call, ok := x.(*syntax.Call); ok && extractsMatch(call) {
-			pattern, constant := withoutTextCasts(call.Args[1]).(*syntax.Const)
-			depends = depends || !constant || !builtin.MatchesAsBefore(pattern.Text)
-		}
+		depends = depends || !asBefore(x)
 		return true
 	})
 	return depends
+}
+
+// asBefore reports whether one operator or call is certain to have the same result under both rules.
+func asBefore(x any) bool {
+	operators := []string{"~", "~*", "!~", "!~*"}
+	switch x := x.(type) {
+	case *syntax.Binary:
+		return !slices.Contains(operators, x.Op) || constantThat(x.R, builtin.TestsAsBefore)
+	case *syntax.Quantified:
+		return !slices.Contains(operators, x.Op)
+	case *syntax.Call:
+		switch name := x.Name.Name; {
+		case extractsMatch(x):
+			return constantThat(x.Args[1], builtin.MatchesAsBefore)
+		case name == "regexp_like" && len(x.Args) >= 2:
+			return constantThat(x.Args[1], builtin.TestsAsBefore)
+		case name == "similar_to" && len(x.Args) >= 2:
+			with := func(escape string) bool {
+				return constantThat(x.Args[1], func(pattern string) bool { return builtin.SimilarAsBefore(pattern, escape) })
+			}
+			return len(x.Args) == 2 && with(`\`) || len(x.Args) == 3 && constantThat(x.Args[2], with)
+		}
+	}
+	return true
+}
+
+func constantThat(x syntax.Expr, holds func(text string) bool) bool {
+	c, is := withoutTextCasts(x).(*syntax.Const)
+	return is && holds(c.Text)
 }
 
 // extractsMatch reports whether a call may use the text that its second argument matches.

@@ -136,8 +136,8 @@ var Operators = sync.OnceValue(func() map[string][]*Overload {
 	pattern("~~*", like(true, false))
 	pattern("!~~*", like(true, true))
 	for op, flags := range map[string]string{"~": "", "~*": "(?i)", "!~": "", "!~*": "(?i)"} {
-		pattern(op, func(_ *Env, a []any) (any, error) {
-			re, err := Compile(flags, a[1].(string), a[0].(string))
+		pattern(op, func(e *Env, a []any) (any, error) {
+			re, err := compileToTest(e, flags, a[1].(string), a[0].(string))
 			if err != nil {
 				return nil, err
 			}

@@ -67,6 +67,7 @@ func (c *regexpCache) compile(flags, pattern, text string) (*regex.Regexp, error
 }
 
 func compileExact(flags, pattern, text string) (*regex.Regexp, error) {
+	pattern = regex.WithVerticalTab(pattern)
 	if _, err := Compile(flags, pattern, text); err != nil { // for its checks of syntax and size
 		return nil, err
 	}
@@ -81,7 +82,18 @@ func compileExact(flags, pattern, text string) (*regex.Regexp, error) {
 // MatchesAsBefore reports whether [Env.EarlierRegexps] is certain to make no difference for a pattern.
 func MatchesAsBefore(pattern string) bool {
 	re, err := compileExact("", pattern, "")
-	return err == nil && re.AgreesWithRegexp()
+	return err == nil && re.AgreesWithRegexp() && TestsAsBefore(pattern)
+}
+
+// TestsAsBefore is [MatchesAsBefore] for a caller that asks only whether there is a match.
+func TestsAsBefore(pattern string) bool { return regex.WithVerticalTab(pattern) == pattern }
+
+// compileToTest is [Compile] for such a caller.
+func compileToTest(e *Env, flags, pattern, text string) (*regexp.Regexp, error) {
+	if !e.EarlierRegexps {
+		pattern = regex.WithVerticalTab(pattern)
+	}
+	return Compile(flags, pattern, text)
 }
 
 // compileEarlier serves [Env.EarlierRegexps].

@@ -71,9 +71,12 @@ func (n *node) add(part *node) {
 	n.prefers, n.within, n.captures = cmp.Or(n.prefers, part.prefers), n.within|part.within, n.captures || part.captures
 }
 
+// bracketed matches a class in brackets.
+const bracketed = `\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]])*\]`
+
 var (
 	classOrEscape = sync.OnceValue(func() *regexp.Regexp {
-		return regexp.MustCompile(`(?s)^(?:\[\^?\]?(?:\[:\^?[a-z]+:\]|\\.|[^\]])*\]|\\x\{\w+\}|\\0[0-7]{0,2}|\\.)`)
+		return regexp.MustCompile(`(?s)^(?:` + bracketed + `|\\x\{\w+\}|\\0[0-7]{0,2}|\\.)`)
 	})
 	bounds = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^\{(0|[1-9]\d*)(,(0|[1-9]\d*)?)?\}`) })
 )
