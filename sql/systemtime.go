@@ -25,6 +25,9 @@ type timing struct {
 // endColumns follow historyColumns in a table with a timing.
 var endColumns = []Column{{Name: "until", Type: types.Of(types.Int8)}, {Name: "until_time", Type: types.Of(types.TimestampTZ)}}
 
+// keyColumn comes last. Its long name is [bind.RowID], by which a row without a primary key is proven.
+var keyColumn = Column{Name: "key", Type: types.Of(types.Text)}
+
 // systemTime returns the moment at which a name in FROM is looked up. The timing is nil if it is simply read there.
 func (b *planner) systemTime(f *syntax.TableRef, s *bind.Scope) (at moment, when *timing, err error) {
 	if at, err = b.position(&syntax.TableRef{}); f.AsOf == nil {
@@ -100,6 +103,7 @@ func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bin
 	if when.period == nil && when.bounds == nil { // a fixed position has its own types, and knows nothing later
 		r.table, r.own = t, historyColumns
 	}
+	r.own = append(slices.Clip(r.own), keyColumn)
 	declared, columns, err := b.pastColumns(&r.pastRows, at, true)
 	if err != nil {
 		return "", err
@@ -239,6 +243,10 @@ func (r *timedRows) existed(at tables.View) error {
 func (r *timedRows) describer(w tables.View) describer {
 	lines := map[uint64]*record.Record{}
 	return func(v *lineage.Version, i int) (any, error) {
+		if r.own[i].Name == keyColumn.Name {
+			key := v.Key()
+			return ifFound(string(key), key != nil)
+		}
 		switch err := r.lineage.Complete(w, v, r.session.tick); {
 		case err != nil:
 			return nil, err

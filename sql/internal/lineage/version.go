@@ -1,6 +1,8 @@
 package lineage
 
 import (
+	"slices"
+
 	"graven"
 	"graven/record/retention"
 	"graven/sql/internal/tables"
@@ -58,6 +60,18 @@ func (v *Version) source(c *tables.Column) int {
 		return o.Number
 	}
 	return 0
+}
+
+// Key returns the row's key. It is nil if Entry is a copy that a later change of the primary key wrote.
+func (v *Version) Key() []byte {
+	if v.of != nil && v.Entry.Seq > v.began {
+		for _, e := range v.of.eras[eraAt(v.of.eras, v.began):] {
+			if (v.Until == 0 || e.since < v.Until) && !slices.Equal(e.table.Primary, v.first.Primary) {
+				return nil
+			}
+		}
+	}
+	return v.Entry.Key
 }
 
 func (v *Version) read() error {
