@@ -138,6 +138,8 @@ func (s *Session) typeOID(c *tables.Catalog, name string) (any, error) {
 		t.Array = true
 	}
 	switch {
+	case !found && strings.TrimPrefix(name, "pg_catalog.") == "trigger":
+		return pgcatalog.TriggerOID, nil
 	case !found:
 		return nil, sqlstate.New(sqlstate.UndefinedObject, "type %q does not exist", name)
 	case t.Array:

@@ -138,3 +138,4 @@ SELECT name, is_holdable, is_binary FROM pg_cursors WHERE name = 'cc';
 CLOSE cc;
 SELECT count(*) FROM pg_cursors WHERE name = 'cc';
 ROLLBACK
+SELECT 'trigger'::regtype, 'pg_catalog.trigger'::regtype::oid;

@@ -108,8 +108,14 @@ func builtinWith(oid int64) (types.Type, bool) {
 	return types.ByOID(uint32(oid))
 }
 
+// TriggerOID is that of the pseudo-type trigger. Nothing has that type, but pgcli names it when it lists functions.
+const TriggerOID int64 = 2279
+
 // FormatType is format_type. modifier is an int64, or nil if none is given.
 func (c *Catalog) FormatType(oid int64, modifier any) (string, bool) {
+	if oid == TriggerOID {
+		return "trigger", true
+	}
 	if t, ok := builtinWith(oid); ok {
 		if n, given := modifier.(int64); given && t.Mod == 0 {
 			return t.WithModifier(n).Declared(), true
