@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"slices"
+
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -11,6 +13,7 @@ import (
 const (
 	sourcePositionName = "graven_source_position"
 	ingestCursors      = "graven_ingest"
+	ingestTables       = "graven_ingest_tables"
 	ingestGaps         = "graven_ingest_gaps"
 )
 
@@ -135,7 +138,7 @@ func (s *Session) sourcePosition(at int64, publication string) (any, error) {
 			return refuse("that time is in a gap ("+cause+")", "The table "+ingestGaps+" has the gap's tables and times.")
 		}
 	}
-	found, err := s.cursorAt(w, publication, at)
+	found, err := s.cursorAt(w, publication, "source_time", at)
 	switch _, known := found.time("source_time"); {
 	case err != nil:
 		return nil, err
@@ -144,12 +147,32 @@ func (s *Session) sourcePosition(at int64, publication string) (any, error) {
 	case found.values["consistent"] != true:
 		return refuse("the tables were not consistent then", "See source_time and consistent in graven.graven_ingest_history.")
 	}
+	if altered, err := s.alteredAround(w, publication, found.seq, at); err != nil {
+		return nil, err
+	} else if altered {
+		return refuse("a table was altered, and PostgreSQL does not publish whether that was before or after that time", "Choose a record by commit_time and step_kind in graven.graven_ingest_history.")
+	}
 	return int64(found.seq), nil
 }
 
-// cursorAt bisects the log for the last state of a publication that is not after a source time. Its source_time is
+// alteredAround reports whether the ingest learned of a definition after a record, and no later than its first check of
+// the source's catalog after a time. The source may have had that definition at that time.
+func (s *Session) alteredAround(w tables.View, publication string, seq uint64, at int64) (bool, error) {
+	unchecked, err := s.cursorAt(w, publication, "complete_time", at-1)
+	if err != nil || unchecked.seq <= seq {
+		return false, err
+	}
+	past, err := w.At(unchecked.seq)
+	if err != nil {
+		return false, tables.LedgerError(err)
+	}
+	_, rows, err := s.ingestRows(past, ingestTables, publication)
+	return slices.ContainsFunc(rows, func(r ingestRow) bool { return r.seq > seq }), err
+}
+
+// cursorAt bisects the log for the last state of a publication in which a column is not after a time. The column is
 // NULL at first, and then never decreases.
-func (s *Session) cursorAt(w tables.View, publication string, at int64) (found ingestRow, err error) {
+func (s *Session) cursorAt(w tables.View, publication, column string, at int64) (found ingestRow, err error) {
 	for low, high := uint64(0), w.Seq()+1; low < high; {
 		middle := low + (high-low)/2
 		past, err := w.At(middle)
@@ -161,7 +184,7 @@ func (s *Session) cursorAt(w tables.View, publication string, at int64) (found i
 			return found, err
 		}
 		row := append(rows, ingestRow{})[0]
-		if t, known := row.time("source_time"); known && t > at {
+		if t, known := row.time(column); known && t > at {
 			high = middle
 		} else {
 			found, low = row, middle+1
