@@ -87,7 +87,7 @@ export class BaseClient {
   readonly #session: Session;
 
   protected constructor(url: URLs, options: ClientOptions, platform: Platform) {
-    const { logKey, state, trustErasures } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "headers", "fetch", "purpose", "case", "trustErasures");
+    const { logKey, state, trustErasures } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "timeout", "headers", "fetch", "purpose", "case", "trustErasures");
     const transport = new Transport(url, options);
     if (state === "") throw new TypeError("state is empty; give a name, or null to keep the checkpoint in memory only");
     const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, transport.urls[0], transport.vault);

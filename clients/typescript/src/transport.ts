@@ -14,6 +14,8 @@ const SERVICE = "/graven.v1.LedgerService/";
 /** A message of a stream follows one byte of flags and four of length. */
 const ENVELOPE = 5;
 const END_OF_STREAM = 2;
+/** setTimeout fires at once with a longer delay. */
+const MAX_DELAY = 2 ** 31 - 1;
 
 /** A server, or several nodes of a cluster. Requests go to one until it fails. */
 export type URLs = string | URL | readonly (string | URL)[];
@@ -29,6 +31,8 @@ export interface TransportOptions {
   vault?: string;
   /** For how many milliseconds a request is repeated while the server does not answer. The default is 15,000. */
   patience?: number;
+  /** How many milliseconds an answer may take to begin, for each MiB that is sent. The default is 60,000 with several URLs, and otherwise Infinity. */
+  timeout?: number;
   /** Sent with every request, such as Graven-Tenant. */
   headers?: Record<string, string>;
   /** Replaces the global fetch, for example to present a client certificate. */
@@ -65,6 +69,7 @@ export class Transport {
   url: string;
   readonly vault: string;
   readonly #patience: number;
+  readonly #timeout: number;
   readonly #headers: Headers;
   readonly #fetch: typeof fetch | undefined;
   readonly #token: NonNullable<TransportOptions["token"]>;
@@ -79,6 +84,8 @@ export class Transport {
     if (!/^[a-z0-9][a-z0-9._-]{0,62}$/.test(vault)) throw new TypeError(`vault is ${show(vault)}, expected a name of lower-case letters, digits and ._-`);
     if (!(patience >= 0)) throw new RangeError(`patience is ${patience}, expected a number of milliseconds`);
     this.#patience = patience;
+    this.#timeout = options.timeout ?? (this.urls.length > 1 ? 60_000 : Infinity);
+    if (!(this.#timeout > 0)) throw new RangeError(`timeout is ${this.#timeout}, expected a positive number of milliseconds`);
     this.#fetch = options.fetch;
     this.#headers = new Headers(options.headers);
     for (const name of ["purpose", "case"] as const) {
@@ -104,12 +111,17 @@ export class Transport {
     if (token) all.set("Authorization", `Bearer ${token}`);
     for (const [name, value] of Object.entries(headers)) all.set(name, value);
     const send = this.#fetch ?? fetch;
+    const [silent, limit] = [new AbortController(), this.#timeout * Math.max(1, Math.ceil((body?.length ?? 0) / 2 ** 20))];
+    const timer = limit > MAX_DELAY ? undefined : setTimeout(() => silent.abort(new Error(`no answer within ${limit} ms`)), limit);
+    const either = timer === undefined ? signal : signal ? AbortSignal.any([signal, silent.signal]) : silent.signal;
     let response;
     try {
       // A redirect would take the token and the values to another server.
-      response = await send(url + path, { method, headers: all, body: body as BodyInit | undefined, signal, redirect: "manual", cache: "no-store" });
+      response = await send(url + path, { method, headers: all, body: body as BodyInit | undefined, signal: either, redirect: "manual", cache: "no-store" });
     } catch (error) {
       throw this.#broken(url, error, signal);
+    } finally {
+      clearTimeout(timer);
     }
     this.#origins.set(response, url);
     if (response.ok) return response;

@@ -115,6 +115,15 @@ test("several URLs, a renewed token and a purpose", served, async () => {
   await assert.rejects(ledger.put("a", "1", { id: "mine", signal: AbortSignal.abort() }), { name: "AbortError", id: "mine" });
 });
 
+test("a node that never answers is left for the next", served, async () => {
+  const paused = `${server.url}/paused`;
+  const hang = (signal) => new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+  const nodes = (url, { signal, ...init }) => (url.startsWith(paused) ? hang(signal) : fetch(url, init));
+  const options = { logKey: server.logKey, token, state: null, patience: 0, timeout: 1, fetch: nodes };
+  await new graven.Client([paused, server.url], options).put("resumed", "1", { signal: new AbortController().signal });
+  await assert.rejects(new graven.Client(paused, options).get("resumed"), { name: "UnavailableError", message: /no answer within 1 ms/ });
+});
+
 test("values and transactions pass a proxy that limits bodies", served, async () => {
   const limited = (url, init) => (init.body?.length > 100_000 ? new Response("<html>", { status: 413 }) : fetch(url, init));
   const ledger = server.client({ fetch: limited });
