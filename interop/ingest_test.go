@@ -17,7 +17,7 @@ func TestIngest(t *testing.T) {
 	c := newSourceCluster(t)
 	for name, test := range map[string]func(*ingestPair){
 		"types": ingestTypes, "keys": ingestKeys, "definitions": ingestDefinitions, "compare": ingestCompare, "erased": ingestErased,
-		"rewrites": ingestRewrites, "withheld": ingestWithheld,
+		"rewrites": ingestRewrites, "withheld": ingestWithheld, "replaced": ingestReplaced,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 		t.Run(name+" on a server", func(t *testing.T) {
@@ -30,6 +30,7 @@ func TestIngest(t *testing.T) {
 		"publication": ingestPublication, "large": ingestLarge, "slot": ingestSlot, "following": ingestFollowing,
 		"unpublished": ingestUnpublished, "shapes": ingestShapes, "parameters": ingestParameters,
 		"gaps": ingestGaps, "time": ingestSourceTime, "order": ingestOrder, "expiring": ingestExpiring,
+		"between": ingestBetweenChecks,
 	} {
 		t.Run(name, func(t *testing.T) { test(c.pair(t, "")) })
 	}

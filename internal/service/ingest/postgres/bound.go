@@ -2,10 +2,12 @@ package postgres
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"graven"
 	"graven/internal/service/ingest"
+	"graven/record/retention"
 )
 
 // checkStateClasses refuses bindings under which the ingest's own rows would expire, or could not be written.
@@ -20,6 +22,26 @@ func checkStateClasses(ctx context.Context, db *ingest.DB) error {
 			hint := "Run: graven retention set ingest --encrypt --keep unlimited; for t in " + strings.Join(ownTables, " ") +
 				"; do graven retention bind ingest --table $t --override --reason 'state of the ingest'; done"
 			return ingest.Errorf(graven.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
+		}
+	}
+	return nil
+}
+
+// checkPartitions refuses a partition that would escape the binding of its table, because it is published under its own name.
+func (in *ingester) checkPartitions(ctx context.Context, sources ...*table) error {
+	if !slices.ContainsFunc(sources, func(t *table) bool { return len(t.catalog.Ancestors) > 0 }) {
+		return nil
+	}
+	all, err := in.db.Bindings(ctx)
+	if err != nil {
+		return err
+	}
+	for _, t := range sources {
+		for _, name := range t.catalog.Ancestors {
+			if all.TableBinding(name[0], name[1]).Scope.Kind == retention.OfTable && all.TableBinding(t.Schema, t.Name).Scope.Kind != retention.OfTable {
+				hint := "Bind each partition too. Or run ALTER PUBLICATION " + ingest.Quote(in.Publication) + " SET (publish_via_partition_root), and then the command with --resync."
+				return ingest.Errorf(graven.ErrDenied, hint, "table %s.%s has a binding, but its partition %s is published as a table of its own, and has none", name[0], name[1], t)
+			}
 		}
 	}
 	return nil

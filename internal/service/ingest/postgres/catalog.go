@@ -15,6 +15,8 @@ import (
 // catalogFacts is what the source's catalog says about a table, and the ledger does not keep.
 type catalogFacts struct {
 	Partitioned bool
+	Tree        []uint32    // the OIDs of the table and its partitions
+	Ancestors   [][2]string // the schemas and names of the tables of which it is a partition
 	Filter      string
 	Identity    string             // pg_class.relreplident
 	PartialKey  bool               // only a part of the key is published
@@ -59,7 +61,9 @@ SELECT json_build_object(
 			SELECT e.oid || ':' || e.xmin FROM pg_enum e WHERE e.enumtypid = t.oid
 			UNION ALL SELECT concat_ws(':', attrelid, attnum, attisdropped) FROM pg_attribute WHERE attrelid = t.typrelid AND attnum > 0) part (version))))
 ), json_build_object(
-	'Partitioned', c.relkind = 'p', 'Filter', p.rowfilter, 'Identity', c.relreplident,
+	'Partitioned', c.relkind = 'p', 'Filter', p.rowfilter, 'Identity', c.relreplident, 'Tree', tree.oids::int8[],
+	'Ancestors', (SELECT json_agg(ARRAY[s.nspname, a.relname]) FROM pg_class a JOIN pg_namespace s ON s.oid = a.relnamespace
+		WHERE c.relispartition AND a.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))) AND a.oid <> c.oid),
 	'Generated', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped
 		AND NOT (v.generated AND attname = ANY (p.attnames))),
 	'Implicit', NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = b.oid AND prrelid = c.oid),

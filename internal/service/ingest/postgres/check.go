@@ -20,6 +20,9 @@ func (in *ingester) checkTables(ctx context.Context, at point) error {
 	}
 	published, err := in.src.published(ctx, in.src.conn, 0)
 	if err == nil {
+		err = in.checkPartitions(ctx, published...)
+	}
+	if err == nil {
 		err = in.checkTypes(ctx, published)
 	}
 	if err != nil {
@@ -35,7 +38,7 @@ func (in *ingester) checkTables(ctx context.Context, at point) error {
 	if err != nil {
 		return err
 	}
-	due := compares || len(in.state.departed(published)) > 0 || slices.ContainsFunc(published, func(t *table) bool { return !in.state.tables[t.OID].current(t) })
+	due := compares || len(in.state.departed(published)) > 0 || in.state.outdated(published)
 	for g := range in.state.gaps {
 		due = due || !in.lasts(in.state, g, unpublished)
 	}
@@ -64,7 +67,9 @@ func (in *ingester) refresh(ctx context.Context, noticed time.Time, compares boo
 	if err := in.followTo(ctx, snap.lsn); err != nil {
 		return err
 	}
-	in.state.reach(noticed)
+	if in.state.reach(noticed); in.state.outdated(snap.tables) { // a definition may be newer than the check
+		in.state.reach(snap.time)
+	}
 	last, err := in.copyTables(ctx, snap, compares)
 	if err != nil {
 		return err
@@ -101,6 +106,11 @@ func (in *ingester) survey(ctx context.Context, p *plan, conn *pgconn.PgConn, pu
 		}
 	}
 	return unpublished, nil
+}
+
+// outdated reports whether a published table needs work.
+func (s state) outdated(published []*table) bool {
+	return slices.ContainsFunc(published, func(t *table) bool { return !s.tables[t.OID].current(t) })
 }
 
 // departed returns the tables that were published until now.

@@ -99,7 +99,7 @@ func (c *copier) findErasures(ctx context.Context) (unidentified int, err error)
 		c.vouched = true
 		return 0, nil
 	}
-	if c.moved, err = c.erasures.moved(ctx); err != nil || !c.plan.rewound() && !c.plan.hasGap(c.source.OID, gapErased) {
+	if c.moved, err = c.erasures.moved(ctx); err != nil || !c.plan.rewound(c.source.OID) && !c.plan.hasGap(c.source.OID, gapErased) {
 		return unidentified, err
 	}
 	if c.former, err = c.in.db.ErasedRows(ctx, c.table().sqlName(), c.source.Key); err != nil {

@@ -103,6 +103,14 @@ func (in *ingester) copyTables(ctx context.Context, snap *snapshot, compares boo
 
 // defineTables gives the ledger the definitions of a snapshot. It returns what [ingester.survey] does.
 func (in *ingester) defineTables(ctx context.Context, snap *snapshot) (unpublished map[uint32]bool, err error) {
+	if err := in.checkPartitions(ctx, snap.tables...); err != nil {
+		return nil, err
+	}
+	for _, source := range snap.tables {
+		if err := in.inheritErasures(ctx, source); err != nil {
+			return nil, err
+		}
+	}
 	p := in.state.plan(stepDefinition)
 	if p.lsn != 0 {
 		p.lsn = max(p.lsn, snap.lsn)

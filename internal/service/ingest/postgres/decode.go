@@ -24,6 +24,7 @@ const (
 type change struct {
 	kind      int
 	relation  *relation
+	partition uint32    // under a root, the OID of the partition if the stream has just described it; otherwise 0
 	old       []*string // the row's replica identity before; nil if that is unchanged
 	wholeOld  bool      // old has all columns
 	row       []*string
@@ -54,6 +55,7 @@ const (
 type decoder struct {
 	relations map[uint32]*relation
 	open      *event // nil between transactions
+	described uint32 // the last table that was described since the last change
 }
 
 var errOrder = errors.New("a change outside a transaction, or of a table that was not described")
@@ -78,7 +80,7 @@ func (d *decoder) decode(data []byte) (*event, error) {
 	case *pglogrepl.BeginMessage:
 		d.open = &event{xid: m.Xid, committed: m.CommitTime, commit: m.FinalLSN}
 	case *pglogrepl.RelationMessage:
-		d.relations[m.RelationID] = m
+		d.relations[m.RelationID], d.described = m, m.RelationID
 	case *pglogrepl.TypeMessage, *pglogrepl.OriginMessage:
 	case *pglogrepl.LogicalDecodingMessage:
 		if m.Transactional && m.Prefix == claimPrefix && d.open != nil {
@@ -121,6 +123,10 @@ func (d *decoder) add(kind int, oid uint32, oldType uint8, old, row *pglogrepl.T
 	if d.open == nil || c.relation == nil {
 		return errOrder
 	}
+	if kind != truncated && d.described != oid { // a partition's first change follows descriptions of the root and of itself
+		c.partition = d.described
+	}
+	d.described = 0
 	c.old, _ = values(old, nil)
 	c.row, c.unchanged = values(row, c.old)
 	if n := len(c.relation.Columns); c.row != nil && len(c.row) != n || c.old != nil && len(c.old) != n {

@@ -44,6 +44,9 @@ func (in *ingester) takes(t *table, c *change) bool {
 // redefine makes a table fit a change. It reports false if that alters the table, and mayAlter forbids it.
 func (in *ingester) redefine(ctx context.Context, e *event, c *change, mayAlter bool) (bool, error) {
 	then, now, err := in.describe(ctx, e, c)
+	if err == nil {
+		err = in.checkPartitions(ctx, then)
+	}
 	if err != nil {
 		return false, err
 	}
@@ -68,6 +71,9 @@ func (in *ingester) redefine(ctx context.Context, e *event, c *change, mayAlter 
 			return false, nil
 		}
 	}
+	if c.partition != 0 && now != nil && !slices.Contains(now.catalog.Tree, c.partition) { // the catalog may have no trace of it
+		p.doubt(p.tables[then.OID], gapUnpublished, "a partition of table %s was detached or dropped; the rows will be checked against a snapshot", then)
+	}
 	t := p.tables[then.OID].clone()
 	t.relation, t.catalog = c.relation, then.catalog
 	p.keep(t)
@@ -83,7 +89,7 @@ func (in *ingester) redefine(ctx context.Context, e *event, c *change, mayAlter 
 
 // describe returns a table as it was at a change, and as the source's catalog has it now. now is nil if it is not published.
 func (in *ingester) describe(ctx context.Context, e *event, c *change) (then, now *table, err error) {
-	r, old := c.relation, in.state.tables[c.relation.RelationID]
+	r := c.relation
 	then = &table{OID: r.RelationID, Schema: r.Namespace, Name: r.RelationName, Key: identityOf(r)}
 	for _, c := range r.Columns {
 		then.Columns = append(then.Columns, column{Name: c.Name, SourceType: c.DataType, SourceModifier: c.TypeModifier})
@@ -94,6 +100,10 @@ func (in *ingester) describe(ctx context.Context, e *event, c *change) (then, no
 	if err := in.src.chooseTypes(ctx, then); err != nil {
 		return nil, nil, err
 	}
+	if err := in.inheritErasures(ctx, then); err != nil {
+		return nil, nil, err
+	}
+	old := in.state.tables[then.OID]
 	list, err := in.src.published(ctx, in.src.conn, then.OID)
 	if err != nil {
 		return nil, nil, err
@@ -112,6 +122,17 @@ func (in *ingester) describe(ctx context.Context, e *event, c *change) (then, no
 		then.Key = old.keyIn(then)
 	}
 	return then, now, in.chooseEnums(ctx, in.src.conn, then)
+}
+
+// suspectEmptied plans the gaps that [ingester.describe] has put off, for an event that does not fit the ledger's rows.
+func (in *ingester) suspectEmptied(ctx context.Context, p *plan) error {
+	published, err := in.src.published(ctx, in.src.conn, 0)
+	for _, now := range published {
+		if t := p.tables[now.OID]; t != nil && t.emptied {
+			p.suspect(t, now)
+		}
+	}
+	return err
 }
 
 // What it costs an alignment of columns to assume something.

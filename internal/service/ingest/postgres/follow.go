@@ -135,6 +135,11 @@ func (in *ingester) applySome(ctx context.Context, batch []*event) ([]*event, er
 		return rest, nil
 	}
 	p := in.state.plan(stepDefinition)
+	if misfits(err) {
+		if err := in.suspectEmptied(ctx, p); err != nil {
+			return nil, err
+		}
+	}
 	if p.dropBrokenKey(failed, err); !p.empty() {
 		return rest, in.commit(ctx, p)
 	}
@@ -190,16 +195,18 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 	}
 	p.last = commitID{point{p.lsn, e.committed}, e.xid}
 	p.reach(e.committed)
-	whole := true
+	whole, afterErased := true, false
 	for i := range e.changes {
 		c := &e.changes[i]
 		omit, err := in.omits(ctx, p, e, c)
 		if whole = whole && !omit; err == nil && !omit {
+			in.warnOfReturn(p, c, afterErased)
 			err = p.apply(c)
 		}
 		if err != nil {
 			return nil, err
 		}
+		afterErased = omit && c.kind == deleted
 	}
 	return p, in.attribute(ctx, p, e, whole)
 }

@@ -53,8 +53,10 @@ func (s state) hasGap(oid uint32, cause string) bool {
 	return open
 }
 
-// rewound reports whether the source may have lost transactions that the ledger has.
-func (s state) rewound() bool { return s.hasGap(0, gapRestored) || s.hasGap(0, gapFailover) }
+// rewound reports whether the source may have lost changes of a table that the ledger has.
+func (s state) rewound(oid uint32) bool {
+	return s.hasGap(oid, gapRestored) || s.hasGap(0, gapRestored) || s.hasGap(0, gapFailover)
+}
 
 // doubtsAll reports whether a gap of all tables is open.
 func (s state) doubtsAll() bool {

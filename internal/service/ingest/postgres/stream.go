@@ -124,7 +124,11 @@ func (s *stream) read(ctx context.Context) error {
 func (d *decoder) receive(message pgproto3.BackendMessage) (*event, error) {
 	switch m := message.(type) {
 	case *pgproto3.ErrorResponse:
-		return nil, sourceError(pgconn.ErrorResponseToPgError(m))
+		err := sourceError(pgconn.ErrorResponseToPgError(m))
+		if !ingest.Temporary(err) { // the same WAL fails again
+			err = &lossError{err, gapSlot, "PostgreSQL cannot decode the slot's next change (SQLSTATE " + m.Code + ")"}
+		}
+		return nil, err
 	case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 		return nil, busy("PostgreSQL has ended the stream")
 	case *pgproto3.CopyData:
