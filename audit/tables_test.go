@@ -26,11 +26,7 @@ func (l *ledger) forge(writes []forgetest.Write) uint64 {
 // beforeLast returns a ledger with all but the last transaction of a case, and that one.
 func beforeLast(t *testing.T, c forgetest.Case) (*ledger, []forgetest.Write) {
 	l, last := newLedger(t), len(c.Transactions)-1
-	for i, writes := range c.Transactions[:last] {
-		if c.Name == "rename the table and reuse its name" && i == len(c.Transactions)-2 { // only release 0.2.0 commits this, and its logs stay valid
-			l.forge(writes)
-			continue
-		}
+	for _, writes := range c.Transactions[:last] {
 		must(l.vault.Commit(t.Context(), forgetest.Tx(writes)))
 	}
 	return l, c.Transactions[last]

@@ -168,6 +168,9 @@ func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 		if d.catalog.HasType(c.To) {
 			return typeExists(d.catalog.Local(c.To))
 		}
+		if err := d.warnOfFormerHolder(c.To, t.Identity()); err != nil {
+			return err
+		}
 		return d.renamedTable(t, c.To)
 	case "set default", "drop default":
 		if column.Identity != "" || column.Computed != "" {

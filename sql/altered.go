@@ -27,6 +27,9 @@ func (s *Session) noting(p *pastRows, alterations func() ([]lineage.Alteration, 
 	}
 	a.sources[p] = true
 	list, err := alterations()
+	if err == nil {
+		list, err = s.withTakeover(p.table, list)
+	}
 	for i := 0; i < len(list) && err == nil; i++ {
 		err = a.note(s.db.view(), p.table.Name, list[i])
 	}

@@ -110,6 +110,11 @@ func (d *definer) save(prefix, name string, doc any) error {
 	}
 	if v, is := doc.(*tables.ViewDef); is { // one that cannot be bound can still be renamed, and stays without sources
 		v.Sources, _ = d.session.planner(d.catalog, "").sourcesOf(v)
+		if d.catalog.Views[name] == nil {
+			if err := d.warnOfFormerHolder(name, 0); err != nil {
+				return err
+			}
+		}
 	}
 	text, err := tables.Document(doc)
 	if err != nil {
@@ -221,6 +226,9 @@ const maxColumns = 1600
 func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.free(st.Name.Name); err != nil {
 		return d.session.unless(st.IfNotExists, err)
+	}
+	if err := d.warnOfFormerHolder(st.Name.Name, 0); err != nil {
+		return err
 	}
 	if len(st.Columns) > maxColumns {
 		return sqlstate.New(sqlstate.TooManyColumns, "tables can have at most %d columns", maxColumns)

@@ -87,7 +87,11 @@ func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Att
 	case sides[0] == nil:
 		sides[0] = at[0].catalog.TableNumbered(sides[1].Identity())
 	case sides[0].Identity() != sides[1].Identity():
-		return "", nil, b.Wrong(f.Call.At, sqlstate.FeatureNotSupported, "table %q was dropped and recreated between the two positions", name)
+		later := sides[1]
+		if at[0].view != nil && at[1].view != nil && at[0].view.Seq() > at[1].view.Seq() {
+			later = sides[0]
+		}
+		return "", nil, b.Wrong(f.Call.At, sqlstate.FeatureNotSupported, "%q names different tables at the two positions; %s", name, b.session.whyTwoTables(later))
 	}
 	s := b.session
 	var typesOf *tables.Table

@@ -10,10 +10,7 @@ import (
 	"graven/record"
 )
 
-const (
-	viewPrefix = "/view "
-	enumPrefix = "/enum "
-)
+const enumPrefix = "/enum "
 
 // NameKey returns the key of the definition with a name. prefix says of which kind, as [TablePrefix] does.
 func NameKey(prefix, name string) []byte {
@@ -44,7 +41,7 @@ type Past interface {
 }
 
 // CheckNames refuses a transaction that gives another meaning to a name under which protected rows could be read: that
-// of their table, of a column or of an enum label. next is the result of [Set.Apply], and seq the number that the
+// of a column or of an enum label. next is the result of [Set.Apply], and seq the number that the
 // transaction would get. An error is a [*Breach], or comes from src or past.
 //
 // Only a writer applies this rule. Release 0.2.0 stored such transactions, so they are no damage in a log.
@@ -58,11 +55,7 @@ func (s Set) CheckNames(next Set, ops []record.Op, seq uint64, src Source, past 
 		case bytes.HasPrefix(op.Key, []byte(enumPrefix)):
 			enumOp = i
 		case op.Kind == record.OpPut && Defines(op):
-			if err = n.relation(i, string(op.Key)); err == nil {
-				err = n.successor(i, string(op.Key))
-			}
-		case op.Kind == record.OpPut && bytes.HasPrefix(op.Key, []byte(viewPrefix)):
-			err = n.relation(i, TablePrefix+string(op.Key[len(viewPrefix):]))
+			err = n.successor(i, string(op.Key))
 		}
 		if err != nil {
 			return err
@@ -110,30 +103,6 @@ func (n *naming) value(key string, after bool) ([]byte, error) {
 		return nil, err
 	}
 	return last.Doc, err
-}
-
-// relation judges a put of a table or view. key is that of a table with the same name.
-func (n *naming) relation(op int, key string) error {
-	if Defines(&n.ops[op]) && n.before.byKey[key] == nil {
-		if ordinary, err := n.src.Replaces(op); ordinary || err != nil {
-			return err
-		}
-	}
-	last, err := n.past.Last(key, n.seq)
-	was := Protected(last.Doc)
-	if err != nil || was == nil {
-		return err
-	}
-	owner := n.after.byRows[was.rowPrefix()]
-	if owner == nil || owner == n.after.byKey[string(n.ops[op].Key)] {
-		return nil
-	}
-	if !Defines(&n.ops[op]) {
-		if doc, err := n.value(string(n.ops[op].Key), true); err != nil || isAlias(doc, owner) {
-			return err
-		}
-	}
-	return n.breach(owner, last.Until, op, "gives its former name %q to another table or view; choose a name that it never had", was.Name)
 }
 
 // successor judges the definition that a key has after the transaction, if that continues a protected table.
