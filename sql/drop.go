@@ -15,10 +15,8 @@ func (d *definer) drop(st *syntax.Drop) error {
 	var names []syntax.Name
 	for _, n := range st.Names {
 		// Tools that drop all schemas or views find these in the catalogues.
-		if st.Kind == "schema" && n.Name == pgcatalog.HistorySchema || st.Kind == "view" && n.Schema == pgcatalog.HistorySchema {
-			if err := d.session.unless(st.IfExists, errBuiltIn(st.Kind, n)); err != nil {
-				return err
-			}
+		if st.Kind == "schema" && n.Name == pgcatalog.HistorySchema || st.Kind == "view" && d.namesHistory(n) {
+			d.session.tell("WARNING", historiesStay(st.Kind, n))
 			continue
 		}
 		name, err := d.dropTarget(st.Kind, n)

@@ -3,6 +3,7 @@ package sql
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"graven/sql/sqlstate"
@@ -67,14 +68,9 @@ func TestAppendOnlyKeepsNames(t *testing.T) {
 	k.must("INSERT INTO j (debit, credit) VALUES (100, 0)")
 	for _, c := range [][2]string{ // an allowed change, and then a refused one
 		{"", "BEGIN; " + swapDebitAndCredit + "; COMMIT"},
-		{"", "BEGIN; ALTER TABLE j RENAME TO x; ALTER TABLE other RENAME TO j; COMMIT"},
 		{"ALTER TABLE j RENAME debit TO owed", "ALTER TABLE j ADD debit int"},
 		{"ALTER TABLE j RENAME TO book", "ALTER TABLE book RENAME credit TO debit"},
-		{"ALTER TABLE book RENAME owed TO debit", "CREATE TABLE j (debit int)"},
-		{"CREATE VIEW j AS SELECT * FROM book; DROP VIEW j", "CREATE VIEW j AS SELECT credit AS debit FROM book"},
-		{"CREATE VIEW j AS SELECT debit FROM book; DROP VIEW j", "CREATE VIEW j (debit) AS SELECT credit FROM book"},
-		{"ALTER TABLE book SET SCHEMA s", "ALTER TABLE other RENAME TO book"},
-		{"ALTER SCHEMA s RENAME TO old; CREATE SCHEMA s", "CREATE TABLE s.book (debit int)"},
+		{"ALTER TABLE book RENAME owed TO debit; ALTER TABLE book SET SCHEMA s; ALTER SCHEMA s RENAME TO old", "ALTER TABLE old.book ADD owed int"},
 		{"ALTER TABLE old.book SET SCHEMA public; ALTER TABLE book RENAME TO j", "ALTER TABLE j RENAME credit TO owed"},
 	} {
 		k.must(c[0])
@@ -83,4 +79,51 @@ func TestAppendOnlyKeepsNames(t *testing.T) {
 	k.must("DROP TABLE other; CREATE TABLE other (id int)")
 	k, _ = k.regrouped(2) // the vault must find definitions that are still being synced
 	k.wants("100|0|insert", "SELECT debit, credit, operation FROM j_history")
+}
+
+func (k *secretKit) hears(statement, notice string) {
+	k.t.Helper()
+	k.notices = nil
+	if k.must(statement); len(k.notices) != min(len(notice), 1) || !strings.Contains(strings.Join(k.notices, ""), notice) {
+		k.t.Errorf("%s: the notices are %q, expected %q", statement, k.notices, notice)
+	}
+}
+
+func TestAppendOnlyTableIsRotated(t *testing.T) {
+	t.Parallel()
+	for _, rotate := range []string{
+		"BEGIN; ALTER TABLE j RENAME TO j25; CREATE TABLE j (n int) WITH (append_only); COMMIT",
+		"BEGIN; ALTER TABLE j RENAME TO j25; COMMIT; ALTER TABLE other RENAME TO j",
+	} {
+		k := newSecretKit(t)
+		before := k.recorded("CREATE TABLE j (n int) WITH (append_only); CREATE TABLE other (n int); INSERT INTO j VALUES (1)")
+		k.notices = nil
+		seq := k.recorded(rotate)
+		const warning = `the append-only table "j25" had the name "j" before`
+		if !strings.Contains(fmt.Sprint(k.notices), warning) {
+			t.Errorf("%s: the notices are %q", rotate, k.notices)
+		}
+		last := k.recorded("ALTER TABLE j ADD note text; INSERT INTO j VALUES (2)")
+		notice := `record ` + seq + ` by actor "alice" gave it a name that another table had`
+		for _, from := range []string{"j_history", "j FOR SYSTEM_TIME ALL", "j_diff(" + seq + ", " + last + ")"} {
+			k.hears("SELECT n FROM "+from, notice)
+		}
+		k.fails(sqlstate.FeatureNotSupported, "SELECT * FROM j_diff("+before+", "+last+")")
+		k.hears("SELECT n FROM j25_history", "")
+		k.hears("ALTER TABLE j RENAME TO j26; CREATE VIEW j AS SELECT n FROM j25 UNION ALL SELECT n FROM j26", `had the name "j" before`)
+	}
+}
+
+func TestDroppingHistoriesWarns(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t)
+	k.must("CREATE TABLE t AS SELECT 1 AS n; CREATE VIEW v AS TABLE t; CREATE SCHEMA s")
+	for _, what := range []string{"VIEW graven.t_history, v", "VIEW t_history CASCADE", "SCHEMA graven", "SCHEMA graven, s CASCADE"} {
+		k.hears("DROP "+what, "histories cannot be dropped")
+	}
+	k.wants("1", "CREATE VIEW v AS TABLE t; CREATE SCHEMA s; SELECT n FROM t_history")
+	k.restricted("public.*=ddl").gets(t, "", "DROP VIEW graven.t_history; DROP SCHEMA graven CASCADE")
+	k.fails(sqlstate.UndefinedTable, "DROP VIEW other_history")
+	k.hears("DROP TABLE t CASCADE", "view v")
+	k.hears("DROP VIEW graven.t_history", "histories cannot be dropped")
 }

@@ -63,9 +63,18 @@ func (s *Session) historyOID(c *tables.Catalog, n syntax.Name) (oid int64, found
 	return pgcatalog.HistoryOID(c.Tables[strings.TrimSuffix(name, "_history")]), true
 }
 
-// errBuiltIn refuses to drop the schema graven or one of its views.
-func errBuiltIn(kind string, n syntax.Name) error {
-	e := sqlstate.New(sqlstate.DependentObjects, "cannot drop %s %s because it is required by the database system", kind, n)
+// namesHistory reports whether DROP VIEW names a history. Tools may omit the schema, or have dropped the table already.
+func (d *definer) namesHistory(n syntax.Name) bool {
+	if n.Schema != "" {
+		return n.Schema == pgcatalog.HistorySchema && strings.HasSuffix(n.Name, "_history")
+	}
+	table, is := strings.CutSuffix(n.Name, "_history")
+	return is && d.catalog.Tables[table] != nil && d.session.relationName(d.catalog, n) == ""
+}
+
+// historiesStay is the warning for a DROP of the schema graven or one of its views.
+func historiesStay(kind string, n syntax.Name) *sqlstate.Error {
+	e := sqlstate.New(sqlstate.Warning, "histories cannot be dropped, skipping %s %s", kind, n)
 	e.Hint = "To hide the schema graven from a tool, connect with options='-c " + listHistory + "=off'."
 	return e
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"graven/internal/format/appendonly"
+	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 )
@@ -187,10 +188,14 @@ func (k *definitionRights) move(st *syntax.Move) {
 }
 
 func (k *definitionRights) drop(st *syntax.Drop) {
+	drops := false
 	for _, name := range st.Names {
-		k.own(st.Kind, name)
+		if st.Kind != "schema" || name.Name != pgcatalog.HistorySchema { // that one is skipped
+			k.own(st.Kind, name)
+			drops = true
+		}
 	}
-	if st.Cascade && !slices.Contains([]string{"table", "view", "sequence", "index"}, st.Kind) { // it can drop columns anywhere
+	if drops && st.Cascade && !slices.Contains([]string{"table", "view", "sequence", "index"}, st.Kind) { // it can drop columns anywhere
 		k.requireEverywhere(ActionDDL)
 	}
 }
