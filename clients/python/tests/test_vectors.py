@@ -161,13 +161,14 @@ class Vectors(unittest.TestCase):
         for v in load("sql/keys"):
             if v["value"] is not None:
                 self.assertEqual(f"{spell(v['type'], v['value'])} ", v["key"], v)
-        rows = load("sql/rows")
-        for v in rows["files"]:
-            with self.subTest(v["what"]):
-                if v.get("rows") is None:
-                    self.assertRaises(ProofError, Verifier(rows["vkey"]).verify, v["file"])
-                else:
-                    self.assertEqual(Verifier(rows["vkey"]).verify(v["file"]).rows, v["rows"])
+        for rows in load("sql/rows"), load("sql/rows3"):
+            for v in rows["files"]:
+                with self.subTest(v["what"]):
+                    if v.get("rows") is None:
+                        self.assertRaises(ProofError, Verifier(rows["vkey"]).verify, v["file"])
+                    else:
+                        result = Verifier(rows["vkey"]).verify(v["file"])
+                        self.assertEqual((result.rows, result.at), (v["rows"], v.get("at", result.at)))
 
     def test_encrypted_values(self):
         for v in load("retention/values"):

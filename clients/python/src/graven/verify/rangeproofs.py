@@ -142,4 +142,5 @@ def verify_range(proof: ProofFile) -> Result:
     entries = [Version(leaf.seq, leaf.op) for leaf in survey.leaves if leaf.op]
     if "reverse" in subject:
         entries.reverse()
-    return ListResult(*proof.head(), commit, at, entries, len(entries) == subject.get("limit"))
+    leaves = [leaf for leaf in survey.leaves if covered.has(leaf.key)]
+    return ListResult(*proof.head(), commit, at, entries, len(entries) == subject.get("limit"), leaves)

@@ -10,6 +10,7 @@ from .checkpoint import Checkpoint
 from .encryption import OVERHEAD, StoredHash, key_for
 from .reader import require, show, to_bytes
 from .records import Op, Record
+from .statetree import Leaf
 
 
 @dataclass(frozen=True)
@@ -120,6 +121,7 @@ class ListResult(StateResult):
 
     entries: list[Version]
     more: bool
+    leaves: list[Leaf] = field(default_factory=list, repr=False, compare=False)  # in the range, deleted keys too
 
 
 @dataclass(frozen=True)

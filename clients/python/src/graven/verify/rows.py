@@ -1,15 +1,17 @@
-"""Proofs of the rows of an SQL table (docs/format.md, sections 19.3 and 19.4)."""
+"""Proofs of the rows of an SQL table (docs/format.md, sections 19.3, 19.4 and 19.10)."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Any
 
 from ..errors import ProofError
 from . import canonical as c
 from .rangeproofs import LIST_SUBJECT
 from .reader import Reader, decimal, id_of, require, show
-from .results import ListResult, Result, RowsResult
+from .results import KeyResult, ListResult, Result, RowsResult, Version
 from .sqlkeys import spell, spell_integer
 
 _SQL_SPACE = 0x73
@@ -95,37 +97,72 @@ class _Table:
         return row
 
 
-def _read_list(
-    r: Reader, word: bytes, documents: list[bytes], verify: Callable[[bytes], Result]
-) -> tuple[ListResult, c.Fields]:
-    """Verify the proof of a complete range of SQL keys whose values are these documents."""
+def _read_list(r: Reader, word: bytes, verify: Callable[[bytes], Result]) -> tuple[ListResult, c.Fields]:
+    """Verify the proof of a complete range of SQL keys."""
     result = verify(r.take(decimal(r.line(word))))
     if not isinstance(result, ListResult):
         raise ProofError(f"the proof of the {word.decode()} is not a list", "proof")
     subject = c.parse(LIST_SUBJECT, result.subject.removeprefix("list:").encode())
     complete = subject.get("space") == _SQL_SPACE and subject.keys() <= {"space", "from", "to", "at", "time"}
     require(complete, "proof", f"the proof of the {word.decode()} is not a complete range of SQL keys")
-    proven = [(entry.op.id, entry.op.size, entry.op.enc) for entry in result.entries]
-    require(proven == [(id_of(line), len(line), "") for line in documents], "proof", "the documents are not the proven")
     return result, subject
 
 
-def verify_rows(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
-    """Verify a file of rows after its first line. `verify` verifies each of the two proofs in it."""
-    description, lines = r.line(b"table"), r.lines(b"row")
-    schema, schema_subject = _read_list(r, b"schema", [description], verify)
-    listed, subject = _read_list(r, b"rows", lines, verify)
+def _read_past(r: Reader, word: bytes, verify: Callable[[bytes], Result]) -> tuple[KeyResult, list[Version]]:
+    """Verify the proof of an SQL key at a position. The list has its version, if that is live."""
+    past = verify(r.take(decimal(r.line(word))))
+    if not isinstance(past, KeyResult) or past.kind != "past":
+        raise ProofError(f"the proof of the {word.decode()} is not about a key in the past", "proof")
+    positioned = past.space == _SQL_SPACE and past.subject.endswith(f'"at":{past.at}}}')
+    require(positioned, "proof", f"the proof of the {word.decode()} is not about an SQL key at a position")
+    return past, [past.version] if past.version and not past.version.deleted else []
+
+
+def _rows(r: Reader, documents: list[bytes], schema: list[Version], listed: ListResult, bounds: c.Fields) -> RowsResult:
+    """Compare the documents of the table and its rows with their proven versions, and read them."""
     r.end()
-    same_moment = all(subject.get(name) == schema_subject.get(name) for name in ("at", "time"))
-    same_state = (schema.checkpoint, schema.commit) == (listed.checkpoint, listed.commit)
-    require(same_moment and same_state, "proof", "the table and its rows are proven at different positions")
-    table = _Table(description)
-    named = schema.entries[0].key == f"/table {spell('text', table.name)} ".encode()
+    proven = [(entry.op.id, entry.op.size, entry.op.enc) for entry in (*schema, *listed.entries)]
+    equal = len(schema) == 1 and proven == [(id_of(line), len(line), "") for line in documents]
+    require(equal, "proof", "the documents are not the proven")
+    table = _Table(documents[0])
+    named = schema[0].key == f"/table {spell('text', table.name)} ".encode()
     low, high = f"{table.stem} ".encode(), f"{table.stem}!".encode()
-    start, end = subject.get("from", b""), subject.get("to", b"")
+    start, end = bounds.get("from", b""), bounds.get("to", b"")
     require(named and low <= start < end <= high, "proof", f"the proofs are not about the table {show(table.name)}")
-    rows = [table.read_row(lines[i], entry.key) for i, entry in enumerate(listed.entries)]
+    rows = [table.read_row(documents[i], entry.key) for i, entry in enumerate(listed.entries, 1)]
     columns = [column["name"] for column in table.columns]
     head = "rows", listed.subject, listed.checkpoint, r.data
     at = min(listed.at, listed.commit.seq)  # a list proves nothing about the records after its commit
     return RowsResult(*head, listed.commit, at, table.name, columns, rows, (start, end) == (low, high))
+
+
+def verify_rows(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
+    """Verify a file of rows after its first line. `verify` verifies each of the two proofs in it."""
+    documents = [r.line(b"table"), *r.lines(b"row")]
+    schema, schema_subject = _read_list(r, b"schema", verify)
+    listed, subject = _read_list(r, b"rows", verify)
+    same_moment = all(subject.get(name) == schema_subject.get(name) for name in ("at", "time"))
+    same_state = (schema.checkpoint, schema.commit) == (listed.checkpoint, listed.commit)
+    require(same_moment and same_state, "proof", "the table and its rows are proven at different positions")
+    return _rows(r, documents, schema.entries, listed, subject)
+
+
+def verify_rows_within(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
+    """Verify version 3, which takes the list of a later commit back to the position of the table's definition."""
+    documents = [r.line(b"table"), *r.lines(b"row")]
+    table, schema = _read_past(r, b"schema", verify)
+    listed, subject = _read_list(r, b"rows", verify)
+    later = listed.checkpoint == table.checkpoint and table.at < listed.commit.seq
+    require(later, "proof", "the table and its rows have different checkpoints or positions")
+    entries: list[Version] = []
+    for leaf in listed.leaves:
+        if leaf.created <= table.at < leaf.seq:
+            past, live = _read_past(r, b"rows", verify)
+            fits = (past.checkpoint, past.at, past.key) == (table.checkpoint, table.at, leaf.key[1:])
+            require(fits, "proof", f"expected the key {show(leaf.key[1:])} after record {table.at}")
+            entries += live
+        elif leaf.seq <= table.at and leaf.op:
+            entries.append(Version(leaf.seq, leaf.op))
+    require(not any(entry.op.enc for entry in entries), "version", "the rows are encrypted; use graven verify")
+    about = re.sub(r'(,"at":[0-9]+|,"time":"[^"]*")?}\Z', f',"at":{table.at}}}', listed.subject)
+    return _rows(r, documents, schema, replace(listed, subject=about, at=table.at, entries=entries), subject)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MAX_SMALL_FILE = 2 << 20
-_HEADER = re.compile(rb"graven-(?:proof|rows|proposal)(?: |\xc2\xa0)[12]|c2sp\.org/tlog-proof@v1")
+_HEADER = re.compile(rb"graven-(?:proof|rows|proposal)(?: |\xc2\xa0)[123]|c2sp\.org/tlog-proof@v1")
 _FILLER = rb"(?:[ \t\r\n>=]|\xc2\xa0)*"
 _BEGIN, _END = (re.compile(word + _FILLER + b"GRAVEN" + _FILLER + b"PROOF") for word in (b"BEGIN", b"END"))
 _SKIPPED = re.compile(rb"=3D|=20|[ \t\r\n>=]|\xc2\xa0")

@@ -18,7 +18,7 @@ from .rangeproofs import verify_range
 from .reader import Reader, decimal, decode64, decode_hash, encode64, require, sha256, show, to_bytes
 from .records import parse_proven
 from .results import ConsistencyResult, HandoverResult, RecordResult, Result, SignedResult
-from .rows import verify_rows
+from .rows import verify_rows, verify_rows_within
 from .signedproofs import Succession, verify_signed
 from .transition import verify_transition
 
@@ -94,8 +94,10 @@ class Verifier:
         r = Reader(to_bytes(file))
         require(len(r.data) <= MAX_ROWS_FILE, "format", "the file has more than 256 MiB")
         try:
-            if _begins(r, b"graven-rows "):
-                result: Result = verify_rows(r, self._verify)
+            if r.skip(b"graven-rows 3\n"):
+                result: Result = verify_rows_within(r, self._verify)
+            elif _begins(r, b"graven-rows "):
+                result = verify_rows(r, self._verify)
             else:
                 result = self._verify(r.data, None if actor is None else Key.parse(actor))
         except ProofError as error:
