@@ -311,14 +311,14 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 		Reason  string
 		State   string `json:"sqlstate"`
 		Erased  *retention.ErasedError
-		First   uint64 `json:"firstRecord"`
+		erasureEvidence
 	}{Code: plainCode(a.StatusCode), Message: method + " " + path + ": " + a.Status}
 	_ = json.NewDecoder(io.LimitReader(a.Body, 64<<10)).Decode(&said) // somebody on the way may have answered in its place
 	refused := connect.NewError(said.Code, errors.New(said.Message))
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
 	refused.Meta().Set(errorKindHeader, a.Header.Get(errorKindHeader))
 	refused.Meta().Set("Sqlstate", said.State)
-	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased, said.First)
+	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased, said.erasureEvidence)
 }
 
 // errorKindHeader tells apart the errors that share a code. conflictKind is its value for a condition that is not met.

@@ -18,8 +18,8 @@ import (
 var (
 	// ErrRule means that a rule of retention refuses a change, and that no grant would allow it.
 	ErrRule = retentionwire.ErrRule
-	// ErrUnproven means that the server calls a value erased, and that this could not be verified. A disposal requires the
-	// role read for the entire vault, and a ledger from an older backup may lack the record. The error also matches
+	// ErrUnproven means that the server calls a value erased, and that this could not be verified. A grant with a prefix gets
+	// no proof that shows other keys, and a ledger from an older backup may lack the record. The error also matches
 	// [retention.ErrErased] only with [Options.TrustErasures].
 	ErrUnproven = errors.New("that could not be verified")
 	// ErrNotDisposed comes with [ErrLie] if the server names a real disposal that has not destroyed the value.
@@ -30,16 +30,16 @@ var errNotRecorded = errors.New("the ledger has no such erasure of this value")
 
 // explainedError is a server's error that also matches the errors of retention that it stands for.
 type explainedError struct {
-	said    error
-	meaning error
-	first   uint64 // the first record that wrote a disposed value, or 0
+	said     error
+	meaning  error
+	evidence erasureEvidence
 }
 
 func (e *explainedError) Error() string   { return e.said.Error() }
 func (e *explainedError) Unwrap() []error { return []error{e.said, e.meaning} }
 
 // explain adds to a server's error the meaning of the reason that it gave.
-func explain(said error, reason string, erased *retention.ErasedError, first uint64) error {
+func explain(said error, reason string, erased *retention.ErasedError, evidence erasureEvidence) error {
 	meaning := retentionwire.FromReason(reason, erased)
 	if meaning == nil {
 		return said
@@ -47,7 +47,7 @@ func explain(said error, reason string, erased *retention.ErasedError, first uin
 	if connect.CodeOf(said) == connect.CodePermissionDenied {
 		meaning = errors.Join(meaning, ErrRule)
 	}
-	return &explainedError{said, meaning, first}
+	return &explainedError{said, meaning, evidence}
 }
 
 // retentionDetail returns what an error of the typed API says about retention, or nil.
@@ -70,7 +70,7 @@ var explained = connect.WithInterceptors(connect.UnaryInterceptorFunc(func(next 
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 		answer, err := next(ctx, r)
 		if detail := retentionDetail(err); detail != nil {
-			err = explain(err, detail.Reason, retentionwire.FromErased(detail.Erased), 0)
+			err = explain(err, detail.Reason, retentionwire.FromErased(detail.Erased), erasureEvidence{})
 		}
 		switch r.Any().(type) {
 		case *ledgerpb.ProveRequest, *ledgerpb.ProveConsistencyRequest:
@@ -98,15 +98,22 @@ func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error 
 	if !ok {
 		return lie(errors.New("the value is said to be erased, but by no record"))
 	}
+	if len(answer.evidence.Proofs) > 0 {
+		proven := *claim
+		if err := c.checkEvidence(ctx, &proven, answer.evidence, s); err != nil {
+			return fmt.Errorf("the server says that %s, but: %w", claim.Error(), err)
+		}
+		return &proven
+	}
 	var err error
 	if claim.DataKey == "" {
-		err = c.proveDisposal(ctx, claim.Seq, answer.first, s)
+		err = c.proveDisposal(ctx, claim.Seq, answer.evidence.FirstRecord, s)
 	} else {
 		err = c.proveShred(ctx, claim, s.enc)
 	}
 	if err == nil {
 		if _, claim.Time, err = c.transaction(ctx, claim.Seq); err == nil || connect.CodeOf(err) == connect.CodePermissionDenied {
-			return claim // without a time for a grant with a prefix
+			return claim // without a time if the record is denied
 		}
 	}
 	// A server whose keyring is newer than its ledger cannot date the record. A disposal is then beyond the ledger's end.

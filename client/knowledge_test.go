@@ -25,6 +25,7 @@ func TestKnowledge(t *testing.T) {
 func knowledgeScenarios(t *testing.T, dial dialer) {
 	t.Run("mistaken restore", func(t *testing.T) { mistakenRestore(t, dial) })
 	t.Run("own problems", func(t *testing.T) { ownProblems(t, dial) })
+	t.Run("erasures under a prefix", func(t *testing.T) { prefixErasures(t, dial) })
 	t.Run("false erasures", func(t *testing.T) { falseErasures(t, dial) })
 }
 

@@ -173,7 +173,7 @@ func (e *lateError) err() error {
 	if e == nil {
 		return nil
 	}
-	return explain(EventError(&e.Error), e.Reason, nil, 0)
+	return explain(EventError(&e.Error), e.Reason, nil, erasureEvidence{})
 }
 
 func (t *Timestamps) renewOnce(ctx context.Context, path string, progress func(stamping.Progress)) (*stamping.Report, error) {

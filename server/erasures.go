@@ -1,65 +1,208 @@
 package server
 
-// This file gives clients what they need to verify that a value is erased.
+// This file gives clients what they need to verify that a value is erased (docs/http.md). A grant with a prefix may not
+// ask for facts or records. So it gets their proofs with the refusal of its own value, if they show no other key.
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"encoding/base64"
 	"errors"
+	"regexp"
+	"slices"
 	"strings"
 
 	"graven"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
-	"graven/server/ledgerpb"
+	"graven/state"
 )
 
-// shredScope returns the caller's own prefix if a request is for the proof of a shred that has happened, and otherwise
-// nil. Such a proof says what a read of the erased value says already, so a reader with a prefix may have it.
-func (s *Server) shredScope(ctx context.Context, r *ledgerpb.ProveRequest) []byte {
-	rest, past := strings.CutPrefix(r.Subject, "past:")
-	if !past || r.Values || r.Cosigned {
-		return nil
+// maxErasureProofs is in bytes. Clients read 64 KiB of an error, and JSON makes proofs longer.
+const maxErasureProofs = 40 << 10
+
+// anonymousKey matches keys of the system space, and their prefixes, that name no user's key, table, matter or actor.
+var anonymousKey = regexp.MustCompile(`^((retention/)?\w*$|retention/(shred|dispose|key|subject)/|timestamp/|grant/token)`)
+
+// erasureError adds fields to the refusal of an erased value.
+type erasureError struct {
+	error
+	fields map[string]any
+}
+
+func (e *erasureError) Unwrap() error { return e.error }
+
+// withEvidence returns the error of reading a value, with what the caller needs to verify an erasure.
+func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Entry, cause error) error {
+	erased, is := errors.AsType[*retention.ErasedError](cause)
+	if !is {
+		return cause
 	}
-	space, key, at, err := record.ParseSubjectAt(rest)
-	if err != nil || space != record.SpaceSystem || at != (record.Moment{}) || !bytes.HasPrefix(key, []byte(retain.ShredPrefix)) {
-		return nil
+	d, err := s.desk(ctx, v.Name())
+	if err != nil {
+		return cause
 	}
-	d, err := s.desk(ctx, r.Vault)
-	if err != nil || d.Prefix == "" {
-		return nil
+	if d.Prefix == "" {
+		if erased.DataKey == "" {
+			for hit, err := range graven.Find(ctx, v.View(), e.Value) { // a repeated value is in the first record's block
+				if err == nil {
+					return &erasureError{cause, map[string]any{"firstRecord": hit.Seq}}
+				}
+			}
+		}
+		return cause
 	}
-	v, err := d.May(read, []byte(d.Prefix))
-	if err == nil {
-		_, err = v.View().In(space).Get(key)
+	if _, err := d.May(prove, e.Key); err != nil {
+		return cause
 	}
+	p, fields := erasureProver{ctx, v.View(), []byte(d.Prefix)}, map[string]any{}
+	var proofs []string
+	if erased.DataKey == "" {
+		proofs, fields["disposal"] = p.disposal(e)
+	} else {
+		proofs = []string{p.shred(erased)}
+	}
+	if proofs == nil || slices.Contains(proofs, "") || len(strings.Join(proofs, "")) > maxErasureProofs {
+		return cause
+	}
+	fields["proofs"] = proofs
+	return &erasureError{cause, fields}
+}
+
+// erasureProver makes proofs for a grant with a prefix. A proof is empty if it cannot be made, or would show too much.
+// The client then reports the erasure as unverified.
+type erasureProver struct {
+	ctx    context.Context
+	view   *graven.View
+	prefix []byte
+}
+
+func (p erasureProver) body(seq uint64) record.Body {
+	line, err := p.view.Record(seq)
 	if err != nil {
 		return nil
 	}
-	return []byte(d.Prefix)
+	r, err := record.Parse(line)
+	if err != nil {
+		return nil
+	}
+	return r.Body
 }
 
-// disposedError adds to a disposal the first record that wrote the value. A repeated value is in that record's block.
-type disposedError struct {
-	error
-	first uint64
+// foreign reports whether an op is about something that the grant may not see.
+func (p erasureProver) foreign(op record.Op) bool {
+	switch {
+	case op.HasValue() && retain.KindOf(&op).IsCompanion(): // of the keys in its transaction
+		return false
+	case op.Kind == record.OpAppend:
+		return true
+	}
+	keys := [][]byte{op.Key}
+	if len(op.Key) == 0 {
+		keys = [][]byte{op.From, op.To}
+	}
+	return slices.ContainsFunc(keys, func(key []byte) bool {
+		if op.Space == record.SpaceSystem {
+			return !anonymousKey.Match(key)
+		}
+		return op.Space != record.SpaceUser || !bytes.HasPrefix(key, p.prefix)
+	})
 }
 
-func (e *disposedError) Unwrap() error { return e.error }
+// op proves one op. The proof has the record's line, and so all other ops unless the transaction is wide.
+func (p erasureProver) op(seq uint64, number int) string {
+	if tx, is := p.body(seq).(*record.Tx); !is || number < 0 || slices.ContainsFunc(tx.Ops, p.foreign) {
+		return ""
+	}
+	file, _ := p.view.ProveOp(seq, uint64(number))
+	return string(file)
+}
 
-// withFirstRecord saves a reader of the entire vault the search for the block of a disposed value.
-func (s *Server) withFirstRecord(ctx context.Context, v *graven.Vault, value record.ID, cause error) error {
-	if erased, is := errors.AsType[*retention.ErasedError](cause); !is || erased.DataKey != "" {
-		return cause
+// fact proves the op that put a key of the system space.
+func (p erasureProver) fact(seq uint64, key []byte) string {
+	if reserve(p.ctx, opsMemory(p.view, seq)) != nil {
+		return ""
 	}
-	if d, err := s.desk(ctx, v.Name()); err != nil || d.Prefix != "" {
-		return cause
+	ops, _ := p.view.Ops(seq)
+	return p.op(seq, slices.IndexFunc(ops, func(op record.Op) bool {
+		return op.Kind == record.OpPut && op.Space == record.SpaceSystem && bytes.Equal(op.Key, key)
+	}))
+}
+
+// shred prefers the proof of the fact's key, which shows no record.
+func (p erasureProver) shred(erased *retention.ErasedError) string {
+	key, facts := []byte(retain.ShredPrefix+erased.DataKey), p.view.In(record.SpaceSystem)
+	fact, err := facts.Get(key)
+	if err != nil {
+		return ""
 	}
-	for hit, err := range graven.Find(ctx, v.View(), value) {
-		if err == nil {
-			return &disposedError{cause, hit.Seq}
+	if file, err := facts.ProveKey(key); err == nil && hasAnonymousPath(string(file), key) {
+		return string(file)
+	}
+	return p.fact(fact.Seq, key)
+}
+
+// hasAnonymousPath examines the routing keys in the vault's own proof of a present key (docs/format.md, section 10.2).
+// They are prefixes of other keys of the system space, such as those of holds.
+func hasAnonymousPath(file string, key []byte) bool {
+	_, line, _ := strings.Cut(file, "\npath ")
+	line, _, _ = strings.Cut(line, "\n")
+	raw, _ := base64.StdEncoding.DecodeString(line)
+	key = append([]byte{record.SpaceSystem}, key...)
+	path, err := state.ParsePath(raw, key, state.Leaf{Key: key})
+	return err == nil && !slices.ContainsFunc(path.Steps, func(s state.Step) bool { return !anonymousKey.Match(s.Route[1:]) })
+}
+
+// disposal proves the disposal's put, the block's record, the put of e, and the put under the prefix that e repeats,
+// if any. It also returns the disposal's value.
+func (p erasureProver) disposal(e graven.Entry) (proofs []string, text string) {
+	own, is := p.body(e.Seq).(*record.Tx)
+	if !is {
+		return nil, ""
+	}
+	var puts []graven.Hit // that of e, and the first one of its class under the prefix
+	for hit, err := range graven.Find(p.ctx, p.view, e.Value) {
+		if err != nil || hit.Seq > e.Seq {
+			return nil, ""
+		}
+		if hit.Op.Kind != record.OpPut || hit.Op.Space != record.SpaceUser || !bytes.HasPrefix(hit.Op.Key, p.prefix) {
+			continue
+		}
+		if hit.Seq == e.Seq {
+			puts = slices.Insert(puts, 0, hit)
+			break
+		}
+		if puts == nil {
+			if tx, is := p.body(hit.Seq).(*record.Tx); is && tx.Class == own.Class {
+				puts = append(puts, hit)
+			}
 		}
 	}
-	return cause
+	facts, list := p.view.In(record.SpaceSystem), *cmp.Or(e.Chunks, &record.ID{})
+	for fact, err := range facts.List(graven.Query{Prefix: []byte(retain.DisposePrefix)}) {
+		if err != nil || p.ctx.Err() != nil {
+			break
+		}
+		if fact.Seq < e.Seq {
+			continue
+		}
+		value, _, _ := readValue(facts, fact)
+		d, err := retain.ParseDisposal(value)
+		named := slices.IndexFunc(puts, func(put graven.Hit) bool { return d.From <= put.Seq && put.Seq <= d.To })
+		if err != nil || d.List != list || named < 0 {
+			continue
+		}
+		// The grant cannot see the first record, so its client assumes the usual name of the default class.
+		if block, is := p.body(d.Record).(*record.Block); is && block.Class == cmp.Or(own.Class, record.DefaultGenesis().Class) {
+			file, _ := p.view.ProveRecord(d.Record)
+			proofs = []string{p.fact(fact.Seq, fact.Key), string(file)}
+			for _, put := range puts[:named+1] {
+				proofs = append(proofs, p.op(put.Seq, put.Number))
+			}
+			return proofs, string(value)
+		}
+	}
+	return nil, ""
 }

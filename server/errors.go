@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"strings"
 
@@ -134,8 +135,8 @@ func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 			said["erased"] = erased
 		}
 	}
-	if disposed, is := errors.AsType[*disposedError](err); is {
-		said["firstRecord"] = disposed.first
+	if erasure, is := errors.AsType[*erasureError](err); is {
+		maps.Copy(said, erasure.fields)
 	}
 	_ = json.NewEncoder(w).Encode(said) // who has gone hears nothing
 }

@@ -325,9 +325,6 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		return nil, invalid("subject: a value is required")
 	}
 	a, prefix := scopeOf(r.Msg.Subject)
-	if a == prove && prefix == nil {
-		prefix = l.s.shredScope(ctx, r.Msg)
-	}
 	v, err := l.vault(ctx, r.Msg.Vault, a, prefix)
 	if err != nil {
 		return nil, err

@@ -124,7 +124,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Va
 		}
 	}
 	if err != nil {
-		fail(w, s.withFirstRecord(r.Context(), v, e.Value, err))
+		fail(w, s.withEvidence(r.Context(), v, e, err))
 		return
 	}
 	selected, err := selectFrom(r, state, size)

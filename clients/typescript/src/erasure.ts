@@ -4,10 +4,11 @@ import { ErasedError, VerificationError, hasCode } from "./errors.js";
 import { SYSTEM_SPACE, list } from "./list.js";
 import type { ErasureClaim } from "./refusal.js";
 import type { Session } from "./session.js";
-import { rawOf, subjects } from "./verifier.js";
+import { type Result, idOf, rawOf, subjects } from "./verifier.js";
 import { provenVersion } from "./version.js";
 import type { Signal } from "./waiting.js";
 
+const MAX_PROOFS = 4;
 const SHRED = "retention/shred/";
 const DISPOSE = "retention/dispose/";
 const DISPOSAL = /^{"v":1,"record":(0|[1-9]\d*),"from":(0|[1-9]\d*),"to":(0|[1-9]\d*),(?:"list":"(sha256:[0-9a-f]{64})",)?"table":"sha256:[0-9a-f]{64}"}$/;
@@ -53,6 +54,35 @@ async function isDisposed(session: Session, claim: ErasureClaim, seq: number, { 
   return false;
 }
 
+/** Checks the proofs of a block's record, of the put in record `seq`, and of the put that it repeats, if any. */
+async function showsDisposal(session: Session, disposal: string, results: Result[], seq: number, { id, enc }: Stored, signal: Signal): Promise<boolean> {
+  const fields = [...(DISPOSAL.exec(disposal) ?? [])];
+  const [, number, from, to] = fields.map(Number);
+  const puts = results.flatMap((result) => (result.kind === "op" ? [result] : []));
+  const [block] = results;
+  if (puts.at(0)?.seq !== seq || block.kind !== "record" || block.record.kind !== "block" || block.record.seq !== number) return false;
+  for (const { op, record } of puts) {
+    if (op.op !== "put" || op.value !== id || op.chunks !== fields[4] || block.record.class !== (await session.classOf(record, signal))) return false;
+  }
+  const first = puts[puts.length - 1].seq;
+  return from <= first && first <= Math.min(to, seq) && (enc === null || first === seq);
+}
+
+/** Verifies the proofs that a grant with a prefix gets with the claim (docs/http.md), and returns their record. */
+async function erasingRecord(session: Session, claim: ErasureClaim, seq: number, stored: Stored, signal: Signal): Promise<number> {
+  const results: Result[] = [];
+  for (const file of claim.proofs.slice(0, MAX_PROOFS)) results.push(await session.trust.proven(file, 0, "", signal));
+  const [fact, ...others] = results;
+  const isShred = (key: string) => stored.enc === `ctr1.${claim.dataKey}` && key === SHRED + claim.dataKey;
+  if (fact.kind === "present" && fact.space === SYSTEM_SPACE && fact.version && isShred(rawOf(fact.key))) return fact.version.seq;
+  if (fact.kind === "op" && fact.op.op === "put" && fact.op.space === SYSTEM_SPACE) {
+    const key = rawOf(fact.op.key ?? "");
+    const recorded = key.startsWith(DISPOSE) && fact.op.value === idOf(claim.disposal) && seq <= fact.seq;
+    if (claim.dataKey ? isShred(key) : recorded && (await showsDisposal(session, claim.disposal, others, seq, stored, signal))) return fact.seq;
+  }
+  throw new VerificationError("proof", `the server's proofs do not show that record ${claim.seq} erased the value`);
+}
+
 function unproven({ trustErasures }: Session, claim: ErasureClaim): Error {
   const error = new ErasedError(claim.seq, false);
   return trustErasures ? error : new VerificationError("proof", `${error.message}; use a grant that may read the entire vault, or set trustErasures`);
@@ -61,6 +91,7 @@ function unproven({ trustErasures }: Session, claim: ErasureClaim): Error {
 /** Returns the error for a value of record `seq` that the server says is erased. A false claim is no ErasedError. */
 export async function checkErasure(session: Session, claim: ErasureClaim, seq: number, stored: Stored, signal: Signal): Promise<Error> {
   if (claim.seq === 0) return new VerificationError("proof", "the server says that the value is erased, but names no record");
+  if (claim.proofs.length > 0) return new ErasedError(await erasingRecord(session, claim, seq, stored, signal), true);
   try {
     if (await (claim.dataKey ? isShredded(session, claim, stored.enc, signal) : isDisposed(session, claim, seq, stored, signal))) return new ErasedError(claim.seq, true);
   } catch (error) {

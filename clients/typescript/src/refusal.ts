@@ -11,6 +11,9 @@ export class ErasureClaim extends ServerError {
   dated = false;
   /** The first record that wrote a disposed value, or 0. */
   firstRecord = 0;
+  /** What a grant with a prefix gets to verify the claim. */
+  proofs: string[] = [];
+  disposal = "";
 }
 
 /** Makes text from the network safe for a terminal. */
@@ -50,7 +53,8 @@ export function errorOf(said: Message): ServerError {
   if (conflict) return Object.assign(new ConflictError(code, message), { usedBy: conflict.has(5) ? Number(conflict.get(6) ?? 0) : null });
   if (reason === "erased") {
     const erased = said.message("erased");
-    return Object.assign(new ErasureClaim(code, message), { reason, seq: erased.integer("seq"), dataKey: erased.text("dataKey"), dated: erased.has("time"), firstRecord: said.integer("firstRecord") });
+    const evidence = { firstRecord: said.integer("firstRecord"), proofs: said.texts("proofs"), disposal: said.text("disposal") };
+    return Object.assign(new ErasureClaim(code, message), { reason, seq: erased.integer("seq"), dataKey: erased.text("dataKey"), dated: erased.has("time") }, evidence);
   }
   return Object.assign(code === "unavailable" || code === "deadline_exceeded" ? new UnavailableError(message) : new ServerError(code, message), { reason });
 }

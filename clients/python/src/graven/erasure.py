@@ -5,10 +5,11 @@ from __future__ import annotations
 from .errors import AccessError, ErasedError, ErasureClaim, GravenError, ProofError, ServerError, VerificationError
 from .listing import Query, list_items
 from .session import Session
-from .verify import KeyResult, Op, Record, subjects
+from .verify import KeyResult, Op, OpResult, Record, RecordResult, Result, Version, id_of, subjects
 from .verify import canonical as c
 from .verify.records import SYSTEM_SPACE
 
+_MAX_PROOFS = 4
 _DISPOSAL = c.members(
     {
         "v": c.between(1, 1),
@@ -68,13 +69,49 @@ def _is_disposed_of(session: Session, claim: ErasureClaim, seq: int, op: Op) -> 
     return named and any(_block_held(session, disposal, 0, seq, own, op) for disposal in earlier)
 
 
+def _shows_disposal(session: Session, disposal: c.Fields, results: list[Result], seq: int, op: Op) -> bool:
+    """Check the proofs of a block's record, of the put in record `seq`, and of the put that it repeats, if any."""
+    puts = [result for result in results if isinstance(result, OpResult)]
+    if not puts or not isinstance(results[0], RecordResult):
+        return False
+    block, first = results[0].record, puts[-1].record.seq
+    expected = op.id, disposal.get("list"), block.fields.get("class")
+    return (
+        (block.kind, block.seq, puts[0].record.seq) == ("block", disposal["record"], seq)
+        and disposal["from"] <= first <= min(disposal["to"], seq)
+        and (not op.enc or first == seq)
+        and all((put.op.id, put.op.fields.get("chunks"), session.class_of(put.record)) == expected for put in puts)
+    )
+
+
+def _erasing_record(session: Session, claim: ErasureClaim, seq: int, op: Op) -> int:
+    """Verify the proofs that a grant with a prefix gets with the claim (docs/http.md), and return their record."""
+    shown, *others = (session.trust.proven(0, file) for file in claim.proofs[:_MAX_PROOFS])
+    fact = shown.version if isinstance(shown, KeyResult) else None
+    if isinstance(shown, OpResult):
+        fact = Version(shown.record.seq, shown.op)
+    if fact and (fact.op.kind, fact.op.space) == ("put", SYSTEM_SPACE):
+        if claim.data_key:
+            valid = op.enc == f"ctr1.{claim.data_key}" and fact.key == f"retention/shred/{claim.data_key}".encode()
+        else:
+            text = claim.disposal.encode(errors="replace")
+            recorded = fact.key.startswith(b"retention/dispose/") and fact.id == id_of(text) and seq <= fact.seq
+            valid = recorded and _shows_disposal(session, c.parse(_DISPOSAL, text), others, seq, op)
+        if valid:
+            return fact.seq
+    raise VerificationError(f"the server's proofs do not show that record {claim.seq} erased the value")
+
+
 def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> GravenError:
     """Return the error to raise after the server has said that the value of an op in record `seq` is erased."""
     claim = said.erasure
     if claim is None:
         return VerificationError("the server says that the value is erased, but names no record that erased it")
     try:
-        proven = _is_shredded(session, claim, op) if claim.data_key else _is_disposed_of(session, claim, seq, op)
+        if claim.proofs:
+            claim, proven = claim._replace(seq=_erasing_record(session, claim, seq, op)), True
+        else:
+            proven = _is_shredded(session, claim, op) if claim.data_key else _is_disposed_of(session, claim, seq, op)
     except AccessError:
         proven = False
     else:

@@ -115,3 +115,5 @@ class ErasureClaim(NamedTuple):
     data_key: str
     dated: bool
     first_record: int = 0
+    proofs: tuple[str, ...] = ()
+    disposal: str = ""

@@ -128,8 +128,9 @@ def parse_refusal(said: Message, default_code: str = "unknown") -> ServerError:
     error = refusal(said.text("code") or default_code, said.text("message"))
     error.reason = said.text("reason")
     if said.has("erased"):
-        erased, first = said.message("erased"), said.number("firstRecord")
-        error.erasure = ErasureClaim(erased.number("seq"), erased.text("dataKey"), erased.has("time"), first)
+        erased = said.message("erased")
+        evidence = said.number("firstRecord"), tuple(said.texts("proofs")), said.text("disposal")
+        error.erasure = ErasureClaim(erased.number("seq"), erased.text("dataKey"), erased.has("time"), *evidence)
     details = _details(said)
     if retention := details.get("graven.v1.RetentionError"):
         error.reason = retention.text(1)

@@ -1,0 +1,74 @@
+package client
+
+// Verifies the proofs that a grant with a prefix gets with the refusal of an erased value (docs/http.md).
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"time"
+
+	"graven/internal/format/retain"
+	"graven/proof"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// erasureEvidence is what a refusal has besides the claim of erasure.
+type erasureEvidence struct {
+	FirstRecord uint64 // the first that wrote a disposed value, or 0
+	Proofs      []string
+	Disposal    string
+}
+
+const maxErasureProofs = 4
+
+// checkEvidence verifies a claim, and gives it the record and the time that are proven.
+func (c *Client) checkEvidence(ctx context.Context, claim *retention.ErasedError, e erasureEvidence, s *stream) error {
+	var claims []proof.Claim
+	for _, file := range e.Proofs[:min(len(e.Proofs), maxErasureProofs)] {
+		r, err := c.proven(ctx, 0, file, "") // an erasure is final, so any checkpoint of this history serves
+		if err != nil {
+			return err
+		}
+		claims = append(claims, r.Claim())
+	}
+	var fact record.Op
+	switch p := claims[0].(type) {
+	case proof.Present:
+		fact, claim.Seq, claim.Time = record.Op{Kind: record.OpPut, Space: p.Space, Key: p.Key, Value: p.Value}, p.Seq, time.Time{}
+	case proof.OpProven:
+		fact, claim.Seq, claim.Time = p.Op, p.Seq, p.Record.Time
+	}
+	if fact.Kind != record.OpPut || fact.Space != record.SpaceSystem {
+		return lie(errNotRecorded)
+	}
+	if claim.DataKey != "" {
+		if id, err := encryption.ParseName(s.enc); err != nil || id.String() != claim.DataKey || string(fact.Key) != retain.ShredPrefix+claim.DataKey {
+			return lie(errNotRecorded)
+		}
+		return nil
+	}
+	d, err := retain.ParseDisposal([]byte(e.Disposal))
+	if err != nil || len(claims) < 3 || !bytes.HasPrefix(fact.Key, []byte(retain.DisposePrefix)) || fact.Value != record.IDOf([]byte(e.Disposal)) {
+		return lie(errNotRecorded)
+	}
+	sealed, _ := claims[1].(proof.RecordProven)
+	own, _ := claims[2].(proof.OpProven)
+	first, _ := claims[len(claims)-1].(proof.OpProven)
+	if sealed.Record == nil || sealed.Record.Seq != d.Record || own.Seq != s.seq || s.seq > claim.Seq ||
+		first.Seq < d.From || first.Seq > min(d.To, s.seq) || s.enc != "" && first.Seq != s.seq {
+		return lie(ErrNotDisposed)
+	}
+	block, isBlock := sealed.Record.Body.(*record.Block)
+	for _, put := range []proof.OpProven{own, first} {
+		if !isBlock || !put.Op.HasValue() || put.Op.Value != s.id || *cmp.Or(put.Op.Chunks, &record.ID{}) != d.List {
+			return lie(ErrNotDisposed)
+		}
+		if class, err := c.className(ctx, put.Record.Body.(*record.Tx).Class); err != nil || class != block.Class {
+			return cmp.Or(err, lie(ErrNotDisposed))
+		}
+	}
+	return nil
+}
