@@ -21,8 +21,8 @@ var sessionViews = []string{"pg_stat_activity", "pg_stat_ssl", "pg_stat_gssapi",
 func (h catalogSession) sessionRows(view string) (rows [][]any, err error) {
 	s := h.session
 	switch {
-	case s.db.remote():
-		return nil, errOnlyServerKnows(view)
+	case s.db.remote() && view != "pg_stat_gssapi": // no session uses GSSAPI, and tools look up their own
+		return s.serverRows(view)
 	case view == "pg_locks":
 		return h.lockRows(), nil
 	case view == "pg_stat_database":

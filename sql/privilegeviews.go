@@ -22,7 +22,7 @@ var (
 // roleRows returns the rows of one of roleViews.
 func (s *Session) roleRows(view string) (rows [][]any, err error) {
 	if s.db.remote() {
-		return nil, errOnlyServerKnows(view)
+		s.tell("NOTICE", sqlstate.New(sqlstate.Success, "in a verified query, %s shows no other users and no memberships", view))
 	}
 	d, err := s.directory()
 	if err != nil {
@@ -78,6 +78,9 @@ func (h catalogSession) eachPrivilege(d *directory, o pgcatalog.Object, privileg
 
 // privilegeRows returns the rows of one of privilegeViews.
 func (h catalogSession) privilegeRows(view string) (rows [][]any, err error) {
+	if h.session.db.remote() {
+		return h.session.serverRows(view)
+	}
 	d, err := h.session.directory()
 	if err != nil {
 		return nil, err

@@ -5,6 +5,7 @@ import (
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
+	"graven/sql/types"
 )
 
 // sizeFunctions adds pg_relation_size and its like. They return NULL to a user who may not read what they measure,
@@ -25,8 +26,9 @@ func sizeFunctions(m builtin.Registry) {
 				o, found, err := s.securedObject(c, kind, a)
 				vault, local := s.db.ledger.(interface{ Status() graven.Status })
 				switch {
-				case s.db.remote():
-					return nil, errOnlyServerKnows("the size of the vault")
+				case found && s.db.remote():
+					size, _ := s.serverCall("pg_"+kind+"_size", types.Int8, typedConstant(a[0], arg)) // NULL: the server does not tell
+					return size, s.ctx.Err()
 				case !found || !local || s.allowed(ToAudit) != nil:
 					return nil, err
 				case kind == "tablespace" && o.Name == "pg_global":

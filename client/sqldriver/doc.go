@@ -14,6 +14,9 @@
 // Encrypted tables are read and written like others. A query leaves out an erased row only with the proof of its shred.
 // It cannot say so, because database/sql has no notices.
 //
+// What a query reads about the server's sessions, locks, rights other than reading, or the vault's size is unverified.
+// Its tables are verified all the same. pg_roles and pg_user show no other users.
+//
 // # Changes
 //
 // What changes the ledger goes to the server's SQL as it is written. When the server says that it has committed, the
