@@ -48,7 +48,7 @@ func (c *Client) callJSON(ctx context.Context, method, path string, body []byte,
 	return err
 }
 
-// Status requires the right to prove all keys.
+// Status requires the right to prove all keys. The answer is unverified.
 func (a *Anchors) Status(ctx context.Context) (*anchoring.Status, error) {
 	status := &anchoring.Status{}
 	if err := a.call(ctx, http.MethodGet, "", nil, status); err != nil {
@@ -57,7 +57,7 @@ func (a *Anchors) Status(ctx context.Context) (*anchoring.Status, error) {
 	return status, nil
 }
 
-// List requires the right to prove all keys.
+// List requires the right to prove all keys. The answer is unverified.
 func (a *Anchors) List(ctx context.Context, after uint64) ([]anchoring.Anchor, error) {
 	var answer struct{ Anchors []anchoring.Anchor }
 	if err := a.call(ctx, http.MethodGet, fmt.Sprint("/anchors?after=", after), nil, &answer); err != nil {
@@ -73,7 +73,7 @@ func (a *Anchors) List(ctx context.Context, after uint64) ([]anchoring.Anchor, e
 }
 
 // Set requires the role admin. A new log requires the server's own token. The server records the caller as the actor, so
-// only [retention.Change.Reason] is used.
+// only [retention.Change.Reason] is used. The number of the record is unverified.
 func (a *Anchors) Set(ctx context.Context, s *anchoring.Settings, by retention.Change) (uint64, error) {
 	body, err := json.Marshal(struct {
 		*anchoring.Settings
@@ -87,7 +87,7 @@ func (a *Anchors) Set(ctx context.Context, s *anchoring.Settings, by retention.C
 	return answer.Seq, err
 }
 
-// Anchor requires the role admin.
+// Anchor requires the role admin. The answer is unverified.
 func (a *Anchors) Anchor(ctx context.Context, force bool) (*anchoring.Anchor, error) {
 	var answer struct{ Anchor *anchoring.Anchor }
 	err := a.call(ctx, http.MethodPost, fmt.Sprint("/anchors?force=", force), nil, &answer)

@@ -47,6 +47,7 @@ func (c *Client) Retention() *Retention {
 }
 
 // Overview returns the classes, their bindings and the approvers. With the role audit it also describes the keyring.
+// The keyring and the clock are unverified.
 func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 	a, err := r.reads.GetRetention(ctx, connect.NewRequest(&ledgerpb.GetRetentionRequest{Vault: r.c.vault}))
 	if err != nil {
@@ -80,7 +81,8 @@ func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 	return o, nil
 }
 
-// Show explains how long the versions of a key are kept.
+// Show explains how long the versions of a key are kept. The answer is unverified, also where it calls a version erased.
+// Read that version with [Client.Value] to verify its erasure.
 func (r *Retention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
 	a, err := r.reads.ShowRetention(ctx, connect.NewRequest(&ledgerpb.ShowRetentionRequest{Vault: r.c.vault, Key64: key}))
 	if err != nil {

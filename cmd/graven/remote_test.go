@@ -63,6 +63,11 @@ func (r ran) compare(ts *testscript.TestScript, other ran) {
 	}
 }
 
+// caveat matches the notes that only a server's answers get. The script unverified.txt tests them.
+var caveat = regexp.MustCompile(`(?m)^note: (.* comes from the server and is unverified|each match is verified|the snapshot's record is verified).*\n`)
+
+func (r ran) withoutCaveat() ran { return ran{r.code, r.out, caveat.ReplaceAllString(r.talked, "")} }
+
 // scriptSame: same STORE ARG…; a command that reads says the same of the store and of its server.
 func scriptSame(ts *testscript.TestScript, _ bool, args []string) {
 	s, ok := theServer.Load(ts)
@@ -70,7 +75,7 @@ func scriptSame(ts *testscript.TestScript, _ bool, args []string) {
 		ts.Fatalf("wanted serve before")
 	}
 	ts.Check(s.(*served).vault.Publish()) // for who reads beside it
-	there := runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...)
+	there := runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...).withoutCaveat()
 	runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).shown(ts).compare(ts, there)
 }
 
@@ -87,7 +92,7 @@ func scriptAlike(ts *testscript.TestScript, _ bool, args []string) {
 	masked := func(r ran) ran {
 		return ran{r.code, ownWords.ReplaceAllString(r.out, "…"), ownWords.ReplaceAllString(strings.ReplaceAll(r.talked, s.(*served).url, args[0]), "…")}
 	}
-	there := masked(runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...))
+	there := masked(runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...).withoutCaveat())
 	masked(runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).shown(ts)).compare(ts, there)
 }
 

@@ -167,6 +167,7 @@ func listSnapshots(ctx context.Context, a *cli.App) error {
 		if err != nil {
 			return err
 		}
+		a.Unverified("the list of snapshots")
 		return a.Buffered(func() error {
 			for _, info := range list {
 				if err := printSnapshot(l, info); err != nil {
@@ -194,6 +195,7 @@ func verifySnapshot(ctx context.Context, a *cli.App, v target.Ledger, number uin
 	if err != nil {
 		return err
 	}
+	a.Unverified("this report")
 	for _, note := range r.Notes {
 		a.Talk("note: %s", cli.OneLine(note))
 	}

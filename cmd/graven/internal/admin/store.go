@@ -100,6 +100,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.Unverified("the new vault's key")
 				return welcome(a, a.Conf.Server, v)
 			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
@@ -127,6 +128,7 @@ func listVaults(ctx context.Context, a *cli.App) error {
 	if err != nil {
 		return err
 	}
+	a.Unverified("the list of vaults")
 	l := a.Listing("vault")
 	for _, name := range names {
 		item := struct {
@@ -154,6 +156,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.Unverified("this status")
 				out := map[string]any{
 					"vault": st.Name, "id": st.Vault, "origin": st.Origin, "size": st.Size, "published": st.Published,
 					"height": st.Height, "epoch": st.Epoch, "root": st.Root.String(), "state": st.State.String(),

@@ -70,6 +70,7 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		if err != nil {
 			return err
 		}
+		a.Unverified("the keyring's status")
 		k := o.Keyring
 		out := struct {
 			Vault string `json:"vault"`

@@ -37,6 +37,7 @@ func showCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.Unverified("this account of periods and holds")
 				clock := clockOf(cmd.Context(), m)
 				for i, v := range versions {
 					item := struct {

@@ -39,6 +39,7 @@ func coverageCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.Unverified("this coverage")
 				return a.Print(c, func(w io.Writer) { printCoverage(w, c) })
 			})
 		},

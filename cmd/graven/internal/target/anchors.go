@@ -91,11 +91,19 @@ func (m remoteAnchors) Set(ctx context.Context, s *anchoring.Settings, by retent
 		*anchoring.Settings
 		Reason string `json:"reason,omitempty"`
 	}{1, s, by.Reason}, s == nil)
-	return answeredResult(m.r.Client.Anchors().Set(ctx, s, by))
+	seq, err := m.r.Client.Anchors().Set(ctx, s, by)
+	if err == nil {
+		m.r.App.Unverified("the receipt of these settings")
+	}
+	return seq, Answered(err)
 }
 
 func (m remoteAnchors) Anchor(ctx context.Context, force bool) (*anchoring.Anchor, error) {
-	return answeredResult(m.r.Client.Anchors().Anchor(ctx, force))
+	made, err := m.r.Client.Anchors().Anchor(ctx, force)
+	if err == nil {
+		m.r.App.Talk("note: this answer comes from the server and is unverified; graven prove --anchored gets the evidence")
+	}
+	return made, Answered(err)
 }
 
 // ProveTimed implements [Ledger].

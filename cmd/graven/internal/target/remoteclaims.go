@@ -1,6 +1,6 @@
 package target
 
-// Some answers of a server come without a proof. This file checks those that claim a change or an erasure.
+// Some answers of a server come without a proof. This file checks those that claim a fact of the ledger.
 
 import (
 	"context"
@@ -9,11 +9,13 @@ import (
 	"io"
 	"slices"
 
+	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/signedwire"
 	"graven/record"
 	"graven/record/retention"
+	"graven/server"
 )
 
 // judge fails for a claim that is false. It prints a note for one that could not be checked, as when a caller has
@@ -39,6 +41,51 @@ func (r *Remote) checkGrant(ctx context.Context, seq uint64, key string, value [
 		}
 	}
 	return r.judge(fmt.Sprintf("record %d changes the grant", seq), err)
+}
+
+// checkGrants compares a list of grants with the ledger. A difference can be a change since the client's checkpoint, or a
+// grant that the server cannot read. Both only leave the list unverified.
+func (r *Remote) checkGrants(list []server.Grant) error {
+	const claim = "these are the grants"
+	before, _ := r.Client.Checkpoint()
+	said := map[string]server.Grant{}
+	for _, g := range list {
+		key, _ := g.Stored()
+		said[key] = g
+	}
+	prefix, _ := server.Grant{}.Stored()
+	count, equal := 0, true
+	for it, err := range r.Client.List(r.ctx, record.RangeSubject{Prefix: []byte(prefix)}, client.ListOptions{System: true}) {
+		if err != nil {
+			return r.judge(claim, err)
+		}
+		g := said[string(it.Key)]
+		_, value := g.Stored()
+		count, equal = count+1, equal && g.Seq == it.Seq && record.IDOf(value) == it.Value
+	}
+	if equal && count == len(list) {
+		return nil
+	}
+	err := errors.New("the ledger has other grants now")
+	unreadable := slices.ContainsFunc(list, func(g server.Grant) bool { return len(g.Roles)+len(g.Tables) == 0 })
+	if now, _ := r.Client.Checkpoint(); now.Size == before.Size && !unreadable {
+		err = fmt.Errorf("%w: %w", client.ErrLie, err)
+	}
+	return r.judge(claim, err)
+}
+
+// checkSnapshot checks that the ledger has the record of a snapshot. Its files are only the server's claim.
+func (r *Remote) checkSnapshot(ctx context.Context, info graven.SnapshotInfo) error {
+	proven, err := r.Client.Record(ctx, info.Seq)
+	if err == nil {
+		said := record.Snapshot{Number: info.Number, Position: info.Position, Manifest: info.Manifest}
+		if s, is := proven.Record.Body.(*record.Snapshot); !is || *s != said {
+			err = fmt.Errorf("%w: the record says otherwise", client.ErrLie)
+		} else {
+			r.App.Talk("note: the snapshot's record is verified; its time and its files are unverified")
+		}
+	}
+	return r.judge(fmt.Sprintf("record %d has snapshot %d", info.Seq, info.Number), err)
 }
 
 // checkErased checks a version that the server reports as erased, by reading it.

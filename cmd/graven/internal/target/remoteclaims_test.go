@@ -20,7 +20,7 @@ func TestFalseClaimsAreRefused(t *testing.T) {
 	defer h.Close()
 	web := httptest.NewServer(h)
 	defer web.Close()
-	r := &Remote{}
+	r := &Remote{ctx: ctx}
 	r.Client, err = client.New(client.Options{URL: web.URL, Vault: "main", VKey: f.Vault.VKeys()[0], Token: token})
 	f.Must(err)
 	refused := func(what string, err error) {
@@ -36,6 +36,14 @@ func TestFalseClaimsAreRefused(t *testing.T) {
 	f.Must(err)
 	refused("a grant as its revocation", r.checkGrant(ctx, seq, key, nil))
 	refused("an old grant as a new one", r.checkGrant(ctx, seq, key, value))
+	refused("a grant as a snapshot", r.checkSnapshot(ctx, graven.SnapshotInfo{Number: 1, Seq: seq}))
+	grants, err := server.Grants(f.Vault)
+	f.Must(err)
+	f.Must(r.checkGrants(grants))
+	refused("a hidden grant", r.checkGrants(nil))
+	refused("an invented grant", r.checkGrants(append(grants, server.Grant{Credential: "cert:bob", Roles: g.Roles})))
+	grants[0].Prefix = "a/"
+	refused("a narrowed grant", r.checkGrants(grants))
 
 	f.Class("people", "none", retention.Governance, true)
 	f.Put("k", []byte("v"), "people", "c-1")

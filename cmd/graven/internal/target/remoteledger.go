@@ -278,7 +278,11 @@ func (r *Remote) Snapshot(ctx context.Context) (graven.SnapshotInfo, error) {
 	if err != nil {
 		return graven.SnapshotInfo{}, Answered(err)
 	}
-	return snapshotOf(a.Msg.Snapshot)
+	info, err := snapshotOf(a.Msg.Snapshot)
+	if err != nil {
+		return info, err
+	}
+	return info, r.checkSnapshot(ctx, info)
 }
 
 // DropSnapshot implements [Ledger].
@@ -305,7 +309,7 @@ func (r *Remote) Grants() (list []server.Grant, err error) {
 	for _, m := range a.Msg.Grants {
 		list = append(list, server.Grant{Credential: m.Credential, Actor: m.Actor, Roles: slices.Clone(m.Roles), Prefix: m.Prefix, Expires: timeOf(m.Expires), Seq: m.Seq, Tables: tableGrantsOf(m)})
 	}
-	return list, nil
+	return list, r.checkGrants(list)
 }
 
 // Grant implements [Ledger].

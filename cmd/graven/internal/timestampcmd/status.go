@@ -34,6 +34,9 @@ func readStatus(ctx context.Context, a *cli.App) (status *stamping.Status, err e
 		status, err = v.Timestamps().Status(ctx)
 		return err
 	})
+	if err == nil {
+		a.Unverified("this account of the time stamps")
+	}
 	return status, err
 }
 

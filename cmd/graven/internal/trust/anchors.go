@@ -217,6 +217,7 @@ func anchorListCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			a.Unverified("the list of anchors")
 			l := a.Listing("size", "url", "vault", "key", "index", "seq", "recorded")
 			return l.End(listAnchors(cmd.Context(), m, l))
 		},
@@ -253,6 +254,7 @@ func printAnchorStatus(ctx context.Context, a *cli.App) error {
 	if err != nil {
 		return err
 	}
+	a.Unverified("this status")
 	return a.Print(status, func(w io.Writer) {
 		line := func(label, format string, args ...any) {
 			fmt.Fprintf(w, "%-10s %s\n", label, cli.OneLine(fmt.Sprintf(format, args...)))
