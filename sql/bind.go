@@ -101,9 +101,9 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 	return seq, f.warnings, err
 }
 
-// keepsIngest refuses a class under which the state of an ingest from PostgreSQL would expire.
+// keepsIngest refuses a class under which the state of an ingest would expire.
 func keepsIngest(t *tables.Table, c retention.Class) error {
-	state := slices.DeleteFunc(slices.Clone(positionTables), func(name string) bool { return !strings.HasPrefix(name, "graven_ingest") })
+	state := slices.DeleteFunc(slices.Clone(positionTables), func(name string) bool { return name == "graven_loads" })
 	if !slices.Contains(state, t.Name) || !c.Encrypt || c.Keep.IsZero() || c.Keep.Unlimited {
 		return nil
 	}

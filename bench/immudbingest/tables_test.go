@@ -81,9 +81,8 @@ func TestRowsThatNoTableCanHold(t *testing.T) {
 	v := newVault(t)
 	equal(t, "findings", v.ingest(exitOther, d.url()).Findings, []finding{
 		{"unsupported", "a row of table t with the key 1", "in column s, a text is not UTF-8, or contains a zero byte", 3},
-		{"unsupported", "a row of table t with the key 2", "in column f, a number is NaN", 4},
 	})
-	equal(t, "rows", v.rows("SELECT "+line("id", "s", "f")+" FROM t"), []string{"3|fine|Infinity"})
+	equal(t, "rows", v.rows("SELECT "+line("id", "s", "f")+" FROM t"), []string{"2||NaN", "3|fine|Infinity"})
 	out, said := v.expect(exitOther, "ingest", d.url())
-	contains(t, out+said, "NOT IMPORTED", "lacks 2 of the source's entries")
+	contains(t, out+said, "NOT IMPORTED", "lacks 1 of the source's entries")
 }

@@ -3,6 +3,7 @@ package ingest
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"graven"
 	"graven/internal/format/retain"
@@ -85,11 +86,15 @@ func (db *DB) Bindings(ctx context.Context) (rules filing.Rules, err error) {
 	return rules, err
 }
 
-// WarnOfExpiry warns of tables with an importer's position whose rows can be shredded.
-func (db *DB) WarnOfExpiry(all filing.Rules, tables ...string) {
+// CheckState refuses bindings under which the tables with an importer's state would expire, or could not be written.
+func CheckState(all filing.Rules, tables ...string) error {
 	for _, name := range tables {
-		if c := all.Class(all.TableBinding("public", name).Class); c.Encrypt && !c.Keep.IsZero() && !c.Keep.Unlimited {
-			db.Warnf("the ingest cannot resume once its position in table %s has expired with class %q; bind that table to an encrypted class with --keep unlimited", name, c.Name)
+		b := all.TableBinding("public", name)
+		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Keep.IsZero() && !c.Keep.Unlimited {
+			hint := "Run: graven retention set ingest --encrypt --keep unlimited; for t in " + strings.Join(tables, " ") +
+				"; do graven retention bind ingest --table $t --override --reason 'state of the ingest'; done"
+			return Errorf(graven.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
 		}
 	}
+	return nil
 }

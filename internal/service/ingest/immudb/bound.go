@@ -11,13 +11,19 @@ import (
 	"graven/sql"
 )
 
-// checkSubjects finds, in the first pass, a row that the binding of its table would refuse.
+// checkSubjects finds, in the first pass, a row that the binding of its table would refuse. The cursor is a row too.
 func (w *tableWriter) checkSubjects(t *transaction) error {
 	for i := range t.Entries {
 		e := &t.Entries[i]
+		if e.Key[0] != spaceSQL {
+			continue
+		}
+		if err := ingest.CheckState(w.bindings, "graven_immudb"); err != nil {
+			return err
+		}
 		k := parseSQLKey(e.Key)
 		def := w.surveyed.Tables[k.table]
-		if e.Key[0] != spaceSQL || k.kind != kindRow || !def.usable() || e.Metadata.Deleted || !e.loaded() {
+		if k.kind != kindRow || !def.usable() || e.Metadata.Deleted || !e.loaded() {
 			continue
 		}
 		b := w.bindings.TableBinding(w.surveyed.Schema, def.Name)

@@ -95,4 +95,10 @@ func TestImportUnderBindings(t *testing.T) {
 	if f.Must(r.commitPart(ctx, write("\x00a/ada", "\x00again"))); !strings.Contains(warned, `erased key "in/a/ada"`) {
 		t.Errorf("the warnings after a new version of an erased key: %q", warned)
 	}
+	f.Class("brief", "1d", retention.Governance, true)
+	_, err = f.Vault.Retention().Bind(ctx, retention.Binding{Class: "brief", Scope: retention.Scope{Kind: retention.OfPrefix}}, retentiontest.By)
+	f.Must(errors.Join(err, r.resume(ctx)))
+	if err := r.tables.checkSubjects(write(row, id+two+three+"bob")); err == nil || !strings.Contains(err.Error(), "must not expire") {
+		t.Errorf("a cursor that would expire: %v", err)
+	}
 }

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf8"
+
+	"graven/sql/types"
 )
 
 // columnTypes has, for each type of immudb, the type in the vault and the size of a value if it is fixed.
@@ -94,16 +96,13 @@ func (c cell) text() (string, error) {
 	case "UUID":
 		return hex.EncodeToString(c.data), nil
 	case "FLOAT":
-		if math.IsNaN(c.float()) {
-			return "", errors.New("a number is NaN")
-		}
 		return c.floatText(), nil
 	case "TIMESTAMP":
 		at := time.UnixMicro(c.integer()).UTC()
-		if at.Year() < 1 || at.Year() > 9999 {
+		if at.Year() < -4712 {
 			return "", fmt.Errorf("a timestamp has the year %d", at.Year())
 		}
-		return at.Format("2006-01-02 15:04:05.999999"), nil
+		return types.Format(types.Of(types.Timestamp), types.Moment(at)), nil
 	case "VARCHAR", "JSON":
 		if !utf8.Valid(c.data) || bytes.IndexByte(c.data, 0) >= 0 {
 			return "", errors.New("a text is not UTF-8, or contains a zero byte")

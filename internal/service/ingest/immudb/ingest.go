@@ -90,7 +90,6 @@ func (r *run) resume(ctx context.Context) (err error) {
 		return err
 	}
 	r.tables.bindings, r.keys.warn = r.keys.bindings, r.Tables.Warnf
-	r.Tables.WarnOfExpiry(r.tables.bindings, "graven_immudb")
 	if r.at = ofKeys; ofTables.after(ofKeys) {
 		r.at = ofTables
 	}

@@ -3,7 +3,6 @@ package postgres
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"graven"
 	"graven/internal/service/ingest"
@@ -16,15 +15,7 @@ func checkStateClasses(ctx context.Context, db *ingest.DB) error {
 	if err != nil {
 		return err
 	}
-	for _, name := range ownTables {
-		b := all.TableBinding("public", name)
-		if c := all.Class(b.Class); b.NeedsSubject() || b.Encrypted && !c.Keep.IsZero() && !c.Keep.Unlimited {
-			hint := "Run: graven retention set ingest --encrypt --keep unlimited; for t in " + strings.Join(ownTables, " ") +
-				"; do graven retention bind ingest --table $t --override --reason 'state of the ingest'; done"
-			return ingest.Errorf(graven.ErrDenied, hint, "table %s would get class %q, but it has the state of the ingest, which has no data subject and must not expire", name, b.Class)
-		}
-	}
-	return nil
+	return ingest.CheckState(all, ownTables...)
 }
 
 // checkPartitions refuses a partition that would escape the binding of its table, because it is published under its own name.
