@@ -243,7 +243,7 @@ func TestComingAndGoing(t *testing.T) {
 	k.wants("1|10|x|1", "SELECT id, n, gone, version FROM a_history AS OF SYSTEM TIME "+one+" WHERE id = 1")
 	k.must("DROP TABLE b")
 	k.wants("-|1|11\n-|2|20", "SELECT change, id, m FROM b_diff("+two+", now()) ORDER BY id")
-	k.wants("3", "SELECT count(*) FROM b_history AS OF SYSTEM TIME "+two)
+	k.wants("5", "SELECT count(*) FROM b_history AS OF SYSTEM TIME "+two) // the new column gave both rows a version
 	k.must("CREATE TABLE b (id int PRIMARY KEY)")
 	k.fails(sqlstate.FeatureNotSupported, "SELECT * FROM b_diff("+two+", now())")
 	k.wants("0", "SELECT count(*) FROM b_history")
