@@ -25,7 +25,7 @@ func PackageItem(r *pack.Report, signed bool) map[string]any {
 // PackageCounts returns the counts of [PackageItem] as text.
 func PackageCounts(r *pack.Report) string {
 	if selectsVersions(r) {
-		return fmt.Sprintf("entries=%d values=%d erased=%d stamped=%d omitted=%d", r.Entries, r.Values, r.Erased, r.Stamped, r.Omitted)
+		return fmt.Sprintf("entries=%d values=%d erased=%d stamped=%d", r.Entries, r.Values, r.Erased, r.Stamped)
 	}
 	return fmt.Sprintf("entries=%d keys=%d values=%d erased=%d stamped=%d tables=%d rows=%d", r.Entries, r.Keys, r.Values, r.Erased, r.Stamped, r.Tables, r.Rows)
 }
