@@ -127,7 +127,7 @@ func (d *Desk) May(a Action, prefix []byte) (*graven.Vault, error) {
 	case !live:
 		return nil, fmt.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
 	case len(g.Roles) == 0 && g.Tables:
-		return nil, fmt.Errorf("%w: the grant to %q in vault %q covers only SQL tables; connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
+		return nil, fmt.Errorf("%w: the grant to %q in vault %q covers only SQL tables, not keys or the log; to use those tables, connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
 	case !can:
 		wanted := slices.DeleteFunc(slices.Clone(Roles), func(role string) bool {
 			return !slices.Contains(roles[role], a) || a == Prove && g.Prefix != "" && role != "prove"
