@@ -131,9 +131,11 @@ func (h catalogSession) ViewQuery(v *tables.ViewDef) string {
 // qualified gives each name in a stored text the schema that the session needs to find the same object.
 func (h catalogSession) qualified(text string, form refs.Form) string {
 	text, _ = refs.Replace(text, form, func(r refs.Ref) (string, error) {
-		switch name := h.meaning(r); {
-		case name == "":
+		switch name, suffix := h.meaning(r); {
+		case name == "", suffix != "" && (r.Schema != "" || h.session.relationVisible(h.catalog, name)):
 			return "", nil
+		case suffix != "":
+			return tables.Public + "." + quotedName(h.catalog, name+suffix), nil
 		case r.Kind == refs.Type:
 			return h.session.system(h.catalog).UserTypeName(name), nil
 		default:
@@ -143,16 +145,10 @@ func (h catalogSession) qualified(text string, form refs.Form) string {
 	return text
 }
 
-// meaning returns the catalogue name of the relation or type that a stored text names, or "".
-func (h catalogSession) meaning(r refs.Ref) string {
+// meaning is [Session.referent] for a name in a stored text.
+func (h catalogSession) meaning(r refs.Ref) (name, suffix string) {
 	defer h.session.storedNames()()
-	switch r.Kind {
-	case refs.Function:
-		return ""
-	case refs.Type:
-		return h.session.typeName(h.catalog, r.Schema, r.Name)
-	}
-	return h.session.relationName(h.catalog, syntax.Name{Schema: r.Schema, Name: r.Name})
+	return h.session.referent(h.catalog, r)
 }
 
 func (h catalogSession) Uses(text string, isQuery bool) (relations, userTypes []string) {
@@ -161,7 +157,7 @@ func (h catalogSession) Uses(text string, isQuery bool) (relations, userTypes []
 		if r.Kind == refs.Type {
 			list = &userTypes
 		}
-		if name := h.meaning(r); name != "" && !slices.Contains(*list, name) {
+		if name, _ := h.meaning(r); name != "" && !slices.Contains(*list, name) {
 			*list = append(*list, name)
 		}
 	}

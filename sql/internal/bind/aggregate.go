@@ -207,7 +207,7 @@ func (in *aggregateInputs) order(x *syntax.Call, args []*Node) (string, error) {
 	for i, o := range by {
 		var n *Node
 		var err error
-		if j := slices.IndexFunc(in.seen, func(seen syntax.Expr) bool { return syntax.Same(seen, o.Expr) }); j >= 0 {
+		if j := slices.IndexFunc(in.seen, func(seen syntax.Expr) bool { return b.same(seen, o.Expr) }); j >= 0 {
 			n = in.values[j]
 		} else if n, err = in.expr(o.Expr); err != nil {
 			return "", err

@@ -267,7 +267,7 @@ func (b *Binder) asGroup(x syntax.Expr, s *Scope) (*Node, error) {
 	if !s.grouped || s.inside {
 		return nil, nil
 	}
-	if i := slices.IndexFunc(s.groups, func(g group) bool { return g.written != nil && syntax.Same(g.written, x) }); i >= 0 {
+	if i := slices.IndexFunc(s.groups, func(g group) bool { return g.written != nil && b.same(g.written, x) }); i >= 0 {
 		return s.groups[i].shown, nil
 	}
 	if s.groupings == nil || contains(x, func(x any) bool {
@@ -307,7 +307,7 @@ func (b *Binder) grouping(x *syntax.Call, s *Scope) (*Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		i := slices.IndexFunc(s.groups, func(g group) bool { return g.Key == n.Key || g.written != nil && syntax.Same(g.written, a) })
+		i := slices.IndexFunc(s.groups, func(g group) bool { return g.Key == n.Key || g.written != nil && b.same(g.written, a) })
 		if i < 0 || !s.grouped || s.inside {
 			return nil, b.Wrong(x.At, sqlstate.Grouping, "arguments to GROUPING must be grouping expressions of the associated query level")
 		}

@@ -50,15 +50,16 @@ func (b *Binder) rowDocument(a *Node) (*Node, error) {
 	if a.fields == nil || a.Typ.Array {
 		return nil, b.Wrong(a.At, sqlstate.FeatureNotSupported, "this row cannot be converted to JSON")
 	}
-	parts := []*Node{a}
+	parts, key := []*Node{a}, "row_to_json" // rows with the same values can differ in their names
 	for _, f := range a.fields {
+		key += " " + builtin.QuoteName(f.Name)
 		part, err := b.document(a.part(f))
 		if err != nil {
 			return nil, err
 		}
 		parts = append(parts, part)
 	}
-	n := Apply("row_to_json", types.Of(types.JSON), func(_ *builtin.Env, v []any) (any, error) {
+	n := Apply(key, types.Of(types.JSON), func(_ *builtin.Env, v []any) (any, error) {
 		if v[0] == nil {
 			return "null", nil
 		}

@@ -37,6 +37,7 @@ type Node struct {
 	Cols    []*Attribute // those of the query that it stands in, outside of aggregates
 	far     bool         // there are columns of a query around that one in it
 	fields  []*Attribute // of a row: what it is made of
+	whole   *Relation    // of a whole row whose fields may have other names than the columns
 	At      int          // in the statement, for errors
 
 	Volatile  bool    // it must be evaluated exactly once for each row, see volatile.go

@@ -1,11 +1,10 @@
 package bind
 
 import (
-	"strings"
-
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
+	"strings"
 )
 
 // A column can be qualified by its table, by that table's schema, and by the database. A schema matches only a table
@@ -56,6 +55,7 @@ func (b *Binder) qualifiedColumn(name syntax.Name, s *Scope) (*Node, error) {
 	if r == nil {
 		return nil, b.Wrong(name.At, sqlstate.UndefinedTable, "missing FROM-clause entry for table %q", name.Schema)
 	}
+	b.spellQualifier(name, r)
 	var found *Node
 	for _, c := range r.Columns {
 		if c.Name != name.Name {

@@ -75,6 +75,9 @@ func (b *Binder) wholeRow(name syntax.Name, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r.rowNames != nil || r.present != nil {
+		n.whole = r
+	}
 	if n.At = name.At; r.present == nil {
 		n.use()
 	} else {
@@ -126,6 +129,9 @@ func (b *Binder) field(x *syntax.Field, s *Scope) (*Node, error) {
 	}
 	if x.Name == "*" && n.fields != nil {
 		return n, nil
+	}
+	if c, is := x.X.(*syntax.Column); is && n.whole != nil && slices.ContainsFunc(n.whole.Columns, func(a *Attribute) bool { return a.Name == x.Name }) {
+		return b.Expr(&syntax.Column{Name: syntax.Name{Schema: n.whole.Name, Name: x.Name, At: c.At}}, s) // (t).a is t.a
 	}
 	for _, f := range n.fields {
 		if b.fieldName(f) == x.Name {

@@ -311,7 +311,7 @@ func (b *Binder) groupItem(x syntax.Expr, items []Output, s *Scope) (int, error)
 			return found, nil
 		}
 	}
-	return slices.IndexFunc(items, func(it Output) bool { return it.Node == nil && syntax.Same(it.Expr, x) }), nil
+	return slices.IndexFunc(items, func(it Output) bool { return it.Node == nil && b.same(it.Expr, x) }), nil
 }
 
 // grouped refuses columns that have many values in a group.

@@ -302,7 +302,7 @@ func (b *Binder) sortKey(o syntax.Order, r *result, s *Scope) (k sortKey, err er
 		return k, err
 	}
 	if k.item < 0 {
-		k.item = slices.IndexFunc(r.items, func(it Output) bool { return it.Node == nil && syntax.Same(it.Expr, o.Expr) })
+		k.item = slices.IndexFunc(r.items, func(it Output) bool { return it.Node == nil && b.same(it.Expr, o.Expr) })
 	}
 	if k.item < 0 {
 		if k.node, err = b.Expr(o.Expr, s); err != nil {
