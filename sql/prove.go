@@ -2,10 +2,8 @@ package sql
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
-	"strings"
-
 	"graven"
 	"graven/record"
 	"graven/record/encryption"
@@ -16,6 +14,8 @@ import (
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
+	"slices"
+	"strings"
 )
 
 // proofFunctions make files that anybody can verify with the log's key: see package proven.
@@ -161,14 +161,17 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if s.rows += in.rows; err != nil {
 		return nil, err
 	}
+	e := list[0].Statement.(*syntax.Query).Body.(*syntax.Select).From[0].(*syntax.TableRef).At
+	pinned := fmt.Sprintf("SELECT * FROM %s.%s AS OF SYSTEM TIME %d %s %s",
+		builtin.QuoteName(c.SchemaOf(t.Name)), builtin.QuoteName(c.Local(t.Name)), w.Seq(), text[e.Alias:e.AliasEnd], text[e.End:])
 	if key := storedKeyOf(t, list[0]); key != nil {
-		return s.proveRange(t, r, key, tables.After(key), n)
+		return s.proveRange(t, r, key, tables.After(key), n, pinned)
 	}
 	from, to, err := readRange(t, r)
 	if err != nil {
 		return nil, err
 	}
-	return s.proveRange(t, r, from, to, n)
+	return s.proveRange(t, r, from, to, n, pinned)
 }
 
 // committed is the position of the commit that a record is part of. What the log has signed is what the vault was after
@@ -269,7 +272,8 @@ func readRange(t *tables.Table, r *tables.Reader) (from, to []byte, err error) {
 var errManyRanges = sqlstate.New(sqlstate.FeatureNotSupported, "only a query that reads one range of the table's primary key can be proven; select all rows, one key, or the keys between two bounds")
 
 // proveRange proves all rows of a range. wanted is how many the query has given.
-func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte, wanted int) (any, error) {
+// pinned is that query with its schema and position.
+func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte, wanted int, pinned string) (any, error) {
 	r.Watched = false
 	var rows [][]byte
 	var keys []*encryption.ValueKey
@@ -305,6 +309,8 @@ func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte,
 	}
 	p, err := s.proveInLedger(r.View, key, graven.Query{From: from, To: to})
 	switch {
+	case errors.Is(err, errLogGrew):
+		return s.proveOnServer(pinned, t, from, to, p.at)
 	case err != nil:
 		return nil, err
 	case p.within:

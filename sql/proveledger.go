@@ -2,11 +2,13 @@ package sql
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"graven"
 	"graven/proof"
 	"graven/sql/internal/tables"
+	"graven/sql/proven"
 	"graven/sql/sqlstate"
 )
 
@@ -15,9 +17,11 @@ type ledgerProofs struct {
 	schema, list []byte
 	within       bool     // the position is inside a group that changed the rows or their table afterwards
 	earlier      [][]byte // as in proven.MakeWithin
+	at           uint64   // the position that the file shows
 }
 
 // proveInLedger proves the key of a table's definition, and a range of its rows, at the position of asked.
+// With errLogGrew, only the position of the result is valid.
 func (s *Session) proveInLedger(asked tables.View, table []byte, rows graven.Query) (*ledgerProofs, error) {
 	end, err := committed(s.db.view(), asked)
 	if err != nil {
@@ -39,8 +43,11 @@ func (s *Session) proveInLedger(asked tables.View, table []byte, rows graven.Que
 		}
 		p.within = p.within || redefined
 	}
+	if p.at = end.Seq(); p.within {
+		p.at = asked.Seq()
+	}
 	// A server proves each part under its newest checkpoint, and a file must have only one.
-	const attempts = 20
+	const attempts = 3
 	for range attempts {
 		if p.within {
 			p.schema, err = asked.ProveKey(table)
@@ -67,9 +74,36 @@ func (s *Session) proveInLedger(asked tables.View, table []byte, rows graven.Que
 			return nil, tables.LedgerError(err)
 		}
 	}
-	e := sqlstate.New(sqlstate.NotInState, "the server's log grew during each of %d attempts to fetch the parts of the proof", attempts)
-	e.Hint = "Run the query through the server's SQL port, for example with psql. The server then makes all parts at once."
-	return nil, e
+	return p, errLogGrew
+}
+
+var errLogGrew = sqlstate.New(sqlstate.NotInState, "the server's log grew during each attempt to fetch the parts of the proof; run the query through the server's SQL port, for example with psql")
+
+// rowsProver is a [Ledger] whose server makes whole files. It has verified the file that it returns.
+type rowsProver interface {
+	ProveRows(query string) ([]byte, *proven.Rows, error)
+}
+
+// proveOnServer returns the server's proof for a query, if that is about the given range and position. An honest
+// server can read another range, because it does not have the session's settings.
+func (s *Session) proveOnServer(query string, t *tables.Table, from, to []byte, at uint64) (any, error) {
+	server, can := s.db.ledger.(rowsProver)
+	if !can {
+		return nil, errLogGrew
+	}
+	file, rows, err := server.ProveRows(query)
+	if err != nil {
+		return nil, tables.LedgerError(err)
+	}
+	prefix := string(t.RowPrefix(0))
+	end := prefix + rows.To
+	if rows.To == "" {
+		end = string(tables.After([]byte(prefix)))
+	}
+	if rows.Table != t.Name || prefix+rows.From != string(from) || end != string(to) || cmp.Or(rows.At, rows.Checkpoint.Size-1) != at {
+		return nil, errLogGrew
+	}
+	return string(file), nil
 }
 
 // writtenSince returns the keys of a range that were written both up to the position of asked, and after it up to that

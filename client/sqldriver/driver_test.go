@@ -98,7 +98,7 @@ func newScene(t testing.TB) *scene {
 	_, between := ledgerpbconnect.NewLedgerServiceHandler(s.liar)
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch values := s.liar.values.Load(); {
-		case !strings.HasPrefix(r.URL.Path, "/records/"):
+		case !strings.HasPrefix(r.URL.Path, "/records/") && !strings.HasPrefix(r.URL.Path, "/sql/"):
 			between.ServeHTTP(w, r)
 		case values != nil:
 			(*values)(w, r)

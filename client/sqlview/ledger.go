@@ -367,6 +367,12 @@ func (w view) ProveList(q graven.Query) ([]byte, error) {
 	return p.File, nil
 }
 
+// ProveRows has the server make all parts of a proof of rows at once.
+func (l *Ledger) ProveRows(query string) ([]byte, *proven.Rows, error) {
+	file, rows, err := l.Client.ProveRows(l.Context, query)
+	return file, rows, said(err)
+}
+
 // said gives an error of the client the meaning that the ledger's own would have.
 func said(err error) error {
 	switch connect.CodeOf(err) {
