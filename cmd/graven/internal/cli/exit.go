@@ -140,7 +140,7 @@ func (a *App) Hint(err error) string {
 	var advising interface{ Advice() string }
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
-	if hint, is := retentionHint(err); is {
+	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice() == "") {
 		return hint
 	}
 	switch {
