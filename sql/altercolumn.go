@@ -44,7 +44,7 @@ func (d *alteration) newColumn(t *tables.Table, c syntax.Change) error {
 		var v any
 		if v, err = n.Eval(d.session.env(), nil); v != nil {
 			text := tables.StoredText(added.Typ, v)
-			added.Missing = &text
+			added.Missing, d.counters.NumberedDefaults = &text, true
 		}
 	}
 	return errors.Join(err, r.close(d.session.conn))

@@ -239,6 +239,13 @@ var goldenStatements2 = []string{
 	`UPDATE visits SET entry = 1 WHERE m = 7`,
 }
 
+var goldenDefaults = []string{
+	`CREATE TABLE payments (id int PRIMARY KEY)`,
+	`INSERT INTO payments VALUES (1)`,
+	`ALTER TABLE payments ADD approved boolean DEFAULT true`,
+	`CREATE TABLE later (id int PRIMARY KEY)`,
+}
+
 // TestGoldenTables: these statements make these keys and values, and they mean these tables.
 func TestGoldenTables(t *testing.T) {
 	t.Run("version 1", func(t *testing.T) {
@@ -252,6 +259,7 @@ func TestGoldenTables(t *testing.T) {
 		readsGolden(t, want)
 		view := &want.Entries[slices.IndexFunc(want.Entries, func(e goldenEntry) bool { return e.Key == "/view 'tall " })]
 		view.Value = strings.TrimSuffix(view.Value, "}") + sourcesOfTall + "}"
+		want.Entries[0].Value = strings.TrimSuffix(want.Entries[0].Value, "}") + `,"numberedDefaults":true}`
 		const lastTable = "a6 " // the one that is rewritten
 		rest := func(list []goldenEntry) string {
 			return fmt.Sprint(slices.DeleteFunc(list, func(e goldenEntry) bool {
@@ -262,7 +270,7 @@ func TestGoldenTables(t *testing.T) {
 			t.Errorf("written are\n%s\nwanted\n%s", got, want)
 		}
 	})
-	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "tables3.json": goldenStatements3, "replaced.json": goldenReplacements} {
+	for file, statements := range map[string][]string{"tables2.json": goldenStatements2, "tables3.json": goldenStatements3, "replaced.json": goldenReplacements, "defaults.json": goldenDefaults} {
 		t.Run(file, func(t *testing.T) {
 			now := writesGolden(t, statements)
 			if *update {

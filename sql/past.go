@@ -32,7 +32,7 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 			r.Read(span.From, span.To)
 		}
 		lines := map[uint64]*record.Record{}
-		rows := s.noting(p, l.Alterations, l.History(r.View, span, s.tick))
+		rows := s.noting(p, l.Alterations, l.Numbered(r.View, span, s.tick))
 		return rows, func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
 	}
 	return b.past(p, at)

@@ -21,6 +21,9 @@ func alterations(eras []era) (list []Alteration, err error) {
 	for i := 1; i < len(eras); i++ {
 		was, now := eras[i-1], eras[i]
 		what := describe(was.table, now.table)
+		if now.unnumbered {
+			what = append(what, "and so gave the existing rows a default; FOR SYSTEM_TIME ALL shows those versions")
+		}
 		if name := now.table.Name; name != was.table.Name {
 			key := tables.DocKey(tables.TablePrefix, name)
 			for _, err := range was.end.List(graven.Query{From: key, To: tables.After(key), Deleted: true}) {

@@ -24,7 +24,9 @@ type era struct {
 	table *tables.Table
 	end   tables.View // its last position
 
-	rereads bool // a stored row may read differently than before
+	rereads    bool // a stored row may read differently than before
+	reassigns  bool // a name has passed to another column
+	unnumbered bool // see [Lineage.findUnnumbered]
 }
 
 // eraAt returns the index of the era that was in force after a record, or 0 if there was none yet.
@@ -68,6 +70,9 @@ func Read(w tables.View, t *tables.Table, catalogs Catalogs) (*Lineage, error) {
 	}
 	l := &Lineage{Table: t.Clone(), Keyed: true, eras: eras}
 	l.traceNames()
+	if err := l.findUnnumbered(); err != nil {
+		return nil, err
+	}
 	for _, e := range slices.Backward(eras) {
 		if fits(l.Table, e.table) && findsRows(t, e.table) {
 			continue

@@ -64,7 +64,8 @@ func (l *Lineage) traceNames() {
 		if i+1 < len(l.eras) {
 			until = l.eras[i+1].since
 		}
-		e.rereads = note(e.table, e.since, until) || i > 0 && !SameReading(l.eras[i-1].table, e.table)
+		e.reassigns = note(e.table, e.since, until)
+		e.rereads = e.reassigns || i > 0 && !SameReading(l.eras[i-1].table, e.table)
 	}
 	note(l.Table, math.MaxUint64, math.MaxUint64) // it may have changes that are not committed
 }

@@ -46,6 +46,8 @@ type Version struct {
 	of    *Lineage
 	began uint64
 	first *tables.Table
+
+	unnumbered bool // see [Lineage.Numbered]
 }
 
 // source returns the number of the column that holds the value for a result column, or 0 for NULL.

@@ -156,6 +156,8 @@ type Counters struct {
 	Last          int64   `json:"last"`                    // the greatest number that a table, a view or a sequence has had
 	NoPublic      bool    `json:"noPublic,omitempty"`      // the schema public was dropped
 	PublicComment *string `json:"publicComment,omitempty"` // nil: the standard comment
+	// NumberedDefaults: a column that this record adds with a default gives each row a version with a number of its own.
+	NumberedDefaults bool `json:"numberedDefaults,omitempty"`
 }
 
 // Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition or a value needs more.
