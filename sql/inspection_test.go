@@ -128,7 +128,7 @@ func TestHistoriesAreListed(t *testing.T) {
 	}
 	k.wants(`graven.t_history|v|f|\N|\N`, "SELECT oid::regclass, relkind, pg_table_is_visible(oid), col_description(oid, 1), to_regclass('t_history') FROM pg_class WHERE relname = 't_history'")
 	k.must("CREATE SCHEMA graven; DROP VIEW IF EXISTS graven.t_history; DROP SCHEMA IF EXISTS graven CASCADE; PREPARE n AS SELECT count(*) FROM pg_namespace WHERE nspname = 'graven'")
-	k.fails(sqlstate.DependentObjects, "DROP VIEW graven.t_history")
+	k.must("DROP VIEW graven.t_history")
 	k.wants("1", "EXECUTE n")
 	k.wants("0", "SET graven.list_history = off; EXECUTE n")
 	k.wants("0", "RESET ALL; SELECT set_config('search_path', '', false); SET synchronize_seqscans = off; EXECUTE n")

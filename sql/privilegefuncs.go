@@ -109,22 +109,31 @@ func privilegeFunctions(m builtin.Registry) {
 		for _, user := range []string{"", "name ", "oid "} {
 			for _, object := range objects {
 				m.Add(name, user+object+" text", "boolean", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
-					d, err := s.directory()
-					if err != nil {
-						return nil, err
+					has, err := s.answerPrivilege(c, kind, user != "", a)
+					if err != nil && s.db.remote() && sqlstate.Of(err) == sqlstate.FeatureNotSupported { // see errOnlyServerKnows
+						return s.serverPrivilege(name, kind, user != "", strings.Fields(user+object+" text"), a)
 					}
-					r := d.session
-					if user != "" {
-						if r, err = s.namedRole(a[0]); err != nil {
-							return nil, err
-						}
-						a = a[1:]
-					}
-					return s.hasPrivilege(c, r, kind, a[:len(a)-1], a[len(a)-1].(string))
+					return has, err
 				}))
 			}
 		}
 	}
+}
+
+// answerPrivilege runs a privilege function. With named, its first argument is a user.
+func (s *Session) answerPrivilege(c *pgcatalog.Catalog, kind string, named bool, a []any) (any, error) {
+	d, err := s.directory()
+	if err != nil {
+		return nil, err
+	}
+	r := d.session
+	if named {
+		if r, err = s.namedRole(a[0]); err != nil {
+			return nil, err
+		}
+		a = a[1:]
+	}
+	return s.hasPrivilege(c, r, kind, a[:len(a)-1], a[len(a)-1].(string))
 }
 
 // hasPrivilege reports whether a role has one of a comma-separated list of privileges. It returns NULL for an
