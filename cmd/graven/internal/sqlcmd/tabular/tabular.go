@@ -170,7 +170,7 @@ type Rows struct {
 	file   *File
 	source *tally
 	lines  *splitter
-	quotes bool // a value has shown that its writer doubles quotes, as it would a ditto mark
+	quotes bool // a value has shown that its writer uses quotes, so it would have doubled a ditto mark
 	begun  bool // a row has fitted the header
 }
 
