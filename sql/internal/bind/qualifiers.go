@@ -1,10 +1,11 @@
 package bind
 
 import (
+	"strings"
+
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"strings"
 )
 
 // A column can be qualified by its table, by that table's schema, and by the database. A schema matches only a table
