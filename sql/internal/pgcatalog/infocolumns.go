@@ -13,6 +13,9 @@ import (
 
 func schemaFacts(c *Catalog) (rows []facts) {
 	for _, n := range c.namespaces() {
+		if n.oid == historyOID { // applications run their migrations in each schema of this view
+			continue
+		}
 		var owner any = c.Owner()
 		if n.owner == DatabaseOwnerOID {
 			owner = "pg_database_owner"
