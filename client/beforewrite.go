@@ -71,9 +71,13 @@ func (m *memory) probe() (err error) {
 	return errors.Join(err, unlock())
 }
 
-// savedHead returns the checkpoint in a state file, unverified, or zero if there is none.
-func savedHead(file string) (head proof.Checkpoint) {
-	if f, err := os.Open(file); err == nil {
+// known returns the vault's newest checkpoint, or zero. The server refuses a write that contradicts it. One from the state
+// file is unverified.
+func (l line) known() (head proof.Checkpoint) {
+	if l.memory != nil {
+		return l.memory.newest().Checkpoint
+	}
+	if f, err := os.Open(l.state); err == nil {
 		defer f.Close()
 		head, _ = saved.ReadCheckpoint(f, parseHead) // a Client reports a damaged file
 	}

@@ -115,7 +115,7 @@ func New(o Options) (*Client, error) {
 		return nil, errors.New("client: a vault name is required")
 	}
 	c := &Client{vault: o.Vault, trustErasures: o.TrustErasures}
-	l.known = func() proof.Checkpoint { return c.memory.newest().Checkpoint }
+	l.memory = &c.memory
 	c.line = l
 	c.shared = newSharing(l, c.memory.advance)
 	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, patient(l.patience), c.shared.option())
@@ -208,8 +208,9 @@ type line struct {
 	limit      *bodyLimit
 	reached    *atomic.Bool // a request has succeeded, so the URL is right
 
-	vault string
-	known func() proof.Checkpoint // of vault; the server refuses a write that contradicts it
+	vault  string
+	memory *memory // of its Client; nil if it has none
+	state  string  // the file with the checkpoint, if there is no memory
 }
 
 func (o *Options) dial() (line, error) {
@@ -228,7 +229,7 @@ func (o *Options) dial() (line, error) {
 	straight := *way
 	straight.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	l := line{http: &straight, url: strings.TrimSuffix(o.URL, "/"), token: o.Token, patience: o.Patience, limit: &bodyLimit{}, reached: new(atomic.Bool)}
-	l.vault, l.known = o.Vault, func() proof.Checkpoint { return savedHead(o.State) }
+	l.vault, l.state = o.Vault, o.State
 	if l.patience <= 0 {
 		l.patience = defaultPatience
 	}
