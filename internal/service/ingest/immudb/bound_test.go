@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/service/filing"
 	"graven/internal/service/ingest"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
@@ -95,10 +96,17 @@ func TestImportUnderBindings(t *testing.T) {
 	if f.Must(r.commitPart(ctx, write("\x00a/ada", "\x00again"))); !strings.Contains(warned, `erased key "in/a/ada"`) {
 		t.Errorf("the warnings after a new version of an erased key: %q", warned)
 	}
-	f.Class("brief", "1d", retention.Governance, true)
-	_, err = f.Vault.Retention().Bind(ctx, retention.Binding{Class: "brief", Scope: retention.Scope{Kind: retention.OfPrefix}}, retentiontest.By)
-	f.Must(errors.Join(err, r.resume(ctx)))
-	if err := r.tables.checkSubjects(write(row, id+two+three+"bob")); err == nil || !strings.Contains(err.Error(), "must not expire") {
-		t.Errorf("a cursor that would expire: %v", err)
+}
+
+func TestCursorMustNotExpire(t *testing.T) {
+	t.Parallel()
+	w := &tableWriter{bindings: filing.Of(&retention.Overview{
+		Classes:  []retention.Class{{Name: "brief", Encrypt: true, Keep: retention.Period{Seconds: 1}}},
+		Bindings: []retention.Binding{{Class: "brief", Scope: retention.Scope{Kind: retention.OfPrefix}}},
+	})}
+	for space, want := range map[byte]error{spaceKeys: nil, spaceSQL: graven.ErrDenied} {
+		if err := w.checkSubjects(&transaction{Entries: []entry{testEntry([]byte{space, 'k'}, nil)}}); !errors.Is(err, want) {
+			t.Errorf("an entry in space %d: %v, expected %v", space, err, want)
+		}
 	}
 }
