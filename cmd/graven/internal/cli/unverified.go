@@ -2,7 +2,13 @@ package cli
 
 // Unverified says on standard error that an answer has no proof, if it comes from a server.
 func (a *App) Unverified(what string) {
-	if a.Conf.Server != "" {
-		a.Talk("note: %s comes from the server and is unverified", what)
+	a.NoteUnverified(what + " comes from the server and is unverified")
+}
+
+// NoteUnverified is [App.Unverified] with a whole sentence. It is silent with -o json and -o csv, because scripts that
+// parse those often read standard error with them.
+func (a *App) NoteUnverified(text string) {
+	if a.Conf.Server != "" && !a.JSON() && !a.CSV() {
+		a.Talk("note: %s", text)
 	}
 }

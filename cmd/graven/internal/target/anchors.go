@@ -101,7 +101,7 @@ func (m remoteAnchors) Set(ctx context.Context, s *anchoring.Settings, by retent
 func (m remoteAnchors) Anchor(ctx context.Context, force bool) (*anchoring.Anchor, error) {
 	made, err := m.r.Client.Anchors().Anchor(ctx, force)
 	if err == nil {
-		m.r.App.Talk("note: this answer comes from the server and is unverified; graven prove --anchored gets the evidence")
+		m.r.App.NoteUnverified("this answer comes from the server and is unverified; graven prove --anchored gets the evidence")
 	}
 	return made, Answered(err)
 }

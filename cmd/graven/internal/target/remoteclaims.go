@@ -82,7 +82,7 @@ func (r *Remote) checkSnapshot(ctx context.Context, info graven.SnapshotInfo) er
 		if s, is := proven.Record.Body.(*record.Snapshot); !is || *s != said {
 			err = fmt.Errorf("%w: the record says otherwise", client.ErrLie)
 		} else {
-			r.App.Talk("note: the snapshot's record is verified; its time and its files are unverified")
+			r.App.NoteUnverified("the snapshot's record is verified; its time and its files are unverified")
 		}
 	}
 	return r.judge(fmt.Sprintf("record %d has snapshot %d", info.Seq, info.Number), err)

@@ -63,7 +63,7 @@ func (f *remoteFinder) FindCandidates(ctx context.Context, value record.ID, encr
 			f.scanner.FindCandidates(ctx, value, encryptedSize)(yield)
 			return
 		}
-		f.view.App.Talk("note: each match is verified, but it is unverified that the server has named all; --scan reads the entire log")
+		f.view.App.NoteUnverified("each match is verified, but it is unverified that the server has named all; --scan reads the entire log")
 		q := valueindex.Query{Value: value, EncryptedSize: encryptedSize}
 		for i := range seqs {
 			hits, err := f.verified(ctx, q, seqs[i:])
