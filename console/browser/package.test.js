@@ -112,9 +112,12 @@ story('a package verifies, also on the page of another package', async (kit) => 
   assert.deepEqual([await text('#headline'), await marks()], ['Not verified', ['not verified']]);
   await page.press('#key', 'Enter');
   assert.match(await text('#detail'), /The key cannot be used/);
+  // Playwright starts to intercept the dialog without waiting, and key presses can overtake that. The fill waits for the page.
+  const chooser = page.waitForEvent('filechooser');
   await page.fill('#key', otherKey);
-  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), page.keyboard.press('Tab').then(() => page.keyboard.press('Enter'))]);
-  await chooser.setFiles(resolve('trades'));
+  await page.keyboard.press('Tab');
+  await page.keyboard.press('Enter');
+  await (await chooser).setFiles(resolve('trades'));
   assert.match(await verdict(), /^Verification failed: .*report.txt: .* not the one that you entered/);
   await page.fill('#key', vkey);
   await page.keyboard.press('Enter');
