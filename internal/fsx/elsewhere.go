@@ -31,6 +31,7 @@ func RestoreRules() Rules {
 	return Rules{
 		{"**", Publish},
 		{"meta/keys/priv/**", Publish | Private},
+		{"meta/host/newest", Replace},
 	}
 }
 

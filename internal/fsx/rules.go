@@ -86,6 +86,7 @@ func VaultRules() Rules {
 		{"meta/host/incoming", Replace},         // and the checkpoint that its sync goes to
 		{"meta/host/fork/*", Publish},           // and pairs of checkpoints that contradict each other,
 		{"meta/host/fork/newest.txt", Replace},  // the first for good
+		{"meta/host/newest", Replace | Discard},
 		{"meta/host/scrub", Replace},
 		{"meta/host/prefixes", Replace},
 		{"meta/host/run", Replace | Discard},
