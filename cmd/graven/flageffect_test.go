@@ -92,6 +92,8 @@ var unseenFlags = map[string]string{
 	"anchor-token-file":         "needs a vault that anchors in a Graven server",
 	"no-color":                  "needs a terminal",
 	"lock-wait":                 "needs a locked store",
+	"passphrase-command":        "a reader runs it only for an encrypted key",
+	"master-key-command":        "a reader runs it only for an encrypted value",
 	"signer-socket":             "needs a vault without its keys",
 	"trust-first-key":           "needs a server that is not known",
 	"trust-erasures":            "needs an erasure that cannot be proven",

@@ -18,7 +18,7 @@ import (
 
 // Groups of global flags, separated by spaces.
 const (
-	keyFlags    = " passphrase-file signer-socket master-key-file"
+	keyFlags    = " passphrase-file passphrase-command signer-socket master-key-file master-key-command"
 	storeFlags  = " store lock-wait" + keyFlags
 	callFlags   = cli.LoginFlags + " consistency read-for read-case"
 	trustFlags  = " log-key trust-first-key"
@@ -75,8 +75,8 @@ var flagUses = []flagUse{
 	{"audit", "output read-for read-case" + cli.LoginFlags + trustFlags, "", ""},
 	{"serve", "output tsa-credentials anchor-token-file" + storeFlags, "", ""},
 	{"cluster recover", "output" + storeFlags, "", ""},
-	{"witness, signer, signer accept", "output passphrase-file", "", ""},
-	{"mirror", "output passphrase-file" + cli.LoginFlags, "", ""},
+	{"witness, signer, signer accept", "output passphrase-file passphrase-command", "", ""},
+	{"mirror", "output passphrase-file passphrase-command" + cli.LoginFlags, "", ""},
 	{
 		"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove, cluster transfer, " +
 			"cluster move-vault, cluster residency, cluster sign-changes",

@@ -19,7 +19,7 @@ const (
 	guardFlags = "anchor-key anchor-policy if-seq id vkey log-key cosigner signer policy subject value old handover min-size newest class data-subject value-key"
 	// emptyFlags give the empty string a meaning: no restriction, or none instead of a setting.
 	emptyFlags = "as prefix list count type actor sign server token-file server-ca client-cert client-key log-key " +
-		"read-for read-case passphrase-file signer-socket master-key-file tsa-credentials anchor-token-file config"
+		"read-for read-case passphrase-file passphrase-command signer-socket master-key-file master-key-command tsa-credentials anchor-token-file config"
 )
 
 // checkCommandLine refuses or names every part of the command line that cmd will not use.

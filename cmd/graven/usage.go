@@ -26,8 +26,8 @@ type flagSection struct {
 func globalFlagSections(firstTitle string) []flagSection {
 	return []flagSection{
 		{firstTitle, []string{"store", "vault", "output", "actor", "server", "config", "lock-wait", "no-color"}},
-		{"Flags for signing:", []string{"sign", "passphrase-file", "signer-socket"}},
-		{"Flags for encrypted values:", []string{"master-key-file"}},
+		{"Flags for signing:", []string{"sign", "passphrase-file", "passphrase-command", "signer-socket"}},
+		{"Flags for encrypted values:", []string{"master-key-file", "master-key-command"}},
 		{"Flags for time stamps and anchors:", []string{"tsa-credentials", "anchor-token-file"}},
 		{"Flags for connecting to a server:", []string{
 			"token-file", "log-key", "trust-first-key", "trust-erasures", "server-ca", "client-cert", "client-key",

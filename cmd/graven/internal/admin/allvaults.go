@@ -98,7 +98,7 @@ func opener(ctx context.Context, a *cli.App) (func(readOnly bool) (*graven.Store
 	options, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait, SnapshotCommits: -1, SnapshotEvery: -1})
 	return func(readOnly bool) (*graven.Store, error) {
 		o := options
-		if o.ReadOnly = readOnly; readOnly && a.Conf.PassphraseFile == "" {
+		if o.ReadOnly = readOnly; readOnly && !a.Conf.Passphrase().Given() {
 			o.OpenKey, o.SealKey = nil, nil // a reader is never asked for the passphrase
 		}
 		return target.OpenWith(ctx, a, o)

@@ -34,6 +34,7 @@ import (
 //	signer-socket = "socket"  of the graven signer that has the vaults' signing keys
 //	passphrase-file = "pass"  opens the vaults' signing keys; new ones are encrypted with it
 //	master-key-file = "key"   protects the keyrings of encrypted values
+//	passphrase-command = []   prints the passphrase; like master-key-command, only in a file that --config names
 //	tsa-credentials = "file"  logins for time-stamp authorities
 //	anchor-token-file = "f"   the access token for the Graven server that takes anchors
 //	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
@@ -86,6 +87,10 @@ type Config struct {
 	PassphraseFile string `koanf:"passphrase-file"`
 	// MasterKeyFile holds the secret that protects the vaults' keyrings.
 	MasterKeyFile string `koanf:"master-key-file"`
+	// PassphraseCommand and MasterKeyCommand print those secrets instead.
+	PassphraseCommand SecretCommand `koanf:"passphrase-command"`
+	MasterKeyCommand  SecretCommand `koanf:"master-key-command"`
+	printed           *printedSecrets
 	// TSACredentials is the file with the logins for time-stamp authorities.
 	TSACredentials string `koanf:"tsa-credentials"`
 	// AnchorTokenFile has the access token for the Graven server in which vaults are anchored.
@@ -102,7 +107,7 @@ type Config struct {
 }
 
 // Settings are the keys that may stand in a file.
-var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "sql-read-committed", "shred-every", "dispose-every", "renew-every"}
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command", "tsa-credentials", "anchor-token-file", "sql-read-committed", "shred-every", "dispose-every", "renew-every"}
 
 // LoginFlags are the global flags for connecting and logging in to a server, each after a space.
 const LoginFlags = " token-file server-ca client-cert client-key"
@@ -133,8 +138,10 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("sign", "", "file with the signing key of --actor, if the vault policy requires signatures")
 	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
 	f.String("passphrase-file", "", "file with the passphrase that decrypts the vault's signing keys and encrypts new ones")
+	f.String("passphrase-command", "", "program, with its arguments, that prints the passphrase; no shell runs it")
 	f.String("signer-socket", "", "socket of the graven signer process that holds the vault's signing keys")
 	f.String("master-key-file", "", "file with the 32 bytes that protect the keyring; see graven keyring")
+	f.String("master-key-command", "", "program, with its arguments, that prints the 32 bytes that protect the keyring")
 	f.String("tsa-credentials", "", "TOML file with passwords or client certificates for time-stamp authorities")
 	f.String("anchor-token-file", "", "file with the token for the server that takes anchors (or set GRAVEN_ANCHOR_TOKEN)")
 	f.String("server", "", "URL of a Graven server to use instead of a local store")
@@ -187,6 +194,9 @@ func (c *Config) Load(cmd *cobra.Command) error {
 		return Usage("--store and --server cannot be used together")
 	} else if f.Changed("store") {
 		Must(k.Set("server", ""))
+	}
+	if err := c.chooseSecretSources(k, cmd); err != nil {
+		return err
 	}
 	if err := k.Unmarshal("", c); err != nil {
 		lines := strings.Split(strings.TrimSpace(err.Error()), "\n") // the last says which setting it is
@@ -272,6 +282,9 @@ func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 		if !slices.Contains(Settings, key) {
 			return Usage("settings file %s: unknown setting %q; the settings are %s", name, key, strings.Join(Settings, ", "))
 		}
+	}
+	if err := takeSecretCommands(f, name, named); err != nil {
+		return err
 	}
 	if store := f.String("store"); store != "" {
 		if !named {

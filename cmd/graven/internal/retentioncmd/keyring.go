@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/record/retention"
 )
 
@@ -80,8 +81,8 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		if k.Files == 0 && encrypts(o) {
 			out.Warnings = append(out.Warnings, `the vault has encrypted classes, but no keyring here; run "graven keyring restore DIR"`)
 		}
-		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKeyFile != "" && a.Conf.Server == "" {
-			out.Warnings = append(out.Warnings, `--master-key-file does not protect this keyring yet; run "graven keyring rotate --new-master-key-file FILE"`)
+		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKey().Given() && a.Conf.Server == "" {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("--%s does not protect this keyring yet; run %q", a.Conf.MasterKey().Flag(), target.RotateToMasterKey(a)))
 		}
 		return a.Print(out, func(w io.Writer) {
 			field(w, "keyring", "%s", describeKeyring(k))

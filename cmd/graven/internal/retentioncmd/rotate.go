@@ -16,7 +16,7 @@ import (
 )
 
 func rotateCommand(a *cli.App) *cobra.Command {
-	var file, to string
+	source, to := cli.SecretSource{Name: "new-master-key"}, ""
 	cmd := &cobra.Command{
 		Use:   "rotate [--new-master-key-file FILE | --to signer|passphrase|file]",
 		Short: "Replace the master key, or change what protects it",
@@ -25,6 +25,7 @@ func rotateCommand(a *cli.App) *cobra.Command {
 			"keyring. If the command is interrupted, run it again.\n\n" +
 			"The present protection must be given as usual. It stays, unless you choose another:\n\n" +
 			"  --new-master-key-file FILE   from then on, pass FILE as --master-key-file\n" +
+			"  --new-master-key-command CMD from then on, pass CMD as --master-key-command\n" +
 			"  --to signer                  the file master.key of the signer at --signer-socket\n" +
 			"  --to passphrase              the passphrase in --passphrase-file\n" +
 			"  --to file                    only the permissions of the master key's file\n\n" +
@@ -35,10 +36,10 @@ func rotateCommand(a *cli.App) *cobra.Command {
 			"  graven keyring backup /mnt/keys/ledger --master-key-file new.key",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cli.RefuseEmpty(cmd, "new-master-key-file", "to"); err != nil {
+			if err := cli.RefuseEmpty(cmd, "new-master-key-file", "new-master-key-command", "to"); err != nil {
 				return err
 			}
-			next, err := chooseProtection(a, file, to)
+			next, err := chooseProtection(cmd.Context(), a, source, to)
 			if err != nil {
 				return err
 			}
@@ -49,7 +50,7 @@ func rotateCommand(a *cli.App) *cobra.Command {
 			return k.rotate(cmd.Context(), next)
 		},
 	}
-	cmd.Flags().StringVar(&file, "new-master-key-file", "", "protect the master key with the 32 bytes in this file")
+	source.AddFlags(cmd, "protect the master key with the 32 bytes in this file", "protect the master key with the 32 bytes that this program prints")
 	cmd.Flags().StringVar(&to, "to", "", "protect the master key with: signer, passphrase or file")
 	return cmd
 }
@@ -60,12 +61,12 @@ type protection struct {
 	external target.MasterKey
 }
 
-func chooseProtection(a *cli.App, file, to string) (protection, error) {
+func chooseProtection(ctx context.Context, a *cli.App, source cli.SecretSource, to string) (protection, error) {
 	switch {
-	case file != "" && to != "":
-		return protection{}, cli.Usage("--new-master-key-file and --to cannot be used together")
-	case file != "":
-		key, err := target.ReadMasterKey("--new-master-key-file", file)
+	case source.Given() && to != "":
+		return protection{}, cli.Usage("--%s and --to cannot be used together", source.Flag())
+	case source.Given():
+		key, err := target.ReadMasterKey(ctx, a, source)
 		return protection{byExternal, key}, err
 	case to == "signer" && a.Conf.SignerSocket == "":
 		return protection{}, cli.Usage("--to signer requires --signer-socket FILE")

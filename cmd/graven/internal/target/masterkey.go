@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"time"
 
 	"graven"
@@ -18,20 +19,20 @@ import (
 // MasterKey is the type of [graven.Options.MasterKey].
 type MasterKey = func(record.VaultID) ([32]byte, error)
 
-// ReadMasterKey reads a file with a master key, which serves every vault.
-func ReadMasterKey(flag, name string) (MasterKey, error) {
-	f, err := cli.OpenSecret(flag, name)
+// ReadMasterKey reads a master key from a file or a command. It serves every vault.
+func ReadMasterKey(ctx context.Context, a *cli.App, source cli.SecretSource) (MasterKey, error) {
+	f, err := a.OpenSource(ctx, source)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	file, err := io.ReadAll(io.LimitReader(f, 2048))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", flag, err)
+		return nil, fmt.Errorf("--%s: %w", source.Flag(), err)
 	}
 	key, err := local.ParseMasterKey(file)
 	if err != nil {
-		return nil, cli.Usage("%s %s: %w", flag, name, err)
+		return nil, cli.Usage("%v: %w", source, err)
 	}
 	return func(record.VaultID) ([32]byte, error) { return key, nil }, nil
 }
@@ -39,10 +40,21 @@ func ReadMasterKey(flag, name string) (MasterKey, error) {
 // masterKeyOf returns the external master key of the settings, or nil. from may be nil.
 //
 // A signer counts as its source unless it says that it has none. So a signer that is down never causes a new keyring
-// to be left unprotected. A reader makes no keyring, and asks the signer only when it meets an encrypted value.
+// to be left unprotected. A reader makes no keyring, and asks a signer or a command only for an encrypted value.
 func masterKeyOf(ctx context.Context, a *cli.App, from *signer.Client, readOnly bool) (MasterKey, error) {
-	if a.Conf.MasterKeyFile != "" {
-		return ReadMasterKey("--master-key-file", a.Conf.MasterKeyFile)
+	source := a.Conf.MasterKey()
+	if readOnly && source.Command != "" {
+		fetch := sync.OnceValues(func() (MasterKey, error) { return ReadMasterKey(ctx, a, source) })
+		return func(vault record.VaultID) ([32]byte, error) {
+			key, err := fetch()
+			if err != nil {
+				return [32]byte{}, err
+			}
+			return key(vault)
+		}, nil
+	}
+	if source.Given() {
+		return ReadMasterKey(ctx, a, source)
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -56,7 +68,7 @@ func masterKeyOf(ctx context.Context, a *cli.App, from *signer.Client, readOnly 
 // needs the keyring's master key, and never for a signing key.
 func ForReading(a *cli.App, o graven.Options) graven.Options {
 	o.ReadOnly = true
-	if open := o.OpenKey; a.Conf.PassphraseFile == "" {
+	if open := o.OpenKey; !a.Conf.Passphrase().Given() {
 		o.OpenKey = func(name string, file []byte) ([]byte, error) {
 			if !strings.Contains(name, "master key") {
 				return nil, errors.New("it is encrypted, and no passphrase was given")
@@ -77,10 +89,18 @@ func warnOfClock(a *cli.App, v *graven.Vault) {
 
 // warnOfUnusedMasterKey tells a writer that --master-key-file does not protect a keyring that was made without it.
 func warnOfUnusedMasterKey(a *cli.App, v *graven.Vault) {
-	if a.Conf.MasterKeyFile == "" {
+	if !a.Conf.MasterKey().Given() {
 		return
 	}
 	if ring, err := v.Keyring().Describe(); err == nil && ring.Master != "" && ring.Master != "external" {
-		a.Talk("note: --master-key-file does not protect this vault's keyring yet; run: graven keyring rotate --new-master-key-file FILE")
+		a.Talk("note: --%s does not protect this vault's keyring yet; run: %s", a.Conf.MasterKey().Flag(), RotateToMasterKey(a))
 	}
+}
+
+// RotateToMasterKey returns the command that makes the master key of the settings protect a keyring.
+func RotateToMasterKey(a *cli.App) string {
+	if a.Conf.MasterKeyCommand != "" {
+		return "graven keyring rotate --new-master-key-command COMMAND"
+	}
+	return "graven keyring rotate --new-master-key-file FILE"
 }

@@ -33,14 +33,20 @@ func WithKeysThrough(ctx context.Context, a *cli.App, o graven.Options, dial fun
 	if o.MasterKey, err = masterKeyOf(ctx, a, remote, o.ReadOnly); err != nil {
 		return o, err
 	}
-	if a.Conf.PassphraseFile == "" {
+	source := a.Conf.Passphrase()
+	if !source.Given() {
 		typed := &typedPassphrase{app: a, ctx: ctx}
 		if o.OpenKey, o.SealKey = typed.openKey, typed.sealKey; o.ReadOnly {
 			o = ForReading(a, o)
 		}
 		return o, nil
 	}
-	pass, err := ReadPassphrase("--passphrase-file", a.Conf.PassphraseFile)
+	if o.ReadOnly && source.Command != "" {
+		lazy := lazyPassphrase(sync.OnceValues(func() (*local.PassphraseFile, error) { return ReadPassphrase(ctx, a, source) }))
+		o.OpenKey, o.SealKey = lazy.openKey, lazy.sealKey
+		return o, nil
+	}
+	pass, err := ReadPassphrase(ctx, a, source)
 	if err != nil {
 		return o, err
 	}
@@ -50,25 +56,44 @@ func WithKeysThrough(ctx context.Context, a *cli.App, o graven.Options, dial fun
 	o.OpenKey = pass.OpenKey
 	o.SealKey = func(text []byte) ([]byte, error) {
 		if err := pass.CanSeal(); err != nil {
-			return nil, cli.Usage("--passphrase-file %s: %w", a.Conf.PassphraseFile, err)
+			return nil, cli.Usage("%v: %w", source, err)
 		}
 		return pass.SealKey(text)
 	}
 	return o, nil
 }
 
-// ReadPassphrase reads a file with a passphrase.
-func ReadPassphrase(flag, name string) (*local.PassphraseFile, error) {
-	f, err := cli.OpenSecret(flag, name)
+// ReadPassphrase reads a passphrase from a file or a command.
+func ReadPassphrase(ctx context.Context, a *cli.App, source cli.SecretSource) (*local.PassphraseFile, error) {
+	f, err := a.OpenSource(ctx, source)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
 	pass, err := local.ReadPassphrase(f)
 	if errors.Is(err, local.ErrEmptyPassphrase) {
-		err = cli.Usage("%s %s is empty: expected a passphrase", flag, name)
+		err = cli.Usage("%v is empty: expected a passphrase", source)
 	}
 	return pass, err
+}
+
+// lazyPassphrase is fetched when a key needs it, so that most reads work while the key service is down.
+type lazyPassphrase func() (*local.PassphraseFile, error)
+
+func (fetch lazyPassphrase) openKey(name string, file []byte) ([]byte, error) {
+	pass, err := fetch()
+	if err != nil {
+		return nil, err
+	}
+	return pass.OpenKey(name, file)
+}
+
+func (fetch lazyPassphrase) sealKey(text []byte) ([]byte, error) {
+	pass, err := fetch()
+	if err != nil {
+		return nil, err
+	}
+	return pass.SealKey(text)
 }
 
 // typedPassphrase is asked for once, on a terminal, when a key is to be opened.

@@ -15,7 +15,7 @@ func WithSigningReader(ctx context.Context, a *cli.App, fn func(*graven.Vault) e
 	if err != nil {
 		return err
 	}
-	if a.Conf.PassphraseFile == "" {
+	if !a.Conf.Passphrase().Given() {
 		o.OpenKey = (&typedPassphrase{app: a, ctx: ctx}).openKey
 	}
 	s, err := OpenWith(ctx, a, o)

@@ -17,7 +17,7 @@ import (
 )
 
 func keyEncryptCommand(a *cli.App) *cobra.Command {
-	var file string
+	source := cli.SecretSource{Name: "new-passphrase"}
 	cmd := &cobra.Command{
 		Use:   "encrypt [--new-passphrase-file FILE]",
 		Short: "Encrypt the vault's signing keys, or change their passphrase",
@@ -34,17 +34,17 @@ func keyEncryptCommand(a *cli.App) *cobra.Command {
 		Example: "  (umask 077; head -c 20 /dev/urandom | base64 >passphrase)\n  graven key encrypt --new-passphrase-file passphrase",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := cli.RefuseEmpty(cmd, "new-passphrase-file"); err != nil {
+			if err := cli.RefuseEmpty(cmd, "new-passphrase-file", "new-passphrase-command"); err != nil {
 				return err
 			}
 			o, err := target.WithKeys(cmd.Context(), a, graven.Options{})
 			if err != nil {
 				return err
 			}
-			if file == "" && a.Conf.PassphraseFile != "" {
+			if !source.Given() && a.Conf.Passphrase().Given() {
 				return rewriteKeys(cmd.Context(), a, o, "encrypted")
 			}
-			pass, err := newPassphrase(cmd.Context(), a, file)
+			pass, err := newPassphrase(cmd.Context(), a, source)
 			if err != nil {
 				return err
 			}
@@ -58,7 +58,7 @@ func keyEncryptCommand(a *cli.App) *cobra.Command {
 			return rewriteKeys(cmd.Context(), a, o, "encrypted")
 		},
 	}
-	cmd.Flags().StringVar(&file, "new-passphrase-file", "", "file with the new passphrase")
+	source.AddFlags(cmd, "file with the new passphrase", "program, with its arguments, that prints the new passphrase")
 	return cmd
 }
 
@@ -68,17 +68,17 @@ type keyCipher interface {
 	OpenKey(name string, file []byte) ([]byte, error)
 }
 
-// newPassphrase reads the file of --new-passphrase-file, or asks if there is none.
-func newPassphrase(ctx context.Context, a *cli.App, file string) (keyCipher, error) {
-	if file == "" {
+// newPassphrase reads the new passphrase from its source, or asks if there is none.
+func newPassphrase(ctx context.Context, a *cli.App, source cli.SecretSource) (keyCipher, error) {
+	if !source.Given() {
 		return askTwice(ctx, a)
 	}
-	pass, err := target.ReadPassphrase("--new-passphrase-file", file)
+	pass, err := target.ReadPassphrase(ctx, a, source)
 	if err != nil {
 		return nil, err
 	}
 	if err := pass.CanSeal(); err != nil {
-		return nil, cli.Usage("--new-passphrase-file %s: %w", file, err)
+		return nil, cli.Usage("%v: %w", source, err)
 	}
 	return pass, nil
 }
