@@ -89,6 +89,9 @@ func (p *pass) receive(from graven.BackupSource) error {
 	if err != nil {
 		return err
 	}
+	if p.BeforeIndex != nil {
+		p.BeforeIndex(p.ctx, p.next.Size)
+	}
 	for range head.Files {
 		var f backupwire.File
 		if err := r.line(&f); err != nil {

@@ -29,12 +29,25 @@ const (
 	maxPieces = 64
 )
 
+// ErrIncomplete means that a backup has archived all records, but lacks some files of values. An error can match both
+// this and [ErrNotLocked].
+var ErrIncomplete = errors.New("the records are backed up, but the backup is incomplete")
+
+// Archived reports whether a backup that returned err has stored its index, so that its report is valid.
+func Archived(err error) bool {
+	return err == nil || errors.Is(err, ErrNotLocked) || errors.Is(err, ErrIncomplete)
+}
+
 // Vault is the archive of one vault. It is safe for concurrent use.
 type Vault struct {
 	*Archive
 	name   string
 	dir    folder
 	parent folder // of a read ledger: that of its vault
+
+	// BeforeIndex is called with the size of a backup before the first upload that could make it restorable, also if
+	// nothing is new. A backup that begins again calls it again. It may be nil. Set it only while no backup runs.
+	BeforeIndex func(ctx context.Context, size uint64)
 
 	mu      sync.Mutex // held during a backup; guards what follows
 	last    stored     // the newest backup
