@@ -42,6 +42,9 @@ func (d *lifeDisk) decide(c fsx.Call) error {
 	if c.Mutates() && strings.HasPrefix(c.Name, "vaults/") && d.fail.Load() > 0 && d.fail.Add(-1) == 0 {
 		return fsx.ErrIO
 	}
+	if c.Mutates() && strings.HasPrefix(c.Name, "vaults/ledger/") && p.machine.lab.ledgerStuck.Load() {
+		return fsx.ErrIO
+	}
 	if d.full.Load() && (c.Op == "reserve" || c.Op == "create" || c.Op == "mkdir") {
 		return fsx.ErrNoSpace
 	}

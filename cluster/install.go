@@ -214,19 +214,8 @@ func (s *shard) openAgain(r *replica, index uint64) (works bool) {
 		if err == nil {
 			v, err = s.open(s.node.ctx, r)
 		}
-		var missing []groups.Entry
 		if err == nil {
-			err = s.entries(func(e groups.Entry) error {
-				if id, ok := wal.PackedFor(e.Data); ok && id == r.id && e.Index <= index {
-					missing = append(missing, e)
-				}
-				return nil
-			})
-		}
-		for _, e := range missing {
-			if err == nil {
-				err = r.apply(v, e)
-			}
+			err = s.replayLog(r, v, index)
 		}
 		if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrDiverged) {
 			return nil
@@ -238,6 +227,23 @@ func (s *shard) openAgain(r *replica, index uint64) (works bool) {
 		return err
 	})
 	return works
+}
+
+// replayLog gives a vault that is out of service its groups from the log, up to an entry.
+func (s *shard) replayLog(r *replica, v *graven.Vault, index uint64) error {
+	var missing []groups.Entry
+	err := s.entries(func(e groups.Entry) error {
+		if id, ok := wal.PackedFor(e.Data); ok && id == r.id && e.Index <= index {
+			missing = append(missing, e)
+		}
+		return nil
+	})
+	for _, e := range missing {
+		if err == nil {
+			err = r.apply(v, e)
+		}
+	}
+	return err
 }
 
 // release closes the vault of a replica.

@@ -27,7 +27,8 @@ type lab struct {
 	work sync.WaitGroup // processes that begin or end
 	tune func(*Options, *graven.Options)
 
-	skipped atomic.Int64 // nanoseconds that have passed on all machines without being simulated
+	ledgerStuck atomic.Bool  // no machine can open the vault "ledger" for writing
+	skipped     atomic.Int64 // nanoseconds that have passed on all machines without being simulated
 
 	vaults   []string   // their names
 	mu       sync.Mutex // guards what follows

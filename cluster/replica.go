@@ -41,6 +41,7 @@ type replica struct {
 	shadow  bool        // fixed: the vault has moved on, and the log has not come to that; see receive
 	least   uint64      // fixed: records that it had when it came here
 	coming  bool        // it is read from the one node that has it, see takeIn; owned by the shard's goroutine
+	skipped uint64      // the first entry for it that was passed over while it was coming, or 0; the same owner
 	leaving bool        // it goes to another shard, so nobody may write; owned by the shard's goroutine
 	gone    atomic.Bool // it has left the shard
 	genesis record.ID   // leaf hash of its first record, which a copy must have; zero: not known; owned by the shard's goroutine

@@ -275,8 +275,9 @@ func (s *shard) apply(e groups.Entry, own bool) {
 		r := s.vaults[id]
 		s.mu.RUnlock()
 		if r != nil && r.coming {
-			if _, _, g, err := wal.Unpack(e.Data); err == nil {
+			if _, term, g, err := wal.Unpack(e.Data); err == nil && term == e.Term {
 				r.newest.Store(g.First)
+				r.skipped = cmp.Or(r.skipped, e.Index)
 			}
 		}
 		if r == nil || r.vault.Load() == nil || own && e.Index > r.closed {
@@ -347,6 +348,9 @@ func (s *shard) cutLog() {
 		v := r.vault.Load()
 		switch {
 		case r.shadow, r.coming:
+			if r.skipped != 0 { // maybe no node has applied it
+				upTo = min(upTo, r.skipped-1)
+			}
 			has.Vaults = append(has.Vaults, content{r.name, r.id, r.least, r.moves, r.coming, r.genesis})
 			continue
 		case v == nil:

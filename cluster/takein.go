@@ -144,7 +144,7 @@ func serveSize(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {
 
 // takeIn reads a vault from the one node that has it, which may take long, or never end: that node can
 // die. So the shard goes on without it. Nobody writes to the vault until a majority has it; what was
-// decided of it before this node has it too is read from the others in the end.
+// decided of it before this node has it too stays in the log, and is applied in the end.
 func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 	r.held.Store(true)
 	r.coming = true
@@ -159,19 +159,42 @@ func (s *shard) takeIn(r *replica, read func(r *replica) error) {
 			if v == nil || s.named(r.name) != r {
 				return // the node ends, or the shard has begun anew behind it
 			}
-			r.coming = false
-			if r.vault.Store(v); v.View().Size() <= r.newest.Load() {
-				s.insist("catch up a vault that was added to the cluster", func() error {
-					_, err := s.fetch(r, r.newest.Load()+1)
-					return err
-				})
-			}
-			r.serve(v)
+			s.finishTakeIn(r, v)
 			s.holdBack(r)
 			if err := s.node.dir.Discard("keys/" + r.id.String()); err != nil {
 				s.node.complain("cannot remove the temporary copy of a new vault's keys", err)
 			}
 		}})
+	})
+}
+
+// finishTakeIn applies the groups that were decided while a vault was copied or opened, and serves it. The log comes
+// before the peers, because after a crash of all nodes every peer has passed over the same groups.
+func (s *shard) finishTakeIn(r *replica, v *graven.Vault) {
+	r.coming, r.skipped = false, 0
+	r.open.Store(v)
+	newest := r.newest.Load()
+	if v.View().Size() > newest {
+		r.serve(v)
+		return
+	}
+	s.insist("catch up a vault that was added to the cluster", func() error {
+		v, err := s.open(s.node.ctx, r)
+		if err == nil {
+			err = s.replayLog(r, v, s.applied.Load())
+		}
+		if err == nil && v.View().Size() > newest {
+			r.serve(v)
+			return nil
+		}
+		if errors.Is(err, graven.ErrPoisoned) { // it must be opened again before the next try
+			return errors.Join(err, s.release(r))
+		}
+		// The log may begin after the end of this copy.
+		if _, fetchErr := s.fetch(r, newest+1); fetchErr != nil {
+			return errors.Join(err, fetchErr)
+		}
+		return nil
 	})
 }
 

@@ -134,3 +134,56 @@ func TestBringerDies(t *testing.T) {
 		l.stop()
 	})
 }
+
+// After a restart the log imports the vault again. A group that commits before any node has opened the vault exists
+// only in the log, which must keep it even while other vaults fill it.
+func TestGroupCommitsWhileImportedVaultOpens(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newLab(t, 44, "", "", "")
+		l.tune = func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 30 }
+		fill(t, l.machines[0].disk, "ledger", 3)
+		l.start()
+		l.found("main", "")
+		for i := range 3 {
+			l.put(l.node(i), "ledger", fmt.Sprint("k", i), "v")
+		}
+		l.give(1, 1)
+		l.put(l.node(0), "ledger", "acknowledged", "v")
+		v, err := l.node(0).Vault(t.Context(), "ledger")
+		l.must(err)
+		l.net.cut(2, 1) // the followers get the next entry, but the leader never hears that
+		l.net.cut(3, 1)
+		l.work.Go(func() {
+			tx := &graven.Tx{Actor: "lab"}
+			tx.Put([]byte("in the log"), graven.Bytes([]byte("v")), graven.PutOptions{})
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			if _, err := v.Commit(ctx, tx); err == nil {
+				t.Error("a write without a majority was acknowledged")
+			}
+		})
+		time.Sleep(200 * time.Millisecond)
+		for _, m := range l.machines {
+			m.crash(false)
+		}
+		l.net.heal()
+		l.ledgerStuck.Store(true)
+		l.start()
+		for i := range 40 {
+			l.put(l.node(0), "main", fmt.Sprint(i), "v")
+			time.Sleep(time.Second)
+		}
+		l.ledgerStuck.Store(false)
+		for i := range 3 {
+			l.until("reading the last write", func(ctx context.Context) error {
+				value, err := get(ctx, l.node(i), "ledger", "in the log")
+				if err == nil && value != "v" {
+					t.Errorf("node %d has %q", i+1, value)
+				}
+				return err
+			})
+			l.put(l.node(i), "ledger", fmt.Sprint("later", i), "v")
+		}
+		l.stop()
+	})
+}
