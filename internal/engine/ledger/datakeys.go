@@ -30,6 +30,7 @@ type DataKeys struct {
 	proposed   atomic.Pointer[encryption.KeyID] // see ProposePseudonymKey
 
 	shredding sync.Mutex // held by FinishShreds
+	absent    absentBatches
 
 	mu      sync.Mutex // guards current; it is held while a key is looked up or made
 	current map[purpose]currentKey

@@ -44,5 +44,5 @@ func (a *Admin) Warnings() (warnings []string) {
 	case keys.Unbacked > 0:
 		warn(`%d of %d files of the keyring have no backup, and losing them loses the encrypted values; run "graven keyring backup DIR"`, keys.Unbacked, keys.Files)
 	}
-	return warnings
+	return append(warnings, a.restoreWarnings(w, facts)...)
 }

@@ -1,0 +1,76 @@
+package ledger
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+
+	"graven/internal/engine/datakeys"
+	"graven/internal/format/retain"
+	"graven/record/encryption"
+)
+
+// absentBatches are the files that the ledger names and the keyring lacks. A key is durable before its first use, so the
+// list is made once and then only shrinks.
+type absentBatches struct {
+	sync.Mutex
+	listed bool
+	ids    []datakeys.BatchID
+}
+
+// PseudonymKey returns the id of the key for pseudonyms. The error matches [base.ErrNotFound] if there is none.
+func (k *DataKeys) PseudonymKey() (encryption.KeyID, error) { return k.pseudonymKey() }
+
+// CountAbsent sums what count returns for each file that the keyring lacks. It forgets a file whose count is 0, so it
+// costs nothing once the keyring is complete. It opens no file of the keyring.
+func (k *DataKeys) CountAbsent(count func(datakeys.BatchID) (int, error)) (sum int, err error) {
+	a := &k.absent
+	a.Lock()
+	defer a.Unlock()
+	if !a.listed {
+		if a.ids, err = k.listAbsent(); err != nil {
+			return 0, err
+		}
+		a.listed = true
+	}
+	var still []datakeys.BatchID
+	for _, id := range a.ids {
+		n := 0
+		there, err := k.ledger.Dir.Exists(id.Path())
+		if err == nil && !there {
+			n, err = count(id)
+		}
+		if err != nil {
+			return 0, err
+		}
+		if sum += n; n > 0 {
+			still = append(still, id)
+		}
+	}
+	a.ids = still
+	return sum, nil
+}
+
+// listAbsent reads one marker of each batch.
+func (k *DataKeys) listAbsent() (absent []datakeys.BatchID, err error) {
+	log := k.ledger.View().Facts()
+	present, err := k.Batches()
+	if err != nil {
+		return nil, err
+	}
+	for from := retain.MarkerPrefix; ; {
+		f, err := log.FirstFact(retain.MarkerPrefix, from)
+		if err != nil || f.Seq == 0 {
+			return absent, err
+		}
+		key, err := retain.ParseMarker(f.Key)
+		if err != nil {
+			return nil, err
+		}
+		id := datakeys.BatchOf(key.ID)
+		if _, there := slices.BinarySearchFunc(present, id, func(a, b datakeys.BatchID) int { return bytes.Compare(a[:], b[:]) }); !there {
+			absent = append(absent, id)
+		}
+		from = retain.MarkerPrefix + id.String() + "g" // after all hex digits
+	}
+}

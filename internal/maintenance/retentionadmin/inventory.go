@@ -1,0 +1,227 @@
+package retentionadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// keyCensus compares the data keys of one view with the keyring.
+type keyCensus struct {
+	view   *ledger.View
+	inRing func(encryption.KeyID) (retention.KeyState, error)
+}
+
+// countedKey is a data key with its state.
+type countedKey struct {
+	retain.DataKey
+	state retention.KeyState
+}
+
+// stateOf classifies a key that the ledger has not shredded.
+func (c keyCensus) stateOf(id encryption.KeyID) (retention.KeyState, error) {
+	state, err := c.inRing(id)
+	if state == retention.KeyErased {
+		return retention.KeyErasedLater, nil
+	}
+	return state, err
+}
+
+// keys yields the data keys whose ids have a prefix, in order. The key for pseudonyms is not among them.
+func (c keyCensus) keys(prefix string) iter.Seq2[countedKey, error] {
+	return func(yield func(countedKey, error) bool) {
+		for f, err := range (&state{view: c.view}).list(retain.MarkerPrefix + prefix) {
+			k := countedKey{state: retention.KeyErased}
+			if err == nil {
+				k.DataKey, err = retain.ParseMarker(f.Key)
+			}
+			if err == nil && f.Live {
+				k.state, err = c.stateOf(k.ID)
+			}
+			if !yield(k, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
+// Inventory implements [retention.Recoverer].
+func (a *Admin) Inventory(ctx context.Context, values bool) (*retention.Inventory, error) {
+	return a.inventory(ctx, values, false)
+}
+
+// DecryptAll is [Admin.Inventory] with values. It also decrypts each readable value, and fails if one does not fit its key.
+func (a *Admin) DecryptAll(ctx context.Context) (*retention.Inventory, error) {
+	return a.inventory(ctx, true, true)
+}
+
+func (a *Admin) inventory(ctx context.Context, values, decrypt bool) (*retention.Inventory, error) {
+	keys := a.vault.Ledger().DataKeys
+	ring := keys.Inspector()
+	c := keyCensus{a.vault.View(), ring.State}
+	inv := &retention.Inventory{Seq: c.view.Seq(), ValuesCounted: values}
+	pseudonyms, err := keys.PseudonymKey()
+	if errors.Is(err, base.ErrNotFound) {
+		return inv, nil
+	}
+	if err == nil {
+		inv.PseudonymKey, err = c.stateOf(pseudonyms)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for k, err := range c.keys("") {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return nil, err
+		}
+		count := inv.Of(k.state)
+		if count.DataKeys++; isGone(k.state) {
+			addName(count, &count.Classes, k.Class)
+		}
+	}
+	if ring.Locked != nil {
+		inv.Locked.Cause = ring.Locked.Error()
+	}
+	if ring.Damage != nil && inv.Incomplete() {
+		inv.Missing.Cause = ring.Damage.Error()
+	}
+	if values {
+		if err := c.countValues(ctx, inv, decrypt); err != nil {
+			return nil, err
+		}
+	}
+	return inv, nil
+}
+
+func isGone(s retention.KeyState) bool { return s != retention.KeyReadable && s != retention.KeyLocked }
+
+// addName adds to one of the lists of a count.
+func addName(count *retention.KeyCount, list *[]string, name string) {
+	switch i, listed := slices.BinarySearch(*list, name); {
+	case listed:
+	case len(*list) == retention.MaxListed:
+		count.More = true
+	default:
+		*list = slices.Insert(*list, i, name)
+	}
+}
+
+// maxStates bounds the data keys whose state countValues remembers.
+const maxStates = 1 << 16
+
+// countValues reads the log once. Following each marker instead would read a wide transaction once for each of its keys.
+func (c keyCensus) countValues(ctx context.Context, inv *retention.Inventory, decrypt bool) error {
+	tables, err := tablePlaces(c.view)
+	if err != nil {
+		return err
+	}
+	states := map[encryption.KeyID]retention.KeyState{}
+	for u, err := range retain.Values(c.view.Facts(), c.view.Ledger().Genesis.Class, nil, 1, c.view.Seq()) {
+		if err = cmp.Or(err, ctx.Err()); err != nil {
+			return err
+		}
+		state, err := c.valueState(u, states)
+		if err == nil && decrypt && state == retention.KeyReadable {
+			err = c.decrypt(u)
+		}
+		if err != nil {
+			return fmt.Errorf("record %d: %w", u.Seq, err)
+		}
+		if state == "" {
+			continue
+		}
+		count := inv.Of(state)
+		if count.Values++; !isGone(state) {
+			continue
+		}
+		count.First = cmp.Or(count.First, u.Seq)
+		if number, _ := retain.TableOf(u.Op); tables[number].name != "" {
+			addName(count, &count.Tables, tables[number].name)
+		} else if kind := retain.KindOf(u.Op); kind == retain.KeyVersion || kind == retain.ObjectMeta {
+			addName(count, &count.Keys, keyText(u.Op.Key))
+		}
+	}
+	return nil
+}
+
+// valueState returns "" for a value that is under no data key of this vault.
+func (c keyCensus) valueState(u retain.Use, known map[encryption.KeyID]retention.KeyState) (retention.KeyState, error) {
+	if u.Op.Enc == "" {
+		return "", nil
+	}
+	id, foreign := encryption.ParseName(u.Op.Enc)
+	if foreign == nil && known[id] == "" {
+		if len(known) == maxStates {
+			clear(known)
+		}
+		for k, err := range c.keys(id.String()) {
+			if err != nil {
+				return "", err
+			}
+			known[id] = k.state
+		}
+	}
+	if known[id] == "" || known[id] == retention.KeyErased {
+		return known[id], nil
+	}
+	if disposed, err := c.view.Disposed(u); err != nil || disposed != nil {
+		return retention.KeyErased, err
+	}
+	return known[id], nil
+}
+
+// decrypt checks what an ordinary read does not: that the value's header commits to the key from the keyring.
+func (c keyCensus) decrypt(u retain.Use) error {
+	id, _ := encryption.ParseName(u.Op.Enc) // valueState has parsed it
+	data, err := c.view.Ledger().DataKeys.Key(id)
+	if err != nil {
+		return err
+	}
+	stored, err := c.view.StoredValueOf(u.Op)
+	if err != nil {
+		return err
+	}
+	header := make([]byte, encryption.Overhead)
+	if _, err := stored.ReadAt(header, 0); err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	key, err := data.ValueKey(header)
+	if err == nil {
+		_, err = key.Decrypt(header)
+	}
+	if err != nil {
+		return fmt.Errorf("%w: data key %v: %w", base.ErrDamaged, id, err)
+	}
+	value, err := c.view.ValueOf(u.Op)
+	if err == nil {
+		_, err = value.WriteTo(io.Discard)
+	}
+	return err
+}
+
+// countAbsent returns how many data keys are missing because the keyring lacks their files. It is cheap enough for a status.
+func (a *Admin) countAbsent() (int, error) {
+	return a.vault.Ledger().DataKeys.CountAbsent(func(batch datakeys.BatchID) (n int, _ error) {
+		c := keyCensus{a.vault.View(), func(encryption.KeyID) (retention.KeyState, error) { return retention.KeyMissing, nil }}
+		for k, err := range c.keys(batch.String()) {
+			if err != nil {
+				return 0, err
+			}
+			if k.state == retention.KeyMissing {
+				n++
+			}
+		}
+		return n, nil
+	})
+}

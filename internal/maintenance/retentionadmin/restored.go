@@ -1,0 +1,51 @@
+package retentionadmin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// ConfirmHolds implements [retention.Recoverer].
+func (a *Admin) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, error) {
+	f := a.newFacts(by)
+	f.Tx = vault.Tx{Actor: f.Actor, ID: f.ID, Sign: f.Sign} // the key is no fact, and must not switch retention on
+	f.In(record.SpaceSystem)
+	f.note(retain.ConfirmedKey(a.vault.View().Epoch()), retain.Note{Reason: by.Reason}, nil)
+	return a.commit(ctx, f)
+}
+
+// HoldsUnconfirmed reports whether the vault was adopted after a loss, and nobody has confirmed its holds since.
+func HoldsUnconfirmed(w *ledger.View) (bool, error) {
+	if w.Epoch() == 0 {
+		return false, nil
+	}
+	f, err := w.Facts().Fact(retain.ConfirmedKey(w.Epoch()))
+	return !f.Live, err
+}
+
+// UnconfirmedWarning explains [HoldsUnconfirmed].
+const UnconfirmedWarning = `the vault was restored and may have lost legal holds, so scheduled expiry and disposal are off; ` +
+	`check "graven hold list", place the lost holds again, and run "graven hold confirm"`
+
+// restoreWarnings returns what remains to be done after a restore.
+func (a *Admin) restoreWarnings(w *ledger.View, facts *ledger.Retention) (warnings []string) {
+	if facts == nil || a.vault.Mirror() != "" {
+		return nil
+	}
+	if n, err := a.countAbsent(); err != nil {
+		warnings = append(warnings, fmt.Sprintf("the keyring cannot be compared with the ledger: %v", err))
+	} else if n > 0 {
+		warnings = append(warnings, fmt.Sprintf(`the keyring lacks %d of the data keys that the ledger uses, so their values cannot be read; see "graven keyring status"`, n))
+	}
+	if waits, err := HoldsUnconfirmed(w); err == nil && waits && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Expires() }) {
+		warnings = append(warnings, UnconfirmedWarning)
+	}
+	return warnings
+}
