@@ -78,6 +78,7 @@ var hosts = []string{
 	"graven/internal/keeper",
 	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket", "graven/internal/service/ingest", "graven/internal/service/ingest/immudb",
 	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire", "graven/internal/service/errkind", "graven/internal/service/signedwire",
+	"graven/internal/service/keybackup",
 	"graven/local",
 	"graven/mirror",
 	"graven/proof/tsa",
@@ -300,7 +301,8 @@ func TestDiskIsPlain(t *testing.T) {
 var engine = []string{"base", "damage", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
 
 // TestEngineLayers keeps the engine's packages in their order. Other packages use the engine through the root package.
-// Only the cluster, which replicates below that API, uses it directly. The envelope's guest sizes its groups with pace.
+// Only the cluster, which replicates below that API, and the key backup, whose secrets that API never reveals, use it
+// directly. The envelope's guest sizes its groups with pace.
 func TestEngineLayers(t *testing.T) {
 	order := func(path string) int {
 		return slices.Index(engine, strings.TrimPrefix(path, "graven/internal/engine/"))
@@ -310,7 +312,7 @@ func TestEngineLayers(t *testing.T) {
 		if inside && order(r.ImportPath) < 0 {
 			t.Errorf("%s is missing from the order of the engine", r.ImportPath)
 		}
-		direct := inside || under(r.ImportPath, "graven", "internal/maintenance", "cluster", "internal/testkit")
+		direct := inside || under(r.ImportPath, "graven", "internal/maintenance", "cluster", "internal/service/keybackup", "internal/testkit")
 		for _, i := range r.Imports {
 			private := under(i, "internal/engine", "internal/maintenance") && i != "graven/internal/engine/pace"
 			if private && !direct || inside && order(i) > order(r.ImportPath) {

@@ -13,7 +13,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"graven"
 	"graven/cluster/groups"
@@ -31,6 +30,7 @@ type shredState struct {
 	Keyring retention.Keyring    `json:"keyring"`
 	Aside   []string             `json:"aside,omitempty"` // folders of replicas that still have a keyring
 	Former  datakeys.FormerNodes `json:"former,omitempty"`
+	Copies  []datakeys.Copy      `json:"copies,omitempty"`
 }
 
 // PendingShreds implements [datakeys.Peers]. The ring itself reports the former nodes that are noted here.
@@ -84,13 +84,13 @@ func (s *shredState) pending(node string, seq uint64, err error) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("node %q has not confirmed the shred (%v); it shreds the keys when it has caught up, so run this again then", node, err)}
 	}
-	pending := pendingAside(node, s.Aside)
-	for _, b := range s.Keyring.Backups {
-		if b.Shredded < seq {
-			pending = append(pending, fmt.Sprintf(`the keyring backup %s of %s on node %q may have the keys; back up to it again, or destroy it and run "graven keyring forget" there`,
-				b.Name, b.Time.Format(time.RFC3339), node))
+	copies := s.Copies
+	if copies == nil { // from a node of release 0.2.0
+		for _, b := range s.Keyring.Backups {
+			copies = append(copies, datakeys.Copy{KeyringBackup: b})
 		}
 	}
+	pending := append(pendingAside(node, s.Aside), datakeys.PendingCopies(copies, seq, node)...)
 	if s.Keyring.Files > 0 && s.Keyring.Rotated < seq {
 		pending = append(pending, fmt.Sprintf(`freed disk sectors of node %q may hold an earlier version of the keyring; run "graven keyring rotate" there too`, node))
 	}
@@ -118,7 +118,7 @@ func (n *Node) serveShredded(v *graven.Vault, w http.ResponseWriter, r *http.Req
 	if err := keys.FinishShreds(); err != nil { // the committer may still be at it
 		return err
 	}
-	state := shredState{Aside: n.salvage(v), Former: keys.Former()}
+	state := shredState{Aside: n.salvage(v), Former: keys.Former(), Copies: keys.Copies()}
 	if state.Keyring, err = keys.Describe(); err != nil {
 		return err
 	}

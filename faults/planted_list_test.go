@@ -684,7 +684,7 @@ var planted = []row{
 		`r.Jumped = r.Now.After(r.Expected.Add(tolerance)); if BUG && r.Jumped { r.Jumped, r.Expected = false, r.Now }`,
 	},
 	{
-		"an old keyring backup brings a shredded key back", "internal/testkit/retentiontest TestRestoringTheKeyring", "internal/engine/datakeys/ring.go",
+		"an old keyring backup brings a shredded key back", "internal/testkit/retentiontest TestRestoringTheKeyring", "internal/engine/datakeys/marks.go",
 		`		if erased != nil {
 			s.shredded`,
 		`		if !BUG && erased != nil {

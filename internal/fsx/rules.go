@@ -87,6 +87,8 @@ func VaultRules() Rules {
 		{"meta/host/fork/*", Publish},           // and pairs of checkpoints that contradict each other,
 		{"meta/host/fork/newest.txt", Replace},  // the first for good
 		{"meta/host/newest", Replace | Discard},
+		{"meta/host/recovery-point", Replace},
+		{"meta/host/saved-keys", Replace},
 		{"meta/host/scrub", Replace},
 		{"meta/host/prefixes", Replace},
 		{"meta/host/run", Replace | Discard},

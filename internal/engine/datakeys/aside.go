@@ -7,7 +7,6 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
-	"graven/record/retention"
 )
 
 // Close ends all changes of the files. Call it before the vault's folder is moved: a caller that still has the ring
@@ -96,10 +95,10 @@ func (r *Ring) hasIntact(id BatchID) bool {
 
 // inheritNotes keeps what another keyring knew about copies, which reports must go on naming.
 func (r *Ring) inheritNotes(from fsx.Dir) error {
-	known := readJSON[[]retention.KeyringBackup](r.Dir, backupsFile)
+	known := r.Copies()
 	all := known
-	for _, b := range readJSON[[]retention.KeyringBackup](from, backupsFile) {
-		if !slices.ContainsFunc(known, func(k retention.KeyringBackup) bool { return k.Name == b.Name }) {
+	for _, b := range readJSON[[]Copy](from, backupsFile) {
+		if !slices.ContainsFunc(known, func(k Copy) bool { return k.Name == b.Name }) {
 			all = append(all, b)
 		}
 	}

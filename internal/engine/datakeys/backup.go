@@ -2,6 +2,7 @@ package datakeys
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -103,17 +104,20 @@ func (r *Ring) Backup(ctx context.Context, disk fsx.Disk, name string, now time.
 	if err != nil {
 		return done, err
 	}
-	if err := coversBackup(batches, to); err != nil || len(batches) == 0 {
+	if err := cmp.Or(refuseKeyBackup(to), coversBackup(batches, to)); err != nil || len(batches) == 0 {
 		return done, err
 	}
 	master, err := r.backUpMaster(to)
 	if err != nil {
 		return done, err
 	}
+	ahead := false
 	for _, id := range batches {
-		if err := errors.Join(ctx.Err(), r.backUpBatch(to, id)); err != nil {
+		knewMore, err := r.backUpBatch(to, id)
+		if err := errors.Join(ctx.Err(), err); err != nil {
 			return done, err
 		}
+		ahead = ahead || knewMore
 	}
 	if again, err := r.Dir.ReadFile(masterFile, maxFile); err != nil || !bytes.Equal(again, master) {
 		return done, errors.Join(err, fmt.Errorf("%w: the master key changed during the backup; run it again", base.ErrBusy))
@@ -122,7 +126,14 @@ func (r *Ring) Backup(ctx context.Context, disk fsx.Disk, name string, now time.
 		return done, err
 	}
 	done.Files = len(batches)
-	return done, r.noteBackup(name, &done)
+	return done, r.NoteCopy(name, func(c *Copy) { *c = Copy{KeyringBackup: done, Ahead: ahead} })
+}
+
+func refuseKeyBackup(dir fsx.Dir) error {
+	if is, _ := dir.Exists(KeyBackupState); is { // the caller meets any other fault of the folder
+		return fmt.Errorf("%w: this backup is encrypted to a recovery key; pass --recovery-key FILE", base.ErrInvalid)
+	}
+	return nil
 }
 
 // coversBackup refuses to write over a backup that has keys which the keyring has lost.
@@ -157,22 +168,30 @@ func (r *Ring) backUpMaster(to fsx.Dir) ([]byte, error) {
 	return master, to.Replace(masterFile, master)
 }
 
-func (r *Ring) backUpBatch(to fsx.Dir, id BatchID) error {
+// backUpBatch reports whether the backup marks a key as shredded that the keyring still has.
+func (r *Ring) backUpBatch(to fsx.Dir, id BatchID) (ahead bool, err error) {
 	r.files.Lock()
 	b, err := r.read(r.Dir, id)
 	masters := r.masters
 	r.files.Unlock()
 	if err != nil {
-		return err
+		return false, err
+	}
+	old, err := to.ReadFile(id.file(), maxFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fsx.ErrTooLarge) {
+		return false, err
+	}
+	if ahead, err = r.mergeCopy(b, old); err != nil {
+		return false, err
 	}
 	text := b.encode(r.Vault)
-	if old, err := to.ReadFile(id.file(), maxFile); err == nil && bytes.Equal(old, text) {
-		return nil
+	if bytes.Equal(old, text) {
+		return ahead, nil
 	}
 	if !b.fits(masters) {
-		return fmt.Errorf("%w: the keyring's file %s does not fit the master key, and was not copied; restore the keyring from its backup", base.ErrDamaged, id.file())
+		return false, fmt.Errorf("%w: the keyring's file %s does not fit the master key, and was not copied; restore the keyring from its backup", base.ErrDamaged, id.file())
 	}
-	return to.Replace(id.file(), text)
+	return ahead, to.Replace(id.file(), text)
 }
 
 // ForgetBackup records that a backup, or the keyring of a former node, was destroyed, so that reports no longer name it.
@@ -180,26 +199,23 @@ func (r *Ring) ForgetBackup(name string) error {
 	if _, former := r.Former()[name]; former {
 		return r.NoteFormer(FormerNodes{name: true})
 	}
-	return r.noteBackup(name, nil)
-}
-
-func (r *Ring) noteBackup(name string, done *retention.KeyringBackup) error {
 	r.files.Lock()
 	defer r.files.Unlock()
-	known := readJSON[[]retention.KeyringBackup](r.Dir, backupsFile)
-	others := slices.DeleteFunc(slices.Clone(known), func(b retention.KeyringBackup) bool { return b.Name == name })
-	if done != nil {
-		others = append(others, *done)
-	} else if len(others) == len(known) {
+	known := r.Copies()
+	others := slices.DeleteFunc(slices.Clone(known), func(c Copy) bool { return c.Name == name })
+	if len(others) == len(known) {
 		return fmt.Errorf("the keyring backup %q: %w", name, base.ErrNotFound)
 	}
 	return writeJSON(r.Dir, backupsFile, others)
 }
 
 // Restore adds the files of a backup that the keyring lacks or that are damaged in it, and returns their number. It leaves
-// out the keys that the ledger has shredded, and removes none.
+// out the keys that the ledger has shredded, and removes those that the backup marks as shredded.
 func (r *Ring) Restore(ctx context.Context, disk fsx.Disk, name string, now time.Time) (added int, err error) {
 	from := r.backupDir(disk)
+	if err := refuseKeyBackup(from); err != nil {
+		return 0, err
+	}
 	r.files.Lock()
 	defer r.files.Unlock()
 	under, err := readMasters(from, masterFile, r.Vault, &r.Options)
@@ -239,11 +255,11 @@ func (r *Ring) Restore(ctx context.Context, disk fsx.Disk, name string, now time
 		return added, errors.Join(errs...)
 	}
 	// The backup exists and may hold keys that are shredded, so reports must name it.
-	known := readJSON[[]retention.KeyringBackup](r.Dir, backupsFile)
-	if slices.ContainsFunc(known, func(b retention.KeyringBackup) bool { return b.Name == name }) {
-		return added, nil
-	}
-	return added, writeJSON(r.Dir, backupsFile, append(known, retention.KeyringBackup{Name: name, Time: now.UTC(), Files: len(batches)}))
+	return added, r.noteCopy(name, func(c *Copy) {
+		if c.Ahead = false; c.Name == "" {
+			c.Time, c.Files = now.UTC(), len(batches)
+		}
+	})
 }
 
 // restoreMaster takes over the master keys of a backup if the keyring's own file is lost or damaged.

@@ -9,7 +9,8 @@
 // # Invariants
 //
 //   - [Ring.Fresh] returns a key only after its file is durable, and in a cluster after a majority has it.
-//   - A batch is written once and then only loses keys. So copies of it need no merging.
+//   - A batch is written once and then only loses keys. Whoever replaces a copy of it keeps the shred marks of both
+//     files and of the ledger.
 //   - The ledger decides what is shredded. The ring never returns or imports a key that the ledger has shredded, even
 //     if a crash or an old copy has left it in a file.
 //   - A master key is never replaced while a file that needs it remains.

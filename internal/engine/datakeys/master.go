@@ -36,12 +36,20 @@ func readMasters(dir fsx.Dir, name string, vault record.VaultID, o *base.Options
 	}
 	masters := make([]secret, len(all)-1)
 	for i, line := range all[1:] {
-		if masters[i], err = parseMaster(strings.Split(line, " "), vault, o); err != nil {
+		if masters[i], err = parseMaster(strings.Split(line, " "), vault, o); errors.Is(err, base.ErrDamaged) {
 			return nil, fmt.Errorf("the keyring's file %s, line %d: %w", name, i+2, err)
+		} else if err != nil {
+			return nil, fmt.Errorf("opening the keyring: %w", err)
 		}
 	}
 	return masters, nil
 }
+
+// lockedError says that an intact keyring needs a secret which it was not given.
+type lockedError string
+
+func (e lockedError) Error() string { return string(e) }
+func (lockedError) Unwrap() []error { return []error{base.ErrReadOnly, retention.ErrNoKey} }
 
 func parseMaster(words []string, vault record.VaultID, o *base.Options) (master secret, err error) {
 	if len(words) == 2 && words[0] == "key" && unhex(master[:], words[1]) {
@@ -56,14 +64,14 @@ func parseMaster(words []string, vault record.VaultID, o *base.Options) (master 
 		return master, fmt.Errorf("%w: %w: it is not a master key", base.ErrDamaged, retention.ErrNoKey)
 	}
 	if o.MasterKey == nil {
-		return master, fmt.Errorf("%w: %w: the keyring is protected by an external master key, and none was given", base.ErrReadOnly, retention.ErrNoKey)
+		return master, lockedError("the keyring is protected by an external master key, and none was given")
 	}
 	outer, err := o.MasterKey(vault)
 	if err != nil {
 		return master, err
 	}
 	if master, ok = w.unwrap([]secret{outer}, salt); !ok {
-		return master, fmt.Errorf("%w: %w: the external master key is not the one that protects this keyring", base.ErrReadOnly, retention.ErrNoKey)
+		return master, lockedError("the external master key is not the one that protects this keyring")
 	}
 	return master, nil
 }
@@ -162,6 +170,9 @@ func (r *Ring) Reprotect() (rewritten bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	if err := r.outdateCopies(); err != nil {
+		return false, err
+	}
 	return true, r.writeMasters(masters, &base.Options{SealKey: r.Options.SealKey})
 }
 
@@ -204,11 +215,7 @@ func (r *Ring) Rotate(external func(record.VaultID) ([32]byte, error)) error {
 	}
 	r.masters = masters[:1]
 	// The backups need what protected the old master key, which is about to be destroyed.
-	backups := readJSON[[]retention.KeyringBackup](r.Dir, backupsFile)
-	for i := range backups {
-		backups[i].Files = 0
-	}
-	if err := writeJSON(r.Dir, backupsFile, backups); err != nil {
+	if err := r.outdateCopies(); err != nil {
 		return err
 	}
 	return writeJSON(r.Dir, rotatedFile, r.Progress())

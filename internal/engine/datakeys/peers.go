@@ -130,7 +130,7 @@ func (r *Ring) Export(id BatchID) ([]byte, error) {
 	return append(transport[:], b.encode(r.Vault)...), nil
 }
 
-// Import makes a batch from [Ring.Export] durable in this keyring. A batch that is here already stays as it is.
+// Import makes a batch from [Ring.Export] durable in this keyring. A batch that is here already only gains shred marks.
 func (r *Ring) Import(id BatchID, exported []byte) error {
 	n := len(secret{})
 	if len(exported) < n {
@@ -156,11 +156,9 @@ func (r *Ring) adopt(b *batch, under []secret) (added bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		if own.fits(masters) {
-			return false, r.Dir.Sync(b.id.file())
-		}
-		for i := range min(len(own.slots), len(b.slots)) {
-			b.slots[i].shredded = max(b.slots[i].shredded, own.slots[i].shredded)
+		intact := own.fits(masters)
+		if err := r.takeMarks(own, b.encode(r.Vault)); err != nil || intact {
+			return false, err
 		}
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, base.ErrDamaged):
 		return false, err

@@ -153,22 +153,22 @@ func (r *Ring) read(dir fsx.Dir, id BatchID) (*batch, error) {
 }
 
 // store writes a batch whose keys are under one of the given master keys. It wraps them under the ring's own, and
-// leaves out those that the ledger has shredded.
+// leaves out those that the ledger or the replaced file know as shredded.
 func (r *Ring) store(b *batch, under []secret) error {
 	masters, err := r.loadMasters(true)
 	if err != nil {
 		return err
 	}
+	replaced, err := r.Dir.ReadFile(b.id.file(), maxFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := r.merge(b, replaced); err != nil {
+		return err
+	}
 	own := &batch{id: b.id, slots: make([]slot, len(b.slots))}
 	for i, s := range b.slots {
 		id := b.id.key(i)
-		erased, err := r.Shredded(id)
-		if err != nil {
-			return err
-		}
-		if erased != nil {
-			s.shredded = erased.Seq
-		}
 		if own.slots[i].shredded = s.shredded; s.shredded != 0 {
 			continue
 		}
@@ -186,6 +186,7 @@ func (r *Ring) write(b *batch) error {
 	if r.closed {
 		return errClosed
 	}
+	r.uncache(b)
 	err := r.Dir.Replace(b.id.file(), b.encode(r.Vault))
 	if errors.Is(err, fsx.ErrNoSpace) {
 		return fmt.Errorf("%w: writing the keyring: %w", base.ErrFull, err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
@@ -139,12 +140,7 @@ func (a *Admin) pending(ctx context.Context, r *retention.Report) []string {
 		pending = append(pending, "the keyring has not been rewritten yet; that happens when the vault is next opened for writing")
 	}
 	pending = append(pending, keys.PendingElsewhere(ctx, seq)...)
-	for _, b := range ring.Backups {
-		if b.Shredded < seq {
-			pending = append(pending, fmt.Sprintf(`the keyring backup %s of %s may have the keys; back up to it again, or destroy it and run "graven keyring forget"`,
-				b.Name, b.Time.Format(time.RFC3339)))
-		}
-	}
+	pending = append(pending, datakeys.PendingCopies(keys.Copies(), seq, "")...)
 	if ring.Rotated < seq {
 		pending = append(pending, `freed disk sectors may hold an earlier version of the keyring; run "graven keyring rotate", and destroy the key or passphrase that protected it`)
 	} else {

@@ -34,6 +34,13 @@ func (a *Admin) Warnings() (warnings []string) {
 	case now.Behind && len(warnings) == 0:
 		warn("this host's clock shows %s, but the vault expected about %s, so the periods of new values do not start; %s", text(now.Now), text(now.Expected), confirm)
 	}
+	served := false // a running server is about to save the newest keys
+	for _, c := range v.Ledger().DataKeys.Copies() {
+		served = served || c.Continuous && c.Files > 0 && now.Now.Sub(c.Time) < 2*time.Minute
+		if c.Ahead {
+			warn(`the keyring backup %s marks keys as shredded that this keyring still has; run "graven keyring restore" with it to erase them here too`, c.Name)
+		}
+	}
 	switch keys, err := v.Ledger().DataKeys.Describe(); {
 	case err != nil:
 		warn("the keyring cannot be read: %v", err)
@@ -41,7 +48,7 @@ func (a *Admin) Warnings() (warnings []string) {
 		warn(`the vault has encrypted classes but no keyring, so their values cannot be read; run "graven keyring restore DIR"`)
 	case slices.ContainsFunc(keys.Backups, func(b retention.KeyringBackup) bool { return b.Files > keys.Files }):
 		warn(`the keyring has fewer files than its backup, so some encrypted values may be unreadable; run "graven keyring restore DIR"`)
-	case keys.Unbacked > 0:
+	case keys.Unbacked > 0 && !served:
 		warn(`%d of %d files of the keyring have no backup, and losing them loses the encrypted values; run "graven keyring backup DIR"`, keys.Unbacked, keys.Files)
 	}
 	return append(warnings, a.restoreWarnings(w, facts)...)
