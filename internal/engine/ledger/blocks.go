@@ -13,7 +13,8 @@ func (l *Ledger) OpenBlocks() (err error) {
 		return err
 	}
 	if l.Blocks.SetArchive(l.Host.Archive); l.Blocks.HasEvicted() && l.Host.Share != nil {
-		return fmt.Errorf(`%w: a vault with evicted blocks cannot be a replica in a cluster; bring them back with "graven recall" first`, base.ErrUnsupported)
+		return fmt.Errorf(`%w: a vault with evicted blocks cannot be a replica in a cluster; bring them back with "graven recall" first, `+
+			`and values that a salvage has lost with "graven repair" before that`, base.ErrUnsupported)
 	}
 	return nil
 }

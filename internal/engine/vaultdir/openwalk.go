@@ -22,6 +22,7 @@ type OpenWalk struct {
 	Header []byte
 	Count  int                       // frames
 	Mend   func(id record.ID) []byte // a second copy of an artifact, nil if there is none
+	Hole   func(id record.ID) bool   // the artifact is known to be lost, so its frame is copied as it is; may be nil
 	Mended int
 }
 
@@ -104,6 +105,9 @@ func (w *OpenWalk) frame(at, length int64, damage func(int64, string, ...any) er
 	body := frame[headLen : len(frame)-1]
 	if got := record.IDOf(body); got != id {
 		healed := w.Mend(id)
+		if healed == nil && w.Hole != nil && w.Hole(id) {
+			return frame, id, nil
+		}
 		if len(healed) != len(body) || record.IDOf(healed) != id {
 			return nil, id, damage(at+int64(headLen), "artifact %v has SHA-256 %s", id, got.Hex())
 		}

@@ -43,7 +43,7 @@ import (
 //
 // A backup that has begun and not ended for the first time has only the first
 // line and `# unfinished`. Version 1 had no lengths but of the files that grow.
-// Version 4 lists stubs too. Other versions are a newer program's.
+// Version 4 lists stubs too, and version 5 those of lost blocks. Other versions are a newer program's.
 
 const (
 	ManifestFile   = "backup.txt"
@@ -195,12 +195,12 @@ func readManifest(from io.Reader) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if first+"\n" != manifestHead && first+"\n" != stubsHead {
+	if first+"\n" != manifestHead && first+"\n" != stubsHead && first+"\n" != lostHead {
 		switch version, ok := strings.CutPrefix(first, manifestNewest); {
 		case ok && version == "1":
 			return nil, fmt.Errorf("%w: %s has version 1, which only pre-release builds wrote; restore it with the build that wrote it, or create a new backup in another directory", base.ErrInvalid, ManifestFile)
 		case ok:
-			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only version 2 and version 4", base.ErrUnsupported, ManifestFile, version)
+			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only version 2, version 4 and version 5", base.ErrUnsupported, ManifestFile, version)
 		}
 		return nil, manifestError("the file does not begin with %q", strings.TrimSpace(manifestHead))
 	}
@@ -214,7 +214,7 @@ func readManifest(from io.Reader) (*Manifest, error) {
 		}
 	}
 	if first+"\n" != m.firstLine() {
-		return nil, manifestError("the file must have version 4 exactly if it lists stubs")
+		return nil, manifestError("the file must have version 4 exactly if it lists stubs, or version 5 if any is of a lost block")
 	}
 	m.growing()
 	return m, nil
@@ -358,7 +358,7 @@ var backupNames = []string{
 // checkBackupName refuses names that a backup does not hold: nobody's word is
 // taken for where a file goes.
 func checkBackupName(name string, hash record.ID) error {
-	if _, stub := block.ParseStubFile(name); stub || slices.Contains(backupNames, name) || name == SealedBlock(hash) {
+	if _, stub := block.ParseStubFile(name); stub || isLost(name) || slices.Contains(backupNames, name) || name == SealedBlock(hash) {
 		return nil
 	}
 	folder, base := path.Split(name)

@@ -39,7 +39,7 @@ func readManifestToUpdate(f io.ReaderAt) (*Manifest, error) {
 func hasOwnEncoding(f io.ReaderAt) bool {
 	head := make([]byte, len(manifestHead))
 	n, _ := f.ReadAt(head, 0)
-	return string(head[:n]) == manifestHead || string(head[:n]) == stubsHead
+	return string(head[:n]) == manifestHead || string(head[:n]) == stubsHead || string(head[:n]) == lostHead
 }
 
 // plainLines reads text as UTF-8 lines that end with a line feed, without trailing blank lines.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -18,10 +19,24 @@ import (
 // Version 3 is never used, because the frozen vectors have it as their unknown version.
 const stubsHead = "# graven-backup 4\n"
 
+// lostHead begins the manifest of a backup that lists the stubs of lost blocks. That is all that version 5 adds.
+const lostHead = "# graven-backup 5\n"
+
+func isLost(name string) bool {
+	if !strings.HasPrefix(name, block.EvictedFolder) {
+		return false
+	}
+	_, is := block.ParseEvictedFile(name)
+	return is
+}
+
 func isStub(name string) bool { return strings.HasPrefix(name, block.StubFolder+"/") }
 
 // firstLine returns that of the manifest's file, with the lowest version that can list its files.
 func (m *Manifest) firstLine() string {
+	if slices.ContainsFunc(m.Files, func(f backedUp) bool { return isLost(f.Name) }) {
+		return lostHead
+	}
 	if slices.ContainsFunc(m.Files, func(f backedUp) bool { return isStub(f.Name) }) {
 		return stubsHead
 	}
@@ -38,6 +53,8 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 		return planned{}, err
 	case fact.Seq == 0 && blocks.HasStub(rec.ID): // the next attempt sees the record, if there is one by then
 		return planned{}, fmt.Errorf("%w: %w", ledger.Unrecorded(rec.ID), fs.ErrNotExist)
+	case fact.Seq == 0 && blocks.IsLost(rec.ID):
+		return p.lost(rec)
 	case fact.Seq == 0:
 		return p.sealed(rec), nil
 	case blocks.HasStub(rec.ID):
@@ -66,6 +83,25 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 	return f, err
 }
 
+// lost plans the stub of a lost block, which has all of the block that the vault can still read.
+func (p *backupPlan) lost(rec record.Block) (planned, error) {
+	blocks, sum := p.v.Ledger().Blocks, sha256.New()
+	size := &counter{to: sum}
+	lost, err := blocks.WriteLost(rec, size)
+	f := planned{backedUp: backedUp{Name: block.EvictedFile(rec.ID), Hash: record.ID(sum.Sum(nil)), Size: size.n}, block: &rec}
+	f.write = func(w io.Writer) error {
+		_, err := blocks.WriteLost(rec, w)
+		return base.WrapDamage(err)
+	}
+	f.explain = func(record.ID) error {
+		return fmt.Errorf("%w: %s changed while it was read; run the backup again", base.ErrBusy, f.Name)
+	}
+	if lost > 0 {
+		p.notes = append(p.notes, fmt.Sprintf("block %v has lost %d of its artifacts, so restoring this backup requires --salvage", rec.ID, lost))
+	}
+	return f, base.WrapDamage(err)
+}
+
 // disposedMeanwhile explains the error of a block that went while it was copied.
 func disposedMeanwhile(err error) error {
 	if block.IsDisposed(err) {
@@ -79,7 +115,7 @@ func disposedMeanwhile(err error) error {
 func (t *backupDir) dropDisposed(m *Manifest) (err error) {
 	for _, f := range m.Files {
 		if id, is := block.ParseStubFile(f.Name); is {
-			err = errors.Join(err, t.dir.Discard(SealedBlock(id)))
+			err = errors.Join(err, t.dir.Discard(SealedBlock(id)), t.dir.Discard(block.EvictedFile(id)))
 		}
 	}
 	return err

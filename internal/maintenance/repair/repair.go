@@ -232,7 +232,10 @@ func (r *repairer) run() error {
 			return err
 		}
 	}
-	return r.openBlocks(l)
+	if err := r.openBlocks(l); err != nil {
+		return err
+	}
+	return r.lostArtifacts(l.sealed)
 }
 
 // identify reads what both sides are of. The first line of the log may itself

@@ -94,9 +94,11 @@ type remote struct {
 // ReadAt implements [io.ReaderAt] for ranges inside the block. The archive's own error is quoted and not wrapped, so
 // that no caller can take it for a missing file or for damage.
 func (r remote) ReadAt(p []byte, off int64) (int, error) {
-	err := errors.New("this process has no access to an archive")
+	err := errors.New(`this process has no access to an archive; a tenant never has, so run "graven recall" on its store first`)
 	if len(p) == 0 {
 		return 0, nil
+	} else if r.of.location == lostLocation {
+		return 0, &Damage{File: EvictedFile(r.of.id), What: "block", Wanted: "all of its artifacts", Got: Lost}
 	} else if r.archive != nil {
 		err = r.archive(r.of.location, p, off)
 	}
@@ -149,7 +151,12 @@ func (s *removal) readAway(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 		}
 		if b, err := s.store.readAt(other, id); err == nil {
 			return b, nil
+		} else if a, is := errors.AsType[away](err); is && r.location == lostLocation {
+			r, ref = a.remnant, other
 		}
+	}
+	if r.location == lostLocation {
+		return nil, lostArtifact(EvictedFile(r.id), Entry{id, ref.off, ref.Size()})
 	}
 	return s.fetch(r, ref, id)
 }
@@ -190,7 +197,7 @@ func (s *removal) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 // never uses the archive: if only that has the artifact, the writer's bytes become a second copy.
 func (s *Store) Recheck(ref Ref, id record.ID, bytes func() ([]byte, error)) error {
 	_, err := s.readAt(ref, id)
-	if errors.As(err, new(away)) {
+	if errors.As(err, new(away)) || s.IsHole(id) && errors.Is(err, ErrDamaged) {
 		b, err := bytes()
 		if err != nil {
 			return err
@@ -226,13 +233,21 @@ func (s *removal) withRemnant(id record.ID, fn func(*remnant) error) error {
 
 // CheckEvictedStub verifies the stub of an evicted block against its checksums, without the archive.
 func (s *removal) CheckEvictedStub(id record.ID) error {
-	return s.withRemnant(id, func(*remnant) error { return nil })
+	return s.withRemnant(id, func(r *remnant) error {
+		if r.location == lostLocation {
+			return s.checkLost(r)
+		}
+		return nil
+	})
 }
 
 // CheckEvicted reads all of an evicted block from the archive, and verifies it and its stub. The bytes also go to
 // progress. The error is a [*Damage], [ErrUnavailable], or that of progress or the disk.
 func (s *removal) CheckEvicted(id record.ID, progress io.Writer) error {
 	return s.withRemnant(id, func(r *remnant) error {
+		if r.location == lostLocation {
+			return s.checkLost(r)
+		}
 		g := &gather{spans: r.spans}
 		if err := s.download(r, io.MultiWriter(g, progress)); err != nil {
 			return err
@@ -248,7 +263,9 @@ func (s *removal) CheckEvicted(id record.ID, progress io.Writer) error {
 // the number of bytes that it has read.
 func (s *removal) SampleEvicted(id record.ID, pick uint64) (read int64, err error) {
 	err = s.withRemnant(id, func(r *remnant) error {
-		read = r.spans.total()
+		if read = r.spans.total(); r.location == lostLocation {
+			return s.checkLost(r)
+		}
 		rec, err := s.describe(id)
 		if err != nil {
 			return err

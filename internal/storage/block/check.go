@@ -41,7 +41,7 @@ func (s *checker) CheckOpenThrough(class string, number uint64, count int, throu
 		return
 	}
 	defer f.Close()
-	a := &audit{file: s.files.path(name), w: newWindow(through(f), size), report: report}
+	a := &audit{file: s.files.path(name), w: newWindow(through(f), size), report: s.namingHoles(report)}
 	a.known = s.store.openEntries(class, number, f)
 	header := AppendHeader(nil, s.header(class, number))
 	a.text("header", 0, header)
@@ -221,5 +221,5 @@ func (s *checker) CheckSealedThrough(rec record.Block, through func(io.ReaderAt)
 		return
 	}
 	defer f.Close()
-	Verify(s.files.path(name), through(f), size, s.headerOf(rec), rec, report)
+	Verify(s.files.path(name), through(f), size, s.headerOf(rec), rec, s.namingHoles(report))
 }

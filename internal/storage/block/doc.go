@@ -12,7 +12,8 @@
 //	sealed/<hh>/<64 hex>.blk         sealed blocks, never changed again
 //	healed/<hh>/<64 hex>             second copies of artifacts whose first copy rotted
 //	disposed/<64 hex>.stub           what remains of sealed blocks that were disposed of
-//	evicted/<64 hex>.stub            what remains of sealed blocks that only an archive has
+//	evicted/<64 hex>.stub            what remains of sealed blocks that only an archive has, or that are lost
+//	evicted/holes                    artifacts of open blocks that a salvage has lost
 //
 // A [Store] is the blocks of one vault. It decides nothing about the ledger:
 // which artifact is appended where, and which block is sealed, its caller says,

@@ -14,6 +14,8 @@ import (
 // ErrStays says that a block is not evicted, because its stub would take more than half of its space.
 var ErrStays = errors.New("most of the block must stay on this disk")
 
+func (r *remnant) stays() bool { return 2*(int64(len(r.head()))+r.spans.total()) > r.size }
+
 // Evictable reports whether a sealed block has reached its final name, and has no other one. A file with a second name
 // would not free its space, and the vault may still need it to finish a seal.
 func (s *removal) Evictable(rec record.Block) bool {
@@ -38,7 +40,7 @@ func (s *removal) Evict(rec record.Block, location string, keep func(offset int6
 	if r.spans, err = s.spansToKeep(rec, keep); err != nil {
 		return 0, err
 	}
-	if 2*(int64(len(r.head()))+r.spans.total()) > r.size {
+	if r.stays() {
 		return 0, ErrStays
 	}
 	g := &gather{spans: r.spans} // from the verified copy, because the local one may have rotted
@@ -87,17 +89,17 @@ func (s *removal) spansToKeep(rec record.Block, keep func(offset int64) bool) (s
 	if err != nil {
 		return nil, err
 	}
-	list := spans{}.add(0, int64(len(st.header)))
+	var kept []Entry
 	for i, e := range st.Entries {
 		offset := e.start()
 		if i == 0 {
 			offset = 0
 		}
 		if keep(offset) || rec.Number == nil && i == len(st.Entries)-1 {
-			list = list.add(e.Offset, e.end()-e.Offset)
+			kept = append(kept, e)
 		}
 	}
-	return list.add(int64(rec.Size)-int64(len(st.tail)), int64(len(st.tail))), nil
+	return (&Layout{s.headerOf(rec), st.Entries}).remnant(rec, "", kept).spans, nil
 }
 
 // Kept reports whether an artifact of a class can be read without the archive, and without a second copy.
@@ -173,6 +175,11 @@ func (s *removal) Recall(stop func() error, done func(size int64)) error {
 	defer s.removing.Unlock()
 	if ids, err := s.evictedStubs(); err != nil || len(ids) > 0 {
 		return errors.Join(damage, err)
+	}
+	for b := range s.holes.in {
+		if name, list := s.unfilled(b); len(list) > 0 {
+			return lostArtifact(s.files.path(name), list[0])
+		}
 	}
 	dir := s.dir.WithRules(fsx.EvictionRules())
 	return errors.Join(dir.Sweep(path.Base(EvictedFolder)), dir.Discard(evictionMark))

@@ -57,7 +57,7 @@ func (s *Store) ReadOwn(ref Ref, id record.ID) ([]byte, error) {
 		if err == nil {
 			return b, nil
 		}
-		if IsDisposed(err) {
+		if IsDisposed(err) || s.IsHole(id) {
 			return s.readElsewhere(id, err)
 		}
 		// The artifact may have moved to the next block while its own was sealed.
@@ -169,6 +169,9 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 	if got := record.IDOf(b); got != id {
 		if s.isPlaceholder(b) {
 			return &Disposed{Size: ref.Size()}
+		}
+		if s.IsHole(id) {
+			return damage(Lost)
 		}
 		return damage(got.String())
 	}

@@ -169,7 +169,7 @@ type sized interface {
 
 // checkSealed compares a frame that was read back with what was appended.
 func (s *Store) checkSealed(b *openBlock, skipped *prefixCheck, file string, w *window, e Entry, got record.ID) error {
-	if got != e.ID {
+	if got != e.ID && !s.isEmptyHole(e.ID) {
 		return &Damage{File: file, Offset: e.Offset, What: "artifact", ID: e.ID, Wanted: e.ID.String(), Got: got.String()}
 	}
 	if ref, ok := s.inMemory(b.class, e.ID); skipped.covers() {

@@ -118,7 +118,7 @@ func (s *Store) overlay(r io.ReaderAt, entries []Entry) (*healed, error) {
 		if err != nil {
 			return nil, err
 		}
-		if record.IDOf(got) == e.ID {
+		if record.IDOf(got) == e.ID || s.isEmptyHole(e.ID) {
 			continue
 		}
 		second, err := s.readHealed(e.ID, e.Size)

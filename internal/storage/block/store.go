@@ -50,6 +50,7 @@ type blockDir struct {
 	dir   fsx.Dir
 	vault record.VaultID
 	files *files
+	holes holes // set by Open
 }
 
 // class is the blocks of one retention class. Guarded by Store.mu.
@@ -160,7 +161,7 @@ func (s *Store) meet(e fsx.Entry) error {
 	id, isUp := parseUpName(e.Name)
 	switch {
 	case name == evictionMark:
-		s.marked = true
+		s.marked, s.holes = true, readHoles(s.dir)
 	case !isBlock && !isNew && !isUp:
 		return fmt.Errorf("%s: %w", s.files.path(name), ErrForeign)
 	case !e.Regular:

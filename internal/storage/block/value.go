@@ -20,6 +20,8 @@ type Value struct {
 	at   uint64 // number of the chunk in buf; meaningful if full
 	full bool
 	buf  []byte
+
+	places map[record.ID]Ref // see unindexed
 }
 
 // ReadList reads and parses the list of a chunked value.
@@ -120,6 +122,9 @@ func (v *Value) chunk(i uint64) ([]byte, error) {
 	v.full = false
 	id, size := v.list.Chunks[i], v.list.length(i)
 	ref, ok, err := v.s.lookupPart(id)
+	if err == nil && !ok {
+		ref, ok, err = v.unindexed(id)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -138,6 +138,9 @@ func (s *uploads) confirmUp(name string, rec record.Block) error {
 // healFrom reads the artifacts of a known block, and heals those that rotted
 // from the equal file at hand: a hit is not trusted before it was hashed.
 func (s *Store) healFrom(u *Upload, rec record.Block) error {
+	if s.IsLost(rec.ID) {
+		return s.replaceLost(u.name, rec.ID)
+	}
 	for _, e := range u.toc {
 		ref, ok, err := s.lookupChunk(e.ID)
 		if err != nil {
