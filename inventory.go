@@ -3,6 +3,7 @@ package graven
 import (
 	"context"
 
+	"graven/internal/maintenance/retentionadmin"
 	"graven/record/retention"
 )
 
@@ -17,4 +18,15 @@ func (r *Retention) Inventory(ctx context.Context, values bool) (*retention.Inve
 // ConfirmHolds implements [retention.Recoverer]. It does not switch retention on.
 func (r *Retention) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, error) {
 	return publicResult(r.engine().ConfirmHolds(ctx, by))
+}
+
+// DecryptAll is [Retention.Inventory] with values. It also decrypts every readable value, and fails with [ErrDamaged] if
+// one does not fit its key.
+func (r *Retention) DecryptAll(ctx context.Context) (*retention.Inventory, error) {
+	return publicResult(r.engine().DecryptAll(ctx))
+}
+
+// HoldsUnconfirmed reports whether the vault was adopted, and [Retention.ConfirmHolds] has not been called since.
+func (w *View) HoldsUnconfirmed() (bool, error) {
+	return publicResult(retentionadmin.HoldsUnconfirmed(w.engine()))
 }

@@ -30,6 +30,14 @@ func (s *Server) retentionRoutes() []routes.Route {
 			Pattern: "GET /retention/{vault}/coverage", Handler: answerJSON(l.getCoverage), Does: "Returns {seq, values, groups}: how many values of each key prefix and table lack each protection. It reads the whole log. Requires the right to read all keys.",
 			Takes: []string{"query prefix: count only the keys that begin with it"}, Status: "200", Gives: anyJSON,
 		},
+		{
+			Pattern: "GET /retention/{vault}/inventory", Handler: answerJSON(l.getInventory), Does: "Counts the data keys that are readable, locked, erased, erasedLater, writtenOff and missing. Requires the audit or admin role.",
+			Takes: []string{"query values: if true, read the whole log to count the values, and name the tables and keys that cannot be read"}, Status: "200", Gives: anyJSON,
+		},
+		{
+			Pattern: "PUT /retention/{vault}/holds-confirmed", Handler: answerJSON(l.putHoldsConfirmed), Does: "Confirms the legal holds after a restore, so that scheduled expiry and disposal resume, and returns {seq}. The body is {reason}. Requires the admin role.",
+			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"reason"}, Status: "200", Gives: anyJSON,
+		},
 	}
 }
 

@@ -96,6 +96,9 @@ var entries = map[string]entry{
 	"PUT /retention/{vault}/approvals": {right: manages, path: "/retention/VAULT/approvals", body: `{}`, gone: "invalid_argument"},
 	"GET /retention/{vault}/coverage":  {right: readAll, path: "/retention/VAULT/coverage"},
 
+	"GET /retention/{vault}/inventory":       {right: audits, path: "/retention/VAULT/inventory?values=true"},
+	"PUT /retention/{vault}/holds-confirmed": {right: manages, path: "/retention/VAULT/holds-confirmed", body: `{}`},
+
 	// This server asks no time-stamp authorities.
 	"GET /timestamps/{vault}":                {right: right{roles: proves.roles, part: true}, path: "/timestamps/VAULT"},
 	"PUT /timestamps/{vault}":                {right: manages, path: "/timestamps/VAULT", body: `{"authorities":[]}`, gone: "failed_precondition"},

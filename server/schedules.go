@@ -20,6 +20,7 @@ import (
 
 // Schedules are the intervals of the tasks that a server runs by itself. Zero switches a task off. Each task also runs at
 // startup, so restarts do not postpone it. It covers every vault that the process writes, by that vault's own rules.
+// After a restore, Shred and Dispose wait for [graven.Retention.ConfirmHolds].
 type Schedules struct {
 	// Shred destroys the data keys whose values have all expired, with [Options.Shred].
 	Shred time.Duration
@@ -47,7 +48,12 @@ func (s *Server) startSchedules() {
 		{label: "renew", name: "the scheduled renewal of time stamps", every: s.opts.Schedules.Renew, run: s.renewExpiring},
 	} {
 		if t.every > 0 {
-			plan := func(*graven.View) (time.Duration, uint64, error) { return t.every, 0, nil }
+			plan := func(w *graven.View) (every time.Duration, revision uint64, _ error) {
+				if t.label != "renew" && checkHoldsConfirmed(w) != nil {
+					revision = 1 // so the confirmation makes the task due at once
+				}
+				return t.every, revision, nil
+			}
 			t.status = s.opts.Timestamps.Add(timestamps.Job{Name: t.name, Plan: plan, Run: t.run, Costly: true})
 			s.tasks = append(s.tasks, t)
 		}
@@ -101,6 +107,9 @@ func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, applies f
 	if err != nil || !slices.ContainsFunc(rules.Classes, applies) {
 		return err
 	}
+	if err := checkHoldsConfirmed(v.View()); err != nil {
+		return err
+	}
 	problems, err := (&retentionService{ledger{s}}).erase(ctx, v, false, func() (bool, error) {
 		err := destroy()
 		return err == nil, err
@@ -112,6 +121,17 @@ func (s *Server) eraseOnSchedule(ctx context.Context, v *graven.Vault, applies f
 		return errors.New(strings.Join(problems, "; "))
 	}
 	return checkKeysDestroyed(v)
+}
+
+var errHoldsUnconfirmed = errors.New(`the vault was restored and may have lost legal holds; place them again, and run "graven hold confirm"`)
+
+// checkHoldsConfirmed keeps a task from destroying what a hold covered that was lost in a restore.
+func checkHoldsConfirmed(w *graven.View) error {
+	unconfirmed, err := w.HoldsUnconfirmed()
+	if err == nil && unconfirmed {
+		return errHoldsUnconfirmed
+	}
+	return err
 }
 
 // checkKeysDestroyed returns an error if the keyring still has keys that a record has shredded.
@@ -141,6 +161,10 @@ func (s *Server) scheduleWarnings(v *graven.Vault) (warnings []string) {
 	for _, t := range s.tasks {
 		switch status, ours := t.status(v); {
 		case !ours:
+		case errors.Is(status.Err, errHoldsUnconfirmed):
+			if checkHoldsConfirmed(v.View()) != nil {
+				warnings = append(warnings, fmt.Sprintf("%s is off: %v", t.name, status.Err))
+			}
 		case status.Err != nil:
 			warnings = append(warnings, fmt.Sprintf("%s failed: %v", t.name, status.Err))
 		case (time.Since(status.Since)-time.Hour)/2 > t.every: // as in deploy/alerts.yml

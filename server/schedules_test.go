@@ -124,6 +124,36 @@ func TestSchedulesRunOnTheLeader(t *testing.T) {
 	})
 }
 
+func TestSchedulesWaitForConfirmedHolds(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		u := newUnattended(t)
+		for range 2 { // the confirmation of one restore does not count for the next
+			_, err := u.Vault.Retention().ConfirmHolds(t.Context(), retentiontest.By)
+			u.Must(err)
+			keys := fsx.NewMem()
+			_, err = u.Vault.Keyring().Backup(t.Context(), keys, "keys")
+			u.Must(err)
+			u.Fixture = u.Restored(u.Backup())
+			u.Adopt()
+			_, err = u.Vault.Keyring().Restore(t.Context(), keys, "keys")
+			u.Must(err)
+		}
+		_, err := u.Vault.Retention().ConfirmClock(t.Context(), retentiontest.By)
+		u.Must(err)
+		u.serve(server.Schedules{Shred: time.Hour, Dispose: time.Hour})
+		off := []string{"the scheduled shred is off", "the scheduled disposal is off", "graven hold confirm", `graven_schedule_failing{task="shred",vault="main"} 1`}
+		u.expect(true, off...)
+		u.expectErased("old", false)
+
+		_, err = u.Vault.Retention().ConfirmHolds(t.Context(), retentiontest.By)
+		u.Must(err)
+		u.pass(2 * time.Second)
+		u.expect(false, off...)
+		u.expectErased("old", true)
+	})
+}
+
 func TestSchedulesShowFailures(t *testing.T) {
 	t.Parallel()
 	refusing := func(op, folder string) func(*unattended) func() {

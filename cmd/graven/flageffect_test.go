@@ -36,7 +36,7 @@ var flagSamples = map[string][]string{
 	"retention extend": {"--key a --until 2999-01-01"}, "retention event": {"--key a"}, "retention confirm-clock": {""},
 	"retention bind": {"people --prefix new/"}, "retention unbind": {"--prefix bound/inner/"},
 	"retention coverage": {""}, "retention approvers": {"admin"}, "retention approve": {"release hold/case"},
-	"hold": {""}, "hold list": {""}, "hold place": {"new --key a --reason r"}, "hold release": {"case --reason r"},
+	"hold": {""}, "hold list": {""}, "hold confirm": {""}, "hold place": {"new --key a --reason r"}, "hold release": {"case --reason r"},
 	"shred": {"--expired", "--data-subject ann"}, "dispose": {""}, "keyring": {""}, "keyring status": {""}, "keyring rotate": {""},
 	"keyring backup": {"$D/new"}, "keyring restore": {"$D/keyring"}, "keyring forget": {"absent"},
 

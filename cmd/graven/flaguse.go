@@ -39,7 +39,7 @@ var flagUses = []flagUse{
 	{"put, append, delete, apply, capture, import, ingest, load", "vault output actor sign", storeFlags, serverFlags},
 	{
 		"retention set, retention bind, retention unbind, retention approvers, retention approve, " +
-			"retention extend, retention event, retention confirm-clock, hold place, hold release, timestamp off",
+			"retention extend, retention event, retention confirm-clock, hold place, hold release, hold confirm, timestamp off",
 		"vault output actor sign", storeFlags, serverFlags,
 	},
 	{"shred, dispose, timestamp set", "vault output actor sign", storeFlags + " tsa-credentials", serverFlags},

@@ -98,6 +98,7 @@ var signedWrites = []struct{ command, args string }{
 	{"retention event", "--prefix x"},
 	{"retention confirm-clock", "--reason checked"},
 	{"hold place", "case-1 --data-subject ann --reason subpoena"},
+	{"hold confirm", "--reason checked"},
 	{"hold release", "case-1 --reason settled"},
 	{"timestamp set", "--tsa $TSA --tsa-root $TSA_ROOT"},
 	{"shred", "--data-subject ann --reason request"},

@@ -30,8 +30,7 @@ func HoldsUnconfirmed(w *ledger.View) (bool, error) {
 	return !f.Live, err
 }
 
-// UnconfirmedWarning explains [HoldsUnconfirmed].
-const UnconfirmedWarning = `the vault was restored and may have lost legal holds, so scheduled expiry and disposal are off; ` +
+const unconfirmedWarning = `the vault was restored and may have lost legal holds, so scheduled expiry and disposal are off; ` +
 	`check "graven hold list", place the lost holds again, and run "graven hold confirm"`
 
 // restoreWarnings returns what remains to be done after a restore.
@@ -45,7 +44,7 @@ func (a *Admin) restoreWarnings(w *ledger.View, facts *ledger.Retention) (warnin
 		warnings = append(warnings, fmt.Sprintf(`the keyring lacks %d of the data keys that the ledger uses, so their values cannot be read; see "graven keyring status"`, n))
 	}
 	if waits, err := HoldsUnconfirmed(w); err == nil && waits && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Expires() }) {
-		warnings = append(warnings, UnconfirmedWarning)
+		warnings = append(warnings, unconfirmedWarning)
 	}
 	return warnings
 }

@@ -20,7 +20,7 @@ import (
 
 func holdCommand(a *cli.App) *cobra.Command {
 	return withSubcommands(&cobra.Command{
-		Use:   "hold [list | place | release]",
+		Use:   "hold [list | place | release | confirm]",
 		Short: "Place, release and prove legal holds",
 		Long: "A legal hold keeps values from being shredded or disposed of until it is released, even after their\n" +
 			"period has ended. Each hold belongs to a matter, such as a lawsuit. Any number of matters can cover\n" +
@@ -30,7 +30,7 @@ func holdCommand(a *cli.App) *cobra.Command {
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
 		RunE:        func(cmd *cobra.Command, _ []string) error { return listHolds(cmd.Context(), a, "", "", holdFilter{}) },
-	}, holdListCommand(a), placeCommand(a), releaseCommand(a))
+	}, holdListCommand(a), placeCommand(a), releaseCommand(a), holdConfirmCommand(a))
 }
 
 // checkHold refuses a bad matter or a missing reason before the store is opened.

@@ -1,0 +1,102 @@
+package target
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+func (r remoteRetention) Inventory(ctx context.Context, values bool) (*retention.Inventory, error) {
+	return answeredResult(r.remote.Inventory(ctx, values))
+}
+
+func (r remoteRetention) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.ConfirmHolds(ctx, by))
+}
+
+// QuickInventory reads the log only if there are unexplained losses to name.
+func QuickInventory(ctx context.Context, m retention.Recoverer) (*retention.Inventory, error) {
+	inv, err := m.Inventory(ctx, false)
+	if err != nil || inv.Missing.DataKeys+inv.ErasedLater.DataKeys == 0 {
+		return inv, err
+	}
+	return m.Inventory(ctx, true)
+}
+
+// InventoryLines describes each state that occurs. It is empty for a vault without an encrypted class.
+func InventoryLines(inv *retention.Inventory) (lines []string) {
+	for _, row := range []struct {
+		state retention.KeyState
+		words string
+	}{
+		{retention.KeyReadable, "readable"},
+		{retention.KeyLocked, "present, but not tested without the master key"},
+		{retention.KeyErased, "erased"},
+		{retention.KeyErasedLater, "erased by records that this ledger lacks"},
+		{retention.KeyWrittenOff, "lost and written off"},
+		{retention.KeyMissing, "MISSING"},
+	} {
+		c := inv.Of(row.state)
+		if c.DataKeys+c.Values == 0 && inv.PseudonymKey != row.state {
+			continue
+		}
+		line := row.words + ": " + cli.CountOf(c.DataKeys, "data key")
+		if inv.ValuesCounted {
+			line += " with " + cli.CountOf(c.Values, "value")
+		}
+		if c.First != 0 {
+			line += fmt.Sprintf(", first in record %d", c.First)
+		}
+		line += someNames("classes", c.Classes) + someNames("tables", c.Tables) + someNames("keys", c.Keys)
+		if row.state == retention.KeyMissing && inv.PseudonymKey == row.state {
+			line += "; also the key for the pseudonyms of data subjects"
+		}
+		if c.Cause != "" {
+			line += "; " + c.Cause
+		}
+		lines = append(lines, cli.OneLine(line))
+	}
+	return lines
+}
+
+func someNames(label string, names []string) string {
+	const shown = 5
+	switch {
+	case len(names) == 0:
+		return ""
+	case len(names) > shown:
+		return someNames(label, names[:shown]) + " and more"
+	}
+	return "; " + label + " " + strings.Join(names, ", ")
+}
+
+// InventoryAdvice says what to do about the keys of a vault that is not a mirror.
+func InventoryAdvice(inv *retention.Inventory, vault string) (advice []string) {
+	if inv.Incomplete() {
+		advice = append(advice, `values without their data keys cannot be read: add the newest key backup with "graven keyring restore", and keep the old disk if it exists; `+
+			fmt.Sprintf(`if the keys are lost for good, run "graven keyring write-off --vault %s --reason TEXT" once the vault is writable`, vault))
+	}
+	if inv.ErasedLater.DataKeys > 0 {
+		advice = append(advice, `the keyring is newer than the ledger, so records are lost: look for a newer backup of the ledger; `+
+			fmt.Sprintf(`otherwise record the erasures with "graven keyring write-off --vault %s --reason TEXT" once the vault is writable`, vault))
+	}
+	return advice
+}
+
+// TellInventory describes a vault's data keys on standard error. A command that prints JSON adds the inventory there instead.
+func TellInventory(a *cli.App, inv *retention.Inventory, vault string, mirror bool) {
+	if a.JSON() {
+		return
+	}
+	for _, line := range InventoryLines(inv) {
+		a.Talk("vault %s: %s", vault, line)
+	}
+	if !mirror {
+		for _, text := range InventoryAdvice(inv, vault) {
+			a.Talk("warning: %s", text)
+		}
+	}
+}
