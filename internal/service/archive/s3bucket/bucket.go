@@ -1,6 +1,7 @@
 package s3bucket
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,8 +21,9 @@ import (
 
 // The requests whose errors need their own translation.
 const (
-	reading    = "reading"
-	inspecting = "reading the lock of"
+	reading         = "reading"
+	inspecting      = "reading the lock of"
+	listingVersions = "listing the versions in"
 )
 
 // bucket implements [archive.Bucket], which documents the methods.
@@ -29,6 +31,7 @@ type bucket struct {
 	api      *s3.Client
 	name     string
 	partSize int64
+	uploads
 }
 
 func optional(text string) *string {
@@ -104,13 +107,35 @@ func (d *download) Read(p []byte) (int, error) {
 	return n, d.open()
 }
 
+// versionsOnly fails if a server answers with a plain listing, which the SDK would take for an empty list of versions.
+type versionsOnly struct{ s3.HTTPClient }
+
+func (c versionsOnly) Do(r *http.Request) (*http.Response, error) {
+	response, err := c.HTTPClient.Do(r)
+	if err != nil {
+		return nil, err
+	}
+	start, err := io.ReadAll(io.LimitReader(response.Body, 16<<10))
+	if bytes.Contains(start, []byte("<Contents>")) {
+		err = errPlainListing
+	}
+	if err != nil {
+		return nil, errors.Join(err, response.Body.Close())
+	}
+	response.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(start), response.Body), response.Body}
+	return response, nil
+}
+
 // pages calls each until it returns false.
 func (b *bucket) pages(ctx context.Context, prefix, delimiter string, each func(*s3.ListObjectVersionsOutput) bool) error {
 	pages := s3.NewListObjectVersionsPaginator(b.api, &s3.ListObjectVersionsInput{Bucket: &b.name, Prefix: &prefix, Delimiter: optional(delimiter)})
 	for pages.HasMorePages() {
-		page, err := pages.NextPage(ctx)
+		page, err := pages.NextPage(ctx, func(o *s3.Options) { o.HTTPClient = versionsOnly{o.HTTPClient} })
 		if err != nil || !each(page) {
-			return b.failure(ctx, "listing", prefix, err)
+			return b.failure(ctx, listingVersions, prefix, err)
 		}
 	}
 	return nil

@@ -29,10 +29,10 @@ func settings(endpoint string, more ...string) func(string) string {
 	return func(name string) string { return env[name] }
 }
 
-func serve(t *testing.T, h http.HandlerFunc) *Client {
+func serve(t *testing.T, h http.HandlerFunc, more ...string) *Client {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	c, err := FromEnv(settings(server.URL))
+	c, err := FromEnv(settings(server.URL, more...))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +45,8 @@ func TestBadSettings(t *testing.T) {
 		{"AWS_ENDPOINT_URL", "127.0.0.1:9"},
 		{"AWS_ENDPOINT_URL_S3", "http://u:p@127.0.0.1:9"},
 		{"AWS_MAX_ATTEMPTS", "0"},
+		{classVariable, "glacier"},
+		{classVariable, "DEEP_ARCHIVE"},
 		{"AWS_CA_BUNDLE", t.TempDir()},
 	} {
 		if _, err := FromEnv(settings("http://127.0.0.1:9", pair[:]...)); !errors.Is(err, graven.ErrInvalid) {
@@ -65,6 +67,8 @@ func TestErrors(t *testing.T) {
 		{404, "", archive.ErrUnavailable}, // from a proxy, for example
 		{403, "AccessDenied", graven.ErrDenied},
 		{403, "InvalidObjectState", archive.ErrUnavailable},
+		{400, "KMS.ThrottlingException", archive.ErrUnavailable},
+		{400, "ExpiredToken", graven.ErrDenied},
 		{503, "SlowDown", archive.ErrUnavailable},
 		{502, "", archive.ErrUnavailable},
 		{307, "TemporaryRedirect", graven.ErrInvalid},
@@ -83,6 +87,9 @@ func TestErrors(t *testing.T) {
 			}
 		})
 		_, _, err := client.Bucket("abc").Get(context.Background(), archive.Object{Key: "key"}, 0, -1)
+		if errors.Is(err, archive.ErrCold) != (c.code == "InvalidObjectState") {
+			t.Errorf("%s and cold storage: %v", c.code, err)
+		}
 		for _, kind := range []error{c.want, archive.ErrNoObject, graven.ErrDamaged, io.EOF, syscall.EPIPE} {
 			if errors.Is(err, kind) != errors.Is(kind, c.want) {
 				t.Errorf("status %d, %s: %v, expected %v", c.status, c.code, err, c.want)

@@ -1,7 +1,8 @@
 // Package s3bucket implements [archive.Bucket] with the AWS SDK.
 //
-// A client is built from explicit settings. It reads no configuration files, asks no metadata service and follows no
-// redirects, so it connects only to its endpoint, or to the proxy that the environment names.
+// With keys in the environment, a client reads no configuration files and connects only to its endpoint, or to the proxy
+// that the environment names. Otherwise the SDK finds and renews the credentials. The instance metadata service is asked
+// only if a variable allows it, and a bucket's redirects are never followed. docs/archive-access.md lists the settings.
 package s3bucket
 
 import (
@@ -16,12 +17,9 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strconv"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/aws/ratelimit"
-	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/smithy-go/logging"
 
@@ -30,47 +28,70 @@ import (
 )
 
 // Client reaches the buckets of one endpoint. It is safe for concurrent use.
-type Client struct{ api *s3.Client }
+type Client struct {
+	api *s3.Client
+	uploads
+}
 
-// FromEnv builds a client from the usual AWS variables, which docs/archive.md lists. getenv is [os.Getenv] or a stand-in.
-// It makes no request. The error is [graven.ErrInvalid].
+const defaultRegion = "us-east-1"
+
+// FromEnv builds the client of an archive. getenv is [os.Getenv] or a stand-in; if it has no keys, the SDK also reads the
+// variables of the process. FromEnv makes no request. The error is [graven.ErrInvalid].
 func FromEnv(getenv func(string) string) (*Client, error) {
-	keys := aws.Credentials{AccessKeyID: getenv("AWS_ACCESS_KEY_ID"), SecretAccessKey: getenv("AWS_SECRET_ACCESS_KEY"), SessionToken: getenv("AWS_SESSION_TOKEN")}
-	if !keys.HasKeys() {
-		return nil, fmt.Errorf("%w: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to reach the bucket; profiles and instance roles are not used", graven.ErrInvalid)
+	c, err := newClient(getenv, "")
+	if err == nil {
+		c.uploads, err = uploadsOf(getenv)
 	}
-	attempts, err := strconv.Atoi(cmp.Or(getenv("AWS_MAX_ATTEMPTS"), "3"))
-	if err != nil || attempts < 1 {
-		return nil, fmt.Errorf("%w: AWS_MAX_ATTEMPTS is %q, expected a number from 1", graven.ErrInvalid, getenv("AWS_MAX_ATTEMPTS"))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+	}
+	return c, nil
+}
+
+// FromEnvForKeys is [FromEnv] for a key backup, which can have its own profile. It has no storage class or KMS key.
+func FromEnvForKeys(getenv func(string) string) (*Client, error) {
+	const variable = "GRAVEN_KEY_BACKUP_PROFILE"
+	c, err := newClient(getenv, getenv(variable))
+	if err == nil {
+		return c, nil
+	}
+	if getenv(variable) != "" {
+		err = fmt.Errorf("%s=%s: %w", variable, getenv(variable), err)
+	}
+	return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
+}
+
+func newClient(getenv func(string) string, profile string) (*Client, error) {
+	a, err := accessOf(getenv, profile)
+	if err != nil {
+		return nil, err
 	}
 	o := s3.Options{
-		Region:      cmp.Or(getenv("AWS_REGION"), getenv("AWS_DEFAULT_REGION"), "us-east-1"),
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return keys, nil }),
-		Retryer: retry.NewStandard(func(o *retry.StandardOptions) {
-			o.MaxAttempts, o.MaxBackoff, o.RateLimiter = attempts, time.Second, ratelimit.None
-		}),
-		Logger: logging.Nop{},
+		Region: cmp.Or(a.region, defaultRegion), Credentials: a.credentials, Logger: logging.Nop{},
 		// Uploads bring their own checksum, and the caller hashes what it reads.
 		RequestChecksumCalculation: aws.RequestChecksumCalculationWhenRequired,
 		ResponseChecksumValidation: aws.ResponseChecksumValidationWhenRequired,
 	}
-	if endpoint := cmp.Or(getenv("AWS_ENDPOINT_URL_S3"), getenv("AWS_ENDPOINT_URL")); endpoint != "" {
-		if u, err := url.Parse(endpoint); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
-			return nil, fmt.Errorf("%w: AWS_ENDPOINT_URL must be a URL such as https://s3.example.com, without a user or a query", graven.ErrInvalid)
-		}
-		o.BaseEndpoint, o.UsePathStyle = &endpoint, true
-	}
-	if o.HTTPClient, err = httpClient(getenv("AWS_CA_BUNDLE")); err != nil {
+	if o.Retryer, err = newRetryer(getenv("AWS_MAX_ATTEMPTS"), a.credentials); err != nil {
 		return nil, err
 	}
-	return &Client{s3.New(o)}, nil
+	if a.endpoint != "" {
+		if u, err := url.Parse(a.endpoint); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" {
+			return nil, errors.New("AWS_ENDPOINT_URL must be a URL such as https://s3.example.com, without a user or a query, and so must a profile's endpoint_url")
+		}
+		o.BaseEndpoint, o.UsePathStyle = &a.endpoint, true
+	}
+	if o.HTTPClient, err = httpClient(a.bundle); err != nil {
+		return nil, err
+	}
+	return &Client{api: s3.New(o)}, nil
 }
 
 func httpClient(bundle string) (*http.Client, error) {
 	dialer := &net.Dialer{Timeout: 10 * time.Second}
 	t := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSHandshakeTimeout: 10 * time.Second, ExpectContinueTimeout: time.Second,
-		IdleConnTimeout: stallLimit / 4, MaxIdleConnsPerHost: 16, DisableCompression: true,
+		IdleConnTimeout: stallLimit / 4, MaxIdleConnsPerHost: 32, DisableCompression: true,
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			c, err := dialer.DialContext(ctx, network, address)
 			if err != nil {
@@ -86,7 +107,7 @@ func httpClient(bundle string) (*http.Client, error) {
 			err = errors.New("the file has no certificate in PEM form")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: AWS_CA_BUNDLE: %w", graven.ErrInvalid, err)
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 		}
 		t.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
@@ -111,7 +132,7 @@ func (c watchedConn) Write(p []byte) (int, error) {
 
 // Bucket returns the bucket with a name.
 func (c *Client) Bucket(name string) archive.Bucket {
-	return &bucket{api: c.api, name: name, partSize: partSize}
+	return &bucket{api: c.api, name: name, partSize: partSize, uploads: c.uploads}
 }
 
 // ReadAt fills p from an offset of the object at an [archive.Location]. If that version does not exist, as in a copy of

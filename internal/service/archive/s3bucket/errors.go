@@ -14,6 +14,8 @@ import (
 	"graven/internal/service/archive"
 )
 
+var errPlainListing = errors.New("the answer is a listing without versions")
+
 // answer returns the status and the error code of a failed request. The status is 0 if there was no answer.
 func answer(err error) (status int, code, message string) {
 	if response := (*smithyhttp.ResponseError)(nil); errors.As(err, &response) && response.Response != nil && response.Response.Response != nil {
@@ -37,13 +39,31 @@ func (b *bucket) failure(ctx context.Context, doing, key string, err error) erro
 	what := fmt.Sprintf("%s s3://%s/%s", doing, b.name, key)
 	status, code, message := answer(err)
 	said := fmt.Sprintf("status %d, %.100s: %.300s", status, code, message)
+	if e, ok := errors.AsType[*credentialsError](err); ok {
+		return fmt.Errorf("%w: %s: %w", e.kind, what, e)
+	}
 	switch {
+	case errors.Is(err, errPlainListing),
+		doing == listingVersions && (status == http.StatusNotImplemented || status == http.StatusMethodNotAllowed || code == "NotImplemented"):
+		return fmt.Errorf("%w: %s: this server does not list versions (ListObjectVersions), which an archive requires even without versioning; "+
+			"use another object store, or back up to a folder and copy that folder with another tool", graven.ErrUnsupported, what)
+	case doing == listingVersions && code == "AccessDenied":
+		said += "; this requires s3:ListBucketVersions"
+	case code == "InvalidObjectState":
+		return fmt.Errorf("%w: %s: InvalidObjectState; it is in a Glacier class or an archive tier, so request its version with aws s3api restore-object, "+
+			"wait until that has finished, and try again", archive.ErrCold, what)
+	case code == "InvalidStorageClass":
+		return fmt.Errorf("%w: %s: %s; check %s", graven.ErrInvalid, what, said, classVariable)
+	case code == "ExpiredToken":
+		said += "; renew the credentials, or use a profile or a role, which Graven renews itself"
+	case code == "NoSuchUpload", code == conditionalConflict && methodOf(err) == http.MethodPost:
+		return fmt.Errorf("%w: %s: %s", archive.ErrUploadAgain, what, said)
 	case code == "NoSuchBucket":
 		return fmt.Errorf("%w: the bucket %q does not exist; create it with Object Lock enabled", graven.ErrNotFound, b.name)
 	case status == http.StatusNotFound && (code == "NoSuchKey" || code == "NoSuchVersion" || doing == inspecting),
 		doing == reading && (code == "MethodNotAllowed" || code == "InvalidArgument"): // a delete marker, or a version id of another bucket
 		return fmt.Errorf("%s: %w", what, archive.ErrNoObject)
-	case status == http.StatusPreconditionFailed:
+	case status == http.StatusPreconditionFailed, code == "PreconditionFailed":
 		return fmt.Errorf("%s: %w", what, archive.ErrExists)
 	case status == http.StatusRequestedRangeNotSatisfiable:
 		return fmt.Errorf("%w: %s: the object is too short", graven.ErrDamaged, what)
@@ -56,8 +76,8 @@ func (b *bucket) failure(ctx context.Context, doing, key string, err error) erro
 		return fmt.Errorf("%w: %s: %s; check AWS_REGION and AWS_ENDPOINT_URL", graven.ErrInvalid, what, said)
 	case status == http.StatusNotImplemented:
 		return fmt.Errorf("%w: %s: %s", graven.ErrUnsupported, what, said)
-	case status >= 500, status == http.StatusNotFound, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusConflict,
-		code == "RequestTimeout", code == "InvalidObjectState": // the last is an object in a cold storage class
+	case status >= 500, status == http.StatusNotFound, status == http.StatusRequestTimeout, status == http.StatusConflict,
+		code == "RequestTimeout", throttled(err):
 		return fmt.Errorf("%w: %s: %s", archive.ErrUnavailable, what, said)
 	}
 	return fmt.Errorf("%w: %s: %s", graven.ErrDenied, what, said)
