@@ -2,7 +2,6 @@ package proof
 
 import (
 	"bytes"
-	"crypto/ed25519"
 	"fmt"
 	"math"
 	"slices"
@@ -142,7 +141,11 @@ func (s *Signer) SignCheckpoint(c Checkpoint) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the signing key is for %q, but the checkpoint is for %q", ErrOrigin, s.Origin(), c.Origin)
 	}
 	text := c.Text()
-	sig := NoteSignature{Name: s.Origin(), ID: s.key.vkey.id, Sig: ed25519.Sign(s.key.ed, text)}
+	raw, err := s.key.signEd25519(text)
+	if err != nil {
+		return nil, err
+	}
+	sig := NoteSignature{Name: s.Origin(), ID: s.key.vkey.id, Sig: raw}
 	return Note{Text: text, Sigs: []NoteSignature{sig}}.Bytes(), nil
 }
 

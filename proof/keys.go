@@ -2,6 +2,7 @@ package proof
 
 import (
 	"bytes"
+	"crypto"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
@@ -248,6 +249,7 @@ type secret struct {
 	material []byte // the 32 bytes both kinds of key grow from
 	ed       ed25519.PrivateKey
 	lattice  *mldsa.PrivateKey
+	external crypto.Signer // if set, it signs in place of ed
 }
 
 func newSecret(name string, typ byte, material []byte) (*secret, error) {

@@ -39,8 +39,8 @@ func (s *MessageSigner) VKey() string { return s.key.vkey.String() }
 func (s *MessageSigner) Sign(message []byte) (record.Sig, error) {
 	sig := record.Sig{Key: s.key.vkey.KeyName()}
 	if s.key.vkey.typ == TypeEd25519 {
-		sig.Sig = ed25519.Sign(s.key.ed, message)
-		return sig, nil
+		raw, err := s.key.signEd25519(message)
+		return record.Sig{Key: sig.Key, Sig: raw}, err
 	}
 	raw, err := s.key.lattice.SignDeterministic(message, nil)
 	if err != nil {
