@@ -105,6 +105,9 @@ func (s *shard) create(ctx context.Context, c graven.CreateOptions) error {
 		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
 	}
 	f, err := draftVault(s.node.store, c)
+	if err == nil && c.Origin != "" && s.node.vaults.Signer != nil {
+		err = s.beginAtSigners(ctx, f)
+	}
 	if err != nil {
 		return err
 	}
@@ -251,10 +254,12 @@ func (s *shard) plantNew(r *replica, f *vault.Founding) (*graven.Vault, error) {
 	if err == nil {
 		err = s.node.leaveKeysToSigner(&f.Keys)
 	}
-	if err != nil || !f.Replayable() {
+	if err != nil || !f.Replayable() && (!f.AtSigner() || s.node.vaults.Signer == nil) {
 		return nil, err
 	}
-	if err := storeEngine(s.node.store).Plant(f); err != nil {
+	if err := storeEngine(s.node.store).Plant(f); errors.Is(err, graven.ErrRefused) {
+		return nil, nil // the signer has signed later records
+	} else if err != nil {
 		return nil, err
 	}
 	return s.open(s.node.ctx, r)

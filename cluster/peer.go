@@ -60,6 +60,9 @@ import (
 //	GET  /vaults/{vault}/signing-keys           an error if the peer could not follow a rotation
 //	GET  /vaults/{vault}/signing-keys/{set}     the keys of a rotation; see signingkeys.go
 //	PUT  /vaults/{vault}/signing-keys/{set}     the same, before the rotation is proposed
+//	POST /vaults/{vault}/signer                 an error unless the peer's signer signs with new keys; see signers.go
+//	GET  /signer/first-keys?origin=             the verifier keys that it holds for a new log
+//	POST /signer/begin                          the first checkpoint of that log
 //	PUT  /keys/{vault}                          the keys of a vault that will be founded
 //	GET  /keys/{vault}                          the same
 //	POST /cosign                                checkpoints to cosign, see cosign.go

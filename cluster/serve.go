@@ -88,6 +88,9 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	vault("GET /vaults/{vault}/manifest", serveManifest)
 	vault("GET /vaults/{vault}/clock", serveClock)
 	vault("GET /vaults/{vault}/signing-keys", n.serveMayRotate)
+	vault("POST /vaults/{vault}/signer", servePrepareSigner)
+	inRegion("GET /signer/first-keys", n.serveFirstKeys)
+	inRegion("POST /signer/begin", n.serveBegin)
 	inRegion("GET /vaults/{vault}/signing-keys/{set}", func(w http.ResponseWriter, r *http.Request) error { return n.serveSigningKeys(who(r), w, r) })
 	inRegion("PUT /vaults/{vault}/signing-keys/{set}", func(_ http.ResponseWriter, r *http.Request) error { return n.serveTakeSigningKeys(who(r), r) })
 	return mux

@@ -64,7 +64,7 @@ func (k keySet) holds(keys proof.Keys) bool {
 }
 
 func errSignerHolds(node string) error {
-	return fmt.Errorf("%w: a signer holds the signing keys of node %q and cannot rotate them; move the keys back into the store of every node, rotate them, and give the new keys to the signers", graven.ErrInvalid, node)
+	return fmt.Errorf("%w: a signer holds the signing keys of node %q; give the new keys to the signer of every node, and name them with graven authority propose --key", graven.ErrInvalid, node)
 }
 
 // SpreadSigningKeys implements [signingkeys.Peers].
@@ -127,12 +127,20 @@ func (r *replica) SigningKeys(authority uint64, vkeys []string, decided bool) (p
 		if err == nil {
 			return keys, nil
 		}
+		unlisted := signingkeys.Listed(n.vaults.Signer, vkeys...)
+		if unlisted == nil {
+			return keys, signingkeys.ErrAtSigner
+		}
 		keys, err = r.askForKeys(set)
 		switch {
 		case err == nil:
 			return keys, nil
+		case !decided && n.vaults.Signer != nil:
+			return keys, fmt.Errorf("node %q: %w; and no node that answers has the keys of the proposed authority %d in files", n.opts.Self.Name, unlisted, authority)
 		case !decided:
 			return keys, fmt.Errorf("%w: no node that answers has the signing keys of the proposed authority %d; start the nodes that are down, or create the proposal again, which generates the keys: %v", graven.ErrInvalid, authority, err)
+		case errors.Is(unlisted, graven.ErrNoSigner): // it may have them
+			err = unlisted
 		case errors.Is(err, graven.ErrConflict):
 			return keys, errKeysGone
 		}

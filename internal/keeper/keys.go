@@ -39,6 +39,8 @@ func (k *Keeper) mayRemoveKey(p place) bool {
 		return true
 	case cosignerKey: // the new authority may have only one key
 		return k.has(p, nextLogKey)
+	case logKey: // a signer has both new keys
+		return k.has(p, nextLogKey) && !k.has(p, cosignerKey)
 	case cosignerPub:
 		return !k.has(p, cosignerKey)
 	}

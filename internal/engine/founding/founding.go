@@ -11,6 +11,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
+	"graven/internal/engine/rules"
+	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/storage/journal"
@@ -86,13 +88,32 @@ func (f *Founding) Read() (g *record.Genesis, at time.Time, head proof.Checkpoin
 // Replayable reports whether the keys can sign the vault's first checkpoint. After a rotation they cannot, nor if a
 // signer process holds them. A new replica must then be a copy of another one.
 func (f *Founding) Replayable() bool {
-	return f.Keys.Log.SKey != "" && bytes.Contains(f.Authority, []byte(f.Keys.Log.VKey)) && bytes.Contains(f.Authority, []byte(f.Keys.Cosigner.VKey))
+	return f.Keys.Log.SKey != "" && f.hasFirstKeys()
+}
+
+// AtSigner reports whether the keys are the vault's first ones, and a signer process holds both.
+func (f *Founding) AtSigner() bool {
+	return f.Keys.Log.SKey == "" && f.Keys.Log.VKey != "" && f.Keys.Cosigner.VKey != "" && f.hasFirstKeys()
+}
+
+func (f *Founding) hands(signer base.Signer) (h rules.Hands, err error) {
+	if f.AtSigner() {
+		return signingkeys.Borrow(signer, signingkeys.NoProof, f.Keys.Log.VKey, f.Keys.Cosigner.VKey)
+	}
+	if h.Signer, err = proof.NewSigner(f.Keys.Log.SKey); err == nil && f.Keys.Cosigner.SKey != "" {
+		h.Cosigner, err = proof.NewCosigner(f.Keys.Cosigner.SKey)
+	}
+	return h, err
+}
+
+func (f *Founding) hasFirstKeys() bool {
+	return bytes.Contains(f.Authority, []byte(f.Keys.Log.VKey)) && bytes.Contains(f.Authority, []byte(f.Keys.Cosigner.VKey))
 }
 
 // Fill writes the files of a new vault: the group of genesis in log and block,
 // and what stands around it.
 func (f *Founding) Fill(dir fsx.Dir, g *record.Genesis, at time.Time, head proof.Checkpoint, o *base.Options) error {
-	if !f.Replayable() {
+	if !f.Replayable() && (!f.AtSigner() || o.Signer == nil) {
 		return fmt.Errorf("vault %q: %w: its signing keys were rotated or are held by a signer, so it cannot be created again from its first records", g.Name, base.ErrInvalid)
 	}
 	readme, script := rescue.Files()
@@ -130,20 +151,16 @@ func (f *Founding) Fill(dir fsx.Dir, g *record.Genesis, at time.Time, head proof
 	if err := vaultdir.FileFirstGroup(dir, g, f.Lines, f.Authority, f.Policy); err != nil {
 		return err
 	}
-	signer, err := proof.NewSigner(f.Keys.Log.SKey)
+	hands, err := f.hands(o.Signer)
 	if err != nil {
 		return err
 	}
-	note, err := signer.SignCheckpoint(head)
+	note, err := hands.Signer.SignCheckpoint(head)
 	if err != nil {
 		return err
 	}
-	if f.Keys.Cosigner.SKey != "" {
-		cosigner, err := proof.NewCosigner(f.Keys.Cosigner.SKey)
-		if err != nil {
-			return err
-		}
-		if note, err = cosigner.Cosign(note, vaultdir.CosignTime(at)); err != nil {
+	if hands.Cosigner != nil {
+		if note, err = hands.Cosigner.Cosign(note, vaultdir.CosignTime(at)); err != nil {
 			return err
 		}
 	}

@@ -5,8 +5,8 @@
 // back with their next transaction right after their round. A committer that always takes all of
 // them builds one group, waits for its round, and builds the next. Then either the processor or
 // the disk is idle. [Rounds.Share] splits the callers in two when that pays, so that one group is
-// built during the round of the other. In a cluster a round is expensive, and [Rounds.Gather]
-// does the opposite: it waits for the callers to come back.
+// built during the round of the other. In a cluster or with a slow signer a round is expensive, and
+// [Rounds.Gather] does the opposite: it waits for the callers to come back.
 //
 // Nothing here affects what is committed, or when it is durable.
 package pace
@@ -77,6 +77,9 @@ func (r *Rounds) Share() int {
 	}
 	return (r.callers + 1) / 2
 }
+
+// Slow reports whether rounds are long, and the callers' work is small compared with them.
+func (r *Rounds) Slow() bool { return r.usual >= longestRound/4 && r.Share() == All }
 
 // HashAhead returns how many transactions a group that waits for the disk may have whose state is not hashed yet.
 func (r *Rounds) HashAhead() int {

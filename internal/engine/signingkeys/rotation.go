@@ -20,7 +20,18 @@ type Peers interface {
 	SpreadSigningKeys(ctx context.Context, authority uint64, keys proof.Keys) error
 	// SigningKeys returns the private keys for the verifier keys of an authority. If the authority is decided, it waits
 	// until a replica that has them answers, and fails with [base.ErrDiverged] if a later rotation has destroyed them.
+	// The error is [ErrAtSigner] if this replica's signer has them.
 	SigningKeys(authority uint64, vkeys []string, decided bool) (proof.Keys, error)
+	// PrepareSigners returns nil if the signer of every other replica will continue the log with these keys.
+	PrepareSigners(ctx context.Context, vkeys []string) error
+}
+
+// ErrAtSigner says that there are no private keys to get, because a signer process holds them.
+var ErrAtSigner = errors.New("the signer holds these keys")
+
+// HasNewKeys reports whether the next authority has a signing key that the one in force lacks.
+func HasNewKeys(now, next *rules.Authority) bool {
+	return slices.ContainsFunc(next.Vkeys, func(k string) bool { return !slices.Contains(now.Vkeys, k) })
 }
 
 // Files are the contents of key files, by name.
@@ -66,11 +77,13 @@ type Handover struct {
 	Hands rules.Hands
 	Keys  proof.Keys // zero if the authority has no new keys
 	Files Files      // must be durable before the authority's record is in the replica's log
+
+	AtSigner bool // the new keys are with a signer process, so Keys and Files are empty
 }
 
 // FromPeers prepares a replica for the authority that follows the one in force. peers may be nil.
 func FromPeers(peers Peers, dir fsx.Dir, o *base.Options, now, next *rules.Authority, decided bool) (h Handover, err error) {
-	if slices.ContainsFunc(next.Vkeys, func(k string) bool { return !slices.Contains(now.Vkeys, k) }) {
+	if HasNewKeys(now, next) {
 		if peers == nil {
 			return h, ErrNoPeers
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -31,7 +32,7 @@ func (s *Store) Draft(c base.CreateOptions) (*vault.Founding, error) {
 		return nil, err
 	}
 	f := &vault.Founding{}
-	if f.Keys, err = proof.GenerateKeys(g.Origin, s.host.Rand); err != nil {
+	if f.Keys, err = s.firstKeys(c, g.Origin); err != nil {
 		return nil, err
 	}
 	if f.Authority, f.Policy, err = firstDocuments(g, f.Keys); err != nil {
@@ -51,6 +52,12 @@ func (s *Store) Plant(f *vault.Founding) error {
 	}
 	if err := vaultdir.FitToSign(s.host.Disk); err != nil {
 		return base.OfVault(g.Name, err)
+	}
+	if f.AtSigner() && s.opts.Signer != nil && s.host.Share == nil { // a cluster does this before it decides
+		// A crash after this leaves an origin that the signer will not begin again.
+		if err := signingkeys.Introduce(s.opts.Signer, f.Keys.Log.VKey, head, signingkeys.NoProof); err != nil {
+			return base.OfVault(g.Name, err)
+		}
 	}
 	err = s.dir.PublishFolder(vaultdir.VaultsName+"/"+g.Name, func(d fsx.Disk) error {
 		return f.Fill(fsx.NewDir(d, fsx.VaultRules()), g, at, head, &s.opts)

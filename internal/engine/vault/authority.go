@@ -34,11 +34,17 @@ func (r *recovery) TakeKeys() (err error) {
 	a := *r.ledger.Tip.Authority
 	a.Hands = rules.Hands{Signer: r.vault.keyring.signer, Author: r.vault.keyring.author, Cosigner: r.vault.keyring.cosigner}
 	r.ledger.Tip.Authority = &a
+	if vkeys := r.vault.keyring.replacement(); vkeys != nil && signingkeys.IsBorrowed(a.Hands.Signer) && a.Hands.Signer.VKey() == vkeys[0] {
+		return r.vault.keyring.introduce(vkeys, proof.Checkpoint{Size: r.ledger.Tip.Next, Root: r.ledger.Tip.Tree.Root()})
+	}
 	if a.Lacks != "" || r.adopting != nil && r.adopting.next != nil { // whose keys these are: see succeed
 		return nil
 	}
 	if a.Number > 0 { // a crash may have left new keys beside the old ones
 		if a.Hands, err = signingkeys.HandsFor(&a, a.Hands, r.vault.keyring.readSigner); err != nil {
+			return err
+		}
+		if a.Hands, err = r.vault.keyring.resumeSwitch(&a); err != nil {
 			return err
 		}
 	}
@@ -57,6 +63,11 @@ func (p *publisher) announce(a *rules.Authority, note []byte) error {
 	if changed {
 		for name, text := range a.Copies() {
 			if err := vaultdir.ReplaceIfOther(p.ledger.Dir, name, text); err != nil {
+				return err
+			}
+		}
+		if a.Hands.Moves != nil && signingkeys.IsBorrowed(a.Hands.Signer) {
+			if err := signingkeys.RemoveFiles(p.ledger.Dir, p.ledger.Host.Rand); err != nil {
 				return err
 			}
 		}

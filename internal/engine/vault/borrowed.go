@@ -11,7 +11,6 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
-	"graven/merkle"
 )
 
 // borrowKeys finds the vault's keys at the signer.
@@ -24,12 +23,17 @@ func (k *keyring) borrowKeys() error {
 	if err != nil {
 		return err
 	}
+	if vkeys := k.replacement(); vkeys != nil && slices.Contains(have, vkeys[0]) {
+		h, err := k.switchToSigner(vkeys)
+		k.signer, k.author, k.cosigner = h.Signer, h.Author, h.Cosigner
+		return err
+	}
 	for _, name := range []string{vaultdir.LogPub, vaultdir.CosignerPub} {
 		text, err := vaultdir.PublicKey(k.ledger.Dir, name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		if err != nil || !slices.Contains(have, text) {
+		if err != nil || !slices.Contains(have, text) && (name != vaultdir.LogPub || !k.switching(have)) {
 			if name == vaultdir.LogPub {
 				return fmt.Errorf("%w: %s is missing, and the signer does not have the key %s", base.ErrReadOnly, vaultdir.LogKey, text)
 			}
@@ -40,10 +44,7 @@ func (k *keyring) borrowKeys() error {
 		if err != nil {
 			return err
 		}
-		b := &signingkeys.Borrowed{Key: key, Signer: k.ledger.Options.Signer, Prove: func(old, size uint64) ([]merkle.Hash, error) {
-			// What is to be signed is in the tiles already; the newest view may be older.
-			return merkle.ConsistencyProof(old, size, k.ledger.NewestHashes())
-		}}
+		b := &signingkeys.Borrowed{Key: key, Signer: k.ledger.Options.Signer, Prove: k.prove}
 		if name == vaultdir.LogPub {
 			k.signer, k.author = b, b
 		} else {
@@ -74,10 +75,11 @@ func (k *keyring) patiently(try func() error) error {
 
 // reachSigner finds out, before a group's first byte, if nobody would sign it.
 func (k *keyring) reachSigner() error {
-	if !signingkeys.IsBorrowed(k.signer) {
+	b, borrowed := k.vault.View().Authority().Hands.Signer.(*signingkeys.Borrowed)
+	if !borrowed {
 		return nil
 	}
-	if err := k.patiently(k.ledger.Options.Signer.Ready); err != nil {
+	if err := k.patiently(b.Ready); err != nil {
 		return fmt.Errorf("vault %q: %w", k.ledger.Name, err)
 	}
 	return nil

@@ -296,7 +296,7 @@ func (c *committer) complete(g *group) {
 		runtime.Gosched() // whoever was answered just now may have more, and come along
 		c.drain(g, share)
 	}
-	if c.vault.replica.shared == nil || c.closed(g) {
+	if c.vault.replica.shared == nil && !c.slowSigner() || c.closed(g) {
 		return
 	}
 	c.pace.Gather(len(g.waiting), c.ledger.Host.Now, func(wait time.Duration) (int, bool) {

@@ -85,6 +85,11 @@ func (rep *replication) enactAsLeader(ctx context.Context, p *proof.Proposal) (*
 			return nil, err
 		}
 	}
+	if r.handover.AtSigner {
+		if err := errors.Join(rep.vault.PrepareSigner(r.authority.Vkeys), rep.keyPeers().PrepareSigners(ctx, r.authority.Vkeys)); err != nil {
+			return nil, err
+		}
+	}
 	return rep.vault.committer.submit(ctx, r)
 }
 
@@ -108,7 +113,7 @@ func (rep *replication) stageKeys(now *rules.Authority, files signingkeys.Files)
 // followAuthority gets the keys of an authority that a decided group has put into the tip.
 func (rep *replication) followAuthority(now *rules.Authority) error {
 	next := *rep.ledger.Tip.Authority
-	h, err := signingkeys.FromPeers(rep.keyPeers(), rep.ledger.Dir, &rep.ledger.Options, now, &next, true)
+	h, err := rep.handover(now, &next, true)
 	if err == nil {
 		err = rep.stageKeys(now, h.Files)
 	}
