@@ -36,6 +36,11 @@ type FollowOptions struct {
 	// After is called in every round for each vault, unless the bucket is unavailable. It is also called if the backup has
 	// failed otherwise, because eviction may be what frees a full disk. Its error is logged. It may be nil.
 	After func(ctx context.Context, v *graven.Vault, archived *Vault) error
+	// BeforeIndex is [Vault.BeforeIndex] for each vault. It may be nil.
+	BeforeIndex func(ctx context.Context, v *graven.Vault, size uint64)
+	// Archived is called in every round for each open vault, with the size of the newest complete backup that this process
+	// has made, and with what keeps a newer one out. It may be nil.
+	Archived func(ctx context.Context, v *graven.Vault, size uint64, err error)
 }
 
 // Follower archives the vaults of an open store continuously. It is a Prometheus collector.
@@ -58,6 +63,7 @@ type followed struct {
 	failures  uint64
 
 	archived  *Vault          // nil until the archive lists it
+	complete  uint64          // the size of its newest backup that lacked no block
 	checked   time.Time       // when the bucket was last asked, without an error
 	inherited backupwire.Keep // of a read ledger at that time
 	failure   string          // the error that was logged last
@@ -107,12 +113,23 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 			return
 		}
 		f.record(name, v, err)
-		if continuous && f.options.After != nil && v.vault != nil && v.archived != nil && !errors.Is(err, ErrUnavailable) {
+		if f.options.Archived != nil && v.vault != nil {
+			f.options.Archived(ctx, v.vault, v.complete, exceptLocks(err))
+		}
+		if continuous && f.options.After != nil && v.vault != nil && v.archived != nil && (Archived(err) || !errors.Is(err, ErrUnavailable)) {
 			if err := f.options.After(ctx, v.vault, v.archived); err != nil && ctx.Err() == nil {
 				f.options.Logger.Error("the work after archiving failed", "vault", name, "err", err)
 			}
 		}
 	}
+}
+
+// exceptLocks returns nil for a backup that has everything, although some objects are not locked.
+func exceptLocks(err error) error {
+	if Archived(err) && !errors.Is(err, ErrIncomplete) {
+		return nil
+	}
+	return err
 }
 
 // topFirst puts the vault first that a backup of the store has at its top.
@@ -170,14 +187,20 @@ func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous boo
 	if continuous && v.failure == "" && v.inherited == inherited && v.size == v.vault.View().Size() && now.Sub(v.checked).Abs() < idleEvery {
 		return nil
 	}
+	if before := f.options.BeforeIndex; before != nil {
+		v.archived.BeforeIndex = func(ctx context.Context, size uint64) { before(ctx, v.vault, size) }
+	}
 	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
 	for _, note := range report.Notes {
 		f.options.Logger.Warn(note, "archive", f.archive.place, "vault", report.Vault)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if v.size = max(v.size, report.Before); err == nil || errors.Is(err, ErrNotLocked) {
+	if v.size = max(v.size, report.Before); Archived(err) {
 		v.size, v.checked, v.inherited = report.Size, now, inherited
+	}
+	if exceptLocks(err) == nil {
+		v.complete = report.Size
 	}
 	return err
 }

@@ -22,7 +22,7 @@ const (
 func keyringCommand(a *cli.App) *cobra.Command {
 	status := func(cmd *cobra.Command, _ []string) error { return keyringStatus(cmd.Context(), a) }
 	return withSubcommands(&cobra.Command{
-		Use:   "keyring [status | backup DIR | restore DIR | forget DIR | rotate]",
+		Use:   "keyring [status | backup DIR | restore DIR | forget DIR | rotate | write-off]",
 		Short: "Back up, restore and protect the data keys of encrypted values",
 		Long: "The keyring holds the data keys of a vault's encrypted values. It is in meta/keys/data in the vault's\n" +
 			"folder, outside the ledger, so that a key can be destroyed. Ledger backups and mirrors do not have it.\n" +
@@ -94,7 +94,11 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 				if b.Shredded < k.Shredded {
 					stale = "; it may still have shredded keys, so back up to it again"
 				}
-				field(w, "backup", "%s: %s at %s%s", b.Name, cli.CountOf(b.Files, "file"), formatTime(b.Time), stale)
+				has := cli.CountOf(b.Files, "file")
+				if b.Files == 0 {
+					has = "outdated, last written"
+				}
+				field(w, "backup", "%s: %s at %s%s", b.Name, has, formatTime(b.Time), stale)
 			}
 			if k.Rotated < k.Shredded {
 				field(w, "pending", "the master key has not been rotated since record %d shredded keys", k.Shredded)

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/archive"
 	"graven/local"
 	"graven/record/retention"
 )
@@ -112,6 +113,8 @@ func dirCommand(a *cli.App, cmd *cobra.Command, run func(k *keyrings, ctx contex
 		}
 		if cmd.Name() == "forget" && strings.HasPrefix(argv[0], "node:") { // a node that has left its cluster
 			dir = argv[0]
+		} else if place, err := archive.ParsePlace(argv[0]); err == nil {
+			dir = place.String()
 		}
 		k, err := newKeyrings(cmd.Context(), a)
 		if err != nil {
@@ -123,8 +126,8 @@ func dirCommand(a *cli.App, cmd *cobra.Command, run func(k *keyrings, ctx contex
 }
 
 func keyringBackupCommand(a *cli.App) *cobra.Command {
-	return dirCommand(a, &cobra.Command{
-		Use:   "backup DIR",
+	return withRecoveryKey(a, dirCommand(a, &cobra.Command{
+		Use:   "backup DIR [--recovery-key FILE]",
 		Short: "Back up the keyring of every vault",
 		Long: "Copy the keyring of every vault, or of --vault, to a folder in DIR that is named after the vault's id.\n" +
 			"The store can stay in use. New data keys are made as values are written, so back up the keyring after\n" +
@@ -132,9 +135,11 @@ func keyringBackupCommand(a *cli.App) *cobra.Command {
 			"An earlier backup in DIR is brought up to date, and so loses the keys that were shredded since. Keep\n" +
 			"DIR apart from the ledger's backups, on storage that allows files to be replaced.\n\n" +
 			"The master key is protected in the backup as it is in the store. Its passphrase, master key file or\n" +
-			"signer is needed to make the backup and to restore it.",
+			"signer is needed to make the backup and to restore it.\n\n" +
+			"With --recovery-key, the backup is the one that \"graven serve --key-backup\" keeps. It has the signing\n" +
+			"keys too, needs only the private recovery key for a restore, and DIR may be s3://BUCKET/PREFIX.",
 		Example: "  graven backup /mnt/backup/ledger\n  graven keyring backup /mnt/keys/ledger",
-	}, (*keyrings).backup)
+	}, (*keyrings).backup), "also save the signing keys, and encrypt all keys to the public recovery key in this file", (*keyrings).saveKeys)
 }
 
 func (k *keyrings) backup(ctx context.Context, dir string) error {
@@ -187,15 +192,17 @@ func requireNoKeys(ctx context.Context, v *graven.Vault) error {
 }
 
 func keyringRestoreCommand(a *cli.App) *cobra.Command {
-	return dirCommand(a, &cobra.Command{
-		Use:   "restore DIR",
+	return withRecoveryKey(a, dirCommand(a, &cobra.Command{
+		Use:   "restore DIR [--recovery-key FILE]",
 		Short: "Add the data keys of a backup to the keyring of every vault",
-		Long: "Add the files of a keyring backup that the keyring lacks, or that are damaged in it. Nothing is removed,\n" +
-			"and keys that the ledger has shredded are left out. Without --vault, every vault is restored.\n\n" +
+		Long: "Add the files of a keyring backup that the keyring lacks, or that are damaged in it. Keys that the\n" +
+			"ledger or the backup knows as shredded stay shredded. Without --vault, every vault is restored.\n\n" +
 			"Run it after \"graven restore\", before or after \"graven adopt\". It also gives a mirror the keys to read\n" +
-			"encrypted values. No other process may be writing to the store.",
+			"encrypted values. No other process may be writing to the store.\n\n" +
+			"With --recovery-key, DIR is a key backup, and may be s3://BUCKET/PREFIX. Before \"graven adopt\", the\n" +
+			"signing keys are installed too. The passphrase or master key that you give protects what is restored.",
 		Example: "  graven restore /mnt/backup/ledger --store ledger\n  graven keyring restore /mnt/keys/ledger --store ledger",
-	}, (*keyrings).restore)
+	}, (*keyrings).restore), "file with the private recovery key of a key backup", (*keyrings).restoreKeys)
 }
 
 func (k *keyrings) restore(ctx context.Context, dir string) error {

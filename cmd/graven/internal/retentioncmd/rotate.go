@@ -96,7 +96,8 @@ func (k *keyrings) rotate(ctx context.Context, next protection) error {
 		})
 	})
 	if found {
-		k.a.Talk("Earlier backups of the keyring still need the old protection. Before you destroy that, run: graven keyring backup DIR")
+		k.a.Talk("Earlier backups of the keyring still need the old protection. Before you destroy that, run: graven keyring backup DIR\n" +
+			"A backup that was made with --recovery-key is not affected.")
 	} else if err == nil {
 		k.a.Talk("There is no keyring, so nothing was changed. A vault gets one with its first encrypted class.")
 	}

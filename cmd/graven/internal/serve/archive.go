@@ -11,6 +11,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
+	"graven/internal/service/keybackup"
 )
 
 // archiveOptions are the flags for continuous archiving.
@@ -20,20 +21,28 @@ type archiveOptions struct {
 	// after is [archive.FollowOptions.After].
 	after func(ctx context.Context, v *graven.Vault, archived *archive.Vault) error
 
-	archive *archive.Archive // set by check
+	keys keyBackupOptions
+
+	// open sets these, or whoever has them ready.
+	bucket archive.Bucket
+	place  archive.Place
 }
 
 func (o *archiveOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.url, "archive", "", "back up continuously to s3://BUCKET/PREFIX, with the keys and the endpoint in the AWS variables; see docs/archive.md")
-	f.DurationVar(&o.every, "archive-every", time.Minute, "with --archive, the pause between two backups")
+	f.DurationVar(&o.every, "archive-every", time.Minute, "with --archive or --key-backup, the pause between two backups")
+	o.keys.addFlags(f)
 }
 
-// check reads the flags and the AWS variables. It makes no request, so a server also starts while the bucket is down.
+// check reads the flags and the AWS variables. A server also starts while a bucket is down.
 func (o *archiveOptions) check(f *pflag.FlagSet) error {
-	switch {
-	case !f.Changed("archive") && f.Changed("archive-every"):
-		return cli.Usage("--archive-every sets the pause between backups, so it requires --archive")
-	case !f.Changed("archive"):
+	if err := o.keys.check(f, o.url); err != nil {
+		return err
+	}
+	switch wanted := f.Changed("archive") || o.keys.url != ""; {
+	case !wanted && f.Changed("archive-every"):
+		return cli.Usage("--archive-every sets the pause between backups, so it requires --archive or --key-backup")
+	case !wanted:
 		return nil
 	case f.Changed("tenants"):
 		return cli.WithHint(cli.Usage("--archive cannot be used with --tenants, because the process of a tenant must not hold the keys of a bucket"),
@@ -41,28 +50,47 @@ func (o *archiveOptions) check(f *pflag.FlagSet) error {
 	case o.every <= 0:
 		return cli.Usage("--archive-every %v: expected a duration above 0", o.every)
 	}
-	place, err := archive.ParsePlace(o.url)
-	if err != nil {
+	return o.open(f)
+}
+
+func (o *archiveOptions) open(f *pflag.FlagSet) (err error) {
+	if err := o.keys.open(); err != nil || !f.Changed("archive") {
+		return err
+	}
+	if o.place, err = archive.ParsePlace(o.url); err != nil {
 		return cli.Usage("--archive: %w", err)
 	}
 	client, err := s3bucket.FromEnv(os.Getenv)
 	if err != nil {
 		return cli.Usage("--archive: %w", err)
 	}
-	o.archive = archive.New(client.Bucket(place.Bucket), place, archive.Options{})
+	o.bucket = client.Bucket(o.place.Bucket)
 	return nil
 }
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
 func (s *service) startArchiving(o *archiveOptions) {
-	if o.archive == nil {
+	if o.bucket == nil && o.keys.place == nil {
 		return
 	}
-	follow := archive.FollowOptions{Every: o.every, After: o.after, Logger: s.log}
+	follow := keybackup.FollowOptions{Place: o.keys.place, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
 	if n, ok := s.store.(*node); ok {
 		follow.Leads = n.Leads
 	}
-	follower := o.archive.Follow(s.store, follow)
+	if o.bucket != nil {
+		follow.Archive = o.place.String()
+	}
+	keys := keybackup.Follow(s.store, follow)
+	s.handler.AddMetrics(keys)
+	if s.stops = append(s.stops, keys.Close); o.bucket == nil {
+		return
+	}
+	if o.keys.place == nil {
+		s.log.Warn("the archive has no keys: without --key-backup, a lost disk takes the encrypted values and the signing keys with it")
+	}
+	follower := archive.New(o.bucket, o.place, archive.Options{}).Follow(s.store, archive.FollowOptions{
+		Every: o.every, Logger: s.log, Leads: follow.Leads, After: o.after, BeforeIndex: keys.BeforeIndex, Archived: keys.Archived,
+	})
 	s.handler.AddMetrics(follower)
 	s.stops = append(s.stops, follower.Close)
 }

@@ -1,0 +1,119 @@
+package retentioncmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/service/archive"
+	"graven/internal/service/keybackup"
+)
+
+// withRecoveryKey adds --recovery-key to a [dirCommand]. With that flag, run takes the command's place.
+func withRecoveryKey(a *cli.App, cmd *cobra.Command, usage string, run func(k *keyrings, ctx context.Context, place string, keyFiles []string) error) *cobra.Command {
+	files, plain := cmd.Flags().StringArray("recovery-key", nil, usage+"; may be repeated"), cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		if len(*files) == 0 && archive.IsURL(argv[0]) {
+			return cli.Usage("a key backup in a bucket requires --recovery-key FILE")
+		} else if len(*files) == 0 {
+			return plain(cmd, argv)
+		}
+		k, err := newKeyrings(cmd.Context(), a)
+		if err != nil {
+			return err
+		}
+		return run(k, cmd.Context(), argv[0], *files)
+	}
+	return cmd
+}
+
+func printIndented(w io.Writer, lines []string) {
+	for _, line := range lines {
+		fmt.Fprintf(w, "  %s\n", cli.OneLine(line))
+	}
+}
+
+func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string) error {
+	to, err := target.RecoveryRecipients(ctx, keyFiles)
+	if err != nil {
+		return err
+	}
+	place, err := target.KeyPlaceToWrite("DIR", where)
+	if err != nil {
+		return err
+	}
+	return k.eachVault(ctx, func(v *graven.Vault) error {
+		saved, err := keybackup.Save(ctx, v, place, to)
+		if errors.Is(err, graven.ErrConflict) {
+			return cli.WithHint(err, "")
+		} else if err != nil {
+			return err
+		}
+		out := struct {
+			Vault  string `json:"vault"`
+			ID     string `json:"id"`
+			Backup string `json:"backup"`
+			keybackup.Saved
+		}{v.Name(), v.ID().String(), place.String(), saved}
+		return k.a.Print(out, func(w io.Writer) {
+			fmt.Fprintf(w, "ok: vault %s, %s of data keys in %s\n", v.Name(), cli.CountOf(saved.Files, "file"), cli.OneLine(place.String()))
+			printIndented(w, keybackup.DescribeKeys(saved.SigningKeys))
+			if saved.Repaired > 0 {
+				fmt.Fprintln(w, "  the backup had lost files, which were written again")
+			}
+		})
+	})
+}
+
+func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []string) error {
+	ids, err := target.RecoveryIdentities(ctx, keyFiles...)
+	if err != nil {
+		return err
+	}
+	place, err := target.KeyPlace("DIR", where)
+	if err != nil {
+		return err
+	}
+	restore := func(v *graven.Vault) error {
+		r, err := keybackup.Restore(ctx, v, place, ids)
+		if err != nil {
+			return notFound(err, "Give the place that --key-backup named. It has a folder for the id of each vault, which graven status shows.")
+		}
+		return k.printRestored(v, r)
+	}
+	return k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
+}
+
+// printRestored fails if the backup could not supply all that it should have.
+func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored) (failure error) {
+	result, lines := "incomplete", r.Lines()
+	switch {
+	case len(r.Problems) > 0:
+		failure = fmt.Errorf("%w: %s of the key backup could not be used", graven.ErrDamaged, cli.CountOf(len(r.Problems), "file"))
+	case len(r.SigningKeys) > 0 && r.SigningKeys[0].State == keybackup.KeyMissing:
+		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", graven.ErrNotFound)
+	default:
+		result = "ok"
+	}
+	if slices.ContainsFunc(r.SigningKeys, func(k keybackup.SigningKey) bool { return k.State == keybackup.KeySaved }) {
+		lines = append(lines, "signing keys are installed only between graven restore and graven adopt")
+	}
+	out := struct {
+		Of string `json:"vault"`
+		keybackup.Restored
+	}{v.Name(), r}
+	if err := k.a.Print(out, func(w io.Writer) {
+		fmt.Fprintf(w, "%s: vault %s, %s of data keys added\n", result, v.Name(), cli.CountOf(r.Added, "file"))
+		printIndented(w, lines)
+	}); err != nil || failure == nil {
+		return err
+	}
+	return cli.WithHint(failure, "")
+}

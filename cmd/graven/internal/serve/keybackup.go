@@ -1,0 +1,67 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/service/archive"
+	"graven/internal/service/keybackup"
+)
+
+// keyBackupOptions are the flags for the continuous backup of keys.
+type keyBackupOptions struct {
+	url      string // empty: no key backup
+	keyFiles []string
+
+	// open sets these, or whoever has them ready.
+	place      keybackup.Place
+	recipients keybackup.Recipients
+}
+
+func (o *keyBackupOptions) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&o.url, "key-backup", "", "save the keyring and the signing keys continuously to a directory, or to s3://BUCKET/PREFIX without versioning; see docs/key-backup.md")
+	f.StringArrayVar(&o.keyFiles, "recovery-key", nil, "with --key-backup, file with the public recovery key to encrypt to; may be repeated")
+}
+
+// check compares the flags with each other. It opens nothing.
+func (o *keyBackupOptions) check(f *pflag.FlagSet, archiveURL string) error {
+	switch given := f.Changed("key-backup"); {
+	case !given && len(o.keyFiles) > 0:
+		return cli.Usage("--recovery-key encrypts the key backup, so it requires --key-backup")
+	case given && o.url == "":
+		return cli.Usage("--key-backup is empty; expected a directory or s3://BUCKET/PREFIX")
+	case given && len(o.keyFiles) == 0:
+		return cli.WithHint(cli.Usage("--key-backup requires --recovery-key FILE"), "Create one with: graven keygen --type recovery --out recovery.key >recovery.pub")
+	}
+	keys, err := archive.ParsePlace(o.url)
+	ledger, other := archive.ParsePlace(archiveURL)
+	if err == nil && other == nil && keys.Bucket == ledger.Bucket && (strings.HasPrefix(keys.Prefix, ledger.Prefix) || strings.HasPrefix(ledger.Prefix, keys.Prefix)) {
+		return cli.Usage("--key-backup %v overlaps the archive %v; keep the keys apart, in a bucket without versioning or in a directory", keys, ledger)
+	}
+	return nil
+}
+
+// open reads the recovery keys, and refuses an unfit place. A place that does not answer is checked before every round.
+func (o *keyBackupOptions) open() (err error) {
+	if o.url == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	if o.recipients, err = target.RecoveryRecipients(ctx, o.keyFiles); err != nil {
+		return err
+	}
+	if o.place, err = target.KeyPlaceToWrite("--key-backup", o.url); err != nil {
+		return err
+	}
+	if err := o.place.Check(ctx); errors.Is(err, keybackup.ErrUnfit) {
+		return cli.Usage("--key-backup: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package target
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/archive"
+	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
+)
+
+// KeyPlace opens the key backup that a flag or an argument names. It makes no request.
+func KeyPlace(flag, text string) (keybackup.Place, error) {
+	place, err := keybackup.Open(text, os.Getenv)
+	if err != nil {
+		return nil, cli.Usage("%s: %w", flag, err)
+	}
+	if archive.IsURL(text) {
+		return place, nil
+	}
+	return place, cli.WantDirectory(flag, text)
+}
+
+// KeyPlaceToWrite is [KeyPlace], and refuses a directory in a store or in a backup of the ledger.
+func KeyPlaceToWrite(flag, text string) (keybackup.Place, error) {
+	place, err := KeyPlace(flag, text)
+	if err != nil || archive.IsURL(text) {
+		return place, err
+	}
+	return place, cli.Outside(flag, text)
+}
+
+// readRecoveryKeys checks each file of --recovery-key with parse, and then parses them together.
+func readRecoveryKeys[T any](ctx context.Context, files []string, parse func([]byte) (T, error)) (keys T, err error) {
+	var all []byte
+	for _, file := range files {
+		if file == "" {
+			return keys, cli.Usage("--recovery-key is empty; expected a file")
+		}
+		if upper := strings.ToUpper(file); strings.Contains(upper, "AGE-SECRET-KEY-") || strings.HasPrefix(upper, "AGE1") && len(file) >= 62 {
+			return keys, cli.Usage("--recovery-key takes the name of a file, not the key itself")
+		}
+		text, err := cli.ReadText(ctx, file, keybackup.MaxKeyFile)
+		if err != nil {
+			return keys, err
+		}
+		if _, err := parse(text); err != nil {
+			return keys, cli.Usage("--recovery-key %s: %w", file, err)
+		}
+		all = append(append(all, text...), '\n')
+	}
+	if keys, err = parse(all); err != nil {
+		return keys, cli.Usage("--recovery-key: %w", err)
+	}
+	return keys, nil
+}
+
+// RecoveryRecipients reads files of public recovery keys.
+func RecoveryRecipients(ctx context.Context, files []string) (keybackup.Recipients, error) {
+	return readRecoveryKeys(ctx, files, keybackup.ParseRecipients)
+}
+
+// RecoveryIdentities reads files of private recovery keys.
+func RecoveryIdentities(ctx context.Context, files ...string) (keybackup.Identities, error) {
+	return readRecoveryKeys(ctx, files, keybackup.ParseIdentities)
+}
+
+// NoteNewKeys follows a change of signing keys. With JSON output only "graven status" says so.
+func NoteNewKeys(a *cli.App) {
+	if a.Conf.Output == "text" {
+		a.Talk("Earlier backups of the signing keys are now outdated. A server with --key-backup saves the new keys by itself, and a signer needs its own backup; otherwise %s.", recovery.SaveAgain)
+	}
+}

@@ -1,0 +1,35 @@
+package trust
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"filippo.io/age"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// generateRecoveryKey writes a private key in the format of age-keygen, and prints its public key.
+func generateRecoveryKey(a *cli.App, out string) error {
+	if out == "" || out == "-" {
+		return cli.Usage("--out FILE is missing: name the file to write the private recovery key to")
+	}
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(out, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "# public key: %v\n%v\n", key.Recipient(), key)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return errors.Join(err, os.Remove(out))
+	}
+	return a.Print(map[string]string{"publicKey": key.Recipient().String(), "file": out}, func(w io.Writer) {
+		a.Talk("Keep %s safe, and off the server. Without it, the key backup cannot be restored.", cli.OneLine(out))
+		fmt.Fprintln(w, key.Recipient())
+	})
+}

@@ -1,0 +1,16 @@
+// Package keybackup saves a vault's data keys and signing keys, encrypted to recovery keys, and restores them
+// (docs/key-backup.md).
+//
+// # Model
+//
+// A [Place] has a folder for each vault id, with a file for each batch of the keyring, one for each signing key, and a
+// state. Key ids and shred marks are readable, so a writer needs no secret to shred. [Save] makes one backup. A
+// [Follower] keeps it up to date for a server, and derives the recovery point from it and from the archive.
+//
+// # Invariants
+//
+//   - A file is replaced only if it is still the one that was read, and keeps that file's shred marks.
+//   - The vault knows of a place before a data key goes there, so erasure reports name it.
+//   - The state claims a position only after the files for it are durable.
+//   - Saving never changes the keyring's keys, and restoring never changes the place.
+package keybackup

@@ -1,0 +1,177 @@
+package keybackup
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"graven"
+	"graven/internal/service/archive"
+)
+
+const (
+	// patience bounds how long the archive waits for the keys, and a writer for the lock of a folder.
+	patience = 30 * time.Second
+	// lookEvery is how soon a shred or a rotation is noticed.
+	lookEvery = time.Second
+	// lastPassWithin bounds the backup that a Follower makes when it is closed.
+	lastPassWithin = 15 * time.Second
+)
+
+// FollowOptions configure a [Follower].
+type FollowOptions struct {
+	Place      Place // nil if the server has only an archive
+	Recipients Recipients
+	Archive    string        // names the archive; empty if there is none
+	Every      time.Duration // the longest pause between two rounds
+	Logger     *slog.Logger
+	// Leads reports whether this node leads a vault now. If it is nil, it leads all.
+	Leads func(vault string) bool
+}
+
+// Follower saves the keys of an open store continuously, and keeps each vault's recovery point. It is a Prometheus
+// collector. One goroutine does all work, so neither the archive nor the place can stop the other.
+type Follower struct {
+	store   archive.Store
+	options FollowOptions
+	asked   chan request
+	stuck   atomic.Bool // a caller has given up on the work that is under way
+	stop    func()
+	done    chan struct{}
+
+	unopened map[string]time.Time // when a vault last failed to open
+
+	mu       sync.Mutex // guards the maps, and the values' shown
+	vaults   map[string]*followed
+	archived map[string]archiveResult
+}
+
+// archiveResult is what the archive last said of a vault.
+type archiveResult struct {
+	size    uint64 // of its newest complete backup
+	failure string
+}
+
+// request asks for the keys of a vault's first records.
+type request struct {
+	vault *graven.Vault
+	size  uint64
+	done  chan struct{}
+}
+
+// Follow starts saving. Close the Follower after the archive's, and before the store.
+func Follow(store archive.Store, o FollowOptions) *Follower {
+	ctx, stop := context.WithCancel(context.Background())
+	f := &Follower{
+		store: store, options: o, asked: make(chan request), stop: stop, done: make(chan struct{}),
+		unopened: map[string]time.Time{}, vaults: map[string]*followed{}, archived: map[string]archiveResult{},
+	}
+	go func() {
+		defer close(f.done)
+		tick := time.NewTicker(min(lookEvery, o.Every))
+		defer tick.Stop()
+		for f.round(ctx, false); ctx.Err() == nil; f.stuck.Store(false) {
+			select {
+			case <-ctx.Done():
+			case <-tick.C:
+				f.round(ctx, false)
+			case r := <-f.asked:
+				f.visit(ctx, r.vault, r.size)
+				close(r.done)
+			}
+		}
+	}()
+	return f
+}
+
+// Close stops the Follower, and saves the newest keys.
+func (f *Follower) Close() {
+	f.stop()
+	<-f.done
+	ctx, cancel := context.WithTimeout(context.Background(), lastPassWithin)
+	defer cancel()
+	f.round(ctx, true)
+}
+
+// BeforeIndex is [archive.FollowOptions.BeforeIndex]. It returns when the keys for a size are saved, when that has
+// failed, or when it takes too long.
+func (f *Follower) BeforeIndex(ctx context.Context, v *graven.Vault, size uint64) {
+	if f.stuck.Load() {
+		return
+	}
+	wait := patience
+	if end, ok := ctx.Deadline(); ok { // the last backup of a server that stops
+		wait = min(wait, time.Until(end)/3)
+	}
+	r, limit := request{v, size, make(chan struct{})}, time.After(wait)
+	for asked := f.asked; ; asked = nil {
+		select {
+		case asked <- r:
+			continue
+		case <-r.done:
+		case <-ctx.Done():
+		case <-limit:
+			f.stuck.Store(true)
+		}
+		return
+	}
+}
+
+// Archived is [archive.FollowOptions.Archived].
+func (f *Follower) Archived(ctx context.Context, v *graven.Vault, size uint64, err error) {
+	result := archiveResult{size: size}
+	if err != nil {
+		result.failure = "archiving fails: " + err.Error()
+	}
+	f.mu.Lock()
+	f.archived[v.Name()] = result
+	f.mu.Unlock()
+	f.BeforeIndex(ctx, v, 0)
+}
+
+func (f *Follower) round(ctx context.Context, last bool) {
+	names, err := f.store.Vaults(ctx)
+	if err != nil { // the age of the recovery point shows it if this lasts
+		return
+	}
+	f.mu.Lock()
+	maps.DeleteFunc(f.vaults, func(name string, _ *followed) bool { return !slices.Contains(names, name) })
+	f.mu.Unlock()
+	for _, name := range names {
+		if ctx.Err() != nil || time.Since(f.unopened[name]) < min(f.options.Every, 10*lookEvery) {
+			continue
+		}
+		if v, err := f.store.Vault(ctx, name); err != nil { // the server reports that
+			f.unopened[name] = time.Now()
+		} else if last {
+			f.visit(ctx, v, v.View().Size())
+		} else {
+			f.visit(ctx, v, 0)
+		}
+	}
+}
+
+// visit does what is due for a vault. size is the number of records whose keys are wanted now.
+func (f *Follower) visit(ctx context.Context, v *graven.Vault, size uint64) {
+	name := v.Name()
+	leads := f.options.Leads == nil || f.options.Leads(name)
+	f.mu.Lock()
+	t := f.vaults[name]
+	if t == nil || t.public != v || t.leads != leads {
+		t = newFollowed(v, &f.options, leads)
+		f.vaults[name] = t
+	}
+	if !leads {
+		delete(f.archived, name)
+	}
+	archived := f.archived[name]
+	f.mu.Unlock()
+	t.step(ctx, size, archived)
+	f.mu.Lock()
+	t.shown = t.progress
+	f.mu.Unlock()
+}

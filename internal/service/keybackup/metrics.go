@@ -1,0 +1,38 @@
+package keybackup
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// Describe implements [prometheus.Collector]. It describes nothing, because the vaults come and go.
+func (f *Follower) Describe(chan<- *prometheus.Desc) {}
+
+// Collect implements [prometheus.Collector].
+func (f *Follower) Collect(out chan<- prometheus.Metric) {
+	f.mu.Lock()
+	vaults := map[*followed]progress{}
+	for _, t := range f.vaults {
+		vaults[t] = t.shown
+	}
+	f.mu.Unlock()
+	for t, shown := range vaults {
+		add := func(metric, help string, kind prometheus.ValueType, value float64) {
+			out <- prometheus.MustNewConstMetric(prometheus.NewDesc("graven_"+metric, help, []string{"vault"}, nil), kind, value, t.v.Name())
+		}
+		if f.options.Archive != "" && (t.leads || t.place != nil) {
+			p := shown.point.Point(t.public)
+			add("recovery_point_size", "Records that the archive and the key backup can recover in full.", prometheus.GaugeValue, float64(p.Size))
+			add("recovery_point_age_seconds", "Age of the oldest record that cannot be recovered in full.", prometheus.GaugeValue, p.AgeSeconds)
+		}
+		if t.place == nil {
+			continue
+		}
+		add("key_backup_failures_total", "Rounds of the key backup that failed.", prometheus.CounterValue, float64(shown.failures))
+		if !shown.succeeded.IsZero() {
+			add("key_backup_last_success_timestamp_seconds", "When a round of the key backup last succeeded.", prometheus.GaugeValue, float64(shown.succeeded.Unix()))
+		}
+		pending := 0.0
+		if t.shredPending(t.v.View()) {
+			pending = 1
+		}
+		add("key_backup_shred_pending", "1 if the key backup may still have a shredded key, else 0.", prometheus.GaugeValue, pending)
+	}
+}

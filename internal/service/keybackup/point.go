@@ -1,0 +1,205 @@
+package keybackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/signingkeys"
+	"graven/internal/service/keybackup/recovery"
+)
+
+const (
+	// retryEvery is the longest pause after a failure.
+	retryEvery = 10 * time.Second
+	// leaderWithin is how long a node leaves a shred to the vault's leader, whose folder may be another than its own.
+	leaderWithin = 5 * time.Second
+)
+
+// followed is an open vault while this node leads it, or while it does not.
+type followed struct {
+	*saver
+	public  *graven.Vault
+	options *FollowOptions
+	leads   bool
+
+	tried   time.Time
+	urgent  [2]uint64 // the newest shred and authority at that time
+	waiting time.Time // since when the leader has not carried out a shred
+	failure string
+	kept    recovery.Note // in the vault's folder
+	told    recovery.Note // in the place, or tried since the last round
+	progress
+	shown progress // for the metrics
+}
+
+type progress struct {
+	point     recovery.Note
+	failures  uint64
+	succeeded time.Time
+}
+
+func newFollowed(v *graven.Vault, o *FollowOptions, leads bool) *followed {
+	t := &followed{saver: newSaver(v, o.Place, o.Recipients), public: v, options: o, leads: leads}
+	t.continuous, t.point = true, recovery.Note{Archive: o.Archive, EverySeconds: o.Every.Seconds()}
+	if o.Place != nil {
+		t.point.KeyBackup = o.Place.String()
+	}
+	if p := recovery.PointOf(v); p != nil && p.Archive == o.Archive && p.KeyBackup == t.point.KeyBackup {
+		t.point.Size = p.Size
+	}
+	t.shown = t.progress
+	return t
+}
+
+func (t *followed) step(ctx context.Context, size uint64, archived archiveResult) {
+	switch {
+	case t.place == nil:
+		t.withoutKeys(archived)
+	case t.leads:
+		if t.isDue() || size > t.state.Keys.Size {
+			t.record(ctx, t.save(ctx))
+			t.told = recovery.Note{}
+		}
+		t.advance(ctx, archived)
+	case t.isDue():
+		t.record(ctx, t.observe(ctx))
+		t.point.HeldBack = cmp.Or(t.failure, t.point.HeldBack)
+	}
+	if t.point != t.kept && t.point.Store(t.public) == nil { // on a full disk, the status shows an earlier point
+		t.kept = t.point
+	}
+}
+
+// isDue reports whether the place must be asked now.
+func (t *followed) isDue() bool {
+	w, before, pause := t.v.View(), t.urgent, t.options.Every
+	shred, _ := lastShred(w, w.Size()) // the round reports an unreadable ledger
+	switch t.urgent = [2]uint64{shred, w.Authority().Number}; {
+	case t.failure == "" && !t.waiting.IsZero():
+		pause = 0
+	case t.failure != "", !t.leads && t.point.Size < w.Size():
+		pause = min(pause, retryEvery)
+	}
+	return t.urgent != before || time.Since(t.tried) >= pause
+}
+
+// record counts the result of a round. It logs a failure once, and its end.
+func (t *followed) record(ctx context.Context, err error) {
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	log, failure := t.options.Logger.With("vault", t.v.Name()), ""
+	if t.tried = time.Now(); err == nil {
+		t.succeeded = t.tried
+	} else {
+		t.failures, failure = t.failures+1, err.Error()
+	}
+	if t.saved.Repaired > 0 && err == nil {
+		log.Warn("the key backup had lost files, which were written again; check that the right disk or bucket is in use", "place", t.place.String(), "files", t.saved.Repaired)
+	}
+	switch {
+	case failure == t.failure:
+	case err != nil:
+		log.Error("the key backup failed", "err", err)
+	default:
+		log.Info("the key backup works again")
+	}
+	t.failure, t.saved.Repaired = failure, 0
+}
+
+// advance moves the recovery point to the archive's size if the keys for it are saved, and tells the other nodes.
+func (t *followed) advance(ctx context.Context, archived archiveResult) {
+	w, p := t.v.View(), &t.point
+	if t.state.Archive == p.Archive && t.state.Point.Size > p.Size && t.state.Point.in(w) { // from the last leader
+		p.Size = t.state.Point.Size
+	}
+	authority := w.Authority()
+	for authority.Before != nil && authority.Seq >= archived.size {
+		authority = authority.Before
+	}
+	if t.failure == "" && archived.size <= t.state.Keys.Size && t.signed[authority.Number] {
+		p.Size = max(p.Size, archived.size)
+	}
+	if t.lacking {
+		p.Size = 0
+	}
+	if p.HeldBack = cmp.Or(t.failure, archived.failure); p.Archive == "" {
+		p.HeldBack = cmp.Or(t.failure, "the keys are saved, but the server has no --archive for the ledger")
+	}
+	if st := t.state; t.told == *p || st.ID == "" || st.Point.Size == p.Size && st.Archive == p.Archive && st.HeldBack == p.HeldBack {
+		return
+	}
+	t.told = *p
+	var at position
+	var err error
+	if p.Size > 0 {
+		at, err = positionOf(w, p.Size)
+	}
+	if err == nil {
+		err = t.changeState(ctx, func(st *state) { st.Point, st.Archive, st.HeldBack = at, p.Archive, p.HeldBack })
+	}
+	if err != nil && t.failure == "" {
+		t.record(ctx, fmt.Errorf("key backup %v: %w", t.place, err))
+	}
+}
+
+// observe learns from the place what the leader has saved.
+func (t *followed) observe(ctx context.Context) error {
+	f, err := t.read(ctx, datakeys.KeyBackupState)
+	if err != nil {
+		return fmt.Errorf("key backup %v: %w", t.place, err)
+	}
+	w, st := t.v.View(), stateOf(f)
+	if st.ID == "" {
+		t.waiting, t.point.Size = time.Time{}, 0
+		t.point.HeldBack = fmt.Sprintf("the vault's leader has saved no keys in %v; all nodes need the same --key-backup", t.place)
+		return nil
+	}
+	if t.point.HeldBack = st.HeldBack; st.Archive == t.point.Archive && (st.Point.Size == 0 || st.Point.in(w)) {
+		t.point.Size = st.Point.Size
+	}
+	switch err := t.note(w, st); {
+	case err != nil:
+		return err
+	case !t.shredPending(w):
+		t.waiting = time.Time{}
+	case t.waiting.IsZero() || st.Shreds != t.state.Shreds:
+		t.waiting, t.state.Shreds = time.Now(), st.Shreds
+	case time.Since(t.waiting) >= leaderWithin:
+		return t.save(ctx)
+	}
+	return nil
+}
+
+// shredPending reports whether the place may still have a shredded key.
+func (t *followed) shredPending(w *ledger.View) bool {
+	shred, err := lastShred(w, w.Size())
+	noted := t.noted()
+	return err != nil || noted.ID != "" && noted.Shredded < shred
+}
+
+// withoutKeys says what an archive alone cannot bring back.
+func (t *followed) withoutKeys(archived archiveResult) {
+	var lost []string
+	if _, err := t.keys.PseudonymKey(); err == nil {
+		lost = append(lost, "the data keys, without which encrypted values are lost")
+	}
+	if !signingkeys.IsBorrowed(t.v.View().Authority().Hands.Signer) {
+		lost = append(lost, "the signing keys, without which the vault cannot be written")
+	}
+	switch p := &t.point; {
+	case len(lost) > 0 && t.v.Mirror() == "":
+		p.Size, p.HeldBack = 0, "the server has no --key-backup, and the archive lacks "+strings.Join(lost, ", and ")
+	case !t.leads:
+		p.HeldBack = "without --key-backup, only the vault's leader knows the recovery point"
+	default:
+		p.Size, p.HeldBack = max(p.Size, archived.size), archived.failure
+	}
+}

@@ -1,0 +1,160 @@
+// Package recovery keeps a machine's notes on what would survive the loss of a vault: the recovery point, and whether
+// the signing keys in force were saved. The notes hold no secrets. Losing one only hides the point or repeats a warning.
+package recovery
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"graven"
+	"graven/internal/engine/store"
+	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
+	"graven/record"
+)
+
+const (
+	pointFile = "meta/host/recovery-point"
+	keysFile  = "meta/host/saved-keys"
+)
+
+// Note is what a server last knew of a vault's recovery point.
+type Note struct {
+	// Size is the number of records that the archive has with all their values, and whose keys are saved. It may be 0.
+	Size      uint64 `json:"size"`
+	Archive   string `json:"archive,omitempty"`
+	KeyBackup string `json:"keyBackup,omitempty"`
+	HeldBack  string `json:"heldBack,omitempty"` // why Size does not advance
+	// EverySeconds is the server's pause between two backups.
+	EverySeconds float64 `json:"everySeconds"`
+}
+
+// Point is a [Note] compared with the vault's log.
+type Point struct {
+	Note
+	Time   time.Time `json:"time,omitzero"` // of the last recoverable record
+	Behind uint64    `json:"behind"`        // records that a total loss would take
+	// AgeSeconds is the age of the oldest of those.
+	AgeSeconds float64 `json:"ageSeconds"`
+}
+
+func dirOf(v *graven.Vault) fsx.Dir { return (*vault.Vault)(v).Ledger().Dir }
+
+func read[T any](dir fsx.Dir, name string) (value T) {
+	if text, err := dir.ReadFile(name, 1<<20); err != nil || json.Unmarshal(text, &value) != nil {
+		return *new(T)
+	}
+	return value
+}
+
+func write[T comparable](dir fsx.Dir, name string, value T) error {
+	text, err := json.Marshal(value)
+	if err != nil || read[T](dir, name) == value {
+		return err
+	}
+	return dir.Replace(name, append(text, '\n'))
+}
+
+// Store keeps the note in the vault's folder, where other processes find it.
+func (n Note) Store(v *graven.Vault) error { return write(dirOf(v), pointFile, n) }
+
+// PointOf returns the recovery point of a vault, or nil if no server has backed it up.
+func PointOf(v *graven.Vault) *Point {
+	if n := read[Note](dirOf(v), pointFile); n != (Note{}) {
+		return n.Point(v)
+	}
+	return nil
+}
+
+// Point compares the note with the vault's log.
+func (n Note) Point(v *graven.Vault) *Point {
+	e := (*vault.Vault)(v)
+	w := e.View()
+	size := min(n.Size, w.Size()) // the server may be ahead of this reader
+	p := &Point{Note: n, Behind: w.Size() - size}
+	if size > 0 {
+		p.Time, _ = w.TimeOf(size - 1) // the status reports damage by itself
+	}
+	if p.Behind > 0 {
+		oldest, _ := w.TimeOf(size) // an unreadable record counts as old
+		p.AgeSeconds = max(0, e.Ledger().Host.Now().Sub(oldest).Round(time.Millisecond).Seconds())
+	}
+	if p.AgeSeconds > 2*n.EverySeconds+60 {
+		p.HeldBack = cmp.Or(p.HeldBack, "no backup has finished since; check that a server runs with --archive and --key-backup")
+	}
+	return p
+}
+
+// String describes the point for people, without what holds it back.
+func (p *Point) String() string {
+	switch {
+	case p.Size == 0:
+		return "none"
+	case p.Behind == 0:
+		return fmt.Sprintf("%d records, up to date", p.Size)
+	}
+	return fmt.Sprintf("%d records, up to %s; %d behind, the oldest for %v", p.Size, p.Time.UTC().Format(time.RFC3339), p.Behind, time.Duration(p.AgeSeconds)*time.Second)
+}
+
+// savedKeys identifies the signing keys that were saved last.
+type savedKeys struct {
+	VKeys string `json:"vkeys,omitempty"` // the hash of their verifier keys, for a key backup
+	Files string `json:"files,omitempty"` // the hash of their files, for a copy of those
+}
+
+func hashOf(vkeys []string) string { return record.IDOf(fmt.Append(nil, vkeys)).Hex() }
+
+// hashOfFiles returns "" if there is no key file that this process can read.
+func hashOfFiles(dir fsx.Dir) string {
+	var both []byte
+	for _, name := range []string{vaultdir.LogKey, vaultdir.CosignerKey} {
+		text, _ := dir.ReadFile(name, 64<<10) // a signer may hold the key
+		both = append(both, text...)
+	}
+	if len(both) == 0 {
+		return ""
+	}
+	return record.IDOf(both).Hex()
+}
+
+// NoteKeyBackup records that a key backup has some signing keys.
+func NoteKeyBackup(v *graven.Vault, vkeys []string) error {
+	saved := read[savedKeys](dirOf(v), keysFile)
+	saved.VKeys = hashOf(vkeys)
+	return write(dirOf(v), keysFile, saved)
+}
+
+// BeginCopy precedes a backup that copies a vault's key files. Its result records that the backup has succeeded.
+func BeginCopy(s *graven.Store, name string) (done func() error) {
+	dir := (*store.Store)(s).VaultDir(name)
+	files := hashOfFiles(dir)
+	return func() error {
+		saved := read[savedKeys](dir, keysFile)
+		saved.Files = files
+		return write(dir, keysFile, saved)
+	}
+}
+
+// SaveAgain is the advice after a change of signing keys.
+const SaveAgain = `save them with "graven keyring backup PLACE --recovery-key FILE" or "graven backup DIR --with-keys"`
+
+// Warnings says if a vault's signing keys or their passphrase have changed, and were not saved since.
+func Warnings(v *graven.Vault) []string {
+	saved, files := read[savedKeys](dirOf(v), keysFile), hashOfFiles(dirOf(v))
+	now := (*vault.Vault)(v).View().Authority()
+	if files == "" || saved.Files == files || saved.VKeys == hashOf(now.Vkeys) {
+		return nil
+	}
+	changed := saved != savedKeys{}
+	for a := now.Before; a != nil; a = a.Before {
+		changed = changed || !slices.Equal(a.Vkeys, now.Vkeys)
+	}
+	if !changed {
+		return nil
+	}
+	return []string{"the signing keys or their passphrase have changed, and no backup of them is known since, so saved keys may be outdated; " + SaveAgain}
+}

@@ -1,0 +1,272 @@
+package keybackup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"graven"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/signingkeys"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/service/keybackup/recovery"
+	"graven/proof"
+)
+
+// Vault is what a backup's state says about a vault. Nothing in it is verified.
+type Vault struct {
+	ID   string `json:"id"`
+	Name string `json:"name"`
+	Size uint64 `json:"size"` // the records whose keys the backup has
+	// RecoveryPoint is the size that a server last reported as recoverable from Archive, or 0.
+	RecoveryPoint uint64 `json:"recoveryPoint,omitempty"`
+	Archive       string `json:"archive,omitempty"`
+}
+
+// open reads the state, which may be missing or damaged, and compares the recovery keys with it.
+func (d vaultFiles) open(ctx context.Context, ids Identities) (Vault, state, error) {
+	f, err := d.read(ctx, datakeys.KeyBackupState)
+	st := stateOf(f)
+	if err == nil && st.ID != "" && !ids.among(st.Recipients) {
+		err = ErrWrongKey
+	}
+	return Vault{d.vault, st.Name, st.Keys.Size, st.Point.Size, st.Archive}, st, err
+}
+
+// Vaults lists the vaults of a backup. One whose state is lost has only its id. The error is [graven.ErrNotFound] if there
+// is none, and [ErrWrongKey] if the keys fit none.
+func Vaults(ctx context.Context, place Place, ids Identities) (vaults []Vault, err error) {
+	names, err := place.List(ctx, ".")
+	if err != nil {
+		return nil, fmt.Errorf("key backup %v: %w", place, err)
+	}
+	found, fits := map[string]bool{}, false
+	for _, name := range names {
+		if id, rest, _ := strings.Cut(name, "/"); rest == datakeys.KeyBackupState || strings.HasPrefix(rest, "data/") || strings.HasPrefix(rest, "signing/") {
+			found[id] = true
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(found)) {
+		v, _, err := vaultFiles{place, id}.open(ctx, ids)
+		if err != nil && !errors.Is(err, ErrWrongKey) {
+			return nil, fmt.Errorf("key backup %v: %w", place, err)
+		}
+		vaults, fits = append(vaults, v), fits || err == nil
+	}
+	switch {
+	case len(vaults) == 0:
+		return nil, fmt.Errorf("%w: %v holds no key backup that was made with a recovery key", graven.ErrNotFound, place)
+	case !fits:
+		return nil, fmt.Errorf("key backup %v: %w", place, ErrWrongKey)
+	}
+	return vaults, nil
+}
+
+// Restored says what a restore has taken from a backup.
+type Restored struct {
+	Vault
+	Added       int          `json:"added"` // files of data keys
+	SigningKeys []SigningKey `json:"signingKeys"`
+	// Newest is the size of a signed checkpoint that the vault's log does not have, or 0.
+	Newest uint64 `json:"newest,omitempty"`
+	// Successors are origins under which the vault has continued, and which its log does not know.
+	Successors []string `json:"successors,omitempty"`
+	// Problems names the files that could not be used.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Lines describes all but the data keys.
+func (r Restored) Lines() []string {
+	lines := DescribeKeys(r.SigningKeys)
+	if r.Newest > 0 {
+		lines = append(lines, fmt.Sprintf("the key backup has a signed checkpoint of size %d, which this ledger lacks", r.Newest))
+	}
+	for _, origin := range r.Successors {
+		lines = append(lines, fmt.Sprintf("the vault has continued under the origin %q, so a newer backup of the ledger may exist", origin))
+	}
+	return append(lines, r.Problems...)
+}
+
+// Restore adds the data keys and shred marks of a backup to a vault that no process is writing. A vault that awaits
+// adoption also gets the signing keys that fit its log, and the backup's checkpoint if its log lacks that. All keys are
+// protected as the vault's options say.
+//
+// The error is [graven.ErrNotFound] if the place has nothing of the vault. A single unusable file is no error.
+func Restore(ctx context.Context, v *graven.Vault, place Place, ids Identities) (Restored, error) {
+	r := &restorer{saver: newSaver(v, place, Recipients{}), ids: ids}
+	if err := r.run(ctx); err != nil {
+		return r.report, fmt.Errorf("key backup %v: %w", place, err)
+	}
+	slices.Sort(r.report.Problems)
+	return r.report, nil
+}
+
+type restorer struct {
+	*saver
+	ids    Identities
+	awaits bool // the vault awaits adoption
+	report Restored
+}
+
+func (r *restorer) problem(name string, err error) {
+	r.report.Problems = append(r.report.Problems, fmt.Sprintf("the key backup's file %s: %v", name, err))
+}
+
+func (r *restorer) run(ctx context.Context) error {
+	batches, exists, err := r.list(ctx)
+	if err != nil || !exists {
+		return cmp.Or(err, fmt.Errorf("%w: it has no keys of vault %s", graven.ErrNotFound, r.vault))
+	}
+	if r.report.Vault, r.state, err = r.open(ctx, r.ids); err != nil {
+		return err
+	}
+	if r.state.ID == "" {
+		r.problem(r.vault+"/"+datakeys.KeyBackupState, errors.New("it is missing or damaged, so the newest checkpoint is unknown"))
+	}
+	if _, r.awaits, err = vaultdir.ReadRestored(r.v.Ledger().Dir); err != nil {
+		return err
+	}
+	// The signing keys come last, so that a crash leaves no vault that can be adopted without the checkpoint or the marks.
+	if err := r.takeCheckpoints(); err != nil {
+		return err
+	}
+	if err := r.takeBatches(ctx, batches); err != nil || r.v.Mirror() != "" {
+		return err
+	}
+	return r.takeSigningKeys(ctx)
+}
+
+func (r *restorer) takeCheckpoints() error {
+	w, had := r.v.View(), map[string]bool{}
+	for a := w.Authority(); a != nil; a = a.Before {
+		origin, _, _ := strings.Cut(a.Vkeys[0], "+")
+		had[origin] = true
+	}
+	for _, origin := range slices.Sorted(maps.Keys(r.state.Checkpoints)) {
+		if !had[origin] {
+			r.report.Successors = append(r.report.Successors, origin)
+		}
+	}
+	note := []byte(r.state.Checkpoints[w.Head().Origin])
+	if head, err := vaultdir.ClaimedHead(note); err == nil && !(position{head.Size, head.Root.String()}).in(w) {
+		if r.report.Newest = head.Size; r.awaits {
+			return vaultdir.NoteNewest(r.v.Ledger().Dir, note)
+		}
+	}
+	return nil
+}
+
+func (r *restorer) takeBatches(ctx context.Context, batches map[datakeys.BatchID]bool) error {
+	if len(batches) == 0 {
+		return nil
+	}
+	if err := r.keys.RenewMaster(batches); err != nil {
+		return err
+	}
+	var mu sync.Mutex
+	g, each := errgroup.WithContext(ctx)
+	g.SetLimit(parallel)
+	for id := range batches {
+		g.Go(func() error {
+			f, err := r.read(each, batchFile(id))
+			if err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			return r.takeBatch(id, f)
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	// The backup may hold keys that this ledger has shredded, so reports name it until it is saved to.
+	return r.noteCopy(cmp.Or(r.state.ID, r.noted().ID, "restored"), func(c *datakeys.Copy) { c.Files = len(batches) })
+}
+
+// takeBatch ignores the checksum, because every key is authenticated by itself.
+func (r *restorer) takeBatch(id datakeys.BatchID, f file) error {
+	lacked := r.keys.Verify(id, true) != nil
+	key, err := r.ids.open(f.line)
+	if err == nil {
+		err = r.keys.Import(id, append(key, f.rest...))
+	}
+	if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrInvalid) {
+		if !f.intact {
+			err = graven.ErrDamaged
+		}
+		r.problem(f.name, err)
+		return r.keys.TakeMarks(id, []byte(f.rest))
+	}
+	if err == nil && lacked {
+		r.report.Added++
+	}
+	return err
+}
+
+func (r *restorer) takeSigningKeys(ctx context.Context) error {
+	vkeys, complete := r.v.VKeys(), true
+	for i, vkey := range vkeys {
+		f, err := r.read(ctx, signingFile(vkey))
+		if err != nil {
+			return err
+		}
+		skey := r.openSigningKey(f, vkey)
+		state, err := r.install(i, vkey, skey)
+		if err != nil {
+			return err
+		}
+		if state == KeyMissing && f.line == heldLine {
+			state = KeyHeld
+		}
+		r.report.SigningKeys, complete = append(r.report.SigningKeys, SigningKey{vkey, state}), complete && skey != ""
+	}
+	if !complete {
+		return nil
+	}
+	return recovery.NoteKeyBackup((*graven.Vault)(r.v), vkeys)
+}
+
+// openSigningKey returns the private key in a file if it fits, and otherwise "".
+func (r *restorer) openSigningKey(f file, vkey string) string {
+	if f.tag == "" || f.line == heldLine {
+		return ""
+	}
+	text, err := r.ids.open(f.line)
+	skey := strings.TrimSpace(string(text))
+	if err != nil || !signingkeys.Matches(proof.KeyPair{SKey: skey, VKey: vkey}) {
+		r.problem(f.name, cmp.Or(err, errors.New("it holds another signing key")))
+		return ""
+	}
+	return skey
+}
+
+// install gives no key to a vault that it would make writable without an adoption.
+func (r *restorer) install(i int, vkey, skey string) (KeyState, error) {
+	l := r.v.Ledger()
+	if there, err := l.Dir.Exists(keyFiles[i].current); err != nil || there {
+		return KeyPresent, err
+	}
+	switch is, err := held(r.v, vkey); {
+	case is:
+		return KeyHeld, nil
+	case skey == "":
+		return KeyMissing, nil
+	case !r.awaits:
+		return KeySaved, nil
+	case err != nil: // a key that was moved to the signer must not return to the store
+		return "", err
+	}
+	text, err := l.Options.KeyFile(skey)
+	if err != nil {
+		return "", err
+	}
+	return KeyInstalled, l.Dir.PublishBytes(keyFiles[i].current, text)
+}
