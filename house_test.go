@@ -86,7 +86,7 @@ var hosts = []string{
 	"graven/server", "graven/server/accesskey", "graven/server/budget", "graven/server/conditional",
 	"graven/server/digest", "graven/server/idtoken", "graven/server/ledgerpb", "graven/server/ledgerpb/ledgerpbconnect",
 	"graven/server/s3", "graven/server/s3/multipart", "graven/server/s3/sigv4",
-	"graven/signer",
+	"graven/signer", "graven/signer/device",
 	"graven/sql/wire",
 	"graven/tenants",
 	"graven/tlog",

@@ -27,6 +27,8 @@ type Client struct {
 
 	mu   sync.Mutex
 	last map[string]uint64 // guarded by mu: the size that was signed last, by origin, as far as it is known here
+
+	inForce map[string]string // guarded by mu: by origin, the name of the log's key that was asked to sign the largest size
 }
 
 var _ graven.Signer = (*Client)(nil)
@@ -43,7 +45,7 @@ func NewClientThrough(socket string, connect func(ctx context.Context, network, 
 		return connect(ctx, "unix", socket)
 	}
 	return &Client{
-		socket: socket, last: map[string]uint64{},
+		socket: socket, last: map[string]uint64{}, inForce: map[string]string{},
 		http: &http.Client{Timeout: patience, Transport: &http.Transport{DialContext: dial, Protocols: protocols}},
 	}
 }
@@ -79,17 +81,16 @@ func (c *Client) askWithin(ctx context.Context, method, path string, body []byte
 	switch got.StatusCode {
 	case http.StatusOK, http.StatusConflict:
 		return got.StatusCode, answer, nil
+	case http.StatusServiceUnavailable:
+		return got.StatusCode, answer, cannotSignError{c.socket, answer}
 	case http.StatusForbidden, http.StatusUnprocessableEntity, http.StatusBadRequest:
 		return 0, "", fmt.Errorf("%w: %s", graven.ErrRefused, answer)
 	}
 	return got.StatusCode, "", away(fmt.Errorf("%s: %s", got.Status, answer)) // its disk may have failed it: it has to be started again
 }
 
-// Ready implements [graven.Signer].
-func (c *Client) Ready() error {
-	_, _, err := c.ask(http.MethodGet, "/", nil)
-	return err
-}
+// Ready implements [graven.Signer]. It also fails while the device of a key that this client uses cannot sign.
+func (c *Client) Ready() error { return c.ready(c.uses) }
 
 // VKeys returns the verifier keys of what the signer has.
 func (c *Client) VKeys() ([]string, error) {
@@ -101,6 +102,9 @@ func (c *Client) VKeys() ([]string, error) {
 func (c *Client) SignCheckpoint(vkey proof.VKey, head proof.Checkpoint, seconds uint64, prove func(old, size uint64) ([]merkle.Hash, error)) ([]byte, error) {
 	c.mu.Lock()
 	p := petition{key: vkey.KeyName(), time: seconds, head: head, old: c.last[head.Origin]}
+	if vkey.Type() == proof.TypeEd25519 && head.Size > p.old {
+		c.inForce[head.Origin] = p.key
+	}
 	c.mu.Unlock()
 	const tries = 8 // others ask for the same log at the same time
 	for range tries {

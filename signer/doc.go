@@ -8,14 +8,26 @@
 // it and the one that was signed last are of one history (RFC 6962 §2.1.2), and has the greater of
 // the two on its disk before a signature leaves. So a vault that was rolled back, or a second copy
 // of it that went its own way, gets none. Where a log begins for it, and where it goes on after a
-// restore, a person says at the signer's side: [Signer.Accept].
+// restore, a person says at the signer's side: [Signer.Accept]. Only an origin that it has never
+// signed can begin without that, when a vault is created with its keys or changes to them. All keys
+// of one origin share one history.
+//
+// The log's key may be in an HSM or a key service; see [OpenWithDevices].
 //
 // # Protocol
 //
 // HTTP over the socket, after C2SP tlog-witness; bodies are text, a line feed behind each line.
 //
 //	GET /                     200  it is there
-//	GET /keys                 200  the verifier keys, a line each
+//	                          503  a line for each key whose device failed last: <name>+<8 hex> <why>
+//	GET /keys                 200  the verifier keys, a line each; new key files are loaded first
+//	GET /first-keys?origin=   200  the same for one origin; none if it was ever signed
+//	                          422  it was signed, and a device holds a key for it
+//
+//	POST /begin               200  the log begins at this checkpoint, unless its origin was ever signed
+//	<origin>                  403  no key of that name here
+//	<size>
+//	<root>
 //
 //	POST /sign-checkpoint     200  the signature in base64, as in a C2SP signed note behind the key's id
 //	key <name>+<8 hex>        403  no such key here, or nothing was accepted of this log
@@ -41,7 +53,8 @@
 //
 // /sign-document also signs the report of an audit package; see record.IsAuditReport.
 //
-// Anything else is 400, and what the signer's own disk refuses is 500. The time is that of a
+// Anything else is 400, what the signer's own disk refuses is 500, and a failing device 503.
+// The time is that of a
 // cosignature; of the log's own key it is 0. The text of a checkpoint is never the message of a
 // document, whose first line is graven/<kind>/v1, and the other way round: each way takes only its own.
 package signer

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"graven"
 	"graven/internal/fsx"
@@ -50,6 +51,8 @@ type memory struct {
 	end     int64 // of the newest write
 	size    int64 // of the file, with the room behind it
 	failed  error // a write or sync: nobody knows what the disk holds
+
+	broken atomic.Pointer[error] // failed, for readers that must not wait for a write
 }
 
 // batch are checkpoints that become durable with one sync.
@@ -200,6 +203,7 @@ func (m *memory) write(heads []proof.Checkpoint, work func()) error {
 	}
 	if err != nil {
 		m.failed = fmt.Errorf("%s: %w; nothing will be signed until the signer is restarted", headsFile, err)
+		m.broken.Store(&m.failed)
 		return m.failed
 	}
 	m.mu.Lock()

@@ -9,16 +9,35 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
+
+	"graven/signer/device"
 )
 
 // Serve answers on a listener, which it closes, until ctx ends. The log hears what is refused.
 func (s *Signer) Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
+	watching, stopWatching := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() { s.watchDevices(watching, log) })
+	defer watcher.Wait()
+	defer stopWatching()
+	list := func(vkeys func(*http.Request) ([]string, error)) http.HandlerFunc {
+		return func(w http.ResponseWriter, r *http.Request) {
+			if err := s.keys.load(); err != nil {
+				log.Error("cannot load a key file", "err", err)
+			}
+			if lines, err := vkeys(r); err != nil {
+				refuse(w, err, log)
+			} else {
+				_, _ = io.WriteString(w, strings.Join(lines, "\n")+"\n")
+			}
+		}
+	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = io.WriteString(w, strings.Join(s.vkeys, "\n")+"\n")
-	})
-	mux.HandleFunc("GET /{$}", func(http.ResponseWriter, *http.Request) {})
+	mux.Handle("GET /keys", list(func(*http.Request) ([]string, error) { return s.VKeys(), nil }))
+	mux.Handle("GET /first-keys", list(func(r *http.Request) ([]string, error) { return s.firstKeys(r.URL.Query().Get("origin")) }))
+	mux.HandleFunc("GET /{$}", s.serveHealth)
 	answer := func(sign func(body []byte) ([]byte, error)) http.HandlerFunc {
 		return func(w http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxPetition))
@@ -47,6 +66,7 @@ func (s *Signer) Serve(ctx context.Context, l net.Listener, log *slog.Logger) er
 		}
 		return s.signDocument(key, message)
 	}))
+	mux.Handle("POST /begin", answer(func(body []byte) ([]byte, error) { return nil, s.begin(body) }))
 	if s.master != nil {
 		mux.Handle("POST /master-key", answer(s.masterKey))
 	}
@@ -93,6 +113,9 @@ func refuse(w http.ResponseWriter, err error, log *slog.Logger) {
 	switch {
 	case errors.As(err, &behind):
 		status, text = http.StatusConflict, strings.TrimSuffix(string(behind.last.Text()), "\n")
+	case errors.Is(err, device.ErrUnavailable): // a server keeps asking, so only the probe logs it
+		http.Error(w, text, http.StatusServiceUnavailable)
+		return
 	case errors.As(err, &malformed):
 		status = http.StatusBadRequest
 	case errors.Is(err, errNoKey):

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"sync"
 
 	"graven"
@@ -19,10 +17,8 @@ import (
 type Signer struct {
 	lock   io.Closer
 	memory *memory
-	keys   map[string]*key        // fixed: by NAME+HHHHHHHH
-	vkeys  []string               // fixed: of keys, in the order of their files
-	turns  map[string]*sync.Mutex // fixed: by origin; held from the look at what was signed last to the signature
-	master []byte                 // fixed: the secret for the master keys of keyrings; nil if there is none
+	keys   *keyFolder
+	master []byte // fixed: the secret for the master keys of keyrings; nil if there is none
 }
 
 // key is a log's key or a cosigner's.
@@ -31,6 +27,7 @@ type key struct {
 	log      *proof.Signer
 	message  *proof.MessageSigner // with the log's key
 	cosigner *proof.Cosigner
+	device   *watchedKey // nil for a key in a file
 }
 
 const lockFile = "lock"
@@ -40,13 +37,19 @@ var rules = fsx.Rules{{Pattern: headsFile, Verbs: fsx.Append | fsx.Replace | fsx
 // Open opens the folder of a signer: its keys, each in a file that ends with .skey and that only its
 // owner can read, as a vault has them under meta/keys/priv, and its memory. Of the options it takes
 // OpenKey. The owner names this process to others.
-func Open(host graven.Host, o graven.Options) (s *Signer, err error) {
+func Open(host graven.Host, o graven.Options) (s *Signer, err error) { return open(host, o, false) }
+
+// OpenWithDevices is [Open], and also loads each [graven/signer/device.Reference] in a file that ends with .keyref. The
+// folder must be trusted, because a reference names files and addresses. The devices need not be running yet.
+func OpenWithDevices(host graven.Host, o graven.Options) (*Signer, error) { return open(host, o, true) }
+
+func open(host graven.Host, o graven.Options, devices bool) (s *Signer, err error) {
 	dir := fsx.NewDir(host.Disk, rules)
-	s = &Signer{keys: map[string]*key{}, turns: map[string]*sync.Mutex{}}
+	s = &Signer{keys: &keyFolder{dir: dir, options: o, devices: devices, read: map[string][]byte{}, byName: map[string]*key{}, turns: map[string]*sync.Mutex{}}}
 	if s.lock, err = host.Disk.Lock(lockFile, host.Owner); err != nil {
 		return nil, err
 	}
-	if err = s.loadKeys(dir, o); err == nil {
+	if err = s.loadKeys(); err == nil {
 		err = s.loadMaster(dir, o)
 	}
 	if err == nil {
@@ -58,22 +61,12 @@ func Open(host graven.Host, o graven.Options) (s *Signer, err error) {
 	return s, nil
 }
 
-func (s *Signer) loadKeys(dir fsx.Dir, o graven.Options) error {
-	skeys, err := o.ReadKeys(dir)
-	if err != nil {
+func (s *Signer) loadKeys() error {
+	if err := s.keys.load(); err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(skeys)) {
-		k, err := parseKey(skeys[name])
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		s.keys[k.vkey.KeyName()] = k
-		s.vkeys = append(s.vkeys, k.vkey.String())
-		s.turns[k.vkey.Name()] = &sync.Mutex{}
-	}
-	if len(s.keys) == 0 {
-		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv", graven.ErrNotFound)
+	if len(s.keys.all()) == 0 {
+		return fmt.Errorf("%w: this folder has no .skey file; move a vault's signing keys here from its folder meta/keys/priv, or create keys here with graven keygen", graven.ErrNotFound)
 	}
 	return nil
 }
@@ -95,7 +88,12 @@ func parseKey(skey string) (k *key, err error) {
 }
 
 // VKeys are the verifier keys of all keys here.
-func (s *Signer) VKeys() []string { return s.vkeys }
+func (s *Signer) VKeys() (vkeys []string) {
+	for _, k := range s.keys.all() {
+		vkeys = append(vkeys, k.vkey.String())
+	}
+	return vkeys
+}
 
 // Close ends the signer's hold of its folder. Nobody may be served any more.
 func (s *Signer) Close() error { return errors.Join(s.memory.close(), s.lock.Close()) }
@@ -105,13 +103,13 @@ func (s *Signer) Close() error { return errors.Join(s.memory.close(), s.lock.Clo
 // that nothing beyond it was ever given out. It returns what was signed last, if anything was.
 func (s *Signer) Accept(note []byte) (now, before proof.Checkpoint, err error) {
 	var keys []proof.VKey
-	for _, k := range s.keys {
+	for _, k := range s.keys.all() {
 		keys = append(keys, k.vkey)
 	}
 	if now, err = proof.OpenCheckpoint(note, keys...); err != nil {
 		return now, before, err
 	}
-	turn := s.turns[now.Origin]
+	turn := s.keys.turn(now.Origin)
 	turn.Lock()
 	defer turn.Unlock()
 	before, _ = s.memory.of(now.Origin)
@@ -130,11 +128,11 @@ func (e *behindError) Error() string { return fmt.Sprintf("size %d was signed la
 
 // signCheckpoint returns the signature that a petition asks for, if it may have it.
 func (s *Signer) signCheckpoint(p petition) ([]byte, error) {
-	k := s.keys[p.key]
+	k := s.keys.named(p.key)
 	if k == nil || k.vkey.Name() != p.head.Origin {
 		return nil, fmt.Errorf("the key %q for the log %q: %w", p.key, p.head.Origin, errNoKey)
 	}
-	turn := s.turns[p.head.Origin]
+	turn := s.keys.turn(p.head.Origin)
 	turn.Lock()
 	defer turn.Unlock()
 	last, known := s.memory.of(p.head.Origin)
@@ -148,6 +146,16 @@ func (s *Signer) signCheckpoint(p petition) ([]byte, error) {
 	// checkpoint that nobody has a signature of, which harms nobody: the vault has its records.
 	if p.head.Size <= last.Size {
 		return k.sign(p.head, p.time)
+	}
+	if k.device != nil { // it may hang, so it must not be called while other logs wait for the disk
+		sig, err := k.sign(p.head, p.time)
+		if err == nil {
+			err = s.memory.remember(p.head)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return sig, nil
 	}
 	var sig []byte
 	var signErr error
@@ -195,12 +203,12 @@ func (k *key) sign(head proof.Checkpoint, seconds uint64) ([]byte, error) {
 
 // signDocument signs the message of a document's record with a log's key.
 func (s *Signer) signDocument(name string, message []byte) ([]byte, error) {
-	k := s.keys[name]
+	k := s.keys.named(name)
 	if k == nil || k.message == nil {
 		return nil, fmt.Errorf("the log's key %q: %w", name, errNoKey)
 	}
 	if !documentMessage.Match(message) && !record.IsAuditReport(message) {
-		return nil, &refusedError{errors.New("the message to sign is not that of a vault policy or a witness document; sign an authority on the machine that has the key: graven authority sign PROPOSAL --sign KEYFILE")}
+		return nil, &refusedError{fmt.Errorf("the message to sign is not that of a vault policy or a witness document; sign an authority on the machine that has the key %s: graven authority sign PROPOSAL --sign KEYFILE", name)}
 	}
 	sig, err := k.message.Sign(message)
 	return sig.Sig, err

@@ -76,7 +76,7 @@ func (d *desk) open() (*Signer, graven.Host) {
 	d.t.Helper()
 	host, err := local.Host(d.dir)
 	check(d.t, err)
-	s, err := Open(host, graven.Options{})
+	s, err := OpenWithDevices(host, graven.Options{})
 	check(d.t, err)
 	return s, host
 }

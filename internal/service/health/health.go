@@ -37,7 +37,7 @@ const (
 	Stalled
 	// Failing means that the disk refuses to create a file, with an I/O error or because it has become read-only.
 	Failing
-	// NoSigner means that the signer process does not answer.
+	// NoSigner means that the signer process does not answer, or reports that it cannot sign.
 	NoSigner
 )
 
@@ -48,7 +48,7 @@ var descriptions = []struct {
 	{Full, "disk_full", "the disk is full"},
 	{Stalled, "disk_stalled", "the disk is stalled: a write or a sync does not return"},
 	{Failing, "disk_failing", "the disk refuses writes with an error"},
-	{NoSigner, "no_signer", "the signer cannot be reached"},
+	{NoSigner, "no_signer", "the signer cannot be reached, or cannot sign"},
 }
 
 // Reasons describes each fault in a sentence that anyone may read.
