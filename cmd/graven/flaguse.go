@@ -75,7 +75,7 @@ var flagUses = []flagUse{
 	{"audit", "output read-for read-case" + cli.LoginFlags + trustFlags, "", ""},
 	{"serve", "output tsa-credentials anchor-token-file" + storeFlags, "", ""},
 	{"cluster recover", "output" + storeFlags, "", ""},
-	{"witness, signer, signer accept", "output passphrase-file passphrase-command", "", ""},
+	{"witness, signer, signer accept, keygen", "output passphrase-file passphrase-command", "", ""},
 	{"mirror", "output passphrase-file passphrase-command" + cli.LoginFlags, "", ""},
 	{
 		"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove, cluster transfer, " +
@@ -84,7 +84,7 @@ var flagUses = []flagUse{
 	},
 	{"cluster policy", "output" + serverFlags, "", ""},
 	{"authority sign", "output sign", "", ""},
-	{"verify, keygen, cluster new, cluster renew, version", "output", "", ""},
+	{"verify, cluster new, cluster renew, version", "output", "", ""},
 	{"demo, man, completion bash, completion fish, completion powershell, completion zsh", "", "", ""},
 }
 

@@ -10,6 +10,7 @@ import (
 	"graven/internal/fsx/private"
 	"graven/proof"
 	"graven/record/retention"
+	"graven/signer/device"
 )
 
 // Author makes a transaction the actor's who writes, signed if there is a key, with
@@ -47,6 +48,9 @@ func (a *App) ReadSigner(ctx context.Context) error {
 	}
 	if !info.Mode().IsRegular() {
 		return Usage("signing key %s is not a regular file", a.Conf.Sign)
+	}
+	if text, err := ReadText(ctx, a.Conf.Sign, device.MaxReference); err == nil && device.IsReference(text) {
+		return a.useReference(text, info)
 	}
 	skey, err := readSigningKey(ctx, a.Conf.Sign)
 	if err != nil {

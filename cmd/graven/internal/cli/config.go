@@ -74,6 +74,8 @@ type Config struct {
 	Env Env `koanf:"-"`
 	// File is the settings file that was read, if any.
 	File string `koanf:"-"`
+	// signOfStore is the setting sign in the store's own settings file.
+	signOfStore string
 	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
 	CheckLogKey bool `koanf:"-"`
 
@@ -135,7 +137,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("vault", "main", "name of the vault in the store")
 	f.StringP("output", "o", "text", "output format: text, json or, for listings, csv")
 	f.String("actor", "", "name to record as the author of a write, up to 256 bytes")
-	f.String("sign", "", "file with the signing key of --actor, if the vault policy requires signatures")
+	f.String("sign", "", "file with the signing key or key reference of --actor, if the vault policy requires signatures")
 	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
 	f.String("passphrase-file", "", "file with the passphrase that decrypts the vault's signing keys and encrypts new ones")
 	f.String("passphrase-command", "", "program, with its arguments, that prints the passphrase; no shell runs it")
@@ -300,6 +302,9 @@ func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Prov
 	}
 	if f.Exists("vault") {
 		c.VaultSetting = "the vault setting in " + name
+	}
+	if !named {
+		c.signOfStore = f.String("sign")
 	}
 	c.File = name
 	return k.Merge(f)

@@ -21,6 +21,7 @@ import (
 	"graven/proof/tsa"
 	"graven/record/anchoring"
 	"graven/record/stamping"
+	"graven/signer/device"
 	"graven/sql/proven"
 )
 
@@ -74,7 +75,7 @@ func Code(err error) int {
 		code   int
 		errors []error
 	}{
-		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable}},
+		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable, device.ErrUnavailable}},
 		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrNotAnchored}},
 		{ExitDamage, []error{
 			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
@@ -186,6 +187,8 @@ func (a *App) Hint(err error) string {
 		return "There is no disk space for the output. Any transaction that was already committed is durable; see graven log -n 2."
 	case errors.Is(err, graven.ErrRefused):
 		return "The signer does not know this vault yet, or the vault differs from what the signer last signed: it was rolled back, or another copy was written to. If the vault is new to the signer, or was restored and no newer checkpoint was ever given out, run this on the signer's machine: graven signer accept"
+	case errors.Is(err, device.ErrUnavailable):
+		return "Check that the key device is running, has the key and accepts the token, and try again."
 	case errors.Is(err, graven.ErrNoSigner):
 		return "Start the signer with graven signer, or give its socket with --signer-socket. Read-only commands still work."
 	case errors.Is(err, graven.ErrPoisoned):

@@ -32,10 +32,12 @@ func signerCommand(a *cli.App) *cobra.Command {
 			"owner and, with --group, the members of that group. A server started with --signer-socket FILE then\n" +
 			"needs no signing key of its own. Run the signer and the server as different users.\n\n" +
 			"To set it up, move the keys from meta/keys/priv in the vault's directory to DIR, under any names\n" +
-			"that end in .skey.\n\n" +
+			"that end in .skey. A file that ends in .keyref refers to a key in an HSM or a key service; see\n" +
+			"\"graven keygen --from\". New files are loaded without a restart. A vault that is created with\n" +
+			"--origin uses the keys of that name in DIR, if the signer has never signed that origin.\n\n" +
 			"DIR/heads records the last checkpoint signed for each log. The signer signs only what is proven to\n" +
 			"be consistent with that checkpoint, so it refuses a vault that was rolled back and a second copy of\n" +
-			"a vault. Use graven signer accept to set the starting point for a new log or a restored vault.\n\n" +
+			"a vault. Use graven signer accept to set the starting point for a moved key or a restored vault.\n\n" +
 			"If DIR has the file master.key, made with \"openssl rand -hex 32\", the signer also supplies a master key\n" +
 			"for each vault's keyring; see \"graven keyring\". Keep a copy of that file: losing it loses the\n" +
 			"encrypted values.",
@@ -119,7 +121,15 @@ func withSigner(ctx context.Context, a *cli.App, dir string, fn func(*signer.Sig
 		return err
 	}
 	defer func() { err = errors.Join(err, host.Close()) }()
-	s, err := signer.Open(host, o)
+	open := signer.OpenWithDevices
+	if inStore := cli.Outside("the folder of key references", dir); inStore != nil { // it may have come from anyone
+		if references, _ := fs.Glob(os.DirFS(dir), "*.keyref"); len(references) > 0 {
+			return inStore
+		}
+		open = signer.Open
+	}
+	s, err := open(host, o)
+	a.In = nil // a key that is added later must not make the signer wait at a prompt
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}

@@ -106,7 +106,8 @@ func authorityCommand(a *cli.App) *cobra.Command {
 	}, authorityProposeCommand(a), &cobra.Command{
 		Use:   "sign PROPOSAL --sign KEYFILE",
 		Short: "Sign a proposal, without a store",
-		Long: "Sign a proposal with the signing key in KEYFILE. No store or network is needed.\n\n" +
+		Long: "Sign a proposal with the signing key in KEYFILE. No store or network is needed. KEYFILE can also\n" +
+			"be a reference to a key in a device, from \"graven keygen --from\".\n\n" +
 			"First review the proposal with \"graven authority show PROPOSAL\". Check that its vault id matches the\n" +
 			"one from \"graven status\", because the vault's name is not covered by the signature.",
 		Example: "  graven authority sign next.proposal --sign safe.skey",
@@ -155,8 +156,8 @@ func authorityProposeCommand(a *cli.App) *cobra.Command {
 			"key, which still signs checkpoints.\n\n" +
 			"--new-keys creates new signing keys for the log and its cosigner. They are stored next to the old\n" +
 			"keys until the proposal is applied; a later proposal with --new-keys replaces them.\n\n" +
-			"--key is for a vault that has lost its signing keys. It names keys that were created elsewhere with\n" +
-			"\"graven keygen ORIGIN\". See \"graven adopt --authority\".",
+			"--key names keys that were created elsewhere with \"graven keygen ORIGIN\". Use it for keys in the\n" +
+			"folder of a signer, and for a vault that has lost its keys; see \"graven adopt --authority\".",
 		Example: "  graven keygen safe --out safe.skey >safe.vkey\n" +
 			"  graven authority propose --add @safe.vkey --remove log --out next.proposal",
 		Args: cli.Args(cobra.NoArgs),

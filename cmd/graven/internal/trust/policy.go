@@ -3,12 +3,9 @@ package trust
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -347,45 +344,4 @@ func actorNames(actors []record.PolicyActor) string {
 func isKeyOrFile(s string) bool {
 	_, err := proof.ParseVKey(s)
 	return err == nil || strings.HasPrefix(s, "@")
-}
-
-func keygenCommand(a *cli.App) *cobra.Command {
-	var out, kind string
-	cmd := &cobra.Command{
-		Use:   "keygen NAME --out FILE [--type ed25519|ml-dsa-44]",
-		Short: "Create a signing key and a verifier key for an actor",
-		Long: "Create a key pair with which an actor signs transactions. The signing key is written to FILE, which\n" +
-			"must not exist yet and will be readable only by its owner. The verifier key is printed. NAME labels\n" +
-			"the key and need not be the actor's name.",
-		Example: "  graven keygen alice --out alice.skey >alice.vkey",
-		Args:    cli.Args(cobra.ExactArgs(1)),
-		RunE: func(_ *cobra.Command, argv []string) error {
-			typ, ok := map[string]byte{"ed25519": proof.TypeEd25519, "ml-dsa-44": proof.TypeMLDSA44}[kind]
-			if !ok {
-				return cli.Usage("--type %q: expected ed25519 or ml-dsa-44", kind)
-			}
-			if out == "" {
-				return cli.Usage("--out FILE is missing: name the file to write the signing key to")
-			}
-			if proof.ValidOrigin(argv[0]) != nil {
-				return cli.Usage("name %q: expected 1 to %d bytes of UTF-8 without white space, control characters or +", argv[0], proof.MaxOrigin)
-			}
-			pair, err := proof.GenerateKey(argv[0], typ, rand.Reader)
-			if err != nil {
-				return err
-			}
-			f, err := os.OpenFile(out, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-			if err != nil {
-				return err
-			}
-			_, err = f.WriteString(pair.SKey + "\n")
-			if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-				return errors.Join(err, os.Remove(out))
-			}
-			return a.Print(map[string]string{"vkey": pair.VKey, "file": out}, func(w io.Writer) { fmt.Fprintln(w, pair.VKey) })
-		},
-	}
-	cmd.Flags().StringVar(&out, "out", "", "write the signing key to this new file")
-	cmd.Flags().StringVar(&kind, "type", "ed25519", "signature algorithm: ed25519 or ml-dsa-44")
-	return cmd
 }
