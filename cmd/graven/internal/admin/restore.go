@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -9,15 +10,45 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/service/archive"
 	"graven/local"
 	"graven/proof"
 )
 
+type restoreFlags struct {
+	vkey, before, keyBackup, drillDir string
+	recoveryKeys, keys                []string
+	drill                             bool
+}
+
+func (f *restoreFlags) usesKeys() bool { return f.drill || f.keyBackup != "" }
+
+func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command) error {
+	switch err := cli.RefuseEmpty(cmd, "vkey", "uploaded-before", "key-backup", "drill-dir"); {
+	case err != nil:
+		return err
+	case len(f.recoveryKeys) > 0 && f.keyBackup == "":
+		return cli.Usage("--recovery-key requires --key-backup PLACE")
+	case !f.drill && f.drillDir != "":
+		return cli.Usage("--drill-dir requires --drill")
+	case !f.drill && len(f.keys) > 0:
+		return cli.Usage("--key requires --drill; after a real restore, pass the key to graven adopt")
+	case f.drill && cmd.Flags().Changed("store"):
+		a.Talk("note: --store has no effect with --drill; --drill-dir chooses the place of the temporary folder")
+	}
+	for _, name := range []string{"passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command"} {
+		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() != "" && !f.usesKeys() {
+			a.Talk("note: --%s has no effect on %s without --key-backup or --drill", name, cmd.CommandPath())
+		}
+	}
+	return nil
+}
+
 func restoreCommand(a *cli.App) *cobra.Command {
-	var vkey, before string
+	var f restoreFlags
 	cmd := &cobra.Command{
-		Use:   "restore SOURCE [--vkey KEY|@FILE]",
+		Use:   "restore SOURCE [--vkey KEY|@FILE] [--key-backup PLACE [--recovery-key FILE]] [--drill]",
 		Short: "Restore the vaults of a backup",
 		Long: "Restore every vault of a backup. SOURCE is a backup directory, a .tar.zst file, or - to read such a\n" +
 			"file from standard input. With --vault, only that vault and its read ledger are restored. The store\n" +
@@ -34,26 +65,37 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"graven adopt. This is because records written after the backup are missing from the vault, and\n" +
 			"others may have seen them. Unless the backup includes the signing keys, pass your own copies of them\n" +
 			"to graven adopt with --key.\n\n" +
+			"A backup of the ledger has no data keys. --key-backup restores the keyrings too, and with --recovery-key\n" +
+			"also the signing keys. The passphrase or master key that you give protects them in the new store. The\n" +
+			"command says which encrypted values are readable, erased or without a key.\n\n" +
+			"--drill tests the backups and changes nothing. It restores into a temporary folder, decrypts every value,\n" +
+			"checks that the saved signing keys fit, prints a report and removes the folder. It fails if a real restore\n" +
+			"would lose anything that the backups should hold.\n\n" +
 			"SOURCE can also be s3://BUCKET/PREFIX, or a directory to which such an archive was downloaded. Objects\n" +
 			"in a bucket are read by version id, so it does not matter if they were overwritten or hidden by delete\n" +
 			"markers. See docs/archive.md.",
 		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n" +
 			"  graven restore s3://records/ledger --store /srv/ledger --vkey @log.vkey\n" +
-			"  graven adopt --nothing-newer --key log.skey --key cosigner.skey --store /srv/ledger",
+			"  graven restore s3://records/ledger --key-backup s3://keys/ledger --recovery-key recovery.key --drill",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			if err := cli.RefuseEmpty(cmd, "vkey", "uploaded-before"); err != nil {
+			if err := f.check(a, cmd); err != nil {
 				return err
 			}
-			archived, err := findArchive(argv[0], before)
+			archived, err := findArchive(argv[0], f.before)
 			if err != nil {
 				return err
 			}
-			return restore(cmd.Context(), a, argv[0], vkey, archived)
+			return restore(cmd.Context(), a, argv[0], &f, archived)
 		},
 	}
-	cmd.Flags().StringVar(&vkey, "vkey", "", "refuse the backup unless its log has this verifier key (or @FILE to read the key from a file)")
-	cmd.Flags().StringVar(&before, "uploaded-before", "", "from a bucket, restore the newest backup that was uploaded before this time, date or age")
+	cmd.Flags().StringVar(&f.vkey, "vkey", "", "refuse the backup unless its log has this verifier key (or @FILE to read the key from a file)")
+	cmd.Flags().StringVar(&f.before, "uploaded-before", "", "from a bucket, restore the newest backup that was uploaded before this time, date or age")
+	cmd.Flags().StringVar(&f.keyBackup, "key-backup", "", "also restore the keys from this directory or s3://BUCKET/PREFIX")
+	cmd.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil, "file with the private key to which the key backup is encrypted; can be repeated")
+	cmd.Flags().BoolVar(&f.drill, "drill", false, "only test the backups, in a temporary folder")
+	cmd.Flags().StringVar(&f.drillDir, "drill-dir", "", "directory for the temporary folder of --drill (default $TMPDIR)")
+	cmd.Flags().StringArrayVar(&f.keys, "key", nil, "with --drill, a file with a saved signing key to test; can be repeated")
 	return cmd
 }
 
@@ -73,16 +115,29 @@ func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
 }
 
 // restore reads from archived, unless that is nil.
-func restore(ctx context.Context, a *cli.App, source, vkey string, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice}
-	if r.vkey, err = readLogKey(ctx, a, vkey); err != nil {
+func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
+	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != ""}
+	if r.vkey, err = readLogKey(ctx, a, f.vkey); err != nil {
 		return err
+	}
+	if f.keyBackup != "" {
+		if r.keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
+			return err
+		}
+	}
+	if f.usesKeys() {
+		if r.keyOptions, err = target.WithKeys(ctx, a, graven.Options{}); err != nil {
+			return err
+		}
+	}
+	if f.drill {
+		return r.runDrill(ctx, f, archived)
 	}
 	inSource := source
 	if source == "-" || s3archive.IsURL(source) {
 		inSource = ""
 	}
-	if err := cli.Apart("--store", a.Conf.Store, inSource); err != nil {
+	if err := cmp.Or(cli.Apart("--store", a.Conf.Store, inSource), cli.Apart("--store", a.Conf.Store, f.keyBackup)); err != nil {
 		return err
 	}
 	undo := cli.Undoing(a.Conf.Store)
@@ -90,6 +145,12 @@ func restore(ctx context.Context, a *cli.App, source, vkey string, archived *arc
 	if err := refuseNode(a, nodeRestoreAdvice); err != nil {
 		return err
 	}
+	return r.run(ctx, archived, r.finish)
+}
+
+// run restores the ledgers and then their keys. It calls finish while the store is still open.
+func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish func(context.Context) error) (err error) {
+	a, source := r.a, r.source
 	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, graven.Options{LockWait: a.Conf.LockWait}); err != nil {
 		return err
 	}
@@ -101,10 +162,13 @@ func restore(ctx context.Context, a *cli.App, source, vkey string, archived *arc
 	} else {
 		err = r.fromStream(ctx)
 	}
+	if err == nil {
+		err = r.restoreKeys(ctx)
+	}
 	if err != nil {
 		return err
 	}
-	return r.finish(ctx)
+	return finish(ctx)
 }
 
 // repairBackupAdvice is needed because a backup does not read the sealed blocks that its target already has.

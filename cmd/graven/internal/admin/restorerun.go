@@ -26,6 +26,12 @@ type restoreRun struct {
 	progress *cli.VaultsProgress
 	advice   func(err error, vault string) error
 
+	keys       *keySource     // nil without --key-backup
+	keyOptions graven.Options // open and protect the keys
+	drill      *drill         // nil for a real restore
+	earlier    bool           // an earlier backup than the newest was asked for
+	warnings   []string
+
 	restored []string // also by an earlier run
 	fresh    int      // how many of them this run restored
 	mirrors  []string // those of restored that need no adoption
@@ -233,11 +239,19 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 // finish prints the results and what to do next.
 func (r *restoreRun) finish(ctx context.Context) error {
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
-	if r.fresh == 0 && len(r.errs) == 0 {
+	if r.fresh == 0 && len(r.errs) == 0 && r.keys == nil {
 		// A script that restores vault by vault finds that the backup of the default vault has brought the others.
 		name := slices.Concat(r.names, r.restored)[0]
 		if cameAlong := len(r.list) <= 1 && len(present) > 1 && name != "main"; !cameAlong {
 			return r.existsError(name, present)
+		}
+	}
+	if r.keys != nil && !r.keys.plain && !r.a.Conf.Passphrase().Given() && !r.a.JSON() {
+		r.a.Talk("note: no passphrase was given, so none protects the keys from the key backup; set one with: graven key encrypt")
+	}
+	for _, warning := range r.warnings {
+		if !r.a.JSON() {
+			r.a.Talk("warning: %s", cli.OneLine(warning))
 		}
 	}
 	for _, name := range r.audited {
@@ -264,4 +278,12 @@ func (r *restoreRun) finish(ctx context.Context) error {
 		adviseAdoption(r.a, "The vaults are read-only until you adopt them.", waiting, r.keyless)
 	}
 	return errors.Join(r.print(r.summary), r.err("restore"))
+}
+
+func (r *restoreRun) summary() map[string]any {
+	out := r.outcomes.summary()
+	if len(r.warnings) > 0 {
+		out["warnings"] = r.warnings
+	}
+	return out
 }

@@ -1,0 +1,153 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"filippo.io/age/armor"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/keybackup"
+	"graven/proof"
+	"graven/proof/saved"
+)
+
+// givenKey is a file of --key.
+type givenKey struct {
+	file, vkey string
+	fits       bool
+}
+
+func readGivenKeys(ctx context.Context, o graven.Options, files []string) (keys []*givenKey, _ error) {
+	for _, file := range files {
+		vkey, err := verifierOf(ctx, o, file)
+		if errors.Is(err, errNoSigningKey) {
+			return nil, cli.Usage("--key %s: %w", file, err)
+		} else if err != nil {
+			return nil, err
+		}
+		keys = append(keys, &givenKey{file: file, vkey: vkey})
+	}
+	return keys, nil
+}
+
+var errNoSigningKey = errors.New("it is not the signing key of a vault")
+
+// verifierOf derives the verifier key from a file with a signing key, which may be encrypted. It signs nothing.
+func verifierOf(ctx context.Context, o graven.Options, file string) (string, error) {
+	text, err := cli.ReadText(ctx, file, 1<<20)
+	if err != nil {
+		return "", err
+	}
+	if strings.Contains(string(text), armor.Header) {
+		if text, err = o.OpenKey(filepath.Base(file), text); err != nil {
+			return "", fmt.Errorf("%w: %s: %w", graven.ErrPassphrase, filepath.Base(file), err)
+		}
+	}
+	skey, _ := saved.ReadSigningKey(strings.NewReader(string(text))) // both parsers refuse the empty text
+	if signer, err := proof.NewSigner(skey); err == nil {
+		return signer.VKey(), nil
+	}
+	if cosigner, err := proof.NewCosigner(skey); err == nil {
+		return cosigner.VKey(), nil
+	}
+	return "", errNoSigningKey
+}
+
+// The results of a [keyTest].
+const (
+	keyFits      = "fits"
+	keyNotTested = "not tested"
+	keyFails     = "failed"
+)
+
+// keyTest says whether an adoption would have a signing key of the authority in force.
+type keyTest struct {
+	Role   string `json:"role"`
+	VKey   string `json:"vkey"`
+	Result string `json:"result"`
+	Detail string `json:"detail"`
+}
+
+func (r *restoreRun) testSigningKeys(ctx context.Context, v *graven.Vault, taken []keybackup.SigningKey) (tests []keyTest, failures error) {
+	for i, vkey := range v.VKeys() {
+		t := keyTest{Role: []string{"log", "cosigner"}[min(i, 1)], VKey: vkey}
+		var state keybackup.KeyState
+		if i < len(taken) {
+			state = taken[i].State
+		}
+		var err error
+		if t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, state); err != nil {
+			t.Result, t.Detail = keyFails, err.Error()
+		} else if t.Result == keyFails {
+			err = loss("the %s's signing key: %s", t.Role, t.Detail)
+		}
+		r.describe(v.Name(), fmt.Sprintf("%s key %s: %s", t.Role, t.Result, t.Detail))
+		tests, failures = append(tests, t), errors.Join(failures, err)
+	}
+	return tests, failures
+}
+
+// testSigningKey looks for a key where an adoption would. state is empty unless a key backup with signing keys has the vault.
+func (r *restoreRun) testSigningKey(ctx context.Context, vault string, t keyTest, state keybackup.KeyState) (result, detail string, _ error) {
+	file, given := "meta/keys/priv/"+t.Role+".skey", ""
+	for _, key := range r.drill.given {
+		if key.vkey == t.VKey {
+			key.fits, given = true, key.file
+		}
+	}
+	switch vkey, err := verifierOf(ctx, r.keyOptions, vaultFile(r.a, vault, file)); {
+	case vkey == t.VKey && state == keybackup.KeyInstalled:
+		return keyFits, "it is in the key backup", nil
+	case vkey == t.VKey:
+		return keyFits, "it is in the backup", nil
+	case err == nil, errors.Is(err, errNoSigningKey):
+		return keyFails, "the backup's file " + file + " does not hold the key in force", nil
+	case !errors.Is(err, fs.ErrNotExist):
+		return "", "", err
+	case given != "":
+		return keyFits, "it is in " + given, nil
+	}
+	needed := t.Role == "log" || r.signedCheckpoint(vault, t.VKey) // a vault may have been written without its cosigner
+	if signer := r.keyOptions.Signer; signer != nil {
+		if listed, err := signer.VKeys(); err != nil || slices.Contains(listed, t.VKey) {
+			return keyFits, "the signer lists it", err
+		}
+		if needed || state == keybackup.KeyHeld {
+			return keyFails, "neither the backups nor the signer have it", nil
+		}
+	}
+	switch {
+	case state == keybackup.KeyHeld:
+		return keyNotTested, "a signer or a device holds it; test it with --signer-socket", nil
+	case state == keybackup.KeyMissing && needed:
+		return keyFails, "the key backup lacks the key in force; back up the keys again", nil
+	case r.sourceHas(vault, file): // a backup leaves such a file in place, and drops it from its manifest
+		return keyFails, "the backup's copy is outdated or damaged; back up with --with-keys", nil
+	}
+	return keyNotTested, "the backup does not hold it; test your own copy with --key FILE", nil
+}
+
+// signedCheckpoint reports whether a key has signed the checkpoint that a vault was restored with.
+func (r *restoreRun) signedCheckpoint(vault, vkey string) bool {
+	note, _ := os.ReadFile(vaultFile(r.a, vault, "checkpoint")) // the restore has verified both
+	key, _ := proof.ParseVKey(vkey)
+	_, err := proof.SignedBy(note, key)
+	return err == nil
+}
+
+// sourceHas reports whether the source is a folder that has a file of a vault.
+func (r *restoreRun) sourceHas(vault, file string) bool {
+	if len(r.list) > 0 {
+		file = filepath.Join(r.list.Path(vault), file)
+	}
+	_, err := os.Stat(filepath.Join(r.source, file))
+	return err == nil
+}
