@@ -100,19 +100,26 @@ func (v *Verifier) verifyConsistency(file []byte) (*Result, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
 	}
+	if s := v.followed; s != nil && s.Origin == c.Origin {
+		r.earlier = s.Predecessors
+	}
 	r.claim = Consistent{Size: p.Size, Root: p.Root}
 	return &r, nil
 }
 
 // CheckOld compares an older checkpoint, whose signature is checked already, with
 // a proof of consistency. An error that wraps ErrProof, for a checkpoint of the
-// proven size, says that the log has shown two histories: keep both.
+// proven size, says that the log has shown two histories: keep both. A checkpoint of an
+// earlier origin counts if the verifier has followed a handover, and its records were recovered.
 func (r *Result) CheckOld(old Checkpoint) error {
 	c, ok := r.claim.(Consistent)
+	loss := LossOf(r.earlier, old.Origin)
 	switch {
 	case !ok:
 		return fmt.Errorf("%w: the proof about %q is not a consistency proof", ErrSubject, r.Subject())
-	case old.Origin != r.checkpoint.Origin:
+	case loss != nil && old.Size > loss.Size:
+		return fmt.Errorf("%w: the older checkpoint has size %d, but only %v", ErrOrigin, old.Size, loss)
+	case loss == nil && old.Origin != r.checkpoint.Origin:
 		return fmt.Errorf("%w: the older checkpoint is for %q, but the proof is for %q", ErrOrigin, old.Origin, r.checkpoint.Origin)
 	case old.Size != c.Size:
 		return fmt.Errorf("%w: the older checkpoint has size %d, but the proof is about size %d", ErrSubject, old.Size, c.Size)

@@ -43,6 +43,8 @@ type Handover struct {
 	// Authority is that document; LogKey is the log's verifier key in it.
 	Authority record.Authority
 	LogKey    string
+	// Predecessors are the log's earlier origins, the first one first.
+	Predecessors []record.Predecessor
 }
 
 func (Handover) isClaim() {}
@@ -90,7 +92,7 @@ func (v *Verifier) verifyHandover(file []byte) (*Result, error) {
 // of a handover shows to who knows an older one. The old key counts for nothing any more,
 // whoever has it: of what it has signed only [Verifier.OpenKept] takes something. Keys of
 // other logs and of cosigners stay. Errors are those of Verify, and ErrSubject for a proof
-// of something else.
+// of something else. If the log has a new origin, the error is a [*NewOriginError].
 func (v *Verifier) Follow(file []byte) (*Verifier, error) {
 	_, next, err := v.handover(file)
 	return next, err
@@ -115,6 +117,9 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	if e := v.ended(s); e != nil {
+		return nil, nil, v.stopAt(e, file)
+	}
 	next, err := v.follow(s)
 	if err != nil {
 		return nil, nil, err
@@ -123,8 +128,8 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if r.checkpoint.Origin != s.Genesis.Origin {
-		return nil, nil, fmt.Errorf("%w: the genesis record is for %q, but the checkpoint is for %q", ErrOrigin, s.Genesis.Origin, r.checkpoint.Origin)
+	if r.checkpoint.Origin != s.Origin {
+		return nil, nil, fmt.Errorf("%w: the succession is for %q, but the checkpoint is for %q", ErrOrigin, s.Origin, r.checkpoint.Origin)
 	}
 	records := recordSet{}
 	for i := range s.Reigns {
@@ -133,8 +138,11 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 	if _, err := records.prove(p.Path, r.checkpoint); err != nil {
 		return nil, nil, err
 	}
+	if err := s.checkRecovered(&p, r.checkpoint); err != nil {
+		return nil, nil, err
+	}
 	newest := s.Newest()
-	r.claim = Handover{Number: uint64(len(s.Reigns) - 1), Seq: newest.Seq, Authority: newest.Authority, LogKey: KeysOf(&newest.Authority, record.RoleLog)[0]}
+	r.claim = Handover{Number: uint64(len(s.Reigns) - 1), Seq: newest.Seq, Authority: newest.Authority, LogKey: KeysOf(&newest.Authority, record.RoleLog)[0], Predecessors: s.Predecessors}
 	return &r, next, nil
 }
 
@@ -142,10 +150,10 @@ func (v *Verifier) handover(file []byte) (*Result, *Verifier, error) {
 func (v *Verifier) follow(s *Succeeded) (*Verifier, error) {
 	next := *v
 	next.keys, next.kept = nil, slices.Clone(v.kept)
-	why := fmt.Errorf("%w: the handover is for %q, expected %s", ErrOrigin, s.Genesis.Origin, logNames(v.keys))
+	why := fmt.Errorf("%w: the handover is for %q, expected %s", ErrOrigin, s.Origin, logNames(v.keys))
 	followed := false
 	for _, k := range v.keys {
-		if k.typ != TypeEd25519 || k.name != s.Genesis.Origin {
+		if k.typ != TypeEd25519 || k.name != s.Origin {
 			next.keys = append(next.keys, k)
 			continue
 		}
@@ -174,7 +182,7 @@ func (v *Verifier) follow(s *Succeeded) (*Verifier, error) {
 			}
 		}
 	}
-	next.last = new(goodNotes)
+	next.last, next.followed = new(goodNotes), s
 	return &next, nil
 }
 

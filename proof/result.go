@@ -30,6 +30,8 @@ type Result struct {
 	unknown    int        // signatures of keys that the verifier does not know
 	signers    []VKey     // keys that it knows and that have signed the checkpoint
 	cosigned   []Cosigned // those among them that are cosigners'
+
+	earlier []record.Predecessor // of a consistency proof: the log's earlier origins, if the verifier knows them
 }
 
 // Note returns the signed checkpoint as it stands in the file: what somebody keeps who wants
@@ -445,6 +447,9 @@ func (r *Result) Describe(checked ...Checked) []string {
 			say("Compare this root with your own checkpoint of that size.")
 		}
 	case Handover:
+		for _, p := range claim.Predecessors {
+			say("The log took a new origin after a loss: %v.", p)
+		}
 		say("According to authority document %d in record %d, the verifier key of the log %q is: %s", claim.Number, claim.Seq, c.Origin, claim.LogKey)
 		for _, k := range claim.Authority.Keys {
 			say("%s: %s", record.KeyIDOf(k.VKey), strings.Join(k.Roles, ", "))

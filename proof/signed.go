@@ -16,6 +16,7 @@ import (
 //	subject {"seq":S}
 //	genesis {"v":1,"kind":"genesis",…}   record 0: it says which vault the signature is for
 //	record {"v":1,"kind":"tx",…}         with a sig
+//	handover <b64>                       only if the log has a new origin: its handover, under the same checkpoint
 //	op {"op":…}                          of a wide transaction every op line, in order
 //	sum <16 hex>
 //	<b64>                                the hashes that lead from records 0 and S to the root
@@ -28,6 +29,7 @@ type SignedProof struct {
 	Ops             [][]byte // the op lines of a wide transaction, else none
 	Path            []merkle.Hash
 	Checkpoint      []byte
+	Handover        []byte // only if the checkpoint has another origin than Genesis
 }
 
 const claimSigned = "signed"
@@ -56,6 +58,9 @@ func (Signed) isClaim() {}
 // Encode returns the proof file of the record at seq.
 func (p SignedProof) Encode(seq uint64) []byte {
 	out := fmt.Appendf(nil, "%s\nclaim %s\nsubject {\"seq\":%d}\ngenesis %s\nrecord %s\n", keyHeader, claimSigned, seq, p.Genesis, p.Record)
+	if len(p.Handover) > 0 {
+		out = fmt.Appendf(out, "handover %s\n", b64.EncodeToString(p.Handover))
+	}
 	for _, line := range p.Ops {
 		out = append(append(append(out, "op "...), line...), '\n')
 	}
@@ -81,6 +86,11 @@ func parseSignedProof(file []byte) (p SignedProof, seq uint64, err error) {
 	}
 	if p.Record, ok = r.field("record "); !ok {
 		return p, 0, r.fail("expected the next line to be `record {…}`")
+	}
+	if text, ok := r.field("handover "); ok {
+		if p.Handover, ok = decodeB64(text); !ok {
+			return p, 0, r.fail("expected `handover <base64>`")
+		}
 	}
 	for {
 		line, ok := r.field("op ")
@@ -116,6 +126,13 @@ func (v *Verifier) verifySigned(file []byte) (*Result, error) {
 	if _, err := (recordSet{0: p.Genesis, seq: p.Record}).prove(p.Path, r.checkpoint); err != nil {
 		return nil, err
 	}
+	if p.Handover != nil { // it leads from the same genesis to the checkpoint's origin
+		if earlier, err := v.Predecessors(p.Handover, r.checkpoint); err != nil {
+			return nil, err
+		} else if len(earlier) == 0 {
+			return nil, fmt.Errorf("%w: the handover names no earlier origin", ErrProof)
+		}
+	}
 	if r.claim, err = p.prove(seq, r.checkpoint); err != nil {
 		return nil, err
 	}
@@ -135,8 +152,9 @@ func (p *SignedProof) prove(seq uint64, c Checkpoint) (Signed, error) {
 		}
 		return Signed{}, fmt.Errorf("%w 0 of %q: it is of kind %q, expected genesis", ErrDamaged, c.Origin, first.Kind)
 	}
-	if genesis.Origin != c.Origin {
-		return Signed{}, fmt.Errorf("%w 0 of %q: the genesis record has origin %q", ErrDamaged, c.Origin, genesis.Origin)
+	if genesis.Origin != c.Origin && p.Handover == nil {
+		// This is no evidence against the log: anyone can remove the handover from a valid proof.
+		return Signed{}, fmt.Errorf("%w: the genesis record has origin %q, and no handover leads to %q", ErrOrigin, genesis.Origin, c.Origin)
 	}
 	rec, err := record.Parse(p.Record)
 	if err != nil {

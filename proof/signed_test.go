@@ -250,7 +250,7 @@ func TestForgedSigned(t *testing.T) {
 	v.commit()
 	seq, _ := v.signedTx(alice, false, put('k', "a", "1"))
 	v.commit()
-	if _, err := v.verifier().Verify(v.signedProof(seq, nil).Encode(seq)); !errors.Is(err, ErrDamaged) {
+	if _, err := v.verifier().Verify(v.signedProof(seq, nil).Encode(seq)); !errors.Is(err, ErrOrigin) {
 		t.Errorf("a genesis of another origin: %v", err)
 	}
 }

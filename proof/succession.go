@@ -64,6 +64,9 @@ func (r *lineReader) succession() (s Succession, err error) {
 type Succeeded struct {
 	Genesis *record.Genesis
 	Reigns  []Reign // the first is that of genesis
+	// Origin is the log's origin at the end. Predecessors are its earlier ones, whose roots only a handover proves.
+	Origin       string
+	Predecessors []record.Predecessor
 }
 
 // Reign is an authority document and the record that put it into force.
@@ -92,7 +95,7 @@ func (s Succession) Verify() (*Succeeded, error) {
 		r, want := Reign{Seq: rec.Seq}, record.ID{}
 		switch b := rec.Body.(type) {
 		case *record.Genesis:
-			out.Genesis, want = b, b.Authority
+			out.Genesis, out.Origin, want = b, b.Origin, b.Authority
 		case *record.Document:
 			r.Record, want = b, b.Doc
 		}
@@ -109,6 +112,9 @@ func (s Succession) Verify() (*Succeeded, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w succession: document %v: %w", ErrFormat, want, err)
 		}
+		if i == 0 && doc.Predecessor != nil {
+			return nil, fmt.Errorf("%w succession: the first authority names a predecessor", ErrFormat)
+		}
 		r.Authority = *doc
 		if i > 0 {
 			r.message = r.Record.SignedMessage(out.Genesis.Vault, before.Seq, merkle.LeafHash(s.Records[i-1]))
@@ -116,13 +122,18 @@ func (s Succession) Verify() (*Succeeded, error) {
 			if want := uint64(i); r.Record.Number != want {
 				return nil, fmt.Errorf("%w succession: record %d: authority %d, expected %d", ErrFormat, rec.Seq, r.Record.Number, want)
 			}
-			err := Succeeds(out.Genesis.Origin, doc, &last.Authority, r.message, r.Record.Sigs)
+			if out.Origin, err = OriginAfter(out.Origin, out.Predecessors, doc, rec.Seq); err == nil {
+				err = Succeeds(out.Origin, doc, &last.Authority, r.message, r.Record.Sigs)
+			}
 			if errors.Is(err, ErrInvalid) {
 				err = fmt.Errorf("%w %d: %v", ErrDamaged, rec.Seq, err)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("record %d, authority %d: %w", rec.Seq, r.Record.Number, err)
 			}
+		}
+		if doc.Predecessor != nil {
+			out.Predecessors = append(out.Predecessors, *doc.Predecessor)
 		}
 		out.Reigns = append(out.Reigns, r)
 		before = rec
@@ -235,7 +246,16 @@ func (s *Succeeded) Newest() *Reign { return &s.Reigns[len(s.Reigns)-1] }
 // LogKey is the log's key now, for somebody who knows it by an older one. That one must
 // itself have signed the record that took it out of force: otherwise anybody who has
 // never been the log could say that he follows it. Errors wrap ErrSignature.
+// For a key of an earlier origin the error is a [*NewOriginError].
 func (s *Succeeded) LogKey(known string) (string, error) {
+	if e := s.ended(known); e != nil {
+		return "", e
+	}
+	return s.successor(known)
+}
+
+// successor is LogKey across all origins.
+func (s *Succeeded) successor(known string) (string, error) {
 	last := -1
 	for i := range s.Reigns {
 		// Of several in genesis only the first is the log's. Anybody can write a key behind his own.
@@ -244,7 +264,7 @@ func (s *Succeeded) LogKey(known string) (string, error) {
 		}
 	}
 	if last < 0 {
-		return "", fmt.Errorf("%w: the key %s was never the verifier key of the log %q", ErrSignature, record.KeyIDOf(known), s.Genesis.Origin)
+		return "", fmt.Errorf("%w: the key %s was never the verifier key of the log %q", ErrSignature, record.KeyIDOf(known), s.Origin)
 	}
 	if last < len(s.Reigns)-1 {
 		next := &s.Reigns[last+1]

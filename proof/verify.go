@@ -22,6 +22,8 @@ type Verifier struct {
 	minSize uint64
 	policy  *Policy // nil: the log's signature is enough
 	last    *goodNotes
+
+	followed *Succeeded // what Follow was last shown, or nil
 }
 
 // opened is a signed checkpoint that keys and policy accept. Only its commit changes.

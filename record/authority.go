@@ -22,6 +22,8 @@ type Authority struct {
 	Threshold uint64
 	// Keys are sorted by VKey, without duplicates.
 	Keys []AuthorityKey
+	// Predecessor is set only in the document that gives the log a new origin, which has version 2.
+	Predecessor *Predecessor
 }
 
 // AuthorityKey is a key and what it may sign.
@@ -49,7 +51,11 @@ func (a *Authority) Append(dst []byte) ([]byte, error) {
 	if e := a.check(); e != nil {
 		return dst, e
 	}
-	dst = appendInt(dst, `{"v":1,"kind":"authority","epoch":`, a.Epoch)
+	version := uint64(1)
+	if a.Predecessor != nil {
+		version = 2
+	}
+	dst = appendInt(appendInt(dst, `{"v":`, version), `,"kind":"authority","epoch":`, a.Epoch)
 	dst = appendInt(dst, `,"threshold":`, a.Threshold)
 	dst = append(dst, `,"keys":[`...)
 	for i := range a.Keys {
@@ -60,7 +66,10 @@ func (a *Authority) Append(dst []byte) ([]byte, error) {
 		dst = appendStringField(dst, `,"vkey":`, a.Keys[i].VKey)
 		dst = append(dst, '}')
 	}
-	return append(dst, "]}"...), nil
+	if dst = append(dst, ']'); a.Predecessor != nil {
+		dst = a.Predecessor.append(dst)
+	}
+	return append(dst, '}'), nil
 }
 
 // ParseAuthority reads what [Authority.Append] writes and nothing else. The
@@ -68,7 +77,8 @@ func (a *Authority) Append(dst []byte) ([]byte, error) {
 // those of [Parse] otherwise.
 func ParseAuthority(doc []byte) (*Authority, error) {
 	p := scanner{b: doc}
-	if _, err := p.documentStart(KindAuthority, Version); err != nil {
+	version, err := p.documentStart(KindAuthority, 2)
+	if err != nil {
 		return nil, err
 	}
 	a := new(Authority)
@@ -85,6 +95,9 @@ func ParseAuthority(doc []byte) (*Authority, error) {
 		}
 		p.lit(",")
 	}
+	if version == 2 {
+		a.Predecessor = p.predecessor()
+	}
 	p.lit("}")
 	if p.end() == nil {
 		p.refuse(0, a.check())
@@ -98,6 +111,11 @@ func ParseAuthority(doc []byte) (*Authority, error) {
 func (a *Authority) check() *FieldError {
 	if e := checkInt("epoch", a.Epoch); e != nil {
 		return e
+	}
+	if a.Predecessor != nil {
+		if e := a.Predecessor.check(); e != nil {
+			return e.in("predecessor")
+		}
 	}
 	signers := uint64(0)
 	for i := range a.Keys {

@@ -149,7 +149,7 @@ func TestPolicyOfKeysWrittenOnce(t *testing.T) {
 }
 
 func TestDocumentVersions(t *testing.T) {
-	for _, doc := range []string{`{"v":2,"kind":"authority","quorum":[]}`, `{"v":0,"kind":"authority"}`} {
+	for _, doc := range []string{`{"v":3,"kind":"authority","quorum":[]}`, `{"v":0,"kind":"authority"}`} {
 		if _, err := ParseAuthority([]byte(doc)); !errors.Is(err, ErrUnknownVersion) || errors.Is(err, ErrSyntax) {
 			t.Errorf("%s: %v", doc, err)
 		}

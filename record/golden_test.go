@@ -157,10 +157,7 @@ func goldenDocuments(t *testing.T) map[string][]lineVector {
 		}
 		v := newVector(kind, doc, true)
 		v.Leaf = ""
-		next := "2"
-		if kind == KindPolicy {
-			next = "4"
-		}
+		next := map[string]string{KindAuthority: "3", KindPolicy: "4", KindWitness: "2"}[kind]
 		list := []lineVector{v, {
 			Name: "version " + next, Line: `{"v":` + next + `,"kind":"` + kind + `","new":[]}`, Meaning: meaningVersion, Why: "a missing feature, not damage",
 		}}

@@ -160,7 +160,7 @@ leaves_waiting=0      # leaves in W/leaf that are not hashed yet
 groups_waiting=0      # the same for W/group and W/commit
 trouble=              # complaints about the group at hand: they count only if it gets its commit line
 loose=                # odd bytes: they count unless they lie behind the last whole group
-genesis= vault= origin= class0=main
+genesis= vault= origin= authorities= class0=main
 last_root= last_where=
 tail_file= tail_at=0
 
@@ -205,6 +205,7 @@ log_line() {
 		printf '%s\n' "$line" >>"$W/group/$group_name"
 		case $line in
 		'{"v":1,"kind":"block",'*) printf '%s %s\n' $seq "$line" >>"$W/blocks" ;;
+		'{"v":1,"kind":"authority",'*) authorities=$authorities$line ;;
 		esac
 		;;
 	esac
@@ -369,6 +370,8 @@ check_roots() {
 		} <checkpoint
 		case $cp_end$cp_signature in "— "*' '*) ;; *) bad "checkpoint: it has no signature" ;; esac
 		is_num "$covered" || { bad "checkpoint: line 2 is not a size" && covered=; }
+		# A new origin is the name of a key that has signed an authority record.
+		case $authorities in *"\"key\":\"$cp_origin+"* | *\\*) origin=$cp_origin ;; esac
 		case $origin in *\\*) ;; *) [ "$cp_origin" = "$origin" ] || bad "checkpoint: line 1 is \"$cp_origin\", the log's origin is \"$origin\"" ;; esac
 	else
 		bad "checkpoint: it is missing, so the root has nothing to agree with"

@@ -148,6 +148,11 @@ func (m *maker) link(p *timed.Part, size uint64, f *timed.File, missing error) (
 	if p.Path, err = merkle.ConsistencyProof(size, m.view.Size(), tiles.Hashes(m.view.Size())); err != nil {
 		return err
 	}
+	if !bytes.HasPrefix(p.Checkpoint, []byte(m.view.Head().Origin+"\n")) {
+		if p.Handover, err = m.view.ProveHandover(); err != nil {
+			return err
+		}
+	}
 	op, err := m.opNumber()
 	if err != nil {
 		return err

@@ -32,6 +32,8 @@ type Part struct {
 	Path []merkle.Hash
 	// Support is the proof that [Need.Support] names, or nil.
 	Support []byte
+	// Handover is the log's handover under the proof's checkpoint, if the dated checkpoint has an earlier origin.
+	Handover []byte
 }
 
 // Is reports whether a file begins like a time proof of any version.
@@ -53,7 +55,8 @@ func (p *Part) append(out []byte, kind string) []byte {
 	out = appendField(out, kind, p.Evidence)
 	out = appendField(out, "checkpoint", p.Checkpoint)
 	out = appendField(out, "path", merkle.TileBytes(p.Path))
-	return appendField(out, "support", p.Support)
+	out = appendField(out, "support", p.Support)
+	return appendField(out, "handover", p.Handover)
 }
 
 func appendField(out []byte, name string, value []byte) []byte {
@@ -137,6 +140,6 @@ func (r *fields) part(kind string) *Part {
 	for path := r.optional("path"); len(path) >= merkle.HashSize; path = path[merkle.HashSize:] {
 		p.Path = append(p.Path, merkle.Hash(path))
 	}
-	p.Support = r.optional("support")
+	p.Support, p.Handover = r.optional("support"), r.optional("handover")
 	return p
 }

@@ -68,7 +68,15 @@ func (r *Result) link(v *proof.Verifier, p *Part, text []byte) (*link, error) {
 		return nil, err
 	}
 	head := r.Checkpoint()
-	if old.Origin != head.Origin {
+	if p.Handover != nil {
+		earlier, err := v.Predecessors(p.Handover, head)
+		if err != nil {
+			return nil, err
+		}
+		if loss := proof.LossOf(earlier, old.Origin); loss == nil || old.Size > loss.Size {
+			return nil, fmt.Errorf("%w: the log %q does not continue %q at size %d", proof.ErrOrigin, head.Origin, old.Origin, old.Size)
+		}
+	} else if old.Origin != head.Origin {
 		return nil, fmt.Errorf("%w: the dated checkpoint is for %q, but the proof is for %q", proof.ErrOrigin, old.Origin, head.Origin)
 	}
 	if err := merkle.VerifyConsistency(old.Size, head.Size, old.Root, head.Root, p.Path); err != nil {

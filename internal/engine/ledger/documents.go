@@ -50,13 +50,16 @@ func (d *documents) readAuthority(id record.ID, a *rules.Authority) (*rules.Auth
 	if len(proof.KeysOf(doc, record.RoleLog)) == 0 {
 		return nil, fmt.Errorf("%w: authority %v lists no key for the log", base.ErrDamaged, id)
 	}
+	if a.Before == nil && doc.Predecessor != nil {
+		return nil, fmt.Errorf("%w: the first authority, %v, names a predecessor", base.ErrDamaged, id)
+	}
 	a.Authority = *doc
 	a.Vkeys = append(proof.KeysOf(doc, record.RoleLog), proof.KeysOf(doc, record.RoleCosigner)...)
 	return a, nil
 }
 
 // replayAuthority applies the record of an authority.
-func (docs *documents) replayAuthority(seq uint64, line []byte, d *record.Document) error {
+func (docs *documents) replayAuthority(seq uint64, line []byte, d *record.Document, rootBefore func(uint64) merkle.Hash) error {
 	now := docs.ledger.Tip.Authority
 	next, err := docs.readAuthority(d.Doc, &rules.Authority{Number: d.Number, Seq: seq, Line: bytes.Clone(line), Leaf: merkle.LeafHash(line), Before: now})
 	if err != nil {
@@ -70,7 +73,14 @@ func (docs *documents) replayAuthority(seq uint64, line []byte, d *record.Docume
 		return nil // the vault is read-only, and nobody can say
 	}
 	message := d.SignedMessage(docs.ledger.Genesis.Vault, now.Seq, now.Leaf)
-	if err := proof.Succeeds(docs.ledger.Genesis.Origin, &next.Authority, &now.Authority, message, d.Sigs); err != nil {
+	origin, err := proof.OriginAfter(docs.ledger.OriginUnder(now), now.Predecessors(), &next.Authority, seq)
+	if err == nil && rootBefore != nil {
+		err = proof.CheckRecovered(&next.Authority, rootBefore(seq))
+	}
+	if err == nil {
+		err = proof.Succeeds(origin, &next.Authority, &now.Authority, message, d.Sigs)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: record %d: authority %d: %w", base.ErrDamaged, seq, d.Number, err)
 	}
 	return nil

@@ -42,7 +42,7 @@ func (w *View) HeadAt(size uint64) (proof.Checkpoint, error) {
 		return proof.Checkpoint{}, fmt.Errorf("size %d: %w: record %d is not a commit", size, base.ErrNotFound, size-1)
 	}
 	root, err := merkle.RootFrom(size, w.Hashes())
-	return proof.Checkpoint{Origin: w.head.Origin, Size: size, Root: root}, w.ledger.Damaged(err)
+	return proof.Checkpoint{Origin: w.ledger.OriginAt(w.authority, size), Size: size, Root: root}, w.ledger.Damaged(err)
 }
 
 // Endorsed is the view with all signatures that are here under its checkpoint, also in its proofs,

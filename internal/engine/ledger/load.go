@@ -177,7 +177,7 @@ func (l *Ledger) load(s *logscan.Scanner, mend bool, r Recovery) error {
 		return err
 	}
 	l.Tip = Tip{Position: s.Position(), Versions: l.Tip.Versions}
-	if err := l.replay(s.Size, s.State, mend, r.FinishBlocks); err != nil {
+	if err := l.replay(s, mend, r.FinishBlocks); err != nil {
 		return err
 	}
 	return r.TakeKeys()

@@ -28,6 +28,9 @@ type Replayer struct {
 	based   uint64                                // the records whose versions the state began with
 	base    state.Map
 
+	// RootBefore returns the root of the tree before an authority record. It is nil for records that were checked before.
+	RootBefore func(seq uint64) merkle.Hash
+
 	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
 }
 
@@ -50,8 +53,9 @@ type arriving interface {
 // and state may begin later than the start; what they have is passed over. With mend
 // it makes the segments and pages that are due on the way, so memory does not grow
 // with the log.
-func (l *Ledger) replay(size uint64, want merkle.Hash, mend bool, finish func(*block.Order) error) error {
-	r := &Replayer{Ledger: l, Mend: mend, late: mend}
+func (l *Ledger) replay(s *logscan.Scanner, mend bool, finish func(*block.Order) error) error {
+	size, want := s.Size, s.State
+	r := &Replayer{Ledger: l, Mend: mend, late: mend, RootBefore: func(seq uint64) merkle.Hash { return s.Roots[seq] }}
 	var err error
 	if r.base, r.based, err = l.baseState(); err != nil {
 		return err
@@ -186,7 +190,7 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 		case b.Kind == record.KindWitness:
 			err = l.Docs.replayWitnesses(seq, line, b)
 		case b.Kind == record.KindAuthority:
-			err = l.Docs.replayAuthority(seq, line, b)
+			err = l.Docs.replayAuthority(seq, line, b, r.RootBefore)
 		}
 	case *record.Tx:
 		if err := r.transaction(line, seq, rec.Time, b); err != nil {

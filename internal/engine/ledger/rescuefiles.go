@@ -5,10 +5,10 @@ import (
 	"graven/rescue"
 )
 
-// UpdateRescueFiles replaces the README.txt and rescue.sh of an earlier release once the vault has retention, because
-// they know neither encrypted values nor stubs. It leaves any other text for a check to report.
+// UpdateRescueFiles replaces the README.txt and rescue.sh of an earlier release once the vault has retention or a new
+// origin, because they do not know those. It leaves any other text for a check to report.
 func (l *Ledger) UpdateRescueFiles() {
-	if !l.View().policy.Retains() || l.rescueUpdated.Swap(true) {
+	if w := l.View(); !w.policy.Retains() && w.head.Origin == l.Genesis.Origin || l.rescueUpdated.Swap(true) {
 		return
 	}
 	readme, script := rescue.Files()

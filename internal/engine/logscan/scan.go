@@ -29,6 +29,8 @@ type Scanner struct {
 	Blocks  []record.Block
 	Leaf    func(merkle.Hash) // told every leaf hash, if set
 	Lacks   []string          // features of the log that this program does not know
+	// Roots has the root of the tree before each authority record, by its seq.
+	Roots map[uint64]merkle.Hash
 }
 
 func NewScanner() *Scanner { return &Scanner{} }
@@ -56,6 +58,12 @@ func (s *Scanner) Line(seq uint64, line []byte, at journal.Pos) error {
 	leaf := merkle.LeafHash(line)
 	if err := s.meaning(f, line, leaf, at); err != nil {
 		return err
+	}
+	if f.Kind == record.KindAuthority {
+		if s.Roots == nil {
+			s.Roots = map[uint64]merkle.Hash{}
+		}
+		s.Roots[seq] = s.Tree.Root()
 	}
 	s.Tree.Append(leaf)
 	s.Next++

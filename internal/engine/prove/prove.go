@@ -107,6 +107,11 @@ func Signed(w *ledger.View, seq uint64) ([]byte, error) {
 			return nil, err
 		}
 	}
+	if len(w.Authority().Predecessors()) > 0 {
+		if p.Handover, err = Handover(w); err != nil {
+			return nil, err
+		}
+	}
 	if p.Genesis, err = w.Record(0); err != nil {
 		return nil, err
 	}

@@ -31,6 +31,9 @@ type AuthorityChange struct {
 
 func CloneAuthority(a *record.Authority) record.Authority {
 	doc := *a
+	if a.Predecessor != nil {
+		doc.Predecessor = new(*a.Predecessor)
+	}
 	doc.Keys = slices.Clone(a.Keys)
 	for i := range doc.Keys {
 		doc.Keys[i].Roles = slices.Clone(doc.Keys[i].Roles)
@@ -40,6 +43,7 @@ func CloneAuthority(a *record.Authority) record.Authority {
 
 // Amend adds and removes keys of authority.
 func Amend(doc *record.Authority, now *Authority, c AuthorityChange) error {
+	doc.Predecessor = nil // only the first document of an origin has one
 	for _, vkey := range c.Add {
 		i := slices.IndexFunc(doc.Keys, func(k record.AuthorityKey) bool { return k.VKey == vkey })
 		if i < 0 {
@@ -103,6 +107,9 @@ func Signatures(message []byte, brought []record.Sig, by []*Authority) ([]record
 	for _, a := range by {
 		if key, err := proof.ParseVKey(a.Vkeys[0]); err == nil && slices.ContainsFunc(p.Sigs, func(s record.Sig) bool { return key.VerifyMessage(message, s) == nil }) {
 			continue // a person has signed where the key is
+		}
+		if a.Hands.Author == nil {
+			continue // the key is lost
 		}
 		sig, err := a.Hands.Author.Sign(message)
 		if err != nil {

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -49,6 +50,17 @@ func (a *Authority) Succession() (s proof.Succession) {
 	return s
 }
 
+// Predecessors returns the log's earlier origins, the first one first.
+func (a *Authority) Predecessors() (all []record.Predecessor) {
+	for ; a != nil; a = a.Before {
+		if a.Predecessor != nil {
+			all = append(all, *a.Predecessor)
+		}
+	}
+	slices.Reverse(all)
+	return all
+}
+
 // logKey is the log's key now, for who gives one. Of an older one the succession must
 // show what took its place.
 func (a *Authority) logKey(known string) (string, error) {
@@ -69,6 +81,9 @@ func (a *Authority) IsKnownBy(vkey string) error {
 		return nil
 	}
 	_, err := a.logKey(vkey)
+	if errors.Is(err, proof.ErrOrigin) {
+		return fmt.Errorf("%w: %w", base.ErrOtherKey, err)
+	}
 	if err != nil && a.Number > 0 {
 		return fmt.Errorf("%w: the log has the verifier key %s, expected %s or a successor of that key: %w", base.ErrOtherKey, a.Vkeys[0], vkey, err)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 )
 
 // Adopt makes a vault writable that was restored from a backup, or that was not
@@ -17,7 +18,7 @@ import (
 // sign others for them would be a second history. So the caller gives the newest
 // checkpoint that anybody holds, or says that there is none beyond this size. A
 // checkpoint beyond it is [base.ErrLost]: then the log would need another origin,
-// which this version cannot give it. One that is not of this history is [base.ErrDamaged], one
+// see [Store.AdoptNewOrigin]. One that is not of this history is [base.ErrDamaged], one
 // of another log [proof.ErrOrigin].
 // A mirror is never adopted: [base.ErrReadOnly]. A vault that needs no adoption is
 // [base.ErrInvalid], but if it lacks keys that are given, they are put in place and nothing
@@ -26,6 +27,23 @@ import (
 // A crash leaves the vault as it was or with the commit; then Adopt only takes
 // the mark away.
 func (s *Store) Adopt(ctx context.Context, name string, o vault.AdoptOptions) (*vault.AdoptReport, error) {
+	return adopt(ctx, s, name, o, vault.Adopt)
+}
+
+// AdoptNewOrigin is [Store.Adopt] for a vault that may lack signed records.
+func (s *Store) AdoptNewOrigin(ctx context.Context, name string, o vault.NewOriginOptions) (*vault.NewOriginReport, error) {
+	return adopt(ctx, s, name, o, vault.NewOrigin)
+}
+
+// Origins returns [vaultdir.Origins] of a vault.
+func (s *Store) Origins(ctx context.Context, name string) []string {
+	if s.CheckVault(ctx, name) != nil {
+		return nil
+	}
+	return vaultdir.Origins(s.Dir().Sub(vaultdir.VaultsName + "/" + name))
+}
+
+func adopt[O, R any](ctx context.Context, s *Store, name string, o O, run func(vault.Config, O) (*R, error)) (*R, error) {
 	if s.opts.ReadOnly {
 		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
 	}
@@ -45,7 +63,7 @@ func (s *Store) Adopt(ctx context.Context, name string, o vault.AdoptOptions) (*
 			return nil, err
 		}
 	}
-	r, err := vault.Adopt(s.config(name), o)
+	r, err := run(s.config(name), o)
 	if err != nil {
 		return nil, base.MarkFull(base.OfVault(name, err))
 	}

@@ -54,18 +54,17 @@ type adoption struct {
 	next   *proof.Proposal   // nil: the log's key stays
 	keys   map[string]string // signing keys to put in place, by the file; they are the vault's
 	placed []string          // files of those that were
+
+	newOrigin bool // see NewOrigin
 }
 
 var ErrNoAdoption = fmt.Errorf("%w: the vault is already writable and does not need to be adopted", base.ErrInvalid)
 
 func Adopt(c Config, o AdoptOptions) (*AdoptReport, error) {
 	name, dir := c.Name, c.Dir
-	mirror, err := vaultdir.ReadMirror(dir)
+	err := refuseMirror(dir)
 	if err != nil {
 		return nil, err
-	}
-	if mirror != "" {
-		return nil, fmt.Errorf("%w: the vault is a mirror of %s, and a mirror cannot be adopted; to update it, run graven sync; to get a writable vault, run graven restore on a backup of the source or of this mirror", base.ErrReadOnly, mirror)
 	}
 	o.Keys = slices.Clone(o.Keys)
 	for i, text := range o.Keys {
@@ -110,10 +109,26 @@ func Adopt(c Config, o AdoptOptions) (*AdoptReport, error) {
 	}
 	// The commit is durable and published. A crash from here on leaves the mark,
 	// and the next adoption finds the commit.
-	if err := dir.Discard(vaultdir.RestoredFile); err != nil {
-		return nil, err
+	return report, unmark(dir)
+}
+
+// unmark makes an adopted vault writable.
+func unmark(dir fsx.Dir) error {
+	if err := errors.Join(dir.Discard(vaultdir.NewestFile), dir.Discard(vaultdir.RestoredFile)); err != nil {
+		return err
 	}
-	return report, dir.Sync(vaultdir.CleanFile) // and with it the folder in which the mark was
+	return dir.Sync(vaultdir.CleanFile) // and with it the folder in which the mark was
+}
+
+func refuseMirror(dir fsx.Dir) error {
+	mirror, err := vaultdir.ReadMirror(dir)
+	if err != nil {
+		return err
+	}
+	if mirror != "" {
+		return fmt.Errorf("%w: the vault is a mirror of %s, and a mirror cannot be adopted; to update it, run graven sync; to get a writable vault, run graven restore on a backup of the source or of this mirror", base.ErrReadOnly, mirror)
+	}
+	return nil
 }
 
 // newAdoption verifies the ground for an adoption as far as the vault's public
@@ -149,7 +164,7 @@ func newAdoption(dir fsx.Dir, o AdoptOptions) (*adoption, error) {
 		err = fmt.Errorf("%w; the checkpoint belongs to another log; pass the newest checkpoint of this log", err)
 	}
 	if errors.Is(err, proof.ErrSignature) {
-		err = fmt.Errorf("%w; if the log's key was rotated after the backup, the new key signed this checkpoint and this vault lacks the later records; restore a newer backup", err)
+		err = fmt.Errorf("%w; if the log's key was rotated after the backup, the new key signed this checkpoint and this vault lacks the later records; restore a newer backup, or run graven adopt --new-origin --reason TEXT", err)
 	}
 	if err != nil { // which says nothing of the vault: it is not damaged
 		return nil, fmt.Errorf("the newest checkpoint%s: %w", from(o.NewestFrom), err)
@@ -264,6 +279,9 @@ func (r *recovery) judgeAdoption(s *logscan.Scanner) error {
 	if a.marked && a.from > s.Size {
 		return fmt.Errorf("%w: the vault was restored at size %d, but its log holds only %d records", base.ErrDamaged, a.from, s.Size)
 	}
+	if a.newOrigin {
+		return nil
+	}
 	if err := r.judgeNewest(s); err != nil {
 		return err
 	}
@@ -279,21 +297,29 @@ func (r *recovery) judgeAdoption(s *logscan.Scanner) error {
 // judgeNewest refuses a vault that is behind the newest checkpoint, or of another
 // history.
 func (r *recovery) judgeNewest(s *logscan.Scanner) error {
-	newest := r.adopting.newest
-	if newest == nil {
-		return nil
-	}
-	if newest.Size > s.Size {
-		return fmt.Errorf("%w: the newest checkpoint has size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. Continuing without them requires a new log origin, which this version does not support", base.ErrLost, newest.Size, s.Size)
-	}
-	root, err := merkle.RootFrom(newest.Size, r.ledger.NewestHashes())
+	note, err := vaultdir.ReadNewest(r.ledger.Dir)
 	if err != nil {
-		return r.ledger.Damaged(err)
+		return err
 	}
-	if root != newest.Root {
-		return fmt.Errorf("%w: at size %d the vault has root %v, but the newest checkpoint says %v; the log has forked into two signed histories; keep both", base.ErrDamaged, newest.Size, root, newest.Root)
+	origins := vaultdir.Origins(r.ledger.Dir)
+	ended := func(c proof.Checkpoint) bool { return slices.Contains(origins[:max(len(origins), 1)-1], c.Origin) }
+	if found, err := vaultdir.ClaimedHead(note); err == nil && found.Size > s.Size && !ended(found) {
+		return lostRecords("the restore found a checkpoint of", found.Size, s.Size)
 	}
-	return nil
+	newest := r.adopting.newest
+	switch {
+	case newest == nil:
+		return nil
+	case ended(*newest):
+		return fmt.Errorf("%w: the checkpoint is of the vault's earlier origin %q; pass the newest one of %q", proof.ErrOrigin, newest.Origin, origins[len(origins)-1])
+	case newest.Size > s.Size:
+		return lostRecords("the newest checkpoint has", newest.Size, s.Size)
+	}
+	return r.hasRoot(*newest)
+}
+
+func lostRecords(what string, newest, size uint64) error {
+	return fmt.Errorf("%w: %s size %d, but the vault holds only %d records; writing here would fork the log. Restore a newer backup or the lost files. To continue without them, run graven adopt --new-origin --reason TEXT", base.ErrLost, what, newest, size)
 }
 
 // adoptLost goes on where the write-ahead log is missing: what the log holds whole

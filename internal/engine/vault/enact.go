@@ -62,7 +62,7 @@ func (v *Vault) ProposePolicy(doc record.Policy, after uint64) (*proof.Proposal,
 	if now.Number != after {
 		return nil, conflicting(record.KindPolicy, after+1, now.Number, now.Seq)
 	}
-	return &proof.Proposal{Vault: v.ledger.Genesis.Vault, Origin: v.ledger.Genesis.Origin, Kind: record.KindPolicy, Number: after + 1, After: now.Seq, Leaf: now.Leaf, Text: r.policy.Text}, nil
+	return &proof.Proposal{Vault: v.ledger.Genesis.Vault, Origin: v.Origin(), Kind: record.KindPolicy, Number: after + 1, After: now.Seq, Leaf: now.Leaf, Text: r.policy.Text}, nil
 }
 
 func conflicting(kind string, number, now, seq uint64) error {
@@ -70,8 +70,8 @@ func conflicting(kind string, number, now, seq uint64) error {
 }
 
 func (v *Vault) propose(ctx context.Context, c rules.AuthorityChange) (*proof.Proposal, error) {
-	if signingkeys.IsBorrowed(v.View().Authority().Hands.Signer) && (c.NewKeys || c.LogKey != "") {
-		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys and cannot rotate them; move the keys back into the store, rotate them there, and give the new keys to the signer", v.ledger.Name, base.ErrInvalid)
+	if signingkeys.IsBorrowed(v.View().Authority().Hands.Signer) && c.NewKeys {
+		return nil, fmt.Errorf("vault %q: %w: a signer holds the signing keys; create the new keys in its folder with graven keygen, and name them with graven authority propose --key", v.ledger.Name, base.ErrInvalid)
 	}
 	if c.NewKeys {
 		// Keys that came into force just now leave the files of new ones.
@@ -85,7 +85,7 @@ func (v *Vault) propose(ctx context.Context, c rules.AuthorityChange) (*proof.Pr
 		return nil, fmt.Errorf("%w: %v", base.ErrInvalid, err)
 	}
 	if c.NewKeys {
-		keys, err := proof.GenerateKeys(v.ledger.Genesis.Origin, v.ledger.Host.Rand)
+		keys, err := proof.GenerateKeys(v.Origin(), v.ledger.Host.Rand)
 		if err != nil {
 			return nil, err
 		}
@@ -96,8 +96,8 @@ func (v *Vault) propose(ctx context.Context, c rules.AuthorityChange) (*proof.Pr
 	}
 	rules.ReplaceKeys(&doc, c.LogKey, c.CosignerKey)
 	slices.SortFunc(doc.Keys, func(x, y record.AuthorityKey) int { return strings.Compare(x.VKey, y.VKey) })
-	if err := proof.CheckAuthority(v.ledger.Genesis.Origin, &doc); err != nil {
-		return nil, fmt.Errorf("%w: %v", base.ErrInvalid, err)
+	if err := v.checkAuthority(&doc); err != nil {
+		return nil, err
 	}
 	text, err := doc.Append(nil)
 	if err != nil {
@@ -106,7 +106,7 @@ func (v *Vault) propose(ctx context.Context, c rules.AuthorityChange) (*proof.Pr
 	if bytes.Equal(text, now.Text) {
 		return nil, fmt.Errorf("%w: the change is identical to authority %d, which is already in force", base.ErrInvalid, now.Number)
 	}
-	return &proof.Proposal{Vault: v.ledger.Genesis.Vault, Origin: v.ledger.Genesis.Origin, Kind: record.KindAuthority, Number: now.Number + 1, After: now.Seq, Leaf: now.Leaf, Text: text}, nil
+	return &proof.Proposal{Vault: v.ledger.Genesis.Vault, Origin: v.Origin(), Kind: record.KindAuthority, Number: now.Number + 1, After: now.Seq, Leaf: now.Leaf, Text: text}, nil
 }
 
 // keepNew makes the keys of a proposed authority durable: in the vault's folder, or on a majority of its replicas.
@@ -165,7 +165,7 @@ func (c *committer) enact(ctx context.Context, p *proof.Proposal) (*Receipt, err
 // EncodeProposal makes the request for a proposed document.
 func (v *Vault) EncodeProposal(p *proof.Proposal) (*Request, error) {
 	if p.Vault != v.ledger.Genesis.Vault {
-		return nil, fmt.Errorf("%w: the proposal is for vault %v, %s; this is vault %v, %s", base.ErrInvalid, p.Vault, p.Origin, v.ledger.Genesis.Vault, v.ledger.Genesis.Origin)
+		return nil, fmt.Errorf("%w: the proposal is for vault %v, %s; this is vault %v, %s", base.ErrInvalid, p.Vault, p.Origin, v.ledger.Genesis.Vault, v.Origin())
 	}
 	if p.Kind == record.KindWitness {
 		return v.encodeWitnesses(p)
@@ -185,8 +185,8 @@ func (v *Vault) EncodeProposal(p *proof.Proposal) (*Request, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: authority: %w", base.ErrInvalid, err)
 	}
-	if err := proof.CheckAuthority(v.ledger.Genesis.Origin, doc); err != nil {
-		return nil, fmt.Errorf("%w: %v", base.ErrInvalid, err)
+	if err := v.checkAuthority(doc); err != nil {
+		return nil, err
 	}
 	next := &rules.Authority{Authority: *doc, Text: bytes.Clone(p.Text), Number: p.Number, Vkeys: append(proof.KeysOf(doc, record.RoleLog), proof.KeysOf(doc, record.RoleCosigner)...)}
 	r, now := &Request{authority: next, sigs: p.Sigs, bytes: len(next.Text), Done: make(chan requestDone, 1)}, v.View().Authority()
@@ -194,15 +194,15 @@ func (v *Vault) EncodeProposal(p *proof.Proposal) (*Request, error) {
 		if next.Number != now.Number+1 { // its keys may be gone
 			return nil, conflicting(record.KindAuthority, next.Number, now.Number, now.Seq)
 		}
-		r.handover, err = signingkeys.FromPeers(v.replica.keyPeers(), v.ledger.Dir, &v.ledger.Options, now, next, false)
+		r.handover, err = v.replica.handover(now, next, false)
 		next.Hands = r.handover.Hands
 		return r, err
 	}
-	if next.Hands, err = signingkeys.HandsFor(next, now.Hands, v.keyring.readSigner); err != nil {
+	if next.Hands, err = v.keyring.proposedHands(now, next); err != nil {
 		return nil, err
 	}
 	if err := next.Hands.Fit(next); err != nil {
-		return nil, fmt.Errorf("%w: this machine could not sign checkpoints under authority %d, because its signing keys %q are not in %s and %s; create the proposal again on this machine, which generates the keys", base.ErrInvalid, next.Number, rules.KeyNames(next.Vkeys), vaultdir.NextLogKey, vaultdir.NextCosignerKey)
+		return nil, fmt.Errorf("%w: this machine could not sign checkpoints under authority %d, because its signing keys %q are not in %s and %s; create the proposal again on this machine, which generates the keys, or pass --signer-socket if a signer holds them", base.ErrInvalid, next.Number, rules.KeyNames(next.Vkeys), vaultdir.NextLogKey, vaultdir.NextCosignerKey)
 	}
 	return r, nil
 }
@@ -220,7 +220,7 @@ func (c *committer) sequenceAuthority(g *group, r *Request) error {
 	if doc.Sigs, err = rules.Signatures(message, r.sigs, []*rules.Authority{now, &next}); err != nil {
 		return err
 	}
-	if err := proof.Succeeds(c.ledger.Genesis.Origin, &next.Authority, &now.Authority, message, doc.Sigs); err != nil {
+	if err := proof.Succeeds(c.ledger.OriginUnder(&next), &next.Authority, &now.Authority, message, doc.Sigs); err != nil {
 		return rules.TooFew(err)
 	}
 	if c.vault.replica.shared != nil {

@@ -14,6 +14,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
+	"graven/merkle"
 	"graven/record"
 )
 
@@ -236,6 +237,13 @@ func (p *publisher) takeSeal(rec record.Block) (record.Block, bool) {
 func (f *follower) records(g *group, e *arrivals, in *logscan.Group) error {
 	v := f.v
 	r := &ledger.Replayer{Ledger: v.ledger, Order: e, Edit: g.edit, Touched: &g.touched, Place: f.from.Place}
+	r.RootBefore = func(seq uint64) merkle.Hash {
+		tree := v.ledger.Tip.Tree
+		for _, leaf := range in.Leaves[:seq-in.First] {
+			tree.Append(leaf)
+		}
+		return tree.Root()
+	}
 	last, authority := len(in.Ends)-1, v.ledger.Tip.Authority
 	for i := range last {
 		if err := r.Line(in.First+uint64(i), in.Line(i)); err != nil {

@@ -71,7 +71,7 @@ func (r *recovery) openWriting() error {
 		if err := vaultdir.FitToSign(r.ledger.Host.Disk); err != nil {
 			return err
 		}
-		if err := r.vault.keyring.loadSigner(); err != nil {
+		if err := r.loadKeys(); err != nil {
 			return err
 		}
 		r.lookAtMark()
@@ -134,7 +134,7 @@ func (r *recovery) openWriting() error {
 	}
 	r.vault.publisher.lookAtPolicy(view.Policy())
 	r.recallEndorsed(view)
-	if r.adopting != nil && r.adopting.next != nil {
+	if r.adopting != nil && r.adopting.next != nil || r.leavingOrigin() {
 		return nil // nothing is published before the new key is in force
 	}
 	err = r.vault.publisher.Settle()

@@ -225,9 +225,9 @@ func (c *committer) endGroup(sections []wal.Section, admits, seals []record.Bloc
 
 // newView makes the view of a durable commit, with its signed checkpoint.
 func (c *committer) newView(t ledger.Tip, commit []byte) (*ledger.View, error) {
-	head := proof.Checkpoint{Origin: c.ledger.Genesis.Origin, Size: t.Next, Root: t.Tree.Root()}
+	head := proof.Checkpoint{Origin: c.ledger.OriginUnder(t.Authority), Size: t.Next, Root: t.Tree.Root()}
 	var note []byte
-	if !c.vault.following { // a mirror signs nothing, and nobody but its sync sees this view
+	if !c.vault.following && !c.vault.recovery.leavingOrigin() { // a mirror signs nothing, and nobody but its sync sees this view
 		if err := c.vault.keyring.patiently(func() (err error) {
 			note, err = t.Authority.Hands.Signer.SignCheckpoint(head)
 			return err

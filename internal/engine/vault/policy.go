@@ -48,7 +48,7 @@ func (v *Vault) SetPolicy(ctx context.Context, doc record.Policy, after uint64) 
 		return nil, err
 	}
 	if g := v.ledger.Genesis; v.replica.shared != nil { // the leader signs it, and compares the number
-		return v.replica.enact(ctx, &proof.Proposal{Vault: g.Vault, Origin: g.Origin, Kind: record.KindPolicy, Number: after + 1, Text: r.policy.Text})
+		return v.replica.enact(ctx, &proof.Proposal{Vault: g.Vault, Origin: v.Origin(), Kind: record.KindPolicy, Number: after + 1, Text: r.policy.Text})
 	}
 	return v.committer.submit(ctx, r)
 }

@@ -403,7 +403,7 @@ func TestAuthorityOfTheFuture(t *testing.T) {
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
 	s.Group(vaulttest.Put("a", "1"))
-	forge(s, 1, []byte(`{"v":2,"kind":"authority","anything":[]}`), func(m []byte) []record.Sig {
+	forge(s, 1, []byte(`{"v":3,"kind":"authority","anything":[]}`), func(m []byte) []record.Sig {
 		sig, err := s.Vault.Keyring().Author().Sign(m)
 		if err != nil {
 			t.Fatal(err)

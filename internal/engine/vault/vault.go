@@ -83,7 +83,7 @@ func (v *Vault) Name() string { return v.ledger.Name }
 func (v *Vault) ID() record.VaultID { return v.ledger.Genesis.Vault }
 
 // Origin is the C2SP origin of the vault's log.
-func (v *Vault) Origin() string { return v.ledger.Genesis.Origin }
+func (v *Vault) Origin() string { return v.ledger.OriginUnder(v.View().Authority()) }
 
 // VKeys are the verifier keys: the log's Ed25519 key first, then the ML-DSA-44 cosigner's.
 func (v *Vault) VKeys() []string { return slices.Clone(v.View().Authority().Vkeys) }
@@ -317,7 +317,7 @@ func (v *Vault) Status() Status {
 	at, _ := w.Time()
 	artifacts, blockBytes := v.ledger.Blocks.Stats()
 	st := Status{
-		Name: v.ledger.Name, Vault: v.ledger.Genesis.Vault.String(), Origin: v.ledger.Genesis.Origin,
+		Name: v.ledger.Name, Vault: v.ledger.Genesis.Vault.String(), Origin: v.Origin(),
 		Size: w.Head().Size, Published: v.Published(), Height: w.Height() - 1, Epoch: w.Epoch(),
 		Root: w.Head().Root, State: w.State().Root(), Keys: w.State().Len(), Live: w.State().Live(), Versions: w.Versions(),
 		Artifacts: artifacts, LogBytes: v.ledger.Journal.Bytes(), BlockBytes: blockBytes, Time: at,

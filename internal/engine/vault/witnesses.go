@@ -33,7 +33,7 @@ func (v *Vault) ProposeWitnesses(doc record.Witnesses, after uint64) (*proof.Pro
 	if now.Number != after {
 		return nil, conflicting(record.KindWitness, after+1, now.Number, now.Seq)
 	}
-	p := &proof.Proposal{Vault: v.ledger.Genesis.Vault, Origin: v.ledger.Genesis.Origin, Kind: record.KindWitness, Number: after + 1, After: now.Seq, Leaf: now.Leaf(), Text: text}
+	p := &proof.Proposal{Vault: v.ledger.Genesis.Vault, Origin: v.Origin(), Kind: record.KindWitness, Number: after + 1, After: now.Seq, Leaf: now.Leaf(), Text: text}
 	if _, err := v.encodeWitnesses(p); err != nil {
 		return nil, err
 	}

@@ -52,3 +52,19 @@ func ClaimedHead(note []byte) (proof.Checkpoint, error) {
 	}
 	return proof.ParseCheckpointText(n.Text)
 }
+
+// Origins returns every origin that a vault's files name, the first one first.
+func Origins(dir fsx.Dir) (origins []string) {
+	g, err := ReadGenesis(dir)
+	if err != nil {
+		return nil
+	}
+	s := Succeeded(dir, g)
+	if s == nil {
+		return []string{g.Origin}
+	}
+	for _, p := range s.Predecessors {
+		origins = append(origins, p.Origin)
+	}
+	return append(origins, s.Origin)
+}

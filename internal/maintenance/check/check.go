@@ -255,6 +255,7 @@ type checker struct {
 	tiles     *tilestore.Store       // the tree of the records up to the last commit, if no vault is open that has it
 	patched   map[uint64]merkle.Hash // leaves of lines that are not what was committed
 	grown     uint64                 // leaves of the tree
+	roots     map[uint64]merkle.Hash // of the tree before each authority record
 	headRoot  merkle.Hash            // of the tree at the size of the checkpoint, if grown has reached it
 	treeLost  bool                   // the tree does not reach the last commit
 	newest    []commitAt             // the last commits, a few

@@ -159,6 +159,12 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 		if b, ok := rec.Body.(*record.Block); ok {
 			l.blocks = append(l.blocks, *b)
 		}
+		if rec.Kind == record.KindAuthority {
+			if l.roots == nil {
+				l.roots = map[uint64]merkle.Hash{}
+			}
+			l.roots[seq] = merkle.Hash{} // grow sets it
+		}
 		if commit, ok := rec.Body.(*record.Commit); ok {
 			l.commit(commit, seq, at)
 			return
@@ -264,6 +270,9 @@ func (l *logChecker) grow(it lineAt, bad bool, seq uint64) merkle.Hash {
 		leaf = it.tile
 		l.find(vaultdir.LogName(it.at.File), it.at.Offset, "record %d: its line has leaf hash %v, the tree says %v", seq, it.leaf, it.tile)
 		l.bad(seq)
+	}
+	if _, wanted := l.roots[seq]; wanted {
+		l.roots[seq] = l.tree.Root()
 	}
 	l.tree.Append(leaf)
 	if l.doubt != nil && l.doubt.seq < seq {

@@ -68,8 +68,8 @@ func (c *checker) checkCheckpoint() error {
 		c.find("checkpoint", -1, "%v", c.headErr)
 		return nil
 	}
-	if head.Origin != c.genesis.Origin {
-		c.find("checkpoint", -1, "the checkpoint has origin %q, but the vault has origin %q", head.Origin, c.genesis.Origin)
+	if len(c.roots) == 0 { // otherwise only the replay knows the origin
+		c.checkOrigin(c.genesis.Origin)
 	}
 	if head.Size > c.report.Size && !c.treeLost {
 		c.find("checkpoint", -1, "the checkpoint has size %d, but the log holds %d records", head.Size, c.report.Size)
@@ -93,6 +93,12 @@ func (c *checker) checkCheckpoint() error {
 	}
 	c.find("checkpoint", -1, "at size %d the checkpoint has root %v, but the log gives %v", head.Size, head.Root, root)
 	return nil
+}
+
+func (c *checker) checkOrigin(want string) {
+	if c.headErr == nil && c.head.Origin != want {
+		c.find("checkpoint", -1, "the checkpoint has origin %q, but the vault has origin %q", c.head.Origin, want)
+	}
 }
 
 // checkBlocks hashes every block and artifact, and checkState replays the

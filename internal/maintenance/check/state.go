@@ -41,7 +41,7 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	}
 	s := &stateChecker{checker: c, ledger: v, size: size}
 	order := block.NewOrder(v.Blocks, block.Mark{})
-	s.r = &ledger.Replayer{Ledger: v, Mend: v.Pages != nil, Order: order}
+	s.r = &ledger.Replayer{Ledger: v, Mend: v.Pages != nil, Order: order, RootBefore: func(seq uint64) merkle.Hash { return c.roots[seq] }}
 	if !c.keeps {
 		s.x, s.pages = c.derivedRooms()
 	}
@@ -86,6 +86,9 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if s.docErr != nil {
 		c.find("", -1, "%v", s.docErr)
 		return nil
+	}
+	if len(c.roots) > 0 && c.head.Size <= size && v.Tip.Authority.Lacks == "" {
+		c.checkOrigin(v.OriginAt(v.Tip.Authority, c.head.Size))
 	}
 	c.checkDocuments(v, size == c.report.Size)
 	if !v.Tip.Policy.Retains() {

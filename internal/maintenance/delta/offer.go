@@ -22,6 +22,7 @@ type offer struct {
 	// by is who the source says speaks for the log, as it follows from genesis; nil: who does in the mirror.
 	by      *rules.Authority
 	genesis *record.Genesis
+	origin  string // under by
 	// shown is the checkpoint, and what its tree was where the delta stands.
 	shown proof.ConsistencyProof
 }
@@ -84,14 +85,14 @@ func (o *offer) readSuccession(text []byte) error {
 	if err != nil {
 		return err
 	}
-	o.genesis = known.Genesis
+	o.genesis, o.origin = known.Genesis, known.Origin
 	for i := range known.Reigns {
 		doc := &known.Reigns[i].Authority
 		keys := proof.KeysOf(doc, record.RoleLog)
 		if len(keys) == 0 {
 			return fmt.Errorf("authority %d lists no key for the log", i)
 		}
-		o.by = &rules.Authority{Number: uint64(i), Line: s.Records[i], Text: s.Documents[i], Before: o.by, Vkeys: append(keys, proof.KeysOf(doc, record.RoleCosigner)...)}
+		o.by = &rules.Authority{Authority: *doc, Number: uint64(i), Line: s.Records[i], Text: s.Documents[i], Before: o.by, Vkeys: append(keys, proof.KeysOf(doc, record.RoleCosigner)...)}
 	}
 	return nil
 }
@@ -105,8 +106,8 @@ func (r *receiver) verify(o *offer) error {
 	if err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
-	if head.Size != r.envelope.to || head.Size == 0 || head.Origin != o.genesis.Origin {
-		return fmt.Errorf("%w: the delta leads to size %d of %q, but its checkpoint has size %d of %q", base.ErrDamaged, r.envelope.to, o.genesis.Origin, head.Size, head.Origin)
+	if head.Size != r.envelope.to || head.Size == 0 || head.Origin != o.origin {
+		return fmt.Errorf("%w: the delta leads to size %d of %q, but its checkpoint has size %d of %q", base.ErrDamaged, r.envelope.to, o.origin, head.Size, head.Origin)
 	}
 	if err := merkle.VerifyConsistency(o.shown.Size, head.Size, o.shown.Root, head.Root, o.shown.Path); err != nil {
 		return fmt.Errorf("%w: the delta does not prove the root of its checkpoint's tree at size %d: %w", base.ErrDamaged, o.shown.Size, err)
@@ -119,13 +120,16 @@ func (r *receiver) verify(o *offer) error {
 func (r *receiver) compare(v Vault, o *offer) error {
 	now := v.Ledger().Tip.Authority
 	if o.by == nil {
-		o.by, o.genesis = now, v.Ledger().Genesis
+		o.by, o.genesis, o.origin = now, v.Ledger().Genesis, v.Ledger().OriginUnder(now)
 	}
 	if o.genesis.Vault != v.Ledger().Genesis.Vault {
-		return fmt.Errorf("%w: the mirror is a copy of vault %v, %s; the source is vault %v, %s", base.ErrConflict, v.Ledger().Genesis.Vault, v.Mirror(), o.genesis.Vault, o.genesis.Origin)
+		return fmt.Errorf("%w: the mirror is a copy of vault %v, %s; the source is vault %v, %s", base.ErrConflict, v.Ledger().Genesis.Vault, v.Mirror(), o.genesis.Vault, o.origin)
 	}
 	if first := o.by.Earlier(0); !bytes.Equal(first.Line, v.Ledger().Docs.Founder.Line) {
 		return fmt.Errorf("%w: the source's log has a different genesis record and began with the key %s, but the mirror's log began with %s", base.ErrOtherKey, first.Vkeys[0], v.Ledger().Docs.Founder.Vkeys[0])
+	}
+	if err := r.crossOrigin(v.Ledger(), o); err != nil {
+		return err
 	}
 	if err := r.verify(o); err != nil {
 		return err
@@ -148,6 +152,21 @@ func (r *receiver) compare(v Vault, o *offer) error {
 	return nil
 }
 
+// crossOrigin lets a mirror follow its source to a new origin only if the caller has given a key, which verify checks.
+// A mirror that has records which the source has lost stays as it is.
+func (r *receiver) crossOrigin(l *ledger.Ledger, o *offer) error {
+	now := l.Tip.Authority
+	loss := proof.LossOf(o.by.Predecessors(), l.OriginUnder(now))
+	switch {
+	case loss == nil:
+	case l.Tip.Next > loss.Size:
+		return fmt.Errorf("%w: the source continues under a new origin after a loss: %v. The mirror has %d records, and was not changed. Keep it, because it holds lost records, and sync into a new store", base.ErrLost, loss, l.Tip.Next)
+	case strings.TrimSpace(r.opts.VKey) == "" && goalIn(l.Dir, vaultdir.IncomingFile).Origin != o.origin: // else an earlier sync has decided
+		return fmt.Errorf("the source: %w", o.by.IsKnownBy(now.Vkeys[0]))
+	}
+	return nil
+}
+
 // formerGoal begins the names of checkpoints that a mirror took, and left for another before it was there.
 const formerGoal = "incoming"
 
@@ -164,6 +183,9 @@ func (r *receiver) extendsFormerGoals(v Vault) error {
 		former := goalIn(v.Ledger().Dir, vaultdir.CutFolder+"/"+e.Name)
 		if former.Size <= v.Shown() || former.Size > r.goal.Size {
 			continue
+		}
+		if loss := proof.LossOf(v.View().Authority().Predecessors(), former.Origin); loss != nil && former.Size > loss.Size {
+			continue // the source has declared it lost
 		}
 		shown, err := grownFrom(v.View(), former.Size, r.goal)
 		if err != nil {

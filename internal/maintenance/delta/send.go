@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"slices"
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
@@ -145,9 +146,12 @@ func (d *sender) send(ctx context.Context, w io.Writer, at Position) error {
 
 // contradiction says why a position is none of this log.
 func (d *sender) contradiction(at Position) error {
+	earlier := slices.DeleteFunc(d.view.Authority().Predecessors(), func(p record.Predecessor) bool { return p.Size >= at.Size })
 	switch {
 	case at.vault != d.v.Ledger().Genesis.Vault:
 		return fmt.Errorf("%w: the mirror is a copy of vault %v, but the source is vault %v", base.ErrConflict, at.vault, d.v.Ledger().Genesis.Vault)
+	case len(earlier) > 0: // a position has no origin, so only the mirror can tell this from a fork
+		return fmt.Errorf("%w: the source does not have the mirror's %d records. It took a new origin after a loss: %v. Keep the mirror, and sync into a new store", base.ErrLost, at.Size, earlier[len(earlier)-1])
 	case at.Size > d.head.Size:
 		return fmt.Errorf("%w: the mirror reports %d records, but the source's checkpoint has size %d", base.ErrLost, at.Size, d.head.Size)
 	}

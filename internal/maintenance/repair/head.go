@@ -81,7 +81,7 @@ func (r *repairer) openHead(note []byte, keys []string, none error) (signedHead,
 	why := none
 	for _, key := range keys {
 		head, err := vaultdir.OpenNote(note, key)
-		if err == nil && head.Origin != r.genesis.Origin {
+		if err == nil && head.Origin != r.genesis.Origin && !r.continuesAs(head.Origin) {
 			err = fmt.Errorf("%w: the checkpoint has origin %q, but the vault has origin %q", base.ErrDamaged, head.Origin, r.genesis.Origin)
 		}
 		if err == nil {
@@ -90,6 +90,16 @@ func (r *repairer) openHead(note []byte, keys []string, none error) (signedHead,
 		why = err
 	}
 	return signedHead{}, why
+}
+
+// continuesAs reports whether signatures lead from the vault's first record to a new origin.
+func (r *repairer) continuesAs(origin string) bool {
+	for _, dir := range []fsx.Dir{r.dir, r.copy} {
+		if s := vaultdir.Succeeded(dir, r.genesis); s != nil && s.Origin == origin && s.Genesis.Origin == r.genesis.Origin {
+			return true
+		}
+	}
+	return false
 }
 
 // trusted are the verifier keys that are the vault's whatever the copy says: the one

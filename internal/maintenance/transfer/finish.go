@@ -71,7 +71,7 @@ func (c *copier) load(l *ledger.Ledger) (err error) {
 	if s, err = l.LoadOrStartOver(s, true, loading{}); err != nil {
 		return err
 	}
-	head := proof.Checkpoint{Origin: l.Genesis.Origin, Size: s.Size, Root: s.Tree.Root()}
+	head := proof.Checkpoint{Origin: l.OriginUnder(l.Tip.Authority), Size: s.Size, Root: s.Tree.Root()}
 	l.Current.Store(l.ViewAt(&l.Tip, s.Commit, ledger.SignedCheckpoint{Head: head}))
 	return nil
 }
