@@ -4,6 +4,7 @@ package tenants
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -25,19 +26,23 @@ type child struct {
 	name   string
 	user   owner
 	args   []string
+	env    []string
 	greet  func(line) error // tells a new process what it is for, and hears what it says
 	logger *slog.Logger
+
+	// prepare is called before each start, and finish after that process has exited. It may be nil.
+	prepare func(ctx context.Context) (finish func(), err error)
 
 	dial     dialFunc                           // makes the connections that it asks for; nil: it gets none
 	timeout  time.Duration                      // see [Supervisor.Timeout]
 	versions atomic.Pointer[map[Setting]string] // of the entries with which a worker was started
 	planned  atomic.Bool                        // its next exit was asked for
 
-	mu    sync.Mutex
-	now   *os.Process // nil: none
-	over  bool        // it is not to be started again
-	gone  chan struct{}
-	ended chan struct{} // closed by who wants it to end
+	mu     sync.Mutex
+	now    *os.Process // nil: none
+	over   bool        // it is not to be started again
+	gone   chan struct{}
+	cancel func() // called by who wants it to end
 }
 
 const (
@@ -49,17 +54,18 @@ const (
 
 // launch starts a process, and goes on doing so.
 func (c *child) launch() {
-	c.gone, c.ended = make(chan struct{}), make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
+	c.gone, c.cancel = make(chan struct{}), cancel
 	go func() {
 		defer close(c.gone)
 		for pause := firstPause; ; pause = min(2*pause, longPause) {
 			began := time.Now()
-			err := c.once()
+			err := c.once(ctx)
 			if time.Since(began) > longPause {
 				pause = firstPause
 			}
 			select {
-			case <-c.ended:
+			case <-ctx.Done():
 				return
 			default:
 			}
@@ -69,7 +75,7 @@ func (c *child) launch() {
 			}
 			c.logger.Error("a process exited and will be restarted", "process", c.name, "after", pause, "err", err)
 			select {
-			case <-c.ended:
+			case <-ctx.Done():
 				return
 			case <-time.After(pause):
 			}
@@ -78,7 +84,14 @@ func (c *child) launch() {
 }
 
 // once starts the process and waits for its end.
-func (c *child) once() error {
+func (c *child) once(ctx context.Context) error {
+	if c.prepare != nil {
+		finish, err := c.prepare(ctx)
+		if err != nil {
+			return err
+		}
+		defer finish()
+	}
 	conn, theirs, err := newLine()
 	if err != nil {
 		return err
@@ -90,7 +103,7 @@ func (c *child) once() error {
 	}
 	defer controlConn.Close()
 	cmd := exec.Command("/proc/self/exe", append(slices.Clip(c.args), c.name)...)
-	cmd.Args[0] = os.Args[0]
+	cmd.Args[0], cmd.Env = os.Args[0], c.env
 	// It writes into a pipe: with the file itself it could read a terminal, or empty the log.
 	said := &speech{who: c.name, to: os.Stderr}
 	defer said.end()
@@ -224,7 +237,7 @@ func (c *child) end() {
 	c.mu.Lock()
 	c.over = true
 	c.mu.Unlock()
-	close(c.ended)
+	c.cancel()
 	c.signal(syscall.SIGTERM)
 	select {
 	case <-c.gone:

@@ -15,7 +15,8 @@
 //
 // A worker cannot create sockets. The supervisor connects for it, to a [Destination] that the operator
 // allows, and passes the open socket. It also replaces a process whose heartbeats stop. A tenant can
-// have its own secrets, signer and cluster ticket; see [Setting].
+// have its own secrets, signer and cluster ticket; see [Setting]. What requires the supervisor's
+// credentials, such as a bucket, is a [Provision].
 //
 // A tenant's requests begin with /t/NAME, or have a header that names it, and go on as on a server of one store.
 package tenants

@@ -25,8 +25,10 @@ const lineFile = 3
 const maxFiles = 4
 
 // socketpair makes two joined sockets on which messages stay whole.
-func socketpair() (a, b *os.File, err error) {
-	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
+func socketpair() (a, b *os.File, err error) { return socketpairOf(unix.SOCK_SEQPACKET) }
+
+func socketpairOf(kind int) (a, b *os.File, err error) {
+	fds, err := unix.Socketpair(unix.AF_UNIX, kind|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, os.NewSyscallError("socketpair", err)
 	}

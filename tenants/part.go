@@ -49,6 +49,8 @@ type Part struct {
 	URL            string // as clients reach this tenant
 	// Settings has the path of each entry that the operator has given this tenant.
 	Settings map[Setting]string
+	// Contents has what the supervisor has fetched for a setting, which the worker uses instead of a file.
+	Contents map[Setting][]byte
 
 	// Unopened is set by a worker before [Part.Confine], to the vaults that it could not open.
 	Unopened []string `json:"-"`

@@ -27,11 +27,12 @@ const (
 	TSACredentials Setting = "tsa-credentials"
 	AnchorToken    Setting = "anchor-token-file"
 	Ticket         Setting = "cluster"
+	RecoveryKey    Setting = "recovery-key"
 )
 
 // shareable reports whether several tenants may have the same file. An account at an outside service
-// gives no access to another tenant's data or signatures.
-func (s Setting) shareable() bool { return s == TSACredentials || s == AnchorToken }
+// gives no access to another tenant's data or signatures, and a recovery key is public.
+func (s Setting) shareable() bool { return s == TSACredentials || s == AnchorToken || s == RecoveryKey }
 
 // Peers is what a supervisor needs to know of a ticket.
 type Peers struct {

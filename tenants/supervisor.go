@@ -41,12 +41,19 @@ type Supervisor struct {
 	Destinations func() []Destination
 	// Timeout is how long a process that is not busy may send no heartbeat before it is replaced; 0: [DefaultTimeout].
 	Timeout time.Duration
+	// Env is the environment of the processes; nil: that of this one.
+	Env []string
+	// Provide is called before each start of a worker, with the paths of the tenant's entries. After an error, the start is
+	// tried again later. Several goroutines call it. It may be nil.
+	Provide func(ctx context.Context, tenant string, entries map[Setting]string) (Provision, error)
 
 	run  string // folder of this run, for sockets and temporary files
 	gate owner  // the gateway's user
 
 	misnamed map[string]bool // stores whose folder is called as no tenant can be; that was said
 	unused   map[string]bool // tickets without a tenant's folder, which were reported
+
+	ending sync.WaitGroup // workers that are shutting down
 
 	mu      sync.Mutex
 	keeper  line              // guarded by mu
@@ -125,7 +132,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 }
 
 func (s *Supervisor) child(name string, user owner, greet func(line) error) *child {
-	c := &child{name: name, user: user, args: s.Args, greet: greet, logger: s.Logger, timeout: s.timeout()}
+	c := &child{name: name, user: user, args: s.Args, env: s.Env, greet: greet, logger: s.Logger, timeout: s.timeout()}
 	c.launch()
 	return c
 }
@@ -207,11 +214,16 @@ func (s *Supervisor) find() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, w := range s.workers {
+		why := "a tenant's folder was removed; stopping its worker"
+		if user, err := ownerOf(filepath.Join(s.Folder, name)); err == nil && user != w.user {
+			why = "a tenant's folder has a new owner; replacing its worker"
+			delete(there, name) // until the next look
+		}
 		if !there[name] {
 			delete(s.workers, name)
-			s.Logger.Info("a tenant's folder was removed; stopping its worker", "tenant", name)
+			s.Logger.Info(why, "tenant", name)
 			_ = errors.Join(os.Remove(s.in("sockets", name)), os.Remove(s.in("sockets", name+forSQL))) // the second may not be there
-			go w.end()
+			s.ending.Go(w.end)
 		}
 	}
 	for name := range there {
@@ -248,16 +260,29 @@ func (s *Supervisor) work(name string) (*child, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := &child{name: "worker " + name, user: user, args: s.Args, logger: s.Logger, timeout: s.timeout()}
+	w := &child{name: "worker " + name, user: user, args: s.Args, env: s.Env, logger: s.Logger, timeout: s.timeout()}
+	var run *workerRun
+	refuse := func(err error) error { // whoever waits hears that nobody answers, until somebody does
+		closeAll(sockets)
+		sockets = nil
+		return err
+	}
+	w.prepare = func(ctx context.Context) (finish func(), err error) {
+		if run, err = s.provide(ctx, name); err != nil {
+			return nil, refuse(err)
+		}
+		return run.end, nil
+	}
 	w.dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if network == relayNetwork {
+			return run.relay(ctx)
+		}
 		return s.connect(ctx, name, network, address)
 	}
 	w.greet = func(l line) error {
-		level, err := s.introduce(l, name, w)
-		if err != nil { // whoever waits hears that nobody answers, until somebody does
-			closeAll(sockets)
-			sockets = nil
-			return err
+		level, err := s.introduce(l, name, w, run)
+		if err != nil {
+			return refuse(err)
 		}
 		if sockets == nil {
 			if sockets, err = s.listen(name); err != nil {
@@ -283,16 +308,13 @@ func (s *Supervisor) work(name string) (*child, error) {
 }
 
 // introduce tells a new worker about its tenant, and waits until it has opened the store.
-func (s *Supervisor) introduce(l line, name string, w *child) (level Level, err error) {
+func (s *Supervisor) introduce(l line, name string, w *child, run *workerRun) (level Level, err error) {
 	p := Part{
 		Role: Worker, Heartbeat: s.timeout() / beats, Tenant: name, Folder: filepath.Join(s.Folder, name), Temp: s.in("tmp", name),
 		Token: TokenOf(s.Token, name), URL: s.URL + Prefix + name, Foreign: s.other(name), Shared: s.shares(name, w.user),
+		Settings: run.entries, Contents: run.Contents,
 	}
-	versions := s.versions(name) // first, so that no change is missed
-	if p.Settings, err = s.entries(name); err != nil {
-		return level, err
-	}
-	w.versions.Store(&versions)
+	w.versions.Store(&run.versions)
 	var peers *os.File
 	if p.Settings[Ticket] != "" {
 		if peers, err = s.listenForPeers(p.Settings[Ticket]); err != nil {
@@ -391,11 +413,10 @@ func (s *Supervisor) endWorkers() {
 	workers := s.workers
 	s.workers = nil
 	s.mu.Unlock() // one that just begins wants it
-	var all sync.WaitGroup
 	for _, w := range workers {
-		all.Go(w.end)
+		s.ending.Go(w.end)
 	}
-	all.Wait()
+	s.ending.Wait()
 }
 
 // given are the files that there are.

@@ -23,7 +23,7 @@ type archiveOptions struct {
 
 	keys keyBackupOptions
 
-	// open sets these, or whoever has them ready.
+	// check sets these. In a tenant's worker, the bucket is a relay.
 	bucket archive.Bucket
 	place  archive.Place
 }
@@ -35,7 +35,7 @@ func (o *archiveOptions) addFlags(f *pflag.FlagSet) {
 }
 
 // check reads the flags and the AWS variables. A server also starts while a bucket is down.
-func (o *archiveOptions) check(f *pflag.FlagSet) error {
+func (o *archiveOptions) check(f *pflag.FlagSet) (err error) {
 	if err := o.keys.check(f, o.url); err != nil {
 		return err
 	}
@@ -44,21 +44,24 @@ func (o *archiveOptions) check(f *pflag.FlagSet) error {
 		return cli.Usage("--archive-every sets the pause between backups, so it requires --archive or --key-backup")
 	case !wanted:
 		return nil
-	case f.Changed("tenants"):
-		return cli.WithHint(cli.Usage("--archive cannot be used with --tenants, because the process of a tenant must not hold the keys of a bucket"),
-			"Run this from a timer for each tenant: graven --server URL/t/NAME --token-file FILE backup s3://BUCKET/NAME")
 	case o.every <= 0:
 		return cli.Usage("--archive-every %v: expected a duration above 0", o.every)
 	}
-	return o.open(f)
-}
-
-func (o *archiveOptions) open(f *pflag.FlagSet) (err error) {
-	if err := o.keys.open(); err != nil || !f.Changed("archive") {
+	if o.place, err = archive.ParsePlace(o.url); err != nil && f.Changed("archive") {
+		return cli.Usage("--archive: %w", err)
+	}
+	if f.Lookup("tenants").Value.String() != "" { // only the supervisor opens the places
+		return nil
+	}
+	if err := o.keys.open(); err != nil {
 		return err
 	}
-	if o.place, err = archive.ParsePlace(o.url); err != nil {
-		return cli.Usage("--archive: %w", err)
+	return o.openBucket()
+}
+
+func (o *archiveOptions) openBucket() error {
+	if o.url == "" {
+		return nil
 	}
 	client, err := s3bucket.FromEnv(os.Getenv)
 	if err != nil {

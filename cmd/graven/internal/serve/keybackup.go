@@ -26,7 +26,7 @@ type keyBackupOptions struct {
 
 func (o *keyBackupOptions) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.url, "key-backup", "", "save the keyring and the signing keys continuously to a directory, or to s3://BUCKET/PREFIX without versioning; see docs/key-backup.md")
-	f.StringArrayVar(&o.keyFiles, "recovery-key", nil, "with --key-backup, file with the public recovery key to encrypt to; may be repeated")
+	f.StringArrayVar(&o.keyFiles, "recovery-key", nil, "with --key-backup, file with the public recovery key to encrypt to; with --tenants, also a directory of files named after tenants; may be repeated")
 }
 
 // check compares the flags with each other. It opens nothing.
@@ -57,6 +57,10 @@ func (o *keyBackupOptions) open() (err error) {
 	if o.recipients, err = target.RecoveryRecipients(ctx, o.keyFiles); err != nil {
 		return err
 	}
+	return o.openPlace(ctx)
+}
+
+func (o *keyBackupOptions) openPlace(ctx context.Context) (err error) {
 	if o.place, err = target.KeyPlaceToWrite("--key-backup", o.url); err != nil {
 		return err
 	}

@@ -23,6 +23,10 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if err != nil {
 		return err
 	}
+	backups, err := openTenantBackups(ctx, o, settings)
+	if err != nil {
+		return err
+	}
 	destinations, err := o.workers.destinations(a)
 	if err != nil {
 		return err
@@ -63,12 +67,20 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if err := sayServed(a, said); err != nil {
 		return err
 	}
-	args := append(os.Args[1:], "--sql-read-committed="+strconv.FormatBool(o.readCommitted), // these may come from a settings file
+	args := append(partArgs(os.Args[1:]), "--sql-read-committed="+strconv.FormatBool(o.readCommitted), // these may come from a settings file
 		"--shred-every="+o.schedules.Shred.String(), "--dispose-every="+o.schedules.Dispose.String(), "--renew-every="+o.schedules.Renew.String(), "--part")
+	secrets := &tenantSecrets{app: a}
 	s := &tenants.Supervisor{
 		Folder: o.tenants, Args: args, Token: token, Listen: f, SQL: forSQL, S3: forS3, Logger: logger(a),
 		Changed: func(tenant string, l tenants.Level) { a.Talk("%s: %v", tenant, l) },
 		URL:     url, Settings: settings, ReadTicket: o.peersOf, Destinations: destinations, Timeout: o.workers.timeout,
+		Env: partEnv(os.Environ()),
+		Provide: func(ctx context.Context, tenant string, entries map[tenants.Setting]string) (p tenants.Provision, err error) {
+			if p.Contents, err = secrets.fetch(ctx, tenant); err == nil {
+				p.Relay = backups.relay(ctx, tenant, entries[tenants.RecoveryKey], p.Contents)
+			}
+			return p, err
+		},
 	}
 	return s.Serve(ctx)
 }

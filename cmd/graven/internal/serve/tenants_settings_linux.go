@@ -48,11 +48,6 @@ func tenantSettings(a *cli.App, o *serveOptions) (map[tenants.Setting]string, er
 	if os.Getenv("GRAVEN_ANCHOR_TOKEN") != "" {
 		a.Talk("note: GRAVEN_ANCHOR_TOKEN has no effect with --tenants; use --anchor-token-file DIR")
 	}
-	for _, secret := range []string{"GRAVEN_ANCHOR_TOKEN", "GRAVEN_TOKEN"} { // every worker would inherit it
-		if err := os.Unsetenv(secret); err != nil {
-			return nil, err
-		}
-	}
 	return used, nil
 }
 

@@ -31,6 +31,10 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	for setting, value := range settingsOf(a, o) {
 		*value = p.Settings[setting]
 	}
+	a.Conf.UseHandedSecrets(p.Contents[tenants.Passphrase], p.Contents[tenants.MasterKey])
+	if err := o.archive.useRelay(p); err != nil {
+		return err
+	}
 	o.console = false                   // the gateway serves it, so that no worker can send scripts to a browser
 	o.store.LockWait = 10 * time.Second // the process before this one may just end
 	box := &sandbox{Part: p, app: a, options: o}
@@ -39,7 +43,8 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 		Token: p.Token, Gateway: tenants.CredentialHeader, PublicLogs: o.publicLogs, Rate: o.rate, Origins: o.origins,
 	})
 	if errors.Is(err, fs.ErrPermission) {
-		return cli.WithHint(err, fmt.Sprintf("The worker runs as user %d, the owner of %s. That user must be able to read the tenant's store, secrets and ticket.", os.Geteuid(), p.Folder))
+		return cli.WithHint(err, fmt.Sprintf("The worker runs as user %d, the owner of %s. That user must be able to read the tenant's store, secrets and ticket. "+
+			"After a restore by another user, run: chown -R %[1]d %[2]s", os.Geteuid(), p.Folder))
 	}
 	if err != nil {
 		return err

@@ -1,0 +1,139 @@
+package serve
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/service/archive"
+	"graven/internal/service/keybackup"
+	"graven/internal/service/relay"
+	"graven/tenants"
+)
+
+// keyPlaceName is the entry of [tenants.Part.Contents] that names the tenant's key backup.
+const keyPlaceName tenants.Setting = "key-backup"
+
+// maxRecoveryKeys bounds the text of one tenant's recovery keys, in bytes.
+const maxRecoveryKeys = 12 << 10
+
+// tenantBackups is the supervisor's access to the archives and key backups of all tenants.
+type tenantBackups struct {
+	*archiveOptions
+	common []byte // the recovery keys of every tenant
+}
+
+// openTenantBackups adds a directory of recovery keys to the settings, if there is one.
+func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenants.Setting]string) (b tenantBackups, err error) {
+	b.archiveOptions = &o.archive
+	if err := b.openBucket(); err != nil || b.keys.url == "" {
+		return b, err
+	}
+	if !archive.IsURL(b.keys.url) && within(existingParent(b.keys.url), o.tenants) {
+		return b, cli.Usage("--key-backup %s is inside --tenants %s; put it on another disk", b.keys.url, o.tenants)
+	}
+	for _, name := range b.keys.keyFiles {
+		switch info, statErr := os.Stat(name); {
+		case statErr != nil:
+			_, err = target.RecoveryRecipients(ctx, []string{name}) // its error does not quote a key that was given as a name
+			err = cmp.Or(err, statErr)
+		case within(name, o.tenants):
+			err = cli.Usage("--recovery-key %s is inside --tenants %s; move it elsewhere", name, o.tenants)
+		case !info.IsDir():
+			b.common, err = addRecoveryKeys(ctx, b.common, name)
+		case settings[tenants.RecoveryKey] != "":
+			err = cli.Usage("--recovery-key %s: only one directory can be given; a tenant's file can have several keys", name)
+		default:
+			settings[tenants.RecoveryKey] = name
+		}
+		if err != nil {
+			return b, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	return b, b.keys.openPlace(ctx)
+}
+
+// existingParent returns the longest beginning of a path that exists.
+func existingParent(name string) string {
+	if _, err := os.Stat(name); err == nil || name == filepath.Dir(name) {
+		return name
+	}
+	return existingParent(filepath.Dir(name))
+}
+
+// addRecoveryKeys appends a file to the text of other keys. It refuses a private key, which no worker may get.
+func addRecoveryKeys(ctx context.Context, keys []byte, file string) ([]byte, error) {
+	text, err := cli.ReadText(ctx, file, keybackup.MaxKeyFile)
+	if err != nil {
+		return nil, err
+	}
+	if keys = slices.Concat(keys, text, []byte("\n")); len(keys) > maxRecoveryKeys {
+		return nil, cli.Usage("--recovery-key %s: a tenant's recovery keys may have %d bytes together", file, maxRecoveryKeys)
+	}
+	if _, err = keybackup.ParseRecipients(text); err == nil {
+		_, err = keybackup.ParseRecipients(keys)
+	}
+	if err != nil {
+		return nil, cli.Usage("--recovery-key %s: %w", file, err)
+	}
+	return keys, nil
+}
+
+// placeOf returns where a tenant is archived.
+func (o *archiveOptions) placeOf(tenant string) archive.Place {
+	return archive.Place{Bucket: o.place.Bucket, Prefix: o.place.Prefix + tenant + "/"}
+}
+
+// relay returns the relay of a worker, and adds what the worker must know to contents. keyFile may be empty.
+func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, contents map[tenants.Setting][]byte) func(context.Context, io.ReadWriteCloser) {
+	if b.bucket == nil && b.keys.place == nil {
+		return nil
+	}
+	var place keybackup.Place
+	if b.keys.place != nil {
+		place = keybackup.Sub(b.keys.place, tenant)
+		keys, err := b.common, error(nil)
+		if keyFile != "" {
+			keys, err = addRecoveryKeys(ctx, keys, keyFile)
+		} else if keys == nil {
+			err = fmt.Errorf("this tenant has no recovery key; put its public key in %s", filepath.Join(b.keys.keyFiles[0], tenant))
+		}
+		if contents[keyPlaceName], contents[tenants.RecoveryKey] = []byte(place.String()), keys; err != nil {
+			place = unusablePlace{place, err}
+		}
+	}
+	return relay.NewServer(b.bucket, b.placeOf(tenant).Prefix, place).Serve
+}
+
+// unusablePlace fails every round of a key backup. The tenant is still served and archived, and its status says why.
+type unusablePlace struct {
+	keybackup.Place
+	why error
+}
+
+func (p unusablePlace) Check(context.Context) error { return p.why }
+
+func (p unusablePlace) Replace(context.Context, string, []byte, string) error { return p.why }
+
+// useRelay lets a worker reach its archive and its key backup through the supervisor.
+func (o *archiveOptions) useRelay(p *tenants.Part) (err error) {
+	if o.url != "" {
+		o.bucket, o.place = relay.NewBucket(p.DialRelay), o.placeOf(p.Tenant)
+	}
+	if o.keys.url != "" {
+		o.keys.place = relay.NewPlace(p.DialRelay, string(p.Contents[keyPlaceName]))
+	}
+	if text := p.Contents[tenants.RecoveryKey]; text != nil {
+		o.keys.recipients, err = keybackup.ParseRecipients(text)
+	}
+	return err
+}
