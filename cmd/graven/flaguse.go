@@ -64,7 +64,7 @@ var flagUses = []flagUse{
 	{"check, witnesses, witnesses set, witnesses clear", "vault output", storeFlags, "server" + callFlags},
 	{"vault, vault list, vault create", "output", storeFlags, "server" + callFlags},
 	{"init, rebuild, adopt, evict, recall, key encrypt, key decrypt", "vault output" + storeFlags, "", ""},
-	{"restore", "vault output store lock-wait", "", ""},
+	{"restore", "vault output" + storeFlags, "", ""}, // it has its own note for the flags of keys
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},
 	{"sync", "vault output lock-wait" + callFlags, "", ""},
 	{"lane init", "vault output log-key" + storeFlags + callFlags, "", ""},

@@ -14,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup"
+	"graven/record/retention"
 )
 
 // withRecoveryKey adds --recovery-key to a [dirCommand]. With that flag, run takes the command's place.
@@ -86,19 +87,21 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 		if err != nil {
 			return notFound(err, "Give the place that --key-backup named. It has a folder for the id of each vault, which graven status shows.")
 		}
-		return k.printRestored(v, r)
+		return k.printRestored(v, r, k.tellInventory(ctx, v))
 	}
 	return k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
 }
 
 // printRestored fails if the backup could not supply all that it should have.
-func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored) (failure error) {
+func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored, inv *retention.Inventory) (failure error) {
 	result, lines := "incomplete", r.Lines()
 	switch {
 	case len(r.Problems) > 0:
 		failure = fmt.Errorf("%w: %s of the key backup could not be used", graven.ErrDamaged, cli.CountOf(len(r.Problems), "file"))
 	case len(r.SigningKeys) > 0 && r.SigningKeys[0].State == keybackup.KeyMissing:
 		failure = fmt.Errorf("the log's signing key: %w; try a newer key backup", graven.ErrNotFound)
+	case inv != nil && inv.Incomplete():
+		failure = fmt.Errorf("%w: the key backup lacks keys that the ledger uses", graven.ErrNoKey)
 	default:
 		result = "ok"
 	}
@@ -108,7 +111,8 @@ func (k *keyrings) printRestored(v *graven.Vault, r keybackup.Restored) (failure
 	out := struct {
 		Of string `json:"vault"`
 		keybackup.Restored
-	}{v.Name(), r}
+		Inventory *retention.Inventory `json:"inventory,omitempty"`
+	}{v.Name(), r, inv}
 	if err := k.a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "%s: vault %s, %s of data keys added\n", result, v.Name(), cli.CountOf(r.Added, "file"))
 		printIndented(w, lines)

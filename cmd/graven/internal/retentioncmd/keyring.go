@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -37,9 +38,11 @@ func keyringCommand(a *cli.App) *cobra.Command {
 		Args:    cli.Args(cobra.NoArgs),
 		RunE:    status,
 	}, &cobra.Command{
-		Use:     "status",
-		Short:   "Show the keyring's protection and its backups",
-		Long:    "Show what protects the master key of the vault's keyring, and which backups of the keyring are known.",
+		Use:   "status",
+		Short: "Show the keyring's protection and its backups",
+		Long: "Show what protects the master key of the vault's keyring, and which backups of the keyring are known.\n" +
+			"Count the data keys that are readable, erased or missing. If any is missing, the whole log is read to\n" +
+			"name the affected tables and keys.",
 		Example: "  graven keyring status\n  graven keyring status --vault finance -o json",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE:    status,
@@ -66,8 +69,9 @@ func describeMaster(how string) string {
 }
 
 func keyringStatus(ctx context.Context, a *cli.App) error {
-	return read(ctx, a, func(m retention.Manager) error {
-		o, err := m.Overview(ctx)
+	a.In = strings.NewReader("") // a status does not ask for the passphrase
+	return target.WithLedgerAt(ctx, a, "", func(v target.Ledger, _ target.View) error {
+		o, err := v.Retention().Overview(ctx)
 		if err != nil {
 			return err
 		}
@@ -76,13 +80,18 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 		out := struct {
 			Vault string `json:"vault"`
 			retention.Keyring
-			Warnings []string `json:"warnings,omitempty"`
-		}{a.Conf.Vault, k, o.Warnings}
+			Warnings  []string             `json:"warnings,omitempty"`
+			Inventory *retention.Inventory `json:"inventory,omitempty"`
+		}{a.Conf.Vault, k, o.Warnings, nil}
 		if k.Files == 0 && encrypts(o) {
 			out.Warnings = append(out.Warnings, `the vault has encrypted classes, but no keyring here; run "graven keyring restore DIR"`)
 		}
 		if k.Master != "" && k.Master != byExternal && a.Conf.MasterKey().Given() && a.Conf.Server == "" {
 			out.Warnings = append(out.Warnings, fmt.Sprintf("--%s does not protect this keyring yet; run %q", a.Conf.MasterKey().Flag(), target.RotateToMasterKey(a)))
+		}
+		if encrypts(o) {
+			inv, advice := inventoryOf(ctx, v)
+			out.Inventory, out.Warnings = inv, append(out.Warnings, advice...)
 		}
 		return a.Print(out, func(w io.Writer) {
 			field(w, "keyring", "%s", describeKeyring(k))
@@ -103,9 +112,27 @@ func keyringStatus(ctx context.Context, a *cli.App) error {
 			if k.Rotated < k.Shredded {
 				field(w, "pending", "the master key has not been rotated since record %d shredded keys", k.Shredded)
 			}
-			printWarnings(w, out.Warnings)
+			if printWarnings(w, out.Warnings); out.Inventory != nil {
+				for _, line := range target.InventoryLines(out.Inventory) {
+					field(w, "data keys", "%s", line)
+				}
+			}
 		})
 	})
+}
+
+// inventoryOf makes an error a warning, because an older server has no inventory, and a reader may not see it.
+func inventoryOf(ctx context.Context, v target.Ledger) (inv *retention.Inventory, warnings []string) {
+	inv, err := target.QuickInventory(ctx, v.Retention().(retention.Recoverer))
+	if err != nil {
+		return nil, []string{"the data keys were not counted: " + err.Error()}
+	}
+	if warnings = target.InventoryAdvice(inv, v.Name()); len(warnings) > 0 {
+		if status, err := v.Status(); err == nil && status.Mirror != "" {
+			return inv, nil
+		}
+	}
+	return inv, warnings
 }
 
 func encrypts(o *retention.Overview) bool {

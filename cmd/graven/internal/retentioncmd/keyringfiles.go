@@ -223,8 +223,12 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 		if err != nil {
 			return notFound(err, "Give the directory that graven keyring backup wrote. It has a folder for the id of each vault, which graven status shows.")
 		}
-		return k.a.Print(map[string]any{"vault": v.Name(), "id": v.ID().String(), "added": added}, func(w io.Writer) {
+		inv := k.tellInventory(ctx, v)
+		return k.a.Print(map[string]any{"vault": v.Name(), "id": v.ID().String(), "added": added, "inventory": inv}, func(w io.Writer) {
 			fmt.Fprintf(w, "ok: vault %s, %s of data keys added\n", v.Name(), cli.CountOf(added, "file"))
+			if inv != nil && inv.Incomplete() {
+				fmt.Fprintf(w, "incomplete: vault %s still lacks data keys\n", v.Name())
+			}
 		})
 	}
 	err := k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })
@@ -232,6 +236,17 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 		k.a.Talk("No vault has an encrypted class, so nothing was restored.")
 	}
 	return err
+}
+
+// tellInventory says what a vault can read after a restore. It returns nil if that is unknown.
+func (k *keyrings) tellInventory(ctx context.Context, v *graven.Vault) *retention.Inventory {
+	inv, err := v.Retention().Inventory(ctx, true)
+	if err != nil {
+		k.a.Talk("warning: vault %s: its data keys could not be counted: %s", v.Name(), cli.OneLine(err.Error()))
+		return nil
+	}
+	target.TellInventory(k.a, inv, v.Name(), v.Status().Mirror != "")
+	return inv
 }
 
 func keyringForgetCommand(a *cli.App) *cobra.Command {

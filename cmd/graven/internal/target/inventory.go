@@ -23,7 +23,10 @@ func QuickInventory(ctx context.Context, m retention.Recoverer) (*retention.Inve
 	if err != nil || inv.Missing.DataKeys+inv.ErasedLater.DataKeys == 0 {
 		return inv, err
 	}
-	return m.Inventory(ctx, true)
+	if full, err := m.Inventory(ctx, true); err == nil { // a server may refuse that read, for example without a purpose
+		return full, nil
+	}
+	return inv, ctx.Err()
 }
 
 // InventoryLines describes each state that occurs. It is empty for a vault without an encrypted class.
