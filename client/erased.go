@@ -98,8 +98,12 @@ func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error 
 	if !ok {
 		return lie(errors.New("the value is said to be erased, but by no record"))
 	}
+	if claim.Lost != "" && claim.DataKey == "" {
+		return lie(errors.New("the value is said to be lost, but without a data key"))
+	}
 	if len(answer.evidence.Proofs) > 0 {
 		proven := *claim
+		proven.Unrecorded = false
 		if err := c.checkEvidence(ctx, &proven, answer.evidence, s); err != nil {
 			return fmt.Errorf("the server says that %s, but: %w", claim.Error(), err)
 		}
@@ -112,12 +116,13 @@ func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error 
 		err = c.proveShred(ctx, claim, s.enc)
 	}
 	if err == nil {
+		claim.Unrecorded = false
 		if _, claim.Time, err = c.transaction(ctx, claim.Seq); err == nil || connect.CodeOf(err) == connect.CodePermissionDenied {
 			return claim // without a time if the record is denied
 		}
 	}
 	// A server whose keyring is newer than its ledger cannot date the record. A disposal is then beyond the ledger's end.
-	undated := claim.Time.IsZero() && (claim.DataKey != "" || claim.Seq >= c.memory.newest().Size)
+	undated := claim.Time.IsZero() && claim.Lost == "" && (claim.DataKey != "" || claim.Seq >= c.memory.newest().Size)
 	switch unproven := connect.CodeOf(err) == connect.CodePermissionDenied || undated && errors.Is(err, errNotRecorded); {
 	case !unproven:
 		return fmt.Errorf("the server says that %s, but: %w", claim.Error(), err)
@@ -132,7 +137,7 @@ func (c *Client) proveShred(ctx context.Context, claim *retention.ErasedError, e
 	if err != nil || id.String() != claim.DataKey {
 		return lie(errors.New("the value is not encrypted with that key"))
 	}
-	p, err := c.Prove(ctx, "past:"+record.FormatSubject(record.SpaceSystem, []byte(retain.ShredPrefix+claim.DataKey)), ProveOptions{})
+	p, err := c.Prove(ctx, "past:"+record.FormatSubject(record.SpaceSystem, []byte(retain.GoneKey(claim.Lost, claim.DataKey))), ProveOptions{})
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,7 @@ func (c *Client) checkEvidence(ctx context.Context, claim *retention.ErasedError
 		return lie(errNotRecorded)
 	}
 	if claim.DataKey != "" {
-		if id, err := encryption.ParseName(s.enc); err != nil || id.String() != claim.DataKey || string(fact.Key) != retain.ShredPrefix+claim.DataKey {
+		if id, err := encryption.ParseName(s.enc); err != nil || id.String() != claim.DataKey || string(fact.Key) != retain.GoneKey(claim.Lost, claim.DataKey) {
 			return lie(errNotRecorded)
 		}
 		return nil

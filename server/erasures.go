@@ -24,7 +24,7 @@ import (
 const maxErasureProofs = 40 << 10
 
 // anonymousKey matches keys of the system space, and their prefixes, that name no user's key, table, matter or actor.
-var anonymousKey = regexp.MustCompile(`^((retention/)?\w*$|retention/(shred|dispose|key|subject)/|timestamp/|grant/token)`)
+var anonymousKey = regexp.MustCompile(`^((retention/)?\w*$|retention/write-|retention/(shred|lost|dispose|key|subject)/|timestamp/|grant/token)`)
 
 // erasureError adds fields to the refusal of an erased value.
 type erasureError struct {
@@ -133,7 +133,7 @@ func (p erasureProver) fact(seq uint64, key []byte) string {
 
 // shred prefers the proof of the fact's key, which shows no record.
 func (p erasureProver) shred(erased *retention.ErasedError) string {
-	key, facts := []byte(retain.ShredPrefix+erased.DataKey), p.view.In(record.SpaceSystem)
+	key, facts := []byte(retain.GoneKey(erased.Lost, erased.DataKey)), p.view.In(record.SpaceSystem)
 	fact, err := facts.Get(key)
 	if err != nil {
 		return ""

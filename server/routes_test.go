@@ -94,6 +94,7 @@ var entries = map[string]entry{
 	"PUT /retention/{vault}/bindings":  {right: manages, path: "/retention/VAULT/bindings", body: `{}`, gone: "invalid_argument"},
 	"PUT /retention/{vault}/approvers": {right: manages, path: "/retention/VAULT/approvers", body: `{}`, gone: "invalid_argument"},
 	"PUT /retention/{vault}/approvals": {right: manages, path: "/retention/VAULT/approvals", body: `{}`, gone: "invalid_argument"},
+	"PUT /retention/{vault}/write-off": {right: manages, path: "/retention/VAULT/write-off", body: `{}`, gone: "invalid_argument"},
 	"GET /retention/{vault}/coverage":  {right: readAll, path: "/retention/VAULT/coverage"},
 
 	"GET /retention/{vault}/inventory":       {right: audits, path: "/retention/VAULT/inventory?values=true"},

@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"graven/record/retention"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -124,7 +125,9 @@ func (d *definer) fillSome(t *tables.Table, x *tables.Index, from []byte, some i
 		}
 		d.reader.Points[string(it.Key)] = it.Entry.Seq
 		text, err := d.reader.Text(it)
-		if tables.Erasure(err) != nil {
+		if by := tables.Erasure(err); by != nil && by.Lost == retention.LostKey {
+			return nil, false, d.unindexed(t, &it.Entry, by)
+		} else if by != nil {
 			continue
 		}
 		if err != nil {

@@ -24,6 +24,7 @@ type change struct {
 	source  *plan          // finds the rows that change, or gives the new ones
 	rows    [][]*bind.Node // an INSERT of values that need no engine: these instead
 	targets []int          // places of the columns that get values, in the order of the source
+	byKey   bool           // a DELETE that can select lost rows
 	rules   *rules
 	recheck *search // finds a row again that another transaction has changed; nil: the statement starts again
 	joined  int     // how many keys of other tables the source gives for that, behind the new values

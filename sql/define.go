@@ -472,7 +472,7 @@ func (d *definer) fill(t *tables.Table, x *tables.Index) error {
 	if err := checkEncryption(t); err != nil {
 		return err
 	}
-	return d.reader.Each(t, d.session.leaveOut, func(key []byte, row []any) error {
+	return d.reader.Each(t, d.unindexed, func(key []byte, row []any) error {
 		at, text, err := d.session.entry(d.catalog, t, x, row, key)
 		if err != nil || at == nil {
 			return err

@@ -18,9 +18,14 @@ import (
 
 // leftOut describes what a statement's result cannot show of one table: erased rows, and changes of its definition.
 type leftOut struct {
+	gone    map[fate]*goneRows
+	altered altered
+}
+
+// goneRows are the rows of a table with one fate.
+type goneRows struct {
 	rows        map[uint64]struct{} // by hash, since a join may meet a row many times
 	first, last uint64              // the records that erased them
-	altered     altered
 }
 
 // maxLeftOut is the number at which counting stops.
@@ -41,14 +46,22 @@ func (s *Session) leftOutOf(table string) *leftOut {
 	}
 	l := s.erased[table]
 	if l == nil {
-		l = &leftOut{rows: map[uint64]struct{}{}, first: math.MaxUint64}
+		l = &leftOut{gone: map[fate]*goneRows{}}
 		s.erased[table] = l
 	}
 	return l
 }
 
 func (s *Session) noteErased(table string, row []byte, by *retention.ErasedError) {
-	l := s.leftOutOf(table)
+	s.noteFate(table, row, by, fateOf(by))
+}
+
+func (s *Session) noteFate(table string, row []byte, by *retention.ErasedError, f fate) {
+	gone := s.leftOutOf(table).gone
+	if gone[f] == nil {
+		gone[f] = &goneRows{rows: map[uint64]struct{}{}, first: math.MaxUint64}
+	}
+	l := gone[f]
 	if l.first, l.last = min(l.first, by.Seq), max(l.last, by.Seq); len(l.rows) < maxLeftOut {
 		l.rows[maphash.Bytes(ids, row)] = struct{}{}
 	}
@@ -61,17 +74,14 @@ func (s *Session) tellErased() {
 	}
 	for _, table := range slices.Sorted(maps.Keys(s.erased)) {
 		s.erased[table].altered.tell(s)
-		if len(s.erased[table].rows) == 0 {
-			continue
+		for _, f := range slices.Sorted(maps.Keys(s.erased[table].gone)) {
+			s.tell(s.erased[table].gone[f].notice(table, f))
 		}
-		n := sqlstate.New(sqlstate.Success, "%s", s.erased[table].describe(table))
-		n.Cause = graven.ErrErased
-		s.tell("NOTICE", n)
 	}
 	s.erased = nil
 }
 
-func (l *leftOut) describe(table string) string {
+func (l *goneRows) describe(table string, f fate) string {
 	count, plural, were, by := fmt.Sprint(len(l.rows)), "s", "were", fmt.Sprintf("record %d", l.first)
 	switch len(l.rows) {
 	case 1:
@@ -82,10 +92,11 @@ func (l *leftOut) describe(table string) string {
 	if l.last > l.first {
 		by = fmt.Sprintf("records from %d to %d", l.first, l.last)
 	}
+	kind, by := f.words(by)
 	if table == keysTable {
-		return fmt.Sprintf("%s erased value%s of graven.keys %s read as NULL (erased by %s)", count, plural, were, by)
+		return fmt.Sprintf("%s %s value%s of graven.keys %s read as NULL (%s)", count, kind, plural, were, by)
 	}
-	return fmt.Sprintf("%s erased row%s of table %q %s left out (erased by %s)", count, plural, table, were, by)
+	return fmt.Sprintf("%s %s row%s of table %q %s left out (%s)", count, kind, plural, table, were, by)
 }
 
 // nextReadable is Next for an encrypted table. It reads each row, since nothing else tells whether it was erased.
@@ -99,6 +110,11 @@ func (c *cursor) nextReadable() (bool, error) {
 			return err == nil, err
 		}
 		row, failed := c.row()
+		if failed == nil && isLost(err) && c.source.session.deleting == c.source.table.Number {
+			c.members, err = keyMembers(c.source.table, row.Key)
+			c.loaded = err == nil
+			return c.loaded, err
+		}
 		if failed == nil {
 			failed = c.source.session.leaveOut(c.source.table, &row.Entry, tables.Erasure(err))
 		}
@@ -108,7 +124,7 @@ func (c *cursor) nextReadable() (bool, error) {
 	}
 }
 
-// isErased reports whether there is an erased row at a key.
+// isErased reports whether there is an erased row at a key. A lost row is none, because its key may be restored.
 func isErased(r *tables.Reader, t *tables.Table, key []byte) (bool, error) {
 	if !t.Encrypted() {
 		return false, nil
@@ -117,8 +133,8 @@ func isErased(r *tables.Reader, t *tables.Table, key []byte) (bool, error) {
 	if there {
 		_, err = r.Text(it)
 	}
-	if tables.Erasure(err) != nil {
-		return true, nil
+	if by := tables.Erasure(err); by != nil {
+		return by.Lost != retention.LostKey, nil
 	}
 	return false, err
 }
@@ -128,11 +144,15 @@ func (d *definer) dropErased(t *tables.Table, row *graven.Entry, by *retention.E
 	for _, o := range sorted(d.catalog.Tables) {
 		for _, f := range o.Foreign {
 			if parent := d.catalog.Tables[f.Table]; parent != nil && parent.Identity() == t.Identity() && !f.NotValid {
-				e := sqlstate.New(sqlstate.DependentObjects, "cannot rewrite table %q, because foreign key %q of table %q may refer to a row that record %d erased", t.Name, f.Name, o.Name, by.Seq)
+				e := sqlstate.New(sqlstate.DependentObjects, "cannot rewrite table %q, because foreign key %q of table %q may refer to a row that %s", t.Name, f.Name, o.Name, goneBy(by))
 				e.Hint = "Drop the foreign key, and add it again afterwards. Add it as NOT VALID if rows still refer to erased ones."
 				return e
 			}
 		}
+	}
+	if by.Lost == retention.LostKey {
+		d.session.noteFate(t.Name, row.Value[:], by, fateDropped)
+		return nil
 	}
 	return d.session.leaveOut(t, row, by)
 }
@@ -158,8 +178,11 @@ func (k *conflict) inTheWay(w *writer, t *tables.Table, key []byte, row []any) (
 	switch by := tables.Erasure(err); {
 	case by == nil:
 		return old, err
+	case k.update != nil && by.Lost != "":
+		return nil, w.replaceLost(t, key, row, by)
 	case k.update != nil:
-		return nil, sqlstate.New(sqlstate.UniqueViolation, "the conflicting row of table %q was erased by record %d; it cannot be updated, and its keys stay taken", t.Name, by.Seq)
+		_, how := fateOf(by).words(fmt.Sprintf("record %d", by.Seq))
+		return nil, sqlstate.New(sqlstate.UniqueViolation, "the conflicting row of table %q was %s; it cannot be updated, and its keys stay taken", t.Name, how)
 	}
 	return row, nil
 }

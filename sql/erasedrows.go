@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/record"
+	"graven/record/retention"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -31,7 +32,7 @@ type ErasedRows struct {
 type RowFate struct {
 	Seq      uint64 // the record that wrote its last version; 0 if there was no such row
 	ErasedBy uint64 // the record that erased it, or 0
-	Taken    bool   // it is erased and still in its table, so its key cannot be used
+	Taken    bool   // it is erased or lost, and still in its table, so its key cannot be used
 }
 
 // ErasedRows examines a table, whose name is written as in SQL. key has the exact names of the columns that identify a
@@ -141,6 +142,9 @@ func (e *ErasedRows) fate(s lineage.Stage, key []byte) (RowFate, error) {
 		}
 		_, err := v.KeyText()
 		by := tables.Erasure(err)
+		if by != nil && by.Lost == retention.LostKey { // the other database can supply the row again
+			return RowFate{Seq: v.Seq, Taken: deleted == 0 && s.Until == math.MaxUint64}, nil
+		}
 		if by == nil {
 			return RowFate{Seq: v.Seq}, err
 		}

@@ -49,9 +49,16 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	x.Number, x.Building = t.Last, later && !x.Unbuilt
 	x.Shown = t.Hides(x)
 	t.Indexes = append(t.Indexes, x)
+	lost, err := d.firstLost(t)
 	switch {
+	case err != nil:
+		return err
 	case x.Unbuilt:
 		d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "index %q is recorded but not built; queries return the same rows without it", x.Name))
+	case lost != nil:
+		if err := d.leaveInvalid(t, &t.Indexes[len(t.Indexes)-1], lost, later); err != nil {
+			return err
+		}
 	case !later && d.session.txn == nil && !t.Temporary() && d.tooLargeToFill(t):
 		return tables.TooMany() // the caller builds it in many transactions
 	case !later:

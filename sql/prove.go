@@ -4,6 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
+
 	"graven"
 	"graven/record"
 	"graven/record/encryption"
@@ -14,8 +17,6 @@ import (
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
-	"slices"
-	"strings"
 )
 
 // proofFunctions make files that anybody can verify with the log's key: see package proven.
@@ -288,7 +289,7 @@ func (s *Session) proveRange(t *tables.Table, r *tables.Reader, from, to []byte,
 			keys = append(keys, key)
 		}
 		if by := tables.Erasure(err); by != nil {
-			return nil, sqlstate.New(sqlstate.NotInState, "the range has a row of table %q that record %d erased, so its rows cannot be proven; prove the ranges around it", t.Name, by.Seq)
+			return nil, sqlstate.New(sqlstate.NotInState, "the range has a row of table %q that %s, so its rows cannot be proven; prove the ranges around it", t.Name, goneBy(by))
 		}
 		if err != nil {
 			return nil, err

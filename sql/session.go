@@ -47,6 +47,7 @@ type Session struct {
 	made        bind.Made           // by functions, for the value that is computed
 	hashing     []*source           // tables whose rows the statement has hashed
 	erased      map[string]*leftOut // by table: the rows that the statement has left out
+	deleting    int64               // the number of the table whose lost rows a DELETE is searching too, or 0
 	reasons     map[uint64]any      // by record: those that the statement has read
 	backend     *backend            // nil until others can see the session
 	observed    observed

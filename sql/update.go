@@ -273,7 +273,7 @@ func (b *planner) delete(st *syntax.Delete) (*change, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &change{verb: "DELETE", table: t}
+	c := &change{verb: "DELETE", table: t, byKey: selectsByKey(t, st)}
 	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.Using, where: st.Where, returning: st.Returning != nil}); err != nil {
 		return nil, err
 	}
@@ -281,12 +281,16 @@ func (b *planner) delete(st *syntax.Delete) (*change, error) {
 }
 
 func (c *change) delete(w *writer, p *Prepared, args []any) (done [][]any, err error) {
-	list, err := c.all(w, p, args)
+	list, err := c.allWithLost(w, p, args)
 	if err != nil {
 		return nil, err
 	}
 	for _, one := range list {
-		if err := w.remove(c.table, one.key, one.before, nil); err != nil {
+		remove := w.remove
+		if c.byKey && w.lostAt(c.table, one.key) != nil {
+			remove = w.removeLost
+		}
+		if err := remove(c.table, one.key, one.before, nil); err != nil {
 			return nil, err
 		}
 		done = append(done, append(one.before, one.beside...))

@@ -28,6 +28,8 @@ type writer struct {
 	gone  []touched // rows that others may refer to
 	rules map[*tables.Table]*rules
 
+	entriesOfLost map[int64]map[string][]lostEntry // by the table's number and the row's key
+
 	used    map[*tables.Table]*usage
 	renewed map[*tables.Table]*tables.Table // what makeSpace has made of a table
 }
@@ -90,7 +92,7 @@ func (w *writer) add(t *tables.Table, row []any) error {
 func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
 	if len(t.Primary) > 0 {
 		if there, err := w.taken(t, key); err != nil || there {
-			return errors.Join(err, onlyIf(there, func() error { return t.Taken(t.PrimaryName, t.Primary, row) }))
+			return errors.Join(err, onlyIf(there, func() error { return w.ifLost(t, key, t.Taken(t.PrimaryName, t.Primary, row)) }))
 		}
 	}
 	for i := range t.Indexes {
@@ -104,7 +106,7 @@ func (w *writer) place(t *tables.Table, key []byte, before, row []any) error {
 		}
 		if x.Unique && len(text) > 0 {
 			if there, err := w.taken(t, at); err != nil || there {
-				return errors.Join(err, onlyIf(there, func() error { return w.session.duplicate(w.catalog, t, x, row, false) }))
+				return errors.Join(err, onlyIf(there, func() error { return w.ifLost(t, at, w.session.duplicate(w.catalog, t, x, row, false)) }))
 			}
 		}
 		if err := w.reader.Put(at, text, false); err != nil {
@@ -350,6 +352,9 @@ func (w *writer) follow(gone []touched) error {
 						return err
 					}
 					row, err := w.row(l.table, key)
+					if isLost(err) {
+						return w.ifLost(l.table, key, g.referred(l.table, l.key))
+					}
 					if err != nil || row == nil {
 						return errors.Join(err, onlyIf(row == nil, func() error { return fmt.Errorf("an index of table %q names a row that is not there", l.table.Name) }))
 					}

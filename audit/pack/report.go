@@ -32,6 +32,7 @@ type Counts struct {
 	Lists   uint64 `json:"lists"`             // list proofs
 	Parts   uint64 `json:"parts"`             // of the trail
 	Omitted uint64 `json:"omitted,omitempty"` // ops that are listed as left out; since version 2
+	Lost    uint64 `json:"lost,omitempty"`    // entries whose data key is written off; since version 2
 }
 
 type count struct {
@@ -55,6 +56,9 @@ func (r *Report) fields() []count {
 	}
 	if r.Version > 1 {
 		fields = append(fields, count{"omitted", &c.Omitted})
+	}
+	if r.Version > 1 && c.Lost > 0 {
+		fields = append(fields, count{"lost", &c.Lost})
 	}
 	return fields
 }
@@ -122,7 +126,7 @@ func ParseReport(text []byte) (*Report, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, fmt.Errorf("%w report: %v", proof.ErrFormat, err)
 	}
-	for _, f := range append(r.fields(), count{"size", &r.Checkpoint.Size}, count{"position", &r.Position}, count{"commit", &r.Commit}) {
+	for _, f := range append(r.fields(), count{"lost", &r.Lost}, count{"size", &r.Checkpoint.Size}, count{"position", &r.Position}, count{"commit", &r.Commit}) {
 		*f.value, _ = strconv.ParseUint(fields[f.name], 10, 53) // writing it again shows what is wrong
 	}
 	if !bytes.Equal(r.Text(), text) {

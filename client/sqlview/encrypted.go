@@ -48,6 +48,8 @@ func (w view) unlessUnproven(err error, enc string) error {
 		return fmt.Errorf("%w: %s", graven.ErrDenied, err.Error())
 	case !errors.Is(err, graven.ErrErased) || w.space != record.SpaceSQL:
 		return said(err)
+	case errors.Is(err, graven.ErrWrittenOff): // the client has verified the write-off
+		return err
 	case enc != "":
 		if err := w.shredded(enc); err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -101,6 +102,7 @@ var signedWrites = []struct{ command, args string }{
 	{"hold confirm", "--reason checked"},
 	{"hold release", "case-1 --reason settled"},
 	{"timestamp set", "--tsa $TSA --tsa-root $TSA_ROOT"},
+	{"keyring write-off", "--reason fire --vault main"},
 	{"shred", "--data-subject ann --reason request"},
 	{"dispose", "--reason request"},
 	{"timestamp off", ""},
@@ -163,6 +165,9 @@ func (v *signingVault) prepare() {
 	v.vars["LANE_KEY"] = v.must("--store $DIR/lane lane init --home $GRAVEN_STORE --log-key " + logKeyOf(v.scratchStore))
 	v.must("--store $DIR/lane put b $FILE") // it will conflict with the row of apply
 	v.must("retention set people --keep 0d --mode governance --encrypt" + asOfficer)
+	v.must("put lost $FILE --class people" + asOfficer)
+	lost := regexp.MustCompile(`data key ((..).{28})`).FindStringSubmatch(v.must("retention show lost"))
+	cli.Must(os.Remove(filepath.Join(v.dir, "vaults/main/meta/keys/data", lost[2], lost[1]+".keys")))
 	v.must("put secret $LARGE --class people --data-subject ann" + asOfficer)
 	v.must("sql $ROWS" + asOfficer)
 }

@@ -20,7 +20,7 @@ function* opRows(vault, seq, ops) {
 }
 
 function columnLines(columns) {
-  if (!columns) return quiet('This row cannot be shown here: it is too large, malformed or erased, or it is encrypted and this page has no WebCrypto. Use the command graven show.');
+  if (!columns) return quiet('This row cannot be shown here: it is too large, malformed, erased or lost, or it is encrypted and this page has no WebCrypto. Use the command graven show.');
   return changeLines(columns);
 }
 

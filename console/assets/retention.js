@@ -51,7 +51,7 @@ async function* holdRows(vault, page) {
 /**
  * Every transaction that shreds keys or disposes of blocks also writes one fact, so the versions of that fact list them.
  * @param {Vault} vault
- * @param {'erasure' | 'disposal'} name
+ * @param {'erasure' | 'disposal' | 'write-off'} name
  * @param {number} at
  */
 async function* erasureRows(vault, name, at) {
@@ -97,6 +97,7 @@ start(async () => {
       tableOf('Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record'], holdRows(vault, holds)),
       tableOf('Shreds', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'erasure', seq)),
       tableOf('Disposals', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'disposal', seq)),
+      tableOf('Write-offs of lost keys', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'write-off', seq)),
     ]);
     return () => {
       fill($('range'), `The list is as of the commit in record ${number(seq)}. The proof shows that no hold is omitted.`);
@@ -104,6 +105,7 @@ start(async () => {
       fill($('holds'), tables[1], proofFile(holds));
       fill($('erasures'), tables[2]);
       fill($('disposals'), tables[3]);
+      fill($('write-offs'), tables[4]);
     };
   });
 });

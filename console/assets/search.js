@@ -97,7 +97,7 @@ async function searchEncrypted(vault, hash, bytes) {
     const version = { ...proven.op, ...hit };
     const plaintext = await vault.value(version).catch(async (/** @type {ApiError} */ error) => {
       if (!error.erased) throw error;
-      await provenErasure(vault, version, Number(error.erased.seq));
+      await provenErasure(vault, version, error.erased);
       unread++;
     });
     if (plaintext && idOf(plaintext) === hash) matches.push(await hitCells(vault, proven));
@@ -106,7 +106,7 @@ async function searchEncrypted(vault, hash, bytes) {
   if (matches.length > 0) await growing(body, 'Encrypted matches', heads, matches.values(), 25);
   fill($('encrypted'), h('h2', {}, 'Encrypted values'), h('p', { role: 'status' },
     `${number(matches.length)} of the ${more ? 'first ' : ''}${number(hits.length)} encrypted values of this size ${matches.length === 1 ? 'matches' : 'match'} the file. `,
-    unread > 0 && `${number(unread)} could not be compared, because of an erasure. `,
+    unread > 0 && `${number(unread)} could not be compared, because of an erasure or a lost key. `,
     more ? 'To compare the others, use the command graven find.' : ['That there are no others of this size is ', word(), '.']), body);
 }
 

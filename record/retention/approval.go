@@ -81,7 +81,7 @@ func (a Approvers) String() string {
 type Action struct {
 	Kind ActionKind `json:"kind"`
 	// Target is hold/MATTER or hold/MATTER/SCOPE for a release, and subject/PSEUDONYM for a shred. For an override it is
-	// the key of the changed fact without "retention/", such as class/trades.
+	// the key of the changed fact without "retention/", such as class/trades. A write-off is the shred of lost-keys.
 	Target string `json:"target"`
 	// To is the new value of that fact without its reason. It is empty for a removal, a release and a shred.
 	To string `json:"to,omitempty"`

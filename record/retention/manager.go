@@ -121,6 +121,8 @@ type Version struct {
 	Until  time.Time    `json:"until,omitzero"`
 	Rules  []Rule       `json:"rules"`
 	Erased *ErasedError `json:"erased,omitempty"`
+	// Lost is set while the data key is written off and missing. The rules still apply.
+	Lost *ErasedError `json:"lost,omitempty"`
 }
 
 // RuleKind says where a [Rule] comes from.

@@ -58,6 +58,7 @@ var codes = []struct {
 	{graven.ErrDenied, http.StatusForbidden, "AccessDenied"},
 	{graven.ErrNoVault, http.StatusNotFound, "NoSuchBucket"},
 	{graven.ErrVaultExists, http.StatusConflict, "BucketAlreadyOwnedByYou"},
+	{graven.ErrWrittenOff, http.StatusGone, "ObjectLost"},
 	{graven.ErrErased, http.StatusGone, "ObjectErased"},
 	{graven.ErrDamaged, http.StatusInternalServerError, "InternalError"},
 	{graven.ErrUnavailable, http.StatusServiceUnavailable, "ServiceUnavailable"},

@@ -67,6 +67,8 @@ func (q *request) read(bucket string, key []byte, query url.Values) (v version, 
 	}
 	if v.protection, err = b.Protection(e); err == nil && v.protection.Erased != nil {
 		err = v.protection.Erased
+	} else if err == nil && v.protection.Lost != nil {
+		err = v.protection.Lost
 	}
 	return v, err
 }

@@ -156,6 +156,18 @@ func (d *document) values(key string) (list []string, behind bool, err error) {
 
 var errKey = errors.New("the key does not encode any column values")
 
+// KeyValue reads one value of a stored key, as [types.AppendKey] spells it but without the final space.
+func KeyValue(t types.Type, word string) (any, error) {
+	if word == "~" {
+		return nil, nil
+	}
+	text, err := textOf(t, word)
+	if err != nil {
+		return nil, err
+	}
+	return types.Parse(t, text)
+}
+
 // textOf turns the spelling of a value in a key into text that has the value. Who uses it looks whether the value is
 // spelled so again.
 func textOf(t types.Type, key string) (string, error) {

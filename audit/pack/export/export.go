@@ -70,7 +70,7 @@ type writer struct {
 	stamps  *timestamps.Reader
 	basis   layout.Basis
 	plan    *layout.Plan
-	remarks bool    // trail.csv has their columns; a package that 0.2.0 could select keeps its own, for scripts
+	columns int     // of trail.csv; a package that 0.2.0 could select keeps its own, for scripts
 	wanted  *seqSet // the records that may have entries
 	sign    func(text []byte) ([]byte, error)
 	report  pack.Report
@@ -84,7 +84,7 @@ type writer struct {
 //
 // These errors come before the first file: [graven.ErrInvalid] for a malformed selection, [graven.ErrNotFound] for a
 // table that never existed or a matter without holds, [graven.ErrFuture] for a position, and [ErrNoSigningKey]. A value
-// that is damaged, or whose data key is missing, ends the package with its error. Erased values do not.
+// that is damaged, or whose data key is missing, ends the package with its error. Erased and written-off values do not.
 func Write(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink, o Options) (*pack.Report, error) {
 	w, err := newWriter(ctx, v, s, sink, o)
 	if err != nil {
@@ -194,7 +194,7 @@ func (w *writer) writeContents(wanted *seqSet) error {
 			return fmt.Errorf("table %q: %w", t.Name, err)
 		}
 	}
-	w.report.Complete, w.report.Notes = w.plan.Complete(), w.plan.Notes(w.report.Position)
+	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), layout.LossNotes(w.report.Counts)...)
 	if err := w.put(w.sums, layout.PageIndex, layout.IndexScript(&w.report, entries)); err != nil {
 		return err
 	}

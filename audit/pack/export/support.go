@@ -120,6 +120,9 @@ type disposal struct {
 
 // covers returns an error unless the checkpoint covers the record that erased a value.
 func (l *logReader) covers(erased *retention.ErasedError) error {
+	if erased.Unrecorded {
+		return fmt.Errorf(`%w: %s; let this copy catch up, or record the loss with "graven keyring write-off"`, graven.ErrNoKey, erased.Error())
+	}
 	if erased.Seq >= l.view.Size() {
 		return fmt.Errorf("%w: a value was erased while the package was being written; start again", graven.ErrBusy)
 	}
@@ -132,7 +135,7 @@ func (e *erasures) prove(s *support, use retain.Use, erased *retention.ErasedErr
 		return 0, err
 	}
 	if erased.DataKey != "" {
-		return erased.Seq, s.addFact(erased.Seq, retain.ShredPrefix+erased.DataKey)
+		return erased.Seq, s.addFact(erased.Seq, retain.GoneKey(erased.Lost, erased.DataKey))
 	}
 	d, err := e.find(s, use, erased.Seq)
 	if err != nil {

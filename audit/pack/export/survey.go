@@ -9,6 +9,7 @@ import (
 	"graven/audit/pack/internal/layout"
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/retention"
 )
 
@@ -24,6 +25,9 @@ func PseudonymOf(v *graven.Vault, subject string) (string, error) {
 	}
 	for _, err := range v.View().In(record.SpaceSystem).List(graven.Query{Prefix: []byte(retain.SubjectPrefix + pseudonym + "/"), Deleted: true, Limit: 1}) {
 		return pseudonym, err
+	}
+	if key, _ := v.View().In(record.SpaceSystem).Get([]byte(retain.PseudonymKey)); key.N > 1 {
+		return "", fmt.Errorf("the data subject: %w: it has no encrypted value since record %d replaced the lost key for pseudonyms; select earlier ones by prefix or table", graven.ErrNotFound, key.Seq)
 	}
 	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", graven.ErrNotFound)
 }
@@ -47,15 +51,20 @@ func (w *writer) survey() (err error) {
 	if s.old, err = layout.NewPlan(1, w.report.Selection, oldBasis); err != nil && !errors.Is(err, layout.ErrVersion1) {
 		return err
 	}
-	w.remarks = s.old == nil
+	if w.columns = layout.BasicColumns; s.old == nil {
+		w.columns = layout.RemarkColumns
+	}
+	if s.losses, err = s.hasFact(retain.WriteOffKey); err != nil {
+		return err
+	}
 	suffices := s.old != nil && w.options.PreferVersion1 && (!w.plan.Bound() || len(w.plan.Filters) == 0)
 	for seq := range w.wanted.upTo(w.report.Position) {
 		if err := s.record(seq); err != nil {
 			return err
 		}
 	}
-	if w.report.Version = 2; s.old != nil || suffices {
-		w.report.Version, w.basis, s.named, w.remarks = 1, oldBasis, nil, false
+	if w.report.Version = 2; (s.old != nil || suffices) && w.columns != layout.LossColumns {
+		w.report.Version, w.basis, s.named, w.columns = 1, oldBasis, nil, layout.BasicColumns
 	}
 	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
 		maps.Copy(w.plan.Named, s.named)
@@ -65,8 +74,35 @@ func (w *writer) survey() (err error) {
 
 type survey struct {
 	*writer
-	old   *layout.Plan // of version 1; nil once it has selected differently
-	named layout.Named
+	old    *layout.Plan // of version 1; nil once it has selected differently
+	named  layout.Named
+	losses bool // the vault has a write-off
+}
+
+func (s *survey) hasFact(key string) (bool, error) {
+	_, err := s.view.In(record.SpaceSystem).Get([]byte(key))
+	if errors.Is(err, graven.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// widen gives trail.csv the columns that an op may need.
+func (s *survey) widen(op *record.Op, selected *layout.Selected) error {
+	if selected.Kind == layout.KindReason {
+		s.columns = max(s.columns, layout.RemarkColumns)
+	}
+	if !s.losses || selected.Kind == "" || op.Enc == "" {
+		return nil
+	}
+	id, _ := encryption.ParseName(op.Enc) // another name has no write-off
+	for _, loss := range []retention.Loss{retention.LostKey, retention.LostShred} {
+		if has, err := s.hasFact(retain.GoneKey(loss, id.String())); err != nil || has {
+			s.columns = layout.LossColumns
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *survey) record(seq uint64) error {
@@ -82,8 +118,7 @@ func (s *survey) record(seq uint64) error {
 		op := &r.Ops[i].Op
 		selected, err := s.plan.Select(r.Record, op, facts)
 		if err == nil {
-			s.remarks = s.remarks || selected.Kind == layout.KindReason
-			err = s.follow(op, &selected)
+			err = errors.Join(s.widen(op, &selected), s.follow(op, &selected))
 		}
 		if err == nil && s.old != nil {
 			var old layout.Selected

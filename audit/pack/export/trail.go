@@ -59,7 +59,7 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 			return nil, err
 		}
 	}
-	if _, err := t.csv.Write(layout.Header(w.remarks)); err != nil {
+	if _, err := t.csv.Write(layout.Header(w.columns)); err != nil {
 		return nil, err
 	}
 	for seq := range wanted.upTo(w.report.Commit) {
@@ -223,6 +223,9 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, rem
 		value, err := t.view.ValueOf(&op.Op)
 		if erased, is := errors.AsType[*retention.ErasedError](err); is {
 			e.Erased, err = t.erasures.prove(t.part.support, r.Use(op, t.log.defaultClass), erased)
+			if erased.Lost != "" {
+				e.Erased, e.Lost = 0, e.Erased
+			}
 		} else if err == nil {
 			err = t.writeValue(e, value)
 		}
@@ -230,7 +233,7 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, rem
 			return err
 		}
 	}
-	csv, jsonl := e.Lines(t.remarks)
+	csv, jsonl := e.Lines(t.columns)
 	e.Count(&t.report.Counts)
 	if s.Omitted != "" {
 		_, err = t.omitted.Write(jsonl)

@@ -9,13 +9,14 @@ import (
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 // support is what the supporting records of a part say. It implements [layout.Facts].
 type support struct {
 	defaultClass string
 	markers      map[encryption.KeyID]retain.DataKey
-	shreds       map[string]uint64          // the record that put each key of a shred
+	shreds       map[string]uint64          // the record that put each key of a shred or a write-off
 	disposals    map[uint64][]retain.Target // by the record that put them
 	values       map[record.ID][]retain.Use // the puts and appends
 }
@@ -55,7 +56,7 @@ func readSupport(p *layout.Part) (*support, error) {
 				if b, err := retain.ParseMarker(key); err == nil {
 					s.markers[b.ID] = b
 				}
-			case strings.HasPrefix(key, retain.ShredPrefix):
+			case strings.HasPrefix(key, retain.ShredPrefix), strings.HasPrefix(key, retain.LostPrefix):
 				s.shreds[key] = r.Seq
 			default:
 				if d, has := disposals[op.Value]; has && blocks[d.Record] != nil && key == retain.DisposeKey(blocks[d.Record].ID) {
@@ -75,6 +76,13 @@ func (s *support) Marker(id encryption.KeyID) (retain.DataKey, error) {
 		return b, fmt.Errorf("it lacks the marker of the data key %v", id)
 	}
 	return b, nil
+}
+
+// writesOff reports whether the record seq wrote off the data key of an earlier value.
+func (s *support) writesOff(seq uint64, use retain.Use) bool {
+	id, err := encryption.ParseName(use.Op.Enc)
+	by := func(loss retention.Loss) bool { return s.shreds[retain.GoneKey(loss, id.String())] == seq }
+	return err == nil && seq > use.Seq && (by(retention.LostKey) || by(retention.LostShred))
 }
 
 // erases reports whether the record seq shredded a value or disposed of it.

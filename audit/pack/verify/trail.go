@@ -14,7 +14,7 @@ import (
 type trail struct {
 	*checker
 	csv, jsonl *lineFile
-	remarks    bool                   // csv has their columns
+	columns    int                    // of csv
 	omitted    *lineFile              // nil in version 1
 	current    map[*layout.Table]bool // the tables that have a CSV file
 	// The next op that may come is op of record seq. op is 0 after the last op of a record.
@@ -51,9 +51,14 @@ func (c *checker) readTrail() (err error) {
 		defer t.omitted.file.Close()
 		files = append(files, t.omitted)
 	}
-	first, _ := t.csv.lines.Peek(len(layout.Header(true))) // expect reports an error
-	t.remarks = c.plan.Version > 1 && bytes.Equal(first, layout.Header(true))
-	if err := t.csv.expect(layout.Header(t.remarks)); err != nil {
+	t.columns = layout.BasicColumns
+	for _, width := range []int{layout.RemarkColumns, layout.LossColumns} {
+		first, _ := t.csv.lines.Peek(len(layout.Header(width))) // expect reports an error
+		if c.plan.Version > 1 && bytes.Equal(first, layout.Header(width)) {
+			t.columns = width
+		}
+	}
+	if err := t.csv.expect(layout.Header(t.columns)); err != nil {
 		return err
 	}
 	for c.counts.Parts < c.report.Parts {
@@ -177,6 +182,7 @@ type claims struct {
 	Stamped    string
 	ValueKey   string `json:"value_key"`
 	Erased     uint64
+	Lost       uint64
 	layout.Remarks
 }
 
@@ -202,6 +208,10 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, e *layout.Entry) erro
 	e.Latest, e.Remarks = e.Tracked && claimed.Latest, t.claimed
 	switch {
 	case !op.HasValue(), e.Omitted != "":
+	case claimed.Lost != 0:
+		if e.Lost = claimed.Lost; t.columns != layout.LossColumns || !t.support.writesOff(e.Lost, r.Use(op, t.support.defaultClass)) {
+			return wrong(layout.TrailJSONL, "line %d says that record %d wrote off the value's key, which %s and %s do not show", t.jsonl.number, e.Lost, t.name, layout.TrailCSV)
+		}
 	case claimed.Erased == 0:
 		if err := t.readValue(e, &claimed); err != nil {
 			return err
@@ -211,7 +221,7 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, e *layout.Entry) erro
 	default:
 		return wrong(layout.TrailJSONL, "line %d says that record %d erased the value, which %s does not prove", t.jsonl.number, claimed.Erased, t.name)
 	}
-	csv, jsonl := e.Lines(t.remarks)
+	csv, jsonl := e.Lines(t.columns)
 	if !bytes.Equal(line, jsonl) {
 		return file.differs(line, jsonl)
 	}

@@ -96,7 +96,7 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 			return nil, err
 		}
 	}
-	c.result.Report, c.result.Says = c.report, c.plan.Notes(c.report.Position)
+	c.result.Report, c.result.Says = c.report, append(c.plan.Notes(c.report.Position), layout.LossNotes(c.report.Counts)...)
 	return &c.result, nil
 }
 

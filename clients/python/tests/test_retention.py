@@ -2,6 +2,7 @@
 
 import json
 import random
+import shutil
 import time
 
 from servers import Proxy, ServerTest, Store
@@ -76,6 +77,18 @@ class RetentionTest(ServerTest):
             self.assertTrue(erased.exception.proven and erased.exception.seq > seq)
         self.assertEqual(self.ledger.lookup("s/1").seq, seq)
 
+    def test_lost_value(self):
+        store = Store(type(self))
+        store.run("retention", "set", "secret", "--encrypt")
+        store.run("put", "l/1", "token", "--class", "secret")
+        token = store.run("grant", "app", "--role", "read,prove", "--prefix", "l/").strip()
+        shutil.rmtree(next(store.folder.glob("**/meta/keys/data")))
+        report = json.loads(store.serve().run("keyring", "write-off", "--reason", "fire", "-o", "json"))
+        for ledger in store.client(), store.client(token=token):
+            with self.assertRaisesRegex(graven.LostError, "is lost") as lost:
+                ledger.get("l/1")
+            self.assertEqual((lost.exception.proven, [lost.exception.seq]), (True, report["records"]))
+
     def test_false_erasures(self):
         self.ledger.put("clear", "x")
         self.ledger.put("kept", "x", retention_class="secret")
@@ -84,7 +97,8 @@ class RetentionTest(ServerTest):
         proxy = Proxy(self.store, lambda request: request.command == "GET" and (410, json.dumps(claim).encode()))
         ledger = self.store.client(proxy.url)
         dated = {"seq": 2, "time": "2026-01-01T00:00:00Z"}
-        for claim["erased"] in (None, dated, {**dated, "dataKey": data_key}):
+        shred = {**dated, "dataKey": data_key}
+        for claim["erased"] in (None, dated, shred, {**shred, "lost": "key"}):
             for key in ("clear", "kept"):
                 self.assertRaises(graven.VerificationError, ledger.open, key)
         claim["erased"] = {"seq": 2, "dataKey": data_key}

@@ -7,6 +7,7 @@ export {
   ErasedError,
   ForkError,
   GravenError,
+  LostError,
   NotFoundError,
   QuorumError,
   ServerError,

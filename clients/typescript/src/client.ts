@@ -54,7 +54,7 @@ export interface ListOptions extends ReadOptions {
 }
 
 export interface ListEntry extends Version {
-  /** The value with the option `values`, or null if it is erased. */
+  /** The value with the option `values`, or null if it is erased or lost. */
   value?: Uint8Array | null;
 }
 

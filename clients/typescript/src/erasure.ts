@@ -1,6 +1,6 @@
 // Checks a server's claim that a value was erased (docs/format.md §25 and §28).
 import type { Stored } from "./digest.js";
-import { ErasedError, VerificationError, hasCode } from "./errors.js";
+import { ErasedError, LostError, VerificationError, hasCode } from "./errors.js";
 import { SYSTEM_SPACE, list } from "./list.js";
 import type { ErasureClaim } from "./refusal.js";
 import type { Session } from "./session.js";
@@ -13,9 +13,12 @@ const SHRED = "retention/shred/";
 const DISPOSE = "retention/dispose/";
 const DISPOSAL = /^{"v":1,"record":(0|[1-9]\d*),"from":(0|[1-9]\d*),"to":(0|[1-9]\d*),(?:"list":"(sha256:[0-9a-f]{64})",)?"table":"sha256:[0-9a-f]{64}"}$/;
 
+const factOf = ({ lost, dataKey }: ErasureClaim): string => (lost ? `retention/lost/${lost}/` : SHRED) + dataKey;
+const errorOf = ({ lost }: ErasureClaim, seq: number, proven: boolean): Error => (lost ? new LostError(seq, proven, lost === "shred") : new ErasedError(seq, proven));
+
 async function isShredded(session: Session, claim: ErasureClaim, enc: string | null, signal: Signal): Promise<boolean> {
   if (enc !== `ctr1.${claim.dataKey}`) throw new VerificationError("proof", "the server says that the value was shredded with a key that does not encrypt it");
-  const { result } = await session.prove(subjects.past(SHRED + claim.dataKey, { space: SYSTEM_SPACE }), { signal });
+  const { result } = await session.prove(subjects.past(factOf(claim), { space: SYSTEM_SPACE }), { signal });
   const version = provenVersion(result);
   return version?.deleted === false && version.seq === claim.seq;
 }
@@ -73,7 +76,7 @@ async function erasingRecord(session: Session, claim: ErasureClaim, seq: number,
   const results: Result[] = [];
   for (const file of claim.proofs.slice(0, MAX_PROOFS)) results.push(await session.trust.proven(file, 0, "", signal));
   const [fact, ...others] = results;
-  const isShred = (key: string) => stored.enc === `ctr1.${claim.dataKey}` && key === SHRED + claim.dataKey;
+  const isShred = (key: string) => stored.enc === `ctr1.${claim.dataKey}` && key === factOf(claim);
   if (fact.kind === "present" && fact.space === SYSTEM_SPACE && fact.version && isShred(rawOf(fact.key))) return fact.version.seq;
   if (fact.kind === "op" && fact.op.op === "put" && fact.op.space === SYSTEM_SPACE) {
     const key = rawOf(fact.op.key ?? "");
@@ -84,21 +87,23 @@ async function erasingRecord(session: Session, claim: ErasureClaim, seq: number,
 }
 
 function unproven({ trustErasures }: Session, claim: ErasureClaim): Error {
-  const error = new ErasedError(claim.seq, false);
+  const error = errorOf(claim, claim.seq, false);
+  if (!claim.dated) error.message = "the server says that a record which its ledger lacks erased the value, but that could not be verified";
   return trustErasures ? error : new VerificationError("proof", `${error.message}; use a grant that may read the entire vault, or set trustErasures`);
 }
 
 /** Returns the error for a value of record `seq` that the server says is erased. A false claim is no ErasedError. */
 export async function checkErasure(session: Session, claim: ErasureClaim, seq: number, stored: Stored, signal: Signal): Promise<Error> {
   if (claim.seq === 0) return new VerificationError("proof", "the server says that the value is erased, but names no record");
-  if (claim.proofs.length > 0) return new ErasedError(await erasingRecord(session, claim, seq, stored, signal), true);
+  if (claim.lost && !claim.dataKey) return new VerificationError("proof", "the server says that the value is lost, but names no data key");
+  if (claim.proofs.length > 0) return errorOf(claim, await erasingRecord(session, claim, seq, stored, signal), true);
   try {
-    if (await (claim.dataKey ? isShredded(session, claim, stored.enc, signal) : isDisposed(session, claim, seq, stored, signal))) return new ErasedError(claim.seq, true);
+    if (await (claim.dataKey ? isShredded(session, claim, stored.enc, signal) : isDisposed(session, claim, seq, stored, signal))) return errorOf(claim, claim.seq, true);
   } catch (error) {
     if (hasCode(error, "permission_denied")) return unproven(session, claim);
     throw error;
   }
   // A server whose keyring is newer than its ledger cannot date the record. A disposal is then beyond the ledger's end.
-  if (!claim.dated && (claim.dataKey || claim.seq >= (await session.trust.knownSize(signal)))) return unproven(session, claim);
+  if (!claim.dated && !claim.lost && (claim.dataKey || claim.seq >= (await session.trust.knownSize(signal)))) return unproven(session, claim);
   return new VerificationError("proof", `the server says that record ${claim.seq} erased the value, but the ledger has no such erasure`);
 }

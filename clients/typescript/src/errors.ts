@@ -73,6 +73,17 @@ export class ErasedError extends GravenError {
   }
 }
 
+/** The record `seq` wrote off the value's data key: the key is lost, or the record that shredded it is. */
+export class LostError extends ErasedError {
+  override name = "LostError";
+
+  constructor(seq: number, proven: boolean, shredded = false) {
+    super(seq, proven);
+    const text = `the value ${shredded ? "was erased by a lost record" : "is lost"}: record ${seq} wrote off its data key`;
+    this.message = proven ? text : `the server says that ${text}, but that could not be verified`;
+  }
+}
+
 /** The server, or a proxy, refused the request. A refusal is never proven. */
 export class ServerError extends GravenError {
   override name = "ServerError";

@@ -9,6 +9,8 @@ export class ErasureClaim extends ServerError {
   /** The shredded key, or empty if the value's block was disposed of. */
   dataKey = "";
   dated = false;
+  /** The kind of loss, if `seq` is a write-off. */
+  lost = "";
   /** The first record that wrote a disposed value, or 0. */
   firstRecord = 0;
   /** What a grant with a prefix gets to verify the claim. */
@@ -51,9 +53,9 @@ export function errorOf(said: Message): ServerError {
   const reason = printable(said.text("reason") || String(detail("RetentionError")?.get(1) ?? ""));
   const conflict = detail("Conflict");
   if (conflict) return Object.assign(new ConflictError(code, message), { usedBy: conflict.has(5) ? Number(conflict.get(6) ?? 0) : null });
-  if (reason === "erased") {
+  if (reason === "erased" || reason === "lost") {
     const erased = said.message("erased");
-    const evidence = { firstRecord: said.integer("firstRecord"), proofs: said.texts("proofs"), disposal: said.text("disposal") };
+    const evidence = { firstRecord: said.integer("firstRecord"), proofs: said.texts("proofs"), disposal: said.text("disposal"), lost: erased.text("lost") };
     return Object.assign(new ErasureClaim(code, message), { reason, seq: erased.integer("seq"), dataKey: erased.text("dataKey"), dated: erased.has("time") }, evidence);
   }
   return Object.assign(code === "unavailable" || code === "deadline_exceeded" ? new UnavailableError(message) : new ServerError(code, message), { reason });

@@ -1,6 +1,8 @@
 // Encrypted, erased and expired values.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { readdirSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { test } from "node:test";
 import { all, newStore, serve, served, text } from "./kit.js";
 import graven from "./package.js";
@@ -57,6 +59,25 @@ test("bindings, reasons and warnings", served, async () => {
   await ledger.put("free/1", "v", { class: "secret" });
   assert.match((await ledger.put("free/1", "v")).warnings[0], /less protection/);
   assert.throws(() => new Transaction({ reason: " " }), TypeError);
+});
+
+test("a write-off is verified", served, async () => {
+  const first = await serve(await newStore());
+  await first.command("retention", "set", "secret", "--encrypt");
+  await first.client().put("l/1", "v", secret("ann"));
+  const token = (await first.command("grant", "app", "--role", "read,prove", "--prefix", "l/")).trim();
+  await first.stop();
+  rmSync(join(first.store, readdirSync(first.store, { recursive: true }).find((name) => name.endsWith(join("keys", "data")))), { recursive: true });
+  const again = await serve(first);
+  const [seq] = JSON.parse(await again.command("keyring", "write-off", "--reason", "fire", "-o", "json")).records;
+  const lying = async (url, init) => {
+    const response = await fetch(url, init);
+    return response.status === 410 ? new Response((await response.text()).replace(/"lost": ?"key"/, '"lost":"shred"'), { status: 410 }) : response;
+  };
+  for (const options of [{}, { token }]) {
+    await assert.rejects(again.client(options).get("l/1"), { name: "LostError", proven: true, seq });
+    await assert.rejects(again.client({ ...options, fetch: lying }).get("l/1"), VerificationError);
+  }
 });
 
 test("a wrong plaintext, key or receipt is refused", served, async () => {

@@ -2,7 +2,7 @@
 import { bytesOf, rawOf } from '../../verifier/bytes.js';
 import { hasWebCrypto } from '../../verifier/encrypted.js';
 import { readRow, readTable, spell } from '../../verifier/table.js';
-import { shredOf } from './erased.js';
+import { lostText, shredOf, writeOffOf } from './erased.js';
 import { join } from './keybytes.js';
 import { formatKey, link, parseKey, quiet, recordLink, textOf, utf8, word } from './show.js';
 import { sqlSpace } from './snapshot.js';
@@ -118,5 +118,7 @@ export async function readValues(vault, table, version) {
   }
   const shred = await shredOf(vault, version);
   if (shred) return { why: quiet('Erased by record ', recordLink(shred.seq), '.') };
+  const lost = hasWebCrypto() && (await writeOffOf(vault, version));
+  if (lost) return { why: quiet(lostText(lost)) };
   return { why: hasWebCrypto() ? quiet('Encrypted, and the server did not send it. Its key may be missing: ', word()) : quiet('Encrypted. Verifying it requires HTTPS or localhost.') };
 }

@@ -79,6 +79,8 @@ export function describeFact(op) {
     case 'override': return 'Override governance mode';
     case 'erasure': return 'Reason for the erasure';
     case 'shred': return `Shred ${dataKey}`;
+    case 'lost': return `Write off data key ${more.slice(0, 8)}… as ${first === 'shred' ? 'shredded by a lost record' : 'lost'}`;
+    case 'write-off': return 'Reason for the write-off';
     case 'dispose': return `Dispose of block ${rest.slice(0, 12)}…`;
     case 'disposal': return 'Reason for the disposal';
     case 'key': return put ? `Use ${dataKey} in class ${cut(more, '/')[0]}` : `Retire ${dataKey}`;
@@ -101,4 +103,4 @@ export const isVaultsOwn = (op) => /^(put (key\/|subject\/|table\/|clock\/jump$)
  * Whether an op only accompanies another fact of its transaction.
  * @param {Op} op
  */
-export const accompanies = (op) => /^(put (subject\/|table\/|release\/|erasure$|disposal$|pseudonyms$)|delete (key\/|clock\/jump$))/.test(`${op.op} ${factOf(op)}`);
+export const accompanies = (op) => /^(put (subject\/|table\/|release\/|erasure$|write-off$|disposal$|pseudonyms$)|delete (key\/|clock\/jump$))/.test(`${op.op} ${factOf(op)}`);

@@ -2,7 +2,7 @@
 import { facts, foreign, h, link, recordLink, time, word } from './show.js';
 
 /** @typedef {{ kind: string, seq: string, text: string }} Rule */
-/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, rules?: Rule[] }} Kept */
+/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, lost?: { seq: string }, rules?: Rule[] }} Kept */
 
 /** @param {Rule[]} rules */
 const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {}, foreign(rule.text.replace(/ \(record \d+\)$/, '')), ' (record ', recordLink(Number(rule.seq)), ')'));
@@ -28,6 +28,7 @@ export function keptView(said) {
     h('h2', {}, 'Retention of this version ', word()),
     facts({
       Status: status(said, holds, periods),
+      'Data key': said.lost && ['written off by record ', recordLink(Number(said.lost.seq))],
       Class: foreign(said.class),
       'Data subject': said.pseudonym && ['pseudonym ', foreign(said.pseudonym)],
       Periods: ruleList(periods),

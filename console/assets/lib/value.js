@@ -63,7 +63,7 @@ async function unreadable(vault, version) {
 /** The bytes of a version, or an element that says which record erased them. */
 const bytesOrErased = (vault, version) => vault.value(version).catch(async (error) => {
   if (!error.erased) throw error;
-  return erasedView(await provenErasure(vault, version, Number(error.erased.seq)));
+  return erasedView(await provenErasure(vault, version, error.erased));
 });
 
 /** An element with the value of a version. */

@@ -26,7 +26,7 @@ import (
 type DataKeys struct {
 	*datakeys.Ring
 	ledger     *Ledger
-	pseudonyms atomic.Pointer[encryption.KeyID] // the key for pseudonyms, once it was read; it never changes
+	pseudonyms atomic.Pointer[namedKey]         // the key for pseudonyms, once it was read; only a write-off changes it
 	proposed   atomic.Pointer[encryption.KeyID] // see ProposePseudonymKey
 
 	shredding sync.Mutex // held by FinishShreds
@@ -34,6 +34,12 @@ type DataKeys struct {
 
 	mu      sync.Mutex // guards current; it is held while a key is looked up or made
 	current map[purpose]currentKey
+}
+
+// namedKey is a key with the record that names it.
+type namedKey struct {
+	id  encryption.KeyID
+	seq uint64
 }
 
 // purpose is what a data key is shared by.
@@ -55,13 +61,10 @@ func NewDataKeys(l *Ledger) *DataKeys {
 }
 
 func (k *DataKeys) shredded(id encryption.KeyID) (*retention.ErasedError, error) {
-	log := k.ledger.View().Facts()
-	f, err := log.Fact(retain.ShredPrefix + id.String())
-	if err != nil || f.Seq == 0 {
-		return nil, err
+	if erased, err := k.gone("", id); err != nil || erased != nil {
+		return erased, err
 	}
-	at, err := retain.TimeOf(log, f.Seq)
-	return &retention.ErasedError{Seq: f.Seq, Time: at, DataKey: id.String()}, err
+	return k.gone(retention.LostShred, id)
 }
 
 // Pseudonym returns what the ledger has in place of a data subject's name. The error matches [base.ErrNotFound] if
@@ -74,6 +77,10 @@ func (k *DataKeys) Pseudonym(subject string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return k.pseudonymUnder(id, subject)
+}
+
+func (k *DataKeys) pseudonymUnder(id encryption.KeyID, subject string) (string, error) {
 	key, err := k.Key(id)
 	if err != nil {
 		return "", fmt.Errorf("the key for the pseudonyms of data subjects: %w", err)
@@ -83,17 +90,13 @@ func (k *DataKeys) Pseudonym(subject string) (string, error) {
 	return hex.EncodeToString(mac.Sum(nil)[:16]), nil
 }
 
-// NeededBatches returns the files of the keyring that hold a key which a log has in use.
+// NeededBatches returns the files of the keyring that hold a key which a log has in use, and has not written off.
 func NeededBatches(log retain.Log) (needed []datakeys.BatchID, err error) {
 	f, err := log.Fact(retain.PseudonymKey)
 	if err != nil || !f.Live {
 		return nil, err
 	}
-	n, err := retain.NoteOf(log, f)
-	if err != nil {
-		return nil, err
-	}
-	id, err := encryption.ParseKeyID(n.DataKey)
+	id, err := retain.PseudonymKeyOf(log, f)
 	if err != nil {
 		return nil, err
 	}
@@ -107,7 +110,11 @@ func NeededBatches(log retain.Log) (needed []datakeys.BatchID, err error) {
 			return nil, err
 		}
 		if batch := datakeys.BatchOf(b.ID); f.Live && batch != needed[0] && batch != needed[len(needed)-1] {
-			needed = append(needed, batch)
+			if lost, _, err := retain.WrittenOff(log, b.ID); err != nil {
+				return nil, err
+			} else if !lost.Live {
+				needed = append(needed, batch)
+			}
 		}
 	}
 	return needed, nil
@@ -131,10 +138,10 @@ func (k *DataKeys) Lacking() (int, error) {
 }
 
 func (k *DataKeys) pseudonymKey() (id encryption.KeyID, err error) {
-	if known := k.pseudonyms.Load(); known != nil {
-		return *known, nil
+	w, known := k.ledger.View(), k.pseudonyms.Load()
+	if known != nil && !w.WritesOff() {
+		return known.id, nil
 	}
-	w := k.ledger.View()
 	f, err := w.Facts().Fact(retain.PseudonymKey)
 	if err != nil {
 		return id, err
@@ -142,12 +149,11 @@ func (k *DataKeys) pseudonymKey() (id encryption.KeyID, err error) {
 	if !f.Live || !w.policy.Retains() {
 		return id, fmt.Errorf("data subjects: %w: the vault has no encrypted class", base.ErrNotFound)
 	}
-	n, err := retain.NoteOf(w.Facts(), f)
-	if err == nil {
-		id, err = encryption.ParseKeyID(n.DataKey)
+	if known != nil && known.seq == f.Seq {
+		return known.id, nil
 	}
-	if err == nil {
-		k.pseudonyms.Store(&id)
+	if id, err = retain.PseudonymKeyOf(w.Facts(), f); err == nil {
+		k.pseudonyms.Store(&namedKey{id, f.Seq})
 	}
 	return id, err
 }
@@ -178,8 +184,12 @@ func (k *DataKeys) For(ctx context.Context, c *retention.Class, pseudonym string
 			return nil, err
 		}
 	}
+	lost, err := k.gone(retention.LostKey, current.id) // even if it is back: its write-off must not cover later values
+	if err != nil {
+		return nil, err
+	}
 	var key *encryption.DataKey
-	if age := now.Sub(current.first); known && age.Abs() < lifetime(c) {
+	if age := now.Sub(current.first); known && lost == nil && age.Abs() < lifetime(c) {
 		var err error
 		if key, err = k.Key(current.id); err != nil && !errors.Is(err, retention.ErrErased) && !errors.Is(err, retention.ErrNoKey) {
 			return nil, err
@@ -266,15 +276,15 @@ func (k *DataKeys) destroyKeysOf(log retain.Log, seq uint64) error {
 	return k.Destroy(ids, seq)
 }
 
-// ProposePseudonymKey returns the key for pseudonyms of a vault that has none yet. Every call returns the same key, so
-// that a request which names it is still valid when a remote actor has signed it.
-func (k *DataKeys) ProposePseudonymKey(ctx context.Context) (*encryption.KeyID, error) {
-	if k.proposed.Load() == nil {
+// ProposePseudonymKey returns the key for pseudonyms of a vault that has none yet, or has lost the key old. Every call
+// returns the same key, so that a request which names it is still valid when a remote actor has signed it.
+func (k *DataKeys) ProposePseudonymKey(ctx context.Context, old encryption.KeyID) (*encryption.KeyID, error) {
+	if earlier := k.proposed.Load(); earlier == nil || *earlier == old {
 		key, err := k.Fresh(ctx)
 		if err != nil {
 			return nil, err
 		}
-		k.proposed.CompareAndSwap(nil, new(key.ID))
+		k.proposed.CompareAndSwap(earlier, new(key.ID))
 	}
 	return k.proposed.Load(), nil
 }

@@ -127,7 +127,7 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 		}
 	}
 	flag := "--retention"
-	if feature == retain.ProtectionFeature {
+	if feature == retain.ProtectionFeature || feature == retain.WriteOffFeature {
 		flag = "--protection"
 	}
 	return c.extendPolicy(g, feature, flag, classes...)

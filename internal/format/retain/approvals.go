@@ -46,6 +46,8 @@ func CheckAction(a retention.Action) error {
 	switch {
 	case a.Kind.Check() != nil:
 		return a.Kind.Check()
+	case a == WriteOffAction():
+		return nil
 	case !utf8.ValidString(a.Target) || len(a.Target) > record.MaxKey:
 	case a.Kind == retention.ActionShred && kind == "subject" && a.To == "":
 		return retention.Scope{Kind: retention.OfPseudonym, Value: rest}.Check()
@@ -161,6 +163,7 @@ func shellWord(text string) string {
 }
 
 // ShredApproved returns the [*Breach] for shredding the data keys of a subject without the approval that they require.
+// The subject is empty for the keys of a former pseudonym, to which its name no longer leads.
 func (s Classes) ShredApproved(log Log, subject string, keys []DataKey, actor string, now time.Time) error {
 	a, err := readApprovals(log, actor, now)
 	allowed := true
@@ -169,6 +172,9 @@ func (s Classes) ShredApproved(log Log, subject string, keys []DataKey, actor st
 	}
 	if err != nil || allowed {
 		return err
+	}
+	if subject == "" {
+		return a.refusal(ShredAction(keys[0].Pseudonym))
 	}
 	return a.refusal(retention.Action{Kind: retention.ActionShred, Target: NamedSubject + subject})
 }

@@ -17,16 +17,23 @@ const (
 	LocksFeature = "locks/1"
 	// ProtectionFeature adds bindings, approvals, and scopes of tables and dates.
 	ProtectionFeature = "protection/1"
+	// WriteOffFeature adds the record of lost data keys.
+	WriteOffFeature = "write-off/1"
 )
 
 // FeaturesUpTo returns a feature after those that it extends. It is empty unless the feature is one of this package.
 func FeaturesUpTo(feature string) []string {
-	all := []string{Feature, LocksFeature, ProtectionFeature}
+	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature}
 	return all[:slices.Index(all, feature)+1]
 }
 
 // FeatureFor returns the feature that a transaction needs in a vault with retention.
 func FeatureFor(ops []record.Op) string {
+	for i := range ops {
+		if op := &ops[i]; IsFact(op) && string(op.Key) == WriteOffKey { // the other facts of a write-off require this one
+			return WriteOffFeature
+		}
+	}
 	feature := Feature
 	for i := range ops {
 		op := &ops[i]

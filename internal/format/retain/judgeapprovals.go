@@ -51,6 +51,8 @@ func (j *factJudge) approved(dated time.Time) (err error) {
 			check = j.releaseApproved
 		case under(MarkerPrefix) && !c.put:
 			check = j.shredApproved
+		case under(LostPrefix):
+			check = j.writeOffApproved
 		case overridable(c.key) && (!under(LockPrefix) || j.puts(OverrideKey)):
 			check = j.overrideApproved
 		default:

@@ -94,6 +94,8 @@ func (j *factJudge) judge(c change) error {
 		return j.tableMarker(c)
 	case under(ShredPrefix):
 		return j.shred(c)
+	case under(LostPrefix):
+		return j.lost(c)
 	case under(DisposePrefix), c.key == DisposalKey:
 		return j.dispose(c)
 	}
@@ -107,7 +109,7 @@ func (j *factJudge) judge(c change) error {
 		return j.extension(c, n)
 	case under(EventPrefix):
 		return j.event(c)
-	case under(ReleasePrefix), c.key == OverrideKey:
+	case under(ReleasePrefix), c.key == OverrideKey, c.key == WriteOffKey:
 		return needsReason(n)
 	case c.key == ApproversKey:
 		return j.approvers(c, n)
@@ -145,7 +147,7 @@ func (j *factJudge) puts(key string) bool { return j.written[key] == record.OpPu
 
 func needsReason(n Note) error {
 	if strings.TrimSpace(n.Reason) == "" {
-		return breach("a hold, a release and an override each require a reason")
+		return breach("a write-off, a hold, a release and an override each require a reason")
 	}
 	return nil
 }
@@ -191,11 +193,12 @@ func (j *factJudge) class(c change, next *retention.Class) error {
 }
 
 func (j *factJudge) pseudonyms(c change, n Note) error {
-	if _, err := encryption.ParseKeyID(n.DataKey); err != nil {
+	id, err := encryption.ParseKeyID(n.DataKey)
+	if err != nil {
 		return c.malformed(err)
 	}
 	if c.last.Seq != 0 {
-		return c.malformed("it can be written only once")
+		return j.nextPseudonyms(c, id)
 	}
 	return nil
 }

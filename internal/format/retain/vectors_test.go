@@ -134,6 +134,8 @@ func TestCompanionVectors(t *testing.T) { checkVectors(t, "retention/companions.
 
 func TestApprovalVectors(t *testing.T) { checkVectors(t, "retention/approvals.json") }
 
+func TestWriteOffVectors(t *testing.T) { checkVectors(t, "retention/writeoff.json") }
+
 func checkVectors(t *testing.T, name string) {
 	text, err := os.ReadFile("../../../testdata/format/" + name)
 	if err != nil {
@@ -169,7 +171,7 @@ func checkVectors(t *testing.T, name string) {
 // FuzzFacts checks that the keys and values of facts have one spelling.
 func FuzzFacts(f *testing.F) {
 	id := strings.Repeat("ab", 16)
-	for _, seed := range []string{`{"v":1,"reason":"r"}`, MarkerPrefix + id + "/c/none", SubjectPrefix + id + "/c/000000000001/" + id, HoldPrefix + "m/prefix:a/b", VersionHolds + "a@1"} {
+	for _, seed := range []string{`{"v":1,"reason":"r"}`, MarkerPrefix + id + "/c/none", SubjectPrefix + id + "/c/000000000001/" + id, HoldPrefix + "m/prefix:a/b", VersionHolds + "a@1", LostPrefix + "key/" + id} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -180,6 +182,8 @@ func FuzzFacts(f *testing.F) {
 			again = b.Listing(at)
 		} else if matter, s, err := ParseHoldKey(text); err == nil && strings.HasPrefix(text, HoldPrefix) {
 			again = HoldKey(matter, s)
+		} else if loss, id, err := ParseLostKey(text); err == nil {
+			again = GoneKey(loss, id.String())
 		} else if n, err := ParseNote([]byte(text)); err == nil {
 			encoded, _ := n.Encode()
 			again = string(encoded)

@@ -18,6 +18,9 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 	if err != nil || len(needed) == 0 {
 		return nil // damage to the facts was found by the replay
 	}
+	if f, _ := log.Fact(retain.WriteOffKey); f.Live {
+		c.note(`data keys were written off as lost, last by record %d; "graven keyring status" says what cannot be read`, f.Seq)
+	}
 	ring := datakeys.New(datakeys.Config{Dir: c.dir.Sub(datakeys.Folder), Vault: c.genesis.Vault, Options: o})
 	present, err := ring.Batches()
 	if err != nil {
@@ -40,7 +43,7 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 		case errors.Is(err, fs.ErrNotExist) && mayLag:
 			lagging++
 		case errors.Is(err, fs.ErrNotExist):
-			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR"`)
+			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR", or "graven keyring write-off" if no backup has it`)
 		case errors.Is(err, base.ErrDamaged):
 			c.find(id.Path(), -1, "%v", err)
 		case err != nil:

@@ -19,6 +19,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/retention"
 )
 
@@ -131,7 +132,7 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 		return 0, err
 	}
 	if c.Encrypt && !known.Live {
-		key, err := a.vault.Ledger().DataKeys.ProposePseudonymKey(ctx)
+		key, err := a.vault.Ledger().DataKeys.ProposePseudonymKey(ctx, encryption.KeyID{})
 		if err != nil {
 			return 0, err
 		}
@@ -167,25 +168,28 @@ func (a *Admin) knowsClass(name string) error {
 
 // Extend implements [retention.Manager].
 func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, by retention.Change) (uint64, error) {
-	s, err := a.stored(s)
+	all, err := a.allStored(s)
 	if err != nil {
 		return 0, err
 	}
+	s = all[0]
 	if !until.After(a.vault.Clock().Now) {
 		return 0, fmt.Errorf("%w: the time %s is not in the future", base.ErrInvalid, until.Format(time.RFC3339))
 	}
 	f := a.newFacts(by)
 	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
+	f.noteFormer(a.vault.View(), retain.UntilPrefix, all[1:], retain.Note{Until: until, Reason: by.Reason})
 	f.track(a.vault.View(), s)
 	return a.commit(ctx, f)
 }
 
 // Event implements [retention.Manager].
 func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
-	s, err := a.stored(s)
+	all, err := a.allStored(s)
 	if err != nil {
 		return 0, err
 	}
+	s = all[0]
 	facts, err := a.vault.View().Retention()
 	if err != nil {
 		return 0, err
@@ -195,6 +199,7 @@ func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Chang
 	}
 	f := a.newFacts(by)
 	f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
+	f.noteFormer(a.vault.View(), retain.EventPrefix, all[1:], retain.Note{Reason: by.Reason})
 	f.track(a.vault.View(), s)
 	return a.commit(ctx, f)
 }

@@ -1,9 +1,11 @@
 package retentionadmin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"graven/internal/engine/base"
@@ -57,7 +59,14 @@ func (a *Admin) shredApproved(p *plan, r retention.ShredRequest) error {
 	if r.Expired || len(p.free) == 0 {
 		return nil
 	}
-	err := p.facts.ShredApproved(p.view.Facts(), r.DataSubject, p.free, r.Actor, a.vault.Clock().Now)
+	approved := func(subject, pseudonym string) error {
+		keys := slices.DeleteFunc(slices.Clone(p.free), func(k retain.DataKey) bool { return k.Pseudonym != pseudonym })
+		return p.facts.ShredApproved(p.view.Facts(), subject, keys, r.Actor, a.vault.Clock().Now)
+	}
+	err := approved(r.DataSubject, p.report.Pseudonym)
+	for _, pseudonym := range p.former {
+		err = cmp.Or(err, approved("", pseudonym))
+	}
 	switch {
 	case !errors.As(err, new(*retain.Breach)):
 		return err

@@ -20,10 +20,11 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	if err := needsReason(by, "a hold"); err != nil {
 		return 0, err
 	}
-	stored, err := a.stored(s)
+	all, err := a.allStored(s)
 	if err != nil {
 		return 0, err
 	}
+	stored := all[0]
 	key := retain.HoldKey(matter, stored)
 	if earlier, err := a.vault.View().Facts().Fact(key); err != nil {
 		return 0, err
@@ -32,6 +33,7 @@ func (a *Admin) PlaceHold(ctx context.Context, matter string, s retention.Scope,
 	}
 	f := a.newFacts(by)
 	f.note(key, retain.Note{Reason: by.Reason}, nil)
+	f.noteFormer(a.vault.View(), retain.HoldPrefix+matter+"/", all[1:], retain.Note{Reason: by.Reason})
 	f.track(a.vault.View(), stored)
 	return a.commit(ctx, f)
 }
@@ -44,13 +46,16 @@ func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.
 	if err := needsReason(by, "a release"); err != nil {
 		return 0, err
 	}
-	wanted, missing := "", fmt.Errorf("the legal hold %q: %w", matter, base.ErrNotFound)
+	wanted, missing := map[string]bool{}, fmt.Errorf("the legal hold %q: %w", matter, base.ErrNotFound)
 	if only != nil {
-		stored, err := a.stored(*only)
+		all, err := a.allStored(*only)
 		if err != nil {
 			return 0, err
 		}
-		wanted, missing = retain.HoldKey(matter, stored), fmt.Errorf("the legal hold %q on %v: %w", matter, *only, base.ErrNotFound)
+		for _, stored := range all {
+			wanted[retain.HoldKey(matter, stored)] = true
+		}
+		missing = fmt.Errorf("the legal hold %q on %v: %w", matter, *only, base.ErrNotFound)
 	}
 	s, err := a.read()
 	if err != nil {
@@ -61,7 +66,7 @@ func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.
 		if err != nil {
 			return 0, err
 		}
-		if hold.Live && (only == nil || hold.Key == wanted) {
+		if hold.Live && (only == nil || wanted[hold.Key]) {
 			f.Delete([]byte(hold.Key), vault.DeleteOptions{If: &record.Cond{Kind: record.AtSeq, Seq: hold.Seq}})
 		}
 	}

@@ -32,6 +32,16 @@ type countedKey struct {
 // stateOf classifies a key that the ledger has not shredded.
 func (c keyCensus) stateOf(id encryption.KeyID) (retention.KeyState, error) {
 	state, err := c.inRing(id)
+	if err == nil && c.view.WritesOff() {
+		switch _, loss, err := retain.WrittenOff(c.view.Facts(), id); {
+		case err != nil:
+			return "", err
+		case loss == retention.LostShred:
+			return retention.KeyErased, nil
+		case loss == retention.LostKey && state == retention.KeyMissing:
+			return retention.KeyWrittenOff, nil
+		}
+	}
 	if state == retention.KeyErased {
 		return retention.KeyErasedLater, nil
 	}
@@ -145,14 +155,20 @@ func (c keyCensus) countValues(ctx context.Context, inv *retention.Inventory, de
 		if count.Values++; !isGone(state) {
 			continue
 		}
-		count.First = cmp.Or(count.First, u.Seq)
-		if number, _ := retain.TableOf(u.Op); tables[number].name != "" {
-			addName(count, &count.Tables, tables[number].name)
-		} else if kind := retain.KindOf(u.Op); kind == retain.KeyVersion || kind == retain.ObjectMeta {
-			addName(count, &count.Keys, keyText(u.Op.Key))
-		}
+		number, _ := retain.TableOf(u.Op)
+		nameValue(count, u, tables[number].name)
 	}
 	return nil
+}
+
+// nameValue adds the record and the table or key of a value to a count.
+func nameValue(count *retention.KeyCount, u retain.Use, table string) {
+	count.First = cmp.Or(count.First, u.Seq)
+	if table != "" {
+		addName(count, &count.Tables, table)
+	} else if kind := retain.KindOf(u.Op); kind == retain.KeyVersion || kind == retain.ObjectMeta {
+		addName(count, &count.Keys, keyText(u.Op.Key))
+	}
 }
 
 // valueState returns "" for a value that is under no data key of this vault.

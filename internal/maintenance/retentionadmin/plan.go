@@ -19,6 +19,8 @@ type plan struct {
 	report *retention.Report
 	free   []retain.DataKey // of report.Shredded, in its order
 	listed uint64           // the newest record that lists a key of the subject
+	former []string         // the subject's other pseudonyms, and
+	lostAt uint64           // the write-off before which its pseudonym is unknown, or 0
 	// written has the subject's keys and rows, each with the records of the versions that the report covers.
 	written map[spacedKey]map[uint64]bool
 	// explained has the records whose reasons it covers.
@@ -37,8 +39,20 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 	if p.report.Pseudonym, err = a.vault.Ledger().DataKeys.Pseudonym(r.DataSubject); err != nil {
 		return nil, err
 	}
-	if err := p.addSubject(ctx, r.Class); err != nil {
+	if p.former, p.lostAt, err = a.vault.Ledger().DataKeys.FormerPseudonyms(r.DataSubject); err != nil {
 		return nil, err
+	}
+	for _, pseudonym := range append([]string{p.report.Pseudonym}, p.former...) {
+		if err := p.addSubject(ctx, pseudonym, r.Class); err != nil {
+			return nil, err
+		}
+	}
+	if p.lostAt != 0 {
+		p.report.Warnings = append(p.report.Warnings, fmt.Sprintf("the subject's values from before record %d cannot be found, because that record wrote off "+
+			"the key for pseudonyms; they stay readable with their data keys, so repeat this if that key is restored", p.lostAt))
+	} else if len(p.former) > 0 {
+		p.report.Warnings = append(p.report.Warnings, fmt.Sprintf("a shred also covers the subject's former pseudonyms %s, but an audit package "+
+			"for the subject lacks the values that are readable under them", p.former))
 	}
 	if len(p.report.Shredded)+len(p.report.Blocked)+len(p.report.Earlier) == 0 {
 		return nil, p.unknownSubject(ctx, r.DataSubject)
@@ -52,8 +66,8 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 // subjectPrefix is that of the facts that list the subject's keys.
 func (p *plan) subjectPrefix() string { return retain.SubjectPrefix + p.report.Pseudonym + "/" }
 
-func (p *plan) addSubject(ctx context.Context, class string) error {
-	for f, err := range p.list(p.subjectPrefix()) {
+func (p *plan) addSubject(ctx context.Context, pseudonym, class string) error {
+	for f, err := range p.list(retain.SubjectPrefix + pseudonym + "/") {
 		if err != nil {
 			return err
 		}

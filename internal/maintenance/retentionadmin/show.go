@@ -48,8 +48,13 @@ func (s *state) version(e ledger.Entry) (retention.Version, error) {
 	}
 	if p.DataKey != (encryption.KeyID{}) {
 		v.DataKey = p.DataKey.String()
-		if v.Erased, err = s.view.Ledger().DataKeys.Shredded(p.DataKey); err != nil || v.Erased != nil {
+		if v.Erased, err = s.view.Ledger().DataKeys.Shredded(p.DataKey); err != nil || v.Erased != nil && v.Erased.Lost == "" {
 			return v, err
+		}
+		if v.Lost = v.Erased; v.Lost == nil {
+			if v.Lost, err = s.view.Ledger().DataKeys.Lost(p.DataKey); err != nil {
+				return v, err
+			}
 		}
 	}
 	if v.Erased, err = s.view.Disposed(u); err != nil || v.Erased != nil {

@@ -41,6 +41,9 @@ var errReadable = errors.New("but keys name it in their subject segment")
 func (p *plan) unknownSubject(ctx context.Context, subject string) error {
 	const most = 10
 	err := fmt.Errorf("data subject %q: %w: no encrypted value was written for it", subject, base.ErrNotFound)
+	if p.lostAt != 0 {
+		err = fmt.Errorf("%w since record %d; %s", err, p.lostAt, p.report.Warnings[0])
+	}
 	warnings := p.remaining(ctx, subject)
 	if len(warnings) == 0 {
 		return err

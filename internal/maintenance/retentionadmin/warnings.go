@@ -51,5 +51,5 @@ func (a *Admin) Warnings() (warnings []string) {
 	case keys.Unbacked > 0 && !served:
 		warn(`%d of %d files of the keyring have no backup, and losing them loses the encrypted values; run "graven keyring backup DIR"`, keys.Unbacked, keys.Files)
 	}
-	return append(warnings, a.restoreWarnings(w, facts)...)
+	return slices.Concat(warnings, a.restoreWarnings(w, facts), a.pseudonymWarnings())
 }

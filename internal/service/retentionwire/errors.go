@@ -16,6 +16,7 @@ var reasons = []struct {
 	name string
 	err  error
 }{
+	{"lost", retention.ErrWrittenOff}, // an earlier client would take "erased" without a shred for a lie
 	{"erased", retention.ErrErased},
 	{"no_key", retention.ErrNoKey},
 	{"clock", retention.ErrClock},
@@ -42,6 +43,9 @@ func Reason(err error) (reason string, erased *retention.ErasedError) {
 
 // FromReason returns the error that a reason stands for, or nil.
 func FromReason(reason string, erased *retention.ErasedError) error {
+	if reason == "lost" { // it is a claim to verify, also without its details
+		reason = "erased"
+	}
 	for _, r := range reasons {
 		if r.name == reason && r.err == retention.ErrErased && erased != nil {
 			return erased

@@ -106,7 +106,7 @@ func Erased(e *retention.ErasedError) *ledgerpb.Erased {
 	if e == nil {
 		return nil
 	}
-	return &ledgerpb.Erased{Seq: e.Seq, Time: timestamp(e.Time), DataKey: e.DataKey}
+	return &ledgerpb.Erased{Seq: e.Seq, Time: timestamp(e.Time), DataKey: e.DataKey, Lost: string(e.Lost), Unrecorded: e.Unrecorded}
 }
 
 // FromErased reads an erasure, or returns nil for nil.
@@ -114,7 +114,7 @@ func FromErased(m *ledgerpb.Erased) *retention.ErasedError {
 	if m == nil {
 		return nil
 	}
-	return &retention.ErasedError{Seq: m.Seq, Time: fromTimestamp(m.Time), DataKey: m.DataKey}
+	return &retention.ErasedError{Seq: m.Seq, Time: fromTimestamp(m.Time), DataKey: m.DataKey, Lost: retention.Loss(m.Lost), Unrecorded: m.Unrecorded}
 }
 
 func rule(r retention.Rule) *ledgerpb.RetentionRule {
@@ -134,7 +134,7 @@ func fromRule(m *ledgerpb.RetentionRule) retention.Rule {
 func Version(v retention.Version) *ledgerpb.RetainedVersion {
 	return &ledgerpb.RetainedVersion{
 		Seq: v.Seq, N: v.N, Written: timestamp(v.Written), Class: v.Class, DataKey: v.DataKey, Pseudonym: v.Pseudonym,
-		Kept: v.Kept, Until: timestamp(v.Until), Rules: Each(v.Rules, rule), Erased: Erased(v.Erased),
+		Kept: v.Kept, Until: timestamp(v.Until), Rules: Each(v.Rules, rule), Erased: Erased(v.Erased), Lost: Erased(v.Lost),
 	}
 }
 
@@ -142,7 +142,7 @@ func Version(v retention.Version) *ledgerpb.RetainedVersion {
 func FromVersion(m *ledgerpb.RetainedVersion) retention.Version {
 	return retention.Version{
 		Seq: m.GetSeq(), N: m.GetN(), Written: fromTimestamp(m.GetWritten()), Class: m.GetClass(), DataKey: m.GetDataKey(), Pseudonym: m.GetPseudonym(),
-		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: Each(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()),
+		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: Each(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()), Lost: FromErased(m.GetLost()),
 	}
 }
 

@@ -50,6 +50,8 @@ func lockOf(r retention.Rule) retention.Lock {
 type Protection struct {
 	// Erased is set if the version was shredded or disposed of.
 	Erased *retention.ErasedError
+	// Lost is set if its data key is written off. Its locks still apply.
+	Lost *retention.ErasedError
 	// HasSubject is set if the version was written for a data subject.
 	HasSubject bool
 
@@ -62,7 +64,7 @@ type Protection struct {
 // Protection returns what keeps a live version.
 func (b *Bucket) Protection(e graven.Entry) (*Protection, error) {
 	v, now, err := b.vault.Retention().Explain(b.view, e)
-	return &Protection{Erased: v.Erased, HasSubject: v.Pseudonym != "", bucket: b, entry: e, rules: v.Rules, now: now}, err
+	return &Protection{Erased: v.Erased, Lost: v.Lost, HasSubject: v.Pseudonym != "", bucket: b, entry: e, rules: v.Rules, now: now}, err
 }
 
 // Retention returns the period that ends last, even if it has ended. It is zero if there is none.

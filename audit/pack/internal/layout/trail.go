@@ -2,6 +2,7 @@ package layout
 
 import (
 	"encoding/base64"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -53,6 +54,7 @@ type Entry struct {
 	ValueKey string // of an encrypted value that has a file
 	Stamped  string // the time of the first time stamp, if there is an evidence record
 	Erased   uint64 // the record that erased the value
+	Lost     uint64 // the record that wrote off its data key
 }
 
 // NewEntry returns what the log alone says of a selected op.
@@ -87,18 +89,31 @@ func (e *Entry) Count(c *pack.Counts) {
 	add(&c.Keys, e.Kind == KindKey && e.Latest)
 	add(&c.Values, e.File != "")
 	add(&c.Erased, e.Erased != 0)
+	add(&c.Lost, e.Lost != 0)
 	add(&c.Stamped, e.Stamped != "")
 }
 
-const columnNames = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased,author,lane,reason,omitted"
+const columnNames = "record,op,time,actor,action,kind,table,row,key,version,latest,sha256,size,type,class,file,stamped,evidence,stored,value_key,erased,author,lane,reason,lost,omitted"
 
-var (
-	columns = strings.Split(columnNames, ",")
-	inCSV   = map[bool]int{false: 21, true: 24} // how many of them trail.csv has without and with the [Remarks]
+var columns = strings.Split(columnNames, ",")
+
+// How many of the columns trail.csv can have.
+const (
+	BasicColumns  = 21
+	RemarkColumns = 24 // with the [Remarks]
+	LossColumns   = 25 // also with Entry.Lost
 )
 
+// LossNotes says what a report's count of lost values means.
+func LossNotes(c pack.Counts) []string {
+	if c.Lost == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("LOST values, which have no file and are in no table: %d. The log has written off their data keys; the trail names the records.", c.Lost)}
+}
+
 // Header returns the first line of trail.csv.
-func Header(remarks bool) []byte { return []byte(strings.Join(columns[:inCSV[remarks]], ",") + "\n") }
+func Header(width int) []byte { return []byte(strings.Join(columns[:width], ",") + "\n") }
 
 // A cell is absent if its text is empty.
 type cell struct {
@@ -142,7 +157,7 @@ func (e *Entry) cells() []cell {
 		table, text(e.Row), text(KeyText(e.Op.Key)), number(e.Op.N, e.Op.N > 0), latest,
 		sum, number(e.Op.Size, e.Op.HasValue()), text(e.Op.Type), text(e.Class),
 		text(e.File), text(e.Stamped), evidence, stored, text(e.ValueKey), number(e.Erased, e.Erased > 0),
-		text(e.Author), text(e.Lane), text(e.Reason), text(e.Omitted),
+		text(e.Author), text(e.Lane), text(e.Reason), number(e.Lost, e.Lost > 0), text(e.Omitted),
 	}
 	if e.Omitted != "" { // nothing about the value, which may be another person's
 		clear(cells[slices.Index(columns, "sha256") : len(cells)-1])
@@ -151,10 +166,10 @@ func (e *Entry) cells() []cell {
 }
 
 // Lines returns the entry's lines of trail.csv and trail.jsonl, each with its line feed. An omitted op uses only the second.
-func (e *Entry) Lines(remarks bool) (csv, jsonl []byte) {
+func (e *Entry) Lines(width int) (csv, jsonl []byte) {
 	csv, jsonl = make([]byte, 0, 384), append(make([]byte, 0, 512), '{')
 	for i, c := range e.cells() {
-		if i > 0 && i < inCSV[remarks] {
+		if i > 0 && i < width {
 			csv = append(csv, ',')
 		}
 		if c.text == "" {
@@ -163,7 +178,7 @@ func (e *Entry) Lines(remarks bool) (csv, jsonl []byte) {
 		if i > 0 {
 			jsonl = append(jsonl, ',')
 		}
-		if i < inCSV[remarks] {
+		if i < width {
 			csv = AppendCell(csv, c.text)
 		}
 		jsonl = append(record.AppendString(jsonl, columns[i]), ':')

@@ -7,11 +7,14 @@ import { quote } from "../../../../console/verifier/json.js";
 /** @type {(keyof Entry)[]} */
 const COLUMNS = [
   "record", "op", "time", "actor", "action", "kind", "table", "row", "key", "version", "latest",
-  "sha256", "size", "type", "class", "file", "stamped", "evidence", "stored", "value_key", "erased", "author", "lane", "reason", "omitted",
+  "sha256", "size", "type", "class", "file", "stamped", "evidence", "stored", "value_key", "erased", "author", "lane", "reason", "lost", "omitted",
 ];
 
-/** @param {boolean} remarks whether trail.csv has their columns */
-export const csvColumns = (remarks) => COLUMNS.slice(0, remarks ? 24 : 21);
+/** How many of the columns trail.csv can have. */
+export const WIDTHS = { basic: 21, remarks: 24, losses: 25 };
+
+/** @param {number} width */
+export const csvColumns = (width) => COLUMNS.slice(0, width);
 
 const MAY_BEGIN_FORMULA = /^[\0- '=+@\u0085\u00a0\u1680\u2000-\u200f\u2028\u2029\u202f\u205f\u3000\ufeff\uff0b\uff0d\uff1d\uff20-]/;
 
@@ -31,13 +34,13 @@ export const csvLine = (values) => rawOf(values.map((value) => (value === null ?
 /**
  * Returns an entry's raw lines of trail.csv and trail.jsonl.
  * @param {Entry} entry
- * @param {boolean} remarks whether trail.csv has their columns
+ * @param {number} width of trail.csv
  * @returns {{ csv: string, jsonl: string }}
  */
-export function linesOf(entry, remarks) {
+export function linesOf(entry, width) {
   const values = COLUMNS.map((name) => (entry[name] === "" ? null : (entry[name] ?? null)));
   const members = values.flatMap((value, i) => (value === null ? [] : `"${COLUMNS[i]}":${typeof value === "string" ? quote(value) : value}`));
-  return { csv: csvLine(values.slice(0, csvColumns(remarks).length).map((value) => (value === null ? null : String(value)))), jsonl: rawOf(`{${members}}\n`) };
+  return { csv: csvLine(values.slice(0, width).map((value) => (value === null ? null : String(value)))), jsonl: rawOf(`{${members}}\n`) };
 }
 
 /**

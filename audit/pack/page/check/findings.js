@@ -42,6 +42,7 @@ export function proven({ selection, position, counts }, { plan, unproven, omitte
     plan.open && !plan.narrowed && "No table is missing, and no value that was appended without a key.",
     plan.version > 1 && !unproven && `No ${COMPANIONS} of an entry is missing.`,
     ...[...omitted].map(([why, count]) => `LEFT OUT, and listed in omitted.jsonl as "${why}": ${count}.`),
+    counts.lost > 0 && `LOST values, which have no file and are in no table: ${counts.lost}. The log has written off their data keys; the trail names the records.`,
     counts.erased > 0 && "For each erased value, the log has the record that shredded it or disposed of it.",
     counts.stamped > 0 && "The hash trees of each evidence record lead from the stored value to the imprints of its tokens, and the listed time is that of the first token.",
   ].filter((sentence) => typeof sentence === "string");

@@ -6,7 +6,7 @@ import { LOG, parseKey, signs } from "../../../../console/verifier/note.js";
 /** @import { Counts, Report } from "./types.js" */
 
 /** @type {(keyof Counts)[]} */
-export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted"];
+export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted", "lost"];
 const selection = object({
   "prefix?": key, "tables?": sorted(sized(1, 255)), "hold?": sized(1, 128), "pseudonym?": matching(/^[0-9a-f]{32}$/), "from?": time, "before?": time, "log?": yes,
 });
@@ -36,7 +36,8 @@ export function readSummary(r) {
     complete: r.skip("complete true\n"),
   };
   r.expect(report.complete || r.skip("complete false\n"), 'a line "complete"');
-  const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, name === "omitted" && version === 1 ? 0 : number(name)])));
+  const absent = version === 1 ? ["omitted", "lost"] : /\nomitted \d+\nlost [1-9]/.test(r.raw) ? [] : ["lost"];
+  const counts = /** @type {Counts} */ (Object.fromEntries(COUNTS.map((name) => [name, absent.includes(name) ? 0 : number(name)])));
   return { ...report, counts, notes: r.lines("note").map(textOf), summary: textOf(r.raw.slice(0, r.at)) };
 }
 

@@ -39,6 +39,8 @@ export class Support {
   #markers = new Map();
   /** @type {Map<string, number>} the record that shredded each data key */
   #shreds = new Map();
+  /** @type {Map<string, number[]>} the records that wrote off each data key */
+  #losses = new Map();
   /** @type {Map<number, { disposal: Disposal, block: LogRecord }[]>} by the record that put them */
   #disposals = new Map();
   /** @type {Map<string, Use[]>} by the value's id */
@@ -61,6 +63,7 @@ export class Support {
         const block = blocks.get(disposal?.record);
         if (kind === "key" && rest.length === 2) this.#markers.set(name, { class: rest[0], pseudonym: rest[1] });
         if (kind === "shred" && rest.length === 0) this.#shreds.set(name, record.seq);
+        if (kind === "lost" && rest.length === 1 && ["key", "shred"].includes(name)) push(this.#losses, rest[0], record.seq);
         if (kind === "dispose" && rest.length === 0 && block?.id === `sha256:${name}`) push(this.#disposals, record.seq, { disposal, block });
       }
     }
@@ -76,6 +79,17 @@ export class Support {
     const marker = this.#markers.get(dataKey);
     need(marker, "proof", `it lacks the marker of the data key ${dataKey}`);
     return /** @type {NonNullable<typeof marker>} */ (marker);
+  }
+
+  /**
+   * Reports whether the record `seq` wrote off the data key of an earlier op.
+   * @param {number} seq
+   * @param {LogRecord} tx
+   * @param {Op} op
+   */
+  writesOff(seq, tx, op) {
+    const dataKey = dataKeyOf(op);
+    return seq > tx.seq && Boolean(dataKey && this.#losses.get(dataKey)?.includes(seq));
   }
 
   /**

@@ -1,6 +1,6 @@
 // Walks the parts, makes every line of the trail again from the proofs, and compares it (§31.5, §31.6, §31.8).
 import { need, orNull, rawOf, textOf } from "../../../../console/verifier/bytes.js";
-import { csvColumns, csvLine, keyText, linesOf } from "./csv.js";
+import { WIDTHS, csvColumns, csvLine, keyText, linesOf } from "./csv.js";
 import { excerpt, within, wrong } from "./errors.js";
 import { padded, pageFile, valueFile } from "./names.js";
 import { openPart } from "./part.js";
@@ -46,7 +46,7 @@ class Trail {
     this.csv = csv;
     this.jsonl = jsonl;
     this.omitted = omitted;
-    this.remarksInCSV = false;
+    this.width = WIDTHS.basic;
     this.remarks = new Remarks(state.selector);
   }
 
@@ -88,7 +88,7 @@ class Trail {
   }
 
   /**
-   * The log alone does not give `latest`, `file`, `stamped`, `value_key` and `erased`. They are taken from the line of
+   * The log alone does not give `latest`, `file`, `stamped`, `value_key`, `erased` and `lost`. They are taken from the line of
    * trail.jsonl, and each is checked in its own way.
    * @param {LogRecord} record
    * @param {Op & { number: number }} op
@@ -113,13 +113,17 @@ class Trail {
       row: row ?? claimedText(claimed.row), key: keyText(op.key ?? ""), version: op.n, latest: tracked ? claimed.latest === true : undefined, omitted,
     };
     if (omitted) {
-      file.compare(line, linesOf(entry, this.remarksInCSV).jsonl);
+      file.compare(line, linesOf(entry, this.width).jsonl);
       counts.omitted++;
       return { line: "", latest: entry.latest };
     }
     const remarks = this.remarks.claim(record.seq, { author: claimedText(claimed.author), lane: claimedText(claimed.lane), reason: claimedText(claimed.reason) });
     Object.assign(entry, remarks, { sha256: op.value?.slice("sha256:".length), size: op.size, type: op.type, class: selected.class });
-    if (op.op !== "delete" && claimed.erased) {
+    if (op.op !== "delete" && claimed.lost) {
+      if (this.width !== WIDTHS.losses || !support.writesOff(claimed.lost, record, op)) throw refuse(`says that record ${excerpt(JSON.stringify(claimed.lost))} wrote off the value's key, which the proofs and trail.csv do not show`);
+      entry.lost = claimed.lost;
+      counts.lost++;
+    } else if (op.op !== "delete" && claimed.erased) {
       if (!support.erases(claimed.erased, record, op)) throw refuse(`says that record ${excerpt(JSON.stringify(claimed.erased))} erased the value, which the proofs do not show`);
       entry.erased = claimed.erased;
     } else if (op.op !== "delete") {
@@ -133,7 +137,7 @@ class Trail {
       Object.assign(entry, members);
     }
 
-    const { csv, jsonl } = linesOf(entry, this.remarksInCSV);
+    const { csv, jsonl } = linesOf(entry, this.width);
     this.jsonl.compare(line, jsonl);
     await this.csv.expect(csv);
     counts.entries++;
@@ -195,8 +199,8 @@ export async function readTrail(state, basis) {
   const omitted = state.plan.version > 1 ? await state.files.open("omitted.jsonl") : null;
   const trail = new Trail(state, basis, await state.files.open("trail.csv"), await state.files.open("trail.jsonl"), omitted);
   const header = await trail.csv.line();
-  trail.remarksInCSV = state.plan.version > 1 && header === csvLine(csvColumns(true));
-  trail.csv.compare(header, csvLine(csvColumns(trail.remarksInCSV)));
+  trail.width = Object.values(WIDTHS).find((width) => state.plan.version > 1 && header === csvLine(csvColumns(width))) ?? WIDTHS.basic;
+  trail.csv.compare(header, csvLine(csvColumns(trail.width)));
   while (state.counts.parts < state.report.counts.parts) await trail.readPart();
   await trail.end();
   return { pages: trail.pages, undecodedRows: trail.undecodedRows };

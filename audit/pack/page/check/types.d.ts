@@ -25,7 +25,7 @@ export interface Selection {
   log?: true;
 }
 
-export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts" | "omitted", number>;
+export type Counts = Record<"entries" | "keys" | "values" | "erased" | "stamped" | "tables" | "rows" | "roots" | "lists" | "parts" | "omitted" | "lost", number>;
 
 /** A report without its last line. */
 export interface Report {
@@ -110,6 +110,7 @@ export interface Entry {
   stored?: string;
   value_key?: string;
   erased?: number;
+  lost?: number;
   author?: string;
   lane?: string;
   reason?: string;

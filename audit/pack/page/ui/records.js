@@ -38,7 +38,8 @@ function subjectOf(source, { kind, table = "", row, key = "", latest }) {
  * @param {Source} source
  * @param {Entry} entry
  */
-function valueOf(source, { file, size, type, class: name, stored, erased }) {
+function valueOf(source, { file, size, type, class: name, stored, erased, lost }) {
+  if (lost) return [foreign(`lost; written off by record ${lost}`)];
   if (erased) return [foreign(`erased by record ${erased}`)];
   if (!file) return [];
   const note = remark(`${grouped(Number(size))} bytes${stored ? " as stored" : ""}`, type, name && `class ${name}`);

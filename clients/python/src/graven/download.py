@@ -41,7 +41,7 @@ class Download:
                     attempts.progressed()
                     yield part
             except GravenError as error:
-                if isinstance(error, ServerError) and error.reason == "erased":
+                if isinstance(error, ServerError) and error.reason in ("erased", "lost"):
                     raise check_erasure(self._session, error, version.seq, version.op) from None
                 if not attempts.again(error):
                     raise

@@ -95,7 +95,7 @@ def find_entry(session: Session, key: KeyLike, at: Moment, with_value: bool) -> 
     try:
         result, answer = session.ask("Get", request, subjects.past(name, at), KeyResult)
     except ServerError as error:
-        if error.reason != "erased":
+        if error.reason not in ("erased", "lost"):
             raise
         if not with_value:
             raise VerificationError("the server withholds the proof of a key, and says that it is erased") from error

@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from .errors import AccessError, ErasedError, ErasureClaim, GravenError, ProofError, ServerError, VerificationError
+from .errors import (
+    AccessError,
+    ErasedError,
+    ErasureClaim,
+    GravenError,
+    LostError,
+    ProofError,
+    ServerError,
+    VerificationError,
+)
 from .listing import Query, list_items
 from .session import Session
 from .verify import KeyResult, Op, OpResult, Record, RecordResult, Result, Version, id_of, subjects
@@ -22,10 +31,14 @@ _DISPOSAL = c.members(
 )
 
 
+def _fact_of(claim: ErasureClaim) -> str:
+    return f"retention/lost/{claim.lost}/{claim.data_key}" if claim.lost else f"retention/shred/{claim.data_key}"
+
+
 def _is_shredded(session: Session, claim: ErasureClaim, op: Op) -> bool:
     if op.enc != f"ctr1.{claim.data_key}":
         raise VerificationError("the server says that a data key was shredded, but the value is not encrypted with it")
-    subject = subjects.past(f"retention/shred/{claim.data_key}", None, space=SYSTEM_SPACE)
+    subject = subjects.past(_fact_of(claim), None, space=SYSTEM_SPACE)
     fact = session.prove(subject, KeyResult).result.version
     return fact is not None and not fact.deleted and fact.seq == claim.seq
 
@@ -92,7 +105,7 @@ def _erasing_record(session: Session, claim: ErasureClaim, seq: int, op: Op) -> 
         fact = Version(shown.record.seq, shown.op)
     if fact and (fact.op.kind, fact.op.space) == ("put", SYSTEM_SPACE):
         if claim.data_key:
-            valid = op.enc == f"ctr1.{claim.data_key}" and fact.key == f"retention/shred/{claim.data_key}".encode()
+            valid = op.enc == f"ctr1.{claim.data_key}" and fact.key == _fact_of(claim).encode()
         else:
             text = claim.disposal.encode(errors="replace")
             recorded = fact.key.startswith(b"retention/dispose/") and fact.id == id_of(text) and seq <= fact.seq
@@ -107,6 +120,8 @@ def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> Grav
     claim = said.erasure
     if claim is None:
         return VerificationError("the server says that the value is erased, but names no record that erased it")
+    if claim.lost and not claim.data_key:
+        return VerificationError("the server says that the value is lost, but names no data key")
     try:
         if claim.proofs:
             claim, proven = claim._replace(seq=_erasing_record(session, claim, seq, op)), True
@@ -117,15 +132,20 @@ def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> Grav
     else:
         # After a restore, a server's keyring can be newer than its ledger. It then cannot date the record.
         beyond_ledger = not claim.dated and (claim.data_key or claim.seq >= session.state.refresh())
-        if not proven and not beyond_ledger:
+        if not proven and (claim.lost or not beyond_ledger):
             return VerificationError(f"the ledger does not show that record {claim.seq} erased the value")
+    by = f"record {claim.seq}" if proven or claim.dated else "a record that its ledger lacks"
     if not proven and not session.trust_erasures:
+        did = "wrote off" if claim.lost else "erased"
         return VerificationError(
-            f"the server says that record {claim.seq} erased the value, but that could not be verified; "
+            f"the server says that {by} {did} the value, but that could not be verified; "
             "use a grant that may read the entire vault, or pass trust_erasures=True"
         )
     how = f"shredded data key {claim.data_key}" if claim.data_key else "disposed of its block"
     doubt = "" if proven else "; the server says so, but the client could not verify it"
-    error = ErasedError(f"the value was erased by record {claim.seq}, which {how}{doubt}")
+    error = ErasedError(f"the value was erased by {by}, which {how}{doubt}")
+    if claim.lost:
+        state = "was erased by a lost record" if claim.lost == "shred" else "is lost"
+        error = LostError(f"the value {state}: {by} wrote off data key {claim.data_key}{doubt}")
     error.seq, error.data_key, error.proven = claim.seq, claim.data_key, proven
     return error

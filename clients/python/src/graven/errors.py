@@ -62,6 +62,10 @@ class ErasedError(GravenError):
     proven: bool = False
 
 
+class LostError(ErasedError):
+    """Record `seq` wrote off the value's data key: the key is lost, or the record that shredded it is."""
+
+
 class StateError(GravenError):
     """The saved checkpoint cannot be read or written."""
 
@@ -117,3 +121,4 @@ class ErasureClaim(NamedTuple):
     first_record: int = 0
     proofs: tuple[str, ...] = ()
     disposal: str = ""
+    lost: str = ""  # the kind of loss, if `seq` is a write-off

@@ -129,7 +129,7 @@ def parse_refusal(said: Message, default_code: str = "unknown") -> ServerError:
     error.reason = said.text("reason")
     if said.has("erased"):
         erased = said.message("erased")
-        evidence = said.number("firstRecord"), tuple(said.texts("proofs")), said.text("disposal")
+        evidence = said.number("firstRecord"), tuple(said.texts("proofs")), said.text("disposal"), erased.text("lost")
         error.erasure = ErasureClaim(erased.number("seq"), erased.text("dataKey"), erased.has("time"), *evidence)
     details = _details(said)
     if retention := details.get("graven.v1.RetentionError"):

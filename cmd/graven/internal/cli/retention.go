@@ -16,6 +16,10 @@ func retentionHint(err error) (hint string, is bool) {
 	text := err.Error()
 	denied := func(part string) bool { return errors.Is(err, graven.ErrDenied) && strings.Contains(text, part) }
 	switch {
+	case errors.Is(err, graven.ErrWrittenOff):
+		return "The value's proofs still verify. To see who wrote off its key and why, run graven show with that record.", true
+	case errors.Is(err, graven.ErrErased) && strings.Contains(text, "that this ledger lacks"):
+		return "The keyring is newer than this ledger. After a restore, record that with: graven keyring write-off --reason TEXT", true
 	case errors.Is(err, graven.ErrErased):
 		return "The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run graven show with that record.", true
 	case errors.Is(err, graven.ErrRetained):
@@ -29,7 +33,7 @@ func retentionHint(err error) (hint string, is bool) {
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "restore"):
 		return "Restore the keyring with: graven keyring restore DIR", true
 	case errors.Is(err, graven.ErrClock), denied("policy set --retention"), denied("policy set --timestamps"), denied("policy set --protection"),
-		denied("while approvals are on"), denied("a lane does not have home's data keys"):
+		denied("while approvals are on"), denied("is not lost:"), denied("a lane does not have home's data keys"):
 		return "", true // the message says what to do
 	case denied(LacksSubject):
 		return "Name the person whom the data is about with: --data-subject SUBJECT", true

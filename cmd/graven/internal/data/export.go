@@ -31,7 +31,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"same name would be both a file and a folder, if the disk refuses its name or does not distinguish it\n" +
 			"from another one, or if its path leads through a symbolic link or into a store or backup. Damaged\n" +
 			"values are listed and not written, and the exit code is 1. A value whose data key is missing gives\n" +
-			"exit code 4. Erased values are listed and counted, but are no error. All other keys are still exported.\n\n" +
+			"exit code 4. Erased and written-off values are listed and counted, but are no error. All other keys are still exported.\n\n" +
 			"Notes say what else the vault has, such as appended values and tables. --until exports the state at\n" +
 			"that time, and --since leaves out the keys whose value is older.\n\n" +
 			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +
@@ -127,6 +127,9 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 	if r.Links > 0 {
 		out["links"], links = r.Links, fmt.Sprintf(" links=%d", r.Links)
 	}
+	if r.Lost > 0 {
+		out["lost"], links = r.Lost, links+fmt.Sprintf(" lost=%d", r.Lost)
+	}
 	if r.Erased > 0 {
 		out["erased"], links = r.Erased, links+fmt.Sprintf(" erased=%d", r.Erased)
 	}
@@ -142,7 +145,7 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 		return cli.WithHint(fmt.Errorf("%w: %s could not be exported; see above", graven.ErrNoKey, cli.CountOf(r.Skipped, "key")), "See: graven keyring --help")
 	case r.Denied > 0:
 		return fmt.Errorf("%w: %s could not be exported; see above", fs.ErrPermission, cli.CountOf(r.Skipped, "key"))
-	case r.Skipped > r.Erased:
+	case r.Skipped > r.Erased+r.Lost:
 		return fmt.Errorf("%s could not be exported; see above", cli.CountOf(r.Skipped, "key"))
 	}
 	return nil

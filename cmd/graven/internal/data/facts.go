@@ -21,6 +21,9 @@ var factWords = []struct{ prefix, words string }{
 	{retain.ClassPrefix, "set the rules of class "},
 	{retain.ReleasePrefix, "the reason for releasing the legal hold "},
 	{retain.ShredPrefix, "shred data key "},
+	{retain.GoneKey(retention.LostKey, ""), "write off the lost data key "},
+	{retain.GoneKey(retention.LostShred, ""), "a lost record has shredded data key "},
+	{retain.WriteOffKey, "the reason for a write-off"},
 	{retain.OverrideKey, "override governance mode"},
 	{retain.ApproversKey, "set the approvers"},
 	{retain.ErasureKey, "the reason for an erasure"},
@@ -84,16 +87,20 @@ func scopeText(stored string) string {
 
 // factsSummary sums up a transaction that shreds, or that is the vault's own bookkeeping. It is empty for any other.
 func factsSummary(ops []record.Op) string {
-	shreds, others := 0, 0
+	shreds, lost, others := 0, 0, 0
 	for i := range ops {
 		switch op := &ops[i]; {
 		case retain.IsFact(op) && bytes.HasPrefix(op.Key, []byte(retain.ShredPrefix)):
 			shreds++
+		case retain.IsFact(op) && bytes.HasPrefix(op.Key, []byte(retain.LostPrefix)):
+			lost++
 		case !retain.IsFact(op) && op.Kind != record.OpIf:
 			others++
 		}
 	}
 	switch {
+	case lost > 0 && others == 0:
+		return "write off " + cli.CountOf(lost, "data key")
 	case shreds > 0 && others > 0:
 		return fmt.Sprintf("shred %s, and %d more", cli.CountOf(shreds, "data key"), others)
 	case shreds > 0:

@@ -30,7 +30,7 @@ func getCommand(a *cli.App) *cobra.Command {
 			"received the part before the damage. A file that --out replaces keeps its permissions.\n\n" +
 			"--range writes part of the value, and reads only the chunks that the range touches. With --server,\n" +
 			"the entire value is downloaded, because it can only be verified as a unit.\n\n" +
-			"An encrypted value is decrypted. The exit code is 3 if it was erased, and 4 if its data key is missing.\n" +
+			"An encrypted value is decrypted. The exit code is 3 if it was erased or written off, and 4 if its data key is missing.\n" +
 			"Its proofs are about the ciphertext. --value-key writes the key with which \"graven verify\" compares\n" +
 			"the plaintext with a proof. That key discloses this one value, even after it is shredded.",
 		Example: "  graven get notes/today\n  graven get notes/today --at 2d --out notes.txt\n  graven get --record 17\n  graven get film --range 0-1023",

@@ -74,7 +74,8 @@ func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
 	err := treeSource{t.v.View(), t.v}.WriteValue(w, e)
 	if errors.Is(err, graven.ErrErased) && e.Type != treemeta.MediaType {
-		t.a.Warn("the value of " + cli.FormatKey(e.Key) + " was erased, but its file is still there, so an import stores it again")
+		gone := map[bool]string{false: " was erased", true: " is lost"}[errors.Is(err, graven.ErrWrittenOff)]
+		t.a.Warn("the value of " + cli.FormatKey(e.Key) + gone + ", but its file is still there, so an import stores it again")
 	}
 	return err
 }

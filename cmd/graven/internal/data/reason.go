@@ -15,7 +15,7 @@ import (
 // shownReason says why a transaction was written. It is the zero value if the transaction has no reason.
 type shownReason struct {
 	Text string `json:"reason,omitempty"`
-	// Missing is "erased" or "unreadable" if a reason cannot be shown.
+	// Missing is "erased", "lost" or "unreadable" if a reason cannot be shown.
 	Missing string `json:"reason_missing,omitempty"`
 }
 
@@ -54,6 +54,8 @@ func (r *logRecord) reason(a *cli.App) (why shownReason) {
 			continue
 		}
 		switch text, err := r.reasonText(i); {
+		case errors.Is(err, graven.ErrWrittenOff):
+			why.Missing = "lost"
 		case errors.Is(err, graven.ErrErased):
 			why.Missing = "erased"
 		case err != nil:

@@ -22,6 +22,7 @@ type summary struct {
 	Fetched   int    `json:"fetched"`
 	Unchanged int    `json:"unchanged"`
 	Erased    int    `json:"erased"`
+	Lost      int    `json:"lost,omitempty"`
 	Skipped   int    `json:"skipped"`
 	Seq       uint64 `json:"seq,omitempty"` // the last record that was written
 	Source    string `json:"source"`
@@ -41,6 +42,9 @@ func (s *summary) add(o federation.Outcome) error {
 	switch {
 	case o.Skipped != nil && s.single:
 		return skipAdvice(fmt.Errorf("key %q: %w", o.Key, o.Skipped))
+	case errors.Is(o.Skipped, graven.ErrWrittenOff):
+		s.Lost++
+		s.a.Talk("lost: %s: %s", cli.FormatKey(o.Key), cli.OneLine(o.Skipped.Error()))
 	case errors.Is(o.Skipped, graven.ErrErased):
 		s.Erased++
 		s.a.Talk("erased: %s: %s", cli.FormatKey(o.Key), cli.OneLine(o.Skipped.Error()))
@@ -91,11 +95,14 @@ func (s *summary) finish(origin string, at uint64) error {
 	if s.references > 0 {
 		s.a.Talk("note: stored %s, with the proof of a value but not its bytes", cli.CountOf(s.references, "reference"))
 	}
-	if s.Fetched+s.Unchanged+s.Erased+s.Skipped == 0 {
+	if s.Fetched+s.Unchanged+s.Erased+s.Lost+s.Skipped == 0 {
 		s.a.Talk("note: the source has no key with this prefix")
 	}
 	err := s.a.Print(s, func(w io.Writer) {
 		fmt.Fprintf(w, "fetched=%d unchanged=%d erased=%d skipped=%d source=%s at=%d", s.Fetched, s.Unchanged, s.Erased, s.Skipped, cli.OneLine(origin), at)
+		if s.Lost > 0 {
+			fmt.Fprintf(w, " lost=%d", s.Lost)
+		}
 		if s.Seq > 0 {
 			fmt.Fprintf(w, " seq=%d", s.Seq)
 		}

@@ -155,6 +155,9 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 		*action = retain.ShredAction(r.Pseudonym)
 		return strings.TrimSpace(text.String()), nil
 	}
+	if *action == retain.WriteOffAction() {
+		return `the write-off of the data keys that are lost; "graven keyring write-off --dry-run" lists them`, nil
+	}
 	if err := retain.CheckAction(*action); err != nil {
 		return "", cli.WithHint(cli.Usage("%w", err), "A shred has the target data-subject/SUBJECT, and a release hold/MATTER.")
 	}

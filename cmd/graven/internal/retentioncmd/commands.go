@@ -20,7 +20,7 @@ import (
 
 // Commands returns the top-level commands of this package, which run with a's streams and settings.
 func Commands(a *cli.App) []*cobra.Command {
-	return []*cobra.Command{retentionCommand(a), holdCommand(a), shredCommand(a), disposeCommand(a), keyringCommand(a)}
+	return []*cobra.Command{retentionCommand(a), holdCommand(a), shredCommand(a), disposeCommand(a), withSubcommands(keyringCommand(a), writeOffCommand(a))}
 }
 
 func withSubcommands(cmd *cobra.Command, subcommands ...*cobra.Command) *cobra.Command {

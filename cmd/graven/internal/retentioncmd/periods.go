@@ -73,6 +73,9 @@ func printVersion(w io.Writer, v retention.Version, clock string) {
 		field(w, "erased", "%v", v.Erased)
 		return
 	}
+	if v.Lost != nil {
+		field(w, "lost", "%v", v.Lost)
+	}
 	field(w, "kept", "%s", keptText(v, clock))
 	for _, r := range v.Rules {
 		field(w, string(r.Kind), "%s", r.Text)

@@ -29,7 +29,7 @@ func retentionMeaning(err error) error {
 	if errors.Is(err, client.ErrRule) {
 		meaning = append(meaning, graven.ErrDenied)
 	}
-	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrUnavailable, anchoring.ErrNotAnchored} {
+	for _, kind := range []error{graven.ErrRetained, graven.ErrClock, graven.ErrNoKey, graven.ErrErased, graven.ErrWrittenOff, stamping.ErrNoAuthority, stamping.ErrUnavailable, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrUnavailable, anchoring.ErrNotAnchored} {
 		if errors.Is(err, kind) {
 			meaning = append(meaning, kind)
 		}
@@ -61,6 +61,10 @@ func (r remoteRetention) Approve(ctx context.Context, a retention.Action, until 
 	return answeredResult(r.remote.Approve(ctx, a, until, by))
 }
 
+func (r remoteRetention) WriteOff(ctx context.Context, request retention.WriteOffRequest) (*retention.WriteOffReport, error) {
+	return answeredResult(r.remote.WriteOff(ctx, request))
+}
+
 func (r remoteRetention) Coverage(ctx context.Context, prefix string) (*retention.Coverage, error) {
 	return answeredResult(r.remote.Coverage(ctx, prefix))
 }
@@ -68,7 +72,7 @@ func (r remoteRetention) Coverage(ctx context.Context, prefix string) (*retentio
 func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
 	versions, err := r.remote.Show(ctx, key)
 	for _, v := range versions {
-		if v.Erased != nil && err == nil {
+		if (v.Erased != nil || v.Lost != nil) && err == nil {
 			err = r.vault.checkErased(ctx, key, v)
 		}
 	}

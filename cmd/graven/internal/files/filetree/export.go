@@ -46,6 +46,7 @@ type ExportResult struct {
 	Skipped, Damaged int
 	Denied           int // those of Skipped that could not be written for lack of permission
 	Erased, Keyless  int // those of Skipped that were erased, or whose data key is missing
+	Lost             int // those of Skipped whose data key is written off
 }
 
 // exporter is one export in progress.
@@ -252,7 +253,9 @@ func (ex *exporter) skipOrStop(key string, err error) error {
 
 func (ex *exporter) skip(key string, why error) {
 	ex.result.Skipped++
-	if errors.Is(why, graven.ErrErased) {
+	if errors.Is(why, graven.ErrWrittenOff) {
+		ex.result.Lost++
+	} else if errors.Is(why, graven.ErrErased) {
 		ex.result.Erased++
 	} else if errors.Is(why, graven.ErrNoKey) {
 		ex.result.Keyless++
