@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"strings"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
@@ -52,7 +51,10 @@ func keygenCommand(a *cli.App) *cobra.Command {
 			if err := o.check(a, cmd); err != nil {
 				return err
 			}
-			file, public, err := o.generate(cmd.Context(), a, strings.Join(argv, ""))
+			if o.kind == "recovery" {
+				return generateRecoveryKey(a, o.out)
+			}
+			file, public, err := o.generate(cmd.Context(), a, argv[0])
 			if err != nil {
 				return err
 			}
@@ -64,11 +66,7 @@ func keygenCommand(a *cli.App) *cobra.Command {
 			if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 				return errors.Join(err, os.Remove(o.out))
 			}
-			field := "vkey"
-			if o.kind == "recovery" {
-				field = "recipient"
-			}
-			return a.Print(map[string]string{field: public, "file": o.out}, func(w io.Writer) { fmt.Fprintln(w, public) })
+			return a.Print(map[string]string{"vkey": public, "file": o.out}, func(w io.Writer) { fmt.Fprintln(w, public) })
 		},
 	}
 	f := cmd.Flags()
@@ -92,7 +90,7 @@ func (o *keygenOptions) check(a *cli.App, cmd *cobra.Command) error {
 	switch {
 	case signingKeyTypes[o.kind] == 0 && o.kind != "recovery":
 		return cli.Usage("--type %q: expected ed25519 or ml-dsa-44, or recovery for a key backup", o.kind)
-	case o.out == "":
+	case o.out == "" && o.kind != "recovery":
 		return cli.Usage("--out FILE is missing: name the file to write the signing key to")
 	case o.from != "" && o.kind != "ed25519":
 		return cli.Usage("--from supports only Ed25519 keys; protect an ML-DSA-44 key with --encrypt")
@@ -113,12 +111,6 @@ func (o *keygenOptions) check(a *cli.App, cmd *cobra.Command) error {
 
 func (o *keygenOptions) generate(ctx context.Context, a *cli.App, name string) (file []byte, public string, err error) {
 	switch {
-	case o.kind == "recovery":
-		id, err := age.GenerateX25519Identity()
-		if err != nil {
-			return nil, "", err
-		}
-		return fmt.Appendf(nil, "# public key: %s\n%s\n", id.Recipient(), id), id.Recipient().String(), nil
 	case proof.ValidOrigin(name) != nil:
 		return nil, "", cli.Usage("name %q: expected 1 to %d bytes of UTF-8 without white space, control characters or +", name, proof.MaxOrigin)
 	case o.from != "":
