@@ -35,6 +35,7 @@ func (r *recovery) TakeKeys() (err error) {
 	a.Hands = rules.Hands{Signer: r.vault.keyring.signer, Author: r.vault.keyring.author, Cosigner: r.vault.keyring.cosigner}
 	r.ledger.Tip.Authority = &a
 	if vkeys := r.vault.keyring.replacement(); vkeys != nil && signingkeys.IsBorrowed(a.Hands.Signer) && a.Hands.Signer.VKey() == vkeys[0] {
+		a.Hands.Author = nil // the lost key signs nothing
 		return r.vault.keyring.introduce(vkeys, proof.Checkpoint{Size: r.ledger.Tip.Next, Root: r.ledger.Tip.Tree.Root()})
 	}
 	if a.Lacks != "" || r.adopting != nil && r.adopting.next != nil { // whose keys these are: see succeed
