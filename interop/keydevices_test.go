@@ -14,9 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
-	"graven/client"
 	"graven/internal/testkit/proctest"
 	"graven/local"
 	"graven/proof"
@@ -159,8 +157,7 @@ func (s *deviceSite) outage() (acknowledged []string) {
 	server := proctest.Start(t, s.shell("exec graven serve --listen 127.0.0.1:0 --drain 0s -o json"))
 	var at struct{ URL, Token string }
 	server.Decode(t, &at)
-	c := sure(client.New(client.Options{URL: at.URL, Vault: "main", Patience: time.Second, Token: at.Token, VKey: strings.TrimSpace(s.run("cat log-2.vkey"))}))
-	defer c.Close()
+	c := (&serving{token: at.Token}).client()
 	var mu sync.Mutex
 	var started, succeeded, failed atomic.Int64
 	var done atomic.Bool
@@ -170,9 +167,13 @@ func (s *deviceSite) outage() (acknowledged []string) {
 	for range 8 {
 		writers.Go(func() {
 			for !done.Load() {
-				key, tx := fmt.Sprint("load/", started.Add(1)), new(client.Tx)
-				tx.Put([]byte(key), client.Bytes([]byte("v")), client.PutOptions{})
-				if _, err := c.Commit(t.Context(), tx); err != nil {
+				key := fmt.Sprint("load/", started.Add(1))
+				answer, err := c.Do(sure(http.NewRequest(http.MethodPut, at.URL+"/values/main/"+key, strings.NewReader("v"))))
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				if _ = answer.Body.Close(); answer.StatusCode != http.StatusOK {
 					failed.Add(1)
 					continue
 				}
