@@ -18,6 +18,7 @@ type Request struct {
 	Lacks    []string          `json:"lacks,omitempty"`    // files of the manifest that are missing or damaged
 	Extra    []string          `json:"extra,omitempty"`    // intact sealed blocks that an interrupted backup has left
 	Archive  *ArchiveRequest   `json:"archive,omitempty"`
+	Partial  *Partial          `json:"partial,omitempty"`
 }
 
 // ArchiveRequest is for a target that cannot append to files, and that locks them.
@@ -45,12 +46,16 @@ type ArchiveHead struct {
 	// ones. Otherwise they are added to them with [Keep.Add].
 	Keeps  map[string]Keep `json:"keeps"`
 	Survey bool            `json:"survey"`
+	// Unsurveyed is the damage that has kept the vault from computing Keeps. It requires [Request.Partial].
+	Unsurveyed string `json:"unsurveyed,omitempty"`
 }
 
 // File precedes the bytes of a file.
 type File struct {
 	Name    string       `json:"file"`
 	Archive *ArchiveFile `json:"archive,omitempty"`
+	Fault   *Fault       `json:"fault,omitempty"` // it requires [Request.Partial]
+	Anew    bool         `json:"anew,omitempty"`  // an open block is sent whole, because it does not continue the earlier backup's
 }
 
 // ArchiveFile describes a file, whose bytes are sent from the offset From.
@@ -60,7 +65,7 @@ type ArchiveFile struct {
 	From   int64  `json:"from"`
 	Grows  bool   `json:"grows,omitempty"`
 	// Group names the values of a block, and stays the same when the block is sealed. It is left out for a file of the
-	// earlier backup. Files without a group are needed for as long as any value is.
+	// earlier backup that the target has. Files without a group are needed for as long as any value is.
 	Group string `json:"group,omitempty"`
 	// Was is set for the stub of a block that was open once. It is the name that the block had then.
 	Was string `json:"was,omitempty"`
@@ -78,6 +83,14 @@ type Keep struct {
 	Governance time.Time `json:"governance,omitzero"` // the last end of another period
 	Hold       bool      `json:"hold,omitempty"`      // a legal hold covers a value, or its period waits for an event
 	Needed     bool      `json:"needed,omitempty"`    // the vault itself needs a value, for as long as any other is kept
+}
+
+// Representable limits a date to the last second that RFC 3339, and therefore JSON and S3, can express.
+func Representable(t time.Time) time.Time {
+	if last := time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC); t.After(last) {
+		return last
+	}
+	return t
 }
 
 // Add returns what satisfies both.

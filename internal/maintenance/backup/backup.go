@@ -75,6 +75,9 @@ func run(ctx context.Context, s Store, name string, target fsx.Disk, o Options, 
 	}
 	t.verify, t.resumeFrom = o.Verify, resumeFrom
 	report, err := backup(ctx, s, name, t, o)
+	if t.plan != nil && (errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnavailable)) {
+		report, err = t.partially(ctx, func(*receivingDir) (*Report, error) { return backup(ctx, s, name, t, o) })
+	}
 	return report, base.MarkFull(errors.Join(err, t.close()))
 }
 
@@ -101,8 +104,8 @@ func ToStream(ctx context.Context, s Store, name string, to Stream, o Options) (
 
 // backupTarget is where the files of a plan go.
 type backupTarget interface {
-	// before is the manifest of the backup that is there; nil if there is none.
-	before() *Manifest
+	// before describes the backup that is there.
+	before() *Held
 	// trusted is that backup if it need not be read again, and otherwise nil.
 	trusted() *earlierBackup
 	// begin is told what will come, before the first file.
@@ -114,7 +117,8 @@ type backupTarget interface {
 }
 
 func backup(ctx context.Context, s Store, name string, t backupTarget, o Options) (report *Report, err error) {
-	earlier := t.before()
+	held := t.before()
+	earlier := held.earlier
 	roots := map[uint64]merkle.Hash{}
 	if earlier != nil {
 		roots[earlier.head.Size] = merkle.Hash{}
@@ -124,7 +128,7 @@ func backup(ctx context.Context, s Store, name string, t backupTarget, o Options
 		report.Before = earlier.head.Size
 	}
 	progress := newBackupMeter(s, name, earlier, o)
-	p, err := planWithTries(ctx, s, name, o, t.trusted(), roots, progress)
+	p, err := planWithTries(ctx, s, name, o, held, t.trusted(), roots, progress)
 	if err != nil {
 		return report, err
 	}
@@ -167,13 +171,13 @@ func backup(ctx context.Context, s Store, name string, t backupTarget, o Options
 // planWithTries opens the vault for reading and plans. Beside a writer an open
 // block may be sealed, and its file gone, between the look at the checkpoint and
 // the one at the block; then the next checkpoint knows of it.
-func planWithTries(ctx context.Context, s Store, name string, o Options, earlier *earlierBackup, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
+func planWithTries(ctx context.Context, s Store, name string, o Options, held *Held, earlier *earlierBackup, roots map[uint64]merkle.Hash, progress *backupMeter) (*backupPlan, error) {
 	for tries := 8; ; {
 		v, err := s.ReaderOf(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		p, err := planBackup(ctx, v, o, earlier, roots, progress.scan.Add)
+		p, err := planBackup(ctx, v, o, held, earlier, roots, progress.scan.Add)
 		if err == nil {
 			p.warnings = retentionadmin.New(v).Warnings()
 			if warning := s.Unrecovered(name); warning != "" {
@@ -183,7 +187,7 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, earlier
 		}
 		// A wrong length in the earlier manifest also looks like damage, so a plan without that manifest decides.
 		if p.resumed && errors.Is(base.WrapDamage(err), base.ErrDamaged) {
-			full, err := planBackup(ctx, v, o, nil, nil, func(int64) {})
+			full, err := planBackup(ctx, v, o, &Held{}, nil, nil, func(int64) {})
 			p.open = append(p.open, full.open...)
 			p.report(base.WrapDamage(err))
 		} else {
@@ -215,7 +219,7 @@ func goesOn(earlier, now *Manifest, roots map[uint64]merkle.Hash) error {
 // backupStream gives a plan to a stream.
 type backupStream struct{ to Stream }
 
-func (t *backupStream) before() *Manifest { return nil }
+func (t *backupStream) before() *Held { return &Held{} }
 
 func (t *backupStream) trusted() *earlierBackup { return nil }
 

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -40,6 +41,9 @@ type backupDir struct {
 	notes   []string    // about files of the earlier backup that were lost or damaged
 
 	resumeFrom int64 // see the constant
+
+	lenient *Held            // nil unless the backup is a partial one
+	faults  map[string]error // the blocks that it lacks
 }
 
 // openBackup takes hold of a folder that is empty or holds a backup.
@@ -84,7 +88,7 @@ func (t *backupDir) look() (err error) {
 	return nil
 }
 
-func (t *backupDir) before() *Manifest { return t.earlier }
+func (t *backupDir) before() *Held { return cmp.Or(t.lenient, &Held{earlier: t.earlier}) }
 
 func (t *backupDir) trusted() *earlierBackup {
 	if t.earlier == nil || t.verify {
@@ -140,6 +144,11 @@ func SweepAll(dir fsx.Dir, folders []string) error {
 
 // put implements backupTarget.
 func (t *backupDir) put(ctx context.Context, f *planned) (int64, error) {
+	if f.fault != nil {
+		if err := t.admit(f.fault); err != nil || f.fault.Omitted {
+			return 0, err
+		}
+	}
 	size := int64(-1) // of what is there
 	if info, err := t.dir.Stat(f.Name); err == nil {
 		if !info.Regular {
@@ -150,6 +159,12 @@ func (t *backupDir) put(ctx context.Context, f *planned) (int64, error) {
 		return 0, err
 	}
 	had, listed := t.earlier.File(f.Name)
+	if f.anew && listed && size >= had.Size {
+		if err := t.checkReplaceable(had); err != nil {
+			return 0, err
+		}
+		had.Grows = false
+	}
 	sealed := strings.HasPrefix(f.Name, "blocks/sealed/")
 	if listed && had.Hash == f.Hash && size == f.Size {
 		if sealed && !t.verify || t.plan.resumed && isAppended(f.Name) {

@@ -190,7 +190,7 @@ func keepOf(rule retention.Rule, class *retention.Class, written time.Time) (kee
 	default:
 		until, keep.Hold = class.Keep.End(written), class.FromEvent
 	}
-	if rule.Mode == retention.Governance {
+	if until = backupwire.Representable(until); rule.Mode == retention.Governance {
 		keep.Governance = until
 	} else {
 		keep.Compliance = until

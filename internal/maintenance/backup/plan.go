@@ -16,6 +16,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/merkle"
@@ -34,6 +35,9 @@ type planned struct {
 	pass    *base.MeterPass           // counts the bytes that are put out; may be nil
 	tail    *tail                     // nil unless the earlier backup's bytes of it count as verified
 	block   *record.Block             // nil unless it is a sealed block or its stub
+
+	fault *backupwire.Fault // nil unless the vault cannot read the block
+	anew  bool              // an open block does not continue the earlier backup's, because one of the two has lost values
 }
 
 // backupPlan is a backup at the position of a published checkpoint. The files of
@@ -53,6 +57,9 @@ type backupPlan struct {
 
 	states  hashStates // of the files that grow
 	resumed bool       // what the earlier backup has was not read again
+
+	held   *Held
+	waited time.Duration // for evicted blocks that were unavailable
 }
 
 func (p *backupPlan) close() error {
@@ -66,9 +73,9 @@ func (p *backupPlan) close() error {
 // planBackup verifies the log up to the vault's position and lists what belongs
 // to it. roots are those at sizes that the caller asks for. read is told the bytes of the log. If earlier is not
 // nil, it reads only what is newer, where it can.
-func planBackup(ctx context.Context, v Vault, o Options, earlier *earlierBackup, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
+func planBackup(ctx context.Context, v Vault, o Options, held *Held, earlier *earlierBackup, roots map[uint64]merkle.Hash, read func(n int64)) (*backupPlan, error) {
 	w := v.View()
-	p := &backupPlan{v: v, head: w.Head(), note: w.Note(), states: hashStates{}}
+	p := &backupPlan{v: v, head: w.Head(), note: w.Note(), states: hashStates{}, held: held}
 	if w.CosignedNote() != nil {
 		p.note = w.CosignedNote()
 	}
@@ -91,7 +98,7 @@ func planBackup(ctx context.Context, v Vault, o Options, earlier *earlierBackup,
 	}
 	p.time, blocks = l.Scan.Time, append(blocks, l.Scan.Blocks...)
 	for _, rec := range blocks {
-		f, err := p.sealedOrStub(rec)
+		f, err := p.sealedOrLess(ctx, rec)
 		if err != nil {
 			return p, err
 		}
@@ -104,7 +111,7 @@ func planBackup(ctx context.Context, v Vault, o Options, earlier *earlierBackup,
 	walks = append(walks, unnamed...)
 	for _, walk := range walks {
 		f, ok := planned{}, false
-		if p.resumed {
+		if p.resumed && !v.Ledger().Blocks.HasHoles() {
 			f, ok = p.resumeBlock(ctx, walk, earlier)
 		}
 		if !ok {
@@ -268,7 +275,7 @@ func (p *backupPlan) sealedMeanwhile(named []record.Block) (walks []*vaultdir.Op
 
 // walk reads the first frames of a numbered block from a file.
 func (p *backupPlan) walk(in fsx.File, class string, number uint64, count int) *vaultdir.OpenWalk {
-	w := &vaultdir.OpenWalk{Name: OpenBlockName(class, number), In: in, Count: count, Mend: p.healed}
+	w := &vaultdir.OpenWalk{Name: OpenBlockName(class, number), In: in, Count: count, Mend: p.healed, Hole: p.v.Ledger().Blocks.IsHole}
 	w.Header = block.AppendHeader(nil, block.Header{Vault: p.v.Ledger().Genesis.Vault, Class: class, Number: number})
 	return w
 }
@@ -290,12 +297,15 @@ func (p *backupPlan) mended(name string, n int) {
 // openBlock is the part of an open block that the log mentions, every artifact
 // of it hashed.
 func (p *backupPlan) openBlock(ctx context.Context, w *vaultdir.OpenWalk) (planned, error) {
-	sum := sha256.New()
-	size, err := w.Copy(&ctxWriter{ctx, sum})
+	sum, first := sha256.New(), sha256.New()
+	had, listed := p.held.earlier.File(w.Name)
+	size, err := w.Copy(&ctxWriter{ctx, io.MultiWriter(sum, &firstBytes{first, had.Size})})
 	if err != nil {
-		return planned{}, err
+		return p.damagedOpen(ctx, w, err)
 	}
-	return p.walked(w, sum, size), nil
+	f := p.walked(w, sum, size)
+	f.anew = listed && record.ID(first.Sum(nil)) != had.Hash
+	return f, nil
 }
 
 // walked plans an open block whose bytes a hash has taken.

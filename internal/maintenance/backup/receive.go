@@ -47,7 +47,8 @@ func receive(ctx context.Context, from Source, held *Held, t backupTarget, o Opt
 		return report, err
 	}
 	defer body.Close()
-	r := &receiver{bufio.NewReaderSize(body, 256<<10)}
+	held.source.Reader = body
+	r := &receiver{bufio.NewReaderSize(&held.source, 256<<10)}
 	p, m, err := r.plan()
 	if err == nil && from.Accept != nil {
 		err = from.Accept(m.Note)
@@ -76,8 +77,17 @@ func receive(ctx context.Context, from Source, held *Held, t backupTarget, o Opt
 		}
 		seen[i] = true
 		f := planned{backedUp: m.Files[i]}
-		f.Name = next.Name
-		n, err := r.put(ctx, t, &f, f.Size-held.has(f.Name, f.Size, f.Hash), progress)
+		f.Name, f.fault, f.anew = next.Name, next.Fault, next.Anew && strings.HasPrefix(next.Name, "blocks/open/")
+		sent := f.Size - held.has(f.Name, f.Size, f.Hash)
+		switch omitted := f.fault != nil && f.fault.Omitted; {
+		case f.fault != nil && held.partial == nil, omitted && f.fault.Block != f.Name:
+			return report, unexpected("%s: %.300s", f.Name, f.fault.Text)
+		case omitted:
+			sent = 0
+		case f.anew:
+			sent = f.Size
+		}
+		n, err := r.put(ctx, t, &f, sent, progress)
 		if prefix := "backing up " + f.Name; err != nil && !strings.HasPrefix(err.Error(), prefix) { // the source's errors have it
 			err = fmt.Errorf("%s: %w", prefix, err)
 		}

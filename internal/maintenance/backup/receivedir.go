@@ -38,7 +38,15 @@ func receiveInto(ctx context.Context, from Source, target fsx.Disk, owner string
 	if err := t.survey(); err != nil {
 		return nil, err
 	}
-	return receive(ctx, from, t.held, t, o)
+	report, err = receive(ctx, from, t.held, t, o)
+	if !t.held.source.Caused(err) || !errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrBusy) {
+		return report, err
+	}
+	partial, partialErr := dir.partially(ctx, func(t *receivingDir) (*Report, error) { return receive(ctx, from, t.held, t, o) })
+	if errors.Is(partialErr, base.ErrInvalid) { // a server of release 0.2.0
+		return report, err
+	}
+	return partial, partialErr
 }
 
 // BeginReceiving is [Begin] without a store.
@@ -122,7 +130,7 @@ func (t *receivingDir) surveyExtra() error {
 
 // request returns the text for [ParseHeld].
 func (h *Held) request() []byte {
-	r := heldRequest{Version: transferVersion, States: h.states, Lacks: slices.Sorted(maps.Keys(h.lacks)), Extra: slices.Sorted(maps.Keys(h.extra))}
+	r := heldRequest{Version: transferVersion, States: h.states, Lacks: slices.Sorted(maps.Keys(h.lacks)), Extra: slices.Sorted(maps.Keys(h.extra)), Partial: h.partial}
 	if h.earlier != nil {
 		var text strings.Builder
 		_ = h.earlier.Write(&text) // a Builder takes everything
@@ -166,6 +174,9 @@ func (t *receivingDir) put(ctx context.Context, f *planned) (int64, error) {
 	had, listed := t.earlier.File(f.Name)
 	info, err := t.dir.Stat(f.Name)
 	switch exists := err == nil; {
+	case f.anew, f.fault != nil && from == 0:
+	case f.fault != nil && from == f.Size:
+		return 0, t.admit(f.fault)
 	case exists && from == f.Size && info.Size == f.Size && t.held.extra[f.Name]:
 		return 0, t.dir.Sync(f.Name)
 	case exists && from == f.Size && info.Size == f.Size && listed && !t.held.lacks[f.Name]:
@@ -223,7 +234,8 @@ func (t *receivingDir) verifyLog(m *Manifest) error {
 	if i := slices.IndexFunc(l.Scan.Blocks, func(b record.Block) bool {
 		_, whole := m.File(SealedBlock(b.ID))
 		_, stub := m.File(block.StubFile(b.ID))
-		return !whole && !stub
+		_, lost := m.File(block.EvictedFile(b.ID))
+		return !whole && !stub && !lost
 	}); i >= 0 {
 		return unexpected("it lacks the block %v", l.Scan.Blocks[i].ID)
 	}

@@ -68,7 +68,7 @@ type sender struct {
 	manifest *Manifest
 }
 
-func (t *sender) before() *Manifest { return t.held.earlier }
+func (t *sender) before() *Held { return t.held }
 
 func (t *sender) trusted() *earlierBackup {
 	if t.held.earlier == nil || t.held.states == nil {
@@ -96,7 +96,7 @@ func (t *sender) put(ctx context.Context, f *planned) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := json.NewEncoder(t.out).Encode(transferFile{Name: f.Name, Archive: archive}); err != nil || from == f.Size {
+	if err := json.NewEncoder(t.out).Encode(transferFile{Name: f.Name, Archive: archive, Fault: f.fault, Anew: f.anew}); err != nil || from == f.Size {
 		return 0, err
 	}
 	if f.tail == nil || f.tail.from != from {

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -13,6 +14,14 @@ import (
 // from returns the offset from which a file is sent. An archive gets a log file once more when it is complete, to store it
 // as one object.
 func (t *sender) from(f *planned) int64 {
+	switch {
+	case f.fault != nil && f.fault.Omitted:
+		return f.Size
+	case f.fault != nil && f.tail != nil:
+		return f.tail.from
+	case f.anew:
+		return 0
+	}
 	if t.held.archive != nil {
 		had, _ := t.held.earlier.File(f.Name)
 		if now, _ := t.manifest.File(f.Name); had.Grows && !now.Grows {
@@ -38,6 +47,9 @@ func (t *sender) archiveHead() (*backupwire.ArchiveHead, error) {
 	}
 	var err error
 	h.Keeps, h.Survey, err = keepsOf(t.ctx, t.plan.v.View(), m.time, since)
+	if t.held.partial != nil && errors.Is(base.WrapDamage(err), base.ErrDamaged) {
+		h.Survey, h.Unsurveyed, err = false, err.Error(), nil
+	}
 	return h, err
 }
 
@@ -54,11 +66,14 @@ func (t *sender) archiveFile(f *planned) (*backupwire.ArchiveFile, error) {
 		}
 		return a, nil
 	}
-	if _, known := t.held.earlier.File(f.Name); known {
+	if _, known := t.held.earlier.File(f.Name); known && !t.held.lacks[f.Name] {
 		return a, nil
 	}
 	var err error
 	a.Group, err = t.plan.groupOf(f)
+	if t.held.partial != nil && (f.fault != nil || a.From == a.Size) { // without a group, it is kept like the log
+		return a, nil
+	}
 	return a, err
 }
 

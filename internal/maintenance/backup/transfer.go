@@ -27,6 +27,9 @@ type Held struct {
 	states       hashStates
 	lacks, extra map[string]bool
 	archive      *backupwire.ArchiveRequest // nil for a folder or a stream
+	partial      *backupwire.Partial        // nil if every block must be read
+	skip         map[string]bool            // of partial
+	source       backupwire.Watched         // the response, on the receiving side
 }
 
 // ParseHeld reads the request of [Receive]. An empty text asks for a full backup. The error is [base.ErrInvalid].
@@ -38,9 +41,12 @@ func ParseHeld(text []byte) (*Held, error) {
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()
 	if err := in.Decode(&r); err != nil || in.More() || r.Version != transferVersion {
-		return nil, fmt.Errorf("%w: expected no body, or one JSON object {version: %d, manifest, states, lacks, extra, archive}", base.ErrInvalid, transferVersion)
+		return nil, fmt.Errorf("%w: expected no body, or one JSON object {version: %d, manifest, states, lacks, extra, archive, partial}", base.ErrInvalid, transferVersion)
 	}
-	h := &Held{states: r.States, lacks: setOf(r.Lacks), extra: setOf(r.Extra), archive: r.Archive}
+	h := &Held{states: r.States, lacks: setOf(r.Lacks), extra: setOf(r.Extra), archive: r.Archive, partial: r.Partial}
+	if r.Partial != nil {
+		h.skip = setOf(r.Partial.Skip)
+	}
 	if r.Manifest != "" {
 		var err error
 		if h.earlier, err = readManifest(strings.NewReader(r.Manifest)); err != nil {
