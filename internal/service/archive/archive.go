@@ -29,6 +29,10 @@ type Archive struct {
 	place  Place
 	now    func() time.Time
 
+	// The constants of these names, unless a test lowers them.
+	layersAbove int
+	maxBuffered int64
+
 	keepsMu sync.Mutex
 	keeps   map[string]knownKeep // by vault
 }
@@ -38,14 +42,14 @@ func New(bucket Bucket, place Place, o Options) *Archive {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Archive{bucket: bucket, place: place, now: o.Now, keeps: map[string]knownKeep{}}
+	return &Archive{bucket: bucket, place: place, now: o.Now, layersAbove: layersAbove, maxBuffered: maxBuffered, keeps: map[string]knownKeep{}}
 }
 
 // Begin adds vaults to the archive's list, and returns the archive of each. names[0] goes to the top if no vault is
 // there yet. ids has the id of every vault of the store, by name. A place with other objects is [graven.ErrNotEmpty], and the
 // archive of another store is [graven.ErrConflict].
 func (a *Archive) Begin(ctx context.Context, names []string, ids map[string]string) (map[string]*Vault, error) {
-	s, err := open(ctx, a.bucket, a.place.Prefix, time.Time{})
+	s, err := open(ctx, &Saved{objects: a.bucket, prefix: a.place.Prefix, forBackup: true})
 	if err != nil {
 		return nil, err
 	}
@@ -59,14 +63,18 @@ func (a *Archive) Begin(ctx context.Context, names []string, ids map[string]stri
 		return nil, fmt.Errorf("%v: %w", a.place, err)
 	}
 	s.List = backupset.NewList(s.List[0], append(s.List, names...)...)
+	var notes []string
 	if !slices.Equal(s.List, s.listed) {
-		if err := a.putList(ctx, s.List, first); err != nil {
+		if err := a.putList(ctx, s.List, first); !first && isRefusal(err) { // a restore finds the vaults by their folders
+			notes = []string{fmt.Sprintf("the list of vaults is out of date: %v", err)}
+		} else if err != nil {
 			return nil, err
 		}
 	}
 	vaults := map[string]*Vault{}
+	s.forBackup = false // a vault's folder gives whole indexes
 	for _, name := range names {
-		v := &Vault{Archive: a, name: name, dir: s.folder(name)}
+		v := &Vault{Archive: a, name: name, dir: s.folder(name), setbacks: map[string]setback{}, notes: slices.Clone(notes)}
 		if vaults[name] = v; v.readsOf() != "" {
 			v.parent = s.folder(v.readsOf())
 		}
@@ -81,7 +89,7 @@ func (a *Archive) putList(ctx context.Context, list backupset.List, first bool) 
 	if !errors.Is(err, ErrExists) {
 		return err
 	}
-	there, err := folder{a.bucket, a.place.Prefix}.compare(ctx, Object{Key: backupset.ListFile}, int64(len(text)), record.IDOf(text).Hex())
+	there, err := folder{objects: a.bucket, prefix: a.place.Prefix}.compare(ctx, Object{Key: backupset.ListFile}, int64(len(text)), record.IDOf(text).Hex())
 	switch {
 	case err != nil || there.intact:
 		return err
@@ -114,12 +122,14 @@ type Saved struct {
 	listed   backupset.List // what the newest intact version of the list's file says
 	top      stored
 	topNotes []string
+
+	forBackup bool // see [folder]
 }
 
 // Open finds the vaults of the archive under a prefix. It ignores indexes that were uploaded at or after before, which
 // may be zero. The error is [graven.ErrNotFound] if there is no archive.
 func Open(ctx context.Context, objects Objects, prefix string, before time.Time) (*Saved, error) {
-	s, err := open(ctx, objects, prefix, before)
+	s, err := open(ctx, &Saved{objects: objects, prefix: prefix, before: before})
 	switch {
 	case err != nil:
 		return nil, err
@@ -134,12 +144,12 @@ func Open(ctx context.Context, objects Objects, prefix string, before time.Time)
 }
 
 // open relies on the list's file only for vaults without a backup, because that file has no lock.
-func open(ctx context.Context, objects Objects, prefix string, before time.Time) (s *Saved, err error) {
-	s = &Saved{objects: objects, prefix: prefix, before: before}
-	if s.top, s.topNotes, err = (folder{objects, prefix}).newest(ctx, before); err != nil {
+func open(ctx context.Context, s *Saved) (_ *Saved, err error) {
+	objects, prefix, before := s.objects, s.prefix, s.before
+	if s.top, s.topNotes, err = (folder{objects, prefix, s.forBackup}).newest(ctx, before); err != nil {
 		return nil, err
 	}
-	if err := s.readList(ctx); err != nil {
+	if err := s.readList(ctx); err != nil && (!s.forBackup || s.top.index == nil || errors.Is(err, ErrUnavailable) && !isRefusal(err)) {
 		return nil, err
 	}
 	if s.top.index == nil && len(s.listed) == 0 {
@@ -158,7 +168,7 @@ func open(ctx context.Context, objects Objects, prefix string, before time.Time)
 			continue
 		}
 		found, _, err := s.folder(name).newest(ctx, before)
-		if err != nil {
+		if err != nil && (!s.forBackup || !errors.Is(err, graven.ErrUnsupported)) {
 			return nil, err
 		}
 		if found.index != nil {
@@ -169,7 +179,7 @@ func open(ctx context.Context, objects Objects, prefix string, before time.Time)
 }
 
 func (s *Saved) readList(ctx context.Context) error {
-	top := folder{s.objects, s.prefix}
+	top := folder{s.objects, s.prefix, s.forBackup}
 	versions, err := top.list(ctx, backupset.ListFile)
 	for _, l := range versions {
 		if l.Key != backupset.ListFile || !s.before.IsZero() && !l.Written.Before(s.before) {
@@ -189,9 +199,9 @@ func (s *Saved) readList(ctx context.Context) error {
 
 func (s *Saved) folder(name string) folder {
 	if path := s.List.Path(name); path != "." {
-		return folder{s.objects, s.prefix + path + "/"}
+		return folder{s.objects, s.prefix + path + "/", s.forBackup}
 	}
-	return folder{s.objects, s.prefix}
+	return folder{s.objects, s.prefix, s.forBackup}
 }
 
 func (s *Saved) newest(ctx context.Context, name string) (stored, []string, error) {

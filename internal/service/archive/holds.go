@@ -2,6 +2,7 @@ package archive
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -39,8 +40,8 @@ func (p *pass) announceReleases() error {
 // owed a lock keep their holds for now.
 func (p *pass) releasable() (list []Object, owed []part) {
 	list, now := slices.Clone(p.pending), p.next.objects()
-	parts := []part{p.self}
-	for _, f := range p.last.Files {
+	parts := slices.AppendSeq([]part{p.self}, maps.Values(p.stored)) // a second response may have replaced some of those
+	for _, f := range p.last.all() {
 		parts = append(parts, f.Parts...)
 	}
 	for _, part := range parts {
@@ -63,16 +64,21 @@ func (p *pass) release() error {
 	}
 	var refused []Object
 	now := p.last.objects()
-	for _, o := range p.pending {
+	err := inParallel(p.pending, func(o Object) error {
 		if now[o] != nil && now[o].Lock.Hold || o == p.last.Object {
-			continue
+			return nil
 		}
-		if err := p.bucket.Hold(p.ctx, p.dir.full(o), false); err != nil && !errors.Is(err, ErrNoObject) {
-			if err := p.refused(err); err != nil {
-				return err
-			}
-			refused = append(refused, o)
+		err := p.bucket.Hold(p.ctx, p.dir.full(o), false)
+		if err == nil || errors.Is(err, ErrNoObject) {
+			return nil
 		}
+		p.shared.Lock()
+		refused = append(refused, o)
+		p.shared.Unlock()
+		return p.refused(err)
+	})
+	if err != nil {
+		return err
 	}
 	if p.pending = refused; len(refused) > 0 {
 		return nil

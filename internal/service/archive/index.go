@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,6 +29,7 @@ const (
 	pieceFolder  = "pieces/"
 	sealedFolder = "blocks/sealed/"
 	stubFolder   = "blocks/disposed/"
+	lostFolder   = "blocks/evicted/"
 	openFolder   = "blocks/open/"
 	manifestFile = "backup.txt"
 	noteFile     = "checkpoint"
@@ -36,6 +39,7 @@ const (
 const (
 	indexMagic = "graven-archive "
 	maxIndex   = 1 << 30 // bytes
+	maxLayers  = 4 << 30 // bytes of all layers of an index
 )
 
 // ErrIndex means that a vault has indexes in the archive, but that none is intact.
@@ -54,6 +58,15 @@ type index struct {
 	// Floor is that of this index's own object, which then has a hold.
 	Floor   time.Time `json:"floor,omitzero"`
 	Release []Object  `json:"release,omitempty"` // holds to release once this index is stored
+
+	// The remaining fields need version 4. Version 3 is never used, because the vectors have it as their unknown version.
+
+	Layers   []file            `json:"layers,omitempty"`   // from the oldest to the newest
+	Missing  map[string]string `json:"missing,omitempty"`  // the blocks of which the backup has no intact copy, with their groups
+	Spare    []file            `json:"spare,omitempty"`    // see [pass.keepSpares]
+	Complete string            `json:"complete,omitempty"` // if blocks are missing, the key of the last index that missed none
+
+	entries map[string]entry // of the layers; nil if those were not read
 }
 
 // file is a file of the backup folder.
@@ -65,6 +78,17 @@ type file struct {
 	Was    string `json:"was,omitempty"`   // of a stub: the name of its block while that was open
 	State  []byte `json:"state,omitempty"` // of SHA-256 after its bytes; set only for a file that grows
 	Parts  []part `json:"parts"`           // in order; together they are the file
+}
+
+func (f *file) clone() file {
+	c := *f
+	c.Parts = slices.Clone(f.Parts)
+	return c
+}
+
+// isDisplaced reports whether a file is stored as a piece because the bucket has refused its own key.
+func (f *file) isDisplaced() bool {
+	return f.State == nil && !isBlock(f.Name) && f.Parts[0].Key != f.Name
 }
 
 // part is an object that holds a file or a piece of one.
@@ -88,6 +112,11 @@ func isFinal(key string) bool {
 	return strings.HasPrefix(key, "log/") || strings.HasPrefix(key, sealedFolder) || strings.HasPrefix(key, stubFolder)
 }
 
+// isBlock reports whether a file holds values. A backup goes on without such a file.
+func isBlock(name string) bool {
+	return strings.HasPrefix(name, sealedFolder) || strings.HasPrefix(name, openFolder) || strings.HasPrefix(name, lostFolder)
+}
+
 var indexKey = regexp.MustCompile(`^index/\d{20}-\d{20}\.txt$`)
 
 func (x *index) key() string {
@@ -105,12 +134,24 @@ func (x *index) file(name string) *file {
 	return &x.Files[i]
 }
 
+func (x *index) sortFiles() {
+	slices.SortFunc(x.Files, func(a, b file) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// all returns the files, the spare copies and the layers. They share their parts with the index.
+func (x *index) all() []file {
+	if x == nil {
+		return nil
+	}
+	return slices.Concat(x.Files, x.Spare, x.Layers)
+}
+
 // objects returns the parts of all files.
 func (x *index) objects() map[Object]*part {
 	all := map[Object]*part{}
-	for i := range x.Files {
-		for j := range x.Files[i].Parts {
-			p := &x.Files[i].Parts[j]
+	for _, f := range x.all() {
+		for j := range f.Parts {
+			p := &f.Parts[j]
 			all[p.Object] = p
 		}
 	}
@@ -118,17 +159,23 @@ func (x *index) objects() map[Object]*part {
 }
 
 func (x *index) hasFloors() bool {
-	return x != nil && (!x.Floor.IsZero() || slices.ContainsFunc(x.Files, func(f file) bool {
+	return x != nil && (!x.Floor.IsZero() || slices.ContainsFunc(x.all(), func(f file) bool {
 		return slices.ContainsFunc(f.Parts, func(p part) bool { return !p.Floor.IsZero() })
 	}))
 }
 
 func (x *index) text() ([]byte, error) {
 	public, version := *x, 1
-	if x.hasFloors() {
+	public.Files = slices.Clone(x.Files)
+	switch {
+	case len(x.Layers) > 0:
+		version, public.Manifest, public.Keeps = 4, bareManifest(x.Manifest), nil
+		public.Files = slices.DeleteFunc(public.Files, func(f file) bool { return f.Name != manifestFile })
+	case len(x.Missing)+len(x.Spare) > 0, slices.ContainsFunc(slices.AppendSeq(slices.Clone(x.Release), maps.Keys(x.objects())), needsVersion4):
+		version = 4
+	case x.hasFloors():
 		version = 2
 	}
-	public.Files = slices.Clone(x.Files)
 	for i := range public.Files {
 		public.Files[i].dropTail()
 	}
@@ -144,6 +191,11 @@ func (x *index) text() ([]byte, error) {
 	return text, nil
 }
 
+// needsVersion4 reports whether release 0.2.0 could take an index that names an object for damaged, and restore an older one.
+func needsVersion4(o Object) bool {
+	return strings.HasPrefix(o.Key, lostFolder) || !isOwn(strings.TrimPrefix(o.Key, pieceFolder)) && !indexKey.MatchString(o.Key)
+}
+
 var indexHead = regexp.MustCompile(`^` + indexMagic + `(\d{1,9}) ([0-9a-f]{64})\n$`)
 
 // readIndex reads what [index.text] writes. The error is [graven.ErrDamaged], [graven.ErrUnsupported] or one of r.
@@ -154,11 +206,8 @@ func readIndex(r io.Reader) (*index, error) {
 		return nil, err
 	}
 	head := indexHead.FindStringSubmatch(string(line))
-	switch {
-	case head == nil:
+	if head == nil {
 		return nil, fmt.Errorf("%w: it does not begin with %q, a version and a hash", graven.ErrDamaged, indexMagic)
-	case head[1] != "1" && head[1] != "2":
-		return nil, fmt.Errorf("%w: it has version %s, but this program supports only versions 1 and 2", graven.ErrUnsupported, head[1])
 	}
 	body, err := io.ReadAll(in)
 	if err != nil {
@@ -166,6 +215,9 @@ func readIndex(r io.Reader) (*index, error) {
 	}
 	if got := record.IDOf(body).Hex(); got != head[2] {
 		return nil, fmt.Errorf("%w: it has SHA-256 %s, but its first line says %s", graven.ErrDamaged, got, head[2])
+	}
+	if !slices.Contains([]string{"1", "2", "4"}, head[1]) {
+		return nil, fmt.Errorf("%w: it has version %s, but this program supports only versions 1, 2 and 4", graven.ErrUnsupported, head[1])
 	}
 	x := &index{}
 	decoder := json.NewDecoder(bytes.NewReader(body))
@@ -184,8 +236,16 @@ func (x *index) check() error {
 	if err := graven.CheckName(x.Name); err != nil {
 		return err
 	}
-	for i, f := range x.Files {
-		if !isOwn(f.Name) || i > 0 && x.Files[i-1].Name >= f.Name {
+	if x.Complete != "" && !indexKey.MatchString(x.Complete) {
+		return fmt.Errorf("%q is not the key of an index", x.Complete)
+	}
+	left := int64(maxLayers)
+	for i, f := range x.all() {
+		valid := isOwn(f.Name) && (i == 0 || i >= len(x.Files) || x.Files[i-1].Name < f.Name)
+		if i >= len(x.Files)+len(x.Spare) {
+			valid, left = layerKey.MatchString(f.Name) && len(f.Parts) == 1 && f.Size <= left, left-f.Size
+		}
+		if !valid {
 			return fmt.Errorf("the file %q is not valid, or out of order", f.Name)
 		}
 		at := int64(0)
@@ -206,9 +266,12 @@ func (x *index) check() error {
 	return nil
 }
 
-// isReleasable reports whether a key is that of a file, a piece or an index.
+// isReleasable reports whether a key is that of a file, a piece, a layer or an index.
 func isReleasable(key string) bool {
-	return isOwn(strings.TrimPrefix(key, pieceFolder)) || indexKey.MatchString(key)
+	if name, isPiece := strings.CutPrefix(key, pieceFolder); isPiece {
+		return fs.ValidPath(name) && isOwn(path.Dir(name))
+	}
+	return isOwn(key) || indexKey.MatchString(key) || layerKey.MatchString(key)
 }
 
 // isOwn reports whether an archive can have a file of this name. No secret can.
@@ -217,13 +280,15 @@ func isOwn(name string) bool {
 		return false
 	}
 	return slices.Contains([]string{"README.txt", "rescue.sh", noteFile, manifestFile, joinFile, "meta/host/clean", "meta/host/restored"}, name) || isFinal(name) ||
-		slices.ContainsFunc([]string{openFolder, "meta/authority/", "meta/policy/", "meta/keys/pub/"}, func(folder string) bool { return strings.HasPrefix(name, folder) })
+		slices.ContainsFunc([]string{openFolder, lostFolder, "meta/authority/", "meta/policy/", "meta/keys/pub/"}, func(folder string) bool { return strings.HasPrefix(name, folder) })
 }
 
 // folder is the part of a bucket that holds one vault. Its methods take and return relative keys.
 type folder struct {
 	objects Objects
 	prefix  string
+	// forBackup makes newest leave out the layers, and go on past an index that the bucket refuses to return.
+	forBackup bool
 }
 
 func (d folder) full(o Object) Object { return Object{d.prefix + o.Key, o.Version} }
@@ -264,6 +329,13 @@ func (d folder) compare(ctx context.Context, o Object, size int64, hash string) 
 type stored struct {
 	*index
 	Listed
+	unreadable unreadable
+}
+
+// unreadable is the greatest key of an index that [folder.newest] has skipped without seeing it.
+type unreadable struct {
+	key string
+	err error
 }
 
 // newest returns the newest intact index that was written before a time, which may be zero. Its index is nil if there is
@@ -278,11 +350,16 @@ func (d folder) newest(ctx context.Context, before time.Time) (found stored, not
 	})
 	slices.Reverse(list) // the first version of a key is the archive's own
 	slices.SortStableFunc(list, func(a, b Listed) int { return cmp.Compare(b.Key, a.Key) })
+	damaged := map[string]error{}
 	for i, l := range list {
-		x, err := d.index(ctx, l.Object)
+		x, err := d.load(ctx, l.Object, damaged)
 		switch {
 		case err == nil:
-			return stored{x, l}, notes, nil
+			return stored{x, l, found.unreadable}, notes, nil
+		case d.forBackup && isRefusal(err):
+			if found.unreadable.err == nil {
+				found.unreadable = unreadable{l.Key, err}
+			}
 		case !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, ErrNoObject):
 			return found, nil, err
 		case i+1 == len(list) || list[i+1].Key != l.Key:
@@ -293,14 +370,22 @@ func (d folder) newest(ctx context.Context, before time.Time) (found stored, not
 }
 
 func (d folder) index(ctx context.Context, o Object) (*index, error) {
+	return d.load(ctx, o, map[string]error{})
+}
+
+// load is index with what is known of damaged layers.
+func (d folder) load(ctx context.Context, o Object, damaged map[string]error) (*index, error) {
 	body, _, err := d.objects.Get(ctx, d.full(o), 0, -1)
 	if err != nil {
 		return nil, err
 	}
-	defer body.Close()
 	x, err := readIndex(body)
+	_ = body.Close() // it was only read
 	if err == nil && x.key() != o.Key {
 		err = fmt.Errorf("%w: it is a copy of %s", graven.ErrDamaged, x.key())
+	}
+	if err == nil && !d.forBackup {
+		x, err = d.withLayers(ctx, x, damaged)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s%s: %w", d.prefix, o.Key, err)

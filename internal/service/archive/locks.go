@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"graven"
 	"graven/internal/format/backupwire"
@@ -27,8 +26,6 @@ const (
 	maxSlack      = 24 * time.Hour
 	// minLock keeps a date from passing before the bucket sees it.
 	minLock = 5 * time.Second
-	// lockRequests is how many locks are changed at a time.
-	lockRequests = 8
 )
 
 // locker is the state of a pass for its locks.
@@ -36,8 +33,9 @@ type locker struct {
 	all      backupwire.Keep // covers every value of the vault
 	settings Locking         // zero if nothing needs a lock
 
-	failureMu sync.Mutex
-	failure   error // the first lock that the bucket refused
+	tooLong     [len(shorterLocks)]atomic.Int32 // how often the bucket has refused each
+	holdRefused atomic.Bool
+	failure     error // the first lock that the bucket refused
 }
 
 func (p *pass) prepareLocks() error {
@@ -50,12 +48,15 @@ func (p *pass) prepareLocks() error {
 		return nil
 	}
 	switch p.settings, err = p.bucket.Locking(p.ctx); {
-	case err == nil && !p.settings.Enabled:
+	case err != nil:
+		p.settings = Locking{Enabled: true, Unread: true}
+		return p.refused(err)
+	case !p.settings.Enabled:
 		p.failure = fmt.Errorf("%w: the vault has retention periods or holds, but the bucket %q does not have Object Lock", graven.ErrDenied, p.place.Bucket)
 	case p.settings.Unread && p.listing != nil:
 		p.note("the bucket's default retention cannot be read, so the ledger's locks replace it; allow s3:GetBucketObjectLockConfiguration")
 	}
-	return err
+	return nil
 }
 
 func (p *pass) lockFailure() error {
@@ -114,17 +115,20 @@ func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, 
 func earlier(a, b time.Time) time.Time { return slices.MinFunc([]time.Time{a, b}, time.Time.Compare) }
 
 // wholeSecond rounds up to what a bucket stores.
-func wholeSecond(t time.Time) time.Time { return t.Add(time.Second - 1).Truncate(time.Second).UTC() }
+func wholeSecond(t time.Time) time.Time {
+	return backupwire.Representable(t.Add(time.Second - 1).Truncate(time.Second).UTC())
+}
 
-// relock extends the locks of all objects of the new index, and places their holds.
-func (p *pass) relock() error {
-	var requests errgroup.Group
-	requests.SetLimit(lockRequests)
-	var outage sync.Once
-	ended := make(chan struct{})
-	for _, f := range p.next.Files {
-		for i := range f.Parts {
-			part := &f.Parts[i]
+// relock extends the locks of files of the new index, and places their holds.
+func (p *pass) relock(files []file) error {
+	type change struct {
+		part *part
+		file *file
+	}
+	var changes []change
+	for i, f := range files {
+		for j := range f.Parts {
+			part := &f.Parts[j]
 			if actual, read := p.actual[part.Object]; read {
 				actual.Hold = actual.Hold && part.Lock.Hold // another hold is not the archive's to release
 				part.Lock = actual
@@ -132,21 +136,25 @@ func (p *pass) relock() error {
 			if p.wanted(*part, f.Group) == *part {
 				continue
 			}
-			select {
-			case <-ended:
-				return requests.Wait()
-			default:
-			}
-			requests.Go(func() error {
-				err := p.raise(part, f.Group)
-				if err != nil {
-					outage.Do(func() { close(ended) })
-				}
-				return err
-			})
+			changes = append(changes, change{part, &files[i]})
 		}
 	}
-	return requests.Wait()
+	// Server errors are slow, so many of them end the work. In a fixed order, the same objects would be left each time.
+	rand.Shuffle(len(changes), func(i, j int) { changes[i], changes[j] = changes[j], changes[i] })
+	limit, spare := p.serverErrors.Load()+maxRefusals, (&index{Spare: p.next.Spare}).objects()
+	return inParallel(changes, func(c change) error {
+		if p.serverErrors.Load() >= limit {
+			return nil
+		}
+		err := p.raise(c.part, c.file.Group)
+		if !errors.Is(err, ErrNoObject) {
+			return err
+		}
+		if _, missing := p.next.Missing[c.file.Name]; !missing && spare[c.part.Object] == nil {
+			p.first(&p.vanished, err)
+		}
+		return nil
+	})
 }
 
 // relockIndex extends the lock of the newest index.
@@ -188,11 +196,13 @@ func (p *pass) raise(part *part, group string) error {
 		want.Lock.Hold = false // that hold is not the archive's to release
 	default:
 		err = p.bucket.Hold(p.ctx, o, true)
-		part.Lock.Hold = err == nil
+		if part.Lock.Hold = err == nil; err != nil {
+			p.holdRefused.Store(true)
+		}
 	}
-	if err == nil && (want.Lock.Mode != have.Mode || !want.Lock.Until.Equal(have.Until)) {
-		override := have.Mode == retention.Governance && want.Lock.Mode == retention.Compliance && have.Until.After(p.now())
-		err = p.bucket.Retain(p.ctx, o, want.Lock, override)
+	// Without its hold, an object still gets a date that is no earlier than the one it has.
+	if (err == nil || !want.Lock.Until.Before(have.Until)) && (want.Lock.Mode != have.Mode || !want.Lock.Until.Equal(have.Until)) {
+		err = cmp.Or(err, p.retain(part, want.Lock))
 	}
 	if err == nil {
 		*part = want
@@ -200,13 +210,43 @@ func (p *pass) raise(part *part, group string) error {
 	return p.refused(err)
 }
 
-// refused remembers that the bucket has refused to change a lock. It returns other errors.
-func (p *pass) refused(err error) error {
-	if !errors.Is(err, graven.ErrDenied) && !errors.Is(err, graven.ErrUnsupported) {
+// shorterLocks are tried, in days, if a bucket refuses a date. A policy may limit the period, and no request tells the limit.
+var shorterLocks = [...]time.Duration{36500, 10950, 3650, 1825, 365, 90, 30, 7, 1}
+
+// retain sets the mode and date of an object. If that is refused, it returns the refusal, and sets the longest of
+// shorterLocks that the bucket takes. Such a lock is renewed when half of it is left.
+func (p *pass) retain(part *part, want Lock) error {
+	override := part.Lock.Mode == retention.Governance && want.Mode == retention.Compliance && part.Lock.Until.After(p.now())
+	set := func(until time.Time) error {
+		err := p.bucket.Retain(p.ctx, p.dir.full(part.Object), Lock{Mode: want.Mode, Until: until}, override)
+		if err == nil {
+			part.Lock.Mode, part.Lock.Until = want.Mode, until
+		}
 		return err
 	}
-	p.failureMu.Lock()
-	defer p.failureMu.Unlock()
-	p.failure = cmp.Or(p.failure, err)
+	err := set(want.Until)
+	if !errors.Is(err, graven.ErrDenied) {
+		return err
+	}
+	for i, days := range shorterLocks {
+		span := days*24*time.Hour - time.Hour // the bucket's clock may differ
+		until := wholeSecond(p.now().Add(span))
+		if !until.Before(want.Until) || p.tooLong[i].Load() >= parallel {
+			continue
+		}
+		if part.Lock.Until.After(p.now().Add(span/2)) || !errors.Is(set(until), graven.ErrDenied) {
+			break
+		}
+		p.tooLong[i].Add(1)
+	}
+	return err
+}
+
+// refused remembers that the bucket has refused to change a lock. It returns other errors.
+func (p *pass) refused(err error) error {
+	if !p.concernsOneObject(err) {
+		return err
+	}
+	p.first(&p.failure, err)
 	return nil
 }

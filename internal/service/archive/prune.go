@@ -2,10 +2,12 @@ package archive
 
 import (
 	"errors"
+	"maps"
 	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"graven"
 )
@@ -46,7 +48,7 @@ func (p *pass) disposedObjects() (list []Object) {
 	gone := map[string]bool{} // keys and folders
 	for _, f := range p.last.Files {
 		if hash, is := strings.CutPrefix(strings.TrimSuffix(f.Name, ".stub"), stubFolder); is && len(hash) == 64 {
-			gone[sealedName(hash)] = true
+			gone[sealedName(hash)], gone[lostFolder+hash+".stub"] = true, true
 			if f.Was != "" && p.last.file(f.Was) == nil {
 				gone[pieceFolder+f.Was] = true
 			}
@@ -73,6 +75,17 @@ func (p *pass) oldObjects() (list []Object, err error) {
 	}
 	// A later backup uses what this one does, or what was uploaded after it.
 	then, now := base.objects(), p.last.objects()
+	for _, l := range p.listing { // the last complete backup stays too
+		if l.Key != p.last.Complete {
+			continue
+		}
+		complete, err := p.dir.index(p.ctx, l.Object)
+		if err != nil && !errors.Is(err, graven.ErrDamaged) {
+			return nil, err
+		}
+		maps.Copy(then, complete.objects())
+		then[l.Object] = &part{}
+	}
 	for i, l := range p.listing {
 		own := isReleasable(l.Key) || l.Key == releaseFile && !l.Current || isSpent(p.listing, i)
 		if own && !isFinal(l.Key) && l.Written.Before(base.Written) && then[l.Object] == nil && now[l.Object] == nil && l.Object != p.last.Object &&
@@ -85,20 +98,24 @@ func (p *pass) oldObjects() (list []Object, err error) {
 
 // delete returns the keys that the bucket has refused to delete.
 func (p *pass) delete(list []Object) (left []string, err error) {
-	refusals := 0
-	for _, o := range list {
-		if refusals == maxRefusals {
-			left = append(left, o.Key)
-			continue
+	var refusals atomic.Int64
+	err = inParallel(list, func(o Object) error {
+		if refusals.Load() < maxRefusals {
+			err := p.bucket.Delete(p.ctx, p.dir.full(o))
+			if err == nil || errors.Is(err, ErrNoObject) {
+				refusals.Store(0)
+				return nil
+			}
+			if !errors.Is(err, graven.ErrDenied) && p.tolerate(err) != nil {
+				return err
+			}
+			refusals.Add(1)
 		}
-		switch err := p.bucket.Delete(p.ctx, p.dir.full(o)); {
-		case errors.Is(err, graven.ErrDenied):
-			left, refusals = append(left, o.Key), refusals+1
-		case err == nil, errors.Is(err, ErrNoObject):
-			refusals = 0
-		default:
-			return nil, err
-		}
-	}
-	return left, nil
+		p.shared.Lock()
+		defer p.shared.Unlock()
+		left = append(left, o.Key)
+		return nil
+	})
+	slices.Sort(left)
+	return left, err
 }

@@ -54,6 +54,8 @@ func (p *pass) inherit() (backupwire.Keep, error) {
 	}
 	found, notes, err := p.parent.newest(p.ctx, time.Time{})
 	switch {
+	case p.concernsOneObject(err):
+		p.failure = fmt.Errorf("the locks of a read ledger follow vault %q: %w", p.readsOf(), err)
 	case err != nil:
 		return backupwire.Keep{}, err
 	case found.index != nil:

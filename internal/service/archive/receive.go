@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	_ "embed" // join.sh
@@ -15,6 +16,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"graven"
 	"graven/internal/format/backupwire"
@@ -34,6 +38,9 @@ type response struct {
 	in          *bufio.Reader
 	progress    func(done, total int64) // may be nil
 	done, total int64
+
+	uploads *errgroup.Group
+	memory  *semaphore.Weighted // bytes of files that wait for their upload
 }
 
 func (r *response) line(into any) error {
@@ -47,9 +54,20 @@ type incoming struct {
 	left int64
 	sum  hash.Hash // has taken the bytes of the file that are not sent
 	want string
+	err  error // why the source has not sent it intact
 }
 
-func (f *incoming) Read(p []byte) (int, error) {
+func (f *incoming) Read(p []byte) (n int, err error) {
+	if f.err != nil {
+		return 0, f.err
+	}
+	if n, err = f.read(p); !errors.Is(err, io.EOF) {
+		f.err = err
+	}
+	return n, err
+}
+
+func (f *incoming) read(p []byte) (int, error) {
 	r := f.from
 	if f.left == 0 {
 		got := hex.EncodeToString(f.sum.Sum(nil))
@@ -74,8 +92,8 @@ func (f *incoming) Read(p []byte) (int, error) {
 }
 
 // receive uploads the files that the source sends, and fills p.next.
-func (p *pass) receive(from graven.BackupSource) error {
-	request, err := p.request()
+func (p *pass) receive(from graven.BackupSource, source *backupwire.Watched, partial bool) error {
+	request, err := p.request(partial)
 	if err != nil {
 		return err
 	}
@@ -84,7 +102,8 @@ func (p *pass) receive(from graven.BackupSource) error {
 		return err
 	}
 	defer body.Close()
-	r := &response{in: bufio.NewReaderSize(body, 256<<10), progress: p.options.Progress}
+	source.Reader = body
+	r := &response{in: bufio.NewReaderSize(source, 256<<10), progress: p.options.Progress}
 	head, err := p.begin(r, from)
 	if err != nil {
 		return err
@@ -92,32 +111,55 @@ func (p *pass) receive(from graven.BackupSource) error {
 	if p.BeforeIndex != nil {
 		p.BeforeIndex(p.ctx, p.next.Size)
 	}
-	for range head.Files {
-		var f backupwire.File
-		if err := r.line(&f); err != nil {
-			return err
-		}
-		if err := p.take(r, f); err != nil {
-			if prefix := "backing up " + f.Name; !strings.HasPrefix(err.Error(), prefix) { // the source's errors have it
-				err = fmt.Errorf("%.200s: %w", prefix, err)
-			}
-			return err
-		}
-		p.report.Files, p.report.Bytes = p.report.Files+1, p.report.Bytes+f.Archive.Size
+	if err := p.takeText(joinFile, joinScript); err != nil { // first, to find a bucket that takes nothing
+		return err
+	}
+	if err := p.takeAll(r, head.Files); err != nil {
+		return err
 	}
 	var end backupwire.End
 	if err := r.line(&end); err != nil {
 		return err
 	}
+	if _, err := r.in.Peek(1); err != nil && !errors.Is(err, io.EOF) { // a server admits the next request only after its last event
+		return err
+	}
+	if p.nextStep != noStep {
+		return errAgain
+	}
 	p.report.Notes, p.report.Warnings = append(p.report.Notes, end.Notes...), end.Warnings
 	// A plain download must not find a checkpoint or a manifest whose files are not there yet.
-	for _, f := range [][2]string{{joinFile, joinScript}, {noteFile, head.Checkpoint}, {manifestFile, p.next.Manifest}} {
-		if err := p.takeText(f[0], f[1]); err != nil {
+	err = p.takeText(noteFile, head.Checkpoint)
+	p.next.sortFiles()
+	return err
+}
+
+// takeAll takes so many files, and waits for their uploads.
+func (p *pass) takeAll(r *response, files int) (err error) {
+	uploads, failed := errgroup.WithContext(p.ctx)
+	uploads.SetLimit(parallel)
+	defer func() { err = cmp.Or(uploads.Wait(), err) }()
+	r.uploads, r.memory = uploads, semaphore.NewWeighted(bufferBudget)
+	p.report.Files, p.report.Bytes = 0, 0
+	for range files {
+		var f backupwire.File
+		if err := cmp.Or(failed.Err(), r.line(&f)); err != nil {
 			return err
 		}
+		if err := p.take(r, f); err != nil {
+			return backingUp(f.Name, err)
+		}
+		p.report.Files, p.report.Bytes = p.report.Files+1, p.report.Bytes+f.Archive.Size
 	}
-	slices.SortFunc(p.next.Files, func(a, b file) int { return strings.Compare(a.Name, b.Name) })
 	return nil
+}
+
+func backingUp(name string, err error) error {
+	const prefix = "backing up "
+	if err == nil || strings.HasPrefix(err.Error(), prefix) { // the source's errors have it
+		return err
+	}
+	return fmt.Errorf("%s%.200s: %w", prefix, name, err)
 }
 
 // begin reads what precedes the files.
@@ -145,6 +187,7 @@ func (p *pass) begin(r *response, from graven.BackupSource) (*backupwire.Archive
 		}
 	}
 	p.next = &index{Name: p.name, Vault: h.Vault, Size: checkpoint.Size, Surveyed: p.now().UTC(), Manifest: string(manifest), Keeps: map[string]backupwire.Keep{}}
+	p.next.Missing = map[string]string{}
 	if last := p.last.index; last != nil {
 		if last.Vault != h.Vault || last.Size > checkpoint.Size { // the source checks that too, but is not trusted
 			return nil, fmt.Errorf("%w: the archive has size %d of vault %.40s, but this is size %d of vault %.40s", graven.ErrConflict, last.Size, last.Vault, checkpoint.Size, h.Vault)
@@ -158,6 +201,10 @@ func (p *pass) begin(r *response, from graven.BackupSource) (*backupwire.Archive
 	}
 	for group, keep := range h.Keeps {
 		p.next.Keeps[group] = p.next.Keeps[group].Add(keep)
+	}
+	if h.Unsurveyed != "" {
+		p.next.Surveyed = time.Time{} // so that the next backup reads the whole log
+		p.first(&p.failure, fmt.Errorf("%w: the periods of new values cannot be read: %s", graven.ErrDamaged, h.Unsurveyed))
 	}
 	r.total = h.Sent
 	p.report.ID, p.report.Origin, p.report.Size, p.report.Root, p.report.Time = h.Vault, checkpoint.Origin, checkpoint.Size, checkpoint.Root, h.Time
@@ -177,36 +224,77 @@ func (p *pass) take(r *response, sent backupwire.File) (err error) {
 			return fmt.Errorf("%w: the file differs from the one in the archive; they are two different histories", graven.ErrConflict)
 		}
 	}
+	if p.last.index != nil {
+		f.Group = cmp.Or(f.Group, p.last.Missing[f.Name])
+	}
+	if sent.Fault != nil {
+		if err := p.takeFault(f, sent.Fault); err != nil || sent.Fault.Omitted {
+			return err
+		}
+	}
 	body := &incoming{from: r, left: a.Size - a.From, sum: sha256.New(), want: a.SHA256}
 	extra, isExtra := p.extra[f.Name]
 	switch {
 	case f.Name == noteFile: // it is uploaded last
-		_, err := io.CopyN(io.Discard, body, body.left)
-		return err
+		_, err = io.CopyN(io.Discard, body, body.left)
+	case a.From == a.Size && isExtra && extra.Size != f.Size:
+		p.leaveOut(f, fmt.Errorf("%w: the object in the bucket has %d bytes, expected %d", graven.ErrDamaged, extra.Size, f.Size))
 	case a.From == a.Size && isExtra:
-		f.Parts = []part{{Object: extra, Size: f.Size, SHA256: f.SHA256}}
+		f.Parts = []part{extra}
+		p.add(f)
+	case a.From == a.Size && p.postponed[f.Name] && isBlock(f.Name):
+		p.leaveOut(f, nil) // the earlier cause stays
 	case a.From == a.Size && had != nil && had.SHA256 == f.SHA256 && !p.lacks[f.Name]:
 		f.State, f.Parts = had.State, slices.Clone(had.Parts)
+		p.add(f)
+	case a.Grows && isBlock(f.Name) && a.From == 0 && (sent.Anew || sent.Fault != nil):
+		err = p.takePiece(f, nil, body)
 	case a.Grows:
-		err = p.takePiece(&f, had, body)
+		err = p.takePiece(f, had, body)
 	case a.From == 0:
-		err = p.takeWhole(&f, body)
+		err = p.send(f, f.Name, body)
 	default:
 		err = unexpected("it lacks the first %d bytes of the file", a.From)
 	}
-	p.next.Files = append(p.next.Files, f)
 	return err
 }
 
+// takeFault notes that the source cannot read a block. f is that block, or the stub that stands in for it.
+func (p *pass) takeFault(f file, fault *backupwire.Fault) error {
+	cause := fault.Err(graven.ErrDamaged, ErrUnavailable)
+	if fault.Earlier && !fault.Omitted && p.has(f.Name) {
+		p.first(&p.flaw, cause)
+		return nil
+	}
+	if !isBlock(f.Name) || !isBlock(fault.Block) {
+		return unexpected("%.300s", fault.Text)
+	}
+	f.Name, f.Size = fault.Block, fault.Size
+	if had := p.last.file(f.Name); had != nil {
+		f.Group = had.Group
+	} else if p.last.index != nil {
+		f.Group = cmp.Or(f.Group, p.last.Missing[f.Name])
+	}
+	if !fault.Damaged && p.last.index != nil && slices.ContainsFunc(p.last.Spare, func(s file) bool { return s.Name == f.Name }) || p.lacks[f.Name] {
+		cause = fmt.Errorf("%w: the copy in the bucket is missing or damaged, and the vault has no other: %s", graven.ErrDamaged, fault.Text)
+	}
+	if fault.Omitted {
+		p.leaveOut(f, cause)
+	} else {
+		p.miss(f, cause)
+	}
+	return nil
+}
+
 // takePiece uploads the new bytes of a growing file.
-func (p *pass) takePiece(f, had *file, body *incoming) error {
+func (p *pass) takePiece(f file, had *file, body *incoming) error {
 	from := f.Size - body.left
 	switch {
 	case from > 0 && had != nil && had.Size == from && had.resumed() != nil:
 		f.Parts, body.sum = slices.Clone(had.Parts), had.resumed()
 	case from > 0:
 		return unexpected("it lacks the first %d bytes of the file", from)
-	case had != nil && had.Size <= f.Size && !p.lacks[f.Name]:
+	case had != nil && had.Size <= f.Size && p.has(f.Name):
 		for _, kept := range had.Parts[:unmerged(had.Parts)] {
 			sum := sha256.New()
 			if _, err := io.CopyN(sum, body, kept.Size); err != nil {
@@ -218,14 +306,7 @@ func (p *pass) takePiece(f, had *file, body *incoming) error {
 			f.Parts, from = append(f.Parts, kept), from+kept.Size
 		}
 	}
-	piece, err := p.put(pieceName(f.Name, from, f.Size), f.Group, body, f.Size-from, false)
-	if err != nil {
-		return err
-	}
-	p.report.Written += piece.Size
-	f.Parts = append(f.Parts, piece)
-	f.State, err = body.sum.(encoding.BinaryMarshaler).MarshalBinary()
-	return err
+	return p.send(f, pieceName(f.Name, from, f.Size), body)
 }
 
 // unmerged returns how many pieces stay. Each of them is larger than all later ones together, so there are few, and a
@@ -241,81 +322,65 @@ func unmerged(pieces []part) int {
 	return first
 }
 
-// errTaken means that a conditional upload was refused, and that the key does not have the right bytes. Some servers
-// count a delete marker as an object. The file's bytes are used up by then, so the backup begins again.
-var errTaken = errors.New("the key is taken")
-
-// takeWhole uploads a file as one object. A file that never changes is uploaded only if its key does not have it yet.
-func (p *pass) takeWhole(f *file, body io.Reader) error {
-	ifNew := isFinal(f.Name)
-	if ifNew {
-		current, err := p.dir.compare(p.ctx, Object{Key: f.Name}, f.Size, f.SHA256)
-		if err != nil {
-			return err
+// send uploads the rest of a file's bytes as its last part, and adds the file to the new index. Unless the file is large,
+// it returns before that is done.
+func (p *pass) send(f file, key string, body *incoming) error {
+	r, u := body.from, upload{key: key, group: f.Group, hash: f.SHA256, size: body.left}
+	finish := func(stored part, err error) error {
+		if isBlock(f.Name) && errors.As(err, new(refusal)) {
+			p.leaveOut(f, err)
+			return nil
 		}
-		if current.intact {
-			f.Parts = []part{{Object: current.Object, Size: f.Size, SHA256: f.SHA256}}
-			_, err := io.Copy(io.Discard, body)
-			return err
+		if err == nil && key != f.Name {
+			f.State, err = body.sum.(encoding.BinaryMarshaler).MarshalBinary()
 		}
-		ifNew = !current.exists && !p.overwrite
-	}
-	whole, err := p.put(f.Name, f.Group, body, f.Size, ifNew)
-	if errors.Is(err, ErrExists) { // another process was faster, or the answer to a first attempt was lost
-		current, err := p.dir.compare(p.ctx, Object{Key: f.Name}, f.Size, f.SHA256)
-		if err != nil || !current.intact {
-			return cmp.Or(err, errTaken)
+		if f.Parts = append(f.Parts, stored); err == nil {
+			p.add(f)
 		}
-		whole = part{Object: current.Object, Size: f.Size, SHA256: f.SHA256}
-	} else if err != nil {
 		return err
 	}
-	p.report.Written += f.Size
-	f.Parts = []part{whole}
+	if u.size > p.maxBuffered {
+		u.stream = body
+		stored, err := p.put(u)
+		if err != nil && !errors.Is(err, errAgain) && !errors.As(err, new(refusal)) {
+			return err
+		}
+		if _, readErr := io.Copy(io.Discard, body); readErr != nil || errors.Is(err, errAgain) {
+			return readErr
+		}
+		return finish(stored, err)
+	}
+	if err := r.memory.Acquire(p.ctx, u.size); err != nil {
+		return err
+	}
+	data := bytes.NewBuffer(make([]byte, 0, u.size+bytes.MinRead))
+	if _, err := data.ReadFrom(body); err != nil {
+		return err
+	}
+	u.data = data.Bytes()
+	r.uploads.Go(func() error {
+		defer r.memory.Release(u.size)
+		return backingUp(f.Name, finish(p.put(u)))
+	})
 	return nil
+}
+
+func (p *pass) add(f file) {
+	p.shared.Lock()
+	defer p.shared.Unlock()
+	p.next.Files = append(p.next.Files, f)
 }
 
 // takeText adds a small file to the new index.
 func (p *pass) takeText(name, text string) error {
 	f := file{Name: name, Size: int64(len(text)), SHA256: record.IDOf([]byte(text)).Hex()}
-	if had := p.last.file(name); had != nil && had.SHA256 == f.SHA256 && !p.lacks[name] {
-		f.Parts = slices.Clone(had.Parts)
-	} else if err := p.takeWhole(&f, strings.NewReader(text)); err != nil {
-		return err
+	if had := p.last.file(name); p.has(name) && had.SHA256 == f.SHA256 && !had.isDisplaced() {
+		p.add(had.clone())
+		return nil
 	}
-	p.next.Files = append(p.next.Files, f)
-	return nil
-}
-
-// errHoldRefused means that an upload with a legal hold was denied. The backup begins again, and uploads without holds.
-var errHoldRefused = errors.New("the upload has a legal hold, which requires s3:PutObjectLegalHold")
-
-// uploaded returns an object with the lock that its upload sets. given is the bucket's default.
-func (p *pass) uploaded(key, group string, given Lock) part {
-	o := p.wanted(part{Object: Object{Key: key}, Lock: given}, group)
-	if !p.withoutHolds || !o.Lock.Hold {
-		return o
+	stored, err := p.put(upload{key: name, hash: f.SHA256, size: f.Size, data: []byte(text)})
+	if f.Parts = []part{stored}; err == nil {
+		p.add(f)
 	}
-	_ = p.refused(fmt.Errorf("%w: %s: %w", graven.ErrDenied, key, errHoldRefused))
-	if o.Lock.Hold, o.Floor = false, (time.Time{}); o.Lock.Until.Before(given.Until) {
-		o.Lock = given // nothing would stand in for it
-	}
-	return o
-}
-
-// put uploads an object with the lock of a group.
-func (p *pass) put(key, group string, body io.Reader, size int64, ifNew bool) (part, error) {
-	sum, given := sha256.New(), p.settings.Default(p.now())
-	stored := p.uploaded(key, group, given)
-	o := PutOptions{Size: size, IfNew: ifNew}
-	if stored.Lock != given { // otherwise the bucket applies its default itself
-		stored.Lock.Until = wholeSecond(stored.Lock.Until)
-		o.Lock = stored.Lock
-	}
-	put, err := p.bucket.Put(p.ctx, p.dir.prefix+key, io.TeeReader(body, sum), o)
-	if o.Lock.Hold && errors.Is(err, graven.ErrDenied) {
-		err = fmt.Errorf("%w: %w", errHoldRefused, err)
-	}
-	stored.Size, stored.Version, stored.SHA256 = size, put.Version, hex.EncodeToString(sum.Sum(nil))
-	return stored, err
+	return err
 }

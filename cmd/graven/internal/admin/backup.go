@@ -171,7 +171,7 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 			continue
 		}
 		r, err := b.vault(name, copyTo)
-		diverged[name] = errors.Is(err, graven.ErrConflict) && !errors.Is(err, s3archive.ErrNotLocked)
+		diverged[name] = errors.Is(err, graven.ErrConflict) && !s3archive.Archived(err)
 		switch {
 		case endsCommand(ctx, err):
 			return err
@@ -191,16 +191,22 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	// One of several vaults is still backed up if its keys are elsewhere.
 	noKeys := b.withKeys && b.several && !b.info[name].Keys
 	r, err := copyTo(name, graven.BackupOptions{WithKeys: b.withKeys && !noKeys, Verify: b.verify, Progress: b.progress.Progress})
-	if err != nil && !errors.Is(err, s3archive.ErrNotLocked) { // an archive without locks is still a backup
+	if !s3archive.Archived(err) { // an archive without locks is still a backup
 		return r, err
 	}
 	for _, note := range r.Notes {
 		b.vaultNote(name, note)
 	}
+	for _, warning := range r.Warnings {
+		b.a.Talk("warning: vault %q: %s", name, cli.OneLine(warning))
+	}
 	if r.Keys {
 		b.keyed = append(b.keyed, name)
 	} else if !b.info[name].Mirror {
 		b.keyless = append(b.keyless, name)
+	}
+	if errors.Is(err, s3archive.ErrIncomplete) {
+		return r, err
 	}
 	text := fmt.Sprintf("ok: vault %s, size %d, root %v; %d files of %s, %s written", r.Vault, r.Size, r.Root, r.Files, cli.FormatBytes(r.Bytes), cli.FormatBytes(r.Written))
 	if r.Before > 0 {
@@ -212,9 +218,6 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 	}
 	if len(r.Warnings) > 0 {
 		item["warnings"] = r.Warnings
-	}
-	for _, warning := range r.Warnings {
-		b.a.Talk("warning: vault %q: %s", name, cli.OneLine(warning))
 	}
 	b.add(item, text)
 	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys
@@ -275,6 +278,8 @@ func backupAdvice(err error, r *graven.BackupReport) error {
 		still = fmt.Sprintf("\nThe earlier backup, of size %d, is still good.", r.Before)
 	}
 	switch {
+	case errors.Is(err, s3archive.ErrIncomplete):
+		return cli.WithHint(err, "Every backup tries again. Until one succeeds, a restore requires --salvage.\nList all damage with: graven check\nRepair it with: graven repair --from ANOTHER-BACKUP")
 	case errors.Is(err, graven.ErrNotEmpty):
 		return cli.WithHint(err, "Choose a new or empty directory, or one that holds an earlier backup of this vault.")
 	case errors.Is(err, graven.ErrConflict):

@@ -20,7 +20,7 @@ func openBucket(text string) (s3archive.Bucket, s3archive.Place, error) {
 	}
 	client, err := s3bucket.FromEnv(os.Getenv)
 	if err != nil {
-		return nil, place, cli.WithHint(cli.Usage("%w", err), "See docs/archive.md for the settings.")
+		return nil, place, cli.WithHint(cli.Usage("%w", err), "See docs/archive-access.md for the settings.")
 	}
 	return client.Bucket(place.Bucket), place, nil
 }
@@ -44,13 +44,19 @@ func (b *backupRun) toBucket(ctx context.Context) error {
 	}, bucketAdvice, nil)
 }
 
-const bucketAccessAdvice = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. docs/archive.md lists the permissions that they need."
+const bucketAccessAdvice = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. docs/archive-access.md lists the permissions that they need."
 
 // bucketAdvice is backupAdvice for an archive.
 func bucketAdvice(err error, r *graven.BackupReport) error {
 	switch {
+	case errors.Is(err, s3archive.ErrIncomplete):
+		return cli.WithHint(err, "Every backup tries again. Until one succeeds, a restore requires --salvage. See \"When something fails\" in docs/archive.md.")
+	case s3archive.Archived(err) && errors.Is(err, graven.ErrDamaged):
+		return cli.WithHint(err, "List all damage with: graven check")
+	case errors.Is(err, s3archive.ErrRefused), errors.Is(err, s3archive.ErrCold):
+		return cli.WithHint(err, "")
 	case errors.Is(err, s3archive.ErrNotLocked):
-		return cli.WithHint(err, "Use a bucket with Object Lock, and keys with the permissions in docs/archive.md. The next backup then sets the locks.")
+		return cli.WithHint(err, "Use a bucket with Object Lock, and keys with the permissions in docs/archive-access.md. If a date is refused, check the bucket's longest period and both clocks. The next backup then sets the locks.")
 	case errors.Is(err, s3archive.ErrUnavailable):
 		return cli.WithHint(err, "Check AWS_ENDPOINT_URL and the network, and run the backup again. It keeps what was uploaded, and any earlier backup stays valid.")
 	case errors.Is(err, graven.ErrNotEmpty):
@@ -59,8 +65,8 @@ func bucketAdvice(err error, r *graven.BackupReport) error {
 		return cli.WithHint(err, "Back up to a different prefix, and find out why the vault and this archive differ.")
 	case errors.Is(err, s3archive.ErrIndex):
 		return cli.WithHint(err, "")
-	case errors.Is(err, graven.ErrDamaged) && r != nil: // of an evicted block, the damaged copy is the archive's own
-		return cli.WithHint(err, "List all damage with: graven check\nIf it is in an evicted block, this archive cannot be restored until that is repaired; see docs/eviction.md.")
+	case errors.Is(err, graven.ErrDamaged) && r != nil:
+		return cli.WithHint(err, "List all damage with: graven check")
 	case errors.Is(err, graven.ErrDenied) && r == nil:
 		return cli.WithHint(err, bucketAccessAdvice)
 	case errors.Is(err, graven.ErrDenied), errors.Is(err, graven.ErrLocked), errors.Is(err, graven.ErrNotFound):
