@@ -18,6 +18,7 @@ import (
 	"graven/internal/maintenance/scrub"
 	"graven/merkle"
 	"graven/proof"
+	"graven/record"
 )
 
 // Finding is one piece of damage.
@@ -284,6 +285,17 @@ type RestoreOptions struct {
 	Accept func(BackupInfo) error
 	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
 	Inspect func(*View)
+	// Salvage restores what is intact of a damaged folder or archive: the newest signed checkpoint whose log is
+	// complete, and every value that has its hash. The others read as damaged. A loss is no error: see
+	// [RestoreReport.LostValues] and [RestoreReport.Newest].
+	Salvage bool
+	// Checkpoints are signed checkpoints that a salvage may use besides those of the backup.
+	Checkpoints [][]byte
+	// Lost is called for each op whose value a salvage has lost, in the order of the log. It may be nil.
+	Lost func(seq uint64, op *record.Op)
+	// LeaveBlocks leaves sealed blocks of values in their bucket, as if they were evicted. Their values are not
+	// verified. Only the command's reader of a bucket supports it; with others it is an error.
+	LeaveBlocks bool
 }
 
 // RestoreReport describes a vault that was restored.
@@ -299,6 +311,11 @@ type RestoreReport struct {
 	Keys     bool     // the signing keys were restored too
 	Notes    []string
 	Existing bool // an earlier restore had already finished this vault; see [RestoreOptions.Resume]
+
+	LostValues int    // ops whose values a salvage has lost
+	Newest     uint64 // the size of a signed checkpoint in the backup that is beyond Size; 0 if there is none
+	LeftBlocks int    // blocks that only the bucket has
+	LeftBytes  int64  // bytes of those blocks that were not verified
 }
 
 // OpenForRestore opens a store to restore vaults into. An empty directory becomes a store.
@@ -313,6 +330,7 @@ func OpenForRestore(ctx context.Context, host Host, o Options) (*Store, error) {
 // The vault is read-only until [Store.Adopt], because others may know records that the backup lacks.
 func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions) (*RestoreReport, error) {
 	options := backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress, StoredAs: o.StoredAs, Resume: o.Resume, Update: o.Update}
+	options.Salvage, options.Checkpoints, options.Lost, options.LeaveBlocks = o.Salvage, o.Checkpoints, o.Lost, o.LeaveBlocks
 	if o.Accept != nil {
 		options.Accept = func(info backup.Info) error { return o.Accept(BackupInfo(info)) }
 	}

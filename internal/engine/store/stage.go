@@ -27,6 +27,20 @@ func (s *Store) Stage(name string) (fsx.Disk, error) {
 	return fsx.Under(s.host.Disk, stageOf(name)), s.host.Disk.SyncDir(vaultdir.VaultsName)
 }
 
+// ResumableStage is [Store.Stage] for a restore whose folder outlives the process.
+func (s *Store) ResumableStage(name string) (fsx.Disk, error) {
+	disk, err := s.Stage(name)
+	if err != nil || s.isRestoring(name) {
+		return disk, err
+	}
+	return disk, fsx.NewDir(disk, fsx.RestoreRules()).PublishBytes(vaultdir.RestoringFile, nil)
+}
+
+func (s *Store) isRestoring(name string) bool {
+	_, err := s.host.Disk.Stat(stageOf(name) + "/" + vaultdir.RestoringFile)
+	return err == nil
+}
+
 // InstallStage makes that folder the vault. All in it must be durable. A crash leaves either the folder or the vault.
 func (s *Store) InstallStage(name string) error {
 	end, err := s.Claim(name)
@@ -38,6 +52,11 @@ func (s *Store) InstallStage(name string) error {
 }
 
 func (s *Store) installStage(name string) error {
+	if s.isRestoring(name) {
+		if err := s.host.Disk.Remove(stageOf(name) + "/" + vaultdir.RestoringFile); err != nil {
+			return err
+		}
+	}
 	err := s.host.Disk.Rename(stageOf(name), vaultdir.VaultsName+"/"+name)
 	if errors.Is(err, fs.ErrExist) {
 		return base.OfVault(name, base.ErrVaultExists)
@@ -80,11 +99,17 @@ func (s *Store) discardFolder(folder string) error {
 }
 
 // sweepStages removes the copies that will not be resumed: all of them outside a cluster, and those of vaults that exist.
+// The folder of a restore stays until the store has a vault of that name in use.
 func (s *Store) sweepStages() error {
 	entries, err := s.host.Disk.ReadDir(vaultdir.VaultsName)
 	for _, e := range entries {
 		if name, ok := strings.CutPrefix(e.Name, stagePrefix); ok && e.Dir {
-			if there, _ := s.dir.Exists(vaultdir.VaultsName + "/" + name); there || !s.InCluster() {
+			there, _ := s.dir.Exists(vaultdir.VaultsName + "/" + name)
+			resumable := !there && s.InCluster()
+			if s.isRestoring(name) {
+				resumable = !s.InCluster() && (!there || s.Describe(name).Restored)
+			}
+			if !resumable {
 				err = errors.Join(err, s.DiscardStage(name))
 			}
 		}

@@ -2,12 +2,15 @@ package backup
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"io/fs"
 	"math"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -102,4 +105,37 @@ func (b *backupFolder) former(f backedUp) []byte {
 		}
 	}
 	return nil
+}
+
+// OpenRange implements [Ranges].
+func (b *backupFolder) OpenRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	in, err := fileFragment(b.dir, name, 0).Open(ctx, offset, length)
+	return in, base.WrapDamage(err)
+}
+
+// Fragments implements [Ranges]. The folder may be a download of an archive that has lost its indexes.
+func (b *backupFolder) Fragments() ([]fragment, error) {
+	return fragmentsBelow(b.dir, "checkpoint", "log", "blocks", "meta", "pieces")
+}
+
+func fragmentsBelow(dir fsx.Dir, names ...string) (list []fragment, err error) {
+	for ; len(names) > 0; names = names[1:] {
+		info, err := dir.Stat(names[0])
+		var entries []fsx.Entry
+		if info.Dir {
+			entries, err = dir.ReadDir(names[0])
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		for _, e := range entries {
+			names = append(names, names[0]+"/"+e.Name)
+		}
+		if info.Regular {
+			f := fileFragment(dir, names[0], info.Size)
+			f.Name, f.Offset = backupwire.FragmentOf(names[0])
+			list = append(list, f)
+		}
+	}
+	return list, nil
 }

@@ -17,9 +17,11 @@ type Store interface {
 	Dir() fsx.Dir
 	DiscardStage(name string) error
 	Host() base.Host
+	InstallStage(name string) error
 	Options() *base.Options
 	ReaderOf(ctx context.Context, name string) (*vault.Vault, error)
 	ReplaceByStage(name string) error
+	ResumableStage(name string) (fsx.Disk, error)
 	Stage(name string) (fsx.Disk, error)
 	Unrecovered(name string) string
 	VaultDir(name string) fsx.Dir

@@ -49,6 +49,12 @@ type RestoreOptions struct {
 	Accept func(Info) error
 	// Inspect is called with the verified vault. The view is valid only during the call. It may be nil.
 	Inspect func(*ledger.View)
+
+	// Package graven documents these.
+	Salvage     bool // the source must be [Ranges]
+	Checkpoints [][]byte
+	Lost        func(seq uint64, op *record.Op)
+	LeaveBlocks bool // the source must be an [Archive]
 }
 
 // RestoreReport says what was restored.
@@ -65,6 +71,11 @@ type RestoreReport struct {
 	Notes  []string
 
 	Existing bool // an earlier restore had finished this vault; see RestoreOptions.Resume
+
+	LostValues int    // ops whose values a salvage has lost
+	Newest     uint64 // the size of a signed checkpoint in the backup that is beyond Size; 0 if there is none
+	LeftBlocks int    // blocks that only the bucket has
+	LeftBytes  int64  // bytes of those blocks that were not verified
 }
 
 // Restore makes a vault from a backup. Everything is verified before the vault
@@ -73,13 +84,27 @@ type RestoreReport struct {
 // piece is [base.ErrDamaged], and leaves nothing. One of another log than VKey's is
 // [base.ErrOtherKey]. A name that is taken is [base.ErrVaultExists].
 //
+// A restore from an [Archive] that fails keeps its downloads in the store's stage, and the next one uses them.
+//
 // The vault cannot be written until it is adopted: records that it lost may
 // be known to others (rule 9). See [store.Store.Adopt].
 func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*RestoreReport, error) {
 	if s.Options().ReadOnly {
 		return nil, fmt.Errorf("store: %w", base.ErrReadOnly)
 	}
+	ranges, hasRanges := src.(Ranges)
+	if _, isArchive := src.(Archive); o.Salvage && !hasRanges || o.LeaveBlocks && !isArchive {
+		return nil, fmt.Errorf("%w: only a folder or a bucket can be salvaged, and blocks can be left only in a bucket", base.ErrInvalid)
+	}
+	var notes []string
 	m, err := firstManifest(src)
+	if folder, is := src.(*backupFolder); is && o.Salvage && folder.f != nil {
+		defer folder.f.Close() // no further call of Next does that
+	}
+	if o.Salvage && isGone(err) {
+		notes = []string{fmt.Sprintf("the backup was searched without its list of files (%v)", err)}
+		m, err = identify(ctx, ranges, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +116,7 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 	if o.Vault != "" && o.Vault != m.name {
 		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault cannot be renamed, because its name is in its first record", base.ErrInvalid, m.name, o.Vault)
 	}
-	if _, changed := m.File(vaultdir.SuccessionFile); o.VKey != "" && !changed { // else it may be known by an older key: see isWhat
+	if _, changed := m.File(vaultdir.SuccessionFile); o.VKey != "" && !changed && m.Note != nil { // else it may be known by an older key: see isWhat
 		if _, err := vaultdir.OpenNote(m.Note, strings.TrimSpace(o.VKey)); err != nil {
 			return nil, fmt.Errorf("%w: this is a backup of vault %q of log %s, whose checkpoint is not signed by the key %s", base.ErrOtherKey, m.name, m.head.Origin, strings.TrimSpace(o.VKey))
 		}
@@ -104,16 +129,10 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 		return nil, fmt.Errorf("%w: the backup of vault %q has a signing key, so it cannot become the mirror %q", base.ErrInvalid, m.name, name)
 	}
 	r := &restorer{s: s, ctx: ctx, src: src, m: m, o: o, name: name, report: &RestoreReport{
-		Vault: name, ID: m.vault.String(), Origin: m.head.Origin, Size: m.head.Size, Root: m.head.Root,
+		Vault: name, ID: m.vault.String(), Origin: m.head.Origin, Size: m.head.Size, Root: m.head.Root, Notes: notes,
 	}}
 	r.meter = base.Meter{Tell: o.Progress, Total: m.info().Bytes}
-	if o.Update && r.canUpdate() {
-		err = r.update()
-	} else if o.Resume && r.isDone() {
-		err = r.verifyExisting()
-	} else {
-		err = s.Dir().PublishFolder(vaultdir.VaultsName+"/"+name, r.build)
-	}
+	err = r.run()
 	if errors.Is(err, fs.ErrExist) {
 		err = base.ErrVaultExists
 	}
@@ -122,6 +141,49 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 	}
 	r.meter.Finish()
 	return r.report, nil
+}
+
+// byRanges reports whether the restore fills a [stage], and does not take the files one after another.
+func (r *restorer) byRanges() bool {
+	_, isArchive := r.src.(Archive)
+	return isArchive || r.o.Salvage && r.src != nil
+}
+
+func (r *restorer) run() (err error) {
+	end, err := r.s.Claim(r.name + "/restore") // the name has one stage
+	if err != nil {
+		return err
+	}
+	defer end()
+	defer func() { err = errors.Join(err, r.closeStage(err)) }()
+	r.copied = r.meter.Pass(r.meter.Total/2, r.meter.Total) // the other half is for verifying
+	if r.o.LeaveBlocks && r.asMirror() {
+		r.o.LeaveBlocks, r.report.Notes = false, append(r.report.Notes, "a mirror cannot have evicted blocks, so its blocks are downloaded")
+	}
+	if r.o.Salvage {
+		if err := r.planSalvage(); err != nil {
+			return err
+		}
+	}
+	folder := vaultdir.VaultsName + "/" + r.name
+	switch {
+	case r.o.Update && r.canUpdate():
+		return r.update()
+	case r.o.Resume && r.isDone():
+		return r.verifyExisting()
+	case !r.byRanges():
+		return r.s.Dir().PublishFolder(folder, r.build)
+	}
+	if taken, err := r.s.Dir().Exists(folder); taken || err != nil {
+		return cmp.Or(err, base.ErrVaultExists)
+	}
+	if err := r.openStage(); err != nil {
+		return err
+	}
+	if err := r.build(r.stage.disk); err != nil {
+		return err
+	}
+	return r.s.InstallStage(r.name)
 }
 
 // isDone reports whether the store has the vault as a restore of this backup leaves it.
@@ -174,13 +236,22 @@ type restorer struct {
 	report *RestoreReport
 	meter  base.Meter
 	copied *base.MeterPass
+
+	stage    *stage    // nil unless it was opened
+	salvager *salvager // nil unless this is a salvage
+	claimed  []byte    // the checkpoint of the manifest, which a salvage may not reach
 }
 
 // build copies what is truth, makes the rest, and verifies the whole.
 func (r *restorer) build(d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.RestoreRules())
-	r.copied = r.meter.Pass(r.meter.Total/2, r.meter.Total) // the other half is for verifying
-	if err := r.copy(dir.Publish); err != nil {
+	fill := func() error { return r.copy(dir.Publish) }
+	if r.salvager != nil {
+		fill = r.salvager.fill
+	} else if r.stage != nil {
+		fill = r.stage.fill
+	}
+	if err := fill(); err != nil {
 		return err
 	}
 	if err := r.around(dir); err != nil {
@@ -245,12 +316,16 @@ func (r *restorer) copy(publish func(name string, write func(io.Writer) error) e
 	}
 	for i, f := range r.m.Files {
 		if !seen[i] && !madeAgain(f.Path()) {
-			return fmt.Errorf("%w: %s is missing from the backup, although %s lists it", base.ErrDamaged, f.Path(), ManifestFile)
+			return missingFile(f.Path())
 		}
 	}
 	_, r.report.Keys = r.m.File(vaultdir.LogKey)
 	r.report.Files = len(r.m.Files)
 	return nil
+}
+
+func missingFile(name string) error {
+	return fmt.Errorf("%w: %s is missing from the backup, although %s lists it", base.ErrDamaged, name, ManifestFile)
 }
 
 // fits refuses a file of another length than the one that is listed.
@@ -276,11 +351,18 @@ func (r *restorer) take(f backedUp, in io.Reader, w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.Path(), err)
 	}
+	if n == f.Size {
+		r.report.Bytes += n
+	}
+	return f.matches(n, record.ID(sum.Sum(nil)))
+}
+
+// matches compares what was read of a file with what the manifest says.
+func (f *backedUp) matches(n int64, got record.ID) error {
 	if n != f.Size {
 		return fmt.Errorf("%w: %s of the backup has %d bytes or more, %s says %d", base.ErrDamaged, f.Path(), n, ManifestFile, f.Size)
 	}
-	r.report.Bytes += n
-	if got := record.ID(sum.Sum(nil)); got != f.Hash {
+	if got != f.Hash {
 		return fmt.Errorf("%w: %s of the backup, %d bytes, has SHA-256 %s, %s says %s", base.ErrDamaged, f.Path(), n, got.Hex(), ManifestFile, f.Hash.Hex())
 	}
 	return nil
@@ -329,7 +411,10 @@ func (r *restorer) around(dir fsx.Dir) error {
 			return err
 		}
 	}
-	return nil
+	if stubs, err := dir.Exists(block.EvictedFolder); err != nil || !stubs {
+		return err
+	}
+	return dir.PublishBytes(block.MarkFile, nil)
 }
 
 // verify reads the new folder as a check reads a vault, and opens it. The check leaves the index segments and state
@@ -354,6 +439,9 @@ func (r *restorer) verify(d fsx.Disk) error {
 		if f.File == vaultdir.PolicyFile {
 			continue // made below
 		}
+		if r.o.Salvage && strings.Contains(f.What, block.Lost) {
+			continue // account reports it
+		}
 		return fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", base.ErrDamaged, len(report.Findings), f)
 	}
 	o := *r.s.Options()
@@ -375,6 +463,9 @@ func (r *restorer) verify(d fsx.Disk) error {
 	}
 	if err == nil && !r.report.Existing {
 		err = errors.Join(v.Ledger().SaveForStartup(), v.Ledger().BuildValueIndex(r.ctx))
+	}
+	if err == nil {
+		err = r.account(dir, w)
 	}
 	if err == nil && r.o.Inspect != nil {
 		r.o.Inspect(w)
@@ -414,6 +505,9 @@ func (r *restorer) nothingElse(v Vault) (err error) {
 	}
 	v.Ledger().Blocks.CheckNames(func(d *block.Damage) { more(d.File, d.Error()) }, func(id record.ID) { more(SealedBlock(id), "which no record refers to") })
 	for _, f := range r.m.Files {
+		if id, is := block.ParseEvictedFile(f.Name); is && !r.report.Existing && !v.Ledger().Blocks.IsLost(id) {
+			more(f.Name, "which is not the stub of a lost block")
+		}
 		base, open := strings.CutPrefix(f.Name, "blocks/open/")
 		if !open {
 			continue

@@ -48,9 +48,9 @@ func (r *restorer) update() error {
 	return r.replace(old, head)
 }
 
-// existing returns a restorer that verifies the store's vault, whose checkpoint is head.
+// existing returns a restorer that verifies the store's vault, whose checkpoint is head. It accepts marked losses.
 func (r *restorer) existing(head proof.Checkpoint) *restorer {
-	return &restorer{s: r.s, ctx: r.ctx, name: r.name, report: &RestoreReport{}, m: &Manifest{name: r.m.name, vault: r.m.vault, head: head}}
+	return &restorer{s: r.s, ctx: r.ctx, name: r.name, report: &RestoreReport{}, o: RestoreOptions{Salvage: true}, m: &Manifest{name: r.m.name, vault: r.m.vault, head: head}}
 }
 
 // continuing runs verify, and requires that the vault which it verifies once had the checkpoint earlier.
@@ -73,16 +73,16 @@ func (r *restorer) continuing(earlier proof.Checkpoint, verify func() error) err
 // keep verifies the store's vault, and gives it the backup's signing keys if it lacks them.
 func (r *restorer) keep(old fsx.Dir, head proof.Checkpoint) error {
 	kept := r.existing(head)
-	kept.o, kept.report, kept.meter = r.o, r.report, r.meter
+	kept.o, kept.report, kept.meter, kept.src, kept.claimed = r.o, r.report, r.meter, r.src, r.claimed
 	if err := kept.continuing(r.m.head, kept.verifyExisting); err != nil {
 		return err
 	}
 	keys := r.sharedKeys(old)
 	maps.DeleteFunc(keys, func(name string, inBackup bool) bool {
 		has, _ := old.Exists(name)
-		return has || !inBackup
+		return has || !inBackup || r.o.Salvage
 	})
-	if len(keys) > 0 || !r.o.Resume { // the writer of a pipe expects that all is read
+	if len(keys) > 0 || !r.o.Resume && !r.byRanges() { // the writer of a pipe expects that all is read
 		r.copied = (&base.Meter{}).Pass(0, 1) // the verification has used up the progress
 		err := r.copy(func(name string, write func(io.Writer) error) error {
 			if !keys[name] {
@@ -119,7 +119,7 @@ func (r *restorer) sharedKeys(old fsx.Dir) map[string]bool {
 // checkUntouched refuses a vault that may hold anything which no backup has. The mark of a restore does not show
 // that, because a repair or the loss of a write-ahead log sets it too.
 func (r *restorer) checkUntouched(old fsx.Dir, head proof.Checkpoint) error {
-	for _, folder := range []string{"wal", "meta/host/cut", datakeys.Folder} {
+	for _, folder := range []string{"wal", "meta/host/cut", "blocks/healed", datakeys.Folder} {
 		if entries, err := old.ReadDir(folder); len(entries) > 0 || err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("%w, and has files in %s that no backup replaces", base.ErrVaultExists, folder)
 		}
@@ -135,11 +135,19 @@ func (r *restorer) checkUntouched(old fsx.Dir, head proof.Checkpoint) error {
 
 // replace restores the backup next to the store's vault, and then exchanges the two.
 func (r *restorer) replace(old fsx.Dir, head proof.Checkpoint) (err error) {
+	if r.byRanges() {
+		err = r.openStage()
+	} else {
+		err = r.s.DiscardStage(r.name)
+		defer func() { err = errors.Join(err, r.s.DiscardStage(r.name)) }()
+	}
+	if err != nil {
+		return err
+	}
 	stage, err := r.s.Stage(r.name)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, r.s.DiscardStage(r.name)) }()
 	if err := r.continuing(head, func() error { return r.build(stage) }); err != nil {
 		return err
 	}
@@ -151,6 +159,13 @@ func (r *restorer) replace(old fsx.Dir, head proof.Checkpoint) (err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+	}
+	note, err := vaultdir.ReadNewest(old)
+	if newest, _ := vaultdir.ClaimedHead(note); newest.Size > r.m.head.Size {
+		err = vaultdir.NoteNewest(fsx.NewDir(stage, fsx.RestoreRules()), note)
+	}
+	if err != nil {
+		return err
 	}
 	r.report.Keys = vaultdir.DescribeVault(stage).Keys
 	r.report.Notes = append(r.report.Notes, fmt.Sprintf("the backup continues an earlier restore of size %d, which it replaced", head.Size))

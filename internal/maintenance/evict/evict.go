@@ -83,12 +83,17 @@ type candidate struct {
 	unlocked time.Time // when its copy was last found without a lock
 	damaged  error     // why its copy at the location at is not downloaded again
 	at       string
+
+	unavailable int // failed attempts; later runs try the other blocks first
 }
 
 type place struct {
 	class  string
 	number uint64
 }
+
+// maxOutages is how many unavailable blocks a run passes over.
+const maxOutages = 2
 
 // askAgain is how long a copy counts as unlocked before the archive is asked again.
 const askAgain = time.Minute
@@ -136,14 +141,19 @@ func (e *Evictor) Run(ctx context.Context, o Options) (r Report, err error) {
 	}
 	defer func() { err = base.MarkFull(errors.Join(err, e.reserve(o.Above))) }()
 	var damage error
-	for _, c := range e.local {
+	outages := 0
+	for _, c := range slices.SortedStableFunc(slices.Values(e.local), func(a, b *candidate) int { return a.unavailable - b.unavailable }) {
 		if r.Local <= o.Above {
 			break
 		}
 		// One bad block must not let the disk fill up.
 		if err := base.WrapDamage(e.evict(ctx, c, o, &r)); errors.Is(err, base.ErrDamaged) {
 			damage = errors.Join(damage, fmt.Errorf("block %v is not evicted: %w", c.ID, err))
+		} else if errors.Is(err, base.ErrUnavailable) && outages < maxOutages { // it may be one object, in cold storage
+			damage, outages = errors.Join(damage, err), outages+1
+			c.unavailable++
 		} else if err != nil {
+			c.unavailable++
 			return r, errors.Join(damage, err)
 		}
 	}
@@ -257,7 +267,7 @@ func (e *Evictor) scan(ctx context.Context) error {
 	}
 	w, gone := e.vault.View(), map[place]bool{}
 	for u, err := range retain.Values(w.Facts(), e.ledger.Genesis.Class, nil, e.scanned, w.Seq()) {
-		if err = errors.Join(err, ctx.Err()); err == nil && (!retain.IsUsers(u.Op) || u.Op.Space == record.SpaceObject) {
+		if err = errors.Join(err, ctx.Err()); err == nil && Stays(u.Op) {
 			err = e.note(u, gone)
 		}
 		if err != nil {
@@ -268,6 +278,9 @@ func (e *Evictor) scan(ctx context.Context) error {
 	e.scanned = w.Seq() + 1
 	return nil
 }
+
+// Stays reports whether an op's value must stay on the disk.
+func Stays(op *record.Op) bool { return !retain.IsUsers(op) || op.Space == record.SpaceObject }
 
 // note remembers a value that must stay. gone caches which blocks are not on the disk.
 func (e *Evictor) note(u retain.Use, gone map[place]bool) error {

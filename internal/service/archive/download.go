@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"iter"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -17,7 +18,7 @@ type Download struct{ fs.FS }
 // IsArchive reports whether the folder is the download of an archive, and not an ordinary backup.
 func (d Download) IsArchive() bool {
 	entries, _ := fs.ReadDir(d, path.Clean(indexFolder))
-	return len(entries) > 0 && indexKey.MatchString(indexFolder+entries[len(entries)-1].Name())
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return indexKey.MatchString(indexFolder + e.Name()) })
 }
 
 // Get implements [Objects].
@@ -29,7 +30,12 @@ func (d Download) Get(_ context.Context, o Object, offset, length int64) (io.Rea
 	if err != nil {
 		return nil, o, err
 	}
-	if _, err := io.CopyN(io.Discard, f, offset); err != nil {
+	if seeker, is := f.(io.Seeker); is {
+		_, err = seeker.Seek(offset, io.SeekStart)
+	} else {
+		_, err = io.CopyN(io.Discard, f, offset)
+	}
+	if err != nil {
 		return nil, o, errors.Join(err, f.Close())
 	}
 	if length < 0 {

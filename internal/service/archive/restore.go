@@ -1,12 +1,14 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"graven"
 )
@@ -15,37 +17,59 @@ import (
 type Reader struct {
 	// Notes say which newer indexes were ignored.
 	Notes []string
+	// Bucket is the name of the bucket. Set it to let a restore leave blocks there.
+	Bucket string
 
 	ctx      context.Context
 	dir      folder
 	index    *index
 	versions map[string][]Listed // by key
 	next     int                 // in index.Files; -1 for the manifest
-	file     joined
+	file     io.ReadCloser
+	listing  []Listed // without what was uploaded too late
 }
 
 // Reader opens the backup of a vault of the list. The error is [graven.ErrNotFound] if its first backup has not finished.
 func (s *Saved) Reader(ctx context.Context, name string) (*Reader, error) {
-	found, notes, err := s.newest(ctx, name)
+	r, err := s.Remains(ctx, name)
 	switch {
 	case err != nil:
 		return nil, err
-	case found.index == nil && len(notes) > 0:
-		return nil, fmt.Errorf("%w: %s", ErrIndex, notes[0])
-	case found.index == nil:
+	case r.index == nil && len(r.Notes) > 0:
+		return nil, fmt.Errorf("%w: %s", ErrIndex, r.Notes[0])
+	case r.index == nil:
 		return nil, fmt.Errorf("%w: the archive has no complete backup of vault %q", graven.ErrNotFound, name)
 	}
-	r := &Reader{Notes: notes, ctx: ctx, dir: s.folder(name), index: found.index, versions: map[string][]Listed{}, next: -1}
-	listing, err := r.dir.list(ctx, "")
-	for _, l := range listing {
-		r.versions[l.Key] = append(r.versions[l.Key], l)
+	return r, nil
+}
+
+// Remains is [Saved.Reader] for a salvage, which needs no index.
+func (s *Saved) Remains(ctx context.Context, name string) (*Reader, error) {
+	found, notes, err := s.newest(ctx, name)
+	if err != nil {
+		return nil, err
 	}
-	return r, err
+	r := &Reader{Notes: notes, ctx: ctx, dir: s.folder(name), index: found.index, next: -1}
+	return r, r.list(ctx, s.before)
+}
+
+func (r *Reader) list(ctx context.Context, before time.Time) error {
+	listing, err := r.dir.list(ctx, "")
+	r.versions = map[string][]Listed{}
+	for _, l := range listing {
+		if r.versions[l.Key] = append(r.versions[l.Key], l); before.IsZero() || l.Written.Before(before) {
+			r.listing = append(r.listing, l)
+		}
+	}
+	return err
 }
 
 // Next implements [graven.BackupReader]. It leaves out a file that the bucket lacks, and the restore names it.
 func (r *Reader) Next() (string, io.Reader, error) {
 	r.Close()
+	if r.index == nil {
+		return "", nil, ErrIndex
+	}
 	if r.next < 0 {
 		r.next = 0
 		return manifestFile, strings.NewReader(r.index.Manifest), nil
@@ -56,18 +80,21 @@ func (r *Reader) Next() (string, io.Reader, error) {
 		if f.Name == manifestFile || f.Name == joinFile {
 			continue
 		}
-		objects, err := r.find(f)
+		file, err := r.OpenRange(r.ctx, f.Name, 0, f.Size)
 		if errors.Is(err, ErrNoObject) {
 			continue
 		}
-		r.file = joined{ctx: r.ctx, dir: r.dir, left: objects}
-		return f.Name, &r.file, err
+		r.file = file
+		return f.Name, file, err
 	}
 	return "", nil, io.EOF
 }
 
 // find returns the versions that hold a file. A copy of a bucket has other version ids, so there the hash decides.
-func (r *Reader) find(f *file) (objects []Object, err error) {
+func (r *Reader) find(ctx context.Context, f *file) (objects []Object, err error) {
+	if f == nil {
+		return nil, ErrNoObject
+	}
 	for _, p := range f.Parts {
 		versions := r.versions[p.Key]
 		i := slices.IndexFunc(versions, func(l Listed) bool { return l.Version == p.Version && (p.Version != "" || len(versions) == 1) })
@@ -78,7 +105,7 @@ func (r *Reader) find(f *file) (objects []Object, err error) {
 			if versions[j].Size != p.Size {
 				continue
 			}
-			c, err := r.dir.compare(r.ctx, versions[j].Object, p.Size, p.SHA256)
+			c, err := r.dir.compare(ctx, versions[j].Object, p.Size, p.SHA256)
 			if err != nil {
 				return nil, err
 			}
@@ -89,46 +116,46 @@ func (r *Reader) find(f *file) (objects []Object, err error) {
 		if i < 0 {
 			return nil, ErrNoObject
 		}
+		if versions[i].Size != p.Size {
+			return nil, fmt.Errorf("%w: %s has %d bytes, but the index says %d", graven.ErrDamaged, p.Key, versions[i].Size, p.Size)
+		}
 		objects = append(objects, versions[i].Object)
 	}
 	return objects, nil
 }
 
-// Close ends the download that is under way.
-func (r *Reader) Close() { r.file.close() }
-
-// joined reads objects one after another.
-type joined struct {
-	ctx  context.Context
-	dir  folder
-	left []Object
-	body io.ReadCloser
+// Close ends the download that Next has begun.
+func (r *Reader) Close() {
+	if r.file != nil {
+		_ = r.file.Close() // it was only read
+	}
 }
 
-func (j *joined) Read(p []byte) (n int, err error) {
-	if j.body == nil && len(j.left) == 0 {
-		return 0, io.EOF
+// OpenRange reads a part of a file. It is safe for concurrent use.
+func (r *Reader) OpenRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	f := r.index.file(name)
+	objects, err := r.find(ctx, f)
+	if err != nil {
+		return nil, err
 	}
-	if j.body == nil {
-		j.body, _, err = j.dir.objects.Get(j.ctx, j.dir.full(j.left[0]), 0, -1)
-		if errors.Is(err, ErrNoObject) {
-			return 0, fmt.Errorf("%w: %s was deleted during the restore", graven.ErrDamaged, j.left[0].Key)
-		}
-		if err != nil {
-			return 0, err
-		}
-		j.left = j.left[1:]
+	j := &joined{ctx: ctx, dir: r.dir}
+	for i, p := range f.Parts {
+		from := max(offset, 0)
+		j.left, offset = append(j.left, byteRange{objects[i], from, min(p.Size, offset+length) - from}), offset-p.Size
 	}
-	if n, err = j.body.Read(p); errors.Is(err, io.EOF) {
-		j.close()
-		return n, nil
-	}
-	return n, err
+	return j, nil
 }
 
-func (j *joined) close() {
-	if j.body != nil {
-		_ = j.body.Close() // it was only read
-		j.body = nil
+// Location returns the [Location] of a sealed block, and whether the index says that it is locked now.
+func (r *Reader) Location(ctx context.Context, name string) (location string, locked bool, err error) {
+	if r.Bucket == "" {
+		return "", false, fmt.Errorf("%w: blocks can be left only in a bucket", graven.ErrInvalid)
 	}
+	f := r.index.file(name)
+	objects, err := r.find(ctx, f)
+	if len(objects) != 1 {
+		return "", false, cmp.Or(err, ErrNoObject)
+	}
+	p := f.Parts[0]
+	return Location{r.Bucket, r.dir.full(objects[0])}.String(), p.Object == objects[0] && (p.Lock.Hold || p.Lock.Until.After(time.Now())), nil
 }

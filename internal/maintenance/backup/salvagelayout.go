@@ -1,0 +1,216 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/logscan"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/format/retain"
+	"graven/internal/storage/block"
+	"graven/proof"
+	"graven/record"
+)
+
+// wantedBlock is what the log says of a block.
+type wantedBlock struct {
+	block.Layout
+	rec *record.Block // nil for an open block
+	op  *record.Op    // nil unless it is the chunk block of this op's value
+}
+
+// name returns the name that leads to all fragments of the block.
+func (b *wantedBlock) name() string {
+	if b.Header.Chunks {
+		return SealedBlock(b.rec.ID)
+	}
+	return OpenBlockName(b.Header.Class, b.Header.Number)
+}
+
+// wantedClass is what the log says of a class.
+type wantedClass struct {
+	first    map[record.ID]uint64 // the record that first mentions each artifact
+	list     []block.Entry        // in that order, without offsets
+	sealed   map[uint64]*record.Block
+	lists    map[record.ID]bool // of its chunked values
+	admitted []*record.Block    // chunk blocks whose ops have not come yet
+}
+
+// contents is what the log says of all blocks.
+type contents struct {
+	classes  map[string]*wantedClass
+	blocks   []*wantedBlock
+	disposed map[record.ID]uint64 // by which record
+	stay     staying
+}
+
+func (c *contents) class(name string) *wantedClass {
+	if c.classes[name] == nil {
+		c.classes[name] = &wantedClass{first: map[record.ID]uint64{}, sealed: map[uint64]*record.Block{}, lists: map[record.ID]bool{}}
+	}
+	return c.classes[name]
+}
+
+func (c *contents) mention(seq uint64, m logscan.Mention) {
+	class := c.class(m.Class)
+	if _, again := class.first[m.ID]; !again {
+		class.first[m.ID], class.list = seq, append(class.list, block.Entry{ID: m.ID, Size: m.Size})
+	}
+}
+
+func (c *contents) transaction(g *record.Genesis, seq uint64, tx *record.Tx, ops []record.Op) {
+	for m := range logscan.ValueMentions(g, tx, ops) {
+		c.mention(seq, m)
+	}
+	c.stay.add(ops)
+	class := c.class(cmp.Or(tx.Class, g.Class))
+	for _, op := range ops {
+		if id, is := retain.ParseDisposeKey(string(op.Key)); is && retain.IsFact(&op) {
+			c.disposed[id] = seq
+		}
+		if op.Chunks == nil || class.lists[*op.Chunks] {
+			continue
+		}
+		// The records of new chunk blocks precede their transaction, in the order of its ops.
+		for i, rec := range class.admitted {
+			if l := block.ChunkLayout(g.Vault, *rec, &op, g.ChunkSize); l.End()+int64(len(l.Tail())) == int64(rec.Size) {
+				c.blocks = append(c.blocks, &wantedBlock{l, rec, &record.Op{Value: op.Value, Size: op.Size}})
+				class.lists[*op.Chunks], class.admitted = true, slices.Delete(class.admitted, i, i+1)
+				break
+			}
+		}
+	}
+}
+
+// contents reads the intact log. Without values, it finds only the blocks of the class log, and needs no op lines.
+func (s *salvager) contents(values bool) (*contents, error) {
+	c := &contents{classes: map[string]*wantedClass{}, disposed: map[record.ID]uint64{}, stay: staying{}}
+	err := s.walk(s.intactSize(), func(_ []byte, rec *record.Record) error {
+		for m := range logscan.Mentions(rec.Body) {
+			c.mention(rec.Seq, m)
+		}
+		switch b := rec.Body.(type) {
+		case *record.Block:
+			if class := c.class(b.Class); b.Number != nil {
+				class.sealed[*b.Number] = b
+			} else {
+				class.admitted = append(class.admitted, b)
+			}
+		case *record.Tx:
+			if values {
+				ops, err := opsOf(b, s.opLines)
+				c.transaction(s.genesis, rec.Seq, b, ops)
+				return err
+			}
+		}
+		return nil
+	})
+	for _, name := range slices.Sorted(maps.Keys(c.classes)) {
+		if err == nil {
+			err = s.divide(c, name)
+		}
+	}
+	return c, err
+}
+
+func (s *salvager) opLines(id record.ID) ([]byte, error) {
+	f, err := s.dir.Open(s.inLog[id].file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return block.ReadEntry(f, s.inLog[id].Entry), nil
+}
+
+// divide distributes the artifacts of a class over its numbered blocks.
+func (s *salvager) divide(c *contents, class string) error {
+	list := c.classes[class].list
+	for number := uint64(0); len(list) > 0; number++ {
+		b := &wantedBlock{Layout: block.Layout{Header: block.Header{Vault: s.genesis.Vault, Class: class, Number: number}}, rec: c.classes[class].sealed[number]}
+		endsBefore, err := s.endOf(b)
+		for ; err == nil && len(list) > 0 && (len(b.Entries) == 0 || !endsBefore(list[0].ID)); list = list[1:] {
+			e := list[0]
+			if e.Size == logscan.UnknownSize {
+				err = s.findDocument(b, e.ID)
+				e.Size = int64(len(s.documents[e.ID])) // if it is lost, the log is cut before its record
+			}
+			b.Add(e.ID, e.Size)
+		}
+		if err != nil {
+			return err
+		}
+		if b.rec != nil && uint64(len(b.Entries)) != b.rec.Count {
+			return fmt.Errorf("%w: block %d of class %s is sealed with %d artifacts, but the log mentions %d", base.ErrDamaged, number, class, b.rec.Count, len(b.Entries))
+		}
+		c.blocks = append(c.blocks, b)
+	}
+	return nil
+}
+
+// endOf returns a function that reports whether a block, as it is so far, ends before an artifact. The log does not
+// say that of an open block, but the manifest or the first frame of the next block does.
+func (s *salvager) endOf(b *wantedBlock) (func(record.ID) bool, error) {
+	if b.rec != nil {
+		return func(record.ID) bool { return uint64(len(b.Entries)) == b.rec.Count }, nil
+	}
+	if f, listed := s.listed.File(b.name()); listed && s.intactSize() <= s.listed.head.Size {
+		return func(record.ID) bool { return b.End() == f.Size }, nil
+	}
+	next := wantedBlock{Layout: block.Layout{Header: b.Header}}
+	next.Header.Number++
+	begins := map[record.ID]bool{}
+	for _, f := range s.fragments[next.name()] {
+		text, err := readFragment(s.r.ctx, f, next.End(), vaultdir.MaxFrameHead)
+		if err != nil {
+			return nil, err
+		}
+		if id, _, _, err := block.ParseFrameHeader(text); err == nil {
+			begins[id] = true
+		}
+	}
+	return func(id record.ID) bool { return begins[id] }, nil
+}
+
+// findDocument looks for the document that is next in a block. Only its frame has its length.
+func (s *salvager) findDocument(b *wantedBlock, id record.ID) error {
+	at := b.End() + int64(len(id.String())) + 1
+	for _, f := range s.fragments[b.name()] {
+		if s.documents[id] != nil {
+			break
+		}
+		text, err := readFragment(s.r.ctx, f, at, vaultdir.MaxFrameHead)
+		digits, _, _ := bytes.Cut(text, []byte{'\n'})
+		if size, invalid := strconv.ParseInt(string(digits), 10, 28); err == nil && invalid == nil {
+			text, err = readFragment(s.r.ctx, f, at+int64(len(digits))+1, size)
+		}
+		if err != nil {
+			return err
+		}
+		if record.IDOf(text) == id {
+			s.documents[id] = text
+		}
+	}
+	if s.documents[id] != nil || s.copies {
+		return nil
+	}
+	s.copies = true
+	for _, f := range slices.Concat(s.fragments[vaultdir.AuthorityFile], s.fragments[vaultdir.SuccessionFile], s.fragments[vaultdir.PolicyFile]) {
+		text, err := readFragment(s.r.ctx, f, 0, vaultdir.MaxSetAside)
+		if err != nil {
+			return err
+		}
+		found := [][]byte{bytes.TrimSuffix(text, []byte{'\n'})}
+		if succession, err := proof.ParseSuccession(text); err == nil {
+			found = succession.Documents
+		}
+		for _, text := range found {
+			s.documents[record.IDOf(text)] = text
+		}
+	}
+	return nil
+}
