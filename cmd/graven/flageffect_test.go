@@ -100,6 +100,7 @@ var unseenFlags = map[string]string{
 	"name":                      "only changes a new key",
 	"init if-missing":           "needs an existing store",
 	"backup verify":             "needs a damaged backup",
+	"restore salvage":           "needs a damaged backup",
 	"check quick":               "needs a damaged value",
 	"find scan":                 "gives the same answer, unless the index or the server omits a record",
 	"diff sql":                  "needs changes made in SQL",

@@ -153,9 +153,11 @@ func TestASalvagedVaultGoesOn(t *testing.T) {
 	f := newFixture(t)
 	f.fill("a", "")
 	f.put("again", "", 9000)
+	f.put("open1", "", 100)
+	f.put("open2", "", 100)
 	f.backup()
 	intact, folder := f.folderBackup(fsx.NewMem()), fsx.NewMem()
-	for _, key := range []string{"a0", "a13", "alarge", "again"} {
+	for _, key := range []string{"a0", "open2", "alarge", "again"} {
 		f.Must(f.bucket.Delete(ctx, f.holding(key)[0].Object))
 	}
 	g := f.elsewhere()
@@ -163,7 +165,7 @@ func TestASalvagedVaultGoesOn(t *testing.T) {
 		t.Fatalf("a plain restore: %v", err)
 	}
 	_, lost, err := g.restoreHere(f.bucket, salvage)
-	if f.Must(err); !lost["a0"] || !lost["a12"] || !lost["a13"] || !lost["again"] || lost["a7"] {
+	if f.Must(err); !lost["a0"] || !lost["open1"] || !lost["open2"] || !lost["again"] || lost["a7"] {
 		t.Fatalf("lost: %v", lost)
 	}
 	g.openRestored(f)
@@ -181,7 +183,7 @@ func TestASalvagedVaultGoesOn(t *testing.T) {
 		}
 	}
 	roundTrip()
-	for _, key := range []string{"a0", "a13", "again"} {
+	for _, key := range []string{"a0", "open2", "again"} {
 		g.Put(key, g.values[key], "", "")
 		delete(lost, key)
 	}

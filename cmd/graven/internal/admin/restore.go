@@ -17,6 +17,7 @@ import (
 )
 
 type restoreFlags struct {
+	partial                           restorePartial
 	vkey, before, keyBackup, drillDir string
 	recoveryKeys, keys                []string
 	drill                             bool
@@ -73,7 +74,8 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"would lose anything that the backups should hold.\n\n" +
 			"SOURCE can also be s3://BUCKET/PREFIX, or a directory to which such an archive was downloaded. Objects\n" +
 			"in a bucket are read by version id, so it does not matter if they were overwritten or hidden by delete\n" +
-			"markers. See docs/archive.md.",
+			"markers. See docs/archive.md. An interrupted restore from a bucket keeps its downloads for the next run.\n" +
+			"For that, --leave-blocks and --salvage, see docs/partial-restore.md.",
 		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n" +
 			"  graven restore s3://records/ledger --store /srv/ledger --vkey @log.vkey\n" +
 			"  graven restore s3://records/ledger --key-backup s3://keys/ledger --recovery-key recovery.key --drill",
@@ -96,6 +98,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().BoolVar(&f.drill, "drill", false, "only test the backups, in a temporary folder")
 	cmd.Flags().StringVar(&f.drillDir, "drill-dir", "", "directory for the temporary folder of --drill (default $TMPDIR)")
 	cmd.Flags().StringArrayVar(&f.keys, "key", nil, "with --drill, a file with a saved signing key to test; can be repeated")
+	f.partial.addFlags(cmd)
 	return cmd
 }
 
@@ -116,7 +119,10 @@ func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
 
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != ""}
+	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != "", partial: f.partial}
+	if err := r.partial.prepare(ctx, a, source, archived, f.drill); err != nil {
+		return err
+	}
 	if r.vkey, err = readLogKey(ctx, a, f.vkey); err != nil {
 		return err
 	}
@@ -171,6 +177,9 @@ func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish fu
 	return finish(ctx)
 }
 
+const salvageAdvice = "--salvage restores what is intact. If the log is damaged, it also needs an earlier checkpoint: --checkpoint FILE. " +
+	"Without one, extract the intact values: run sh rescue.sh OUT in the backup's directory."
+
 // repairBackupAdvice is needed because a backup does not read the sealed blocks that its target already has.
 const repairBackupAdvice = "If the original store is intact, you can repair a backup directory: run sha256sum -c backup.txt " +
 	"in the vault's folder there, delete the damaged files, and run graven backup again."
@@ -182,7 +191,7 @@ func restoreAdvice(err error) error {
 	case errors.Is(err, errNotAnArchive):
 		return cli.WithHint(err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy.")
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "Nothing was restored. Use another backup. To salvage the intact data of a damaged backup, run sh rescue.sh OUT in its directory.\n"+repairBackupAdvice)
+		return cli.WithHint(err, "Nothing was restored. Use another backup. "+salvageAdvice+"\n"+repairBackupAdvice)
 	case errors.Is(err, graven.ErrOtherKey):
 		return cli.WithHint(err, "Nothing was restored. The backup and the verifier key belong to different logs. graven key prints a vault's verifier key.")
 	case errors.Is(err, graven.ErrFull):

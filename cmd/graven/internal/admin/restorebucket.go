@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"graven"
@@ -15,6 +16,7 @@ import (
 // archiveSource is an archive to restore from.
 type archiveSource struct {
 	objects s3archive.Objects
+	bucket  string // empty for a download
 	prefix  string
 	before  time.Time
 }
@@ -35,7 +37,7 @@ func findArchive(source, before string) (*archiveSource, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := &archiveSource{objects: bucket, prefix: place.Prefix}
+	from := &archiveSource{objects: bucket, bucket: place.Bucket, prefix: place.Prefix}
 	if before != "" {
 		if from.before, err = cli.ParseTime(before, time.Now()); err != nil {
 			return nil, cli.Usage("--uploaded-before %q: expected a time (2026-11-21T12:00:00Z), a date (2026-11-21), or an age (90m, 2h, 3d)", before)
@@ -46,7 +48,11 @@ func findArchive(source, before string) (*archiveSource, error) {
 
 // fromBucket restores from an archive. It returns only errors that end the command.
 func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error {
-	saved, err := s3archive.Open(ctx, from.objects, from.prefix, from.before)
+	open, reader := s3archive.Open, (*s3archive.Saved).Reader
+	if r.partial.salvage {
+		open, reader = s3archive.OpenDamaged, (*s3archive.Saved).Remains
+	}
+	saved, err := open(ctx, from.objects, from.prefix, from.before)
 	if err != nil {
 		return bucketRestoreAdvice(fmt.Errorf("%s: %w", r.source, err))
 	}
@@ -54,16 +60,20 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 		return err
 	}
 	r.advice = func(err error, name string) error {
+		if errors.Is(err, graven.ErrFull) && from.bucket != "" && !r.partial.leave && r.drill == nil {
+			return cli.WithHint(err, "Free some disk space for the store, or add --leave-blocks, and run the restore again.")
+		}
 		if errors.Is(err, graven.ErrVaultExists) || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrFull) || errors.Is(err, errVaultMissing) {
 			return memberAdvice(err, name)
 		}
 		return bucketRestoreAdvice(err)
 	}
+	defer r.noteUnfinished()
 	for i, name := range r.names {
 		// The size of a vault is known only when its index has been read, so each has its own total.
 		r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.names)), nil, nil)
 		err := r.member(ctx, name, func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
-			files, err := saved.Reader(ctx, name)
+			files, err := reader(saved, ctx, name)
 			if errors.Is(err, graven.ErrNotFound) {
 				return r.missing(o)
 			}
@@ -71,10 +81,12 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 				return nil, fmt.Errorf("%s: %w", r.source, err)
 			}
 			defer files.Close()
-			for _, note := range files.Notes {
-				r.a.Talk("warning: vault %q: %s, so an older backup is restored", name, cli.OneLine(note))
+			files.Bucket = from.bucket
+			v, err := r.fromArchive(ctx, files)(o)
+			if err == nil {
+				r.partial.older, err = r.whyOlder(ctx, files, v)
 			}
-			return r.fromArchive(ctx, files)(o)
+			return v, err
 		})
 		if err != nil {
 			return err
@@ -83,17 +95,57 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 	return nil
 }
 
+// whyOlder explains a restore that has not reached the newest backup of the archive.
+func (r *restoreRun) whyOlder(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport) ([]string, error) {
+	if r.partial.salvage {
+		if indexed, err := files.Indexed(ctx); err != nil || indexed <= v.Size {
+			return nil, err
+		}
+		return files.Notes, nil
+	}
+	for _, note := range files.Notes {
+		r.a.Talk("warning: vault %q: %s, so an older backup is restored; --salvage may reach the newer records", v.Vault, cli.OneLine(note))
+	}
+	if len(files.Notes) > 0 || v.Newest == 0 {
+		return files.Notes, nil
+	}
+	// A backup that is running uploads its checkpoint before its index. That must not fail a drill.
+	for wait := 100 * time.Millisecond; ; wait *= 2 {
+		if indexed, err := files.Indexed(ctx); err != nil || indexed >= v.Newest {
+			return nil, err
+		}
+		if r.drill == nil || wait > 5*time.Second {
+			return []string{fmt.Sprintf("the archive has a checkpoint of size %d, but its index is lost or was never written; --salvage may reach it", v.Newest)}, nil
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(wait):
+		}
+	}
+}
+
+// noteUnfinished says where the downloads are that the next run can use.
+func (r *restoreRun) noteUnfinished() {
+	for _, name := range r.names {
+		if folder := filepath.Join(r.a.Conf.Store, "vaults", ".new-copy-"+name); r.drill == nil && cli.IsDirectory(folder) {
+			r.a.Talk("note: the downloads of vault %s are kept. To resume, run the restore again with this store. To free the space, delete %s", name, cli.OneLine(folder))
+		}
+	}
+}
+
 func bucketRestoreAdvice(err error) error {
 	switch {
+	case errors.Is(err, s3archive.ErrCold):
+		return cli.WithHint(err, "The object is not lost. Once it can be read, run the restore again; it resumes where it stopped.")
 	case errors.Is(err, s3archive.ErrUnavailable):
-		return cli.WithHint(err, "Check AWS_ENDPOINT_URL and the network, and run the restore again; it keeps the vaults that are restored.")
+		return cli.WithHint(err, "Check AWS_ENDPOINT_URL and the network, and run the restore again; it resumes where it stopped.")
 	case errors.Is(err, graven.ErrDenied):
 		return cli.WithHint(err, bucketAccessAdvice)
 	case errors.Is(err, graven.ErrNotFound):
 		return cli.WithHint(err, "SOURCE must be the s3://BUCKET/PREFIX that graven backup was given.")
 	case errors.Is(err, graven.ErrDamaged):
 		return cli.WithHint(err, "If the original store is intact, repair the archive with: graven backup s3://BUCKET/PREFIX --verify\n"+
-			"Otherwise choose an earlier backup with --uploaded-before TIME, or download the archive and run join.sh and rescue.sh in it.\n"+
+			"Otherwise restore what is intact with --salvage, or choose an earlier backup with --uploaded-before TIME.\n"+
 			"A download lacks objects that are hidden by delete markers, so restore from the bucket itself if you can.")
 	}
 	return err

@@ -32,6 +32,8 @@ type restoreRun struct {
 	earlier    bool           // an earlier backup than the newest was asked for
 	warnings   []string
 
+	partial restorePartial
+
 	restored []string // also by an earlier run
 	fresh    int      // how many of them this run restored
 	mirrors  []string // those of restored that need no adoption
@@ -70,7 +72,7 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 	})
 	for _, name := range r.names {
 		restore := from(folder.Dir(name))
-		if _, err := folder.Describe(name); errors.Is(err, graven.ErrNotFound) {
+		if _, err := folder.Describe(name); errors.Is(err, graven.ErrNotFound) && (!r.partial.salvage || !cli.IsDirectory(folder.Dir(name))) {
 			restore = r.missing
 		}
 		if err := r.member(ctx, name, restore); err != nil {
@@ -194,7 +196,7 @@ func memberAdvice(err error, name string) error {
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
 		return cli.WithHint(err, "Restore it into another store: --store DIR --vault "+name)
 	case errors.Is(err, graven.ErrDamaged):
-		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+", or salvage its intact data: run sh rescue.sh OUT in its directory.\n"+repairBackupAdvice)
+		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+". "+salvageAdvice+"\n"+repairBackupAdvice)
 	case errors.Is(err, graven.ErrFull):
 		return cli.WithHint(err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored.")
 	}
@@ -206,6 +208,7 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 	audited := false
 	o.Update = true
 	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
+	r.partial.apply(&o)
 	v, err := restore(o)
 	r.progress.End()
 	if err != nil {
@@ -233,6 +236,7 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 		"vault": v.Vault, "id": v.ID, "origin": v.Origin, "size": v.Size, "root": v.Root.String(), "files": v.Files, "bytes": v.Bytes,
 		"vkeys": v.VKeys, "keys": v.Keys, "writable": false,
 	}, fmt.Sprintf("ok: vault %s, size %d, root %v; log key %s", v.Vault, v.Size, v.Root, v.VKeys[0]))
+	r.partial.report(r, v)
 	return nil
 }
 
