@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"testing"
+	"time"
 
 	"filippo.io/age"
 
@@ -100,6 +101,7 @@ func (h *agedHistory) write(random *rand.Rand) {
 	}
 	var subjects []string
 	for now := range ages {
+		h.Clock.Pass(time.Minute) // the keys of a subject are ordered by time
 		if now > 0 {
 			subject := subjects[random.IntN(len(subjects))]
 			_, err := h.Vault.Retention().Shred(h.T.Context(), retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
