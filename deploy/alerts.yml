@@ -61,8 +61,33 @@ groups:
           summary: "{{ $value | humanizePercentage }} of requests are failing"
           description: The method and code labels of graven_requests_total show which requests fail, and with which error.
 
+      - alert: GravenRecoveryPointOld
+        expr: graven_recovery_point_age_seconds > 2 * graven_recovery_point_interval_seconds + 300 and graven_key_backup_failing
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: A total loss would take the last {{ $value | humanizeDuration }} of vault {{ $labels.vault }}
+          description: The archive or the key backup is behind. `graven status` says what holds the recovery point back.
+
+      - alert: GravenNoKeyBackup
+        expr: graven_recovery_point_age_seconds > 2 * graven_recovery_point_interval_seconds + 300 unless graven_key_backup_failing
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Vault {{ $labels.vault }} cannot be fully recovered from its archive, and has no key backup
+          description: "`graven status` says what would be lost. Start the server with --key-backup and --recovery-key."
+
+      - alert: GravenKeyBackupFailing
+        expr: graven_key_backup_failing == 1 or graven_key_backup_shred_pending == 1
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The key backup of vault {{ $labels.vault }} fails or hangs
+          description: New keys are not saved, and shredded keys may stay in the backup. The server's log and `graven status` give the reason.
+
+      # A busy server always has some new files that its key backup is about to save.
       - alert: GravenKeyringNotBackedUp
-        expr: graven_vault_keyring_unbacked_files > 0
+        expr: graven_vault_keyring_unbacked_files > 0 unless time() - graven_key_backup_last_success_timestamp_seconds < 300
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -148,3 +148,30 @@ tests:
           - { labels: '{alertname="GravenIngestBehind", publication="slow"}', value: 1 }
           - { labels: '{alertname="GravenIngestBehind", publication="stopped"}', value: 1 }
       - { expr: 'count(ALERTS)', eval_time: 100m, exp_samples: [] }
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x60" }
+      - { series: 'graven_recovery_point_age_seconds{vault="stuck"}', values: "0+60x60" }
+      - { series: 'graven_recovery_point_interval_seconds{vault="stuck"}', values: "60x60" }
+      - { series: 'graven_recovery_point_age_seconds{vault="keyless"}', values: "0+60x60" }
+      - { series: 'graven_recovery_point_interval_seconds{vault="keyless"}', values: "60x60" }
+      - { series: 'graven_recovery_point_age_seconds{vault="hourly"}', values: "0+60x60" }
+      - { series: 'graven_recovery_point_interval_seconds{vault="hourly"}', values: "3600x60" }
+      - { series: 'graven_key_backup_failing{vault="stuck"}', values: "0x10 1x50" }
+      - { series: 'graven_key_backup_failing{vault="hourly"}', values: "0x60" }
+      - { series: 'graven_key_backup_failing{vault="hung"}', values: "0x60" }
+      - { series: 'graven_key_backup_shred_pending{vault="hung"}', values: "0x10 1x50" }
+      - { series: 'graven_vault_keyring_unbacked_files{vault="busy"}', values: "1x60" }
+      - { series: 'graven_key_backup_last_success_timestamp_seconds{vault="busy"}', values: "0+60x60" }
+      - { series: 'graven_vault_keyring_unbacked_files{vault="hung"}', values: "1x60" }
+      - { series: 'graven_key_backup_last_success_timestamp_seconds{vault="hung"}', values: "0x60" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS{alertstate="firing"})', eval_time: 10m, exp_samples: [] }
+      - expr: 'count by (alertname, vault) (ALERTS{alertstate="firing"})'
+        eval_time: 40m
+        exp_samples:
+          - { labels: '{alertname="GravenRecoveryPointOld", vault="stuck"}', value: 1 }
+          - { labels: '{alertname="GravenNoKeyBackup", vault="keyless"}', value: 1 }
+          - { labels: '{alertname="GravenKeyBackupFailing", vault="stuck"}', value: 1 }
+          - { labels: '{alertname="GravenKeyBackupFailing", vault="hung"}', value: 1 }
+          - { labels: '{alertname="GravenKeyringNotBackedUp", vault="hung"}', value: 1 }

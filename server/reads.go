@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
+	"graven/internal/service/keybackup/recovery"
 	"graven/proof"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -510,7 +511,9 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why,
 		ScrubStarted: timeOf(st.Scrub.Started), ScrubFinished: timeOf(st.Scrub.Finished), ScrubDone: st.Scrub.Done, Missing: st.Missing, Mirror: st.Mirror,
 		Warnings: append(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v)...), Damage: damageOf(ctx, v),
+		RecoveryPoint: recovery.PointOf(v).Message(),
 	}
+	out.Warnings = append(out.Warnings, recovery.Warnings(v)...)
 	for _, f := range st.Scrub.Findings {
 		out.Findings = append(out.Findings, f.String())
 	}

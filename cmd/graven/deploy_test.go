@@ -241,6 +241,7 @@ func exported(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	defer s.Close()
+	s.AddMetrics(savedKeysOnce(t, store))
 	r := httptest.NewRequest("GET", "/log/main/checkpoint", nil)
 	r.Header.Set("Graven-Consistency", "eventual")
 	r.Header.Set("Authorization", "Bearer a-token-of-the-tests")

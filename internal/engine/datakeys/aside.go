@@ -95,15 +95,11 @@ func (r *Ring) hasIntact(id BatchID) bool {
 
 // inheritNotes keeps what another keyring knew about copies, which reports must go on naming.
 func (r *Ring) inheritNotes(from fsx.Dir) error {
-	known := r.Copies()
-	all := known
-	for _, b := range readJSON[[]Copy](from, backupsFile) {
-		if !slices.ContainsFunc(known, func(k Copy) bool { return k.Name == b.Name }) {
-			all = append(all, b)
+	for _, c := range readCopies(from) {
+		if r.Copy(c.Name).Name != "" {
+			continue
 		}
-	}
-	if len(all) > len(known) {
-		if err := writeJSON(r.Dir, backupsFile, all); err != nil {
+		if err := r.storeCopy(c); err != nil {
 			return err
 		}
 	}

@@ -66,10 +66,11 @@ func (r *Ring) Describe() (k retention.Keyring, err error) {
 		return k, err
 	}
 	k = retention.Keyring{
-		Files: files, Unbacked: files, Backups: readJSON[[]retention.KeyringBackup](r.Dir, backupsFile),
+		Files: files, Unbacked: files,
 		Shredded: r.Progress().Seq, Rotated: readJSON[Progress](r.Dir, rotatedFile).Seq,
 	}
-	for _, b := range k.Backups { // files are never removed, so the counts can be compared
+	for _, b := range r.Copies() { // files are never removed, so the counts can be compared
+		k.Backups = append(k.Backups, b.KeyringBackup)
 		k.Unbacked = max(0, min(k.Unbacked, k.Files-b.Files))
 	}
 	k.Master, err = r.protection()
@@ -201,12 +202,11 @@ func (r *Ring) ForgetBackup(name string) error {
 	}
 	r.files.Lock()
 	defer r.files.Unlock()
-	known := r.Copies()
-	others := slices.DeleteFunc(slices.Clone(known), func(c Copy) bool { return c.Name == name })
-	if len(others) == len(known) {
+	known := r.Copy(name)
+	if known.Name == "" {
 		return fmt.Errorf("the keyring backup %q: %w", name, base.ErrNotFound)
 	}
-	return writeJSON(r.Dir, backupsFile, others)
+	return r.dropCopy(known)
 }
 
 // Restore adds the files of a backup that the keyring lacks or that are damaged in it, and returns their number. It leaves

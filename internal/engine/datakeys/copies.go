@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/fsx"
+	"graven/record"
 	"graven/record/retention"
 )
 
@@ -17,17 +19,49 @@ type Copy struct {
 	retention.KeyringBackup
 	// ID is set for a key backup, which does not depend on the master key. It tells apart the disks of one mount point.
 	ID string `json:"id,omitempty"`
-	// Continuous says that a server keeps the backup up to date.
+	// Continuous says that this process keeps the backup up to date. It is not stored.
 	Continuous bool `json:"continuous,omitempty"`
 	// Ahead says that the backup marks keys as shredded which this keyring still has.
 	Ahead bool `json:"ahead,omitempty"`
 }
 
-// Outdated reports whether the master key or its protection has changed since the backup, which depends on both.
-func (c Copy) Outdated() bool { return c.ID == "" && c.Files == 0 }
+// keyBackupNotes has a file for each key backup. A server rewrites its own often, and must not undo what a command has
+// just noted.
+const keyBackupNotes = "backups"
+
+func (c Copy) file() string {
+	return keyBackupNotes + "/" + record.IDOf([]byte(c.Name)).Hex()[:32] + ".json"
+}
+
+func readCopies(dir fsx.Dir) []Copy {
+	copies := readJSON[[]Copy](dir, backupsFile)
+	files, _ := dir.ReadDir(keyBackupNotes) // like any note, it may be missing
+	for _, f := range files {
+		if c := readJSON[Copy](dir, keyBackupNotes+"/"+f.Name); c.ID != "" {
+			copies = append(copies, c)
+		}
+	}
+	return copies
+}
 
 // Copies returns the known backups.
-func (r *Ring) Copies() []Copy { return readJSON[[]Copy](r.Dir, backupsFile) }
+func (r *Ring) Copies() []Copy {
+	copies, served := readCopies(r.Dir), r.served.Load()
+	for i := range copies {
+		copies[i].Continuous = served != nil && *served == copies[i].Name
+	}
+	return copies
+}
+
+// Copy returns what is known of one backup, or the zero value.
+func (r *Ring) Copy(name string) Copy {
+	for _, c := range r.Copies() {
+		if c.Name == name {
+			return c
+		}
+	}
+	return Copy{}
+}
 
 // NoteCopy changes what is known of a backup, or adds it. If a folder gets another ID, the earlier backup may be on a
 // disk that is no longer mounted. It stays known as NAME#ID until it returns or is forgotten.
@@ -41,31 +75,58 @@ func (r *Ring) noteCopy(name string, change func(*Copy)) error {
 	if r.closed {
 		return errClosed
 	}
-	all := r.Copies()
-	i := slices.IndexFunc(all, func(c Copy) bool { return c.Name == name })
-	if i < 0 {
-		i, all = len(all), append(all, Copy{})
+	before := r.Copy(name)
+	now := before
+	change(&now)
+	if now.Name = name; now.Continuous {
+		r.served.Store(&name)
 	}
-	before := all[i]
-	change(&all[i])
-	if all[i].Name = name; all[i] == before {
+	if now == before {
 		return nil
 	}
-	returned := name + "#" + all[i].ID
-	if before.ID != "" && before.ID != all[i].ID && !strings.HasPrefix(name, "s3://") {
-		before.Name, before.Files, before.Continuous, before.Ahead = name+"#"+before.ID, 0, false, false
-		all = append(all, before)
+	if before.ID != "" && before.ID != now.ID && !strings.HasPrefix(name, "s3://") {
+		vanished := before
+		vanished.Name, vanished.Files = name+"#"+before.ID, 0
+		if err := r.storeCopy(vanished); err != nil {
+			return err
+		}
 	}
-	return writeJSON(r.Dir, backupsFile, slices.DeleteFunc(all, func(c Copy) bool { return c.Name == returned }))
+	if err := r.storeCopy(now); err != nil || before.ID == now.ID {
+		return err
+	}
+	if before.ID == "" || now.ID == "" { // the other kind of note
+		return r.dropCopy(before)
+	}
+	return r.dropCopy(r.Copy(name + "#" + now.ID))
 }
 
-// outdateCopies follows a change of the master key or its protection.
+// othersThan returns the notes in backupsFile, except for that of one backup.
+func (r *Ring) othersThan(c Copy) []Copy {
+	return slices.DeleteFunc(readJSON[[]Copy](r.Dir, backupsFile), func(other Copy) bool { return other.Name == c.Name })
+}
+
+func (r *Ring) storeCopy(c Copy) error {
+	if c.Continuous = false; c.ID != "" {
+		return writeJSON(r.Dir, c.file(), c)
+	}
+	return writeJSON(r.Dir, backupsFile, append(r.othersThan(c), c))
+}
+
+func (r *Ring) dropCopy(c Copy) error {
+	switch {
+	case c.Name == "":
+		return nil
+	case c.ID != "":
+		return r.Dir.Discard(c.file())
+	}
+	return writeJSON(r.Dir, backupsFile, r.othersThan(c))
+}
+
+// outdateCopies follows a change of the master key or its protection, on which key backups do not depend.
 func (r *Ring) outdateCopies() error {
-	backups := r.Copies()
+	backups := readJSON[[]Copy](r.Dir, backupsFile)
 	for i := range backups {
-		if backups[i].ID == "" {
-			backups[i].Files = 0
-		}
+		backups[i].Files = 0
 	}
 	return writeJSON(r.Dir, backupsFile, backups)
 }
@@ -80,7 +141,7 @@ func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
 	for _, c := range copies {
 		advice := "back up to it again"
 		if c.Continuous {
-			advice = "a server with this --key-backup removes them within seconds, so run this again"
+			advice = "the server removes them within seconds if it can reach the backup, so run this again"
 		} else if strings.HasSuffix(c.Name, "#"+c.ID) {
 			advice = "it vanished from that folder; mount it again"
 		}

@@ -20,8 +20,9 @@ func (r *Ring) merge(b *batch, other []byte) (changed bool, err error) {
 	for i, s := range b.slots {
 		id := b.id.key(i)
 		if s.shredded == 0 && i < len(theirs) {
-			if text, marked := strings.CutPrefix(theirs[i], id.String()+" shredded "); marked {
-				s.shredded, _ = strconv.ParseUint(text, 10, 63) // 0 for a damaged line
+			text, marked := strings.CutPrefix(theirs[i], id.String()+" shredded ")
+			if seq, err := strconv.ParseUint(text, 10, 63); marked && err == nil {
+				s.shredded = seq
 			}
 		}
 		erased, err := r.Shredded(id)
@@ -110,19 +111,6 @@ func (b *batch) marks() []uint64 {
 		marks[i] = s.shredded
 	}
 	return marks
-}
-
-// Marks returns, by the last byte of a key's id, the record that the keyring's file says has shredded the key, or 0 if
-// the file has the key. It is empty if the file is missing or cannot be parsed. It asks neither the ledger nor other
-// nodes, and needs no master key.
-func (r *Ring) Marks(id BatchID) ([]uint64, error) {
-	b, err := r.read(r.Dir, id)
-	if unusable(err) {
-		return nil, nil
-	} else if err != nil {
-		return nil, err
-	}
-	return b.marks(), nil
 }
 
 // RenewMaster gives a keyring whose master file is lost or damaged a new one. The caller then imports the batches in

@@ -33,7 +33,8 @@ type Config struct {
 // Ring is the keyring of one vault on one machine. It is safe for concurrent use, and reads no file until it must.
 type Ring struct {
 	Config
-	peers atomic.Pointer[Peers]
+	peers  atomic.Pointer[Peers]
+	served atomic.Pointer[string] // the name of the backup that is [Copy.Continuous]
 
 	// making is held while a batch is made and spread. It is taken before files.
 	making sync.Mutex

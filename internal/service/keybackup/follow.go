@@ -2,6 +2,7 @@ package keybackup
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"maps"
 	"slices"
@@ -54,6 +55,7 @@ type Follower struct {
 type archiveResult struct {
 	size    uint64 // of its newest complete backup
 	failure string
+	damaged bool // a block is lost, which earlier backups may need too
 }
 
 // request asks for the keys of a vault's first records.
@@ -123,11 +125,12 @@ func (f *Follower) BeforeIndex(ctx context.Context, v *graven.Vault, size uint64
 
 // Archived is [archive.FollowOptions.Archived].
 func (f *Follower) Archived(ctx context.Context, v *graven.Vault, size uint64, err error) {
-	result := archiveResult{size: size}
+	result := archiveResult{size: size, damaged: errors.Is(err, archive.ErrIncomplete) && errors.Is(err, graven.ErrDamaged)}
 	if err != nil {
 		result.failure = "archiving fails: " + err.Error()
 	}
 	f.mu.Lock()
+	result.damaged = result.damaged || err != nil && f.archived[v.Name()].damaged
 	f.archived[v.Name()] = result
 	f.mu.Unlock()
 	f.BeforeIndex(ctx, v, 0)

@@ -21,6 +21,7 @@ func (f *Follower) Collect(out chan<- prometheus.Metric) {
 			p := shown.point.Point(t.public)
 			add("recovery_point_size", "Records that the archive and the key backup can recover in full.", prometheus.GaugeValue, float64(p.Size))
 			add("recovery_point_age_seconds", "Age of the oldest record that cannot be recovered in full.", prometheus.GaugeValue, p.AgeSeconds)
+			add("recovery_point_interval_seconds", "The pause between two backups.", prometheus.GaugeValue, p.EverySeconds)
 		}
 		if t.place == nil {
 			continue
@@ -29,10 +30,8 @@ func (f *Follower) Collect(out chan<- prometheus.Metric) {
 		if !shown.succeeded.IsZero() {
 			add("key_backup_last_success_timestamp_seconds", "When a round of the key backup last succeeded.", prometheus.GaugeValue, float64(shown.succeeded.Unix()))
 		}
-		pending := 0.0
-		if t.shredPending(t.v.View()) {
-			pending = 1
-		}
-		add("key_backup_shred_pending", "1 if the key backup may still have a shredded key, else 0.", prometheus.GaugeValue, pending)
+		one := map[bool]float64{true: 1}
+		add("key_backup_failing", "1 if the last round of the key backup failed, else 0.", prometheus.GaugeValue, one[shown.failure != ""])
+		add("key_backup_shred_pending", "1 if the key backup may still have a shredded key, else 0.", prometheus.GaugeValue, one[t.shredPending(t.v.View())])
 	}
 }

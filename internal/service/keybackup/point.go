@@ -30,9 +30,8 @@ type followed struct {
 	leads   bool
 
 	tried   time.Time
-	urgent  [2]uint64 // the newest shred and authority at that time
-	waiting time.Time // since when the leader has not carried out a shred
-	failure string
+	urgent  [2]uint64     // the newest shred and authority at that time
+	waiting time.Time     // since when the leader has not carried out a shred
 	kept    recovery.Note // in the vault's folder
 	told    recovery.Note // in the place, or tried since the last round
 	progress
@@ -41,6 +40,7 @@ type followed struct {
 
 type progress struct {
 	point     recovery.Note
+	failure   string // of the last round
 	failures  uint64
 	succeeded time.Time
 }
@@ -127,7 +127,7 @@ func (t *followed) advance(ctx context.Context, archived archiveResult) {
 	if t.failure == "" && archived.size <= t.state.Keys.Size && t.signed[authority.Number] {
 		p.Size = max(p.Size, archived.size)
 	}
-	if t.lacking {
+	if t.lacking || archived.damaged {
 		p.Size = 0
 	}
 	if p.HeldBack = cmp.Or(t.failure, archived.failure); p.Archive == "" {
@@ -199,6 +199,8 @@ func (t *followed) withoutKeys(archived archiveResult) {
 		p.Size, p.HeldBack = 0, "the server has no --key-backup, and the archive lacks "+strings.Join(lost, ", and ")
 	case !t.leads:
 		p.HeldBack = "without --key-backup, only the vault's leader knows the recovery point"
+	case archived.damaged:
+		p.Size, p.HeldBack = 0, archived.failure
 	default:
 		p.Size, p.HeldBack = max(p.Size, archived.size), archived.failure
 	}

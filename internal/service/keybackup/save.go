@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"graven"
@@ -158,13 +157,7 @@ func (s *saver) changeState(ctx context.Context, change func(*state)) error {
 }
 
 // noted returns what the keyring knows of the place.
-func (s *saver) noted() datakeys.Copy {
-	copies := s.keys.Copies()
-	if i := slices.IndexFunc(copies, func(c datakeys.Copy) bool { return c.Name == s.place.String() }); i >= 0 {
-		return copies[i]
-	}
-	return datakeys.Copy{}
-}
+func (s *saver) noted() datakeys.Copy { return s.keys.Copy(s.place.String()) }
 
 // noteCopy changes that. It creates no keyring folder for a vault that needs none.
 func (s *saver) noteCopy(id string, change func(*datakeys.Copy)) error {

@@ -86,6 +86,9 @@ func (s *saver) saveSigningKeys(ctx context.Context, w *ledger.View) error {
 		for i, vkey := range w.Authority().Vkeys {
 			key := SigningKey{VKey: vkey}
 			if err := s.update(ctx, signingFile(vkey), func(f *file) (err error) {
+				if !f.intact && (f.tag != "" || s.signed[w.Authority().Number] && i == 0) {
+					s.saved.Repaired++
+				}
 				key.State, err = s.refreshSigningKey(i, vkey, f)
 				return err
 			}); err != nil {

@@ -10,6 +10,7 @@ import (
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
+	"graven/internal/service/keybackup/recovery"
 	"graven/local"
 )
 
@@ -129,6 +130,10 @@ func (l *storeSource) reading(ctx context.Context, name string, fn func(*graven.
 	if err != nil {
 		return nil, err
 	}
+	copied := recovery.BeginCopy(s, name)
 	r, err := fn(s)
+	if err == nil && r.Keys {
+		_ = copied() // the store may be read-only, and then its status keeps warning
+	}
 	return r, errors.Join(err, s.Close())
 }

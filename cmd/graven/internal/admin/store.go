@@ -29,7 +29,8 @@ func initCommand(a *cli.App) *cobra.Command {
 			"Anyone who verifies your proofs needs the verifier key. Send it through a channel that you both\n" +
 			"trust.\n\n" +
 			"The vault's keys are stored under meta/keys in its folder, and the signing keys stay there. With\n" +
-			"--passphrase-file, they are encrypted before they are first written to disk.",
+			"--passphrase-file, they are encrypted before they are first written to disk. If the signer of\n" +
+			"--signer-socket has unused keys that are named after --origin, the vault uses those instead.",
 		Example: "  graven init --store /srv/ledger --origin ledger.example.com/main",
 		Args:    cli.ArgsWithHint(cobra.NoArgs, "To choose the store's directory, use: graven init --store DIR"),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -52,12 +53,20 @@ func initCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			noteKeyFiles(a, s, v.Name(), origin)
 			return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
 		},
 	}
 	cmd.Flags().StringVar(&origin, "origin", "", "public name of the log, its C2SP origin (default graven.local/<vault id>)")
 	cmd.Flags().BoolVar(&ifMissing, "if-missing", false, "succeed without changing anything if the store already exists")
 	return cmd
+}
+
+// noteKeyFiles warns someone who may have expected the signer's keys for a new vault.
+func noteKeyFiles(a *cli.App, s *graven.Store, vault, origin string) {
+	if origin != "" && a.Conf.SignerSocket != "" && a.Conf.Output == "text" && s.Describe(vault).Keys {
+		a.Talk("note: the signer is down or has no unused keys named %q, so the vault's signing keys are files in the store", origin)
+	}
 }
 
 // welcome says what was made, and what to keep.
@@ -111,6 +120,7 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				noteKeyFiles(a, s, v.Name(), origin)
 				return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
 			})
 		},
@@ -148,7 +158,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
 			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +
-			"have no backup, and of time stamps that are late or about to expire.",
+			"have no backup, and of time stamps that are late or about to expire.\n\n" +
+			"If a server backs the vault up, the recovery point says how many records would survive a total loss.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
@@ -175,6 +186,13 @@ func statusCommand(a *cli.App) *cobra.Command {
 				}
 				if len(warnings) > 0 {
 					out["warnings"] = warnings
+				}
+				point, err := target.RecoveryPoint(v)
+				if err != nil {
+					return err
+				}
+				if point != nil {
+					out["recoveryPoint"] = point
 				}
 				stamp := newestStamp(cmd.Context(), v)
 				if stamp != nil {
@@ -224,6 +242,12 @@ func statusCommand(a *cli.App) *cobra.Command {
 					}
 					for _, text := range warnings {
 						fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
+					}
+					if point != nil {
+						fmt.Fprintf(w, "recovery point  %v\n", point)
+						if point.HeldBack != "" {
+							fmt.Fprintf(w, "held back  %s\n", cli.OneLine(point.HeldBack))
+						}
 					}
 				})
 			})

@@ -2,11 +2,13 @@ package target
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/internal/service/keybackup/recovery"
 	"graven/record/stamping"
 )
 
@@ -40,7 +42,7 @@ func (s storedStamps) Renew(ctx context.Context, r stamping.RenewRequest, progre
 // Warnings implements [Ledger].
 func (v Stored) Warnings() ([]string, error) {
 	status, err := timestamps.NewReader(v.Vault.View()).Status(time.Now())
-	others := append(v.Vault.Warnings(), v.anchorWarnings()...)
+	others := slices.Concat(v.Vault.Warnings(), v.anchorWarnings(), recovery.Warnings(v.Vault))
 	if err != nil {
 		return append(others, "the time stamps cannot be read: "+err.Error()), nil
 	}

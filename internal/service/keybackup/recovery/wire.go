@@ -1,0 +1,33 @@
+package recovery
+
+import (
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"graven/server/ledgerpb"
+)
+
+// Message returns the point for a server's status, or nil for nil.
+func (p *Point) Message() *ledgerpb.RecoveryPoint {
+	if p == nil {
+		return nil
+	}
+	m := &ledgerpb.RecoveryPoint{
+		Size: p.Size, Behind: p.Behind, AgeSeconds: p.AgeSeconds, HeldBack: p.HeldBack, Archive: p.Archive, KeyBackup: p.KeyBackup, EverySeconds: p.EverySeconds,
+	}
+	if !p.Time.IsZero() {
+		m.Time = timestamppb.New(p.Time)
+	}
+	return m
+}
+
+// FromMessage undoes [Point.Message].
+func FromMessage(m *ledgerpb.RecoveryPoint) *Point {
+	if m == nil {
+		return nil
+	}
+	p := &Point{Note: Note{m.Size, m.Archive, m.KeyBackup, m.HeldBack, m.EverySeconds}, Behind: m.Behind, AgeSeconds: m.AgeSeconds}
+	if m.Time != nil {
+		p.Time = m.Time.AsTime()
+	}
+	return p
+}
