@@ -53,7 +53,7 @@ func (s *Store) InstallStage(name string) error {
 
 func (s *Store) installStage(name string) error {
 	if s.isRestoring(name) {
-		if err := s.host.Disk.Remove(stageOf(name) + "/" + vaultdir.RestoringFile); err != nil {
+		if err := errors.Join(s.host.Disk.Remove(stageOf(name)+"/"+vaultdir.RestoringFile), s.host.Disk.SyncDir(stageOf(name))); err != nil {
 			return err
 		}
 	}

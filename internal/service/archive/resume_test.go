@@ -17,6 +17,7 @@ import (
 	"graven/internal/service/archive"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -169,6 +170,23 @@ func TestARestoreResumes(t *testing.T) {
 			return
 		}
 	}
+}
+
+// TestPowerCutDuringARestore also covers a vault that got its name before all of it was durable: the second run verifies it.
+func TestPowerCutDuringARestore(t *testing.T) {
+	f := newFixture(t)
+	f.put("a", "", 9000)
+	f.backup()
+	g := f.elsewhere()
+	g.Disk.Record()
+	_, _, err := g.restoreHere(f.bucket, graven.RestoreOptions{})
+	f.Must(err)
+	vaulttest.EachCrash(t, g.Disk, 6, func(state *fsx.CrashState, _ int) error {
+		after := f.elsewhere()
+		after.Disk = state.Disk
+		_, _, err := after.restoreHere(f.bucket, graven.RestoreOptions{})
+		return err
+	})
 }
 
 func TestKeptDownloadsAreNotTrusted(t *testing.T) {

@@ -86,9 +86,9 @@ func evict(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, to
 	if err != nil {
 		return err
 	}
-	archived, err := backUp(ctx, a, s, v, to)
-	if err != nil {
-		return err
+	archived, incomplete := backUp(ctx, a, s, v, to)
+	if !archive.Archived(incomplete) || errors.Is(incomplete, archive.ErrNotLocked) {
+		return incomplete
 	}
 	o.Locate = target.Locator(archived)
 	r, err := evictor.Run(ctx, o)
@@ -103,7 +103,7 @@ func evict(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, to
 		Unlocked   int   `json:"unlocked"`
 		Staying    int   `json:"staying"`
 	}(r)
-	return errors.Join(err, a.Print(report, func(w io.Writer) {
+	return errors.Join(incomplete, err, a.Print(report, func(w io.Writer) {
 		fmt.Fprintf(w, "evicted=%d freed=%d local=%d\n", r.Evicted, r.Freed, r.Local)
 	}))
 }

@@ -1,0 +1,45 @@
+package interop
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
+	s := newEvictingStore(t, "first")
+	sure(0, os.WriteFile(filepath.Join(s.dir, "value"), evictValue("large"), 0o600))
+	s.run(0, "put", "large", "value")
+	s.run(0, "put", "small", "token")
+	s.run(0, "backup", evictPlace)
+	s.run(0, "backup", "folder")
+	adopt := []string{"adopt", "--nothing-newer", "--key", "first/vaults/main/meta/keys/priv/log.skey"}
+
+	s.store = "left"
+	s.expect(2, "SOURCE must be s3://", "restore", "folder", "--leave-blocks")
+	s.expect(0, "not verified: 2.0 MiB of users' values in 1 block", "restore", evictPlace, "--leave-blocks")
+	if !bytes.Equal([]byte(s.run(0, "get", "large")), evictValue("large")) {
+		t.Error("the value in the bucket differs")
+	}
+	s.run(0, adopt...)
+	s.run(0, "backup", "s3://records/second")
+	s.expect(0, "recalled=1", "recall")
+	s.run(0, "check")
+
+	s.store = "salvaged"
+	sure(0, os.RemoveAll(filepath.Join(s.dir, "folder/blocks/sealed")))
+	s.expect(1, "--salvage", "restore", "folder")
+	s.expect(1, "lost: record 3, key large\n", "restore", "folder", "--salvage")
+	s.expect(1, "damaged", "get", "large")
+	s.expect(0, evictToken, "get", "small")
+	s.run(0, "prove", "large")
+	s.run(0, adopt...)
+	s.run(0, "backup", "s3://records/third")
+	s.run(0, "repair", "--from", "first/vaults/main")
+	s.run(0, "check")
+
+	s.store = "again"
+	s.expect(1, "delete again/vaults/.new-copy-main", "restore", "s3://records/third")
+	s.expect(1, `"lostValues":[{"seq":3,"kind":"key","key":"large"`, "restore", "s3://records/third", "--salvage", "-o", "json")
+}
