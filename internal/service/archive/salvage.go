@@ -19,7 +19,7 @@ import (
 
 // OpenDamaged is [Open] for a salvage. It also finds vaults that have lost all their indexes.
 func OpenDamaged(ctx context.Context, objects Objects, prefix string, before time.Time) (*Saved, error) {
-	s, err := open(ctx, objects, prefix, before)
+	s, err := open(ctx, &Saved{objects: objects, prefix: prefix, before: before})
 	if err != nil {
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func OpenDamaged(ctx context.Context, objects Objects, prefix string, before tim
 
 // firstName returns the name in the first record of the vault at the top, if there is one.
 func (s *Saved) firstName(ctx context.Context) (string, error) {
-	r := &Reader{dir: folder{s.objects, s.prefix}}
+	r := &Reader{dir: s.folder("")}
 	if err := r.list(ctx, s.before); err != nil {
 		return "", err
 	}
