@@ -131,9 +131,18 @@ func (r *Reader) Close() {
 	}
 }
 
+// fileOf returns a file of the index, or nil. A sealed block needs no index, because its name is its hash.
+func (r *Reader) fileOf(name string) *file {
+	versions := r.versions[name]
+	if f := r.index.file(name); f != nil || len(versions) != 1 || !strings.HasPrefix(name, sealedFolder) {
+		return f
+	}
+	return &file{Name: name, Parts: []part{{Object: versions[0].Object, Size: versions[0].Size}}}
+}
+
 // OpenRange reads a part of a file. It is safe for concurrent use.
 func (r *Reader) OpenRange(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
-	f := r.index.file(name)
+	f := r.fileOf(name)
 	objects, err := r.find(ctx, f)
 	if err != nil {
 		return nil, err
@@ -151,7 +160,7 @@ func (r *Reader) Location(ctx context.Context, name string) (location string, lo
 	if r.Bucket == "" {
 		return "", false, fmt.Errorf("%w: blocks can be left only in a bucket", graven.ErrInvalid)
 	}
-	f := r.index.file(name)
+	f := r.fileOf(name)
 	objects, err := r.find(ctx, f)
 	if len(objects) != 1 {
 		return "", false, cmp.Or(err, ErrNoObject)

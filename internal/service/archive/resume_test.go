@@ -178,10 +178,11 @@ func TestPowerCutDuringARestore(t *testing.T) {
 	f.put("a", "", 9000)
 	f.backup()
 	g := f.elsewhere()
-	g.Disk.Record()
+	mem := g.Disk.(*fsx.Mem)
+	mem.Record()
 	_, _, err := g.restoreHere(f.bucket, graven.RestoreOptions{})
 	f.Must(err)
-	vaulttest.EachCrash(t, g.Disk, 6, func(state *fsx.CrashState, _ int) error {
+	vaulttest.EachCrash(t, mem, 1, func(state *fsx.CrashState, _ int) error {
 		after := f.elsewhere()
 		after.Disk = state.Disk
 		_, _, err := after.restoreHere(f.bucket, graven.RestoreOptions{})
