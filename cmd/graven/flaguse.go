@@ -38,7 +38,7 @@ var flagUses = []flagUse{
 	// The next three rows refuse --actor without --sign through --server, so a note would be wrong.
 	{"put, append, delete, apply, capture, import, ingest, load", "vault output actor sign", storeFlags, serverFlags},
 	{
-		"retention set, retention bind, retention unbind, retention approvers, retention approve, " +
+		"keyring write-off, retention set, retention bind, retention unbind, retention approvers, retention approve, " +
 			"retention extend, retention event, retention confirm-clock, hold place, hold release, hold confirm, timestamp off",
 		"vault output actor sign", storeFlags, serverFlags,
 	},

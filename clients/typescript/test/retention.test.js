@@ -72,7 +72,7 @@ test("a write-off is verified", served, async () => {
   const [seq] = JSON.parse(await again.command("keyring", "write-off", "--reason", "fire", "-o", "json")).records;
   const lying = async (url, init) => {
     const response = await fetch(url, init);
-    return response.status === 410 ? new Response((await response.text()).replace(/"lost": ?"key"/, '"lost":"shred"'), { status: 410 }) : response;
+    return response.status === 410 ? Response.json(JSON.parse((await response.text()).replace(/"lost": ?"key"/, '"lost":"shred"')), { status: 410 }) : response;
   };
   for (const options of [{}, { token }]) {
     await assert.rejects(again.client(options).get("l/1"), { name: "LostError", proven: true, seq });

@@ -62,4 +62,4 @@ export async function provenErasure(vault, version, said) {
 /** @param {Erasure} erasure */
 export const erasedView = ({ seq, time: when, disposed, lost }) => h('p', { class: 'card' }, lost ? lostText({ seq, time: when, disposed, lost }) : [
   h('strong', {}, 'Erased.'), ' Record ', recordLink(seq), disposed ? [' disposed of blocks on ', time(when), '. That one of them held this value is ', word(), '.'] : [' shredded the data key of this value on ', time(when), '.']],
-' The proofs of this version remain valid.');
+  ' The proofs of this version remain valid.');

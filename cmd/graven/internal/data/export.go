@@ -31,7 +31,7 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"same name would be both a file and a folder, if the disk refuses its name or does not distinguish it\n" +
 			"from another one, or if its path leads through a symbolic link or into a store or backup. Damaged\n" +
 			"values are listed and not written, and the exit code is 1. A value whose data key is missing gives\n" +
-			"exit code 4. Erased and written-off values are listed and counted, but are no error. All other keys are still exported.\n\n" +
+			"exit code 4. Erased and lost values are listed and counted, but are no error. All other keys are still exported.\n\n" +
 			"Notes say what else the vault has, such as appended values and tables. --until exports the state at\n" +
 			"that time, and --since leaves out the keys whose value is older.\n\n" +
 			"With --tlog, write the log itself instead: its checkpoint, tiles and entries in the C2SP tlog-tiles\n" +

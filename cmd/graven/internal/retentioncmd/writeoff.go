@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -37,9 +38,12 @@ func writeOffCommand(a *cli.App) *cobra.Command {
 			if !r.DryRun && strings.TrimSpace(r.Reason) == "" {
 				return cli.Usage("a write-off requires --reason TEXT; to see what is lost, use --dry-run")
 			}
-			defer func(chosen string) { a.Conf.Vault = chosen }(a.Conf.Vault)
+			chosen, key := a.Conf.Vault, a.Conf.LogKey
 			return (&keyrings{a: a}).each(cmd.Context(), func(name string) error {
-				a.Conf.Vault = name
+				defer func() { a.Conf.Vault, a.Conf.LogKey = chosen, key }()
+				if name != chosen { // each vault has its own verifier key
+					a.Conf.Vault, a.Conf.LogKey = name, ""
+				}
 				return writeOff(cmd.Context(), a, r)
 			})
 		},
@@ -49,9 +53,9 @@ func writeOffCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// writeOff looks before it writes, so that a vault which has lost nothing need not be writable.
-func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) error {
-	var report *retention.WriteOffReport
+// writeOff looks before it writes, so that a vault which has lost nothing need not be writable, nor its verifier key known.
+func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) (err error) {
+	report := &retention.WriteOffReport{DryRun: true}
 	run := func(dryRun bool) error {
 		return target.WithLedger(ctx, a, dryRun, func(v target.Ledger) (err error) {
 			q := r
@@ -64,7 +68,14 @@ func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) erro
 			return askApprover(a, err)
 		})
 	}
-	err := run(r.DryRun || a.Conf.Server == "")
+	var known *target.Remote
+	if a.Conf.Server == "" {
+		err = run(true)
+	} else if known, err = target.DialIfKnown(ctx, a, a.Conf.Vault); err == nil && known != nil {
+		err = run(r.DryRun)
+	} else if err == nil {
+		err = target.AskNode(ctx, a, http.MethodPut, "/retention/"+a.Conf.Vault+"/write-off", []byte(`{"dryRun":true}`), report)
+	}
 	if err == nil && report.DryRun && !r.DryRun && hasLoss(report) {
 		err = run(false)
 	}

@@ -72,7 +72,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"\"graven retention set\" adds the rule for retention, and each new class, to the policy by itself. If the\n" +
 			"authority's keys are held elsewhere, add them first with --retention and --class. That rule cannot be\n" +
 			"removed either, and Graven 0.1.0 opens a vault that has it read-only. --protection adds that rule with\n" +
-			"bindings, approvals, and holds on tables and dates. Graven 0.2.0 then opens the vault read-only too.\n\n" +
+			"bindings, approvals, write-offs, and holds on tables and dates. Graven 0.2.0 then opens the vault read-only too.\n\n" +
 			"\"graven timestamp set\" does the same for time stamps, and --timestamps adds their rule in advance.\n\n" +
 			"--propose writes the change to a file instead of applying it, so that authority keys held elsewhere\n" +
 			"can sign it; see \"graven authority\".\n\n" +
@@ -102,7 +102,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&c.again, "not-once", nil, "remove the write-once rule for this key prefix")
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
 	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
-	f.BoolVar(&c.protection, "protection", false, "as --retention, and also allow bindings, approvals, and holds on tables and dates")
+	f.BoolVar(&c.protection, "protection", false, "as --retention, and also allow bindings, approvals, write-offs, and holds on tables and dates")
 	f.BoolVar(&c.timestamps, "timestamps", false, "allow time stamps and anchors; this cannot be removed")
 	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
 	f.StringVar(&c.purpose, "purpose", "", "whether reads must state a purpose: wanted (they must) or free")
@@ -307,8 +307,8 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureAppendOnly); c.appendOnly && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
 	}
-	for _, feature := range []string{graven.FeatureRetention, graven.FeatureLocks, graven.FeatureProtection} {
-		asked := c.protection || c.retention && feature != graven.FeatureProtection
+	for _, feature := range []string{graven.FeatureRetention, graven.FeatureLocks, graven.FeatureProtection, graven.FeatureWriteOff} {
+		asked := c.protection || c.retention && feature != graven.FeatureProtection && feature != graven.FeatureWriteOff
 		if i, there := slices.BinarySearch(doc.Features, feature); asked && !there {
 			doc.Features = slices.Insert(doc.Features, i, feature)
 		}
