@@ -18,7 +18,8 @@ func (r *Ring) Gather(ctx context.Context) error {
 	return nil
 }
 
-// InBackup returns the path of a batch's file in a folder that [Ring.Backup] has written.
-func (r *Ring) InBackup(folder string, id BatchID) string {
-	return folder + "/" + r.Vault.String() + "/" + id.file()
+// InBackup returns the paths that a batch's file has in a folder of [Ring.Backup], and in that of a key backup.
+func (r *Ring) InBackup(folder string, id BatchID) []string {
+	folder += "/" + r.Vault.String() + "/"
+	return []string{folder + id.file(), folder + "data/" + id.String() + ".keys"}
 }

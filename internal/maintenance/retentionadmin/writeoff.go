@@ -116,7 +116,7 @@ func (w *writeOff) searchCopies(exists func(path string) bool) error {
 		}
 		batch := datakeys.BatchOf(k.ID)
 		for _, b := range ring.Backups {
-			if exists != nil && batch != searched && exists(w.ring.InBackup(b.Name, batch)) {
+			if exists != nil && batch != searched && slices.ContainsFunc(w.ring.InBackup(b.Name, batch), exists) {
 				return fmt.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"`, base.ErrDenied, k.ID, b.Name)
 			}
 		}
@@ -125,8 +125,8 @@ func (w *writeOff) searchCopies(exists func(path string) bool) error {
 		}
 	}
 	for _, b := range ring.Backups {
-		if b.Files > ring.Files {
-			w.warn("the keyring backup %s had more files than the keyring has, and may have the keys", b.Name)
+		if searched != (datakeys.BatchID{}) && (exists == nil || !exists(b.Name)) {
+			w.warn("the keyring backup %s was not searched; if it may have the keys, restore the keyring from it", b.Name)
 		}
 	}
 	former := w.ring.Former()
