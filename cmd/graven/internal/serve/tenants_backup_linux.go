@@ -1,7 +1,6 @@
 package serve
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -41,12 +40,9 @@ func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenant
 	}
 	for _, name := range b.keys.keyFiles {
 		switch info, statErr := os.Stat(name); {
-		case statErr != nil:
-			_, err = target.RecoveryRecipients(ctx, []string{name}) // its error does not quote a key that was given as a name
-			err = cmp.Or(err, statErr)
 		case within(name, o.tenants):
 			err = cli.Usage("--recovery-key %s is inside --tenants %s; move it elsewhere", name, o.tenants)
-		case !info.IsDir():
+		case statErr != nil || !info.IsDir():
 			b.common, err = addRecoveryKeys(ctx, b.common, name)
 		case settings[tenants.RecoveryKey] != "":
 			err = cli.Usage("--recovery-key %s: only one directory can be given; a tenant's file can have several keys", name)
@@ -62,7 +58,7 @@ func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenant
 	return b, b.keys.openPlace(ctx)
 }
 
-// existingParent returns the longest beginning of a path that exists.
+// existingParent returns a path if it exists, or else its nearest parent that does.
 func existingParent(name string) string {
 	if _, err := os.Stat(name); err == nil || name == filepath.Dir(name) {
 		return name
@@ -72,7 +68,7 @@ func existingParent(name string) string {
 
 // addRecoveryKeys appends a file to the text of other keys. It refuses a private key, which no worker may get.
 func addRecoveryKeys(ctx context.Context, keys []byte, file string) ([]byte, error) {
-	text, err := cli.ReadText(ctx, file, keybackup.MaxKeyFile)
+	text, err := target.RecoveryKeyText(ctx, file)
 	if err != nil {
 		return nil, err
 	}

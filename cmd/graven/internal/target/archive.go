@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"graven"
@@ -23,15 +23,18 @@ const (
 // ArchiveReader returns [graven.Host.Archive] for the endpoint and the keys in the environment. It looks at them only
 // when an evicted block is read. A stub names a bucket and an object, and never chooses the endpoint.
 func ArchiveReader(ctx context.Context) func(location string, p []byte, off int64) error {
-	connect := sync.OnceValues(func() (*s3bucket.Client, error) { return s3bucket.FromEnv(os.Getenv) })
+	var client atomic.Pointer[s3bucket.Client]
 	return func(location string, p []byte, off int64) error {
-		client, err := connect()
-		if err != nil {
-			return err
+		if client.Load() == nil { // an error is not kept, because a credentials file may appear later
+			c, err := s3bucket.FromEnv(os.Getenv)
+			if err != nil {
+				return err
+			}
+			client.CompareAndSwap(nil, c)
 		}
 		ctx, cancel := context.WithTimeout(ctx, archiveWait+time.Duration(len(p)/archiveRate)*time.Second)
 		defer cancel()
-		return client.ReadAt(ctx, location, p, off)
+		return client.Load().ReadAt(ctx, location, p, off)
 	}
 }
 

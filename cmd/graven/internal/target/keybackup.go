@@ -32,17 +32,22 @@ func KeyPlaceToWrite(flag, text string) (keybackup.Place, error) {
 	return place, cli.Outside(flag, text)
 }
 
+// RecoveryKeyText reads one file of --recovery-key.
+func RecoveryKeyText(ctx context.Context, file string) ([]byte, error) {
+	if file == "" {
+		return nil, cli.Usage("--recovery-key is empty; expected a file")
+	}
+	if upper := strings.ToUpper(file); strings.Contains(upper, "AGE-SECRET-KEY-") || strings.HasPrefix(upper, "AGE1") && len(file) >= 62 {
+		return nil, cli.Usage("--recovery-key takes the name of a file, not the key itself")
+	}
+	return cli.ReadText(ctx, file, keybackup.MaxKeyFile)
+}
+
 // readRecoveryKeys checks each file of --recovery-key with parse, and then parses them together.
 func readRecoveryKeys[T any](ctx context.Context, files []string, parse func([]byte) (T, error)) (keys T, err error) {
 	var all []byte
 	for _, file := range files {
-		if file == "" {
-			return keys, cli.Usage("--recovery-key is empty; expected a file")
-		}
-		if upper := strings.ToUpper(file); strings.Contains(upper, "AGE-SECRET-KEY-") || strings.HasPrefix(upper, "AGE1") && len(file) >= 62 {
-			return keys, cli.Usage("--recovery-key takes the name of a file, not the key itself")
-		}
-		text, err := cli.ReadText(ctx, file, keybackup.MaxKeyFile)
+		text, err := RecoveryKeyText(ctx, file)
 		if err != nil {
 			return keys, err
 		}
