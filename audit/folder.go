@@ -35,7 +35,7 @@ const (
 
 var rules = fsx.Rules{
 	{Pattern: logsFolder + "/*/" + keptFile, Verbs: fsx.Replace},
-	{Pattern: logsFolder + "/*/" + tablesFile, Verbs: fsx.Replace},
+	{Pattern: logsFolder + "/*/" + tablesFile, Verbs: fsx.Replace | fsx.Discard},
 	{Pattern: logsFolder + "/*/" + checkpointFile, Verbs: fsx.Replace},
 	{Pattern: logsFolder + "/*/" + stateFolder + "/*", Verbs: fsx.Publish | fsx.Discard},
 	{Pattern: logsFolder + "/*/" + factsFolder + "/*", Verbs: fsx.Publish | fsx.Discard},

@@ -80,7 +80,11 @@ func (r *round) check(ctx context.Context) (err error) {
 	if r.target.vault == "" {
 		grow = r.growTiles
 	}
-	if err := grow(ctx); err != nil {
+	err = grow(ctx)
+	if e, ended := errors.AsType[*proof.NewOriginError](err); ended {
+		err = r.crossOrigin(ctx, e)
+	}
+	if err != nil {
 		return err
 	}
 	r.Origin, r.Size = r.tree.head.Origin, r.tree.head.Size

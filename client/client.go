@@ -105,7 +105,8 @@ type Client struct {
 	stored        [7]atomic.Pointer[storedValues]
 }
 
-// New makes a client. It asks the server nothing yet.
+// New makes a client. It asks the server nothing yet, unless the saved state has another origin than the key. If the log
+// has taken that new origin after a loss, the old checkpoint is kept beside the state, and the client follows.
 func New(o Options) (*Client, error) {
 	l, err := o.dial()
 	if err != nil {
@@ -127,7 +128,10 @@ func New(o Options) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("client: the log's verifier key: %w", err)
 	}
-	if err := c.memory.open(o.State, verifier); err != nil {
+	if err = c.memory.open(o.State, verifier); errors.Is(err, proof.ErrOrigin) {
+		err = c.crossOrigin(verifier, err)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -361,7 +365,7 @@ func (c *Client) Update(ctx context.Context) error {
 	size := max(known, 1)
 	a, err := c.api.ProveConsistency(ctx, connect.NewRequest(&ledgerpb.ProveConsistencyRequest{Vault: c.vault, OldSizes: []uint64{size}}))
 	if code := connect.CodeOf(err); known > 0 && (code == connect.CodeNotFound || code == connect.CodeOutOfRange) {
-		return lie(fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known, err))
+		return lie(c.orNewOrigin(ctx, fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known, err)))
 	} else if err != nil {
 		return err
 	}

@@ -251,7 +251,7 @@ func (d *Documents) propose(ctx context.Context, kind, path string, body []byte)
 	if err != nil {
 		return nil, lie(err)
 	}
-	if known := d.c.memory.newest(); p.Kind != kind || known.Size > 0 && p.Origin != known.Origin {
+	if known := d.c.memory.newest(); p.Kind != kind || known.Size > 0 && p.Origin != originOf(d.c.VKey()) {
 		return nil, lie(fmt.Errorf("got a proposal for the %s of %.255q, expected one for the %s of this log", p.Kind, p.Origin, kind))
 	}
 	return p, nil

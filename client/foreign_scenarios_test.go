@@ -31,6 +31,7 @@ func (l *language) runScenarios(t *testing.T) {
 		return // the others start more processes and stores
 	}
 	t.Run("restart", l.restart)
+	t.Run("new origin", func(t *testing.T) { newOriginScenario(t, l.dial) })
 	t.Run("handovers", l.handovers)
 	t.Run("stolen key", l.stolenKey)
 	t.Run("cut transfers", l.cutTransfers)

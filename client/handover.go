@@ -29,10 +29,10 @@ const maxHandovers = 16
 func (c *Client) VKey() string { return c.memory.verifier.Load().LogKeys()[0] }
 
 // KnownBy reports whether a verifier key is one that the log has, or has had as far as the client
-// knows.
+// knows. A key of an earlier origin is not.
 func (c *Client) KnownBy(vkey string) bool {
 	v := c.memory.verifier.Load()
-	return slices.Contains(append(v.LogKeys(), v.FormerKeys()...), vkey)
+	return slices.Contains(append(v.LogKeys(), v.FormerKeys()...), vkey) && originOf(vkey) == originOf(c.VKey())
 }
 
 // verify verifies a proof. If another key than the log's has signed it, the server has to show
@@ -50,6 +50,9 @@ func (c *Client) verify(ctx context.Context, size uint64, file string) (*proof.R
 		}
 		v = next
 		r, err = v.AtLeast(size).Verify([]byte(file))
+	}
+	if errors.Is(err, proof.ErrOrigin) {
+		err = c.orNewOrigin(ctx, err)
 	}
 	return r, err
 }

@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/merkle"
+	"graven/proof"
 	"graven/record"
 )
 
@@ -280,7 +281,7 @@ func Kept(own *graven.Vault, seq uint64, checkpoint []byte) (r Read, err error) 
 		return r, fmt.Errorf("%w: the checkpoint of the receipt does not cover record %d", graven.ErrInvalid, seq)
 	}
 	w := own.View()
-	if own.Status().Epoch > 0 && c.Size > w.Size() {
+	if loss := proof.LossOf(w.Predecessors(), c.Origin); loss != nil && c.Size > loss.Size || own.Status().Epoch > 0 && c.Size > w.Size() {
 		return r, fmt.Errorf("%w: the receipt is newer than the backup from which %s was restored", graven.ErrNotFound, own.Name())
 	}
 	if why := contradicts(w, c.Size, c.Root); why != "" {

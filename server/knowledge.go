@@ -9,10 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"graven"
 	"graven/merkle"
+	"graven/record"
 	"graven/server/internal/routes"
 )
 
@@ -56,6 +58,8 @@ func (s *Server) checkKnowledge(ctx context.Context, v *graven.Vault) error {
 		return err
 	case w.Size() < size && v.Status().Mirror != "": // it may lag, and refuses every write itself
 		return nil
+	case size > 0 && slices.ContainsFunc(w.Predecessors(), func(p record.Predecessor) bool { return size <= p.Size }):
+		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows only an earlier origin of the log", graven.ErrOtherKey))
 	case w.Size() < size:
 		return s.contradicted(ctx, v, fmt.Errorf("%w: the client knows %d records, but the server has %d", graven.ErrLost, size, w.Size()))
 	case head == nil:
@@ -86,5 +90,8 @@ func (s *Server) contradicted(ctx context.Context, v *graven.Vault, err error) e
 	s.contradictions.Do(func() {
 		s.opts.Logger.WarnContext(ctx, "refused a write; if this store is an older copy, stop the server", "vault", v.Name(), "err", err)
 	})
+	if earlier := v.View().Predecessors(); len(earlier) > 0 {
+		return fmt.Errorf("vault %q: %w; nothing was written. The log continues under a new origin after a loss: %v. To follow it, give the client the new verifier key. If it has that key, the server may have an older copy of its store", v.Name(), err, earlier[len(earlier)-1])
+	}
 	return fmt.Errorf("vault %q: %w; nothing was written; check whether the server was started on an older copy of its store", v.Name(), err)
 }

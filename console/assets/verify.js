@@ -1,5 +1,6 @@
 // A proof file, verified without the server.
 import { ProofError, idOf, originOf, verify } from '../verifier/saved.js';
+import { describeLoss, newOrigins } from '../verifier/origin.js';
 import { within } from '../verifier/within.js';
 import { merklePath, statePath } from './lib/draw.js';
 import { fillFromFile, keyInFile, pastedKey } from './lib/keyfile.js';
@@ -27,7 +28,7 @@ const claims = {
   consistency: (r) => `The first ${number(r.size)} records have the root hash ${r.root}.`,
   op: () => 'The transaction contains this operation.',
   signed: () => 'The transaction is in the log and carries a signature. This page does not check who signed it. To check that, run graven verify with --signer.',
-  handover: (r) => `The log's verifier key is now ${r.logKey}.`,
+  handover: (r) => `The log's verifier key is now ${r.logKey}.${(r.predecessors ?? []).map((loss) => ` It took a new origin after a loss: ${describeLoss(loss)}.`).join('')}`,
   transition: () => 'Applying this group of records to the previous state gives the state that its commit declares.',
   rows: (r) => `These are ${r.whole ? 'all rows' : 'only the rows in one range of keys'} of the table ${r.table}${r.at ? `, as it was after record ${number(r.at)}` : ''}.`,
 };
@@ -54,7 +55,7 @@ async function check(file, value) {
   const known = memory.known(origin);
   const vkey = typed || known?.vkey;
   if (!vkey) throw new Error(`The file names the log ${origin}, but this browser does not know its verifier key. Enter the verifier key above.`);
-  const r = verify(file, [vkey, ...witnesses.keys()], { within });
+  const r = verify(file, [vkey, ...witnesses.keys()], { within, newOrigins });
   if (known?.vkey === vkey) await oneHistory(r.checkpoint, known);
   if (value && !('version' in r)) throw new Error('A document can only be compared with a proof about a single key. Reload the page to verify this file without a document.');
   if (value && (!r.version?.live || idOf(value) !== r.version.value)) throw new ProofError('proof', `The proof is valid, but the document does not match the proven value. The document's hash is ${idOf(value)}.`);

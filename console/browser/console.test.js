@@ -721,3 +721,23 @@ story('a cluster node that does not lead', async ({ page, login, visit, sees, te
   await page.goto('about:blank');
   await Promise.all(nodes.map((node) => node.stop()));
 });
+
+story('a new origin is followed only with its key', async ({ page, resume, visit, idle, red, sees }) => {
+  sh('graven --store burned init --origin ledger.example/burned; graven --store burned backup burned-backup --with-keys');
+  const first = await serve('burned');
+  await resume(first);
+  await visit('overview');
+  await first.stop();
+  sh('graven --store continued restore burned-backup');
+  const { log } = JSON.parse(sh('graven --store continued adopt --new-origin --reason "a fire" --origin ledger.example/continued -o json'));
+  const second = await serve('continued', first.port);
+  await visit('overview', idle);
+  await red('a fire');
+  await visit('trust');
+  await page.fill('#vkey', log);
+  await page.locator('#form').evaluate((form) => form.requestSubmit());
+  await sees('#logs', 'ledger.example/continued');
+  await sees('#logs', 'ledger.example/burned');
+  await visit('overview', () => sees('main', 'ledger.example/continued'));
+  await second.stop();
+});

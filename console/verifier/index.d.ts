@@ -66,18 +66,27 @@ export type Result = { subject: string; checkpoint: Checkpoint } & (
   | { kind: "consistency"; size: number; root: string }
   | { kind: "op"; seq: number; number: number; line: string; op: Op; record: LogRecord }
   | { kind: "signed"; seq: number; line: string; record: LogRecord; ops: Op[]; /** The actor's key was given. */ checked: boolean }
-  | { kind: "handover"; number: number; seq: number; logKey: string }
+  | { kind: "handover"; number: number; seq: number; logKey: string; predecessors?: Predecessor[] }
   // `from` is the state root before the group; `before` and `line` are the commit lines around it.
   | { kind: "transition"; commit: Commit; size: number; records: number; writes: number; from: string; before: string | null; line: string }
   // Unless `whole`, these are only the rows of the range that `subject` names.
   | { kind: "rows"; commit: Commit; at: number; whole: boolean; table: string; columns: string[]; rows: (string | null)[][] }
 );
 
+/** The statement with which a log left an origin: its last recovered checkpoint, and the newest lost one if that is known. */
+export interface Predecessor {
+  origin: string;
+  size: number;
+  root: string;
+  lost?: { size: number; root: string };
+  reason: string;
+}
+
 /**
  * Returns what a file proves under the keys of a log and its cosigners, or throws a ProofError.
  * `subject` is what it must be about; `actor` the verifier key that must have signed its transaction.
  */
-export function verify(file: Bytes, vkeys: string[], options?: { subject?: string; actor?: string; within?: object }): Result;
+export function verify(file: Bytes, vkeys: string[], options?: { subject?: string; actor?: string; within?: object; newOrigins?: object }): Result;
 /** Returns a checkpoint that its log has signed, or throws a ProofError. */
 export function openCheckpoint(note: Bytes, vkeys: string[]): Checkpoint;
 /** The origin that a proof or a checkpoint names, to choose a key by. Nothing is verified. */
@@ -142,5 +151,5 @@ export class Memory {
    */
   accept(checkpoint: Checkpoint, options: { since?: number; prove: Prove }): Promise<void>;
   /** Pins and returns the key that a handover leads to, if it is of the known history. */
-  follow(file: Bytes, prove: Prove): Promise<string>;
+  follow(file: Bytes, prove: Prove, newOrigins?: object): Promise<string>;
 }

@@ -46,9 +46,9 @@ export class Memory {
     await this.#merge(shown, vkey, vkey, prove);
   }
 
-  async follow(file, prove) {
+  async follow(file, prove, newOrigins) {
     const { vkey } = this.#trusted(originOf(file));
-    const { logKey, checkpoint } = verify(file, [vkey]);
+    const { logKey, checkpoint } = verify(file, [vkey], { newOrigins });
     need(logKey, "subject", "the proof is not a handover");
     await this.#merge(checkpoint, vkey, logKey, prove);
     return logKey;

@@ -6,7 +6,7 @@ import type { Bytes, Checkpoint, Result } from "./index.js";
 export * from "./index.js";
 
 /** Each of `vkeys`, and `actor`, is a key or the content of a key file, whose first key counts. */
-export function verify(file: Bytes, vkeys: Bytes[], options?: { subject?: string; actor?: Bytes; within?: object }): Result;
+export function verify(file: Bytes, vkeys: Bytes[], options?: { subject?: string; actor?: Bytes; within?: object; newOrigins?: object }): Result;
 export function openCheckpoint(note: Bytes, vkeys: Bytes[]): Checkpoint;
 /** The origin that a proof or a checkpoint names, to choose a key by. Nothing is verified. */
 export function originOf(file: Bytes): string;

@@ -173,10 +173,10 @@ function refusalOf(raw, line) {
   }
 }
 
-/** @type {(file: Bytes, vkeys: Bytes[], options?: { subject?: string, actor?: Bytes, within?: object }) => import("./index.js").Result} */
-export function verify(file, vkeys, { subject, actor, within } = {}) {
+/** @type {(file: Bytes, vkeys: Bytes[], options?: { subject?: string, actor?: Bytes, within?: object, newOrigins?: object }) => import("./index.js").Result} */
+export function verify(file, vkeys, { subject, actor, within, newOrigins } = {}) {
   const keys = vkeys.map((vkey) => readVKey(vkey));
-  const options = { subject, within, actor: actor === undefined ? undefined : readVKey(actor) };
+  const options = { subject, within, newOrigins, actor: actor === undefined ? undefined : readVKey(actor) };
   return readProof(file, (bytes) => exact.verify(bytes, keys, options));
 }
 

@@ -11,13 +11,13 @@ function checkOrigin(genesis, { checkpoint }) {
   need(genesis.origin === checkpoint.origin, "origin", `genesis is for the log ${show(genesis.origin)}`);
 }
 
-export function signedClaim({ r, json, log, actor }) {
+export function signedClaim({ r, json, log, keys, actor, newOrigins }) {
   const { seq } = parse(object({ seq: integer }), json);
   const genesis = readRecord(r.line("genesis"), "genesis");
   const tx = readRecord(r.line("record"), "tx");
   need(tx.seq === seq && tx.sig, "proof", `the file does not show a signed record ${seq}`);
   include(log, [genesis, tx]);
-  checkOrigin(genesis, log);
+  if (!newOrigins?.signed(r, keys, log)) checkOrigin(genesis, log);
   const ops = opsOf(tx, joinLines(r.lines("op")));
   checkRequest(tx, ops);
   const checked = actor !== undefined;
@@ -58,33 +58,33 @@ function checkThreshold(doc, { record: { seq, sigs }, message }) {
   need(good >= doc.threshold, "version", "ML-DSA-44 is not checked here: use graven verify");
 }
 
-function readSuccession(r) {
+function readSuccession(r, newOrigins) {
   const reigns = [];
   do {
     const last = reigns.at(-1);
     const record = readRecord(r.line("record"), last ? "authority" : "genesis");
     const line = r.line("document");
     need(rawID(line) === (record.doc ?? record.authority), "proof", `record ${record.seq} does not match its document`);
-    const reign = { record, doc: readAuthority(line) };
+    const doc = newOrigins?.read(line) ?? readAuthority(line);
+    const reign = { record, doc, origin: doc.origin ?? record.origin ?? last.origin };
     if (last) {
-      const { vault, origin } = reigns[0].record;
+      const { vault } = reigns[0].record;
       need(record.number === reigns.length && record.seq > last.record.seq, "proof", `record ${record.seq} is out of order`);
       reign.message = `graven/authority/v1\n${vault}\n${last.record.seq} ${btoa(leafOf(last.record.line))}\n{"number":${record.number},"doc":"${record.doc}"}\n`;
-      checkSuccessor(reign.doc, origin);
+      checkSuccessor(doc, reign.origin);
       checkThreshold(last.doc, reign);
-      checkThreshold(reign.doc, reign);
+      checkThreshold(doc, reign);
     }
     reigns.push(reign);
   } while (r.more);
   return reigns;
 }
 
-export function handoverClaim({ r, json, open, keys }) {
+export function handoverClaim({ r, json, open, keys, newOrigins }) {
   const { number } = parse(object({ number: integer }), json);
-  const reigns = readSuccession(r);
+  const reigns = readSuccession(r, newOrigins);
   need(number === reigns.length - 1, "proof", `the file does not end with authority ${number}`);
-  const genesis = reigns[0].record;
-  const known = logKeys(keys, genesis.origin);
+  const known = logKeys(keys, reigns[number].origin);
   const leads = (key) => {
     const i = reigns.findLastIndex(({ doc }) => holders(doc, "log")[0] === key.vkey); // anybody can write a key behind his own
     return i === number || (i >= 0 && signedBy(key, reigns[i + 1].message, reigns[i + 1].record.sigs));
@@ -92,7 +92,7 @@ export function handoverClaim({ r, json, open, keys }) {
   need(known.some(leads), "signature", "the known key has not signed the handover");
   const [logKey] = holders(reigns[number].doc, "log");
   const log = open([parseKey(logKey), ...keys.filter((key) => !known.includes(key))]);
-  checkOrigin(genesis, log);
+  checkOrigin(reigns[number], log);
   include(log, reigns.map((reign) => reign.record));
-  return { subject: `handover:${number}`, checkpoint: log.checkpoint, number, seq: reigns[number].record.seq, logKey };
+  return { subject: `handover:${number}`, checkpoint: log.checkpoint, number, seq: reigns[number].record.seq, logKey, ...newOrigins?.check(reigns, log) };
 }

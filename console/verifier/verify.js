@@ -57,7 +57,7 @@ function recordProof(r, keys) {
   return { kind: "record", subject: `record:${seq}`, checkpoint: log.checkpoint, seq: record.seq, line: textOf(line), record, ...tree };
 }
 
-function openProof(raw, keys, actor) {
+function openProof(raw, keys, actor, newOrigins) {
   need(raw.length <= MAX_FILE, "format", "the file has more than 64 MiB");
   const file = new Reader(raw);
   if (begins(file, "c2sp.org/tlog-proof@v")) return recordProof(file, keys);
@@ -73,7 +73,7 @@ function openProof(raw, keys, actor) {
   const open = (keys) => readTail(file, keys);
   // A handover itself says which key signs its checkpoint.
   const log = kind === "handover" ? null : open(keys);
-  const claim = claims[kind]({ r, kind, json, log, open, keys, actor });
+  const claim = claims[kind]({ r, kind, json, log, open, keys, actor, newOrigins });
   r.end();
   return { kind, subject: `${kind}:${textOf(json)}`, checkpoint: log?.checkpoint, ...claim };
 }
@@ -84,12 +84,12 @@ function subjectAtEnd({ subject, steps, key, space, at, commit }) {
   return at === 0 ? `${subject.slice(0, -1)}${subject.endsWith("{}") ? "" : ","}"at":${commit.seq}}` : subject;
 }
 
-export function verify(file, vkeys, { subject, actor, within } = {}) {
+export function verify(file, vkeys, { subject, actor, newOrigins, within } = {}) {
   const keys = vkeys.map(parseKey);
   need(!(file.length > 4 * MAX_FILE), "format", "the file has more than 256 MiB");
   const r = new Reader(rawOf(file));
   const rows = begins(r, "graven-rows ", within && [1n, 3n]);
-  const result = rows ? rowsClaim(r, (raw) => openProof(raw, keys), rows === 3n ? within : undefined) : openProof(r.raw, keys, actor);
+  const result = rows ? rowsClaim(r, (raw) => openProof(raw, keys), rows === 3n ? within : undefined) : openProof(r.raw, keys, actor, newOrigins);
   if (subject !== undefined) {
     need(subject === result.subject || subject === subjectAtEnd(result), "subject", `the proof is about ${show(result.subject)}, expected ${show(String(subject))}`);
   }

@@ -195,6 +195,9 @@ func (w *writer) writeContents(wanted *seqSet) error {
 		}
 	}
 	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), layout.LossNotes(w.report.Counts)...)
+	for _, p := range w.view.Predecessors() {
+		w.report.Notes = append(w.report.Notes, layout.NewOriginNote+p.String()+".")
+	}
 	if err := w.put(w.sums, layout.PageIndex, layout.IndexScript(&w.report, entries)); err != nil {
 		return err
 	}

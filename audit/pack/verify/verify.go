@@ -19,6 +19,7 @@ import (
 	"io"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"graven/audit/pack"
@@ -97,6 +98,11 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 		}
 	}
 	c.result.Report, c.result.Says = c.report, append(c.plan.Notes(c.report.Position), layout.LossNotes(c.report.Counts)...)
+	for _, note := range c.report.Notes {
+		if strings.HasPrefix(note, layout.NewOriginNote) {
+			c.result.Says = append(c.result.Says, "The report declares a "+note)
+		}
+	}
 	return &c.result, nil
 }
 
@@ -138,7 +144,7 @@ func (c *checker) checkSignature(note proof.Note, signed bool) error {
 		return err
 	}
 	if !slices.Contains(c.verifier.LogKeys(), c.report.Key) || key.Name() != c.report.Checkpoint.Origin {
-		return fmt.Errorf("%w: the package is from the key %s, which is not one that you gave; if the log's key has changed, use a handover proof", proof.ErrSignature, key.KeyName())
+		return fmt.Errorf("%w: the package is from the key %s, which is not one that you gave; if the log's key has changed, use a handover proof, or the new key if the log has a new origin", proof.ErrSignature, key.KeyName())
 	}
 	if !signed && c.options.AllowUnsigned {
 		return nil

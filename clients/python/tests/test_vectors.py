@@ -137,6 +137,16 @@ class Vectors(unittest.TestCase):
             Verifier(old).verify((FORMAT / "handover/handover-next-version").read_bytes())
         self.assertEqual(refusal.exception.code, "version")
 
+    def test_new_origin(self):
+        def verify(name, key="new"):
+            verifier = Verifier((FORMAT / f"origin/{key}.vkey").read_text().strip())
+            return verifier.verify((FORMAT / "origin" / name).read_bytes())
+
+        self.assertEqual([loss.reason for loss in verify("handover").predecessors], ["fire"])
+        self.assertEqual(verify("signed").kind, "signed")
+        self.assertRaisesRegex(ProofError, "new origin.*fire", verify, "handover", "old")
+        self.assertRaisesRegex(ProofError, "another root", verify, "handover-wrong-root")
+
     def test_records(self):
         names = [f"record/{path.stem}" for path in (FORMAT / "record").glob("record-*.json")]
         self.assertTrue(names)

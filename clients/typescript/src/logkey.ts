@@ -2,7 +2,7 @@
 import { utf8 } from "./bytes.js";
 import { StateError, VerificationError, checked, isSignatureError, messageOf } from "./errors.js";
 import type { Store } from "./store.js";
-import { type Bytes, type Checkpoint, LOG, openSavedCheckpoint, rawOf, readProof, readVKey, textOf, verify } from "./verifier.js";
+import { type Bytes, type Checkpoint, LOG, type Predecessor, hex, newOrigins, openSavedCheckpoint, rawOf, readProof, readText, readVKey, textOf, verify } from "./verifier.js";
 
 const HANDOVER = ".handover";
 
@@ -14,16 +14,17 @@ export interface Handover {
   logKey: string;
   /** Every key that the log has had. */
   keys: string[];
+  predecessors: Predecessor[];
 }
 
 export function openHandover(bytes: Uint8Array, knownKeys: string[]): Handover {
-  const result = verify(bytes, knownKeys);
+  const result = verify(bytes, knownKeys, { newOrigins });
   if (result.kind !== "handover") throw new VerificationError("subject", `expected a handover, got a proof of the kind ${result.kind}`);
   const file = textOf(rawOf(bytes)) ?? "";
   const documents = file.split("\n\n")[0].split("\n").filter((line) => line.startsWith("document "));
   const holders = documents.flatMap((line): { roles: string[]; vkey: string }[] => JSON.parse(line.slice("document ".length)).keys);
   const keys = holders.filter(({ roles }) => roles.includes("log")).map(({ vkey }) => vkey);
-  return { file, number: result.number, checkpoint: result.checkpoint, logKey: result.logKey, keys };
+  return { file, number: result.number, checkpoint: result.checkpoint, logKey: result.logKey, keys, predecessors: result.predecessors ?? [] };
 }
 
 export class LogKey {
@@ -81,6 +82,26 @@ export class LogKey {
         });
       }
     }
+  }
+
+  /**
+   * Takes over what was saved under an earlier origin of the log, and keeps a copy as evidence. A recovered checkpoint
+   * stays in force, so the new origin must extend it. A lost one is replaced. Returns false for another log's state.
+   */
+  async crossOrigin({ predecessors, checkpoint, file }: Handover): Promise<boolean> {
+    const [saved, note] = [await this.#store.read(HANDOVER), await this.#store.read("")];
+    const [, origin, size, root] = /^(.+)\r?\n(\d+)\r?\n([A-Za-z0-9+/]{8})/.exec(note ? readText(note) : "") ?? [];
+    const loss = predecessors.find((p) => p.origin === origin);
+    if (note && loss) {
+      const name = `.before-${size}-${hex(atob(root).slice(0, 4))}`;
+      if (saved) await this.#store.swap(name + HANDOVER, null, saved);
+      await this.#store.swap(name, null, note);
+      if (Number(size) > loss.size) await this.#store.swap("", note, utf8(checkpoint.note));
+    } else if (origin !== checkpoint.origin || predecessors.length === 0) {
+      return false;
+    }
+    await this.#store.swap(HANDOVER, saved, utf8(file)); // last, so that the next client finishes after a crash
+    return true;
   }
 
   #take({ logKey, keys }: Handover): void {

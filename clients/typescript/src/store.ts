@@ -5,7 +5,8 @@ import { StateError, messageOf } from "./errors.js";
  * Where a client keeps what it has verified about one log. Several clients may share a store.
  *
  * An item is named by a suffix: "" is the newest checkpoint, ".handover" the newest proof of a key change, and
- * ".fork-OLD-NEW.known" and ".fork-OLD-NEW.proof" are the evidence of a fork.
+ * ".fork-OLD-NEW.known" and ".fork-OLD-NEW.proof" are the evidence of a fork. ".before-SIZE-HASH" is the last
+ * checkpoint of an origin that the log has left.
  */
 export interface Store {
   /** Says where the items are, for error messages. */

@@ -9,7 +9,7 @@ import { ForkError, StateError, UnavailableError, VerificationError, checked, de
 import { type Handover, LogKey, openHandover } from "./logkey.js";
 import type { Store } from "./store.js";
 import { MAX_ANSWER, type Transport } from "./transport.js";
-import { type Bytes, type Checkpoint, type Result, idOf, show, verify } from "./verifier.js";
+import { type Bytes, type Checkpoint, type Result, claimedLoss, describeLoss, idOf, newOrigins, show, verify } from "./verifier.js";
 import { type Signal, Turns } from "./waiting.js";
 
 /** How many handovers are fetched in a row, so that a log cannot keep a client busy for ever. */
@@ -17,6 +17,7 @@ const MAX_HANDOVERS = 16;
 const MAX_COMPARED = 256;
 
 const nameOf = ({ size, root }: Checkpoint) => `${size} ${root}`;
+const isOriginError = (error: unknown) => error instanceof VerificationError && error.code === "origin";
 const same = (a: Checkpoint, b: Checkpoint) => nameOf(a) === nameOf(b);
 
 /** Returns the proof that a checkpoint has its own root at its own size. */
@@ -33,7 +34,7 @@ export function checkSize({ size }: Checkpoint, minSize: number): void {
 
 function verifyWith(key: string, file: string, minSize: number): Result {
   try {
-    const result = checked(() => verify(file, [key]));
+    const result = checked(() => verify(file, [key], { newOrigins }));
     // A handover names the key of its own checkpoint, which must not count before the handover has been followed.
     if (result.kind === "handover" && result.logKey !== key) throw new VerificationError("signature", "the log has handed over to another key");
     checkSize(result.checkpoint, minSize);
@@ -97,8 +98,9 @@ export class Trust {
 
   /** Fetches one unverified proof of consistency for each size. */
   async consistency(sizes: number[], signal: Signal): Promise<string[]> {
-    const answer = await this.#transport.call("ProveConsistency", { oldSizes: sizes.map(String) }, signal).catch((error) => {
+    const answer = await this.#transport.call("ProveConsistency", { oldSizes: sizes.map(String) }, signal).catch(async (error) => {
       if (!this.newest || !hasCode(error, "not_found", "out_of_range")) throw error;
+      await this.#refuseNewOrigin(signal);
       throw new VerificationError("rollback", `the server cannot prove that the log has ${Math.max(...sizes)} records: ${error.message}`, { cause: error });
     });
     const files = answer.texts("proofs");
@@ -164,6 +166,27 @@ export class Trust {
 
   /** Takes the store's checkpoint if it is newer, and returns its bytes. It runs in a turn of #comparing. */
   async #reload(signal: Signal): Promise<Uint8Array | null> {
+    try {
+      return await this.#load(signal);
+    } catch (error) {
+      if (!(error instanceof StateError && isOriginError(error.cause))) throw error;
+      const handover = this.#seen === undefined && (await this.#fetchHandover(this.key.current, signal).catch(() => null));
+      if (handover && (await this.key.crossOrigin(handover))) return this.#load(signal);
+      await this.#refuseNewOrigin(signal);
+      throw error;
+    }
+  }
+
+  /** Throws if the server says that the log has left the origin of the client's key. */
+  async #refuseNewOrigin(signal: Signal): Promise<void> {
+    const file = await this.#transport.load("GET", `/log/${this.#transport.vault}/handover`, MAX_ANSWER, { signal }).catch(() => null);
+    const claim = file && claimedLoss(file, this.key.current.split("+")[0]);
+    if (!claim) return;
+    const advice = "To follow it, get the new verifier key from the log's operator, and pass it as logKey";
+    throw new VerificationError("origin", `the server says that the log continues under a new origin after a loss: ${describeLoss(claim.loss)}. ${advice}`);
+  }
+
+  async #load(signal: Signal): Promise<Uint8Array | null> {
     const [known, bytes] = [this.newest, await this.#store.read("")];
     if (this.#seen === undefined) await this.key.followSaved();
     else if (sameBytes(bytes, this.#seen)) return bytes;
@@ -196,6 +219,7 @@ export class Trust {
       try {
         return verifyWith(key, file, minSize);
       } catch (error) {
+        if (isOriginError(error)) await this.#refuseNewOrigin(signal);
         if (!isSignatureError(error) || tries === 0) throw error;
         await this.#following.run(signal, () => this.#followHandover(key, signal)).catch((cause) => {
           signal?.throwIfAborted();

@@ -1,6 +1,7 @@
 // Only this module and primitives.js import the verifier. The script "pack" points their paths at the copy in the tarball.
 export { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from "../../../console/verifier/index.js";
-export type { Bytes, Checkpoint, LogRecord, Op, Result, Signature, Version as StoredVersion } from "../../../console/verifier/index.js";
+export type { Bytes, Checkpoint, LogRecord, Op, Predecessor, Result, Signature, Version as StoredVersion } from "../../../console/verifier/index.js";
 export { openCheckpoint as openSavedCheckpoint, readProof, readText, readVKey } from "../../../console/verifier/saved.js";
+export { claimedLoss, describeLoss, newOrigins } from "../../../console/verifier/origin.js";
 export { OVERHEAD, encrypt, hasWebCrypto } from "../../../console/verifier/encrypted.js";
 export { LOG, MLDSA, SHA256, WITNESS, bytesOf, hex, parseKey, quote, rawOf, show, textOf } from "./primitives.js";

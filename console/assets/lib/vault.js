@@ -2,6 +2,7 @@
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
+import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, number, textOf, toBase64 } from './show.js';
 import { firstMessages } from './stream.js';
@@ -86,11 +87,28 @@ class Vault {
     try {
       return open(this.#known.vkey);
     } catch (error) {
-      if (error.code !== 'signature') throw error;
+      if (error.code !== 'signature' && error.code !== 'origin') throw error;
       const handover = await this.#get('Handover to the current signing key', null, 'log', '/handover').then(bytesOf, (failed) => Promise.reject(failed.code === 'unavailable' ? failed : error));
-      await memory.follow(handover, this.#grown);
+      await (error.code === 'origin' ? this.#crossOrigin(handover, error) : memory.follow(handover, this.#grown, newOrigins));
       return open(this.#known.vkey);
     }
+  }
+
+  /** Follows the log to a new origin only if the viewer has entered its key. The old checkpoint stays on the Trust page. */
+  async #crossOrigin(handover, refusal) {
+    const claim = claimedLoss(handover, this.origin);
+    if (!claim) throw refusal;
+    if (!given.get(claim.origin)) throw new ProofError('origin', `The server says that the log continues under a new origin after a loss: ${describeLoss(claim.loss)}. To follow it, get the new verifier key from the log's operator, and enter it on the Trust page.`);
+    const vkey = await memory.follow(handover, this.#grown, newOrigins);
+    const old = this.#known.checkpoint;
+    if (old?.size <= claim.loss.size) {
+      const { root, checkpoint } = verify((await this.#grown([old.size]))[0], [vkey], { subject: `size:${old.size}` });
+      if (root !== old.root) throw new ProofError('fork', `The new origin has another history of the first ${old.size} records.`);
+      await memory.accept(checkpoint, { prove: this.#grown });
+    }
+    origins.set(this.name, claim.origin);
+    location.reload();
+    await new Promise(() => {}); // nothing more may be shown under the old origin
   }
 
   #prove(what, words, subject) {

@@ -9,6 +9,7 @@ import { parseKey } from "../note.js";
 import { checkRequest, isKnown, jump, readOp } from "../record.js";
 import { readAuthority } from "../signed.js";
 import { spell } from "../table.js";
+import { claimedLoss, newOrigins } from "../origin.js";
 import { within } from "../within.js";
 
 const folder = new URL("../../../testdata/format/", import.meta.url);
@@ -74,6 +75,12 @@ for (const v of load("proof/refused")) {
 for (const [name, want] of [["handover", "ok"], ["handover-next-version", "unknown version"]]) {
   check(name, want, () => verify(read("handover/" + name), [read("handover/old.vkey").trim()], { subject: "handover:3" }));
 }
+const continued = (name, key = "new") => verify(read("origin/" + name), [read(`origin/${key}.vkey`).trim()], { newOrigins });
+const [loss] = continued("handover").predecessors;
+assert.equal(claimedLoss(read("origin/handover"), loss.origin).loss.reason, "fire");
+assert.equal(continued("signed").kind, "signed");
+assert.throws(() => continued("handover", "old"), { code: "origin" });
+assert.throws(() => continued("handover-wrong-root"), /another root/);
 for (const v of load("proof/transitions").filter((v) => v.want !== "ok")) {
   assert.throws(() => verify(v.file, [v.vkey]), (e) => (e.code === "damaged") === (v.want === "damaged"), v.name);
 }

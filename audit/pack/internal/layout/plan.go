@@ -270,6 +270,9 @@ func (p *Plan) Tracks(op *record.Op) bool {
 	return op.Kind.WritesKey() && after > 0 && p.Ranges[after-1].Holds(op.Space, op.Key)
 }
 
+// NewOriginNote begins each note of a report that describes a loss after which the log took a new origin.
+const NewOriginNote = "NEW ORIGIN after a loss: "
+
 // Notes says in sentences what the proofs of a package with this plan show, and what they do not. Call it
 // after the walk.
 func (p *Plan) Notes(position uint64) []string {

@@ -18,6 +18,7 @@ export function showReport(source, result) {
   const add = (/** @type {string} */ name, /** @type {(Node | string)[]} */ ...value) => list.append(element("dt", name), element("dd", ...value));
   const { origin, key, selection, position, commit, time, size, root, created, complete, counts } = source.report;
   add("Log", foreign(origin));
+  for (const note of source.report.notes.filter((text) => text.startsWith("NEW ORIGIN "))) add("Predecessor", foreign(note));
   add("Key", foreign(key), result ? "" : element("small", "This is the package's own claim. Do not verify with a key that you copied from here."));
   add("Selection", foreign(describe(selection)), selection.log ? ", with the whole log" : "", complete ? "" : " (not proven complete)");
   add("Position", `record ${position}; commit ${commit} has the time ${time}`);

@@ -31,6 +31,10 @@ class ProofError(VerificationError):
         self.proof: bytes | None = None
 
 
+class NewOriginError(ProofError):
+    """A handover says that the log has lost records, and has left the origin of the given key. The code is "origin"."""
+
+
 class ForkError(VerificationError):
     """The log has signed two histories. Anyone who has the log's key can check the evidence.
 

@@ -6,11 +6,13 @@ The files are those of the Go client, so clients in any language and process can
     FILE.lock                 locked while FILE is compared and replaced
     FILE.handover             the proof that leads from the configured key to the present one
     FILE.fork-OLD-NEW.known   with .proof, the evidence of two histories
+    FILE.before-SIZE-HASH     the last checkpoint of an origin that the log has left
 """
 
 from __future__ import annotations
 
 import os
+import re
 import tempfile
 import threading
 from collections.abc import Callable, Iterator
@@ -19,10 +21,10 @@ from pathlib import Path
 from urllib.parse import quote
 
 from . import files
-from .errors import ForkError, ProofError, StateError
-from .verify import Checkpoint, Verifier, read_checkpoint, read_proof
+from .errors import ForkError, GravenError, ProofError, StateError
+from .verify import Checkpoint, HandoverResult, Verifier, read_checkpoint, read_proof
 from .verify.prooffile import MAX_FILE
-from .verify.reader import sha256
+from .verify.reader import decode64, sha256
 from .verify.saved import MAX_SMALL_FILE
 from .verify.verifier import proof_of_itself
 
@@ -62,9 +64,44 @@ class State:
         self._saved: bytes | None = None
         self._fetch_handover = fetch_handover
         self._every_key: Verifier | None = None  # only for the saved checkpoint
+        try:
+            self._load()
+        except StateError as error:
+            if not (file and getattr(error.__cause__, "code", "") == "origin" and self._cross_origin(file)):
+                raise
+            self._load()
+
+    def _load(self) -> None:
         self._follow_saved_handover()
         with suppress(_UnknownKey):  # the first call asks the server
             self._reload()
+
+    def _cross_origin(self, file: Path) -> bool:
+        """Take over what was saved under an earlier origin of the log. Return False for another log's state.
+
+        A recovered checkpoint stays in force, so the new origin must extend it. A lost one is replaced.
+        """
+        try:
+            shown = self.verifier.verify(self._fetch_handover())
+        except GravenError:
+            return False
+        with self._saving():
+            note = read_checkpoint(files.read(file, MAX_SMALL_FILE) or b"", bytes)
+            head = re.match(rb"(.+)\n([0-9]{1,19})\n([A-Za-z0-9+/]{8})", note)
+            if not (head and isinstance(shown, HandoverResult) and shown.predecessors):
+                return False
+            size = int(head[2])
+            if loss := next((p for p in shown.predecessors if p.origin.encode() == head[1]), None):
+                name = f".before-{size}-{decode64(head[3])[:4].hex()}"
+                if handover := files.read(self._sibling(".handover"), MAX_FILE):
+                    files.replace(self._sibling(name + ".handover"), handover)
+                files.replace(self._sibling(name), note)
+                if size > loss.size:
+                    files.replace(file, shown.checkpoint.note)
+            elif head[1] != shown.checkpoint.origin.encode():
+                return False
+            files.replace(self._sibling(".handover"), shown.file)  # last, so the next client finishes after a crash
+            return True
 
     def _sibling(self, suffix: str) -> Path:
         return Path(f"{self.file}{suffix}")

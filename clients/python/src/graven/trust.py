@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from .errors import ForkError, GravenError, ProofError, ServerError, VerificationError
+from .errors import ForkError, GravenError, NewOriginError, ProofError, ServerError, VerificationError
 from .messages import Message
 from .state import State
 from .transport import Transport
@@ -99,6 +99,7 @@ class Trust:
             proofs = self._transport.call("ProveConsistency", {"oldSizes": sizes}).texts("proofs")
         except ServerError as error:
             if self._state.newest and error.code in ("not_found", "out_of_range"):
+                self._refuse_new_origin()
                 raise ProofError(f"the log has had {max(sizes)} records, but now: {error}", "too_old") from error
             raise
         if len(proofs) != len(sizes):
@@ -135,12 +136,23 @@ class Trust:
             try:
                 return verifier.verify(file, min_size=min_size)
             except ProofError as error:
+                if error.code == "origin":
+                    self._refuse_new_origin()
                 if error.code != "signature":
                     raise
                 self._change_key(verifier, error)
                 if self._state.verifier.log_keys == verifier.log_keys:
                     raise
         return self._state.verifier.verify(file, min_size=min_size)
+
+    def _refuse_new_origin(self) -> None:
+        """Raise NewOriginError if the server says that the log has left the origin of the client's key."""
+        try:
+            self._state.verifier.follow(self._transport.handover())
+        except NewOriginError:
+            raise
+        except GravenError:
+            return
 
     def _change_key(self, verifier: Verifier, refusal: ProofError) -> None:
         with self._changing_key:

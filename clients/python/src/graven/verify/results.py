@@ -180,6 +180,24 @@ class SignedResult(Result):
 
 
 @dataclass(frozen=True)
+class Predecessor:
+    """An earlier origin, its last recovered checkpoint, and the size of its newest lost one, or 0 if none is known."""
+
+    origin: str
+    size: int
+    root: bytes
+    lost_size: int
+    reason: str
+
+    def __str__(self) -> str:
+        lost = "any later records"
+        if self.lost_size:
+            lost = f"records {self.size} to {self.lost_size - 1}, and any later ones,"
+        kept = f"the first {self.size} records of {self.origin!r} were recovered"
+        return f"{kept}; {lost} are lost; reason: {self.reason!r}"
+
+
+@dataclass(frozen=True)
 class HandoverResult(Result):
     """The log has had `log_key` since authority document `number` in record `seq`."""
 
@@ -187,6 +205,7 @@ class HandoverResult(Result):
     seq: int
     log_key: str
     former_keys: list[str]
+    predecessors: tuple[Predecessor, ...] = ()
 
 
 @dataclass(frozen=True)

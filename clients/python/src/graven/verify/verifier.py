@@ -170,6 +170,6 @@ class Verifier:
             tail = self._read_tail(r, succession.follow(self._keys))
             return succession.prove(ProofFile(data, kind, subject, body, *tail))
         proof = ProofFile(data, kind, subject, body, *self._read_tail(r, self._keys))
-        result = verify_signed(proof, actor) if kind == "signed" else _CLAIMS[kind](proof)
+        result = verify_signed(proof, actor, self._verify) if kind == "signed" else _CLAIMS[kind](proof)
         body.end()
         return result
