@@ -60,7 +60,9 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 	if err = v.Writable(); err == nil && v.recovery.leavingOrigin() {
 		report.Proposal, err = v.recovery.leaveOrigin(o)
 	}
-	report.Notes = slices.Concat(v.ledger.Notes.Recovered, v.ledger.Notes.Found)
+	report.Notes = slices.DeleteFunc(slices.Concat(v.ledger.Notes.Recovered, v.ledger.Notes.Found), func(note string) bool {
+		return strings.HasPrefix(note, vaultdir.CosignerKey) // the old one is no longer needed
+	})
 	if err != nil || report.Proposal != nil {
 		return report, errors.Join(err, v.closeRooms())
 	}

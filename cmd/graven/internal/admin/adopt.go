@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -15,17 +14,17 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/proof"
 	"graven/proof/saved"
 	"graven/reads"
 )
 
 func adoptCommand(a *cli.App) *cobra.Command {
-	var newest, authority string
+	var authority string
+	var anew newOrigin
 	var nothingNewer bool
-	var keys []string
+	var keys, files []string
 	cmd := &cobra.Command{
-		Use:   "adopt (--newest FILE | --nothing-newer) [--key FILE]… [--authority PROPOSAL]",
+		Use:   "adopt (--newest FILE | --nothing-newer | --new-origin --reason TEXT) [--key FILE]… [--authority PROPOSAL]",
 		Short: "Make a restored vault writable",
 		Long: "Make a vault writable after it was restored from a backup, or after it lost its write-ahead log in\n" +
 			"an unclean shutdown. Adopting writes a commit that starts a new epoch, so anyone can see where the\n" +
@@ -44,37 +43,50 @@ func adoptCommand(a *cli.App) *cobra.Command {
 			"keys gets them back and stays in the same epoch.\n\n" +
 			"If the log's signing key is permanently lost and other keys form the vault's authority, they can\n" +
 			"give the log a new key. Pass the proposal that they signed with --authority, and the new signing\n" +
-			"keys with --key.",
-		Example: "  graven adopt --newest witness/checkpoint --key log.skey --key cosigner.skey",
-		Args:    cli.Args(cobra.NoArgs),
+			"keys with --key.\n\n" + newOriginHelp,
+		Example: "  graven adopt --newest witness/checkpoint --key log.skey --key cosigner.skey\n" +
+			"  graven adopt --new-origin --reason 'the data center burned down' --newest receipt.json",
+		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if (newest == "") == !nothingNewer {
-				return cli.Usage("exactly one of --newest FILE and --nothing-newer is required; see: graven adopt --help")
-			}
-			if err := cli.RefuseEmpty(cmd, "newest", "authority"); err != nil {
+			if err := anew.checkFlags(cmd); err != nil {
 				return err
 			}
-			return adopt(cmd.Context(), a, newest, nothingNewer, keys, authority)
+			if slices.Contains(files, "") {
+				return cli.Usage("--newest is empty")
+			}
+			if anew.wanted {
+				return anew.run(cmd.Context(), a, files, keys, authority)
+			}
+			if (len(files) == 0) == !nothingNewer {
+				return cli.Usage("exactly one of --newest FILE and --nothing-newer is required, or --new-origin if newer records may be lost; see: graven adopt --help")
+			}
+			return adopt(cmd.Context(), a, files, nothingNewer, keys, authority)
 		},
 	}
-	cmd.Flags().StringVar(&newest, "newest", "", "file with the newest checkpoint of this log that anyone holds")
+	cmd.Flags().StringArrayVar(&files, "newest", nil, "file with the newest checkpoint, receipt or proof of this log that anyone holds; repeatable")
 	cmd.Flags().BoolVar(&nothingNewer, "nothing-newer", false, "confirm that no checkpoint beyond this vault's size was ever given out")
 	cmd.Flags().StringArrayVar(&keys, "key", nil, "file with a signing key to install in the vault; can be given twice")
 	cmd.Flags().StringVar(&authority, "authority", "", "file with a signed proposal that gives the log a new signing key")
+	anew.flags(cmd)
 	return cmd
 }
 
-func adopt(ctx context.Context, a *cli.App, newest string, nothingNewer bool, keys []string, authority string) error {
-	o := graven.AdoptOptions{NothingNewer: nothingNewer, NewestFrom: newest, KeysFrom: keys}
+func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, keys []string, authority string) error {
+	o := graven.AdoptOptions{NothingNewer: nothingNewer, KeysFrom: keys}
 	var err error
 	if authority != "" {
 		if o.Successor, err = a.ReadProposal(ctx, authority); err != nil {
 			return err
 		}
 	}
-	if newest != "" {
-		if o.Newest, err = readNewest(ctx, a, newest); err != nil {
-			return err
+	var largest uint64
+	for _, name := range newest {
+		held, err := cli.ReadHeldCheckpoint(ctx, a, name)
+		if err != nil {
+			return fmt.Errorf("--newest %w", err)
+		}
+		if held.Size >= largest {
+			largest, o.Newest, o.NewestFrom = held.Size, held.Note, name
 		}
 	}
 	for _, name := range keys {
@@ -100,6 +112,9 @@ func adopt(ctx context.Context, a *cli.App, newest string, nothingNewer bool, ke
 		}
 		if err != nil {
 			return err
+		}
+		if o.Successor != nil {
+			target.NoteNewKeys(a)
 		}
 		for _, n := range r.Notes {
 			a.Talk("note: %s", cli.OneLine(n))
@@ -147,6 +162,7 @@ func adviseAdoption(a *cli.App, intro string, names, keyless []string) {
 		a.Talk("  graven adopt --store %s --vault %s --nothing-newer", cli.Quote(cli.OneLine(a.Conf.Store)), name)
 	}
 	a.Talk("Otherwise, pass the vault's newest checkpoint with --newest FILE in place of --nothing-newer.")
+	a.Talk("If newer records may be lost, run: graven adopt --store %s --new-origin --reason TEXT", cli.Quote(cli.OneLine(a.Conf.Store)))
 	for _, name := range names {
 		if of, isLedger := reads.Of(name); isLedger {
 			a.Talk("A server cannot answer reads of vault %s until its read ledger %s is adopted.", of, name)
@@ -154,24 +170,8 @@ func adviseAdoption(a *cli.App, intro string, names, keyless []string) {
 	}
 	if len(keyless) > 0 {
 		a.Talk("The signing keys were not in the backup of %s: add --key FILE for log.skey and again for cosigner.skey. "+
-			"Each vault has its own keys, from vaults/NAME/meta/keys/priv in the original store.", strings.Join(keyless, ", "))
+			"Each vault has its own keys, from vaults/NAME/meta/keys/priv in the original store. If a signer holds them, pass --signer-socket instead.", strings.Join(keyless, ", "))
 	}
-}
-
-// readNewest reads the checkpoint of --newest. The adoption verifies its signature.
-func readNewest(ctx context.Context, a *cli.App, name string) ([]byte, error) {
-	note, err := cli.ReadCheckpoint(ctx, a, name, func(note []byte) ([]byte, error) {
-		text, _, ok := bytes.Cut(note, []byte("\n\n"))
-		if !ok {
-			return nil, fmt.Errorf("%w: expected the text that graven checkpoint prints", proof.ErrFormat)
-		}
-		_, err := proof.ParseCheckpointText(append(slices.Clone(text), '\n'))
-		return note, err
-	})
-	if err != nil && ctx.Err() == nil && !errors.As(err, new(*fs.PathError)) {
-		return nil, cli.Usage("--newest %s: the file holds no checkpoint: %s", name, strings.TrimPrefix(err.Error(), name+": "))
-	}
-	return note, err
 }
 
 // readKeyToInstall reads a signing key, which may be encrypted. The adoption refuses any other text.

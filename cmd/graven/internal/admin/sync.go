@@ -262,7 +262,7 @@ func adviseSync(err error) error {
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
 		return cli.WithHint(err, "The target holds something other than a mirror of this vault, and was left unchanged. Sync under another name (--as), or into another directory.")
 	case errors.Is(err, graven.ErrLost):
-		return cli.WithHint(err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first.")
+		return cli.WithHint(err, "If FROM was rolled back, do not write to it: restore it from a backup of TO. If FROM is a mirror, sync that mirror first. If FROM has taken a new origin, keep both as they are.")
 	case errors.Is(err, graven.ErrOtherKey):
 		return cli.WithHint(err, "Nothing was transferred. FROM holds a different log, or the verifier key belongs to a different log. Print a vault's key with: graven key --store DIR")
 	case errors.Is(err, graven.ErrFull):

@@ -5,6 +5,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -61,6 +62,9 @@ func checkSourceKey(v *graven.Vault, vkey string) error {
 	handover, err := v.View().ProveHandover()
 	if err == nil {
 		_, err = verifier.Follow(handover)
+	}
+	if errors.As(err, new(*proof.NewOriginError)) {
+		return fmt.Errorf("%w: %w", graven.ErrOtherKey, err)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: the log has the verifier key %s, expected %s", graven.ErrOtherKey, v.VKeys()[0], vkey)

@@ -147,6 +147,8 @@ func (a *App) Hint(err error) string {
 	switch {
 	case isWriteOnceRefusal(err): // first, because a server's refusal comes with advice about grants
 		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."
+	case errors.As(err, new(*proof.NewOriginError)): // before any advice about a wrong key
+		return "Ask the log's operator about the loss. If you accept it, pass the new key with --vkey, or with --log-key if the command has no such flag. Old proofs still verify with the old key."
 	case errors.As(err, &advised):
 		return advised.hint
 	case errors.As(err, &advising):

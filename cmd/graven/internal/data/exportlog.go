@@ -80,6 +80,9 @@ func (ex *logExporter) before() (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("%w: the checkpoint does not belong to this log: %v", graven.ErrConflict, err)
 	}
+	if origin := ex.w.Head().Origin; old.Origin != origin {
+		return 0, fmt.Errorf("%w: the checkpoint is of the earlier origin %q; keep this folder, and export %q into a new one", graven.ErrConflict, old.Origin, origin)
+	}
 	if head := ex.w.Head(); old.Size > head.Size {
 		return 0, fmt.Errorf("%w: the checkpoint covers %d records, but the vault has only %d", graven.ErrConflict, old.Size, head.Size)
 	}

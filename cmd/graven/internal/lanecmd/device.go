@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -190,9 +191,9 @@ func withIdentity(ctx context.Context, a *cli.App, fn func(*graven.Store, *grave
 }
 
 func refreshCommand(a *cli.App) *cobra.Command {
-	var where string
+	var where, vkey string
 	cmd := &cobra.Command{
-		Use:   "refresh [--home HOME]",
+		Use:   "refresh [--home HOME] [--vkey VKEY|@FILE]",
 		Short: "Update this device's copy of home",
 		Long: "Copy home's new records to this device. The lane's writes that home has merged then stop being\n" +
 			"provisional, and those that became conflicts give way to home's version.\n\n" + homeHelp + "\n\n" +
@@ -201,7 +202,11 @@ func refreshCommand(a *cli.App) *cobra.Command {
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx := cmd.Context()
-			if err := cli.RefuseEmpty(cmd, "home"); err != nil {
+			if err := cli.RefuseEmpty(cmd, "home", "vkey"); err != nil {
+				return err
+			}
+			given, err := readKey(ctx, a, "--vkey", vkey)
+			if err != nil {
 				return err
 			}
 			return withIdentity(ctx, a, func(s *graven.Store, v *graven.Vault, id *lanes.Identity) error {
@@ -209,7 +214,7 @@ func refreshCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return adviseRefresh(a, err, where == "")
 				}
-				mirror := s.Mirror(lanes.HomeName(v.Name()), graven.SyncOptions{VKey: id.HomeKey, Where: from.String()})
+				mirror := s.Mirror(lanes.HomeName(v.Name()), graven.SyncOptions{VKey: cmp.Or(given, requiredHomeKey(ctx, s, v, id)), Where: from.String()})
 				if err := pullHome(ctx, a, from, cmp.Or(from.vault, id.HomeVault), id, mirror); err != nil {
 					return adviseRefresh(a, fmt.Errorf("copying home: %w", err), where == "" && from.folder == "")
 				}
@@ -222,7 +227,17 @@ func refreshCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&where, "home", "", "home's store, URL or carried folder (default: the one given to lane init)")
+	cmd.Flags().StringVar(&vkey, "vkey", "", "home's new verifier key, or @FILE, to follow it to a new origin after a loss")
 	return cmd
+}
+
+// requiredHomeKey is empty once the copy of home has followed it to a new origin. The copy then knows the key itself.
+func requiredHomeKey(ctx context.Context, s *graven.Store, v *graven.Vault, id *lanes.Identity) string {
+	origin, _, _ := strings.Cut(id.HomeKey, "+")
+	if all := s.Origins(ctx, lanes.HomeName(v.Name())); len(all) > 1 && slices.Contains(all[:len(all)-1], origin) {
+		return ""
+	}
+	return id.HomeKey
 }
 
 // adviseRefresh gives advice for an error of refresh. usual is set if the place that failed is the one from lane init.
@@ -259,7 +274,7 @@ func sendCommand(a *cli.App) *cobra.Command {
 			}
 			return withIdentity(ctx, a, func(s *graven.Store, v *graven.Vault, id *lanes.Identity) error {
 				// This takes what an earlier merge has left in the folder, and leaves the position of the copy.
-				mirror := s.Mirror(lanes.HomeName(v.Name()), graven.SyncOptions{VKey: id.HomeKey, Where: to.String()})
+				mirror := s.Mirror(lanes.HomeName(v.Name()), graven.SyncOptions{VKey: requiredHomeKey(ctx, s, v, id), Where: to.String()})
 				if _, err := deliver(ctx, returnTrip(to.folder, id.ID()), mirror); err != nil {
 					a.Talk("note: the copy of home was not updated from the folder: %s", cli.OneLine(err.Error()))
 				}

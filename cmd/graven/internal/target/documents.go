@@ -31,6 +31,8 @@ type Documents interface {
 	ProposeAuthority(ctx context.Context, c graven.AuthorityChange) (*proof.Proposal, error)
 	ProposeWitnesses(ctx context.Context, c cosign.Change) (*proof.Proposal, error)
 
+	// Predecessors returns the log's earlier origins.
+	Predecessors(ctx context.Context) ([]record.Predecessor, error)
 	// Handover returns the proof that leads to the log's present key, and its checkpoint.
 	Handover(ctx context.Context) ([]byte, proof.Checkpoint, error)
 	// Witnesses returns the zero value if the caller may not see them.

@@ -2,6 +2,7 @@ package target
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -28,7 +29,9 @@ func checkRequiredKey(ctx context.Context, a *cli.App, v *graven.Vault) error {
 	if err != nil {
 		return err
 	}
-	if _, err := verifier.Follow(handover); err != nil {
+	if _, err := verifier.Follow(handover); errors.As(err, new(*proof.NewOriginError)) {
+		return fmt.Errorf("vault %q: %w", v.Name(), err)
+	} else if err != nil {
 		return cli.WithHint(
 			fmt.Errorf("vault %q: %w: --log-key is neither its verifier key nor an earlier one", v.Name(), graven.ErrOtherKey),
 			"Check --store and --vault. To use a server, add --server URL.",

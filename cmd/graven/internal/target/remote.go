@@ -147,10 +147,11 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	if r.api, r.desk, err = client.Raw(o); err != nil {
 		return nil, cli.Usage("%w", err)
 	}
-	if r.Client, err = client.New(o); err != nil {
+	if err = r.open(ctx, &o, wanted); errors.As(err, new(*proof.NewOriginError)) {
+		return nil, Answered(err)
+	} else if r.Client == nil {
 		return nil, err
 	}
-	err = r.Client.Update(ctx)
 	// The log may have changed its key since: then the settings have the old one, or the new.
 	if wanted != "" && !r.Client.KnownBy(wanted) && (err == nil || errors.Is(err, client.ErrLie)) {
 		return nil, cli.WithHint(
@@ -161,7 +162,7 @@ func dial(ctx context.Context, a *cli.App, o client.Options) (*Remote, error) {
 	if err != nil {
 		return nil, Answered(err)
 	}
-	if len(known) == 0 { // now it has signed something
+	if strings.TrimSpace(string(known)) != o.VKey { // now it has signed something
 		err = cli.WriteFile(ctx, filepath.Join(dir, keptKey), cli.BytesTo(o.VKey+"\n"))
 	}
 	return r, err
@@ -286,7 +287,10 @@ func Answered(err error) error {
 	var stranger *tls.CertificateVerificationError
 	var signal cli.SignalError
 	var unconfirmed *client.UnconfirmedError
+	var ended *proof.NewOriginError
 	switch {
+	case errors.As(err, &ended) && !errors.As(err, &unconfirmed):
+		return ended
 	case err == nil, errors.Is(err, client.ErrLie), errors.Is(err, context.Canceled), errors.As(err, &signal):
 		return err
 	case errors.As(err, &unconfirmed):

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,7 @@ func keyRotateCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				remindOfWitnesses(a, v.Witnesses(ctx))
+				target.NoteNewKeys(a)
 				return newKeys(a, vkeys)
 			})
 		},
@@ -252,8 +254,11 @@ func applyProposal(ctx context.Context, a *cli.App, names []string) error {
 		if err != nil {
 			return err
 		}
-		if next, err := record.ParseAuthority(p.Text); err == nil && logKeyOf(next) != logKeyOf(&before) {
-			remindOfWitnesses(a, v.Witnesses(ctx))
+		if next, err := record.ParseAuthority(p.Text); err == nil && !slices.Equal(target.KeysOf(next), target.KeysOf(&before)) {
+			if logKeyOf(next) != logKeyOf(&before) {
+				remindOfWitnesses(a, v.Witnesses(ctx))
+			}
+			target.NoteNewKeys(a)
 		}
 		return a.Receipt(r)
 	})
@@ -276,9 +281,14 @@ func showAuthority(ctx context.Context, a *cli.App, argv []string) error {
 		if err != nil {
 			return fmt.Errorf("authority %d: %w: a newer version of Graven wrote it", number, graven.ErrUnsupported)
 		}
-		return a.Print(map[string]any{"number": number, "authority": json.RawMessage(text)}, func(w io.Writer) {
+		earlier, err := v.Predecessors(ctx)
+		if err != nil {
+			return err
+		}
+		return a.Print(cli.WithPredecessors(map[string]any{"number": number, "authority": json.RawMessage(text)}, earlier), func(w io.Writer) {
 			fmt.Fprintf(w, "authority  %d\n", number)
 			printAuthority(w, &doc)
+			cli.PrintPredecessors(w, earlier...)
 		})
 	})
 }
@@ -308,6 +318,9 @@ func showProposal(a *cli.App, p *proof.Proposal) error {
 		fmt.Fprintf(w, "proposed   %s %d\nvault      %v, here called %s\n", p.Kind, p.Number, p.Vault, cli.OneLine(p.Origin))
 		if doc, err := record.ParseAuthority(p.Text); err == nil {
 			printAuthority(w, doc)
+			if doc.Predecessor != nil {
+				cli.PrintPredecessors(w, *doc.Predecessor)
+			}
 		} else {
 			fmt.Fprintf(w, "document   %s\n", cli.OneLine(string(p.Text)))
 		}

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -71,6 +72,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"--handover. The old key in --vkey is then accepted only for the checkpoint in --old. Use --min-size\n" +
 			"to reject a proof from when the log had fewer records than you know it has. Use --cosigner to\n" +
 			"require a second signature on the checkpoint.\n\n" +
+			"If the log has taken a new origin after a loss, verify its handover with the old key to see the loss\n" +
+			"and the new key. Add --old with a checkpoint, receipt or proof to learn whether its records survived.\n\n" +
 			"A proof of an encrypted value is about its ciphertext. To check the plaintext with --value, also give\n" +
 			"--value-key, which \"graven get --value-key\" prints.\n\n" +
 			"--tsa-root requires a time stamp, and prints the time that it proves. Create such a proof with\n" +
@@ -152,6 +155,9 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 			return nil, err
 		}
 		v := t.verifier.AtLeast(o.minSize)
+		if bytes.HasPrefix(file, []byte("graven-proof 1\nclaim handover\n")) && o.minSize == 0 {
+			return orStatement(timed.Verify(v, file))
+		}
 		if !proven.IsRows(file) {
 			return timed.Verify(v, file)
 		}
@@ -194,6 +200,14 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
+	var survival []string
+	if h, _ := r.Claim().(proof.Handover); o.old != "" && len(h.Predecessors) > 0 {
+		text, err := checkSurvival(ctx, a, h, exact, o.old)
+		if err != nil {
+			return err
+		}
+		survival, o.old, o.subject = []string{text}, "", r.Subject()
+	}
 	if o.old != "" {
 		if err := checkOld(ctx, a, r, t.verifier, o.old); err != nil {
 			return err
@@ -208,12 +222,17 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 	if err != nil {
 		return cli.InFile(name, err)
 	}
-	return verdict(a, r, times, t, o)
+	return verdict(a, r, times, t, o, survival...)
 }
 
 // checkOld compares an older checkpoint with a proof of consistency.
 func checkOld(ctx context.Context, a *cli.App, r *proof.Result, v *proof.Verifier, name string) error {
 	old, err := cli.ReadCheckpoint(ctx, a, name, v.OpenKept)
+	if errors.Is(err, proof.ErrFormat) && name != "-" { // it may be a receipt or a proof
+		if held, other := cli.ReadHeldCheckpoint(ctx, a, name); other == nil && held.Origin != r.Checkpoint().Origin {
+			old, err = v.OpenKept(held.Note)
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -243,7 +262,7 @@ func twoHistories(err error) error {
 }
 
 // verdict says what was proven.
-func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOptions) error {
+func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOptions, more ...string) error {
 	var checked []proof.Checked
 	if t.signer != "" {
 		checked = append(checked, proof.ActorChecked)
@@ -251,7 +270,7 @@ func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOp
 	if o.old != "" {
 		checked = append(checked, proof.OldChecked)
 	}
-	says := r.Describe(checked...)
+	says := append(r.Describe(checked...), more...)
 	out := map[string]any{
 		"ok": true, "subject": r.Subject(), "origin": r.Checkpoint().Origin, "size": r.Checkpoint().Size,
 		"root": r.Checkpoint().Root.String(), "says": says,
@@ -367,6 +386,7 @@ func claimWords(claim proof.Claim, o verifyOptions, out map[string]any) string {
 		out["claim"], out["records"], out["versions"], out["from"] = "transition", c.Records, c.Versions, c.From.String()
 	case proof.Handover:
 		words = "names the verifier key that the log has under this authority"
+		cli.WithPredecessors(out, c.Predecessors)["log"] = c.LogKey
 	case proof.Counted:
 		words = "has " + cli.CountOf(c.Live, "key")
 		out["claim"], out["live"] = "count", c.Live

@@ -1,0 +1,76 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"strings"
+
+	"graven"
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
+	"graven/proof"
+	"graven/record"
+)
+
+func sameOrigin(a, b string) bool {
+	name, _, _ := strings.Cut(a, "+")
+	return strings.HasPrefix(b, name+"+")
+}
+
+// open makes the client, and fetches the newest checkpoint. If the log has left the origin of the saved key, the key of
+// --log-key takes its place in o.
+func (r *Remote) open(ctx context.Context, o *client.Options, wanted string) (err error) {
+	if r.Client, err = client.New(*o); err == nil {
+		err = r.Client.Update(ctx)
+	}
+	if e, ended := errors.AsType[*proof.NewOriginError](err); ended && wanted != o.VKey && sameOrigin(wanted, e.LogKey) {
+		o.VKey = wanted
+		if err = r.open(ctx, o, wanted); err == nil && !r.App.JSON() {
+			r.App.Talk("note: following the log to its new origin: %v. The old checkpoint is kept in %s.", e.Loss, cli.OneLine(filepath.Dir(o.State)))
+		}
+	}
+	if err == nil && wanted != "" && !sameOrigin(wanted, o.VKey) { // an earlier command may have followed the log
+		return r.refuseEnded(ctx, wanted)
+	}
+	return err
+}
+
+// refuseEnded returns an error if a key is of one of the log's earlier origins.
+func (r *Remote) refuseEnded(ctx context.Context, vkey string) error {
+	h, err := r.Client.Documents().Authority(ctx)
+	if err != nil {
+		return err
+	}
+	origin, _, _ := strings.Cut(vkey, "+")
+	if loss := proof.LossOf(h.Predecessors, origin); loss != nil {
+		return &proof.NewOriginError{Loss: *loss, LogKey: h.LogKey, Proven: true}
+	}
+	return nil
+}
+
+// Predecessors returns the earlier origins of a vault, whose status is st.
+func Predecessors(ctx context.Context, v Ledger, st graven.Status) ([]record.Predecessor, error) {
+	if st.Epoch == 0 { // each new origin begins an epoch
+		return nil, nil
+	}
+	if r, is := v.(*Remote); is {
+		return remoteDocuments{r, r.Client.Documents()}.Predecessors(ctx)
+	}
+	if s, is := v.(Stored); is {
+		return s.Vault.View().Predecessors(), nil
+	}
+	return nil, nil
+}
+
+func (s storedDocuments) Predecessors(context.Context) ([]record.Predecessor, error) {
+	return s.v.View().Predecessors(), nil
+}
+
+func (r remoteDocuments) Predecessors(ctx context.Context) ([]record.Predecessor, error) {
+	h, err := r.docs.Authority(ctx)
+	if err != nil {
+		return nil, Answered(err)
+	}
+	return h.Predecessors, nil
+}
