@@ -201,6 +201,11 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if len(st.Damage) > 0 {
 					out["damage"] = damageJSON(st.Damage)
 				}
+				earlier, err := target.Predecessors(cmd.Context(), v, st)
+				if err != nil {
+					return err
+				}
+				cli.WithPredecessors(out, earlier)
 				noteOtherDamage(a)
 				out["scrub"] = scrubJSON(st.Scrub)
 				if why := notWritable(st); why != "" {
@@ -236,6 +241,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 					if st.Scrub.More > 0 {
 						fmt.Fprintf(w, "found      %d more; run graven check\n", st.Scrub.More)
 					}
+					cli.PrintPredecessors(w, earlier...)
 					printDamage(w, st.Damage)
 					if why := notWritable(st); why != "" {
 						fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
