@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
@@ -81,12 +82,15 @@ func (c *Client) transaction(ctx context.Context, seq uint64) (*record.Tx, time.
 	return tx, r.Record.Time, nil
 }
 
-// factsOf returns the proven ops of a transaction that write facts.
+// factsOf returns the proven ops of a transaction that write facts, or confirm the holds.
 func (c *Client) factsOf(ctx context.Context, seq uint64) ([]record.Op, error) {
 	tx, _, err := c.transaction(ctx, seq)
 	if err != nil {
 		return nil, err
 	}
 	ops, err := c.Ops(ctx, seq, tx)
-	return slices.DeleteFunc(ops, func(op record.Op) bool { return !retain.IsFact(&op) }), err
+	return slices.DeleteFunc(ops, func(op record.Op) bool {
+		confirms := op.Space == record.SpaceSystem && strings.HasPrefix(string(op.Key), retain.ConfirmedPrefix)
+		return !retain.IsFact(&op) && !confirms
+	}), err
 }

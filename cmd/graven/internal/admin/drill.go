@@ -102,7 +102,8 @@ func (r *restoreRun) reportDrill(took time.Duration) error {
 		problems = append(problems, strings.ReplaceAll(err.Error(), "\n", "; "))
 	}
 	for _, item := range r.items {
-		item["ok"] = item["error"] == nil
+		name, _ := item["vault"].(string)
+		item["ok"] = !slices.Contains(r.failed, name)
 	}
 	out := map[string]any{
 		"drill": true, "ok": len(problems) == 0, "seconds": took.Seconds(), "vaults": append([]map[string]any{}, r.items...), "problems": problems,

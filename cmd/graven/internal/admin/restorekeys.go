@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -99,7 +100,7 @@ func (r *restoreRun) describe(name string, lines ...string) {
 // restoreKeys gives each restored vault its keys, and says what can be read. It follows the ledgers, because a server saves
 // keys before their records. It returns only errors that end the command.
 func (r *restoreRun) restoreKeys(ctx context.Context) error {
-	for _, item := range r.items {
+	for i, item := range r.items {
 		name, _ := item["vault"].(string)
 		if !slices.Contains(r.restored, name) {
 			continue
@@ -111,6 +112,7 @@ func (r *restoreRun) restoreKeys(ctx context.Context) error {
 		case r.keys == nil && r.drill == nil:
 			r.shortfall("vault %s: its data keys could not be counted: %v", name, err)
 		default:
+			r.lines[i] = strings.Replace(r.lines[i], "ok: ", "incomplete: ", 1)
 			item["ok"], item["error"] = false, err.Error()
 			r.fail(name, fmt.Errorf("vault %q: %w", name, err))
 		}
