@@ -34,6 +34,7 @@ const (
 	commandsWork = "commands" // is for the long form
 	bindingsWork = "bindings" // is for the long form
 	disposeWork  = "dispose"  // is for the long form
+	archiveWork  = "archive"  // is for the long form
 	sizeWork     = "size"     // is for the long form
 )
 
@@ -60,6 +61,7 @@ func workloads() []workload {
 		{name: "stamp", fits: can[*gravenPeer], parts: []part{{measure: stampCost}}},
 		{name: bindingsWork, fits: can[*gravenPeer], parts: []part{{measure: bindingCost}}},
 		{name: disposeWork, fits: can[*gravenPeer], parts: []part{{measure: disposalPauses}}},
+		{name: archiveWork, fits: can[*gravenPeer], parts: []part{{measure: archiveUploads}}},
 		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
 		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
 		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
