@@ -87,6 +87,12 @@ func TestWhatHoldsThePointBack(t *testing.T) {
 	}
 	leader.step(f.ctx, 0, archiveResult{size: last, failure: "a lost block", damaged: true})
 	f.expectPoint(0, "a lost block")
+	last = archived()
+	f.expectPoint(last, "")
+	must(f.Vault.Rotate(f.ctx))
+	clear(f.place.files) // with the only copy of the signing key that the archive needs
+	leader.step(f.ctx, 0, archiveResult{size: last, failure: "no bucket"})
+	f.expectPoint(0, "no bucket")
 	f.expectPoint(archived(), "")
 
 	lost := datakeys.BatchOf(must(leader.keys.PseudonymKey()))

@@ -117,6 +117,9 @@ func (t *followed) record(ctx context.Context, err error) {
 // advance moves the recovery point to the archive's size if the keys for it are saved, and tells the other nodes.
 func (t *followed) advance(ctx context.Context, archived archiveResult) {
 	w, p := t.v.View(), &t.point
+	if t.restarted {
+		p.Size, t.restarted = 0, false
+	}
 	if t.state.Archive == p.Archive && t.state.Point.Size > p.Size && t.state.Point.in(w) { // from the last leader
 		p.Size = t.state.Point.Size
 	}

@@ -49,6 +49,8 @@ type saver struct {
 	signed  map[uint64]bool // the authorities whose keys it has saved
 	// lacking says that a key is unsaved which an earlier recovery point may need.
 	lacking bool
+	// restarted says that the backup has begun again, without the signing keys of earlier authorities.
+	restarted bool
 	batchProgress
 }
 
@@ -119,7 +121,8 @@ func (s *saver) begin(ctx context.Context) error {
 			s.saved.Repaired++
 		}
 		if id == "" || !exists {
-			id, s.lacking = strings.ToLower(rand.Text()[:8]), true
+			id, s.restarted = strings.ToLower(rand.Text()[:8]), true
+			s.state.Point = position{}
 			clear(s.signed)
 		}
 		return s.put(f, state{ID: id, Name: s.v.Name(), Recipients: s.to.ids, Checkpoints: s.state.Checkpoints})
