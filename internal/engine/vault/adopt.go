@@ -305,6 +305,8 @@ func (r *recovery) judgeNewest(s *logscan.Scanner) error {
 	ended := func(c proof.Checkpoint) bool { return slices.Contains(origins[:max(len(origins), 1)-1], c.Origin) }
 	if found, err := vaultdir.ClaimedHead(note); err == nil && found.Size > s.Size && !ended(found) {
 		return lostRecords("the restore found a checkpoint of", found.Size, s.Size)
+	} else if err == nil && len(origins) > 0 && !slices.Contains(origins, found.Origin) {
+		return fmt.Errorf("%w: an earlier recovery has ended this origin, and continued the vault as %q; restore a backup of that, or run graven adopt --new-origin", base.ErrLost, found.Origin)
 	}
 	newest := r.adopting.newest
 	switch {

@@ -30,6 +30,8 @@ type FollowOptions struct {
 	Archive    string        // names the archive; empty if there is none
 	Every      time.Duration // the longest pause between two rounds
 	Logger     *slog.Logger
+	// SameDisk reports whether the place is on the store's file system now. It may be nil.
+	SameDisk func() bool
 	// Leads reports whether this node leads a vault now. If it is nil, it leads all.
 	Leads func(vault string) bool
 }

@@ -147,10 +147,7 @@ func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 	newFollowed(f.Vault, f.options(0), true).step(f.ctx, 0, archiveResult{size: lost})
 
 	next.restore(f.place)
-	next.adopt(func() error {
-		_, err := next.Store.AdoptNewOrigin(f.ctx, "main", graven.NewOriginOptions{Reason: "a fire"})
-		return err
-	})
+	next.newOrigin("second.example")
 	next.add("cy")
 	next.shred("ann")
 	newFollowed(next.Vault, f.options(0), false).step(f.ctx, 0, archiveResult{})
@@ -164,5 +161,51 @@ func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 	next.expectAll("bob", "cy")
 	if r := stale.restore(f.place); r.Newest != lost || len(r.Successors) != 1 {
 		t.Errorf("a restore of the old origin says %q", r.Lines())
+	}
+}
+
+func (f *fixture) newOrigin(origin string) {
+	f.adopt(func() error {
+		_, err := f.Store.AdoptNewOrigin(f.ctx, "main", graven.NewOriginOptions{Origin: origin, Reason: "a fire"})
+		return err
+	})
+}
+
+func TestAnEndedOriginIsNotAdoptedAgain(t *testing.T) {
+	f := newFixture(t)
+	f.save()
+	second, equal := f.ledgerCopy(graven.Options{}), f.ledgerCopy(graven.Options{})
+	for range 4 {
+		f.add("ann")
+	}
+	longer := f.ledgerCopy(graven.Options{})
+	second.restore(f.place)
+	second.newOrigin("second.example")
+	second.save()
+	for _, old := range []*fixture{equal, longer} {
+		old.restore(f.place)
+		old.adopt(func() error {
+			if _, err := old.Store.Adopt(f.ctx, "main", graven.AdoptOptions{NothingNewer: true}); !errors.Is(err, graven.ErrLost) {
+				t.Errorf("adopting the ended origin gives %v", err)
+			}
+			return nil
+		})
+	}
+	equal.newOrigin("third.example")
+	equal.save()
+	if r := equal.ledgerCopy(graven.Options{}).restore(f.place); r.Successors != nil {
+		t.Errorf("an abandoned recovery counts as a successor: %q", r.Lines())
+	}
+}
+
+func TestAFolderOnTheStoresDiskWarns(t *testing.T) {
+	f, dir := newFixture(t), t.TempDir()
+	for _, place := range []Place{folder(dir + "/not/mounted"), f.place} {
+		o := f.options(0)
+		o.SameDisk = func() bool { return SameDisk(place, dir) }
+		newFollowed(f.Vault, o, true).step(f.ctx, 0, archiveResult{size: f.Vault.View().Size()})
+		if f.expectPoint(f.Vault.View().Size(), ""); (recovery.Warnings(f.Vault) == nil) != (place == f.place) {
+			t.Errorf("for %v the warnings are %q", place, recovery.Warnings(f.Vault))
+		}
 	}
 }

@@ -128,6 +128,7 @@ type state struct {
 	Recipients string `json:"recipients"`
 	// Checkpoints has the largest signed checkpoint that a writer has seen, for each origin.
 	Checkpoints map[string]string `json:"checkpoints"`
+	Ended       map[string]string `json:"ended,omitempty"` // for each origin that was left, the latest that continues it
 	Files       int               `json:"files"`           // of the writer's keyring at Keys
 	Keys        position          `json:"keys,omitzero"`   // all keys up to here are saved
 	Shreds      position          `json:"shreds,omitzero"` // all shreds up to here are carried out
@@ -150,6 +151,12 @@ func (s *state) see(w *ledger.View) {
 		s.Checkpoints = map[string]string{}
 	}
 	origin := w.Head().Origin
+	for _, p := range w.Authority().Predecessors() {
+		if s.Ended == nil {
+			s.Ended = map[string]string{}
+		}
+		s.Ended[p.Origin] = origin
+	}
 	if known, err := vaultdir.ClaimedHead([]byte(s.Checkpoints[origin])); len(w.Note()) > 0 && (err != nil || known.Size < w.Size()) {
 		s.Checkpoints[origin] = string(w.Note())
 	}

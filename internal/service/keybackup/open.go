@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"graven"
@@ -158,4 +159,18 @@ func (f folder) List(ctx context.Context, folder string) (names []string, err er
 		return ctx.Err()
 	})
 	return names, err
+}
+
+// SameDisk reports whether a place from [Open] is a directory on the file system of another, or would be created there.
+func SameDisk(p Place, dir string) bool {
+	f, is := p.(folder)
+	var here, there syscall.Stat_t
+	if !is || syscall.Stat(dir, &there) != nil {
+		return false
+	}
+	err := syscall.Stat(string(f), &here)
+	if up := folder(filepath.Dir(string(f))); errors.Is(err, fs.ErrNotExist) && up != f {
+		return SameDisk(up, dir)
+	}
+	return err == nil && here.Dev == there.Dev
 }

@@ -101,6 +101,11 @@ func (t *followed) record(ctx context.Context, err error) {
 	} else {
 		t.failures, failure = t.failures+1, err.Error()
 	}
+	same := t.options.SameDisk != nil && t.options.SameDisk()
+	if same && !t.point.SameDisk {
+		log.Warn(recovery.SameDiskWarning, "place", t.place.String())
+	}
+	t.point.SameDisk = same
 	if t.saved.Repaired > 0 && err == nil {
 		log.Warn("the key backup had lost files, which were written again; check that the right disk or bucket is in use", "place", t.place.String(), "files", t.saved.Repaired)
 	}

@@ -143,24 +143,20 @@ func (r *restorer) run(ctx context.Context) error {
 	return r.takeSigningKeys(ctx)
 }
 
+// takeCheckpoints leaves evidence for an adoption: of lost records, or else that the log's origin has ended.
 func (r *restorer) takeCheckpoints() error {
-	w, had := r.v.View(), map[string]bool{}
-	for a := w.Authority(); a != nil; a = a.Before {
-		origin, _, _ := strings.Cut(a.Vkeys[0], "+")
-		had[origin] = true
+	w, evidence := r.v.View(), ""
+	if next := r.state.Ended[w.Head().Origin]; next != "" {
+		r.report.Successors, evidence = []string{next}, r.state.Checkpoints[next]
 	}
-	for _, origin := range slices.Sorted(maps.Keys(r.state.Checkpoints)) {
-		if !had[origin] {
-			r.report.Successors = append(r.report.Successors, origin)
-		}
+	note := r.state.Checkpoints[w.Head().Origin]
+	if head, err := vaultdir.ClaimedHead([]byte(note)); err == nil && !(position{head.Size, head.Root.String()}).in(w) {
+		r.report.Newest, evidence = head.Size, note
 	}
-	note := []byte(r.state.Checkpoints[w.Head().Origin])
-	if head, err := vaultdir.ClaimedHead(note); err == nil && !(position{head.Size, head.Root.String()}).in(w) {
-		if r.report.Newest = head.Size; r.awaits {
-			return vaultdir.NoteNewest(r.v.Ledger().Dir, note)
-		}
+	if evidence == "" || !r.awaits {
+		return nil
 	}
-	return nil
+	return vaultdir.NoteNewest(r.v.Ledger().Dir, []byte(evidence))
 }
 
 func (r *restorer) takeBatches(ctx context.Context, batches map[datakeys.BatchID]bool) error {

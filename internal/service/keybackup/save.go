@@ -125,7 +125,7 @@ func (s *saver) begin(ctx context.Context) error {
 			s.state.Point = position{}
 			clear(s.signed)
 		}
-		return s.put(f, state{ID: id, Name: s.v.Name(), Recipients: s.to.ids, Checkpoints: s.state.Checkpoints})
+		return s.put(f, state{ID: id, Name: s.v.Name(), Recipients: s.to.ids, Checkpoints: s.state.Checkpoints, Ended: s.state.Ended})
 	}); err != nil {
 		return err
 	}

@@ -72,11 +72,12 @@ func (o *archiveOptions) openBucket() error {
 }
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
-func (s *service) startArchiving(o *archiveOptions) {
+func (s *service) startArchiving(o *archiveOptions, store string) {
 	if o.bucket == nil && o.keys.place == nil {
 		return
 	}
 	follow := keybackup.FollowOptions{Place: o.keys.place, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
+	follow.SameDisk = func() bool { return o.keys.sameDisk || keybackup.SameDisk(o.keys.place, store) }
 	if n, ok := s.store.(*node); ok {
 		follow.Leads = n.Leads
 	}

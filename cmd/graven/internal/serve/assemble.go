@@ -125,7 +125,7 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 		return nil, err
 	}
 	o.archive.after = o.evict.afterArchiving(s.log)
-	s.startArchiving(&o.archive)
+	s.startArchiving(&o.archive, a.Conf.Store)
 	s.stops = append(s.stops, s.handler.Close, s.handler.WatchDamage())
 	return s, nil
 }

@@ -22,6 +22,8 @@ type keyBackupOptions struct {
 	// open sets these, or whoever has them ready.
 	place      keybackup.Place
 	recipients keybackup.Recipients
+
+	sameDisk bool // a tenant's supervisor has found the place on the file system of the store
 }
 
 func (o *keyBackupOptions) addFlags(f *pflag.FlagSet) {

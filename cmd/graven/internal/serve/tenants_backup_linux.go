@@ -20,18 +20,22 @@ import (
 // keyPlaceName is the entry of [tenants.Part.Contents] that names the tenant's key backup.
 const keyPlaceName tenants.Setting = "key-backup"
 
+// keysOnSameDisk is an entry that exists if that backup is on the file system of the tenant's store.
+const keysOnSameDisk tenants.Setting = "key-backup-same-disk"
+
 // maxRecoveryKeys bounds the text of one tenant's recovery keys, in bytes.
 const maxRecoveryKeys = 12 << 10
 
 // tenantBackups is the supervisor's access to the archives and key backups of all tenants.
 type tenantBackups struct {
 	*archiveOptions
+	stores string // the directory of the tenants
 	common []byte // the recovery keys of every tenant
 }
 
 // openTenantBackups adds a directory of recovery keys to the settings, if there is one.
 func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenants.Setting]string) (b tenantBackups, err error) {
-	b.archiveOptions = &o.archive
+	b.archiveOptions, b.stores = &o.archive, o.tenants
 	if err := b.openBucket(); err != nil || b.keys.url == "" {
 		return b, err
 	}
@@ -97,6 +101,9 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 	var place keybackup.Place
 	if b.keys.place != nil {
 		place = keybackup.Sub(b.keys.place, tenant)
+		if keybackup.SameDisk(place, filepath.Join(b.stores, tenant)) {
+			contents[keysOnSameDisk] = []byte("yes")
+		}
 		keys, err := b.common, error(nil)
 		if keyFile != "" {
 			keys, err = addRecoveryKeys(ctx, keys, keyFile)
@@ -127,6 +134,7 @@ func (o *archiveOptions) useRelay(p *tenants.Part) (err error) {
 	}
 	if o.keys.url != "" {
 		o.keys.place = relay.NewPlace(p.DialRelay, string(p.Contents[keyPlaceName]))
+		o.keys.sameDisk = p.Contents[keysOnSameDisk] != nil
 	}
 	if text := p.Contents[tenants.RecoveryKey]; text != nil {
 		o.keys.recipients, err = keybackup.ParseRecipients(text)

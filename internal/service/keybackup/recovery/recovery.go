@@ -31,6 +31,8 @@ type Note struct {
 	HeldBack  string `json:"heldBack,omitempty"` // why Size does not advance
 	// EverySeconds is the server's pause between two backups.
 	EverySeconds float64 `json:"everySeconds"`
+	// SameDisk says that the key backup is on the file system of the store. A status has it among its warnings.
+	SameDisk bool `json:"sameDisk,omitempty"`
 }
 
 // Point is a [Note] compared with the vault's log.
@@ -75,6 +77,7 @@ func (n Note) Point(v *graven.Vault) *Point {
 	e := (*vault.Vault)(v)
 	w := e.View()
 	size := min(n.Size, w.Size()) // the server may be ahead of this reader
+	n.SameDisk = false
 	p := &Point{Note: n, Behind: w.Size() - size}
 	if size > 0 {
 		p.Time, _ = w.TimeOf(size - 1) // the status reports damage by itself
@@ -142,8 +145,20 @@ func BeginCopy(s *graven.Store, name string) (done func() error) {
 // SaveAgain is the advice after a change of signing keys.
 const SaveAgain = `save them with "graven keyring backup PLACE --recovery-key FILE" or "graven backup DIR --with-keys"`
 
-// Warnings says if a vault's signing keys or their passphrase have changed, and were not saved since.
+// SameDiskWarning is the warning for [Note.SameDisk].
+const SameDiskWarning = "the key backup is on the same file system as the store, so the recovery point does not survive the loss of that disk; mount its disk, or choose another place"
+
+// Warnings says why a vault's keys may not survive the loss of its disk.
 func Warnings(v *graven.Vault) []string {
+	warnings := outdated(v)
+	if read[Note](dirOf(v), pointFile).SameDisk {
+		warnings = append(warnings, SameDiskWarning)
+	}
+	return warnings
+}
+
+// outdated says if a vault's signing keys or their passphrase have changed, and were not saved since.
+func outdated(v *graven.Vault) []string {
 	saved, files := read[savedKeys](dirOf(v), keysFile), hashOfFiles(dirOf(v))
 	now := (*vault.Vault)(v).View().Authority()
 	if files == "" || saved.Files == files || saved.VKeys == hashOf(now.Vkeys) {

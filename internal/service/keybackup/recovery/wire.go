@@ -25,7 +25,8 @@ func FromMessage(m *ledgerpb.RecoveryPoint) *Point {
 	if m == nil {
 		return nil
 	}
-	p := &Point{Note: Note{m.Size, m.Archive, m.KeyBackup, m.HeldBack, m.EverySeconds}, Behind: m.Behind, AgeSeconds: m.AgeSeconds}
+	n := Note{Size: m.Size, Archive: m.Archive, KeyBackup: m.KeyBackup, HeldBack: m.HeldBack, EverySeconds: m.EverySeconds}
+	p := &Point{Note: n, Behind: m.Behind, AgeSeconds: m.AgeSeconds}
 	if m.Time != nil {
 		p.Time = m.Time.AsTime()
 	}
