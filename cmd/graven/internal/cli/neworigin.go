@@ -97,10 +97,11 @@ func lastCheckpoint(file []byte) (held HeldCheckpoint, err error) {
 		file = f.Proof
 	}
 	parts := bytes.Split(file, []byte("\n\n"))
-	held.Note = bytes.Join(parts[max(0, len(parts)-2):], []byte("\n\n"))
-	n, err := proof.ParseNote(held.Note)
-	if err == nil {
-		held.Checkpoint, err = proof.ParseCheckpointText(n.Text)
+	if len(parts) < 2 {
+		return held, fmt.Errorf("%w: it does not end with the text that graven checkpoint prints", proof.ErrFormat)
 	}
+	parts = parts[len(parts)-2:]
+	held.Note = bytes.Join(parts, []byte("\n\n"))
+	held.Checkpoint, err = proof.ParseCheckpointText(held.Note[:len(parts[0])+1])
 	return held, err
 }

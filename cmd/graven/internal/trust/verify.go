@@ -230,7 +230,9 @@ func checkOld(ctx context.Context, a *cli.App, r *proof.Result, v *proof.Verifie
 	old, err := cli.ReadCheckpoint(ctx, a, name, v.OpenKept)
 	if errors.Is(err, proof.ErrFormat) && name != "-" { // it may be a receipt or a proof
 		if held, other := cli.ReadHeldCheckpoint(ctx, a, name); other == nil && held.Origin != r.Checkpoint().Origin {
-			old, err = v.OpenKept(held.Note)
+			if kept, other := v.OpenKept(held.Note); other == nil {
+				old, err = kept, nil
+			}
 		}
 	}
 	if err != nil {
