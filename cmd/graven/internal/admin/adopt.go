@@ -123,6 +123,7 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 			return err
 		}
 		out := map[string]any{"vault": r.Vault, "from": r.From, "size": r.Size, "epoch": r.Epoch, "root": r.Root.String(), "keys": append([]string{}, r.Keys...)}
+		reportAdopted(ctx, a, s, r.Vault, out)
 		return a.Print(out, func(w io.Writer) {
 			if r.From == r.Size && len(r.Keys) == 0 { // an attempt before this one has put them in place
 				fmt.Fprintf(w, "ok: vault %s needed no adoption; it can be written, in epoch %d as before\n", r.Vault, r.Epoch)
@@ -157,12 +158,7 @@ func noteUnadopted(ctx context.Context, a *cli.App, s *graven.Store) error {
 
 // adviseAdoption prints the commands that make restored vaults writable.
 func adviseAdoption(a *cli.App, intro string, names, keyless []string) {
-	a.Talk("%s If nothing newer than the backup was ever given out, run:", intro)
-	for _, name := range names {
-		a.Talk("  graven adopt --store %s --vault %s --nothing-newer", cli.Quote(cli.OneLine(a.Conf.Store)), name)
-	}
-	a.Talk("Otherwise, pass the vault's newest checkpoint with --newest FILE in place of --nothing-newer.")
-	a.Talk("If newer records may be lost, run: graven adopt --store %s --new-origin --reason TEXT", cli.Quote(cli.OneLine(a.Conf.Store)))
+	adviseAdoptCommands(a, intro, names)
 	for _, name := range names {
 		if of, isLedger := reads.Of(name); isLedger {
 			a.Talk("A server cannot answer reads of vault %s until its read ledger %s is adopted.", of, name)

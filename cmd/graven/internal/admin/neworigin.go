@@ -127,7 +127,7 @@ func (n *newOrigin) run(ctx context.Context, a *cli.App, newest, keys []string, 
 			}
 			r, err := s.AdoptNewOrigin(ctx, name, own)
 			if err == nil {
-				err = n.report(ctx, a, r)
+				err = n.report(ctx, a, s, r)
 			}
 			if err != nil {
 				failed = append(failed, err)
@@ -168,7 +168,7 @@ func newestByVault(ctx context.Context, a *cli.App, s *graven.Store, vaults, fil
 	return notes, nil
 }
 
-func (n *newOrigin) report(ctx context.Context, a *cli.App, r *graven.NewOriginReport) error {
+func (n *newOrigin) report(ctx context.Context, a *cli.App, s *graven.Store, r *graven.NewOriginReport) error {
 	if r.Witnessed {
 		r.Notes = append(r.Notes, "its witnesses cannot cosign until their operators add the new verifier key as a new log, and until then a write that waits for them is stored but not acknowledged; see graven witnesses")
 	}
@@ -189,6 +189,7 @@ func (n *newOrigin) report(ctx context.Context, a *cli.App, r *graven.NewOriginR
 	}
 	out["from"], out["size"], out["epoch"], out["root"] = r.Loss.Size, r.Head.Size, r.Epoch, r.Head.Root.String()
 	out["origin"], out["log"], out["cosigners"], out["predecessor"] = r.Head.Origin, r.VKeys[0], r.VKeys[1:], cli.LossItem(r.Loss)
+	reportAdopted(ctx, a, s, r.Vault, out)
 	return a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "ok: vault %s continues under the new origin %s, in epoch %d\n", r.Vault, cli.OneLine(r.Head.Origin), r.Epoch)
 		fmt.Fprintf(w, "loss       %v\nnew key    %s\n", r.Loss, r.VKeys[0])
