@@ -63,11 +63,18 @@ func uploadsAt(ctx context.Context, objects, rounds int) (mean [2]float64, err e
 	if err := run.prepare(ctx, s, objects); err != nil {
 		return mean, err
 	}
+	round := func(size int) error {
+		hours.Add(1)
+		return errors.Join(run.put(ctx, 1, size), run.backup(ctx))
+	}
+	// The load has left a block open. It is sealed within these rounds and uploaded once more, which is a cost of the load.
+	if err := errors.Join(round(100), round(100), round(100)); err != nil {
+		return mean, err
+	}
 	for i, size := range []int{100, archiveValueLimit + 1} {
 		before := run.stored()
 		for range rounds {
-			hours.Add(1)
-			if err := errors.Join(run.put(ctx, 1, size), run.backup(ctx)); err != nil {
+			if err := round(size); err != nil {
 				return mean, err
 			}
 		}
