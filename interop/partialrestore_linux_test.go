@@ -42,4 +42,14 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s.store = "again"
 	s.expect(1, "delete again/vaults/.new-copy-main", "restore", "s3://records/third")
 	s.expect(1, `"lostValues":[{"seq":3,"kind":"key","key":"large"`, "restore", "s3://records/third", "--salvage", "-o", "json")
+
+	s.run(0, "backup", evictPlace, "--store", "left")
+	drill := []string{"restore", evictPlace, "--drill", "--key", adopt[3]}
+	indexes := sure(filepath.Glob(filepath.Join(s.bucket.dir, "buckets/records/ledger/index/*.txt")))
+	newest := indexes[len(indexes)-1]
+	sure(0, os.WriteFile(newest, bytes.ToUpper(sure(os.ReadFile(newest))), 0o600))
+	s.expect(1, "restored without its newest backup", drill...)
+	sure(0, os.Remove(newest))
+	s.expect(0, "not the newest backup", "restore", evictPlace, "--store", "older")
+	s.expect(0, "ok: vault main, size 8", "restore", evictPlace, "--store", "older", "--salvage")
 }

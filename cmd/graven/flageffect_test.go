@@ -38,7 +38,7 @@ var flagSamples = map[string][]string{
 	"retention coverage": {""}, "retention approvers": {"admin"}, "retention approve": {"release hold/case"},
 	"hold": {""}, "hold list": {""}, "hold confirm": {""}, "hold place": {"new --key a --reason r"}, "hold release": {"case --reason r"},
 	"shred": {"--expired", "--data-subject ann"}, "dispose": {""}, "keyring": {""}, "keyring status": {""}, "keyring rotate": {""},
-	"keyring backup": {"$D/new"}, "keyring restore": {"$D/keyring"}, "keyring forget": {"absent"},
+	"keyring backup": {"$D/new"}, "keyring restore": {"$D/keyring"}, "keyring forget": {"absent"}, "keyring write-off": {"--reason r -o json", "--dry-run"},
 
 	"timestamp": {""}, "timestamp status": {""}, "timestamp roots": {""}, "timestamp set": {"--every 2d"}, "timestamp off": {""},
 	"timestamp now": {""}, "timestamp renew": {""}, "evidence": {"a --out $D/ers"},
@@ -85,6 +85,8 @@ var unseenFlags = map[string]string{
 	"reason":                    "is stored in a value, not in the log",
 	"retention set no-officers": "needs a class with officers",
 	"require-subject":           "is stored in a value, not in the log",
+	"keyring write-off actor":   "needs a lost key",
+	"keyring write-off sign":    "needs a lost key",
 	"dispose actor":             "needs a block that can be freed",
 	"policy set timestamps":     "is stored in a value, not in the log",
 	"shred tsa-credentials":     "needs a vault with an authority",

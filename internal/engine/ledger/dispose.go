@@ -30,6 +30,9 @@ type disposals struct {
 // Table implements [retain.Tables].
 func (f factLog) Table(b record.Block) (artifacts []record.ID, table record.ID, err error) {
 	st, err := f.ledger.Blocks.StubOf(b)
+	if err == nil && f.ledger.Audit != nil { // a record from before the loss names the true table
+		err = f.ledger.Blocks.LostTable(b)
+	}
 	if err != nil {
 		return nil, table, f.ledger.Damaged(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -438,6 +439,9 @@ func (r *restorer) verify(d fsx.Disk) error {
 	for _, f := range report.Findings {
 		if f.File == vaultdir.PolicyFile {
 			continue // made below
+		}
+		if r.report.Existing && strings.HasPrefix(f.File, datakeys.Folder+"/") {
+			continue // the keyring is no part of this backup, and its own restore may be unfinished
 		}
 		if r.o.Salvage && strings.Contains(f.What, block.Lost) {
 			continue // account reports it

@@ -53,7 +53,7 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 		return planned{}, err
 	case fact.Seq == 0 && blocks.HasStub(rec.ID): // the next attempt sees the record, if there is one by then
 		return planned{}, fmt.Errorf("%w: %w", ledger.Unrecorded(rec.ID), fs.ErrNotExist)
-	case fact.Seq == 0 && blocks.IsLost(rec.ID):
+	case fact.Seq == 0 && blocks.IsLost(rec.ID), blocks.LostTable(rec) != nil:
 		return p.lost(rec)
 	case fact.Seq == 0:
 		return p.sealed(rec), nil

@@ -16,6 +16,7 @@ import (
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/testkit/tally"
+	"graven/record/retention"
 )
 
 var salvage = graven.RestoreOptions{Salvage: true}
@@ -225,5 +226,36 @@ func TestSalvageOfAFolder(t *testing.T) {
 				t.Errorf("without %s, %s is reported as lost: %v", name, key, lost[key])
 			}
 		}
+	}
+}
+
+// The stub of a numbered block follows from the log. That of a chunk block does not, and must not hold up the rest.
+func TestSalvageWithoutTheStubsOfDisposals(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.Class("visits", "1h", retention.Compliance, false)
+	f.put("kept", "", 10)
+	f.Put("small", []byte("small"), "visits", "")
+	f.Put("large", make([]byte, 9000), "visits", "")
+	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
+	f.Clock.Pass(day)
+	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	f.Must(err)
+	folder := f.folderBackup(fsx.NewMem())
+	for name := range retentiontest.Files(t, fsx.Under(folder, "blocks/disposed")) {
+		f.Must(folder.Remove("blocks/disposed/" + name))
+	}
+	for range 2 {
+		g := f.elsewhere()
+		if _, lost, err := g.restoreFiles(graven.BackupIn(folder), salvage); err != nil || len(lost) != 1 || !lost["large"] {
+			t.Fatalf("lost %v, %v", lost, err)
+		}
+		g.openRestored(f)
+		if _, err := retentiontest.Get(g.Vault.View(), "small"); !errors.Is(err, retention.ErrErased) {
+			t.Errorf("the disposed value: %v", err)
+		}
+		g.put("later", "", 10)
+		g.expectValues(nil)
+		folder = g.folderBackup(fsx.NewMem())
 	}
 }

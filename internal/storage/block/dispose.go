@@ -208,6 +208,9 @@ func (s *removal) Dispose(rec record.Block, seq uint64, table record.ID) error {
 	if len(names) == 0 && s.HasStub(rec.ID) {
 		return nil
 	}
+	if s.LostTable(rec) != nil {
+		return nil // nothing of the value is left, and the stub of a disposal needs the table
+	}
 	if err := s.ensureStub(rec, seq, table); err != nil {
 		return err
 	}

@@ -64,10 +64,14 @@ func ChunkLayout(vault record.VaultID, rec record.Block, op *record.Op, chunk ui
 		if i == rec.Count-2 { // a block holds equal chunks once, and only the last can be shorter
 			size = list.length(list.count() - 1)
 		}
-		l.Add(record.IDOf(strconv.AppendUint([]byte("lost "+rec.ID.String()+" "), i, 10)), int64(size))
+		l.Add(unknownChunk(rec.ID, i), int64(size))
 	}
 	l.Add(*op.Chunks, int64(len(AppendList(nil, list))))
 	return l
+}
+
+func unknownChunk(block record.ID, i uint64) record.ID {
+	return record.IDOf(strconv.AppendUint([]byte("lost "+block.String()+" "), i, 10))
 }
 
 // NameChunks gives the chunks their ids from the value's list, and reports whether the list fits.

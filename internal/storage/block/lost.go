@@ -147,6 +147,16 @@ func (s *removal) IsLost(id record.ID) bool {
 	return r != nil && r.location == lostLocation
 }
 
+// LostTable returns a [*Damage] for a lost chunk block of which not even the ids of the chunks are known.
+func (s *removal) LostTable(rec record.Block) error {
+	if rec.Number == nil && s.IsLost(rec.ID) {
+		if st, err := s.StubFromBlock(rec); err == nil && len(st.Entries) > 0 && st.Entries[0].ID == unknownChunk(rec.ID, 0) {
+			return &Damage{File: EvictedFile(rec.ID), What: "toc", Wanted: "the ids of the chunks", Got: Lost}
+		}
+	}
+	return nil
+}
+
 // LostArtifacts returns the artifacts that a salvage could not save, and that have no second copy.
 func (s *removal) LostArtifacts() (lost []*Damage, err error) {
 	for _, b := range slices.SortedFunc(maps.Keys(s.holes.in), func(a, b OpenBlock) int {
