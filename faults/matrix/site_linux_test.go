@@ -76,6 +76,13 @@ func eventually(t *testing.T, try func() error) {
 
 // newSite starts a deployment, which ends with the test.
 func newSite(t *testing.T, program string, d deployment) *site {
+	s := layOutSite(t, program, d)
+	s.start(t, s.nodes...)
+	return s
+}
+
+// layOutSite creates the files of a deployment, and starts nothing.
+func layOutSite(t *testing.T, program string, d deployment) *site {
 	dir, err := os.MkdirTemp("", "matrix-") // short enough for a socket
 	must(t, err)
 	s := &site{deployment: d, program: program, dir: dir}
@@ -83,19 +90,23 @@ func newSite(t *testing.T, program string, d deployment) *site {
 	s.write(t, "token", token)
 	must(t, os.Mkdir(s.path("tmp"), 0o700))
 	must(t, errors.Join(os.Chmod(dir, 0o711), os.Chmod(s.path("tmp"), 0o711))) // the gateway of tenants may be another user
-	if !d.replicated {
-		s.nodes = []*node{s.newNode(t, "a")}
+	if s.provision(t); !d.replicated {
 		s.local(t, "--store", s.nodes[0].store, "init")
-	} else {
-		args := []string{"cluster", "new", "tickets", "--shards", "1", "--sign-changes"}
-		for _, name := range []string{"a", "b", "c"} {
-			n := s.newNode(t, name)
-			s.nodes, args = append(s.nodes, n), append(args, "--node", name+"="+n.peer)
-		}
-		s.local(t, args...)
 	}
-	s.start(t, s.nodes...)
 	return s
+}
+
+// provision gives the site new nodes with empty disks.
+func (s *site) provision(t *testing.T) {
+	if s.nodes = []*node{s.newNode(t, "a")}; !s.replicated {
+		return
+	}
+	s.nodes = append(s.nodes, s.newNode(t, "b"), s.newNode(t, "c"))
+	args := []string{"cluster", "new", "tickets", "--shards", "1", "--sign-changes"}
+	for _, n := range s.nodes {
+		args = append(args, "--node", n.name+"="+n.peer)
+	}
+	s.local(t, args...)
 }
 
 func (s *site) path(names ...string) string { return filepath.Join(s.dir, filepath.Join(names...)) }
@@ -197,6 +208,11 @@ func (s *site) start(t *testing.T, nodes ...*node) {
 	for _, n := range nodes {
 		n.server = s.launch(t, n.name, append([]string{"serve", "--listen", "127.0.0.1:0", "--token-file", s.path("token"), "--drain", "0s"}, n.flags...)...)
 	}
+	s.awaitStarted(t, nodes...)
+}
+
+func (s *site) awaitStarted(t *testing.T, nodes ...*node) {
+	t.Helper()
 	for _, n := range nodes {
 		n.server.Decode(t, n.server)
 		n.gateway, n.url = n.server.URL, n.server.URL
@@ -259,16 +275,20 @@ func (s *site) end(t *testing.T) {
 			t.Errorf("%v: %v", p.Cmd, err)
 		}
 	}
+	if err := removeAll(s.dir); err != nil {
+		t.Error(err)
+	}
+}
+
+func removeAll(dir string) error {
 	// A tenant's sealed files are immutable if the test runs as root.
-	_ = filepath.WalkDir(s.dir, func(name string, e fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
 			makeMutable(name)
 		}
 		return nil
 	})
-	if err := os.RemoveAll(s.dir); err != nil {
-		t.Error(err)
-	}
+	return os.RemoveAll(dir)
 }
 
 func makeMutable(name string) {
