@@ -72,9 +72,9 @@ func withVault(ctx context.Context, a *cli.App, fn func(*graven.Store, *graven.V
 	})
 	switch {
 	case errors.Is(err, archive.ErrNotLocked):
-		return cli.WithHint(err, "Nothing was evicted. Use a bucket with Object Lock, and keys with the permissions in docs/archive.md.")
+		return cli.WithHint(err, "Nothing was evicted. Use a bucket with Object Lock, and keys with the permissions in docs/archive-access.md.")
 	case errors.Is(err, graven.ErrDenied):
-		return cli.WithHint(err, "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. docs/archive.md lists the permissions that they need.")
+		return cli.WithHint(err, "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile or role. docs/archive-access.md lists the permissions that they need.")
 	case errors.Is(err, graven.ErrLocked):
 		return cli.WithHint(err, "Stop the process that has the store open. A running server evicts by itself, with --evict-above.")
 	}

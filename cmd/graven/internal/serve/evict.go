@@ -31,7 +31,7 @@ func (o *serveOptions) checkEviction(f *pflag.FlagSet) error {
 		return cli.Usage("--evict-unlocked requires --evict-above")
 	case !o.evict.above.Given:
 	case o.tenants != "":
-		return cli.Usage("--evict-above does not work with --tenants: a tenant's worker can neither remove sealed blocks nor reach the bucket")
+		return cli.Usage("--evict-above does not work with --tenants: a tenant's worker cannot remove sealed blocks")
 	case o.cluster != "":
 		return cli.Usage("--evict-above does not work with --cluster: nodes repair and replace each other from the blocks on their disks")
 	case !f.Changed("archive"):
