@@ -14,6 +14,7 @@ import (
 	"graven/cosign"
 	"graven/cosign/timestamps"
 	"graven/proof"
+	"graven/reads"
 	"graven/record"
 )
 
@@ -34,6 +35,19 @@ func newest(ctx context.Context) context.Context {
 func (s *Server) administer(r *http.Request) (*graven.Vault, error) {
 	v, _, err := (&administration{ledger{s}}).desk(newest(r.Context()), r.PathValue("vault"))
 	return v, err
+}
+
+// administerAuthority is administer for a change of the authority. With the server's own token that is also possible in
+// a read ledger, whose keys could otherwise never move to a signer's device.
+func (s *Server) administerAuthority(r *http.Request) (*graven.Vault, error) {
+	if _, readLedger := reads.Of(r.PathValue("vault")); !readLedger || !callerOf(r.Context()).root {
+		return s.administer(r)
+	}
+	d, err := s.desk(newest(r.Context()), r.PathValue("vault"))
+	if err != nil {
+		return nil, err
+	}
+	return d.May(readLog, nil)
 }
 
 // afterOf reads the number of the document that a request replaces.
@@ -155,7 +169,7 @@ func (s *Server) putPolicy(r *http.Request) (any, error) {
 }
 
 func (s *Server) postProposal(r *http.Request) (any, error) {
-	v, err := s.administer(r)
+	v, err := s.administerAuthority(r)
 	if err != nil {
 		return nil, err
 	}
@@ -166,6 +180,9 @@ func (s *Server) postProposal(r *http.Request) (any, error) {
 	p, err := proof.ParseProposal(text)
 	if err != nil {
 		return nil, invalid("%v", err)
+	}
+	if _, readLedger := reads.Of(v.Name()); readLedger && p.Kind != record.KindAuthority {
+		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only its authority can be changed", graven.ErrDenied, v.Name())
 	}
 	return s.change(r.Context(), v, p, func(ctx context.Context) (*graven.Receipt, error) { return v.Enact(ctx, p) })
 }
@@ -260,7 +277,7 @@ func (s *Server) proposeWitnesses(r *http.Request) (*proof.Proposal, error) {
 }
 
 func (s *Server) proposeAuthority(r *http.Request) (*proof.Proposal, error) {
-	v, err := s.administer(r)
+	v, err := s.administerAuthority(r)
 	if err != nil {
 		return nil, err
 	}

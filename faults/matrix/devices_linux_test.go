@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"graven/internal/testkit/proctest"
@@ -88,6 +89,10 @@ func testKeyDevices(c *cell) {
 	ledger := &cell{site: c.site, t: t, entry: c.entry, vault: "files.reads"}
 	ledger.vkey = firstLine(c.local(t, "--store", c.entry.store, "--vault", ledger.vault, "key"))
 	rotate(ledger, "reads")
+	admin := c.write(t, "admin.token", firstLine(c.admin("grant", "ann", "--role", "admin")))
+	c.contains(c.fails(exitDenied, ledger.through(c.entry, admin, []string{"authority", "apply", "reads.proposal"})...), "only the server writes")
+	policy := c.write(t, "policy.proposal", strings.Replace(c.read(c.path("reads.proposal")), "\nauthority ", "\npolicy ", 1))
+	c.contains(ledger.failsAt(c.entry, exitDenied, "authority", "apply", policy), "only its authority")
 	rotate(c, "files")
 
 	for _, n := range c.nodes {
