@@ -3,6 +3,7 @@ package matrix
 import (
 	"crypto/rand"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -91,8 +92,9 @@ func testKeyDevices(c *cell) {
 	rotate(ledger, "reads")
 	admin := c.write(t, "admin.token", firstLine(c.admin("grant", "ann", "--role", "admin")))
 	c.contains(c.fails(exitDenied, ledger.through(c.entry, admin, []string{"authority", "apply", "reads.proposal"})...), "only the server writes")
-	policy := c.write(t, "policy.proposal", strings.Replace(c.read(c.path("reads.proposal")), "\nauthority ", "\npolicy ", 1))
-	c.contains(ledger.failsAt(c.entry, exitDenied, "authority", "apply", policy), "only its authority")
+	policy := strings.Replace(c.read(c.path("reads.proposal")), "\nauthority ", "\npolicy ", 1)
+	_, refusal := c.entry.request(t, http.MethodPost, "/documents/files.reads", policy)
+	c.contains(refusal, "only its authority")
 	rotate(c, "files")
 
 	for _, n := range c.nodes {
@@ -103,4 +105,7 @@ func testKeyDevices(c *cell) {
 		c.put(c.entry, "after", "v")
 		c.allHave("before", "v")
 	}
+	c.admin("check")
+	c.vkey = ledger.vkey
+	c.contains(c.admin("reads"), "before")
 }

@@ -245,7 +245,7 @@ func applyProposal(ctx context.Context, a *cli.App, names []string) error {
 			return err
 		}
 	}
-	return target.WithDocuments(ctx, a, false, func(v target.Documents) error {
+	return target.WithDocumentsToEnact(ctx, a, p, func(v target.Documents) error {
 		before, _, err := v.Authority(ctx)
 		if err != nil {
 			return err
