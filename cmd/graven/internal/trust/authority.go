@@ -3,6 +3,7 @@ package trust
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -251,6 +252,9 @@ func applyProposal(ctx context.Context, a *cli.App, names []string) error {
 			return err
 		}
 		r, err := v.Enact(ctx, p)
+		if errors.Is(err, graven.ErrRefused) && p.Kind == record.KindAuthority {
+			return cli.WithHint(err, "A change of the authority must be signed with each old and new log key that the signer holds.")
+		}
 		if err != nil {
 			return err
 		}
