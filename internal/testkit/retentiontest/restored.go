@@ -1,6 +1,8 @@
 package retentiontest
 
 import (
+	"errors"
+
 	"graven"
 	"graven/internal/fsx"
 )
@@ -29,7 +31,7 @@ func (f *Fixture) Restored(backup fsx.Disk) *Fixture {
 	return r
 }
 
-// Adopt makes the result of [Fixture.Restored] writable.
+// Adopt makes the result of [Fixture.Restored] writable, under a new origin if it knows of lost records.
 func (f *Fixture) Adopt() {
 	f.T.Helper()
 	f.Must(f.Store.Close())
@@ -37,5 +39,8 @@ func (f *Fixture) Adopt() {
 	s, err := graven.Open(f.T.Context(), f.Host(), f.Options)
 	f.Must(err)
 	_, err = s.Adopt(f.T.Context(), "main", graven.AdoptOptions{NothingNewer: true})
+	if errors.Is(err, graven.ErrLost) {
+		_, err = s.AdoptNewOrigin(f.T.Context(), "main", graven.NewOriginOptions{Reason: By.Reason})
+	}
 	f.use(s, err)
 }
