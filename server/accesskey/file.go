@@ -15,7 +15,7 @@ import (
 	"graven/internal/util/durable"
 )
 
-// FileName is the file of the store key, at the top of a store. It is not part of any vault or backup.
+// FileName is the file of the store key, at the top of a store. Only a key backup has a copy.
 const FileName = "s3.key"
 
 const (

@@ -78,6 +78,8 @@ type Restored struct {
 	Newest uint64 `json:"newest,omitempty"`
 	// Successors are origins under which the vault has continued, and which its log does not know.
 	Successors []string `json:"successors,omitempty"`
+	// OtherS3Key says that the store keeps another key for S3 secrets than the backup has.
+	OtherS3Key bool `json:"otherS3Key,omitempty"`
 	// Problems names the files that could not be used.
 	Problems []string `json:"problems,omitempty"`
 }
@@ -91,16 +93,28 @@ func (r Restored) Lines() []string {
 	for _, origin := range r.Successors {
 		lines = append(lines, fmt.Sprintf("the vault has continued under the origin %q, so a newer backup of the ledger may exist", origin))
 	}
+	if r.OtherS3Key {
+		lines = append(lines, "this store has another s3.key than the key backup, so the vault's S3 access keys must be granted again")
+	}
 	return append(lines, r.Problems...)
 }
 
 // Restore adds the data keys and shred marks of a backup to a vault that no process is writing. A vault that awaits
-// adoption also gets the signing keys that fit its log, and the backup's checkpoint if its log lacks that. All keys are
-// protected as the vault's options say.
+// adoption also gets the signing keys that fit its log, and the backup's checkpoint if its log lacks that. Those keys are
+// protected as the vault's options say. A store without a key for S3 secrets gets that of the backup.
 //
 // The error is [graven.ErrNotFound] if the place has nothing of the vault. A single unusable file is no error.
 func Restore(ctx context.Context, v *graven.Vault, place Place, ids Identities) (Restored, error) {
-	r := &restorer{saver: newSaver(v, place, Recipients{}), ids: ids}
+	return restore(ctx, v, place, ids, false)
+}
+
+// RestoreForDrill is [Restore], but only decrypts the key for S3 secrets, whose file would be unprotected.
+func RestoreForDrill(ctx context.Context, v *graven.Vault, place Place, ids Identities) (Restored, error) {
+	return restore(ctx, v, place, ids, true)
+}
+
+func restore(ctx context.Context, v *graven.Vault, place Place, ids Identities, drill bool) (Restored, error) {
+	r := &restorer{saver: newSaver(v, place, Recipients{}), ids: ids, drill: drill}
 	if err := r.run(ctx); err != nil {
 		return r.report, fmt.Errorf("key backup %v: %w", place, err)
 	}
@@ -112,6 +126,7 @@ type restorer struct {
 	*saver
 	ids    Identities
 	awaits bool // the vault awaits adoption
+	drill  bool
 	report Restored
 }
 
@@ -138,6 +153,9 @@ func (r *restorer) run(ctx context.Context) error {
 		return err
 	}
 	if err := r.takeBatches(ctx, batches); err != nil || r.v.Mirror() != "" {
+		return err
+	}
+	if err := r.takeStoreKey(ctx); err != nil {
 		return err
 	}
 	return r.takeSigningKeys(ctx)

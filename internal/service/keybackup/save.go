@@ -80,7 +80,7 @@ func (s *saver) round(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	problem := cmp.Or(s.saveSigningKeys(ctx, w), found.problem)
+	problem := cmp.Or(s.saveSigningKeys(ctx, w), found.problem, s.saveStoreKey(ctx))
 	s.lacking = found.problem != nil && (s.lacking || found.full)
 	now := position{w.Size(), w.Head().Root.String()}
 	// A crash before this write leaves files that the state does not claim yet.

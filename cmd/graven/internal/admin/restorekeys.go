@@ -167,7 +167,11 @@ func (r *restoreRun) takeKeys(ctx context.Context, v *graven.Vault, item map[str
 		_, err := local.RestoreKeyring(ctx, v, k.place.String())
 		return nil, err
 	}
-	taken, err := keybackup.Restore(ctx, v, k.place, k.ids)
+	take := keybackup.Restore
+	if r.drill != nil {
+		take = keybackup.RestoreForDrill
+	}
+	taken, err := take(ctx, v, k.place, k.ids)
 	if errors.Is(err, graven.ErrNotFound) {
 		if v.Status().Mirror == "" {
 			r.shortfall("the key backup has no keys of vault %s", name)
