@@ -124,6 +124,7 @@ func TestFirstKeys(t *testing.T) {
 	create("c", "files", nil)
 	create("d", "files", nil)
 	d.end()
+	d.client.hasDevices.Store(false) // as with a signer that has only key files
 	create("e", "example.com/signer-down", nil)
 	for name, own := range map[string]bool{"main": true, "c": false, "d": true, "e": true} {
 		if s.Describe(name).Keys != own {
@@ -260,4 +261,19 @@ func BenchmarkSlowDevice(b *testing.B) {
 			b.ReportMetric(float64(commits.Load())/float64(signatures.Load()), "commits/signature")
 		})
 	}
+}
+
+func TestNoKeyFilesWhileASignerWithDevicesIsDown(t *testing.T) {
+	t.Parallel()
+	d := newDeviceDesk(t)
+	s, _ := d.create("example.com/unlisted")
+	d.end()
+	options := graven.CreateOptions{Vault: "second", Origin: deviceOrigin}
+	if _, err := s.CreateVault(t.Context(), options); !errors.Is(err, graven.ErrBusy) {
+		t.Errorf("got %v, expected a refusal", err)
+	}
+	d.start()
+	v, err := s.CreateVault(t.Context(), options)
+	check(t, err)
+	d.writesWith(v, d.first)
 }
