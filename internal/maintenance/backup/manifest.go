@@ -89,7 +89,21 @@ func (m *Manifest) find(name string) (int, bool) {
 	if m == nil {
 		return 0, false
 	}
-	return slices.BinarySearchFunc(m.Files, name, func(f backedUp, name string) int { return strings.Compare(f.Path(), name) })
+	wanted := backedUp{Name: name}
+	if id, err := record.ParseID("sha256:" + strings.TrimSuffix(name[strings.LastIndexByte(name, '/')+1:], ".blk")); err == nil && name == SealedBlock(id) {
+		wanted = backedUp{Hash: id}
+	} else if name == "" {
+		return 0, false
+	}
+	return slices.BinarySearchFunc(m.Files, wanted, comparePaths)
+}
+
+// comparePaths builds no paths for two sealed blocks, which sort as their hashes do.
+func comparePaths(x, y backedUp) int {
+	if x.Name == "" && y.Name == "" {
+		return bytes.Compare(x.Hash[:], y.Hash[:])
+	}
+	return strings.Compare(x.Path(), y.Path())
 }
 
 // File finds a file by name.
@@ -109,7 +123,7 @@ func (m *Manifest) list(files []backedUp) {
 			m.Files[i].Name = ""
 		}
 	}
-	slices.SortFunc(m.Files, func(x, y backedUp) int { return strings.Compare(x.Path(), y.Path()) })
+	slices.SortFunc(m.Files, comparePaths)
 	m.growing()
 }
 
