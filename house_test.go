@@ -28,7 +28,7 @@ var layers = []struct {
 	{"engine", []string{"internal/engine"}},
 	{"maintenance", []string{"internal/maintenance"}},
 	{"API", []string{"graven", "local"}},
-	{"service", []string{"internal/service", "audit", "client", "console", "cosign", "mirror", "reads", "signer", "sql", "tlog", "transport", "witness", "server/ledgerpb", "server/maintenance"}},
+	{"service", []string{"internal/service", "audit", "client", "console", "cosign", "mirror", "reads", "signer", "sql", "tlog", "transport", "witness", "server/accesskey", "server/ledgerpb", "server/maintenance"}},
 	{"deployment", []string{"server", "cluster", "tenants", "internal/envelope"}},
 	{"command", []string{"cmd", "packaging"}},
 	{"test", []string{"internal/testkit", "internal/tests", "faults", "clients"}},

@@ -386,8 +386,8 @@ var planted = []row{
 	},
 	{
 		"a signature for another vault counts", "proof TestForgedSigned", "proof/signed.go",
-		`if genesis.Origin != c.Origin {`,
-		`if !BUG && genesis.Origin != c.Origin {`,
+		`if genesis.Origin != c.Origin && p.Handover == nil {`,
+		`if !BUG && genesis.Origin != c.Origin && p.Handover == nil {`,
 	},
 	{
 		"a key is absent though it is there", "state TestForgeries", "state/verify.go",

@@ -39,7 +39,7 @@ func keyRotateCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				remindOfWitnesses(a, v.Witnesses(ctx))
-				target.NoteNewKeys(a)
+				defer target.NoteNewKeys(a)
 				return newKeys(a, vkeys)
 			})
 		},
