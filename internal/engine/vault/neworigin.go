@@ -127,6 +127,9 @@ func (r *recovery) loadKeys() error {
 	if r.adopting == nil || !r.adopting.newOrigin || !errors.Is(err, base.ErrReadOnly) {
 		return err
 	}
+	if errors.Is(err, base.ErrPassphrase) && r.vault.keyring.author == nil { // a locked key is not a lost one
+		return err
+	}
 	vkey, err := vaultdir.PublicKey(r.ledger.Dir, vaultdir.LogPub)
 	r.vault.keyring.signer = absentKey(vkey)
 	return err
@@ -218,7 +221,7 @@ func canSignOrigin(now *rules.Authority, o NewOriginOptions) error {
 		return fmt.Errorf("%w: a signer holds the log's key; give the signer a key that is named after the new origin, and pass its verifier key with --new-key; also %s", base.ErrInvalid, propose)
 	case o.Propose:
 	case now.Hands.Author == nil:
-		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
+		return fmt.Errorf("%w: the log's signing key, %s, is missing; pass it with --key FILE, or repeat graven restore with --key-backup and --recovery-key; if it is elsewhere, or lost and the vault has other authority keys, %s", base.ErrReadOnly, vaultdir.LogKey, propose)
 	case now.Threshold > 1 || !slices.Contains(signers, now.Vkeys[0]):
 		return fmt.Errorf("%w: a new origin requires %d of the authority keys %s; %s", base.ErrDenied, now.Threshold, rules.IDsOf(signers), propose)
 	}

@@ -206,6 +206,8 @@ func goesOn(earlier, now *Manifest, roots map[uint64]merkle.Hash) error {
 	switch {
 	case earlier.vault != now.vault:
 		return fmt.Errorf("%w: the target holds a backup of vault %v (%s), but this is vault %v (%s); choose another directory", base.ErrConflict, earlier.vault, earlier.name, now.vault, now.name)
+	case earlier.head.Origin != now.head.Origin && (size > now.head.Size || roots[size] != earlier.head.Root):
+		return fmt.Errorf("%w: the existing backup has records of the origin %q that this vault, with the origin %q, lacks; nothing was changed; keep it, and back up to a new folder or prefix", base.ErrConflict, earlier.head.Origin, now.head.Origin)
 	case size > now.head.Size:
 		return fmt.Errorf("%w: the existing backup has size %d, but the vault has published only size %d; the vault has lost records or is an older copy; nothing was changed", base.ErrConflict, size, now.head.Size)
 	case roots[size] == merkle.Hash{}: // no commit of this log ends there, so nobody has reckoned it

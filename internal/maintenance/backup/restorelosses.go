@@ -38,6 +38,9 @@ func (r *restorer) storedCheckpoint(vkeys []string) ([]byte, error) {
 	if !r.byRanges() {
 		return nil, nil
 	}
+	if src, is := r.src.(interface{ Skipped() []byte }); is && src.Skipped() != nil {
+		return src.Skipped(), nil // its key may come from a rotation that was skipped too
+	}
 	fragments, err := r.src.(Ranges).Fragments()
 	for _, f := range fragments {
 		if f.Name != "checkpoint" {

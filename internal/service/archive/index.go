@@ -345,9 +345,13 @@ func (d folder) newest(ctx context.Context, before time.Time) (found stored, not
 	if err != nil {
 		return found, nil, err
 	}
-	list = slices.DeleteFunc(list, func(l Listed) bool {
+	return d.newestOf(ctx, slices.DeleteFunc(list, func(l Listed) bool {
 		return !indexKey.MatchString(l.Key) || !before.IsZero() && !l.Written.Before(before)
-	})
+	}))
+}
+
+// newestOf chooses among listed indexes, which it reorders.
+func (d folder) newestOf(ctx context.Context, list []Listed) (found stored, notes []string, err error) {
 	slices.Reverse(list) // the first version of a key is the archive's own
 	slices.SortStableFunc(list, func(a, b Listed) int { return cmp.Compare(b.Key, a.Key) })
 	damaged := map[string]error{}

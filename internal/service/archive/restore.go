@@ -27,6 +27,7 @@ type Reader struct {
 	next     int                 // in index.Files; -1 for the manifest
 	file     io.ReadCloser
 	listing  []Listed // without what was uploaded too late
+	skipped  []byte
 }
 
 // Reader opens the backup of a vault of the list. The error is [graven.ErrNotFound] if its first backup has not finished.

@@ -109,6 +109,9 @@ func (t *followed) record(ctx context.Context, err error) {
 	if t.saved.Repaired > 0 && err == nil {
 		log.Warn("the key backup had lost files, which were written again; check that the right disk or bucket is in use", "place", t.place.String(), "files", t.saved.Repaired)
 	}
+	if t.saved.DroppedRecoveryKey {
+		log.Warn(DroppedKeyWarning, "place", t.place.String())
+	}
 	switch {
 	case failure == t.failure:
 	case err != nil:
@@ -116,7 +119,7 @@ func (t *followed) record(ctx context.Context, err error) {
 	default:
 		log.Info("the key backup works again")
 	}
-	t.failure, t.saved.Repaired = failure, 0
+	t.failure, t.saved.Repaired, t.saved.DroppedRecoveryKey = failure, 0, false
 }
 
 // advance moves the recovery point to the archive's size if the keys for it are saved, and tells the other nodes.

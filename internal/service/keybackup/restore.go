@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
+	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
@@ -80,8 +81,25 @@ type Restored struct {
 	Successors []string `json:"successors,omitempty"`
 	// OtherS3Key says that the store keeps another key for S3 secrets than the backup has.
 	OtherS3Key bool `json:"otherS3Key,omitempty"`
+	// SignableSize is set if the log's key is missing, but the backup has an earlier one. It is the last size under that key.
+	SignableSize uint64 `json:"signableSize,omitempty"`
+	// Unprotected is the result of [Restored.CheckProtection].
+	Unprotected []string `json:"unprotected,omitempty"`
 	// Problems names the files that could not be used.
 	Problems []string `json:"problems,omitempty"`
+
+	plainLogKey bool
+	master      string // what protects the keyring
+}
+
+// CheckProtection catches a restore that is repeated with a passphrase or a master key that the first run lacked.
+func (r *Restored) CheckProtection(passphrase, masterKey bool) {
+	if passphrase && (r.plainLogKey || r.master == "file" && !masterKey) {
+		r.Unprotected = append(r.Unprotected, "the passphrase does NOT protect the keys that were in the vault already; encrypt them with: graven key encrypt")
+	}
+	if masterKey && r.master != "" && r.master != "external" {
+		r.Unprotected = append(r.Unprotected, "the master key does NOT protect the keyring, which existed already; change that with: graven keyring rotate")
+	}
 }
 
 // Lines describes all but the data keys.
@@ -96,7 +114,7 @@ func (r Restored) Lines() []string {
 	if r.OtherS3Key {
 		lines = append(lines, "this store has another s3.key than the key backup, so the vault's S3 access keys must be granted again")
 	}
-	return append(lines, r.Problems...)
+	return slices.Concat(lines, r.Unprotected, r.Problems)
 }
 
 // Restore adds the data keys and shred marks of a backup to a vault that no process is writing. A vault that awaits
@@ -158,7 +176,18 @@ func (r *restorer) run(ctx context.Context) error {
 	if err := r.takeStoreKey(ctx); err != nil {
 		return err
 	}
-	return r.takeSigningKeys(ctx)
+	if err := r.takeSigningKeys(ctx); err != nil {
+		return err
+	}
+	return r.readProtection()
+}
+
+func (r *restorer) readProtection() error {
+	key, err := r.v.Ledger().Dir.ReadFile(vaultdir.LogKey, MaxKeyFile)
+	r.report.plainLogKey = err == nil && !base.IsSealed(key)
+	ring, err := r.keys.Describe()
+	r.report.master = ring.Master
+	return err
 }
 
 // takeCheckpoints leaves evidence for an adoption: of lost records, or else that the log's origin has ended.
@@ -242,10 +271,32 @@ func (r *restorer) takeSigningKeys(ctx context.Context) error {
 		}
 		r.report.SigningKeys, complete = append(r.report.SigningKeys, SigningKey{vkey, state}), complete && skey != ""
 	}
+	if r.report.SigningKeys[0].State == KeyMissing {
+		return r.findEarlierKey(ctx)
+	}
 	if !complete {
 		return nil
 	}
 	return recovery.NoteKeyBackup((*graven.Vault)(r.v), vkeys)
+}
+
+// findEarlierKey finds the first of the rotations that the backup has missed.
+func (r *restorer) findEarlierKey(ctx context.Context) error {
+	for a := r.v.View().Authority(); a.Before != nil; a = a.Before {
+		vkey := a.Before.Vkeys[0]
+		if vkey == a.Vkeys[0] {
+			continue
+		}
+		f, err := r.read(ctx, signingFile(vkey))
+		if err != nil {
+			return err
+		}
+		if f.line == heldLine || r.openSigningKey(f, vkey) != "" {
+			r.report.SignableSize = a.Seq
+			break
+		}
+	}
+	return nil
 }
 
 // openSigningKey returns the private key in a file if it fits, and otherwise "".

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"graven"
@@ -24,7 +25,12 @@ type Saved struct {
 	SigningKeys []SigningKey `json:"signingKeys"`
 	// Repaired counts the files that were damaged, or that had vanished.
 	Repaired int `json:"repaired,omitempty"`
+	// DroppedRecoveryKey says that the backup was encrypted to a recovery key which is no longer given.
+	DroppedRecoveryKey bool `json:"droppedRecoveryKey,omitempty"`
 }
+
+// DroppedKeyWarning explains [Saved.DroppedRecoveryKey].
+const DroppedKeyWarning = "--recovery-key has changed, and an earlier recovery key no longer opens the key backup; test the key in your safe with graven restore --drill"
 
 // Save brings the backup of a vault's keys up to date, and compares every file. Another process may be writing the vault.
 // If some keys cannot be saved, it saves the others and returns an error.
@@ -86,6 +92,7 @@ func (s *saver) round(ctx context.Context) error {
 	// A crash before this write leaves files that the state does not claim yet.
 	if err := s.changeState(ctx, func(st *state) {
 		st.see(w)
+		s.saved.DroppedRecoveryKey = slices.ContainsFunc(strings.Split(st.Recipients, ","), func(id string) bool { return !strings.Contains(s.to.ids, id) })
 		if st.Name, st.Recipients = s.v.Name(), s.to.ids; !found.unshredded {
 			st.Shreds = now
 		}

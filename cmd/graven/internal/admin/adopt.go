@@ -166,7 +166,8 @@ func adviseAdoption(a *cli.App, intro string, names, keyless []string) {
 	}
 	if len(keyless) > 0 {
 		a.Talk("The signing keys were not in the backup of %s: add --key FILE for log.skey and again for cosigner.skey. "+
-			"Each vault has its own keys, from vaults/NAME/meta/keys/priv in the original store. If a signer holds them, pass --signer-socket instead.", strings.Join(keyless, ", "))
+			"Each vault has its own keys, from vaults/NAME/meta/keys/priv in the original store. If a signer holds them, pass --signer-socket instead. "+
+			"If a key backup has them, repeat the restore with --key-backup and --recovery-key.", strings.Join(keyless, ", "))
 	}
 }
 

@@ -55,6 +55,8 @@ func (n *newOrigin) checkFlags(cmd *cobra.Command) error {
 		return cli.Usage("--new-origin and --nothing-newer cannot be used together")
 	case n.wanted && !given("authority") && strings.TrimSpace(n.reason) == "":
 		return cli.Usage("--new-origin requires --reason TEXT, which tells the log's users what happened")
+	case n.reason == "TEXT":
+		return cli.Usage("--reason is public and permanent; replace TEXT with what happened")
 	}
 	return cli.RefuseEmpty(cmd, "origin", "propose", "authority")
 }

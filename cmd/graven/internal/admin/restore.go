@@ -19,7 +19,7 @@ import (
 type restoreFlags struct {
 	partial                           restorePartial
 	vkey, before, keyBackup, drillDir string
-	recoveryKeys, keys                []string
+	recoveryKeys, keys, upTo          []string
 	drill                             bool
 }
 
@@ -75,7 +75,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"SOURCE can also be s3://BUCKET/PREFIX, or a directory to which such an archive was downloaded. Objects\n" +
 			"in a bucket are read by version id, so it does not matter if they were overwritten or hidden by delete\n" +
 			"markers. See docs/archive.md. An interrupted restore from a bucket keeps its downloads for the next run.\n" +
-			"For that, --leave-blocks and --salvage, see docs/partial-restore.md.",
+			"For that, --leave-blocks, --up-to and --salvage, see docs/partial-restore.md.",
 		Example: "  graven restore /mnt/backup/ledger --store /srv/ledger\n" +
 			"  graven restore s3://records/ledger --store /srv/ledger --vkey @log.vkey\n" +
 			"  graven restore s3://records/ledger --key-backup s3://keys/ledger --recovery-key recovery.key --drill",
@@ -93,6 +93,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&f.vkey, "vkey", "", "refuse the backup unless its log has this verifier key (or @FILE to read the key from a file)")
 	cmd.Flags().StringVar(&f.before, "uploaded-before", "", "from a bucket, restore the newest backup that was uploaded before this time, date or age")
+	cmd.Flags().StringArrayVar(&f.upTo, "up-to", nil, "VAULT=SIZE: from a bucket, restore that vault's newest backup with at most SIZE records; can be repeated")
 	cmd.Flags().StringVar(&f.keyBackup, "key-backup", "", "also restore the keys from this directory or s3://BUCKET/PREFIX")
 	cmd.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil, "file with the private key to which the key backup is encrypted; can be repeated")
 	cmd.Flags().BoolVar(&f.drill, "drill", false, "only test the backups, in a temporary folder")
@@ -119,7 +120,10 @@ func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
 
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != "", partial: f.partial}
+	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != "", partial: f.partial, archived: archived != nil}
+	if r.upTo, err = f.parseUpTo(archived); err != nil {
+		return err
+	}
 	if err := r.partial.prepare(ctx, a, source, archived, f.drill); err != nil {
 		return err
 	}

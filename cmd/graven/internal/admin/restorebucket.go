@@ -59,6 +59,9 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 	if err := r.choose(ctx, saved.List); err != nil {
 		return err
 	}
+	if err := r.checkUpTo(); err != nil {
+		return err
+	}
 	r.advice = func(err error, name string) error {
 		if errors.Is(err, graven.ErrFull) && from.bucket != "" && !r.partial.leave && r.drill == nil {
 			return cli.WithHint(err, "Free some disk space for the store, or add --leave-blocks, and run the restore again.")
@@ -77,12 +80,22 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 			if errors.Is(err, graven.ErrNotFound) {
 				return r.missing(o)
 			}
+			limit := r.upTo[name]
+			if err == nil && limit > 0 {
+				err = files.Rewind(ctx, limit)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", r.source, err)
 			}
 			defer files.Close()
 			files.Bucket = from.bucket
 			v, err := r.fromArchive(ctx, files)(o)
+			if err == nil && limit > 0 && v.Size > limit {
+				return nil, fmt.Errorf("%w: the store already has vault %q with %d records, which --up-to does not shorten", graven.ErrConflict, name, v.Size)
+			}
+			if err == nil && (limit > 0 || r.earlier) {
+				err = r.warnOfLater(ctx, files, v)
+			}
 			if err == nil {
 				r.partial.older, err = r.whyOlder(ctx, files, v)
 			}
@@ -93,6 +106,16 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 		}
 	}
 	return nil
+}
+
+// warnOfLater says what follows from choosing an earlier backup.
+func (r *restoreRun) warnOfLater(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport) error {
+	indexed, err := files.Indexed(ctx)
+	if indexed > v.Size {
+		r.warnings = append(r.warnings, fmt.Sprintf("vault %s: the archive has a later backup of size %d; unless that is forged, adopt the vault only with --new-origin; "+
+			"archive to a new prefix from now on", v.Vault, indexed))
+	}
+	return err
 }
 
 // whyOlder explains a restore that has not reached the newest backup of the archive.

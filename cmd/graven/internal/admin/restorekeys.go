@@ -35,13 +35,16 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 	}
 	const advice = "Nothing was restored. Give the place that graven serve --key-backup or graven keyring backup wrote to. " +
 		"If that command had --recovery-key, and only then, give the private key with --recovery-key FILE."
+	const without = "If it is lost for good, leave out --key-backup and --recovery-key to restore the ledger alone; see docs/disaster-recovery.md."
 	switch {
 	case !k.plain:
 		if k.ids, err = target.RecoveryIdentities(ctx, recoveryKeys...); err != nil {
 			return nil, err
 		}
 		if k.vaults, err = keybackup.Vaults(ctx, k.place, k.ids); errors.Is(err, graven.ErrNotFound) {
-			err = cli.WithHint(err, advice)
+			err = cli.WithHint(err, advice+"\n"+without)
+		} else if errors.Is(err, keybackup.ErrWrongKey) {
+			err = cli.WithHint(err, "Nothing was restored. Give the private key for the public key that the server last had as --recovery-key.\n"+without)
 		} else if errors.Is(err, graven.ErrDenied) {
 			err = cli.WithHint(err, "Nothing was restored. The credentials must allow listing and reading the key backup.")
 		}
@@ -146,6 +149,9 @@ func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[strin
 	if r.drill != nil {
 		return errors.Join(err, r.drillVault(ctx, v, taken, item))
 	}
+	if len(taken) > 0 && taken[0].State == keybackup.KeyMissing {
+		err = errors.Join(err, loss("the key backup lacks the log's signing key"))
+	}
 	inv, countErr := v.Retention().Inventory(ctx, true)
 	if countErr != nil || inv.PseudonymKey == "" {
 		return errors.Join(err, countErr)
@@ -181,11 +187,21 @@ func (r *restoreRun) takeKeys(ctx context.Context, v *graven.Vault, item map[str
 	if err != nil {
 		return nil, err
 	}
+	if r.drill == nil {
+		taken.CheckProtection(r.a.Conf.Passphrase().Given(), r.keyOptions.MasterKey != nil)
+	}
 	item["keyBackup"] = taken
 	for _, problem := range taken.Problems {
 		r.shortfall("vault %s: %s", name, problem)
 	}
+	if taken.SignableSize > 0 {
+		r.signable = append(r.signable, fmt.Sprintf("%s=%d", name, taken.SignableSize))
+	}
+	if from, err := s3archive.ParsePlace(r.source); err == nil && len(taken.Successors) > 0 && taken.RecoveryPoint > 0 && taken.Archive != from.String() {
+		r.shortfall("vault %s: this archive is outdated; under its new origin, the vault is archived in %s", name, taken.Archive)
+	}
 	signing := taken.SigningKeys
+	r.installed = r.installed || len(signing) > 0 && signing[0].State == keybackup.KeyInstalled || taken.Added > 0 && r.keyOptions.MasterKey == nil
 	if len(signing) > 0 && signing[0].State != keybackup.KeyMissing {
 		item["keys"] = signing[0].State != keybackup.KeyHeld
 		r.keyless = slices.DeleteFunc(r.keyless, func(other string) bool { return other == name })

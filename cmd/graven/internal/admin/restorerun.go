@@ -30,9 +30,13 @@ type restoreRun struct {
 	keyOptions graven.Options // open and protect the keys
 	drill      *drill         // nil for a real restore
 	earlier    bool           // an earlier backup than the newest was asked for
+	installed  bool           // this run has taken private keys from the key backup
 	warnings   []string
 
-	partial restorePartial
+	partial  restorePartial
+	archived bool              // the source is an archive
+	upTo     map[string]uint64 // by vault
+	signable []string          // VAULT=SIZE, for each vault whose log key is saved only up to that size
 
 	restored []string // also by an earlier run
 	fresh    int      // how many of them this run restored
@@ -174,7 +178,8 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	case endsCommand(ctx, err):
 		return err
 	case errors.Is(err, graven.ErrOtherKey):
-		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault.", name))
+		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault. "+
+			"A backup from before a key rotation or a new origin requires the earlier verifier key.", name))
 	case exists && r.accompanies(name) && r.store.Describe(name).ID == backup.ID:
 		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
 	case exists && name != r.names[0] && r.store.Describe(name).ID == backup.ID && !r.store.Describe(name).Restored:
@@ -250,8 +255,9 @@ func (r *restoreRun) finish(ctx context.Context) error {
 			return r.existsError(name, present)
 		}
 	}
-	if r.keys != nil && !r.keys.plain && !r.a.Conf.Passphrase().Given() && !r.a.JSON() {
-		r.a.Talk("note: no passphrase was given, so none protects the keys from the key backup; set one with: graven key encrypt")
+	if r.installed && !r.a.Conf.Passphrase().Given() && !r.a.JSON() {
+		r.a.Talk("note: no passphrase was given, so none protects the restored keys; set one for each vault with: graven key encrypt --store %s --vault NAME",
+			cli.Quote(cli.OneLine(r.a.Conf.Store)))
 	}
 	for _, warning := range r.warnings {
 		if !r.a.JSON() {
@@ -281,6 +287,7 @@ func (r *restoreRun) finish(ctx context.Context) error {
 	default:
 		adviseAdoption(r.a, "The vaults are read-only until you adopt them.", waiting, r.keyless)
 	}
+	r.adviseUpTo()
 	return errors.Join(r.print(r.summary), r.err("restore"))
 }
 

@@ -29,7 +29,7 @@ func retentionHint(err error) (hint string, is bool) {
 	case errors.Is(err, graven.ErrNoSigner) && strings.Contains(text, "keyring"):
 		return "Encrypted values need the signer that has the keyring's master key. Start it with graven signer.", true
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "external master key"):
-		return "Give the master key with --master-key-file FILE, or the signer that has it with --signer-socket FILE.", true
+		return "Give the master key with --master-key-file FILE or --master-key-command COMMAND, or the signer that has it with --signer-socket FILE.", true
 	case errors.Is(err, graven.ErrNoKey) && strings.Contains(text, "restore"):
 		return "Restore the keyring with: graven keyring restore DIR", true
 	case errors.Is(err, graven.ErrClock), denied("policy set --retention"), denied("policy set --timestamps"), denied("policy set --protection"),

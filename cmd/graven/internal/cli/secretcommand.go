@@ -85,7 +85,7 @@ func (c SecretCommand) runOnce(ctx context.Context, env []string) ([]byte, error
 	case ctx.Err() != nil:
 		err = context.Cause(ctx)
 	}
-	if said := bytes.TrimSpace(complaint.text); len(said) > 0 {
+	if said := bytes.Join(bytes.Fields(complaint.text), []byte(" ")); len(said) > 0 {
 		err = fmt.Errorf("%w: %s", err, said)
 	}
 	return nil, WithHint(&secretCommandError{words[0], err}, "Check the key service and the program's credentials, and try again.")

@@ -66,6 +66,9 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 		return k.a.Print(out, func(w io.Writer) {
 			fmt.Fprintf(w, "ok: vault %s, %s of data keys in %s\n", v.Name(), cli.CountOf(saved.Files, "file"), cli.OneLine(place.String()))
 			printIndented(w, keybackup.DescribeKeys(saved.SigningKeys))
+			if saved.DroppedRecoveryKey {
+				k.a.Talk("warning: vault %s: %s", v.Name(), keybackup.DroppedKeyWarning)
+			}
 			if saved.Repaired > 0 {
 				fmt.Fprintln(w, "  the backup had lost files, which were written again")
 			}
@@ -87,6 +90,7 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 		if err != nil {
 			return notFound(err, "Give the place that --key-backup named. It has a folder for the id of each vault, which graven status shows.")
 		}
+		r.CheckProtection(k.a.Conf.Passphrase().Given(), k.a.Conf.MasterKey().Given())
 		return k.printRestored(v, r, k.tellInventory(ctx, v))
 	}
 	return k.each(ctx, func(name string) error { return k.exclusively(ctx, name, k.options, restore) })

@@ -21,6 +21,9 @@ func generateRecoveryKey(a *cli.App, out string) error {
 		return err
 	}
 	f, err := os.OpenFile(out, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if errors.Is(err, os.ErrExist) { // the shell has just emptied the file that was to take the public key
+		return cli.WithHint(err, "That file was not changed. If it holds a recovery key, this prints its public key again: grep -o 'age1.*' "+cli.Quote(cli.OneLine(out)))
+	}
 	if err != nil {
 		return err
 	}
