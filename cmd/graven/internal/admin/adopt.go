@@ -60,10 +60,13 @@ func adoptCommand(a *cli.App) *cobra.Command {
 			if (len(files) == 0) == !nothingNewer {
 				return cli.Usage("exactly one of --newest FILE and --nothing-newer is required, or --new-origin if newer records may be lost; see: graven adopt --help")
 			}
+			if files = slices.Compact(files); len(files) > 1 {
+				return cli.Usage("--newest was given twice, as %q and %q; it takes one value without --new-origin", cli.Shortened(files[0]), cli.Shortened(files[1]))
+			}
 			return adopt(cmd.Context(), a, files, nothingNewer, keys, authority)
 		},
 	}
-	cmd.Flags().StringArrayVar(&files, "newest", nil, "file with the newest checkpoint, receipt or proof of this log that anyone holds; repeatable")
+	cmd.Flags().StringArrayVar(&files, "newest", nil, "file with the newest checkpoint, receipt or proof of this log that anyone holds; repeatable with --new-origin")
 	cmd.Flags().BoolVar(&nothingNewer, "nothing-newer", false, "confirm that no checkpoint beyond this vault's size was ever given out")
 	cmd.Flags().StringArrayVar(&keys, "key", nil, "file with a signing key to install in the vault; can be given twice")
 	cmd.Flags().StringVar(&authority, "authority", "", "file with a signed proposal that gives the log a new signing key")
@@ -79,15 +82,12 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 			return err
 		}
 	}
-	var largest uint64
-	for _, name := range newest {
-		held, err := cli.ReadHeldCheckpoint(ctx, a, name)
+	if len(newest) > 0 {
+		held, err := cli.ReadHeldCheckpoint(ctx, a, newest[0])
 		if err != nil {
 			return fmt.Errorf("--newest %w", err)
 		}
-		if held.Size >= largest {
-			largest, o.Newest, o.NewestFrom = held.Size, held.Note, name
-		}
+		o.Newest, o.NewestFrom = held.Note, newest[0]
 	}
 	for _, name := range keys {
 		key, err := readKeyToInstall(ctx, name)
