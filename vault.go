@@ -309,6 +309,9 @@ func (v *Vault) Recall(ctx context.Context) (blocks int, bytes int64, err error)
 	return evict.Recall(ctx, v.engine())
 }
 
+// NeedsArchive reports whether the vault has evicted blocks, which only the archive can supply.
+func (v *Vault) NeedsArchive() bool { return v.engine().Ledger().Blocks.NeedsArchive() }
+
 // each converts the elements of a list. nil stays nil, and an empty list stays empty.
 func each[From, To any](list []From, convert func(From) To) []To {
 	if list == nil {

@@ -2,10 +2,27 @@ package interop
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+
+	"graven/internal/testkit/proctest"
 )
+
+func (s *evictingStore) expectRefusedTenant() {
+	cmd := s.command("serve", "--listen", "127.0.0.1:0", "--drain", "0s", "--token-file", "token", "--tenants", "tenants")
+	cmd.Env = s.bucket.env()
+	server := proctest.Start(s.t, cmd)
+	defer stopOnce(s.t, server)()
+	server.Await(s.t, func() error {
+		if !strings.Contains(server.Logged(), `is not served: vault "main" has blocks that are only in the archive`) {
+			return errors.New("the tenant was not refused")
+		}
+		return nil
+	})
+}
 
 func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s := newEvictingStore(t, "first")
@@ -16,7 +33,8 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s.run(0, "backup", "folder")
 	adopt := []string{"adopt", "--nothing-newer", "--key", "first/vaults/main/meta/keys/priv/log.skey"}
 
-	s.store = "left"
+	s.store = "tenants/left"
+	sure(0, os.Mkdir(filepath.Join(s.dir, "tenants"), 0o700))
 	s.expect(2, "SOURCE must be s3://", "restore", "folder", "--leave-blocks")
 	s.expect(0, "not verified: 2.0 MiB of users' values in 1 block", "restore", evictPlace, "--leave-blocks")
 	if !bytes.Equal([]byte(s.run(0, "get", "large")), evictValue("large")) {
@@ -24,6 +42,9 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	}
 	s.run(0, adopt...)
 	s.run(0, "backup", "s3://records/second")
+	s.run(0, "cluster", "new", "tickets", "--node", "a=127.0.0.1:7421")
+	s.expect(7, "graven recall", "serve", "--listen", "127.0.0.1:0", "--cluster", "tickets/a", "--cluster-listen", "127.0.0.1:0")
+	s.expectRefusedTenant()
 	s.expect(0, "recalled=1", "recall")
 	s.run(0, "check")
 
@@ -43,7 +64,7 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s.expect(1, "delete again/vaults/.new-copy-main", "restore", "s3://records/third")
 	s.expect(1, `"lostValues":[{"seq":3,"kind":"key","key":"large"`, "restore", "s3://records/third", "--salvage", "-o", "json")
 
-	s.run(0, "backup", evictPlace, "--store", "left")
+	s.run(0, "backup", evictPlace, "--store", "tenants/left")
 	drill := []string{"restore", evictPlace, "--drill", "--key", adopt[3]}
 	indexes := sure(filepath.Glob(filepath.Join(s.bucket.dir, "buckets/records/ledger/index/*.txt")))
 	newest := indexes[len(indexes)-1]

@@ -3,7 +3,10 @@ package serve
 import (
 	"context"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -11,6 +14,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
+	"graven/internal/storage/block"
 )
 
 // evictOptions are the flags with which a server frees its disk of archived blocks.
@@ -38,6 +42,18 @@ func (o *serveOptions) checkEviction(f *pflag.FlagSet) error {
 		return cli.Usage("--evict-above requires --archive s3://BUCKET/PREFIX, where the evicted blocks are kept")
 	}
 	return nil
+}
+
+// checkEvictedNode refuses a store with evicted or lost blocks before it becomes a node's, which recall and repair refuse.
+func checkEvictedNode(store string) error {
+	files := os.DirFS(store)
+	marks, _ := fs.Glob(files, "vaults/[^.]*/"+block.MarkFile) // the pattern is valid
+	if _, err := fs.Stat(files, "cluster/node.json"); err == nil || len(marks) == 0 {
+		return nil
+	}
+	name := strings.Split(marks[0], "/")[1]
+	return cli.WithHint(fmt.Errorf("vault %q has evicted or lost blocks, so it cannot be a replica in a cluster", name),
+		fmt.Sprintf("Nothing was changed. If a salvage has lost values, run graven repair first. Then run: graven recall --store %s --vault %s", store, name))
 }
 
 // evicting is the state of one vault's eviction.

@@ -32,6 +32,9 @@ func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	if t.Self == nil {
 		return nil, cli.Usage("--cluster %s: this is not a node's ticket; the authority directory is only for --authority", o.cluster)
 	}
+	if err := checkEvictedNode(a.Conf.Store); err != nil {
+		return nil, err
+	}
 	file := func(name string) string { return filepath.Join(o.cluster, name) }
 	who, err := mesh.LoadIdentity(file(nodeCert), file(nodeKey), file(authorityCert))
 	if err != nil {

@@ -116,6 +116,9 @@ func (b *sandbox) opened(ctx context.Context, store offered, options *server.Opt
 			b.Unopened = append(b.Unopened, name)
 		}
 	}
+	if err := b.checkEvicted(); err != nil {
+		return err
+	}
 	if b.level, err = b.Confine(names); err != nil {
 		return err
 	}
@@ -125,6 +128,23 @@ func (b *sandbox) opened(ctx context.Context, store offered, options *server.Opt
 	options.Apart = b.level
 	for _, v := range b.vaults {
 		b.record(ctx, v)
+	}
+	return nil
+}
+
+// checkEvicted refuses an adopted vault with blocks in an archive, which a worker cannot read. Any other vault gets a
+// warning, because release 0.2.0 serves it.
+func (b *sandbox) checkEvicted() error {
+	for _, v := range b.vaults {
+		if !v.NeedsArchive() {
+			continue
+		}
+		problem := fmt.Sprintf(`vault %q has blocks that are only in the archive, which a tenant cannot read; `+
+			`move the tenant's folder out, and run "graven recall --vault %[1]s" on it`, v.Name())
+		if v.Status().Epoch > 0 {
+			return fmt.Errorf("tenant %s is not served: %s", b.Tenant, problem)
+		}
+		b.app.Talk("warning: %s", problem)
 	}
 	return nil
 }
