@@ -1,6 +1,7 @@
 package datakeys
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -23,6 +24,12 @@ type Copy struct {
 	Continuous bool `json:"continuous,omitempty"`
 	// Ahead says that the backup marks keys as shredded which this keyring still has.
 	Ahead bool `json:"ahead,omitempty"`
+}
+
+// Finder searches a key backup, which may be in a bucket or outside a tenant's sandbox.
+type Finder struct {
+	Name    string
+	Batches func(context.Context) (map[BatchID]bool, error)
 }
 
 // keyBackupNotes has a file for each key backup. A server rewrites its own often, and must not undo what a command has

@@ -35,6 +35,8 @@ type Ring struct {
 	Config
 	peers  atomic.Pointer[Peers]
 	served atomic.Pointer[string] // the name of the backup that is [Copy.Continuous]
+	// Finder is set by a server that has a key backup.
+	Finder atomic.Pointer[Finder]
 
 	// making is held while a batch is made and spread. It is taken before files.
 	making sync.Mutex

@@ -44,7 +44,7 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 	if err := a.vault.Writable(); err != nil && !r.DryRun {
 		return nil, err
 	}
-	if err := w.searchCopies(r.Exists); err != nil {
+	if err := w.searchCopies(ctx, r.Exists); err != nil {
 		return nil, err
 	}
 	if err := w.describe(ctx); err != nil {
@@ -104,20 +104,24 @@ func (w *writeOff) find(ctx context.Context, silent error) error {
 }
 
 // searchCopies refuses a key that is in memory or in a known backup, and names the places that it cannot search.
-func (w *writeOff) searchCopies(exists func(path string) bool) error {
+func (w *writeOff) searchCopies(ctx context.Context, exists func(path string) bool) error {
 	ring, err := w.ring.Describe()
 	if err != nil {
 		return err
 	}
+	served, saved := w.listServed(ctx)
 	var searched datakeys.BatchID
 	for _, k := range w.keys {
 		if k.state != retention.KeyMissing {
 			continue
 		}
 		batch := datakeys.BatchOf(k.ID)
+		if saved[batch] {
+			return errInBackup(k, served)
+		}
 		for _, b := range ring.Backups {
 			if exists != nil && batch != searched && slices.ContainsFunc(w.ring.InBackup(b.Name, batch), exists) {
-				return fmt.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"`, base.ErrDenied, k.ID, b.Name)
+				return errInBackup(k, b.Name)
 			}
 		}
 		if searched = batch; w.ring.Cached(k.ID) != nil {
@@ -125,7 +129,7 @@ func (w *writeOff) searchCopies(exists func(path string) bool) error {
 		}
 	}
 	for _, b := range ring.Backups {
-		if searched != (datakeys.BatchID{}) && (exists == nil || !exists(b.Name)) {
+		if searched != (datakeys.BatchID{}) && b.Name != served && (exists == nil || !exists(b.Name)) {
 			w.warn("the keyring backup %s was not searched; if it may have the keys, restore the keyring from it", b.Name)
 		}
 	}
@@ -136,6 +140,24 @@ func (w *writeOff) searchCopies(exists func(path string) bool) error {
 		}
 	}
 	return nil
+}
+
+// listServed returns the server's key backup and its batches. It warns if that cannot be listed.
+func (w *writeOff) listServed(ctx context.Context) (name string, batches map[datakeys.BatchID]bool) {
+	finder := w.ring.Finder.Load()
+	if finder == nil {
+		return "", nil
+	}
+	batches, err := finder.Batches(ctx)
+	if err != nil {
+		w.warn("the keyring backup %s was not searched, and may have the keys: %v", finder.Name, err)
+	}
+	return finder.Name, batches
+}
+
+func errInBackup(k countedKey, backup string) error {
+	return fmt.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"; `+
+		`if its file %v.keys cannot be restored, move that out of the backup`, base.ErrDenied, k.ID, backup, datakeys.BatchOf(k.ID))
 }
 
 func (w *writeOff) warn(format string, args ...any) {

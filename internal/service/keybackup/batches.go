@@ -24,6 +24,8 @@ const (
 	listEvery = 60 // rounds between two listings of the place
 )
 
+var errNoBatch = fmt.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "graven keyring write-off"`, graven.ErrNoKey)
+
 // batchProgress is what a saver remembers of the data keys.
 type batchProgress struct {
 	done   uint64 // the records that it has handled; 0 if it must compare all files
@@ -101,6 +103,8 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 		case o.unsaved != nil && o.before.tag != "" && !o.before.intact:
 			found.unshredded = true
 			found.problem = fmt.Errorf("%s is damaged, so no shred reaches it; restore what it has, or delete it: %w", name, o.unsaved)
+		case errors.Is(o.unsaved, errNoBatch) && o.before.intact && slices.Contains(needed, ids[i]):
+			found.problem = fmt.Errorf(`%w: only this backup has %s, under other recovery keys; run "graven keyring restore" with one of them`, graven.ErrNoKey, name)
 		case o.unsaved != nil && slices.Contains(needed, ids[i]):
 			found.problem = fmt.Errorf("%s cannot be saved: %w", name, o.unsaved)
 		case o.ahead:
@@ -234,7 +238,7 @@ func (s *saver) export(w *ledger.View, id datakeys.BatchID) ([]byte, error) {
 		}
 	}
 	if exported, err = s.keys.Export(id); errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "graven keyring write-off"`, graven.ErrNoKey)
+		err = errNoBatch
 	}
 	return exported, err
 }

@@ -169,6 +169,9 @@ func (f *Follower) visit(ctx context.Context, v *graven.Vault, size uint64) {
 	if t == nil || t.public != v || t.leads != leads {
 		t = newFollowed(v, &f.options, leads)
 		f.vaults[name] = t
+		if t.place != nil {
+			t.keys.Finder.Store(t.finder())
+		}
 	}
 	if !leads {
 		delete(f.archived, name)

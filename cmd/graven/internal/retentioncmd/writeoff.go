@@ -13,14 +13,12 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/keybackup"
 	"graven/record/retention"
 )
 
 func writeOffCommand(a *cli.App) *cobra.Command {
-	r := retention.WriteOffRequest{Exists: func(path string) bool {
-		_, err := os.Stat(path)
-		return err == nil
-	}}
+	var r retention.WriteOffRequest
 	cmd := &cobra.Command{
 		Use:   "write-off (--reason TEXT | --dry-run)",
 		Short: "Record the data keys that are lost, so that the other data can be used",
@@ -59,6 +57,7 @@ func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) (err
 	run := func(dryRun bool) error {
 		return target.WithLedger(ctx, a, dryRun, func(v target.Ledger) (err error) {
 			q := r
+			q.Exists = keybackup.Exists(ctx, os.Getenv)
 			if q.DryRun = dryRun; !dryRun {
 				if q.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
