@@ -128,6 +128,8 @@ func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error 
 		return fmt.Errorf("the server says that %s, but: %w", claim.Error(), err)
 	case c.trustErasures:
 		return fmt.Errorf("the server says that %w; %w", claim, ErrUnproven)
+	case claim.Unrecorded && claim.DataKey != "":
+		return fmt.Errorf(`the server says that %s; %w, and cannot be until an admin runs "graven keyring write-off"`, claim.Error(), ErrUnproven)
 	}
 	return fmt.Errorf("the server says that %s; %w", claim.Error(), ErrUnproven)
 }

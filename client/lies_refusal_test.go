@@ -109,6 +109,10 @@ func falseErasures(t *testing.T, dial dialer) {
 	shred := fmt.Sprintf(`"seq":2,"dataKey":"%v"`, secret.Key.KeyID)
 	s.answer(claimErased(shred, nil))
 	expect("a shred without a date", "secret", false)
+	s.answer(claimErased(`"unrecorded":true,`+shred, nil))
+	if _, err := s.download(s.c, "secret"); !strings.Contains(fmt.Sprint(err), "keyring write-off") {
+		t.Errorf("a shred that the ledger lacks has no advice: %v", err)
+	}
 	s.answer(claimErased(dated+shred, errDenied))
 	expect("a shred whose proof is denied", "secret", false)
 }
