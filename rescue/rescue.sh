@@ -2,11 +2,12 @@
 # rescue.sh: read and check this vault without the program. POSIX sh and GNU coreutils, nothing else;
 # for encrypted values also openssl.
 #
-#     sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE]
+#     sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]
 #
 #     --keyring DIR            a folder made by `graven keyring backup`; the default is meta/keys/data
 #     --master FILE            the keyring's file `master`, decrypted with `age -d` if a passphrase protects it
 #     --master-key-file FILE   the external key that protects the keyring: 32 bytes as hex, base64 or raw
+#     --recovery-key FILE      the private recovery key, if --keyring names a key backup; this requires age
 #
 # It reads the folder that it lies in, changes nothing there, and writes into OUT (empty, or made):
 #
@@ -48,14 +49,14 @@ bad() {
 	printf 'DAMAGED %s\n' "$*" | plain
 }
 
-KEYRING='' MASTER='' MASTER_KEY=''
+KEYRING='' MASTER='' MASTER_KEY='' RECOVERY_KEY=''
 left=$#
 while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 	case $1 in
-	--keyring | --master | --master-key-file)
+	--keyring | --master | --master-key-file | --recovery-key)
 		if [ "$left" -lt 2 ] || [ ! -r "$2" ]; then die "$1 requires the name of something that can be read"; fi
 		case $2 in /*) one=$2 ;; *) one=$PWD/$2 ;; esac
-		case $1 in --keyring) KEYRING=$one ;; --master) MASTER=$one ;; *) MASTER_KEY=$one ;; esac
+		case $1 in --keyring) KEYRING=$one ;; --master) MASTER=$one ;; --recovery-key) RECOVERY_KEY=$one ;; *) MASTER_KEY=$one ;; esac
 		shift
 		left=$((left - 1))
 		;;
@@ -65,7 +66,7 @@ while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 	left=$((left - 1))
 done
 case ${1-} in
-'' | -h | --help) die "usage: sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE]   (OUT: the folder to write to)" ;;
+'' | -h | --help) die "usage: sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]   (OUT: the folder to write to)" ;;
 /*) OUT=$1 ;;
 *) OUT=./$1 ;;
 esac
@@ -1031,12 +1032,30 @@ external_key() { # prints the key of --master-key-file in hex
 	fi
 	rm -f -- "$W/key"
 }
+open_key_backup() { # sets identity to the private recovery keys, and locked to why a value may stay encrypted
+	locked="$ring is a key backup; name its private recovery key with --recovery-key FILE"
+	[ -n "$RECOVERY_KEY" ] || return 0
+	for one in $(tr -cd '\n!-~' <"$RECOVERY_KEY"); do # read once, because it may be a pipe
+		case $one in AGE-SECRET-KEY-*) identity=$identity$one$NL ;; esac
+	done
+	[ -n "$identity" ] || return 0
+	locked="the key backup in $ring lacks their data keys, or the recovery key is not its own"
+	command -v age >/dev/null || locked="age is missing" identity=''
+}
+file_key() { # prints the master key of batch, which is a file of a key backup
+	head -n 2 -- "$batch" | tail -n 1 | tr -d '\r' | cut -d ' ' -f 3 | base64 -d >"$W/sealed" 2>/dev/null
+	say "$identity" | age -d -i - "$W/sealed" 2>/dev/null | to_hex
+}
 open_keyring() { # sets ring, and masters to its master keys; or locked to why there are none
-	ring=${KEYRING:-meta/keys/data} masters='' outer=''
+	ring=${KEYRING:-meta/keys/data} masters='' outer='' identity=''
 	if [ -d "$ring/$vault" ]; then ring=$ring/$vault; fi
 	locked="there is no keyring of this vault in $ring; name a backup of it with --keyring DIR"
 	if ! command -v openssl >/dev/null; then
 		locked="openssl is missing"
+		return
+	fi
+	if [ -d "$ring/data" ]; then
+		open_key_backup
 		return
 	fi
 	if [ -n "$MASTER_KEY" ]; then
@@ -1060,7 +1079,9 @@ open_keyring() { # sets ring, and masters to its master keys; or locked to why t
 }
 data_keys() { # ID: sets secrets to what the data key is under each master key
 	secrets='' batch=$ring/${1%"${1#??}"}/${1%??}.keys
+	if [ -n "$identity" ]; then batch=$ring/data/${1%??}.keys; fi
 	[ -f "$batch" ] || return 0
+	if [ -n "$identity" ]; then masters=$(file_key); fi
 	wrapped=$(tr -d '\000\r' <"$batch" | sort | join - "$W/id" | cut -d ' ' -f 2)
 	for master in $masters; do secrets=$secrets$(unwrap "$master" "$1" "$wrapped")$NL; done
 }
@@ -1149,4 +1170,4 @@ if [ $DAMAGE -gt 0 ]; then
 	exit 1
 fi
 say "result  whole: every record, every group and every artifact that the log names"
-if [ "$LOCKED" -gt 0 ] && [ -n "$KEYRING$MASTER$MASTER_KEY" ]; then exit 3; fi
+if [ "$LOCKED" -gt 0 ] && [ -n "$KEYRING$MASTER$MASTER_KEY$RECOVERY_KEY" ]; then exit 3; fi
