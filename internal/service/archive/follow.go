@@ -38,6 +38,8 @@ type FollowOptions struct {
 	After func(ctx context.Context, v *graven.Vault, archived *Vault) error
 	// BeforeIndex is [Vault.BeforeIndex] for each vault. It may be nil.
 	BeforeIndex func(ctx context.Context, v *graven.Vault, size uint64)
+	// KeepEarlier is [Vault.KeepEarlier] for each vault. It may be nil.
+	KeepEarlier func(*graven.Vault) bool
 	// Archived is called in every round for each open vault, with the size of the newest complete backup that this process
 	// has made, and with what keeps a newer one out. It may be nil.
 	Archived func(ctx context.Context, v *graven.Vault, size uint64, err error)
@@ -189,6 +191,9 @@ func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous boo
 	}
 	if before := f.options.BeforeIndex; before != nil {
 		v.archived.BeforeIndex = func(ctx context.Context, size uint64) { before(ctx, v.vault, size) }
+	}
+	if keep := f.options.KeepEarlier; keep != nil {
+		v.archived.KeepEarlier = func() bool { return keep(v.vault) }
 	}
 	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
 	for _, note := range report.Notes {

@@ -210,3 +210,25 @@ func TestOldBackupsAreDeleted(t *testing.T) {
 	}
 	f.mustRestore(f.bucket)
 }
+
+func TestPostponedDeletions(t *testing.T) {
+	f := newFixture(t)
+	f.Class("visits", "1h", retention.Compliance, false)
+	f.put("large", "visits", 9000)
+	f.backup()
+	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "visits", Keep: retention.Period{Seconds: 3600}, Mode: retention.Compliance, Closed: true}, by))
+	f.Clock.Pass(2 * time.Hour)
+	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	f.Must(err)
+	f.settle()
+	vaults, err := archive.New(f.bucket, place, archive.Options{Now: f.Clock.Now}).Begin(ctx, []string{"main"}, nil)
+	f.Must(err)
+	for _, keep := range []bool{true, true, false} {
+		vaults["main"].KeepEarlier = func() bool { return keep }
+		_, err = vaults["main"].Backup(ctx, archive.Source(f.Vault), graven.BackupOptions{})
+		f.Must(err)
+		if left := len(f.holding("large")); (left > 0) != keep {
+			t.Errorf("with KeepEarlier %v, %d objects hold the disposed value", keep, left)
+		}
+	}
+}

@@ -17,13 +17,16 @@ const maxRefusals = 32
 
 // prune deletes disposed blocks, and the objects that only old backups use. earlier is the backup before this one.
 func (p *pass) prune(earlier *index) (err error) {
-	disposed := slices.ContainsFunc(p.last.Files, func(f file) bool { return strings.HasPrefix(f.Name, stubFolder) && earlier.file(f.Name) == nil })
-	if p.listing == nil && disposed {
+	if p.KeepEarlier != nil && p.KeepEarlier() {
+		p.prunePending = p.prunePending || p.listing != nil || p.hasNewStub(earlier)
+		return nil
+	}
+	if p.listing == nil && (p.prunePending || p.hasNewStub(earlier)) {
 		if p.listing, err = p.dir.list(p.ctx, ""); err != nil {
 			return err
 		}
 	}
-	if p.listing == nil {
+	if p.prunePending = false; p.listing == nil {
 		return nil
 	}
 	left, err := p.delete(p.disposedObjects())
@@ -41,6 +44,10 @@ func (p *pass) prune(earlier *index) (err error) {
 	rand.Shuffle(len(old), func(i, j int) { old[i], old[j] = old[j], old[i] })
 	_, err = p.delete(old)
 	return err
+}
+
+func (p *pass) hasNewStub(earlier *index) bool {
+	return slices.ContainsFunc(p.last.Files, func(f file) bool { return strings.HasPrefix(f.Name, stubFolder) && earlier.file(f.Name) == nil })
 }
 
 // disposedObjects returns the versions of the blocks that have stubs, and the pieces from when those blocks were open.

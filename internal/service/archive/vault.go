@@ -37,6 +37,8 @@ type Vault struct {
 	// BeforeIndex is called with the size of a backup before the first upload that could make it restorable, also if
 	// nothing is new. A backup that begins again calls it again. It may be nil. Set it only while no backup runs.
 	BeforeIndex func(ctx context.Context, size uint64)
+	// KeepEarlier postpones all deletions while it returns true. It may be nil, and is set like BeforeIndex.
+	KeepEarlier func() bool
 
 	mu      sync.Mutex // held during a backup; guards what follows
 	last    stored     // the newest backup
@@ -47,6 +49,8 @@ type Vault struct {
 	setbacks   map[string]setback // by file
 	unreadable unreadable         // as the last audit has found it
 	notes      []string           // for the next report
+
+	prunePending bool // KeepEarlier has postponed deletions
 }
 
 // Backup uploads what the archive lacks, brings the locks up to date, and deletes what is no longer needed. It has the

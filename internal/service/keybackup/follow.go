@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
+	"graven/internal/service/keybackup/recovery"
 )
 
 const (
@@ -123,6 +124,12 @@ func (f *Follower) BeforeIndex(ctx context.Context, v *graven.Vault, size uint64
 		}
 		return
 	}
+}
+
+// KeepEarlier is [archive.FollowOptions.KeepEarlier]. While the place lacks the signing keys in force, only an earlier
+// backup of the ledger could be adopted.
+func (f *Follower) KeepEarlier(v *graven.Vault) bool {
+	return f.options.Place != nil && recovery.MissesRotation(v)
 }
 
 // Archived is [archive.FollowOptions.Archived].

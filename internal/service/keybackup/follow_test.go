@@ -72,6 +72,9 @@ func TestWhatHoldsThePointBack(t *testing.T) {
 	leader = newFollowed(f.Vault, f.options(0), true) // a restart
 	must(f.Vault.Rotate(f.ctx))
 	unsigned := archived()
+	if !recovery.MissesRotation(f.Vault) {
+		t.Error("the archive may delete the backup of the recovery point")
+	}
 	f.expectPoint(first, "an outage")
 
 	must(f.Vault.Rotate(f.ctx)) // the keys for that backup are gone for good
@@ -79,6 +82,9 @@ func TestWhatHoldsThePointBack(t *testing.T) {
 	leader.step(f.ctx, 0, archiveResult{size: unsigned, failure: "no bucket"})
 	f.expectPoint(first, "no bucket")
 	last := archived()
+	if recovery.MissesRotation(f.Vault) {
+		t.Error("the archive still postpones its deletions")
+	}
 	f.expectPoint(last, "")
 	f.add("dan")
 	f.Clock.Pass(time.Hour)

@@ -94,6 +94,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	}
 	follower := archive.New(o.bucket, o.place, archive.Options{}).Follow(s.store, archive.FollowOptions{
 		Every: o.every, Logger: s.log, Leads: follow.Leads, After: o.after, BeforeIndex: keys.BeforeIndex, Archived: keys.Archived,
+		KeepEarlier: keys.KeepEarlier,
 	})
 	s.handler.AddMetrics(follower)
 	s.stops = append(s.stops, follower.Close)

@@ -75,6 +75,6 @@ func RecoveryIdentities(ctx context.Context, files ...string) (keybackup.Identit
 // NoteNewKeys follows a change of signing keys. With JSON output only "graven status" says so.
 func NoteNewKeys(a *cli.App) {
 	if a.Conf.Output == "text" {
-		a.Talk("Earlier backups of the signing keys are now outdated. A server with --key-backup saves the new keys by itself, and a signer needs its own backup; otherwise %s.", recovery.SaveAgain)
+		a.Talk("Earlier backups of the signing keys are now outdated. With --key-backup, graven status warns until the server has saved the new keys. A signer needs its own backup. Otherwise %s.", recovery.SaveAgain)
 	}
 }

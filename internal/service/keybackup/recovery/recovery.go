@@ -131,6 +131,12 @@ func NoteKeyBackup(v *graven.Vault, vkeys []string) error {
 	return write(dirOf(v), keysFile, saved)
 }
 
+// MissesRotation reports whether a vault's authority has changed, and no key backup is known to have the keys in force.
+func MissesRotation(v *graven.Vault) bool {
+	now := (*vault.Vault)(v).View().Authority()
+	return now.Before != nil && read[savedKeys](dirOf(v), keysFile).VKeys != hashOf(now.Vkeys)
+}
+
 // BeginCopy precedes a backup that copies a vault's key files. Its result records that the backup has succeeded.
 func BeginCopy(s *graven.Store, name string) (done func() error) {
 	dir := (*store.Store)(s).VaultDir(name)
