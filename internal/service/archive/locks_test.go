@@ -221,7 +221,7 @@ func TestPostponedDeletions(t *testing.T) {
 	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
 	f.Must(err)
 	f.settle()
-	vaults, err := archive.New(f.bucket, place, archive.Options{Now: f.Clock.Now}).Begin(ctx, []string{"main"}, nil)
+	vaults, err := archive.New(f.bucket, place, archive.Options{Now: f.Clock.Now}).Begin(ctx, []string{"main"}, map[string]string{"main": ""})
 	f.Must(err)
 	for _, keep := range []bool{true, true, false} {
 		vaults["main"].KeepEarlier = func() bool { return keep }
