@@ -189,6 +189,9 @@ func (r *recovery) proposeOrigin(o NewOriginOptions) (*proof.Proposal, error) {
 	doc := rules.CloneAuthority(&now.Authority)
 	doc.Predecessor = loss
 	if keys.Cosigner.VKey == "" { // the old one has the old name
+		if len(now.Vkeys) > 1 {
+			l.Note("the new origin will have no cosigner; to keep one, propose again with a second --new-key of type ml-dsa-44")
+		}
 		doc.Keys = slices.DeleteFunc(doc.Keys, func(k record.AuthorityKey) bool { return k.Has(record.RoleCosigner) })
 	}
 	rules.ReplaceKeys(&doc, keys.Log.VKey, keys.Cosigner.VKey)
