@@ -94,6 +94,7 @@ type Node struct {
 	toldOf    atomic.Pointer[[]Member] // nodes that peers know; see askAround
 	asking    atomic.Bool              // somebody asks around
 	telling   sync.Map                 // names of vaults that somebody tells the directory of
+	services  sync.Map                 // an http.Handler for each name; see services.go
 	offering  atomic.Bool              // somebody looks after vaults that no shard carries
 	arranging atomic.Bool              // somebody looks after the members of groups
 	farewell  sync.Once                // it was said that this node is out of the cluster

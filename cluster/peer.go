@@ -65,6 +65,7 @@ import (
 //	POST /signer/begin                          the first checkpoint of that log
 //	PUT  /keys/{vault}                          the keys of a vault that will be founded
 //	GET  /keys/{vault}                          the same
+//	*    /services/{service}                    a request for a layer above; see services.go
 //	POST /cosign                                checkpoints to cosign, see cosign.go
 //	GET  /vaults/{vault}/cosignatures?size=&nodes=&within=   a checkpoint with a quorum, from the leader; see witnesses.go
 //	GET  /vaults/{vault}/witnesses              cosign.Status, from the leader

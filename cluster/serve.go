@@ -61,6 +61,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	handle("POST /directory", func(w http.ResponseWriter, r *http.Request) error { return n.serveDirectory(who(r), w, r) })
 	inRegion("PUT /keys/{vault}", n.serveTakeKeys)
 	inRegion("GET /keys/{vault}", n.serveKeys)
+	inRegion("/services/{service}", n.serveService)
 	inRegion("POST /cosign", n.cosigning.serveCosign)
 	n.cosigning.routeWitnesses(inRegion)
 	vault("POST /vaults/{vault}/commit", func(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
