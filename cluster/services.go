@@ -96,6 +96,17 @@ func (n *Node) serveService(w http.ResponseWriter, r *http.Request) error {
 	r.TLS = nil // the peer's certificate must not pass for a client's
 	r.Header.Del(targetHeader)
 	w.Header().Set(servedHeader, "1")
-	h.(http.Handler).ServeHTTP(w, r)
+	h.(http.Handler).ServeHTTP(servedWriter{w}, r)
 	return nil
 }
+
+// servedWriter sets servedHeader again for handlers that reset the header to report an error.
+type servedWriter struct{ http.ResponseWriter }
+
+func (w servedWriter) WriteHeader(status int) {
+	w.Header().Set(servedHeader, "1")
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap lets [http.ResponseController] flush, and set deadlines.
+func (w servedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

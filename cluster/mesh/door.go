@@ -27,13 +27,15 @@ const (
 
 const (
 	// streamRoom is how many bytes of one request, or of frames, may wait to be read. All
-	// requests of a connection share connRoom, so frames that nobody takes hold up no other.
+	// requests of a connection share connRoom, so frames that nobody takes hold up no other. It is large
+	// because forwarded uploads may wait for a disk or a lock, and must not stop the frames.
 	streamRoom = 1 << 20
-	connRoom   = 3 << 20
+	connRoom   = 1 << 30
 	// pieceSize is the most that comes without a pause: what is urgent waits behind no more.
 	pieceSize = 64 << 10
-	// mostRequests is how many requests of a peer are served at once.
-	mostRequests = 1000
+	// mostRequests is how many requests of a peer are served at once. Each forwarded request and each SQL
+	// session with locks takes one.
+	mostRequests = 10_000
 )
 
 // newServer makes the side that peers come in by.
