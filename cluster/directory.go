@@ -304,18 +304,6 @@ func (d *directory) snapshot() (p plan, applied, term uint64) {
 	return d.plan.clone(), d.applied, d.term
 }
 
-// askThere says where clients reach a region, if the directory knows.
-func (d *directory) askThere(region string) string {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	for _, m := range d.plan.Nodes {
-		if m.Region == region && m.API != "" {
-			return ", ask " + m.API
-		}
-	}
-	return ""
-}
-
 // mayTell refuses what a peer says in the name of another node.
 func (c *directoryCommand) mayTell(peer groups.NodeID) error {
 	if c.Began != nil && c.Began.Node != peer || c.Cosigns != nil && c.Cosigns.Node != peer {

@@ -29,7 +29,7 @@ func (n *Node) named(name string) (*replica, error) {
 	}
 	s := n.shard(p.Shard)
 	if s == nil {
-		return nil, fmt.Errorf("vault %q: %w here; it belongs to region %q%s", name, graven.ErrNoVault, p.Region, n.directory.askThere(p.Region))
+		return nil, n.withoutShard(p)
 	}
 	if r := s.named(name); r != nil {
 		return r, nil

@@ -59,7 +59,7 @@ func (s *Server) identify(r *http.Request) (caller, *lease, error) {
 	if token, ok := bearerOf(r); ok {
 		return s.bearer(r.Context(), token)
 	}
-	if id := certificateIdentity(r.TLS); id.credential != "" {
+	if id := clientCertificate(r); id.credential != "" {
 		return s.known(r.Context(), id)
 	}
 	return caller{}, nil, errNobody
@@ -142,7 +142,7 @@ func (s *Server) known(ctx context.Context, id identity) (caller, *lease, error)
 	if err := id.check(s.now()); err != nil {
 		return caller{}, nil, err
 	}
-	g, err := s.anyGrant(ctx, id.credential)
+	g, err := s.recentGrant(ctx, id.credential)
 	if err != nil {
 		return caller{}, nil, err
 	}
@@ -214,7 +214,7 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 		grants := v
 		if of, self := reads.Of(name); self { // who may audit a vault may see who has read it
 			if grants, err = s.vault(ctx, of, false); err != nil {
-				return nil, fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
+				return nil, s.noGrant(ctx, name, err)
 			}
 		}
 		if d.grant, err = s.grantTo(grants, d.who.credential); err != nil && !nothing(err) && !s.opts.PublicLogs {
@@ -226,7 +226,7 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 		}
 	}
 	if err != nil && !d.who.root && (!s.opts.PublicLogs || v == nil) {
-		return nil, fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
+		return nil, s.noGrant(ctx, name, err)
 	}
 	if v == nil {
 		return nil, err

@@ -47,7 +47,7 @@ func (s *Server) admit(next http.Handler) http.Handler {
 			ctx, err = b.enter(who, term, want)
 		}
 		if err = cmp.Or(err, malformed, b.known.parse(r.Header)); err != nil {
-			if strings.HasPrefix(r.URL.Path, "/graven.") { // the observer will not see it
+			if strings.HasPrefix(r.Pattern, "/graven.") { // the observer will not see it
 				s.observe(r.Pattern, err, time.Now())
 			}
 			refuseAs(w, r, err)
@@ -63,8 +63,10 @@ func (s *Server) admit(next http.Handler) http.Handler {
 // enter applies the limits of an authenticated caller to a request, and returns the context for its handler.
 func (b *body) enter(who caller, term *lease, want demand) (context.Context, error) {
 	b.who, b.lease = who, term
-	if err := b.s.pace(who); err != nil {
-		return nil, err
+	if !isForwarded(b.arrived.Context()) { // otherwise the first node has counted it
+		if err := b.s.pace(who); err != nil {
+			return nil, err
+		}
 	}
 	ctx := context.WithValue(context.WithValue(b.arrived.Context(), callerKey{}, who), bodyKey{}, b)
 	ctx = context.WithValue(context.WithValue(ctx, leaseKey{}, term), demandKey{}, want)

@@ -20,6 +20,7 @@ import (
 
 	"graven"
 	"graven/internal/format/retain"
+	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record"
@@ -194,6 +195,9 @@ func (r *reader) WriteHeader(status int) {
 			fail(r.ResponseWriter, err)
 			return
 		}
+	}
+	if status == http.StatusBadRequest && r.Header().Get(errkind.Header) == errkind.Elsewhere { // Connect has no code for 421
+		status = http.StatusMisdirectedRequest
 	}
 	if status == http.StatusUnsupportedMediaType {
 		fail(r.ResponseWriter, errType)

@@ -84,6 +84,7 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 	by := d.author(ctx)
 	b := &builder{s: l.s, desk: d, vault: v, tx: &graven.Tx{Actor: by.Actor, Sign: by.Sign, ID: r.Id, Class: r.Class, DataSubject: r.DataSubject}}
 	b.retains = retains(v)
+	defer b.dropCopies()
 	receipt, err := b.commit(context.WithValue(ctx, knownSizeKey{}, r.KnownSize), r)
 	if errors.Is(err, uploads.ErrEnded) {
 		err = b.happened(err)
@@ -94,11 +95,11 @@ func (l *ledger) transact(ctx context.Context, r *ledgerpb.CommitRequest) (*comm
 		}
 		return nil, d.Hush(err)
 	}
-	for _, up := range b.sent {
-		if up.Taken(); b.encrypted && r.Prove && readsBack(ctx) {
-			up.AllowReadBack(receipt.Seq)
-		}
+	var readBack uint64
+	if b.encrypted && r.Prove && readsBack(ctx) {
+		readBack = receipt.Seq
 	}
+	b.taken(ctx, readBack)
 	receipt, w, err := l.s.confirmReceipt(ctx, v, receipt, r.KnownSize)
 	if err != nil {
 		return nil, err
@@ -122,6 +123,7 @@ type builder struct {
 	tx     *graven.Tx
 	staged []graven.Content
 	sent   []*uploads.Upload
+	copies map[string]graven.Content // of uploads on other nodes, by id
 
 	// These are set only in a vault with retention. The last two say which kinds of values there are, companions aside.
 	retains, encrypted, clear bool
@@ -226,15 +228,10 @@ func (b *builder) content(ctx context.Context, v *graven.Vault, key []byte, m va
 	case one == nil: // a slip of the pen must not empty a key
 		return graven.Content{}, invalid("expected a value in the field text, bytes or upload")
 	case one.Name() == "upload":
-		up, err := b.s.uploads.Whole(ctx, v, b.desk.who, m.GetUpload())
-		var content graven.Content
-		if err == nil {
-			content, err = up.Content(b.tx.Class)
-		}
+		content, err := b.uploaded(ctx, m.GetUpload())
 		if err != nil {
 			return graven.Content{}, err
 		}
-		b.sent = append(b.sent, up)
 		if subject := m.GetDataSubject(); subject != "" {
 			return content.Encrypted("", subject), nil
 		}

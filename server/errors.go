@@ -62,6 +62,7 @@ func asConnect(err error) error {
 	if e.Code() == connect.CodeUnavailable {
 		e.Meta().Set("Retry-After", retryAfter)
 	}
+	errkind.SetAddress(e.Meta(), err)
 	addRetentionDetail(e, err)
 	c := &graven.ConflictError{} // empty for who may not know what is there
 	if errors.As(err, &c) || errors.Is(err, graven.ErrConflict) {
@@ -87,6 +88,8 @@ func fail(w http.ResponseWriter, err error) {
 	switch {
 	case errors.Is(err, errType):
 		status = http.StatusUnsupportedMediaType
+	case errors.Is(err, errkind.ErrElsewhere):
+		status = http.StatusMisdirectedRequest
 	case errors.Is(err, graven.ErrErased):
 		status = http.StatusGone
 	case errors.Is(err, graven.ErrNoKey): // until the operator restores or unlocks the keyring
@@ -102,6 +105,7 @@ func fail(w http.ResponseWriter, err error) {
 		}
 	}
 	h.Set("Cache-Control", "no-store")
+	errkind.SetAddress(h, err)
 	if status == http.StatusUnauthorized {
 		h.Set("WWW-Authenticate", "Bearer")
 	} else if kind != "" {
@@ -155,6 +159,8 @@ var sqlStates = map[string]struct {
 	"40": {http.StatusConflict, connect.CodeAborted},
 	"53": {http.StatusServiceUnavailable, connect.CodeUnavailable}, "57": {http.StatusServiceUnavailable, connect.CodeUnavailable},
 	"XX": {http.StatusInternalServerError, connect.CodeInternal},
+
+	errkind.ElsewhereState: {http.StatusMisdirectedRequest, connect.CodeFailedPrecondition},
 }
 
 func ofSQL(state string) (status int, code connect.Code) {

@@ -17,6 +17,9 @@ func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject stri
 	event := reads.Event{How: "Shred", Query: "search for a data subject", Purpose: header.Get(routes.PurposeHeader), Case: header.Get(routes.CaseHeader)}
 	open := func(ctx context.Context, name string) (*graven.Vault, error) {
 		d, err := s.desk(ctx, name)
+		if errors.Is(err, errIncomplete) { // the report must not name the vault
+			err = graven.ErrDenied
+		}
 		if err != nil {
 			return nil, err
 		}

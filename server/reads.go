@@ -63,7 +63,7 @@ func (l *ledger) ListVaults(ctx context.Context, _ *connect.Request[ledgerpb.Lis
 		if err == nil {
 			v, err = d.vault(look, nil)
 		}
-		if errors.Is(err, graven.ErrDenied) {
+		if errors.Is(err, graven.ErrDenied) || errors.Is(err, errIncomplete) {
 			continue
 		}
 		if err != nil {

@@ -193,6 +193,6 @@ func (s *Server) uploadHost() uploads.Host {
 			return func() { s.charge(who, -n) }, s.hold(who, n)
 		},
 		Fail: func(w http.ResponseWriter, err error) { fail(w, cutOff(err)) }, Refuse: refuse,
-		ErrClosed: errEnding, MaxRequest: maxRequest, BehindGateway: s.opts.Gateway != "",
+		ErrClosed: errEnding, MaxRequest: maxRequest, BehindGateway: s.opts.Gateway != "", IDSuffix: s.idSuffix(),
 	}
 }

@@ -36,7 +36,8 @@ type s3Gate struct {
 }
 
 func newS3Gate(s *Server) *s3Gate {
-	return &s3Gate{s: s, handler: s3.New(s3.Options{Now: func() time.Time { return s.now() }}), retryPause: retryPause}
+	handler := s3.New(s3.Options{Now: func() time.Time { return s.now() }, IDSuffix: s.idSuffix(), OtherUploads: s.otherUploads})
+	return &s3Gate{s: s, handler: handler, retryPause: retryPause}
 }
 
 // S3 returns the handler of the S3 API. It needs an address of its own, because a bucket's name is the
@@ -68,15 +69,33 @@ func (g *s3Gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer := &s3Answer{reader: b.reader, caller: c}
 	defer answer.observe(r.Method, time.Now())
 	w.Header().Set("X-Amz-Request-Id", fmt.Sprintf("%016X", rand.Uint64()))
-	if err := g.admit(c, r); err != nil {
+	if err := g.serve(answer, r); err != nil {
 		s3.WriteError(answer, r, err)
-		return
+	}
+}
+
+// serve answers a request here, or through the node that has its upload. After an error it has written nothing.
+func (g *s3Gate) serve(answer *s3Answer, r *http.Request) (err error) {
+	c, b := answer.caller, answer.b
+	if owner := g.s.ownerOf(s3Service, s3UploadID(r)); owner != nil {
+		out := forPeer(r.Context(), r) // as it was signed
+		if err := g.admit(c, r); err != nil {
+			return err
+		}
+		return g.s.forward(b.request, out, owner)
+	}
+	if err := g.admit(c, r); err != nil {
+		return err
+	}
+	if c.payload, err = c.signature.Open(b.request); err != nil {
+		return err
 	}
 	g.handler.Serve(answer, b.request, c)
 	answer.begin() // a handler may have sent only headers
+	return nil
 }
 
-// admit authenticates a request before any of its body is read, and completes c.
+// admit authenticates a request before any of its body is read.
 func (g *s3Gate) admit(c *s3Caller, r *http.Request) (err error) {
 	s, b := g.s, c.body
 	if c.signature, err = sigv4.Parse(r); err != nil {
@@ -93,8 +112,7 @@ func (g *s3Gate) admit(c *s3Caller, r *http.Request) (err error) {
 	}
 	b.request = r.WithContext(c.memory.attach(ctx, s))
 	b.request.Body = b
-	c.payload, err = c.signature.Open(b.request)
-	return err
+	return nil
 }
 
 // identify returns the caller who has signed a request, and the lease that ends with its grant.
@@ -118,6 +136,7 @@ func (g *s3Gate) identify(r *http.Request, signature *sigv4.Signature) (caller, 
 	switch {
 	case errors.Is(err, errNobody):
 		return caller{}, nil, unknownAccessKey("the access key id is unknown, revoked or expired")
+	case errors.Is(err, errIncomplete):
 	case invalid != nil:
 		return caller{}, nil, invalid
 	}
@@ -232,6 +251,9 @@ func (a *s3Answer) Flush() {
 
 // observe counts a request that has ended.
 func (a *s3Answer) observe(method string, began time.Time) {
+	if a.status == 0 { // another node has answered and counted it
+		return
+	}
 	switch method {
 	case http.MethodGet, http.MethodHead, http.MethodPut, http.MethodPost, http.MethodDelete:
 	default:

@@ -128,6 +128,7 @@ const admin = "admin"
 type Server struct {
 	store   Store
 	opts    Options
+	region  Region // nil unless opts.Cluster is one
 	token   [sha256.Size]byte
 	mux     *http.ServeMux
 	now     func() time.Time
@@ -151,6 +152,7 @@ type Server struct {
 
 	openAPI   func() []byte
 	sqlWrites *routes.Rules // for a request to /sql/ once a statement writes
+	rechecks  *rate.Limiter // see [Server.recentGrant]
 	failures  *rate.Limiter // of lines in the log
 
 	contradictions rate.Sometimes // logs refusals by [Server.checkKnowledge]
@@ -195,6 +197,8 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	s := &Server{store: store, opts: o, token: sha256.Sum256([]byte(o.Token)), mux: http.NewServeMux(), now: time.Now, pause: bodyPause}
+	s.region, _ = o.Cluster.(Region)
+	s.rechecks = rate.NewLimiter(rechecksPerSecond, recheckBurst)
 	s.uploads = uploads.New(s.uploadHost())
 	s.drained, s.setDrain = context.WithCancel(context.Background())
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
@@ -227,6 +231,9 @@ func New(store Store, o Options) (*Server, error) {
 		s.followVaults()
 		s.startSchedules()
 	}
+	if s.region != nil {
+		s.offerServices()
+	}
 	return s, nil
 }
 
@@ -240,7 +247,7 @@ func toConsole(w http.ResponseWriter, _ *http.Request) {
 const tenantHeader = "Graven-Tenant"
 
 // exposed are the response headers that pages of other origins may read.
-const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Chunks, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
+const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Address, Graven-Chunks, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
 	"Graven-Read-Checkpoint, Graven-Seq, Graven-Upload, Graven-Value-Key, Graven-Provisional-Key, Graven-Warning, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
 	"Tus-Checksum-Algorithm, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Expires, Upload-Length, Upload-Metadata, Upload-Offset"
 
@@ -311,7 +318,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if routes.IsStream(r) {
 		unbuffered(w.Header())
 	}
-	if err := signedwire.Serve(w, r, s.mux); err != nil {
+	if owner := s.ownerOf(apiService, stateID(r)); owner != nil {
+		s.forwardAPI(owner).ServeHTTP(w, r)
+		return
+	}
+	if err := signedwire.Serve(w, r, s.mux, s.idSuffix()); err != nil {
 		refuseAs(w, r, invalid("%v", err))
 	}
 }

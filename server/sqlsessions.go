@@ -50,7 +50,7 @@ func (s *Server) openSQLSession(w http.ResponseWriter, r *http.Request) {
 	}
 	defer release()
 	near, far := net.Pipe()
-	id := rand.Text()
+	id := rand.Text() + s.idSuffix()
 	s.sessions.Store(id, &sqlSession{owner: guest.who, vault: guest.vault, conn: near})
 	defer s.sessions.Delete(id)
 
@@ -83,7 +83,7 @@ func (s *Server) feedSQLSession(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	ended := fmt.Errorf("%w: the SQL session has ended, or is on another node; all its requests must reach one server", graven.ErrNotFound)
+	ended := fmt.Errorf("%w: the SQL session has ended, or its server was restarted", graven.ErrNotFound)
 	found, _ := s.sessions.Load(r.PathValue("id"))
 	session, ok := found.(*sqlSession)
 	if !ok || session.owner != callerOf(r.Context()) || session.vault != r.PathValue("vault") {

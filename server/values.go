@@ -187,7 +187,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 		return nil, 0, nil, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path)
 	}
 	if v, err = d.vault(read, nil); err != nil {
-		if v = d.Granted(); to != from+1 || !s.uploads.MayReadBack(v, d.who, seq) {
+		if v = d.Granted(); to != from+1 || !s.mayReadBack(r.Context(), v, seq) {
 			return nil, 0, nil, err
 		}
 	}

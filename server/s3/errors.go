@@ -10,6 +10,7 @@ import (
 	"os"
 
 	"graven"
+	"graven/internal/service/errkind"
 	"graven/server/s3/multipart"
 	"graven/server/s3/object"
 	"graven/server/s3/sigv4"
@@ -56,6 +57,7 @@ var codes = []struct {
 	{multipart.ErrNoUpload, http.StatusNotFound, "NoSuchUpload"},
 	{multipart.ErrLostPart, http.StatusBadRequest, "InvalidPart"},
 	{graven.ErrDenied, http.StatusForbidden, "AccessDenied"},
+	{errkind.ErrElsewhere, http.StatusMisdirectedRequest, "MisdirectedRequest"},
 	{graven.ErrNoVault, http.StatusNotFound, "NoSuchBucket"},
 	{graven.ErrVaultExists, http.StatusConflict, "BucketAlreadyOwnedByYou"},
 	{graven.ErrWrittenOff, http.StatusGone, "ObjectLost"},
@@ -117,5 +119,6 @@ func errorDocument(w http.ResponseWriter, r *http.Request, err error) (status in
 // If w has a method NoteFailure(error), it gets the cause of an internal error.
 func WriteError(w http.ResponseWriter, r *http.Request, err error) {
 	status, document := errorDocument(w, r, err)
+	errkind.SetAddress(w.Header(), err)
 	sendXML(w, status, document)
 }

@@ -1,6 +1,7 @@
 package s3
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"net/http"
@@ -19,10 +20,15 @@ import (
 type Options struct {
 	// Now returns the time. The default is [time.Now].
 	Now func() time.Time
+	// IDSuffix ends the id of each multipart upload, so that the nodes of a cluster can tell which of them has it.
+	IDSuffix string
+	// OtherUploads, if it is set, returns [Handler.Uploads] of the other nodes, and warnings for the client.
+	OtherUploads func(ctx context.Context, vault record.VaultID, prefix string) (list []Upload, warnings []string)
 }
 
 // Handler answers S3 requests. It is safe for concurrent use.
 type Handler struct {
+	opts    Options
 	now     func() time.Time
 	uploads *multipart.Uploads
 }
@@ -32,7 +38,7 @@ func New(o Options) *Handler {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	return &Handler{now: o.Now, uploads: multipart.New(o.Now)}
+	return &Handler{opts: o, now: o.Now, uploads: multipart.New(o.Now)}
 }
 
 // Close discards the multipart uploads that are in progress.

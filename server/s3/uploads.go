@@ -1,13 +1,17 @@
 package s3
 
 import (
+	"cmp"
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/reads"
+	"graven/record"
 	"graven/server/s3/multipart"
 	"graven/server/s3/object"
 	"graven/server/s3/sigv4"
@@ -54,7 +58,7 @@ func (q *request) createUpload() error {
 	if _, err := file(v, p); err != nil {
 		return err
 	}
-	u := &multipart.Upload{Vault: v.ID(), Actor: actor, Object: *p}
+	u := &multipart.Upload{IDSuffix: q.opts.IDSuffix, Vault: v.ID(), Actor: actor, Object: *p}
 	if u.Algorithm, u.FullObject, err = uploadChecksum(q.r.Header); err != nil {
 		return err
 	}
@@ -201,8 +205,40 @@ type uploadXML struct {
 	Initiated         string `xml:",omitempty"`
 }
 
-func describeUpload(u *multipart.Upload) uploadXML {
-	return uploadXML{keyText(u.Object.Key), u.ID, ownerXML{u.Actor, u.Actor}, everyone, storageClass, string(u.Algorithm), checksumTypeOf(u), ""}
+func describeUpload(u Upload) uploadXML {
+	return uploadXML{keyText(u.Key), u.ID, ownerXML{u.Actor, u.Actor}, everyone, storageClass, u.ChecksumAlgorithm, u.ChecksumType, ""}
+}
+
+// Upload is what a listing shows of a multipart upload.
+type Upload struct {
+	Key                             []byte
+	ID, Actor                       string
+	ChecksumAlgorithm, ChecksumType string
+	Started                         time.Time
+}
+
+func summarize(u *multipart.Upload) Upload {
+	return Upload{u.Object.Key, u.ID, u.Actor, string(u.Algorithm), checksumTypeOf(u), u.Started}
+}
+
+// Uploads returns this handler's uploads in progress whose keys have a prefix. It checks no rights.
+func (h *Handler) Uploads(vault record.VaultID, prefix string) (list []Upload) {
+	for _, u := range h.uploads.List(vault, prefix) {
+		list = append(list, summarize(u))
+	}
+	return list
+}
+
+// allUploads adds those of the other nodes, and sorts them by key and id.
+func (q *request) allUploads(vault record.VaultID, prefix string) []Upload {
+	list := q.Uploads(vault, prefix)
+	if q.opts.OtherUploads != nil {
+		others, warnings := q.opts.OtherUploads(q.r.Context(), vault, prefix)
+		q.warn(warnings)
+		list = append(list, others...)
+	}
+	slices.SortFunc(list, func(a, b Upload) int { return cmp.Or(slices.Compare(a.Key, b.Key), cmp.Compare(a.ID, b.ID)) })
+	return list
 }
 
 func (q *request) listParts() error {
@@ -233,7 +269,7 @@ func (q *request) listParts() error {
 		if err != nil {
 			return err
 		}
-		result.uploadXML = describeUpload(u)
+		result.uploadXML = describeUpload(summarize(u))
 		for _, p := range parts {
 			if p.Number <= result.PartNumberMarker {
 				continue
@@ -268,9 +304,9 @@ func (q *request) listUploads() error {
 		Upload                   []uploadXML
 	}{pageXML: l.page(), Bucket: q.bucket, KeyMarker: l.encode(after), UploadMarker: afterID, MaxUploads: l.Limit}
 	var shown reads.Items
-	for _, u := range q.uploads.List(l.vault.ID(), l.Prefix) {
-		name, id := string(u.Object.Key), u.ID
-		if common := l.CommonPrefix(u.Object.Key); common != "" {
+	for _, u := range q.allUploads(l.vault.ID(), l.Prefix) {
+		name, id := string(u.Key), u.ID
+		if common := l.CommonPrefix(u.Key); common != "" {
 			name, id = common, ""
 		}
 		if name < after || name == after && (afterID == "" || id <= afterID) {

@@ -58,6 +58,7 @@ var kinds = []kind{
 	{"over the limit", graven.ErrLimit, connect.CodeInvalidArgument, nil},
 	{"invalid", graven.ErrInvalid, connect.CodeInvalidArgument, nil},
 	{"not found", graven.ErrNotFound, connect.CodeNotFound, nil},
+	{Elsewhere, ErrElsewhere, connect.CodeFailedPrecondition, nil},
 	{"no such vault", graven.ErrNoVault, connect.CodeNotFound, nil},
 	{"vault already exists", graven.ErrVaultExists, connect.CodeAlreadyExists, nil},
 	{"position is in the future", graven.ErrFuture, connect.CodeOutOfRange, nil},
@@ -83,6 +84,7 @@ func temporary(err error) error { return errors.Join(err, graven.ErrBusy) }
 var sqlStates = map[string]error{
 	"28000": graven.ErrDenied, "28P01": graven.ErrDenied, "42501": graven.ErrDenied, "3D000": graven.ErrNoVault,
 	"08007": graven.ErrUnknown, "53300": graven.ErrBusy, "57P01": graven.ErrBusy, "57P03": graven.ErrBusy,
+	ElsewhereState: ErrElsewhere,
 }
 
 // Of returns the code and the name of an error's kind. An internal error has no name.

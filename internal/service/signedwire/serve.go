@@ -25,8 +25,8 @@ type exchange struct {
 type exchangeKey struct{}
 
 // Serve passes a request to next, and answers with a draft if its transaction needs a signature. The error is for a
-// malformed request, which it does not answer.
-func Serve(w http.ResponseWriter, r *http.Request, next http.Handler) error {
+// malformed request, which it does not answer. node ends the ids of drafts, and is empty outside a cluster.
+func Serve(w http.ResponseWriter, r *http.Request, next http.Handler, node string) error {
 	path, signed := strings.CutPrefix(r.URL.Path, pathPrefix+"/")
 	if !signed && r.Header[header] == nil {
 		next.ServeHTTP(w, r)
@@ -45,10 +45,20 @@ func Serve(w http.ResponseWriter, r *http.Request, next http.Handler) error {
 	r.Header.Del(header)
 	if http.StripPrefix(pathPrefix, next).ServeHTTP(e, r); e.draft != nil {
 		w.Header().Set("Content-Type", "application/jsonl")
+		w.Header().Set(draftHeader, "draft"+node)
 		w.WriteHeader(http.StatusPreconditionRequired)
 		_, _ = w.Write(e.draft) // the client may have gone
 	}
 	return nil
+}
+
+// DraftID returns the id of the draft that a request signs, or "".
+func DraftID(r *http.Request) string {
+	if !strings.HasPrefix(r.URL.Path, pathPrefix+"/") {
+		return ""
+	}
+	author, _ := url.ParseQuery(r.Header.Get(header)) // Serve refuses a malformed one
+	return author.Get("draft")
 }
 
 // Author returns the author of a request's change, which is the caller unless the request is signed. Another actor

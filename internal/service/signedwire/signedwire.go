@@ -4,8 +4,9 @@
 //	client ◀─ 428, the draft: its request lines ── server   has written nothing
 //	client ── the same request, with a signature ▶ server   builds it again, and commits it
 //
-// The client checks the draft against what its user asked for, and computes the digest itself. The server keeps nothing
-// between the requests, so they may reach different nodes. If the transaction has changed, it answers with a new draft.
+// The client checks the draft against what its user asked for, and computes the digest itself. A draft may name a new
+// key that only its node would choose again, so its id leads back to that node.
+// If the transaction has changed, the server answers with a new draft.
 // Only the vault's policy verifies signatures. See docs/signed-writes.md.
 package signedwire
 
@@ -20,8 +21,10 @@ import (
 const (
 	// pathPrefix makes an older server refuse the request. It might ignore a header, and write without the signature.
 	pathPrefix = "/signed"
-	// header has the form of a query, with actor and nonce, and once a draft is signed also req, key and sig.
+	// header has the form of a query, with actor and nonce, and once a draft is signed also req, key, sig and draft.
 	header = "Graven-Author"
+	// draftHeader has the id of a draft.
+	draftHeader = "Graven-Draft"
 )
 
 // signable reports whether a route takes its author from [Author].

@@ -109,11 +109,12 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err
 		}
+		author.Set("draft", answer.Header.Get(draftHeader))
 		author.Set("req", req.String())
 		author.Set("key", sig.Key)
 		author.Set("sig", base64.RawURLEncoding.EncodeToString(sig.Sig))
 	}
-	return nil, refusal(connect.CodeAborted, "the change is not complete after %d signatures; repeat it while fewer writes run, and in a cluster address one node", maxDrafts)
+	return nil, refusal(connect.CodeAborted, "the change is not complete after %d signatures; repeat it while fewer writes run", maxDrafts)
 }
 
 // digest checks and closes a draft, and returns the digest of its request.

@@ -35,6 +35,7 @@ type Host struct {
 	ErrClosed     error // for a new upload after [Set.Close]
 	MaxRequest    int64 // bytes of an uploaded request body
 	BehindGateway bool
+	IDSuffix      string // ends each id; in a cluster it names the node
 }
 
 // New returns an empty set, which is safe for concurrent use.

@@ -96,7 +96,7 @@ func (u *Set) begin(up *Upload, now time.Time) (id string, err error) {
 	if up.length == 0 {
 		to.Close()
 	}
-	id = rand.Text()
+	id = rand.Text() + u.host.IDSuffix
 	if u.list == nil {
 		u.list = map[string]*Upload{}
 	}

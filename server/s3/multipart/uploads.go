@@ -43,14 +43,15 @@ const (
 
 // ErrNoUpload means that an upload does not exist, or has ended.
 var ErrNoUpload = errors.New("the upload does not exist: it was completed or aborted, was idle for 24 hours, " +
-	"or the server was restarted; in a cluster, send all requests of an upload to the same node")
+	"or the server was restarted")
 
 // Upload is a multipart upload. Its exported fields do not change once it has begun.
 type Upload struct {
-	ID      string // the ids of later uploads sort after it
-	Vault   record.VaultID
-	Actor   string
-	Started time.Time
+	ID       string // the ids of later uploads sort after it
+	IDSuffix string // what ID ends with
+	Vault    record.VaultID
+	Actor    string
+	Started  time.Time
 	// Object has the key, the headers, the lock, the hold and any precondition.
 	Object object.Put
 	// Algorithm is that of the object's checksum, or empty. FullObject says that it covers the bytes, not the parts' checksums.
@@ -126,7 +127,7 @@ func (s *Uploads) Begin(u *Upload) error {
 	}
 	u.Started = s.now()
 	s.serial = max(s.serial+1, u.Started.UnixNano())
-	u.ID = fmt.Sprintf("%016x%s", s.serial, rand.Text())
+	u.ID = fmt.Sprintf("%016x%s%s", s.serial, rand.Text(), u.IDSuffix)
 	u.turn, u.parts, u.last = make(chan struct{}, 1), map[int]*Part{}, u.Started
 	if s.byID[u.ID] = u; s.sweep == nil {
 		s.sweep = time.AfterFunc(sweepEvery, s.Expire)

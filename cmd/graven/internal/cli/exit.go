@@ -16,6 +16,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/service/errkind"
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/proof/tsa"
@@ -75,7 +76,7 @@ func Code(err error) int {
 		code   int
 		errors []error
 	}{
-		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable, device.ErrUnavailable}},
+		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable, device.ErrUnavailable, errkind.ErrElsewhere}},
 		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrNotAnchored}},
 		{ExitDamage, []error{
 			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
@@ -179,6 +180,8 @@ func (a *App) Hint(err error) string {
 		return "Choose a new or empty directory with --store DIR."
 	case errors.Is(err, graven.ErrStoreExists):
 		return "Nothing in the store was changed. To print its verifier keys again, run graven key with the same --store."
+	case errors.Is(err, errkind.ErrElsewhere):
+		return "Nothing was read or written. Give a node of that region with --server URL."
 	case errors.Is(err, graven.ErrNoVault):
 		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
 	case errors.Is(err, graven.ErrLocked):

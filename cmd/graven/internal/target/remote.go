@@ -212,20 +212,22 @@ func reportedKey(ctx context.Context, a *cli.App, o client.Options) (string, err
 	if err != nil {
 		return "", cli.Usage("%w", err)
 	}
-	list, err := api.ListVaults(ctx, connect.NewRequest(&ledgerpb.ListVaultsRequest{}))
-	if err != nil {
-		return "", Answered(err)
-	}
-	for _, v := range list.Msg.Vaults {
-		if v.Name == a.Conf.Vault && len(v.Vkeys) > 0 {
-			return v.Vkeys[0], nil
+	for range 3 { // a node may not list a new vault until it is asked for its status
+		list, err := api.ListVaults(ctx, connect.NewRequest(&ledgerpb.ListVaultsRequest{}))
+		if err != nil {
+			return "", Answered(err)
+		}
+		for _, v := range list.Msg.Vaults {
+			if v.Name == a.Conf.Vault && len(v.Vkeys) > 0 {
+				return v.Vkeys[0], nil
+			}
+		}
+		// A node of a cluster says where else to ask.
+		if _, err := api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: a.Conf.Vault})); err != nil {
+			return "", Answered(err)
 		}
 	}
-	// A node of a cluster says where else to ask.
-	if _, err := api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: a.Conf.Vault})); err != nil {
-		return "", Answered(err)
-	}
-	return "", fmt.Errorf("vault %q: %w at %s", a.Conf.Vault, graven.ErrNoVault, a.Conf.Server)
+	return "", fmt.Errorf("vault %q: %w: %s does not list it yet; try again", a.Conf.Vault, graven.ErrBusy, a.Conf.Server)
 }
 
 // RemoteVaults lists the vaults of the server. Nobody proves that these are all.

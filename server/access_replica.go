@@ -1,0 +1,55 @@
+package server
+
+// Grants are stored in the vaults. A node whose replica is behind or missing must not take that for a lack of rights.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"graven"
+	"graven/reads"
+)
+
+// errIncomplete replaces a refusal while a replica is missing. It is the same for every credential and every vault's
+// name, so it tells no more than /readyz does.
+var errIncomplete = fmt.Errorf("%w: this node is still copying a vault, and cannot check your grants; try again, or ask another node", graven.ErrBusy)
+
+// Unknown credentials make a node catch up at this rate at most.
+const rechecksPerSecond, recheckBurst = 10, 100
+
+// recentGrant is [Server.anyGrant], and also finds a grant that was just made through another node.
+func (s *Server) recentGrant(ctx context.Context, credential string) (Grant, error) {
+	g, err := s.anyGrant(ctx, credential)
+	if s.region == nil || !errors.Is(err, errNobody) {
+		return g, err
+	}
+	if s.region.Incomplete() {
+		return g, errIncomplete
+	}
+	if s.rechecks.Allow() {
+		within, cancel := context.WithTimeout(context.WithValue(ctx, demandKey{}, demand{}), grantsWithin)
+		defer cancel()
+		if g, err := s.anyGrant(within, credential); err == nil {
+			return g, nil
+		}
+	}
+	return g, err
+}
+
+// noGrant returns the error for a caller whose grant was not found because of cause. Only a caller who has one in this
+// node's replica learns the cause.
+func (s *Server) noGrant(ctx context.Context, name string, cause error) error {
+	if s.region != nil && errors.Is(cause, graven.ErrBusy) {
+		if v, err := s.store.Vault(ctx, strings.TrimSuffix(name, reads.Suffix)); err == nil {
+			if g, err := s.grantTo(v, callerOf(ctx).credential); err == nil && g.live(s.now()) {
+				return cause
+			}
+		}
+	}
+	if s.region != nil && s.region.Incomplete() {
+		return errIncomplete
+	}
+	return fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
+}
