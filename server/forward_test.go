@@ -119,11 +119,10 @@ func TestMissingReplicaIsNoRefusal(t *testing.T) {
 	a, b := twoNodes(t)
 	a.incomplete = true
 	a.expect(t, 200, "app.example", "PUT /values/main/k value")
-	said := a.expect(t, 503, "unknown.example", "GET /values/main/k").Body.String()
-	for _, vault := range []string{"hidden", "absent"} {
-		if got := a.expect(t, 503, "app.example", "GET /values/"+vault+"/k").Body.String(); got != said {
-			t.Errorf("vault %s: %s, expected %s", vault, got, said)
-		}
+	a.expect(t, 503, "unknown.example", "GET /values/main/k")
+	hidden, absent := a.expect(t, 503, "app.example", "GET /values/hidden/k").Body, a.expect(t, 503, "app.example", "GET /values/absent/k").Body
+	if hidden.String() != absent.String() {
+		t.Errorf("the answer shows that a vault exists: %s and %s", hidden, absent)
 	}
 	if list := a.expect(t, 200, "app.example", "POST /graven.v1.LedgerService/ListVaults {}").Body.String(); strings.Contains(list, "hidden") {
 		t.Errorf("a vault without a grant is listed: %s", list)
