@@ -1,10 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 
+	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/service/errkind"
 )
 
@@ -18,6 +22,16 @@ func (n *Node) Peers(service string) map[string]http.RoundTripper {
 		}
 	}
 	return peers
+}
+
+// ExportStaged writes a result of [graven.Vault.StageFor] for another node. The output includes the value's key, so send
+// it only through [Node.Service].
+func (*Node) ExportStaged(w io.Writer, c graven.Content) error { return vault.Content(c).Export(w) }
+
+// ImportStaged stages in this node's replica what [Node.ExportStaged] has written.
+func (*Node) ImportStaged(ctx context.Context, v *graven.Vault, r io.Reader) (graven.Content, error) {
+	c, err := engine(v).ImportStaged(ctx, r)
+	return graven.Content(c), err
 }
 
 // Incomplete reports whether this node may lack a vault of its region, as it does while it copies one.

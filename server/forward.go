@@ -30,6 +30,9 @@ type Region interface {
 	Peers(service string) map[string]http.RoundTripper
 	// Incomplete reports whether this node may lack a vault of its region.
 	Incomplete() bool
+	// ExportStaged writes a staged value with its key. ImportStaged stages that in another replica of the vault.
+	ExportStaged(w io.Writer, c graven.Content) error
+	ImportStaged(ctx context.Context, v *graven.Vault, r io.Reader) (graven.Content, error)
 }
 
 const (

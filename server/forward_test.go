@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/cluster"
 	"graven/local"
 	"graven/server"
 )
@@ -18,6 +19,7 @@ import (
 // regionNode is one of two nodes that share a store. A request to the other one is a function call.
 type regionNode struct {
 	server.Cluster
+	server.Region // a node that is not running, which can copy staged values
 	*server.Server
 	store      *graven.Store
 	name       string
@@ -76,7 +78,7 @@ func twoNodes(t *testing.T) (a, b *regionNode) {
 	a, b = &regionNode{name: "node-a.eu"}, &regionNode{name: "b"}
 	a.other, b.other = b, a
 	for _, n := range []*regionNode{a, b} {
-		n.store, n.services = store, map[string]http.Handler{}
+		n.Region, n.store, n.services = new(cluster.Node), store, map[string]http.Handler{}
 		n.Server, err = server.New(store, server.Options{Token: server.NewToken(), Cluster: n})
 		check(nil, err)
 		t.Cleanup(n.Close)

@@ -154,7 +154,7 @@ func TestOpenAPIIsWhole(t *testing.T) {
 	}
 	pattern := regexp.MustCompile(`^([A-Z]+) (/.+)$`)
 	for _, name := range files { // a mux does not tell its routes, the source does
-		if name == "openapi.go" || strings.HasSuffix(name, "_test.go") {
+		if name == "openapi.go" || name == "peeruploads.go" || strings.HasSuffix(name, "_test.go") { // the second has routes for nodes only
 			continue
 		}
 		file, err := parser.ParseFile(gotoken.NewFileSet(), name, nil, 0)

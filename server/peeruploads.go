@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/engine/vault"
 	"graven/internal/service/errkind"
 	"graven/record"
 	"graven/server/internal/uploads"
@@ -72,7 +71,7 @@ func (s *Server) exportUpload(w http.ResponseWriter, r *http.Request, v *graven.
 	if err != nil {
 		return err
 	}
-	if err := vault.Content(content).Export(w); err != nil {
+	if err := s.region.ExportStaged(w, content); err != nil {
 		s.observe("upload", cmp.Or(r.Context().Err(), err), time.Now())
 		panic(http.ErrAbortHandler)
 	}
@@ -157,7 +156,7 @@ func (b *builder) uploaded(ctx context.Context, id string) (graven.Content, erro
 	}
 	defer from.Close()
 	transfer := &lentBody{from: from}
-	content, err := (*vault.Vault)(b.vault).ImportStaged(ctx, transfer)
+	content, err := b.s.region.ImportStaged(ctx, b.vault, transfer)
 	if err != nil && transfer.err != nil {
 		err = ownerError(graven.ErrBusy, fmt.Errorf("upload %q: %w", id, transfer.err))
 	}
@@ -167,10 +166,10 @@ func (b *builder) uploaded(ctx context.Context, id string) (graven.Content, erro
 	if b.copies == nil {
 		b.copies = map[string]graven.Content{}
 	}
-	if b.copies[id] = graven.Content(content); content.Chunks() == nil {
+	if b.copies[id] = content; content.Chunks() == nil {
 		b.s.charge(b.desk.who, int64(content.Size()))
 	}
-	return b.copies[id], nil
+	return content, nil
 }
 
 // dropCopies releases the values of other nodes. A durable transaction keeps them.

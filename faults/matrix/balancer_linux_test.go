@@ -16,6 +16,7 @@ import (
 
 	"graven/client"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/server/ledgerpb"
 )
 
@@ -24,7 +25,7 @@ func TestBalancer(t *testing.T) {
 	t.Parallel()
 	program := proctest.Program(t)
 	for _, d := range deployments {
-		if !d.replicated || d.tenant && testing.Short() {
+		if !d.replicated || d.tenant && !tally.Release() {
 			continue
 		}
 		t.Run(d.name, func(t *testing.T) {
@@ -151,7 +152,7 @@ func balancedRequest(c *cell) {
 
 // libraries returns a write by each client library. Only Go's is quick to prepare.
 func libraries() map[string]func(*sample) error {
-	if testing.Short() {
+	if !tally.Release() {
 		return map[string]func(*sample) error{"go": byGoClient}
 	}
 	return map[string]func(*sample) error{"go": byGoClient, "python": byPython, "typescript": byTypeScript}
