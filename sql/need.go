@@ -83,9 +83,19 @@ func (s *Session) Guard(may func(ctx context.Context, what Need) error) {
 // Admit asks the guard whether the user may run a statement. Call it before preparing the statement, and before
 // each run. If the guard answers with a [*RestrictedError], those rights apply until the next call: Prepare and
 // Run then refuse whatever they do not cover, also in statements that were prepared earlier.
-func (s *Session) Admit(ctx context.Context, st syntax.Statement) error {
+//
+// A COMMIT or ROLLBACK that is refused still ends the transaction.
+func (s *Session) Admit(ctx context.Context, st syntax.Statement) (err error) {
 	if s.may == nil {
 		return nil
+	}
+	defer func() {
+		if err != nil {
+			s.abandon(ctx, st)
+		}
+	}()
+	if s.ctx.Err() != nil { // it was the previous statement's, and binding may ask the guard
+		s.ctx = ctx
 	}
 	s.may.admitted = ctx
 	if e, named := st.(*syntax.Execute); named {

@@ -315,6 +315,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	defer func() {
 		if err != nil && !errors.Is(err, ErrEnough) {
 			s.Fail()
+			s.abandon(ctx, p.parsed.Statement)
 		}
 		if err != nil && ctx.Err() != nil && sqlstate.Of(err) == sqlstate.Internal {
 			err = sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")

@@ -408,6 +408,16 @@ func (s *Session) end(ctx context.Context) (err error) {
 	return s.confirm(ctx, written, err)
 }
 
+// abandon rolls the transaction back if st, which has failed, was meant to end it. Drivers send no ROLLBACK after that.
+func (s *Session) abandon(ctx context.Context, st syntax.Statement) {
+	_, commits := st.(*syntax.Commit)
+	if r, is := st.(*syntax.Rollback); commits || is && r.To == "" {
+		s.Fail()
+		_ = s.end(ctx) // only a commit can fail
+		s.unlock(0)
+	}
+}
+
 // confirm waits for Options.Confirm, if the session has written since a record, and without an error.
 func (s *Session) confirm(ctx context.Context, since uint64, err error) error {
 	if err != nil || s.written == since || s.db.opts.Confirm == nil {

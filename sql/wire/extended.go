@@ -153,8 +153,12 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 			}
 			given[i] = t
 		}
-		if err := c.may(list[0].Statement); err != nil {
-			return err
+		switch st := list[0].Statement; st.(type) {
+		case *syntax.Commit, *syntax.Rollback: // checked when they run, where a refusal ends the transaction
+		default:
+			if err := c.may(st); err != nil {
+				return err
+			}
 		}
 		if p.Prepared, err = c.session.Prepare(list[0], given); err != nil {
 			return err
