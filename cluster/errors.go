@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/fence"
 	"graven/internal/format/retain"
 )
 
@@ -64,6 +65,7 @@ var causes = []struct {
 }{
 	{"clock", graven.ErrClock},
 	{"no-key", graven.ErrNoKey},
+	{"fence", fence.ErrLost},
 }
 
 // maxRules bounds the rules of a breach that cross, so that the answer stays short enough to be read.

@@ -57,6 +57,8 @@ type replica struct {
 	term   atomic.Uint64         // in which the shard lets it lead
 	newest atomic.Uint64         // first record of the newest group that was decided; 0: none since the vault was opened
 
+	tenure atomic.Pointer[tenure] // the latest; stored by the shard's goroutine
+
 	renewing   atomic.Bool   // it is being reopened or rebuilt
 	retryAfter time.Duration // the pause after the last rebuild that failed; owned by the shard's goroutine
 

@@ -322,6 +322,7 @@ func (s *shard) takeRole(role *groups.Role) {
 // lead lets the vault decide, or not.
 func (r *replica) lead(term uint64) {
 	v := r.vault.Load()
+	r.setTenure(v, term)
 	if v == nil {
 		return
 	}

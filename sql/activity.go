@@ -24,7 +24,7 @@ func (h catalogSession) sessionRows(view string) (rows [][]any, err error) {
 	case s.db.remote() && view != "pg_stat_gssapi": // no session uses GSSAPI, and tools look up their own
 		return s.serverRows(view)
 	case view == "pg_locks":
-		return h.lockRows(), nil
+		return h.lockRows()
 	case view == "pg_stat_database":
 		return [][]any{{pgcatalog.DatabaseOID, h.Database(), int64(len(s.db.backends.all()))}}, nil
 	}
@@ -71,9 +71,13 @@ func (s *Session) activityRow(d *directory, b *backend, visible, conceal bool) [
 	if v, err := types.Parse(types.Of(types.Inet), b.Address); err == nil {
 		address = v
 	}
+	awaited := s.db.locks.Awaited
+	if s.leader != nil {
+		awaited = s.db.lockClient.Awaited
+	}
 	if now.state != stateActive {
 		waitType, waitEvent = "Client", "ClientRead"
-	} else if name, waits := s.db.locks.Awaited(b.pid); waits {
+	} else if name, waits := awaited(b.pid); waits {
 		waitType, waitEvent = "Lock", lockType(name)
 	}
 	query := strings.ToValidUTF8(now.query[:min(len(now.query), maxShownQuery)], "")
@@ -111,14 +115,20 @@ func lockType(name locks.Name) string {
 	return "relation"
 }
 
-func (h catalogSession) lockRows() (rows [][]any) {
+func (h catalogSession) lockRows() (rows [][]any, err error) {
+	s, list := h.session, h.session.db.locks.List()
+	if s.leader != nil {
+		if list, err = s.leader.List(s.ctx); err != nil {
+			return nil, s.lockError(s.ctx, err)
+		}
+	}
 	number := func(key string) string { return key[:strings.IndexByte(key, ' ')+1] }
 	relations := map[string]any{} // by the key of the definition, and by the start of the keys of rows
 	for _, t := range h.catalog.Tables {
 		relations[tableKey(t)], relations[number(string(t.RowPrefix(0)))] = tableOID(t), tableOID(t)
 	}
 	tuples := map[string]int64{} // a key may be secret, so rows are only told apart
-	for _, l := range h.session.db.locks.List() {
+	for _, l := range list {
 		var relation, class, object, part any
 		switch key := l.Name.Key; lockType(l.Name) {
 		case "relation":
@@ -140,7 +150,7 @@ func (h catalogSession) lockRows() (rows [][]any) {
 			rows = append(rows, []any{lockType(l.Name), pgcatalog.DatabaseOID, relation, nil, nil, nil, nil, class, object, part, nil, l.Owner, mode, l.Granted, false, timeOrNull(l.Since)})
 		}
 	}
-	return rows
+	return rows, nil
 }
 
 // AboutServer reports whether a query asks about users, rights, sessions or sizes, which only a server knows, and

@@ -22,6 +22,9 @@ type Client struct {
 	Cancel, Terminate func()
 	// Statements returns the statements that the protocol has named, for pg_prepared_statements. It may be nil.
 	Statements func() map[string]*Prepared
+	// Abort is like Terminate, with an error for the client. It is called when a session-level advisory lock is lost
+	// in a cluster. If it is nil, the session's later statements fail with that error.
+	Abort func(why error)
 }
 
 // Origin says how a client is connected. It is zero if that is not known.
@@ -171,7 +174,14 @@ func backendFunctions(m builtin.Registry) {
 		if db.remote() {
 			return nil, errOnlyServerKnows("locks")
 		}
-		for _, pid := range db.locks.Blockers(a[0].(int64)) {
+		pids := db.locks.Blockers(a[0].(int64))
+		if s := sessionOf(e); s.leader != nil {
+			var err error
+			if pids, err = s.leader.Blockers(s.ctx, a[0].(int64)); err != nil {
+				return nil, s.lockError(s.ctx, err)
+			}
+		}
+		for _, pid := range pids {
 			list = append(list, pid)
 		}
 		return list, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/fence"
 	"graven/record"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
@@ -21,7 +22,7 @@ func (s *Session) commit(ctx context.Context, r *tables.Reader) error {
 	err := s.giveWay(ctx, func(o claim) bool { return o.reads.Meets(maps.Keys(r.Writes)) })
 	if err == nil {
 		r.Reason = s.settings[ReasonSetting]
-		err = s.submit(ctx, r)
+		err = s.submitFenced(ctx, r)
 	}
 	if !s.insists || !lost(err) {
 		s.unclaim()
@@ -98,6 +99,9 @@ func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.T
 	if err == nil {
 		s.written = receipt.Seq
 		s.warnings.add(receipt)
+	}
+	if errors.Is(err, fence.ErrLost) {
+		return fence.ErrLost
 	}
 	if errors.Is(err, graven.ErrConflict) { // what is in the way may not be seen yet: who tries again is to see it
 		soon, cancel := context.WithTimeout(ctx, time.Second)

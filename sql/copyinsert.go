@@ -74,6 +74,9 @@ func (c *CopyIn) store(ch *change, w *writer, batch []copyRow, last bool) (int, 
 	if step(func(i, j int) error { return ch.rules.check(w, rows[i:j]) }); failure != nil {
 		return 0, failure
 	}
+	if err := w.reserveRows(ch.table, rows, nil); err != nil {
+		return 0, err
+	}
 	for i, row := range rows {
 		if err := w.add(ch.table, row); err != nil {
 			return 0, c.where(err, from[i], "", "") // PostgreSQL has forgotten the text by then

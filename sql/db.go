@@ -50,6 +50,8 @@ type Options struct {
 	// Node returns this node's place in a cluster, from 0, and the number of nodes. Sessions on different nodes then
 	// get different process IDs. It may be nil.
 	Node func() (place, nodes int)
+	// Cluster, if set, makes locks hold on all nodes. It requires Rand.
+	Cluster Cluster
 }
 
 // DB is a vault as a database. It is safe for concurrent use.
@@ -63,6 +65,9 @@ type DB struct {
 	check func(s *Session, r *tables.Reader, c *tables.Catalog, t *tables.Table) (int64, error)
 	// functions and setFunctions are the registries, for the same reason.
 	functions, setFunctions func() builtin.Registry
+
+	lockServer *locks.Server // nil without Options.Cluster
+	lockClient *locks.Client // likewise
 
 	backends backends
 	memo     tables.Memo
@@ -96,6 +101,9 @@ func Open(l Ledger, o Options) (*DB, error) {
 		locks: locks.New(maxLocks, maxLocks/shareOfLocks), limits: tables.DefaultLimits(),
 	}
 	db.locks.Now = o.Now
+	if err == nil && o.Cluster != nil {
+		err = db.joinCluster()
+	}
 	return db, err
 }
 

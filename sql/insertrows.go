@@ -78,6 +78,9 @@ func (in *insertion) flush() error {
 	if err := in.rules.check(in.w, rows); err != nil {
 		return err
 	}
+	if err := in.w.reserveRows(in.table, rows, in.conflict); err != nil {
+		return err
+	}
 	for _, row := range rows {
 		row, err := in.write(row)
 		if err != nil {
@@ -143,7 +146,7 @@ func (k *conflict) lock(w *writer, t *tables.Table, row []any) (old []any, key [
 		if old, key, err = k.find(w, t, row); old == nil || !s.locking() {
 			return old, key, err
 		}
-		s.db.locks.Release(s.owner, mark) // the holder of the row may need them
+		s.locks.Release(s.owner, mark) // the holder of the row may need them
 		if acquired = false; k.update != nil {
 			if acquired, err = w.lock(t, key, locks.ForNoKeyUpdate); err != nil {
 				return nil, nil, err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/fence"
 	"graven/record"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
@@ -31,12 +32,15 @@ const defaultIsolation = "default_transaction_isolation"
 // isolated is what a session keeps for its isolation from others.
 type isolated struct {
 	owner      *locks.Owner
-	lockless   bool        // it is the session of a cursor, whose locks belong to another one
-	snapshot   tables.View // what the queries of the statement read, and where its names were resolved
-	moves      uint64      // DB.moves before the snapshot was taken
-	moved      bool        // the transaction has changed a primary key
-	arguments  arguments   // of the plan that runs
-	largeTries int         // tries of the present Retry that have written early
+	locks      lockManager
+	leader     *locks.Remote // the same in a cluster, otherwise nil
+	strict     bool          // the transaction fails if it loses its locks
+	lockless   bool          // it is the session of a cursor, whose locks belong to another one
+	snapshot   tables.View   // what the queries of the statement read, and where its names were resolved
+	moves      uint64        // DB.moves before the snapshot was taken
+	moved      bool          // the transaction has changed a primary key
+	arguments  arguments     // of the plan that runs
+	largeTries int           // tries of the present Retry that have written early
 }
 
 type arguments struct {
@@ -183,6 +187,8 @@ func (p *Prepared) start(ctx context.Context) (err error) {
 func (s *Session) endStatement() {
 	if s.txn == nil {
 		s.statement.Close()
+	} else if s.leader != nil {
+		s.leader.Flush()
 	}
 	s.statement = nil
 }
@@ -217,6 +223,10 @@ func (p *Prepared) try(ctx context.Context, args []any, give func(row []any) err
 			}
 			return nil
 		})
+		if p.forRows && p.change == nil && s.txn == nil && errors.Is(err, fence.ErrLost) { // no row was sent yet
+			s.unlock(0)
+			continue
+		}
 		if !errors.Is(err, errStale) {
 			for i := 0; i < len(rows) && err == nil; i++ {
 				err = give(rows[i])

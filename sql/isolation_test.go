@@ -111,6 +111,15 @@ func TestIsolation(t *testing.T) {
 			}}
 		})
 	})
+	t.Run("cluster", func(t *testing.T) {
+		each(t, func(t *testing.T, _ string) stage {
+			c := newLockCluster(t)
+			return stage{blocked: c.leader.db.locks.Waiting, connect: func(name string) func(string) ([]string, string, error) {
+				s := c.node().session(name)
+				return func(text string) ([]string, string, error) { return run(s, text) }
+			}}
+		})
+	})
 	t.Run("postgres", func(t *testing.T) {
 		if testing.Short() {
 			t.Skip("skipped: -short")

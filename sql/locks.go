@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/internal/fence"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/locks"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
 
@@ -42,9 +44,20 @@ func (s *Session) lock(ctx context.Context, r locks.Request) (locks.Outcome, err
 		s.unclaim() // the holder may be waiting for that
 		return s.patience(ctx)
 	}
-	outcome, err := s.db.locks.Acquire(ctx, s.owner, r)
+	outcome, err := s.locks.Acquire(ctx, s.owner, r)
+	return outcome, s.lockError(ctx, err)
+}
+
+// lockError gives an error of the lock manager its SQL code.
+func (s *Session) lockError(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
+	case errors.Is(err, locks.ErrSessionLost):
+		e := sqlstate.New(sqlstate.Shutdown, "terminating connection because %v", err)
+		e.Detail, e.Hint, err = lossDetail, "Connect again, and take the lock again.", e
+	case errors.Is(err, fence.ErrLost):
+		e := sqlstate.New(sqlstate.SerializationFailure, "could not serialize access because %v", err)
+		e.Detail, e.Hint, e.Cause, err = lossDetail, "The transaction might succeed if retried.", err, e
 	case errors.Is(err, locks.ErrDeadlock):
 		e := sqlstate.New(sqlstate.Deadlock, "deadlock detected")
 		e.Detail = "This transaction waits for a lock whose holder waits for this transaction, directly or through others."
@@ -56,20 +69,27 @@ func (s *Session) lock(ctx context.Context, r locks.Request) (locks.Outcome, err
 	case ctx.Err() != nil && !errors.As(err, new(*sqlstate.Error)):
 		err = canceled(ctx)
 	}
-	return outcome, err
+	return tables.LedgerError(err)
 }
+
+const lossDetail = "The vault's leader has changed, or this node has lost contact with it."
 
 // unlock releases the locks that the transaction has taken since a mark.
 func (s *Session) unlock(mark int) {
 	if s.moved && s.owner.Mark() > mark {
 		s.db.moves.Add(1)
 	}
-	s.moved = s.moved && mark > 0
-	s.db.locks.Release(s.owner, mark)
+	if s.leader != nil && mark == 0 {
+		s.leader.End(s.moved)
+	}
+	s.moved, s.strict = s.moved && mark > 0, s.strict && mark > 0
+	if s.locks.Release(s.owner, mark); s.leader != nil {
+		s.leader.Flush()
+	}
 }
 
 // advisory names a lock by a number, or by a pair of them; the two kinds have nothing to do with each other. Advisory
-// locks guard nothing in the ledger. They hold among the sessions of one database in one process.
+// locks guard nothing in the ledger. They hold among the sessions of one database.
 func advisory(numbers []any) locks.Name {
 	return locks.Name{Kind: locks.Advisory, Key: fmt.Sprint(numbers...)}
 }
@@ -95,7 +115,7 @@ func lockFunctions(m builtin.Registry) {
 		}
 		m.Add("pg_advisory_unlock", args, "boolean", func(e *builtin.Env, a []any) (any, error) {
 			s := sessionOf(e)
-			had := s.db.locks.Free(s.owner, advisory(a), locks.Exclusive)
+			had := s.locks.Free(s.owner, advisory(a), locks.Exclusive)
 			if !had {
 				s.warn("01000", "you don't own a lock of type ExclusiveLock")
 			}
@@ -103,7 +123,7 @@ func lockFunctions(m builtin.Registry) {
 		}).Wild = true
 	}
 	m.Add("pg_advisory_unlock_all", "", "void", func(e *builtin.Env, _ []any) (any, error) {
-		sessionOf(e).db.locks.FreeAll(sessionOf(e).owner)
+		sessionOf(e).locks.FreeAll(sessionOf(e).owner)
 		return "", nil
 	}).Wild = true
 }

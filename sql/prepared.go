@@ -322,6 +322,9 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 		}
 	}()
 	defer caught(&err)
+	if err := s.checkLocks(ctx, p.parsed.Statement); err != nil {
+		return "", err
+	}
 	if args, err = s.registeredArgs(p.params, args); err != nil {
 		return "", err
 	}

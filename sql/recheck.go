@@ -148,6 +148,9 @@ func (c *change) lockAll(w *writer, p *Prepared, args []any, list []changing) (l
 	if !s.locking() {
 		return list, nil
 	}
+	if err := w.reserveChanges(c, list); err != nil {
+		return nil, err
+	}
 	defer w.catchUp()
 	var again *change // the query with pinned rows
 	var sources []rowSource

@@ -2,10 +2,12 @@ package sql
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"graven/internal/fence"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -31,7 +33,11 @@ func (s *Session) Retry(try func() error) error {
 	s.largeTries = 0
 	for n := 1; ; n++ {
 		s.insists = plainTries <= n && n < plainTries+claimedTries
-		if err := try(); !lost(err) || n == maxTries || s.largeTries >= plainTries { // each large try leaves its early writes in the ledger
+		err := try()
+		if errors.Is(err, fence.ErrLost) && s.txn == nil {
+			s.unlock(0)
+		}
+		if !lost(err) || n == maxTries || s.largeTries >= plainTries { // each large try leaves its early writes in the ledger
 			return err
 		}
 	}

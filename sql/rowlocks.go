@@ -23,7 +23,7 @@ type usage struct {
 func (s *Session) alone(t *tables.Table) bool {
 	key := tableKey(t)
 	return !s.locking() || tables.IsTemporary(key) ||
-		s.db.locks.Modes(s.owner, locks.Name{Kind: locks.Table, Key: key})&(locks.Exclusive|locks.AccessExclusive) != 0
+		s.locks.Modes(s.owner, locks.Name{Kind: locks.Table, Key: key})&(locks.Exclusive|locks.AccessExclusive) != 0
 }
 
 // enter locks a table, and moves the reader past the commits that it may have waited for.
@@ -181,10 +181,10 @@ func (s *Session) latest(ctx context.Context, l rowLock, alone bool, key []byte)
 	switch {
 	case err != nil:
 		return rowGone, nil, err
-	case !same && (!floats(s.level()) || !there && s.db.moves.Load() != s.moves):
+	case !same && (!floats(s.level()) || !there && s.keysMoved()):
 		return rowGone, nil, stale()
 	case !there:
-		s.db.locks.Release(s.owner, mark)
+		s.locks.Release(s.owner, mark)
 		return rowGone, nil, nil
 	case !r.Exact:
 	case l.mode == locks.ForKeyShare:

@@ -101,7 +101,10 @@ func (db *DB) Session(actor string) (*Session, error) {
 	}
 	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
 	s.made.Memory = &db.engine.Memory
-	s.owner = &locks.Owner{Group: actor}
+	s.owner, s.locks = &locks.Owner{Group: actor}, db.locks
+	if db.lockClient != nil {
+		s.useLeaderLocks()
+	}
 	if db.opts.ReadCommitted {
 		s.put(defaultIsolation, readCommitted, false)
 		s.first = s.configured
@@ -118,7 +121,10 @@ func (s *Session) Close() error {
 		s.txn.reader.Close()
 	}
 	s.unlock(0)
-	s.db.locks.FreeAll(s.owner)
+	s.locks.FreeAll(s.owner)
+	if s.leader != nil {
+		s.db.lockClient.Forget(s.leader)
+	}
 	s.detach()
 	return s.conn.Close()
 }
@@ -304,7 +310,7 @@ func (s *Session) control(ctx context.Context, st syntax.Statement, give func(ro
 			s.closeCursors(outlived - 1)
 			s.forgetStatements()
 			s.forgetTemporaries()
-			s.db.locks.FreeAll(s.owner)
+			s.locks.FreeAll(s.owner)
 		}
 		if st.What == "all" || st.What == "sequences" {
 			clear(s.numbers)

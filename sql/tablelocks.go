@@ -78,6 +78,7 @@ func (s *Session) lockTables(ctx context.Context, st *syntax.TableLock) error {
 	if s.txn == nil {
 		return sqlstate.New(sqlstate.NoTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
+	s.strict = true
 	mode := map[string]locks.Mode{
 		"access share": locks.AccessShare, "row share": locks.RowShare, "row exclusive": locks.RowExclusive,
 		"share update exclusive": locks.ShareUpdateExclusive, "share": locks.Share, "share row exclusive": locks.ShareRowExclusive,

@@ -36,6 +36,7 @@ func (c *conn) attach(terminate context.CancelCauseFunc) uint32 {
 	return uint32(c.session.Attach(sql.Client{
 		Origin: c.origin(),
 		Cancel: c.cancelQuery,
+		Abort:  terminate,
 		Terminate: func() {
 			terminate(sqlstate.New(sqlstate.Shutdown, "terminating connection due to administrator command"))
 		},

@@ -11,6 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/pace"
+	"graven/internal/fence"
 )
 
 // committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the
@@ -102,6 +103,9 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	if err != nil {
 		return nil, err
 	}
+	if v.replica.shared != nil {
+		r.fence = fence.Token(ctx)
+	}
 	if v.replica.leads() {
 		receipt, err := v.committer.transact(ctx, r, tx.Queued)
 		if v.replica.shared == nil || !errors.Is(err, base.ErrNotLeader) && (r.id == "" || !errors.Is(err, base.ErrUnknown) || ctx.Err() != nil) {
@@ -189,6 +193,10 @@ func (r *Request) answer(receipt *Receipt, err error) {
 	// Of a poisoned vault nobody knows whether the group was durable: its values
 	// stay, and the next open sweeps away what no record names.
 	r.Contents.release(err == nil || errors.Is(err, base.ErrPoisoned) || errors.Is(err, base.ErrUnknown))
+	if r.unpin != nil {
+		r.unpin()
+		r.unpin = nil
+	}
 	r.Done <- requestDone{receipt, err}
 }
 

@@ -35,11 +35,12 @@ type forwarded struct {
 
 	Retention bool             `json:"retention,omitempty"`
 	DataKeys  []retain.DataKey `json:"bindings,omitempty"`
+	Fence     string           `json:"fence,omitempty"`
 }
 
 // forward lets the leader commit a request, and waits until this replica has it.
 func (rep *replication) forward(ctx context.Context, r *Request) (*Receipt, error) {
-	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys}
+	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Fence: r.fence}
 	var blocks []record.Block
 	for i := range r.Ops {
 		if r.absentOK[i] {
@@ -106,7 +107,8 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if bytes.HasPrefix(text, []byte(DocumentPrefix)) {
 		return v.replica.enactForwarded(ctx, text)
 	}
-	tx, err := v.replica.unforward(text)
+	var head forwarded
+	tx, err := v.replica.unforward(text, &head)
 	if err != nil {
 		return 0, fmt.Errorf("a transaction from another replica: %w: %w", base.ErrInvalid, err)
 	}
@@ -117,6 +119,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, err
 	}
+	r.fence = head.Fence
 	receipt, err := v.committer.transact(ctx, r, nil)
 	if err != nil {
 		return 0, err
@@ -125,10 +128,9 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 }
 
 // unforward reads what forward wrote.
-func (r *replication) unforward(text []byte) (*Tx, error) {
+func (r *replication) unforward(text []byte, head *forwarded) (*Tx, error) {
 	first, rest, _ := bytes.Cut(text, []byte{'\n'})
-	var head forwarded
-	if err := json.Unmarshal(first, &head); err != nil {
+	if err := json.Unmarshal(first, head); err != nil {
 		return nil, err
 	}
 	tx := &Tx{Actor: head.Actor, ID: head.ID, Class: head.Class, retention: head.Retention, dataKeys: head.DataKeys}

@@ -138,6 +138,9 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if done, err := com.seenBefore(g, r); done || err != nil {
 		return err
 	}
+	if err := com.vault.replica.pin(r); err != nil {
+		return err
+	}
 	if r.judged != com.ledger.Tip.Policy { // it changed since the caller looked
 		r.denied = com.ledger.Tip.Policy.Allows(com.ledger.Genesis.Vault, r.actor, r.class, r.req, r.sig, r.Ops)
 	}

@@ -276,6 +276,9 @@ type Request struct {
 	dated        time.Time       // when the committer judged its facts; zero without any
 	verdict      *retain.Verdict // on what it destroys; nil: the committer reads the values
 
+	fence string // the token of the locks that it relies on, if any
+	unpin func() // lets them be released; set by the committer
+
 	claimed atomic.Bool      // who sets it owns the request: the committer, or a caller that gave up
 	Done    chan requestDone // buffered 1
 

@@ -1,4 +1,4 @@
-// Package locks is the lock manager of one SQL database in one process: table locks, row locks and advisory locks,
+// Package locks is the lock manager of one SQL database: table locks, row locks and advisory locks,
 // with PostgreSQL's modes and one deadlock detector for all of them.
 //
 // A lock has a [Name]. An [Owner], one for each session, holds it in some [Mode]s. Locks are released in the reverse
@@ -17,6 +17,10 @@
 //   - The owners that wait never form a cycle. The request that would close one gets [ErrDeadlock], unless the
 //     cycle can be broken by letting a request pass others in a queue.
 //
-// The locks only decide who waits. Correctness rests on the conditions of the ledger transaction, so a writer in
-// another process, which does not see these locks, cannot cause a lost update.
+// In a cluster, the manager that counts is the leader's, behind a [Server]. Each node has a [Client] with one stream
+// to it, whose end releases that node's locks, and each session has a [Remote]. A commit carries a token, which
+// [Server.Pin] checks. A node grants the read locks of plain queries itself, until the leader recalls them for a
+// request that conflicts. docs/decisions/0062-sql-locks-at-the-leader.md has the reasons.
+//
+// Constraints rest on the conditions of the ledger transaction, so a writer that takes no locks cannot break one.
 package locks

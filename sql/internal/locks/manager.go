@@ -242,6 +242,9 @@ func (m *Manager) wake(name Name, l *lock) {
 func (m *Manager) drop(o *Owner, name Name, modes, lasting Mode) {
 	l := m.locks[name]
 	h := l.holder(o)
+	if h == nil { // a Server has dropped it out of order
+		return
+	}
 	h.modes &^= modes
 	h.lasting &^= lasting
 	if h.modes|h.lasting == 0 {

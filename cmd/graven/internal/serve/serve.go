@@ -322,13 +322,16 @@ func newHandler(ctx context.Context, store server.Store, options server.Options,
 	options.SQL, options.SQLSession, options.Shred, options.TrustedProxies = tables.answer, tables.sessions(), sql.Shred, o.proxies
 	options.Retention = sql.Retention
 	if n, replicated := options.Cluster.(*node); replicated {
-		tables.node = n.Place
+		tables.cluster = n.Node
 	}
 	handler, err := server.New(store, options)
 	if err != nil {
 		return nil, nil, err
 	}
 	tables.server = handler
+	if tables.cluster != nil {
+		tables.cluster.RegisterService(lockService, http.HandlerFunc(tables.serveLocks))
+	}
 	names, err := store.Vaults(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"graven"
+	"graven/cluster"
 	"graven/cmd/graven/internal/target"
 	"graven/server"
 	"graven/sql"
@@ -32,8 +33,8 @@ type databases struct {
 	log     *slog.Logger
 	timeout time.Duration // of statements; 0: none
 
-	readCommitted bool                      // see sql.Options
-	node          func() (place, nodes int) // likewise
+	readCommitted bool          // see sql.Options
+	cluster       *cluster.Node // nil on a single server
 
 	mu   sync.Mutex
 	open map[string]*database // guarded by mu: by vault
@@ -177,6 +178,27 @@ func (ds *databases) answer(ctx context.Context, guest *server.Guest, body []byt
 	return answer, err
 }
 
+// database returns the database of a vault, and opens it if necessary.
+func (ds *databases) database(name string, v *graven.Vault) (d *database, err error) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if d = ds.open[name]; d != nil {
+		return d, nil
+	}
+	d = &database{server: ds.server}
+	d.vault.Store(v)
+	o := sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ReadCommitted: ds.readCommitted, Confirm: d.confirm, Users: d.users, ProofURL: func(query string) string {
+		return ds.url + "/sql/" + url.PathEscape(name) + "/proof?" + url.Values{"query": {query}}.Encode()
+	}}
+	if ds.cluster != nil {
+		o.Node, o.Cluster = ds.cluster.Place, replicatedDatabase{d, ds.cluster, name}
+	}
+	if d.DB, err = sql.Open(d, o); err == nil {
+		ds.open[name] = d
+	}
+	return d, err
+}
+
 // admit opens the database that a guest wants. may is asked before each statement.
 func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB, actor string, may func(context.Context, sql.Need) error, err error) {
 	name := guest.Vault()
@@ -190,18 +212,9 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 	if err != nil {
 		return nil, "", nil, sqlstate.New(sqlstate.BadAuthorization, "%v", err)
 	}
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	d := ds.open[name]
-	if d == nil {
-		d = &database{server: ds.server}
-		d.vault.Store(v)
-		if d.DB, err = sql.Open(d, sql.Options{Rand: rand.Reader, Now: time.Now, Name: name, ReadCommitted: ds.readCommitted, Confirm: d.confirm, Users: d.users, Node: ds.node, ProofURL: func(query string) string {
-			return ds.url + "/sql/" + url.PathEscape(name) + "/proof?" + url.Values{"query": {query}}.Encode()
-		}}); err != nil {
-			return nil, "", nil, err
-		}
-		ds.open[name] = d
+	d, err := ds.database(name, v)
+	if err != nil {
+		return nil, "", nil, err
 	}
 	return d.DB, actor, func(ctx context.Context, what sql.Need) error {
 		switch what {

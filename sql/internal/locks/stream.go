@@ -1,0 +1,122 @@
+package locks
+
+import (
+	"context"
+	"encoding/gob"
+	"io"
+	"sync"
+)
+
+// op is the kind of a message. Nodes of different releases exchange these numbers, and the names of message's fields.
+type op uint8
+
+const (
+	// Requests of a session, which has one at a time. Each gets one opReply.
+	opAcquire  op = iota // Locks[0]
+	opReserve            // those of Locks that are free; the reply lists them
+	opDrop               // release Locks
+	opEnd                // release all but the lasting locks
+	opFree               // release the lasting Locks
+	opList               // see Manager.List
+	opBlockers           // of the owner Subject
+	opPing
+
+	opCancel // to the leader: stop waiting
+	opReads  // to the leader, after opRecall: Reads
+	opReply
+	opWaits  // to a node: the session's request has begun to wait
+	opRecall // to a node: report the read locks that it has granted, and grant no more
+)
+
+type claim struct {
+	Name Name
+	Mode Mode
+}
+
+type message struct {
+	Op              op
+	Session         int64 // unique on its node
+	Owner           int64 // its ID
+	Group           string
+	Locks           []claim
+	Lasting, NoWait bool
+	Moved           bool // the transaction has changed a primary key
+	Subject         int64
+	Reads           []message // each with Session, Owner, Group and Locks
+
+	// The rest is for replies.
+	Refusal   int    // index in refusals
+	Token     string // stands for the session's locks until it releases one
+	Position  uint64 // the leader's newest record
+	MovedAt   uint64 // no primary key was changed after this record
+	Delegated bool   // the node may grant read locks until opRecall
+	Entries   []Entry
+	Blockers  []int64
+}
+
+var refusals = []error{nil, ErrDeadlock, ErrLimit, ErrGroupLimit}
+
+// stream carries the messages of all sessions between one node and the leader, in order.
+type stream struct {
+	ctx  context.Context
+	end  context.CancelFunc
+	more chan struct{}
+
+	mu     sync.Mutex
+	queued []message // at most a few for each session
+}
+
+func newStream(ctx context.Context) *stream {
+	s := &stream{more: make(chan struct{}, 1)}
+	s.ctx, s.end = context.WithCancel(ctx)
+	return s
+}
+
+func (s *stream) alive() bool { return s != nil && s.ctx.Err() == nil }
+
+// send queues a message, and never blocks.
+func (s *stream) send(m message) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.queued = append(s.queued, m)
+	select {
+	case s.more <- struct{}{}:
+	default:
+	}
+}
+
+// run sends and receives until the stream ends or conn fails, and closes conn.
+func (s *stream) run(conn io.ReadWriteCloser, receive func(message)) {
+	var both sync.WaitGroup
+	both.Go(func() {
+		defer s.end()
+		for in := gob.NewDecoder(conn); ; {
+			var m message
+			if in.Decode(&m) != nil {
+				return
+			}
+			receive(m)
+		}
+	})
+	both.Go(func() {
+		defer s.end()
+		for out := gob.NewEncoder(conn); s.alive(); {
+			select {
+			case <-s.more:
+			case <-s.ctx.Done():
+			}
+			s.mu.Lock()
+			list := s.queued
+			s.queued = nil
+			s.mu.Unlock()
+			for _, m := range list {
+				if !s.alive() || out.Encode(m) != nil {
+					return
+				}
+			}
+		}
+	})
+	<-s.ctx.Done()
+	_ = conn.Close() // it only interrupts the two
+	both.Wait()
+}
