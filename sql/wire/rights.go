@@ -12,6 +12,9 @@ import (
 // may refuses what the client may not do, or not any more.
 func (c *conn) may(st syntax.Statement) error {
 	if err := c.session.Admit(c.ctx, st); err != nil || c.reads == nil {
+		if err != nil && c.expiry() != nil { // that is what interrupted a replica's catching up
+			return c.ctx.Err()
+		}
 		return err
 	}
 	switch st.(type) {
