@@ -92,6 +92,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 				a.Talk("note: %s", note)
 			}
 			o.readCommitted = a.Conf.SQLReadCommitted
+			defer queueLog(a)()
 			return serve(cmd.Context(), a, o)
 		},
 	}

@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/cluster"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/errkind"
 	"graven/server"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -203,6 +204,9 @@ func (ds *databases) database(name string, v *graven.Vault) (d *database, err er
 func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB, actor string, may func(context.Context, sql.Need) error, err error) {
 	name := guest.Vault()
 	v, actor, _, err := guest.EnterTables(ctx, false)
+	if errors.Is(err, errkind.ErrElsewhere) {
+		return nil, "", nil, &sqlstate.Error{Code: errkind.ElsewhereState, Message: err.Error(), Cause: err}
+	}
 	if errors.Is(err, graven.ErrNoVault) {
 		return nil, "", nil, sqlstate.New(sqlstate.NoDatabase, "database %q does not exist: a database is a vault of this server", name)
 	}
