@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"graven"
-	"graven/internal/fence"
+	"graven/internal/util/fence"
 )
 
 func TestFencedCommits(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/fence"
+	"graven/internal/util/fence"
 	"graven/sql/sqlstate"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/fence"
+	"graven/internal/util/fence"
 	"graven/record"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"

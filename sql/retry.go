@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/internal/fence"
+	"graven/internal/util/fence"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )

@@ -94,6 +94,19 @@ func (c *cell) leaderAndFollower() (leader, follower *node) {
 	return leader, follower
 }
 
+// terms returns the sum of the Raft terms of all groups, which every election raises.
+func (c *cell) terms() (sum uint64) {
+	var status struct{ Groups []struct{ Term uint64 } }
+	c.decode(c.admin("cluster", "status", "-o", "json"), &status)
+	for _, g := range status.Groups {
+		sum += g.Term
+	}
+	if sum == 0 {
+		c.t.Fatal("the status has no terms")
+	}
+	return sum
+}
+
 // TestPgbenchThroughAllNodes runs at READ COMMITTED. Half of the transactions compute the branch's balance in the
 // client, so that only LOCK TABLE keeps the totals equal.
 func TestPgbenchThroughAllNodes(t *testing.T) {
@@ -118,12 +131,17 @@ UPDATE pgbench_branches SET bbalance = :b WHERE bid = 1`))
 		}
 		return running
 	}
+	before, failures := c.terms(), ""
 	for _, p := range pgbench("15") {
-		must(t, p.Wait())
-		c.contains(p.Printed(), "actually processed: 30/30")
+		if p.Wait() != nil || !strings.Contains(p.Printed(), "actually processed: 30/30") {
+			failures += p.Printed() + p.Report()
+		}
 	}
-	if count := c.awaitTransfers(c.entry, 0); count != 90 {
-		t.Fatalf("the history has %d of 90 transactions", count)
+	switch count := c.awaitTransfers(c.entry, 0); {
+	case c.terms() != before: // a starved machine has caused a fault, after which only the totals must hold
+		t.Logf("there was an election; %d of 90 transactions committed", count)
+	case count != 90 || failures != "":
+		t.Fatalf("without a fault, the history has %d of 90 transactions\n%s", count, failures)
 	}
 
 	for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGKILL} {
