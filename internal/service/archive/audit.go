@@ -123,6 +123,11 @@ func (p *pass) auditFiles() error {
 		}
 		for _, part := range f.Parts {
 			l, intact := listed[part.Object]
+			if !intact && (part.Key != f.Name || !isFinal(f.Name)) { // the others are compared before their upload
+				if c, err := p.dir.compare(p.ctx, Object{Key: part.Key}, part.Size, part.SHA256); err == nil && c.intact {
+					p.found.Store(part.Key, true)
+				}
+			}
 			intact = intact && l.Size == part.Size
 			if intact && p.options.Verify {
 				var err error
@@ -172,9 +177,17 @@ func (p *pass) verify(part part) (intact bool, err error) {
 func (p *pass) noteRepairs() {
 	names := slices.DeleteFunc(slices.Sorted(maps.Keys(p.lacks)), func(name string) bool {
 		_, missing := p.next.Missing[name]
-		return missing || p.next.file(name) == nil
+		return missing || p.next.file(name) == nil || p.wasCopied(p.last.file(name))
 	})
 	if len(names) > 0 {
 		p.note("missing or damaged in the bucket, and uploaded again: %s", some(names))
 	}
+}
+
+// wasCopied reports whether a file has only changed its versions, as in a copy of the bucket.
+func (p *pass) wasCopied(f *file) bool {
+	return f != nil && !slices.ContainsFunc(f.Parts, func(part part) bool {
+		_, found := p.found.Load(part.Key)
+		return !found
+	})
 }

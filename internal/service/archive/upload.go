@@ -180,6 +180,7 @@ func (p *pass) putAt(s step, u upload) (part, error) {
 
 // reused returns an intact object that is in the bucket already, with what the archive knows of its lock.
 func (p *pass) reused(o Object, size int64, hash string) part {
+	p.found.Store(o.Key, true)
 	if known := p.known()[o]; known != nil {
 		return *known
 	}

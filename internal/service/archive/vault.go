@@ -117,6 +117,7 @@ type pass struct {
 
 	listing        []Listed                // of the vault's folder; nil unless this pass has audited it
 	lacks          map[string]bool         // files of the last backup that are missing or damaged
+	found          sync.Map                // keys whose content is intact under another version than the index names
 	extra          map[string]part         // sealed blocks that an interrupted backup has left
 	actual         map[Object]Lock         // with Verify, the locks that the bucket reports
 	known          func() map[Object]*part // the objects of the last backup
