@@ -131,7 +131,7 @@ func (d *definer) fillSome(t *tables.Table, x *tables.Index, from []byte, some i
 			continue
 		}
 		if err != nil {
-			return nil, false, err
+			return nil, false, t.RowError(err)
 		}
 		row, err := t.Values(text)
 		if err != nil {

@@ -107,7 +107,7 @@ func (c *cursor) nextReadable() (bool, error) {
 			return false, err
 		}
 		if err = c.load(); tables.Erasure(err) == nil {
-			return err == nil, err
+			return err == nil, c.source.table.RowError(err)
 		}
 		row, failed := c.row()
 		if failed == nil && isLost(err) && c.source.session.deleting == c.source.table.Number {
@@ -136,7 +136,7 @@ func isErased(r *tables.Reader, t *tables.Table, key []byte) (bool, error) {
 	if by := tables.Erasure(err); by != nil {
 		return by.Lost != retention.LostKey, nil
 	}
-	return false, err
+	return false, t.RowError(err)
 }
 
 // dropErased is the [tables.LeaveOut] of a rewrite, which cannot copy an erased row.
@@ -177,7 +177,7 @@ func (k *conflict) inTheWay(w *writer, t *tables.Table, key []byte, row []any) (
 	old, err := w.row(t, key)
 	switch by := tables.Erasure(err); {
 	case by == nil:
-		return old, err
+		return old, t.RowError(err)
 	case k.update != nil && by.Lost != "":
 		return nil, w.replaceLost(t, key, row, by)
 	case k.update != nil:

@@ -251,22 +251,42 @@ func (d *definer) unindexed(t *tables.Table, row *graven.Entry, by *retention.Er
 }
 
 // firstLost returns the write-off of some row whose key may be restored, or nil.
-func (d *definer) firstLost(t *tables.Table) (*retention.ErasedError, error) {
+func (w *writer) firstLost(t *tables.Table) (*retention.ErasedError, error) {
 	if !t.Encrypted() {
 		return nil, nil
 	}
-	if _, err := d.session.db.view().In(record.SpaceSystem).Get([]byte(retain.WriteOffKey)); errors.Is(err, graven.ErrNotFound) {
+	if _, err := w.session.db.view().In(record.SpaceSystem).Get([]byte(retain.WriteOffKey)); errors.Is(err, graven.ErrNotFound) {
 		return nil, nil
 	}
-	for e, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0)}) {
-		if err = errors.Join(err, d.ctx.Err()); err != nil {
+	for e, err := range w.reader.View.List(graven.Query{Prefix: t.RowPrefix(0)}) {
+		if err = errors.Join(err, w.ctx.Err()); err != nil {
 			return nil, tables.LedgerError(err)
 		}
-		if by := d.lostAt(t, e.Key); by != nil && by.Lost == retention.LostKey {
+		if by := w.lostAt(t, e.Key); by != nil && by.Lost == retention.LostKey {
 			return by, nil
 		}
 	}
 	return nil, nil
+}
+
+// DumpComment adds to a table's comment that it has lost rows, because pg_dump hides notices.
+func (h catalogSession) DumpComment(t *tables.Table) string {
+	s := h.session
+	if !t.Encrypted() || s.mayTable(h.catalog, t, ActionSelect) != nil {
+		return t.Comment
+	}
+	var by *retention.ErasedError
+	r, err := s.reader(false)
+	if err == nil {
+		by, err = (&writer{ctx: s.ctx, session: s, reader: tables.NewReader(r.View, false)}).firstLost(t)
+	}
+	switch {
+	case err != nil:
+		return strings.TrimSpace(fmt.Sprintf("%s\nThe dump from Graven may leave out lost rows of this table: %v", t.Comment, err))
+	case by != nil:
+		return strings.TrimSpace(fmt.Sprintf("%s\nINCOMPLETE: the dump from Graven leaves out lost rows of this table; the first %s.", t.Comment, goneBy(by)))
+	}
+	return t.Comment
 }
 
 // leaveInvalid records an index over lost rows as an interrupted build leaves it. A unique one would not be enforced.

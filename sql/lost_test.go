@@ -3,6 +3,7 @@ package sql
 import (
 	"crypto/rand"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,9 @@ func (k *secretKit) losing(text string) (by uint64, restore func()) {
 	}
 	restore = k.fixture.Lose(func() { connect(); k.must(text) })
 	connect()
+	if _, _, err := run(k.Session, `SELECT * FROM people`); !strings.Contains(fmt.Sprint(err), `table "people" cannot be read: the data key`) {
+		k.t.Errorf("before the write-off: %v", err)
+	}
 	return k.fixture.WriteOff().Records[0], restore
 }
 
@@ -65,4 +69,17 @@ func TestLostRowsKeepTheirReferences(t *testing.T) {
 		`ALTER TABLE notes ADD luck float8 DEFAULT random()`)
 	restore()
 	k.wants("1|3|20", `SELECT graven_check('notes'), graven_check('people'), (SELECT max(code) FROM notes_history WHERE id = 'c')`)
+}
+
+func TestLostRowsAreNamedInADump(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t).withPeople()
+	by, restore := k.losing(`COMMENT ON TABLE people IS 'Ours.'; INSERT INTO people VALUES (4, 'cy')`)
+	const comments = ` FROM pg_description WHERE objoid = 'people'::regclass`
+	k.wants("Ours.", `SELECT description`+comments)
+	k.must(`SET application_name = pg_dump`)
+	k.wants(fmt.Sprintf("Ours. INCOMPLETE: the dump from Graven leaves out lost rows of this table; the first was written off by record %d.", by),
+		`SELECT replace(description, chr(10), ' ')`+comments)
+	restore()
+	k.wants("Ours.", `SELECT description AS restored`+comments)
 }

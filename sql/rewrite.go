@@ -38,7 +38,7 @@ func (d *definer) inBatches(t *tables.Table, erased tables.LeaveOut, do func(key
 				}
 			}
 			if err != nil {
-				return err
+				return t.RowError(err)
 			}
 			row, err := t.Values(text)
 			if err != nil {

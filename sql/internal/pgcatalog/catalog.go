@@ -42,6 +42,8 @@ type Session interface {
 	Database() string
 	// Dumping reports whether the client is pg_dump, see [Catalog.RuleDef].
 	Dumping() bool
+	// DumpComment returns the comment that a table has in a dump.
+	DumpComment(t *tables.Table) string
 	// RelationVisible and TypeVisible report whether the search path finds an object without its schema.
 	RelationVisible(name string) bool
 	TypeVisible(name string) bool

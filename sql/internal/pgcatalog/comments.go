@@ -14,6 +14,9 @@ func descriptionRows(c *Catalog) (rows [][]any) {
 		add(n.oid, "pg_namespace", 0, n.comment)
 	}
 	for _, r := range c.relations() {
+		if r.kind == "r" && c.Dumping() {
+			r.comment = c.DumpComment(r.table)
+		}
 		add(r.oid, "pg_class", 0, r.comment)
 		for i, comment := range columnComments(r) {
 			add(r.oid, "pg_class", i+1, comment)

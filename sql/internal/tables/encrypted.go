@@ -3,6 +3,7 @@ package tables
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -120,3 +121,14 @@ func Erasure(err error) *retention.ErasedError {
 
 // LeaveOut is told of each erased row that a pass over a table skips. Its error ends the pass.
 type LeaveOut func(t *Table, row *graven.Entry, by *retention.ErasedError) error
+
+// RowError names the table instead of the stored key if a row cannot be read for lack of its data key.
+func (t *Table) RowError(err error) error {
+	e, is := errors.AsType[*sqlstate.Error](err)
+	if !is || !errors.Is(err, retention.ErrNoKey) {
+		return err
+	}
+	named, cause := *e, max(0, strings.Index(e.Message, retention.ErrNoKey.Error()))
+	named.Message = fmt.Sprintf("a row of table %q cannot be read: %s", t.Name, e.Message[cause:])
+	return &named
+}

@@ -177,7 +177,7 @@ func (r *Reader) Each(t *Table, erased LeaveOut, do func(key []byte, row []any) 
 			}
 		}
 		if err != nil {
-			return err
+			return t.RowError(err)
 		}
 		row, err := t.Values(text)
 		if err == nil {
