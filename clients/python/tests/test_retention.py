@@ -102,7 +102,7 @@ class RetentionTest(ServerTest):
             for key in ("clear", "kept"):
                 self.assertRaises(graven.VerificationError, ledger.open, key)
         claim["erased"] = {"seq": 2, "dataKey": data_key}
-        self.assertRaisesRegex(graven.VerificationError, "trust_erasures", ledger.open, "kept")
+        self.assertRaisesRegex(graven.VerificationError, "write-off.*trust_erasures", ledger.open, "kept")
         with self.assertRaises(graven.ErasedError) as erased:
             self.store.client(proxy.url, trust_erasures=True).open("kept")
         self.assertFalse(erased.exception.proven)

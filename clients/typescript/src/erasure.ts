@@ -89,7 +89,8 @@ async function erasingRecord(session: Session, claim: ErasureClaim, seq: number,
 function unproven({ trustErasures }: Session, claim: ErasureClaim): Error {
   const error = errorOf(claim, claim.seq, false);
   if (!claim.dated) error.message = "the server says that a record which its ledger lacks erased the value, but that could not be verified";
-  return trustErasures ? error : new VerificationError("proof", `${error.message}; use a grant that may read the entire vault, or set trustErasures`);
+  const advice = claim.dataKey && !claim.dated ? 'ask an admin to run "graven keyring write-off"' : "use a grant that may read the entire vault";
+  return trustErasures ? error : new VerificationError("proof", `${error.message}; ${advice}, or set trustErasures`);
 }
 
 /** Returns the error for a value of record `seq` that the server says is erased. A false claim is no ErasedError. */

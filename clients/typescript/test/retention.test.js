@@ -110,7 +110,7 @@ test("a shred is proven, and a false one is refused", served, async () => {
   const undated = { code: "failed_precondition", reason: "erased", erased: { seq: 2, dataKey: kept.enc.slice(5) } };
   const hiding = (url, init) => (url.includes("/records/") ? Response.json(undated, { status: 410 }) : fetch(url, init));
   await ledger.put("s/long", "a longer secret", secret("dan"));
-  await assert.rejects(all(server.client({ fetch: hiding }).find("a longer secret")), /trustErasures/);
+  await assert.rejects(all(server.client({ fetch: hiding }).find("a longer secret")), /write-off.*trustErasures/);
   assert.deepEqual(await all(server.client({ fetch: hiding, trustErasures: true }).find("a longer secret")), []);
 });
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/record/encryption"
 	"graven/record/retention"
 )
 
@@ -80,6 +81,48 @@ func (r *Ring) TakeMarks(id BatchID, text []byte) error {
 		return err
 	}
 	return r.takeMarks(own, text)
+}
+
+// TakeShreds destroys the keys that the ledger of another copy of the vault has shredded.
+func (r *Ring) TakeShreds(of *Ring) error {
+	r.files.Lock()
+	defer r.files.Unlock()
+	batches, err := list(r.Dir)
+	if err != nil {
+		return err
+	}
+	for _, id := range batches {
+		b, err := r.read(r.Dir, id)
+		changed := false
+		if err == nil {
+			changed, err = of.merge(b, nil)
+		}
+		if changed {
+			err = r.write(b)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Marked returns the keys that a file marks as shredded, or none if it is missing or damaged. It needs no secret.
+func (r *Ring) Marked(id BatchID) (keys []encryption.KeyID, _ error) {
+	r.files.Lock()
+	defer r.files.Unlock()
+	b, err := r.read(r.Dir, id)
+	if unusable(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	for i, s := range b.slots {
+		if s.shredded != 0 {
+			keys = append(keys, id.key(i))
+		}
+	}
+	return keys, nil
 }
 
 // takeMarks leaves the keyring's own file durable, with the marks of another.

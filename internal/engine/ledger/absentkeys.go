@@ -10,9 +10,9 @@ import (
 	"graven/record/encryption"
 )
 
-// absentBatches are the files that the ledger names and the keyring lacks. A key is durable before its first use, so the
-// list is made once and then only shrinks.
-type absentBatches struct {
+// suspectBatches are files about which the ledger and the keyring may disagree. A key is durable before its first use, and
+// a shred before its mark, so the list is made once and then only shrinks.
+type suspectBatches struct {
 	sync.Mutex
 	listed bool
 	ids    []datakeys.BatchID
@@ -24,22 +24,42 @@ func (k *DataKeys) PseudonymKey() (encryption.KeyID, error) { return k.pseudonym
 // CountAbsent sums what count returns for each file that the keyring lacks. It forgets a file whose count is 0, so it
 // costs nothing once the keyring is complete. It opens no file of the keyring.
 func (k *DataKeys) CountAbsent(count func(datakeys.BatchID) (int, error)) (sum int, err error) {
-	a := &k.absent
+	return k.absent.sum(k.listAbsent, func(id datakeys.BatchID) (int, error) {
+		if there, err := k.ledger.Dir.Exists(id.Path()); err != nil || there {
+			return 0, err
+		}
+		return count(id)
+	})
+}
+
+// CountMarked sums what count returns for each key that the keyring marks as shredded. The first call reads all files of
+// the keyring, and later calls only those whose count was not 0.
+func (k *DataKeys) CountMarked(count func(encryption.KeyID) (int, error)) (int, error) {
+	return k.marked.sum(k.Batches, func(id datakeys.BatchID) (sum int, _ error) {
+		keys, err := k.Marked(id)
+		for _, key := range keys {
+			n, err := count(key)
+			if err != nil {
+				return 0, err
+			}
+			sum += n
+		}
+		return sum, err
+	})
+}
+
+func (a *suspectBatches) sum(list func() ([]datakeys.BatchID, error), count func(datakeys.BatchID) (int, error)) (sum int, err error) {
 	a.Lock()
 	defer a.Unlock()
 	if !a.listed {
-		if a.ids, err = k.listAbsent(); err != nil {
+		if a.ids, err = list(); err != nil {
 			return 0, err
 		}
 		a.listed = true
 	}
 	var still []datakeys.BatchID
 	for _, id := range a.ids {
-		n := 0
-		there, err := k.ledger.Dir.Exists(id.Path())
-		if err == nil && !there {
-			n, err = count(id)
-		}
+		n, err := count(id)
 		if err != nil {
 			return 0, err
 		}

@@ -30,7 +30,8 @@ type DataKeys struct {
 	proposed   atomic.Pointer[encryption.KeyID] // see ProposePseudonymKey
 
 	shredding sync.Mutex // held by FinishShreds
-	absent    absentBatches
+	absent    suspectBatches
+	marked    suspectBatches
 
 	mu      sync.Mutex // guards current; it is held while a key is looked up or made
 	current map[purpose]currentKey

@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -228,16 +229,32 @@ func (c keyCensus) decrypt(u retain.Use) error {
 
 // countAbsent returns how many data keys are missing because the keyring lacks their files. It is cheap enough for a status.
 func (a *Admin) countAbsent() (int, error) {
-	return a.vault.Ledger().DataKeys.CountAbsent(func(batch datakeys.BatchID) (n int, _ error) {
-		c := keyCensus{a.vault.View(), func(encryption.KeyID) (retention.KeyState, error) { return retention.KeyMissing, nil }}
-		for k, err := range c.keys(batch.String()) {
-			if err != nil {
-				return 0, err
-			}
-			if k.state == retention.KeyMissing {
-				n++
-			}
-		}
-		return n, nil
+	return a.vault.Ledger().DataKeys.CountAbsent(func(batch datakeys.BatchID) (int, error) {
+		return a.countKeys(batch.String(), retention.KeyMissing, retention.KeyMissing)
 	})
+}
+
+// countErasedLater returns how many data keys only the keyring knows as shredded. It looks only after a restore.
+func (a *Admin) countErasedLater() (int, error) {
+	l := a.vault.Ledger()
+	if _, restored, err := vaultdir.ReadRestored(l.Dir); err != nil || !restored && a.vault.View().Epoch() == 0 {
+		return 0, err
+	}
+	return l.DataKeys.CountMarked(func(id encryption.KeyID) (int, error) {
+		return a.countKeys(id.String(), retention.KeyErased, retention.KeyErasedLater)
+	})
+}
+
+// countKeys counts the keys with a prefix that are in a state, given what the keyring says of all of them.
+func (a *Admin) countKeys(prefix string, inRing, state retention.KeyState) (n int, _ error) {
+	c := keyCensus{a.vault.View(), func(encryption.KeyID) (retention.KeyState, error) { return inRing, nil }}
+	for k, err := range c.keys(prefix) {
+		if err != nil {
+			return 0, err
+		}
+		if k.state == state {
+			n++
+		}
+	}
+	return n, nil
 }

@@ -43,6 +43,12 @@ func (a *Admin) restoreWarnings(w *ledger.View, facts *ledger.Retention) (warnin
 	} else if n > 0 {
 		warnings = append(warnings, fmt.Sprintf(`the keyring lacks %d of the data keys that the ledger uses, so their values cannot be read; see "graven keyring status"`, n))
 	}
+	if n, err := a.countErasedLater(); err != nil {
+		warnings = append(warnings, fmt.Sprintf("the keyring's shreds cannot be compared with the ledger: %v", err))
+	} else if n > 0 {
+		warnings = append(warnings, fmt.Sprintf(`records that this ledger lacks have shredded %d of its data keys, so clients cannot verify those erasures; `+
+			`run "graven keyring write-off --reason TEXT" once the vault is writable`, n))
+	}
 	if waits, err := HoldsUnconfirmed(w); err == nil && waits && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Expires() }) {
 		warnings = append(warnings, unconfirmedWarning)
 	}

@@ -137,9 +137,12 @@ def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> Grav
     by = f"record {claim.seq}" if proven or claim.dated else "a record that its ledger lacks"
     if not proven and not session.trust_erasures:
         did = "wrote off" if claim.lost else "erased"
+        advice = "use a grant that may read the entire vault"
+        if claim.data_key and not claim.dated:
+            advice = 'ask an admin to run "graven keyring write-off"'
         return VerificationError(
             f"the server says that {by} {did} the value, but that could not be verified; "
-            "use a grant that may read the entire vault, or pass trust_erasures=True"
+            f"{advice}, or pass trust_erasures=True"
         )
     how = f"shredded data key {claim.data_key}" if claim.data_key else "disposed of its block"
     doubt = "" if proven else "; the server says so, but the client could not verify it"

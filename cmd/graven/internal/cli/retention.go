@@ -20,6 +20,8 @@ func retentionHint(err error) (hint string, is bool) {
 		return "The value's proofs still verify. To see who wrote off its key and why, run graven show with that record.", true
 	case errors.Is(err, graven.ErrErased) && strings.Contains(text, "that this ledger lacks"):
 		return "The keyring is newer than this ledger. After a restore, record that with: graven keyring write-off --reason TEXT", true
+	case denied(`until an admin runs "graven keyring write-off"`):
+		return "Until then, you can accept the server's claim with --trust-erasures.", true
 	case errors.Is(err, graven.ErrErased):
 		return "The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run graven show with that record.", true
 	case errors.Is(err, graven.ErrRetained):
