@@ -73,6 +73,8 @@ func (r *restoreRun) drillVault(ctx context.Context, v *graven.Vault, taken []ke
 		err = fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause)
 	case mirror || !inv.Incomplete():
 		r.describe(name, "decrypted "+cli.CountOf(inv.Readable.Values, "value"))
+	case r.keys == nil && errors.Is(signingErr, graven.ErrPassphrase): // the passphrase decides the exit code
+		r.describe(name, "name the backup of the data keys with --key-backup")
 	case r.keys == nil:
 		err = loss("it has encrypted classes, and a backup of the ledger holds no data keys; name their backup with --key-backup")
 	default:

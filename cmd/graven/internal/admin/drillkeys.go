@@ -84,7 +84,11 @@ func (r *restoreRun) testSigningKeys(ctx context.Context, v *graven.Vault, taken
 			state = taken[i].State
 		}
 		var err error
-		if t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, state); err != nil {
+		if t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, state); errors.Is(err, graven.ErrPassphrase) {
+			if t.Result, t.Detail = keyFails, "it is locked"; errors.Is(failures, graven.ErrPassphrase) {
+				err = nil
+			}
+		} else if err != nil {
 			t.Result, t.Detail = keyFails, err.Error()
 		} else if t.Result == keyFails {
 			err = loss("the %s's signing key: %s", t.Role, t.Detail)
