@@ -182,6 +182,8 @@ func openVaults(ctx context.Context, a *cli.App, store *graven.Store) error {
 	for _, name := range names {
 		if _, err := store.Vault(ctx, name); err != nil { // the others are served all the same
 			a.Talk("vault %s is not served: %s", name, cli.OneLine(err.Error()))
+		} else if info := store.Describe(name); info.Restored && !info.Mirror {
+			logger(a).Warn("the vault was restored, and is read-only until you stop the server and run graven adopt", "vault", name)
 		}
 	}
 	return nil
