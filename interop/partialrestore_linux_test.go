@@ -61,6 +61,7 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s.run(0, "check")
 
 	s.store = "again"
+	s.expect(1, "Add --salvage", "restore", "s3://records/third", "--drill")
 	s.expect(1, "delete again/vaults/.new-copy-main", "restore", "s3://records/third")
 	s.expect(1, `"lostValues":[{"seq":3,"kind":"key","key":"large"`, "restore", "s3://records/third", "--salvage", "-o", "json")
 

@@ -1,20 +1,22 @@
 package main
 
 import (
+	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"graven/cmd/graven/internal/cli"
 )
 
-// TestKeyBackupMissesRotations follows the messages of a restore until the vault is written and archived again.
-func TestKeyBackupMissesRotations(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
+// archivingSetup starts a bucket and makes a recovery key. run uses a store in dir, and requires an exit code and some output.
+func archivingSetup(t *testing.T) (dir, public string, run func(store string, code int, words, want string)) {
+	dir = t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	run := func(store string, code int, words, want string) { // in a process, which has the test's AWS variables
+	run = func(store string, code int, words, want string) { // in a process, which has the test's AWS variables
 		t.Helper()
 		cmd := command(t, in(store), strings.Fields(words)...)
 		cmd.Dir = dir
@@ -31,8 +33,15 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 	} {
 		setEnv(t, name, value)
 	}
-	public := mustRun(t, "unused", "keygen", "--type", "recovery", "--out", in("private"))
+	public = mustRun(t, "unused", "keygen", "--type", "recovery", "--out", in("private"))
 	cli.Must(os.WriteFile(in("public"), []byte(public), 0o600))
+	return dir, public, run
+}
+
+// TestKeyBackupMissesRotations follows the messages of a restore until the vault is written and archived again.
+func TestKeyBackupMissesRotations(t *testing.T) {
+	t.Parallel()
+	_, public, run := archivingSetup(t)
 	const archive, restore = "backup s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
 	for _, words := range []string{
 		"init", "vault create books", "keyring backup keys --recovery-key public", archive, "put kept public", archive,
@@ -54,4 +63,41 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 	run("new", cli.ExitOK, "put again public", "")
 	run("new", cli.ExitConflict, archive, "a new folder or prefix")
 	run("new", cli.ExitOK, "backup s3://main/second", "")
+}
+
+func TestEarlierBackupGetsLaterShreds(t *testing.T) {
+	t.Parallel()
+	dir, public, run := archivingSetup(t)
+	const archive, restore = "backup s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
+	for _, words := range []string{
+		"init", "retention set people --encrypt", "put ann public --class people --data-subject ann", "put bob public --class people --data-subject bob",
+		"keyring backup keys --recovery-key public", archive,
+	} {
+		run("lost", cli.ExitOK, words, "")
+	}
+	var status struct{ Size json.Number }
+	cli.Must(json.Unmarshal([]byte(mustRun(t, filepath.Join(dir, "lost"), "status", "-o", "json")), &status))
+	upTo, between := " --up-to main="+status.Size.String(), time.Now().Truncate(time.Second).Add(time.Second)
+	time.Sleep(time.Until(between)) // a bucket may date its objects in whole seconds
+	for _, words := range []string{"key rotate", "shred --data-subject ann", archive} {
+		run("lost", cli.ExitOK, words, "")
+	}
+
+	run("dated", cli.ExitOK, restore+" --uploaded-before "+between.Format(time.RFC3339), upTo+",")
+	for _, store := range []string{"dated", "new"} {
+		run(store, cli.ExitOK, restore+upTo, "erased by records that this ledger lacks: 1 data key")
+		run(store, cli.ExitNotFound, "get ann", "erased")
+		run(store, cli.ExitOK, "get bob", public)
+	}
+	run("new", cli.ExitOK, "status", "keyring write-off")
+	run("new", cli.ExitOK, "adopt --new-origin --reason fire", "")
+	run("new", cli.ExitOK, "keyring write-off --reason fire", "written off by record")
+
+	server, _ := serveS3(t, filepath.Join(dir, "dated"))
+	server.Await(t, func() error {
+		if !strings.Contains(server.Logged(), "run graven adopt") {
+			return errors.New("the server does not warn of the unadopted vault")
+		}
+		return nil
+	})
 }

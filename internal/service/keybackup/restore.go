@@ -15,7 +15,9 @@ import (
 	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/signingkeys"
+	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/service/keybackup/recovery"
 	"graven/proof"
@@ -138,6 +140,15 @@ func restore(ctx context.Context, v *graven.Vault, place Place, ids Identities, 
 	}
 	slices.Sort(r.report.Problems)
 	return r.report, nil
+}
+
+// TakeShreds destroys the data keys of a vault that a longer copy of its ledger has shredded. No process may be writing the vault.
+func TakeShreds(v *graven.Vault, later *graven.View) error {
+	own, w := (*vault.Vault)(v), (*ledger.View)(later)
+	if head := own.View().Head(); !(position{head.Size, head.Root.String()}).in(w) {
+		return fmt.Errorf("%w: the later records belong to another history", graven.ErrConflict)
+	}
+	return own.Ledger().DataKeys.TakeShreds(w.Ledger().DataKeys.Ring)
 }
 
 type restorer struct {

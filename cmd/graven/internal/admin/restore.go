@@ -120,7 +120,7 @@ func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
 
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != "", partial: f.partial, archived: archived != nil}
+	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != "", partial: f.partial, tempDir: f.drillDir}
 	if r.upTo, err = f.parseUpTo(archived); err != nil {
 		return err
 	}
@@ -194,6 +194,8 @@ func restoreAdvice(err error) error {
 		return cli.WithHint(err, "Nothing was changed. Restore into another store: --store DIR")
 	case errors.Is(err, errNotAnArchive):
 		return cli.WithHint(err, "Nothing was restored. SOURCE must be a directory or a complete .tar.zst file that graven backup wrote. If this file is a backup, it is truncated or damaged: use another copy.")
+	case lacksSalvagedValues(err):
+		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
 		return cli.WithHint(err, "Nothing was restored. Use another backup. "+salvageAdvice+"\n"+repairBackupAdvice)
 	case errors.Is(err, graven.ErrOtherKey):

@@ -56,6 +56,7 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 	if err != nil {
 		return bucketRestoreAdvice(fmt.Errorf("%s: %w", r.source, err))
 	}
+	r.saved, r.bucket = saved, from.bucket
 	if err := r.choose(ctx, saved.List); err != nil {
 		return err
 	}
@@ -89,6 +90,9 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 			}
 			defer files.Close()
 			files.Bucket = from.bucket
+			if files.Skipped() != nil {
+				r.rewound = append(r.rewound, name)
+			}
 			v, err := r.fromArchive(ctx, files)(o)
 			if err == nil && limit > 0 && v.Size > limit {
 				return nil, fmt.Errorf("%w: the store already has vault %q with %d records, which --up-to does not shorten", graven.ErrConflict, name, v.Size)
@@ -114,6 +118,10 @@ func (r *restoreRun) warnOfLater(ctx context.Context, files *s3archive.Reader, v
 	if indexed > v.Size {
 		r.warnings = append(r.warnings, fmt.Sprintf("vault %s: the archive has a later backup of size %d; unless that is forged, adopt the vault only with --new-origin; "+
 			"archive to a new prefix from now on", v.Vault, indexed))
+		if r.earlier || r.keys == nil {
+			r.warnings = append(r.warnings, fmt.Sprintf("vault %s: shreds in the later records are NOT applied, so keys from an older backup can read erased values; "+
+				"to apply them, repeat this restore with --key-backup and --up-to %s=%d, and without --uploaded-before", v.Vault, v.Vault, v.Size))
+		}
 	}
 	return err
 }
@@ -166,6 +174,8 @@ func bucketRestoreAdvice(err error) error {
 		return cli.WithHint(err, bucketAccessAdvice)
 	case errors.Is(err, graven.ErrNotFound):
 		return cli.WithHint(err, "SOURCE must be the s3://BUCKET/PREFIX that graven backup was given.")
+	case lacksSalvagedValues(err):
+		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
 		return cli.WithHint(err, "If the original store is intact, repair the archive with: graven backup s3://BUCKET/PREFIX --verify\n"+
 			"Otherwise restore what is intact with --salvage, or choose an earlier backup with --uploaded-before TIME.\n"+

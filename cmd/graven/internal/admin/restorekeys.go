@@ -145,6 +145,10 @@ func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[strin
 	if err != nil && !errors.Is(err, graven.ErrDamaged) { // the keys were not reached, so they must not be called missing
 		return fmt.Errorf("the ledger is verified, but its keys were not taken; correct this and repeat the command: %w", err)
 	}
+	if failed := r.takeSkippedShreds(ctx, v); failed != nil {
+		err = errors.Join(err, cli.WithHint(fmt.Errorf("the shreds of the skipped records were not applied, so erased values may be readable: %w", failed),
+			"That step restores the newest backup in $TMPDIR. Correct the cause and repeat the command, or repeat those shreds yourself after graven adopt."))
+	}
 	r.compareRecoveryPoint(v)
 	if r.drill != nil {
 		return errors.Join(err, r.drillVault(ctx, v, taken, item))

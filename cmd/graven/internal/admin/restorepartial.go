@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	s3archive "graven/internal/service/archive"
+	"graven/internal/storage/block"
 	"graven/proof"
 	"graven/record"
 )
@@ -31,6 +33,12 @@ type lostValue struct {
 	Kind  string `json:"kind"`
 	Key   string `json:"key,omitempty"`
 	Value string `json:"value"`
+}
+
+const salvagedAdvice = "The vault had lost values in an earlier salvage, so its backups lack them too. Add --salvage, which restores the rest and names them."
+
+func lacksSalvagedValues(err error) bool {
+	return errors.Is(err, graven.ErrDamaged) && strings.Contains(err.Error(), block.Lost)
 }
 
 func (p *restorePartial) addFlags(cmd *cobra.Command) {

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/lanes"
 	"graven/local"
@@ -34,8 +35,11 @@ type restoreRun struct {
 	warnings   []string
 
 	partial  restorePartial
-	archived bool              // the source is an archive
 	upTo     map[string]uint64 // by vault
+	saved    *s3archive.Saved  // nil unless the source is an archive
+	bucket   string            // of saved; empty for a download
+	tempDir  string            // --drill-dir
+	rewound  []string          // vaults of which --up-to has skipped records
 	signable []string          // VAULT=SIZE, for each vault whose log key is saved only up to that size
 
 	restored []string // also by an earlier run
@@ -200,6 +204,8 @@ func memberAdvice(err error, name string) error {
 		return cli.WithHint(err, "Its backup failed or was interrupted, or its folder was removed. Restore it from another backup with --vault "+name)
 	case errors.Is(err, graven.ErrVaultExists), errors.Is(err, graven.ErrConflict):
 		return cli.WithHint(err, "Restore it into another store: --store DIR --vault "+name)
+	case lacksSalvagedValues(err):
+		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
 		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+". "+salvageAdvice+"\n"+repairBackupAdvice)
 	case errors.Is(err, graven.ErrFull):
