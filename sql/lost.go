@@ -5,6 +5,7 @@ package sql
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -275,12 +276,9 @@ func (h catalogSession) DumpComment(t *tables.Table) string {
 	if !t.Encrypted() || s.mayTable(h.catalog, t, ActionSelect) != nil {
 		return t.Comment
 	}
-	var by *retention.ErasedError
-	r, err := s.reader(false)
-	if err == nil {
-		by, err = (&writer{ctx: s.ctx, session: s, reader: tables.NewReader(r.View, false)}).firstLost(t)
-	}
-	switch {
+	// The catalogue's rows are made during planning, when there may be neither a transaction nor a statement's context.
+	w := &writer{ctx: context.Background(), session: s, reader: tables.NewReader(s.db.view(), false)}
+	switch by, err := w.firstLost(t); {
 	case err != nil:
 		return strings.TrimSpace(fmt.Sprintf("%s\nThe dump from Graven may leave out lost rows of this table: %v", t.Comment, err))
 	case by != nil:

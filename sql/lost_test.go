@@ -1,7 +1,9 @@
 package sql
 
 import (
+	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -78,8 +80,19 @@ func TestLostRowsAreNamedInADump(t *testing.T) {
 	const comments = ` FROM pg_description WHERE objoid = 'people'::regclass`
 	k.wants("Ours.", `SELECT description`+comments)
 	k.must(`SET application_name = pg_dump`)
-	k.wants(fmt.Sprintf("Ours. INCOMPLETE: the dump from Graven leaves out lost rows of this table; the first was written off by record %d.", by),
-		`SELECT replace(description, chr(10), ' ')`+comments)
+	ended, end := context.WithCancel(t.Context())
+	end()
+	k.Session.ctx = ended // as between two statements of a connection
+	list, err := Parse(`SELECT description AS dumped` + comments)
+	k.fixture.Must(err)
+	p, err := k.Prepare(list[0], nil)
+	k.fixture.Must(err)
+	var got any
+	_, err = p.Run(t.Context(), nil, func(row []any) error { got = row[0]; return nil })
+	k.fixture.Must(errors.Join(err, p.Close()))
+	if got != fmt.Sprintf("Ours.\nINCOMPLETE: the dump from Graven leaves out lost rows of this table; the first was written off by record %d.", by) {
+		t.Errorf("pg_dump gets the comment %q", got)
+	}
 	restore()
 	k.wants("Ours.", `SELECT description AS restored`+comments)
 }
