@@ -134,6 +134,12 @@ func askAll[T any](ctx context.Context, region Region, path string, query url.Va
 
 // uploaded returns the value of an upload, on whichever node that is.
 func (b *builder) uploaded(ctx context.Context, id string) (graven.Content, error) {
+	if b.s.region != nil && b.tx.ID != "" && b.sent == nil && b.copies == nil {
+		// An earlier attempt through another node may have used the upload up. Only its record shows that this is a repeat.
+		if _, err := b.s.newest(ctx, b.vault.Name()); err != nil {
+			return graven.Content{}, err
+		}
+	}
 	owner := b.s.ownerOf(uploadService, id)
 	if owner == nil {
 		up, err := b.s.uploads.Whole(ctx, b.vault, b.desk.who, id)
