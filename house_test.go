@@ -22,7 +22,7 @@ var layers = []struct {
 	name    string
 	folders []string
 }{
-	{"utility", []string{"internal/util", "internal/cache", "internal/fsx/private", "textfile"}},
+	{"utility", []string{"internal/util", "internal/cache", "internal/fence", "internal/fsx/private", "textfile"}},
 	{"verifier", []string{"merkle", "record", "state", "proof", "rescue", "internal/format"}},
 	{"storage", []string{"internal/fsx", "internal/wal", "internal/keeper", "internal/storage"}},
 	{"engine", []string{"internal/engine"}},

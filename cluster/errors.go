@@ -9,8 +9,8 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/fence"
 	"graven/internal/format/retain"
-	"graven/internal/util/fence"
 )
 
 // Errors of this package are those of package graven, so that whoever serves a vault need not

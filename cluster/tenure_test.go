@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 
 	"graven"
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 )
 
 func TestFencedCommits(t *testing.T) {

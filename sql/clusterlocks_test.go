@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"graven"
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 	"graven/sql/sqlstate"
 )
 

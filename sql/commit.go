@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 	"graven/record"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 	"graven/record"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"

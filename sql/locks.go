@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"

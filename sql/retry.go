@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )

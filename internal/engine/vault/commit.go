@@ -11,7 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/pace"
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 )
 
 // committer gives transactions their order and makes them durable. Its loop is the only goroutine that moves the

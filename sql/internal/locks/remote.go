@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"graven/internal/util/fence"
+	"graven/internal/fence"
 )
 
 // ErrSessionLost means that a lasting lock was lost. The loss of any other lock is [fence.ErrLost].
