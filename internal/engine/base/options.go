@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/record"
 )
 
@@ -34,6 +35,8 @@ type Host struct {
 	Uptime func() (boot string, since time.Duration)
 	// Archive reads evicted blocks. It may be nil.
 	Archive func(location string, p []byte, off int64) error
+	// Handles bounds the block files that the vaults keep open. The store sets it.
+	Handles *block.Handles
 }
 
 // Options are a store's settings. The zero value is useful.

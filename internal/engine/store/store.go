@@ -19,6 +19,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 )
 
 // Store is a directory of vaults, owned by one process at a time. It is safe
@@ -111,6 +112,7 @@ func Open(ctx context.Context, host base.Host, o base.Options, task vault.NewTas
 }
 
 func newStore(host base.Host, o base.Options, task vault.NewTask) *Store {
+	host.Handles = new(block.Handles)
 	s := &Store{
 		host: host, opts: o.WithDefaults(), task: task, vaults: map[string]*vault.Vault{}, filled: map[string]*vault.Vault{}, claims: map[string]bool{},
 		dir: fsx.NewDir(host.Disk, fsx.StoreRules()), registers: new(sync.Map),

@@ -26,6 +26,7 @@ type handle struct {
 	fsx.File
 	refs    int
 	evicted bool
+	sealed  bool // it is not of an open block
 	of      *source
 	place   *list.Element
 }
@@ -36,10 +37,12 @@ type files struct {
 	dir fsx.Dir
 	max int
 
-	stubs *stubs // set by Open
+	stubs  *stubs   // set by Open
+	shared *Handles // may be nil
 
 	mu     sync.Mutex
 	recent *list.List // of *handle, the most recently used in front
+	sealed int        // how many of them are not of open blocks
 	closed bool
 }
 
@@ -84,6 +87,7 @@ func (f *files) open(s *source) (*handle, error) {
 			return nil, err
 		}
 		if h := f.add(s, name, file); h != nil {
+			f.shared.trim(f)
 			return h, nil
 		}
 		file.Close()
@@ -117,10 +121,13 @@ func (f *files) add(s *source, name string, file fsx.File) *handle {
 	if s.h != nil || s.name != name || f.closed {
 		return nil
 	}
-	h := &handle{File: file, refs: 1, of: s}
+	h := &handle{File: file, refs: 1, of: s, sealed: !strings.HasPrefix(name, "open/")}
+	if h.sealed {
+		f.sealed++
+	}
 	h.place = f.recent.PushFront(h)
 	s.h = h
-	f.shrink()
+	f.shrinkTo(f.max)
 	return h
 }
 
@@ -144,13 +151,13 @@ func (f *files) rename(s *source, name string) {
 	}
 }
 
-// shrink evicts the least recently used handles until at most max are left. Those of open
+// shrinkTo evicts the least recently used handles until at most n are left. Those of open
 // blocks stay: a writer in another process may seal one, and its name is gone.
-func (f *files) shrink() {
-	for at := f.recent.Back(); at != nil && f.recent.Len() > f.max; {
+func (f *files) shrinkTo(n int) {
+	for at := f.recent.Back(); at != nil && f.recent.Len() > n; {
 		h := at.Value.(*handle)
 		at = at.Prev()
-		if !strings.HasPrefix(h.of.name, "open/") {
+		if h.sealed {
 			f.evict(h)
 		}
 	}
@@ -166,6 +173,9 @@ func (f *files) evictAll() {
 // evict takes a handle out of use. Callers hold the lock.
 func (f *files) evict(h *handle) {
 	f.recent.Remove(h.place)
+	if h.sealed {
+		f.sealed--
+	}
 	h.of.h = nil
 	h.evicted = true
 	if h.refs == 0 {
