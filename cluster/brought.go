@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 
@@ -28,8 +29,9 @@ type brought struct {
 }
 
 type broughtBlock struct {
-	term uint64
-	drop func()
+	term     uint64
+	drop     func()
+	admitted func() bool // a group has taken it, so there is nothing left to drop
 }
 
 // take receives a block that the leader of a term brings.
@@ -40,7 +42,8 @@ func (b *brought) take(v *graven.Vault, rec record.Block, term uint64, from fsx.
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.blocks = append(b.blocks, broughtBlock{term, drop})
+	b.blocks = slices.DeleteFunc(b.blocks, func(x broughtBlock) bool { return x.admitted() })
+	b.blocks = append(b.blocks, broughtBlock{term, drop, func() bool { return engine(v).Ledger().Blocks.Admitted(rec.ID) }})
 	return nil
 }
 
