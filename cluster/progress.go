@@ -149,18 +149,3 @@ func (r *replica) inRepair() bool {
 	v := r.vault.Load()
 	return v != nil && errors.Is(engine(v).Writable(), graven.ErrPoisoned)
 }
-
-// maxUnheard is after how many unanswered questions a node counts as cut off, although it hears its leaders.
-const maxUnheard = 3
-
-// reachLeader starts a question to the directory's leader, which fails if this node's messages do not arrive there.
-func (w *watchdog) reachLeader() {
-	w.reaching.Start(&w.work, w.looks.Load()/2, func() {
-		read, err := w.node.loop.readIndexWithin(w.node.ctx, directoryGroup)
-		if all := w.view.get().groups; err == nil && read.Lost && len(all) > 0 && all[0].Leader != 0 {
-			w.unheard.Add(1)
-		} else {
-			w.unheard.Store(0)
-		}
-	})
-}

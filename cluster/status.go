@@ -97,7 +97,6 @@ func (n *Node) Vaults(context.Context) ([]string, error) {
 // node's disk is stalled. With an error the status is not ready.
 func (n *Node) Status() (st Status, err error) {
 	w := n.watchdog
-	w.reachLeader()
 	w.monitor.Check()
 	now, err := w.groups()
 	if now.dead != nil {
@@ -116,7 +115,9 @@ func (n *Node) Status() (st Status, err error) {
 	}
 	w.describe(&st)
 	n.describeGroups(&st, &p, applied, now.groups)
-	n.describeVaults(&st, &p)
+	if n.describeVaults(&st, &p); len(st.Problems) == 0 {
+		w.describeReach(&st)
+	}
 	st.Ready = len(st.Problems) == 0
 	return st, nil
 }
@@ -142,9 +143,6 @@ func (w *watchdog) describe(st *Status) {
 	}
 	if len(st.Problems) == 0 && w.loopHangs() {
 		st.problem("replication on this node does not respond")
-	}
-	if w.unheard.Load() >= maxUnheard {
-		st.problem("this node's messages do not reach its leaders")
 	}
 }
 
@@ -196,7 +194,7 @@ func (n *Node) describeGroups(st *Status, p *plan, directoryApplied uint64, all 
 }
 
 func (n *Node) describeVaults(st *Status, p *plan) {
-	own, here, coming, imports, inRepair := n.region(p), 0, 0, 0, false
+	own, here, served, coming, imports, inRepair := n.region(p), 0, 0, 0, 0, false
 	for _, v := range p.Vaults {
 		vs := VaultStatus{placement: v, State: "elsewhere"}
 		if v.Region == own {
@@ -215,6 +213,7 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 				}
 				if open, err := r.signed(); err == nil {
 					vs.State, vs.Size = "here", open.View().Size()
+					served++
 				} else if r.held.Load() {
 					vs.State = "being taken in"
 				}
@@ -232,7 +231,9 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 	if coming > 0 {
 		st.problem("%d of %d replicas are still being copied to this node, or cannot be opened; see its log", coming, here)
 	}
-	if imports > 0 { // not a problem: the one node that has them may be gone, and the other vaults are served
+	if imports > 0 && served == 0 {
+		st.problem("no vault is available on this node yet; %d are being imported from a node's store", imports)
+	} else if imports > 0 { // not a problem: the one node that has them may be gone, and the other vaults are served
 		st.Warnings = append(st.Warnings, fmt.Sprintf("%d vaults are being imported from a node's store, and are not available on every node yet", imports))
 	}
 	listed := n.watchdog.looseVaults()

@@ -44,10 +44,9 @@ type watchdog struct {
 	draining atomic.Bool
 	spell    atomic.Pointer[spell] // stored by run
 
-	listing  health.Task // of the store's vaults
-	loose    atomic.Pointer[listing]
-	reaching health.Task  // a question to the directory's leader
-	unheard  atomic.Int64 // how many of those in a row got no answer
+	listing health.Task // of the store's vaults
+	loose   atomic.Pointer[listing]
+	reach   reach
 
 	was  grade // at the last look; owned by run
 	work sync.WaitGroup
@@ -80,7 +79,7 @@ func (w *watchdog) run() {
 		w.look()
 	}
 	w.listing.Stop()
-	w.reaching.Stop()
+	w.reach.task.Stop()
 	w.peers.stop()
 	w.work.Wait()
 	w.monitor.Close()
@@ -98,9 +97,6 @@ func (w *watchdog) look() {
 	}
 	if now != fit || w.was != fit {
 		w.tellPeers()
-	}
-	if w.unheard.Load() > 0 {
-		w.reachLeader()
 	}
 	w.refresh()
 	if now != w.was && !w.draining.Load() {
