@@ -9,6 +9,7 @@
 //	            ├── steward    who belongs to what; the directory says it
 //	            ├── shards     one goroutine each: apply what was decided to its vaults
 //	            ├── loop       one goroutine: package groups, all Raft groups over one log
+//	            ├── spreader   asks for groups of a peer that leads more
 //	            ├── notary     lets the nodes cosign what this one publishes, each with its own key
 //	            └── network    package mesh: frames, and requests between nodes
 //

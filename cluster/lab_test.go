@@ -183,7 +183,7 @@ func (m *machine) boot() *life {
 	}})).With("node", id)
 	o := Options{
 		Self: m.member, Founders: m.founders, Known: m.known, Network: wire{l.net, p}, Bind: p.node.Store, Logger: logger,
-		Shards: 2, LogBytes: 1 << 15, CutEntries: 200,
+		Shards: 2, LogBytes: 1 << 15, CutEntries: 200, SpreadAfter: -1,
 		Tick: 100*time.Millisecond + time.Duration(len(l.machines)*1000+int(id%997))*time.Nanosecond, // never at the same instant as others
 	}
 	vaults := graven.Options{ScrubPeriod: -1, SnapshotEvery: -1, CacheBytes: 1 << 20, Queue: 1024, Logger: logger}

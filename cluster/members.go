@@ -210,8 +210,9 @@ func (n *Node) member(name string) (Member, error) {
 }
 
 // HandOver gives all groups that this node leads to others: do it before the node stops, and
-// nobody waits for an election.
+// nobody waits for an election. The node asks for no groups for an hour, or until it restarts.
 func (n *Node) HandOver(ctx context.Context) error {
+	n.spreader.handedOff.Store(new(n.host.Now()))
 	for {
 		leads := 0
 		err := n.loop.ask(func(h *groups.Host) error {

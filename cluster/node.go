@@ -75,6 +75,9 @@ type Options struct {
 	// LogBytes is the length of a log file; 0 means 64 MiB. It must not grow.
 	LogBytes int64
 	Logger   *slog.Logger
+	// SpreadAfter is how long this node must have been healthy before it asks for groups of a peer that leads more.
+	// 0 means 100 ticks. If it is negative, the node neither asks for groups nor gives any away on request.
+	SpreadAfter time.Duration
 }
 
 // Node is this machine's part of a cluster. It is safe for concurrent use.
@@ -88,6 +91,7 @@ type Node struct {
 	loop      *loop
 	directory *directory
 	watchdog  *watchdog
+	spreader  spreader
 	guard     *guard
 	marks     *logWatch
 	cosigning *cosigning
@@ -149,6 +153,7 @@ func Open(ctx context.Context, host graven.Host, store graven.Options, o Options
 	n := &Node{opts: o, vaults: store, host: host, shards: map[groups.GroupID]*shard{}, unwanted: map[string]bool{}, lent: map[record.VaultID]*replica{}, moves: map[record.VaultID]uint64{}, dead: make(chan struct{})}
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.watchdog = newWatchdog(n)
+	n.spreader.node = n
 	n.cosigning = &cosigning{node: n, wake: make(chan struct{}, 1), urgent: map[record.VaultID]bool{}}
 	host.Disk = n.host.Disk
 	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), rules())
@@ -237,6 +242,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.mu.Unlock()
 	n.work.Go(n.loop.run)
 	n.work.Go(n.watchdog.run)
+	n.work.Go(n.spreader.run)
 	n.work.Go(n.marks.run)
 	n.work.Go(n.settle)
 	n.work.Go(n.cosigning.notarize)

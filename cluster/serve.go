@@ -56,6 +56,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	handle("POST /groups/{group}/held", n.serveHeld)
 	handle("GET /nodes/{node}/counts", n.serveCounts)
 	handle("POST /groups/{group}/leader", func(_ http.ResponseWriter, r *http.Request) error { return n.serveTakeOver(who(r), r) })
+	handle("POST /groups/{group}/yield", func(_ http.ResponseWriter, r *http.Request) error { return n.spreader.serveYield(who(r), r) })
 	handle("POST /shards/{shard}/vaults", n.serveCreate)
 	handle("POST /shards/{shard}/taken", n.serveTaken)
 	handle("POST /directory", func(w http.ResponseWriter, r *http.Request) error { return n.serveDirectory(who(r), w, r) })

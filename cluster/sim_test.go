@@ -97,6 +97,7 @@ func (s *simulation) run(t *testing.T) {
 	cut, snapshots := uint64(20+random.IntN(200)), 50+random.IntN(300)
 	l.tune = func(o *Options, v *graven.Options) {
 		o.CutEntries, v.SnapshotCommits = cut, snapshots
+		o.SpreadAfter = 3 * time.Second
 		v.ScrubPeriod, v.SnapshotEvery = scrubPeriod, 5*time.Minute
 	}
 	s.lab = l

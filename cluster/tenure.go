@@ -9,13 +9,23 @@ import (
 	"graven/cluster/groups"
 )
 
+// Locks is the table of locks that a leader keeps for one vault. [graven/sql.DB] implements it.
+type Locks interface {
+	// PinLocks is called when the vault orders a transaction with a fencing token. If it returns nil, the transaction
+	// is refused. Otherwise unpin is called when the transaction is decided. Neither may block.
+	PinLocks(token string) (unpin func())
+	// PauseLocks returns when nobody holds a lock, and grants none until resume is called. After an error, locks are
+	// granted as before.
+	PauseLocks(ctx context.Context) (resume func(), err error)
+}
+
 // tenure is the time in which one open vault on this node decides the writes, within one term.
 type tenure struct {
 	vault *graven.Vault
 	term  uint64
 	ctx   context.Context
 	end   context.CancelFunc
-	pin   atomic.Pointer[func(string) func()]
+	locks atomic.Pointer[Locks]
 }
 
 // setTenure ends the present tenure if it is over, and begins the next one if this replica leads.
@@ -35,11 +45,8 @@ func (r *replica) setTenure(v *graven.Vault, term uint64) {
 }
 
 // HostLocks lets the caller grant locks for a vault that this node leads, until the returned context ends. On another
-// node the error is [graven.ErrNotLeader].
-//
-// The vault calls pin when it orders a transaction with a fencing token. If pin returns nil, the transaction is refused.
-// Otherwise unpin is called when it is decided. Neither may block.
-func (n *Node) HostLocks(vault string, pin func(token string) (unpin func())) (context.Context, *graven.Vault, error) {
+// node the error is [graven.ErrNotLeader], and during a handover [graven.ErrBusy].
+func (n *Node) HostLocks(vault string, locks Locks) (context.Context, *graven.Vault, error) {
 	r, err := n.named(vault)
 	if err != nil {
 		return nil, nil, err
@@ -48,14 +55,42 @@ func (n *Node) HostLocks(vault string, pin func(token string) (unpin func())) (c
 	if t == nil || t.ctx.Err() != nil {
 		return nil, nil, fmt.Errorf("vault %q: %w", vault, graven.ErrNotLeader)
 	}
-	t.pin.Store(&pin)
+	// In this order, either pauseLocks finds the table, or this call finds the pause.
+	if t.locks.Store(&locks); n.spreader.pausing.Load() == r.shard {
+		return nil, nil, fmt.Errorf("vault %q: %w: its leader is handing over", vault, graven.ErrBusy)
+	}
 	return t.ctx, t.vault, nil
+}
+
+// pauseLocks is [Locks.PauseLocks] for all vaults of the shard. One shard of a node may be paused at a time.
+func (s *shard) pauseLocks(ctx context.Context) (resume func(), err error) {
+	s.node.spreader.pausing.Store(s)
+	var paused []func()
+	resume = func() {
+		for _, resumeOne := range paused {
+			resumeOne()
+		}
+		s.node.spreader.pausing.Store(nil)
+	}
+	for _, r := range s.replicas() {
+		t := r.tenure.Load()
+		if t == nil || t.locks.Load() == nil {
+			continue
+		}
+		resumeOne, err := (*t.locks.Load()).PauseLocks(ctx)
+		if err != nil {
+			resume()
+			return nil, fmt.Errorf("vault %q: %w", r.name, err)
+		}
+		paused = append(paused, resumeOne)
+	}
+	return resume, nil
 }
 
 // Pin is called by the vault; see [Node.HostLocks].
 func (r *replica) Pin(token string) (unpin func()) {
-	if t := r.tenure.Load(); t != nil && t.pin.Load() != nil {
-		return (*t.pin.Load())(token)
+	if t := r.tenure.Load(); t != nil && t.locks.Load() != nil {
+		return (*t.locks.Load()).PinLocks(token)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,14 @@ import (
 	"graven"
 	"graven/internal/fence"
 )
+
+type fakeLocks struct {
+	pin   func(token string) func()
+	pause func(ctx context.Context) (func(), error)
+}
+
+func (f fakeLocks) PinLocks(token string) func()                   { return f.pin(token) }
+func (f fakeLocks) PauseLocks(ctx context.Context) (func(), error) { return f.pause(ctx) }
 
 func TestFencedCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -26,12 +35,12 @@ func TestFencedCommits(t *testing.T) {
 		}
 		atUnpin := make(chan string, 1)
 		var v *graven.Vault
-		tenure, v, err := leader.HostLocks("main", func(token string) func() {
+		tenure, v, err := leader.HostLocks("main", fakeLocks{pin: func(token string) func() {
 			if token != "held" {
 				return nil
 			}
 			return func() { value, _ := read(v.View(), "key"); atUnpin <- value }
-		})
+		}})
 		if err != nil {
 			t.Fatal(err)
 		}

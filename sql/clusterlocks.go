@@ -40,8 +40,13 @@ func (db *DB) ServeLocks(ctx context.Context, conn io.ReadWriteCloser, leader Le
 	db.lockServer.Serve(ctx, conn, func() uint64 { return leader.View().Seq() })
 }
 
-// PinLocks is the function that [graven/cluster.Node.HostLocks] takes. It requires [Options.Cluster].
+// PinLocks implements [graven/cluster.Locks]. It requires [Options.Cluster].
 func (db *DB) PinLocks(token string) (unpin func()) { return db.lockServer.Pin(token) }
+
+// PauseLocks implements [graven/cluster.Locks]. It requires [Options.Cluster].
+func (db *DB) PauseLocks(ctx context.Context) (resume func(), err error) {
+	return db.lockServer.Pause(ctx)
+}
 
 // lockManager is the database's own lock manager, or the leader's.
 type lockManager interface {

@@ -94,11 +94,12 @@ func (c *cell) leaderAndFollower() (leader, follower *node) {
 	return leader, follower
 }
 
-// terms returns the sum of the Raft terms of all groups, which every election raises.
+// terms returns the sum of the Raft terms of the groups that carry vaults, which every election raises. The leadership
+// of the directory, which is the first group, moves without a fault.
 func (c *cell) terms() (sum uint64) {
 	var status struct{ Groups []struct{ Term uint64 } }
 	c.decode(c.admin("cluster", "status", "-o", "json"), &status)
-	for _, g := range status.Groups {
+	for _, g := range status.Groups[1:] {
 		sum += g.Term
 	}
 	if sum == 0 {

@@ -23,6 +23,7 @@ type Server struct {
 	issued    uint64
 	exclusive map[*guest]bool // their transactions have asked for a table in ACCESS EXCLUSIVE mode
 	movedAt   uint64
+	pause     *pause // nil while locks are granted
 }
 
 // peer is a node with a stream.
@@ -42,6 +43,7 @@ type guest struct {
 	token   string
 	pins    sync.WaitGroup // its commits that are not decided yet
 	cancel  context.CancelFunc
+	parked  bool // it has no locks, and its request waits for the end of a pause
 }
 
 // NewServer returns a server for m. No other server, on any node or at any time, may have the same nonce.
@@ -65,6 +67,7 @@ func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser, position fu
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.peers, p)
+	s.notePause()
 }
 
 func (p *peer) guest(m message) *guest {
@@ -91,12 +94,17 @@ func (s *Server) receive(p *peer, m message, requests *sync.WaitGroup) {
 			p.recalled = nil
 		}
 	default:
+		newcomer := p.guests[m.Session] == nil
 		g := p.guest(m)
 		ctx, cancel := context.WithCancel(p.ctx)
 		g.cancel = cancel
 		requests.Go(func() {
 			defer cancel()
-			s.reply(g, s.answer(ctx, g, m))
+			var a message // grants nothing
+			if !newcomer || m.Op != opAcquire && m.Op != opReserve || s.admit(ctx, g) {
+				a = s.answer(ctx, g, m)
+			}
+			s.reply(g, a)
 		})
 	}
 }
@@ -128,12 +136,13 @@ func (s *Server) reply(g *guest, a message) {
 	if g.Mark() == 0 && len(g.lasting) == 0 {
 		delete(p.guests, g.session)
 		delete(s.exclusive, g)
+		s.notePause()
 	} else if g.token == "" {
 		s.issued++
 		g.token = s.nonce + strconv.FormatUint(s.issued, 10)
 		s.tokens[g.token] = g
 	}
-	p.delegated = p.delegated || len(s.exclusive) == 0 && p.recalled == nil
+	p.delegated = p.delegated || len(s.exclusive) == 0 && p.recalled == nil && s.pause == nil
 	a.Op, a.Session, a.Token, a.Position, a.MovedAt, a.Delegated = opReply, g.session, g.token, p.position(), s.movedAt, p.delegated
 	p.send(a)
 }

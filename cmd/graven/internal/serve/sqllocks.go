@@ -44,7 +44,7 @@ func (d replicatedDatabase) DialLocks(ctx context.Context) (life context.Context
 	case err != nil:
 	case leader == d.node.ID():
 		var v *graven.Vault
-		if life, v, err = d.node.HostLocks(d.name, d.PinLocks); err == nil {
+		if life, v, err = d.node.HostLocks(d.name, d.DB); err == nil {
 			conn = d.ownLocks(life, sql.Vault{Vault: v})
 		}
 	default:
@@ -99,7 +99,7 @@ func (ds *databases) serveLocks(w http.ResponseWriter, r *http.Request) {
 		d, err = ds.database(name, v)
 	}
 	if err == nil {
-		life, v, err = ds.cluster.HostLocks(name, d.PinLocks)
+		life, v, err = ds.cluster.HostLocks(name, d.DB)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
