@@ -57,9 +57,40 @@ func (n *Node) withoutShard(v placement) error {
 	if v.Region == n.region(&p) {
 		return fmt.Errorf("vault %q: %w", v.Name, errNotHere)
 	}
-	err := &errkind.ElsewhereError{Vault: v.Name, Region: v.Region}
-	if i := slices.IndexFunc(p.Nodes, func(m Member) bool { return m.Region == v.Region && m.API != "" }); i >= 0 {
-		err.URL = p.Nodes[i].API
+	return &errkind.ElsewhereError{Vault: v.Name, Region: v.Region, URL: addressOf(&p, v.Region)}
+}
+
+// addressOf returns the API address of a node of a region, or "" if none has one.
+func addressOf(p *plan, region string) string {
+	if i := slices.IndexFunc(p.Nodes, func(m Member) bool { return m.Region == region && m.API != "" }); i >= 0 {
+		return p.Nodes[i].API
 	}
-	return err
+	return ""
+}
+
+// CatchUp waits until this node has applied all that its groups had decided before the call. It returns the other regions
+// that have vaults, each with the API address of a node, or "" if none has one.
+func (n *Node) CatchUp(ctx context.Context) (elsewhere map[string]string, err error) {
+	// The directory comes last: it names a vault before the vault's shard does.
+	for _, g := range append(n.shardIDs(), directoryGroup) {
+		await := n.directory.await
+		if g != directoryGroup {
+			await = n.shard(g).await
+		}
+		read, err := n.readIndex(ctx, g)
+		if err == nil {
+			err = await(ctx, read)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	p, _, _ := n.directory.snapshot()
+	elsewhere = map[string]string{}
+	for _, v := range p.Vaults {
+		if v.Region != n.region(&p) {
+			elsewhere[v.Region] = addressOf(&p, v.Region)
+		}
+	}
+	return elsewhere, nil
 }

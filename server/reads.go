@@ -51,12 +51,16 @@ func (l *ledger) turn(ctx context.Context) (done func(), err error) {
 	}
 }
 
-func (l *ledger) ListVaults(ctx context.Context, _ *connect.Request[ledgerpb.ListVaultsRequest]) (*connect.Response[ledgerpb.ListVaultsResponse], error) {
+func (l *ledger) ListVaults(ctx context.Context, r *connect.Request[ledgerpb.ListVaultsRequest]) (*connect.Response[ledgerpb.ListVaultsResponse], error) {
+	out := &ledgerpb.ListVaultsResponse{}
+	response := connect.NewResponse(out)
+	if err := l.s.completeList(ctx, r.Header(), response.Header()); err != nil {
+		return nil, err
+	}
 	names, err := l.s.store.Vaults(ctx)
 	if err != nil {
 		return nil, err
 	}
-	out := &ledgerpb.ListVaultsResponse{}
 	for _, name := range names {
 		d, err := l.s.desk(ctx, name)
 		var v *graven.Vault
@@ -76,7 +80,7 @@ func (l *ledger) ListVaults(ctx context.Context, _ *connect.Request[ledgerpb.Lis
 		}
 		out.Vaults = append(out.Vaults, one)
 	}
-	return connect.NewResponse(out), nil
+	return response, nil
 }
 
 func vaultOf(v *graven.Vault) *ledgerpb.Vault {

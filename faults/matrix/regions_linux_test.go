@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -53,6 +54,9 @@ func TestOtherRegion(t *testing.T) {
 	for name, write := range libraries() {
 		t.Run(name, func(t *testing.T) { c.in(t).contains(fmt.Sprint(write(c.in(t).sampleOf(name))), advice) })
 	}
+
+	absent := "sha256:" + strings.Repeat("0", 64)
+	c.contains(c.failsAt(us, exitUnavailable, "find", "--all-vaults", absent), `region "eu" are not served here; also `+advice)
 
 	stranger := create(us, "near").login("stranger", "admin")
 	for _, vault := range []string{"far", "absent"} {

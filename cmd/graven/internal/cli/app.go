@@ -29,6 +29,8 @@ type App struct {
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
 	Exposed  sync.Once            // says that a token is sent without TLS
 	warnings warnings
+
+	unverified string // the last such note, which is not repeated for each vault
 }
 
 // Args is cobra's check of arguments as an error of use.

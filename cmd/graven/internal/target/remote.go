@@ -232,22 +232,28 @@ func reportedKey(ctx context.Context, a *cli.App, o client.Options) (string, err
 
 // RemoteVaults lists the vaults of the server. Nobody proves that these are all.
 func RemoteVaults(ctx context.Context, a *cli.App) (names []string, err error) {
+	names, _, err = listRemote(ctx, a, connect.NewRequest(&ledgerpb.ListVaultsRequest{}))
+	return names, err
+}
+
+// listRemote sends a request for the list of vaults, and returns their names and the header of the response.
+func listRemote(ctx context.Context, a *cli.App, r *connect.Request[ledgerpb.ListVaultsRequest]) (names []string, header http.Header, err error) {
 	o, err := Options(a)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	api, _, err := client.Raw(o)
 	if err != nil {
-		return nil, cli.Usage("%w", err)
+		return nil, nil, cli.Usage("%w", err)
 	}
-	list, err := api.ListVaults(ctx, connect.NewRequest(&ledgerpb.ListVaultsRequest{}))
+	list, err := api.ListVaults(ctx, r)
 	if err != nil {
-		return nil, Answered(err)
+		return nil, nil, Answered(err)
 	}
 	for _, v := range list.Msg.Vaults {
 		names = append(names, v.Name)
 	}
-	return names, nil
+	return names, list.Header(), nil
 }
 
 // CreateRemote makes a vault on the server. Its key is what the server says.
