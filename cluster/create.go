@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/internal/engine/vault"
+	"graven/internal/maintenance/delta"
 	"graven/proof"
 	"graven/record"
 )
@@ -27,6 +28,8 @@ type command struct {
 	Moves uint64 `json:"moves,omitempty"` // how often it has moved
 	// Leave says that a vault belongs to another shard from here on.
 	Leave *departed `json:"leave,omitempty"`
+	// Mirror decides the next checkpoint of a mirror.
+	Mirror *mirrorStep `json:"mirror,omitempty"`
 }
 
 // CreateVault founds a vault in a region: this node's if the options name none. It returns when a
@@ -93,7 +96,7 @@ func (n *Node) shardNamed(number string) (*shard, error) {
 
 // create founds a vault, as the leader of its shard.
 func (s *shard) create(ctx context.Context, c graven.CreateOptions) error {
-	if s.named(c.Vault) != nil {
+	if s.named(c.Vault) != nil || s.mirror(c.Vault).Size > 0 {
 		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
 	}
 	// One that this node had alone may be on its way into the cluster.
@@ -101,8 +104,11 @@ func (s *shard) create(ctx context.Context, c graven.CreateOptions) error {
 	if err != nil {
 		return err
 	}
-	if slices.Contains(names, c.Vault) {
+	if slices.Contains(names, c.Vault) && !s.node.storesMirror(c.Vault) { // a mirror has its name only once it is decided
 		return fmt.Errorf("vault %q: %w", c.Vault, graven.ErrVaultExists)
+	}
+	if ledger := c.Vault + delta.ReadsSuffix; s.node.isMirror(ledger) { // a new node could not copy both
+		return fmt.Errorf("vault %q: %w: a mirror has the name of its read ledger, %q", c.Vault, graven.ErrVaultExists, ledger)
 	}
 	f, err := draftVault(s.node.store, c)
 	if err == nil && c.Origin != "" && s.node.vaults.Signer != nil {
@@ -186,6 +192,8 @@ func (s *shard) command(e groups.Entry) {
 		err = s.found(c.Create, c.Size, c.Moves, e.Index)
 	case c.Leave != nil:
 		s.part(c.Leave)
+	case c.Mirror != nil:
+		s.stepMirror(c.Mirror)
 	}
 	if err != nil && s.node.ctx.Err() == nil {
 		s.node.opts.Logger.Error("cannot decode or apply a log entry", "shard", s.id, "index", e.Index, "err", err)
@@ -205,7 +213,7 @@ func (s *shard) found(f *vault.Founding, size, moves, index uint64) error {
 	}
 	d, left := s.departure(name)
 	late := left && (d.Vault != id || moves <= d.Moves)
-	if s.named(name) == nil && !late {
+	if s.named(name) == nil && !late && s.mirror(name).Size == 0 {
 		r := s.receive(name, id, moves, size)
 		switch r.genesis = genesisOf(f); {
 		case r.shadow:
@@ -269,7 +277,7 @@ func (s *shard) plantNew(r *replica, f *vault.Founding) (*graven.Vault, error) {
 // had alone.
 func (s *shard) setAside(r *replica) error {
 	id, err := s.node.store.VaultID(r.name)
-	if errors.Is(err, graven.ErrNoVault) || err == nil && id == r.id {
+	if errors.Is(err, graven.ErrNoVault) || err == nil && id == r.id && !s.node.storesMirror(r.name) {
 		return nil
 	}
 	if err != nil {

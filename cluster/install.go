@@ -25,6 +25,7 @@ func (s *shard) install(in *groups.Install) {
 		return
 	}
 	s.node.countMoves(has)
+	s.learnMirrors(has.Mirrors...)
 	for _, r := range s.replicas() { // some have left meanwhile
 		if slices.ContainsFunc(has.Vaults, func(c content) bool { return c.Vault == r.id && c.Moves == r.moves }) {
 			continue

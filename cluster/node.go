@@ -95,6 +95,7 @@ type Node struct {
 	guard     *guard
 	marks     *logWatch
 	cosigning *cosigning
+	mirrors   mirrorCopies
 	toldOf    atomic.Pointer[[]Member] // nodes that peers know; see askAround
 	asking    atomic.Bool              // somebody asks around
 	telling   sync.Map                 // names of vaults that somebody tells the directory of
@@ -233,6 +234,9 @@ func (n *Node) start(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := n.openMirrors(ctx); err != nil {
+		return err
+	}
 	n.loop.running.Store(true)
 	n.work.Go(n.directory.run)
 	n.mu.Lock()
@@ -248,6 +252,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.work.Go(n.cosigning.notarize)
 	n.work.Go(n.exchange)
 	n.work.Go(n.sweepKeys)
+	n.work.Go(n.tendMirrors)
 	return nil
 }
 

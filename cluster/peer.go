@@ -66,6 +66,7 @@ import (
 //	PUT  /keys/{vault}                          the keys of a vault that will be founded
 //	GET  /keys/{vault}                          the same
 //	*    /services/{service}                    a request for a layer above; see services.go
+//	POST /mirrors/{what}                        mirrorRequest; see mirrorpeers.go
 //	POST /cosign                                checkpoints to cosign, see cosign.go
 //	GET  /vaults/{vault}/cosignatures?size=&nodes=&within=   a checkpoint with a quorum, from the leader; see witnesses.go
 //	GET  /vaults/{vault}/witnesses              cosign.Status, from the leader

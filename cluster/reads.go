@@ -14,6 +14,9 @@ import (
 // be behind. [graven.ErrNoVault]: no vault has that name, or it belongs to another region.
 // [graven.ErrBusy]: the replica is on its way.
 func (n *Node) Vault(_ context.Context, name string) (*graven.Vault, error) {
+	if n.isMirror(name) {
+		return n.copyOf(name).vault()
+	}
 	r, err := n.named(name)
 	if err != nil {
 		return nil, err
@@ -33,6 +36,9 @@ func (n *Node) named(name string) (*replica, error) {
 	}
 	if r := s.named(name); r != nil {
 		return r, nil
+	}
+	if s.mirror(name).Size > 0 {
+		return nil, errMirror(name)
 	}
 	return nil, fmt.Errorf("vault %q: %w", name, errNotHere)
 }
@@ -74,6 +80,9 @@ func (n *Node) barrier(ctx context.Context, name string) (*graven.Vault, error) 
 	if s != nil {
 		r = s.named(name) // not where the directory says by now: nobody has waited for that
 	}
+	if n.isMirror(name) {
+		return n.readMirror(ctx, name, asked)
+	}
 	if r == nil {
 		_, err := n.named(name)
 		return nil, cmp.Or(err, fmt.Errorf("vault %q: %w", name, errNotHere))
@@ -89,6 +98,9 @@ func (n *Node) barrier(ctx context.Context, name string) (*graven.Vault, error) 
 // acknowledged until so long ago, and otherwise does what Barrier does. Age is measured by the clock
 // of this node alone.
 func (n *Node) Recent(ctx context.Context, name string, age time.Duration) (*graven.Vault, error) {
+	if v := n.recentMirror(name, age); v != nil {
+		return v, nil
+	}
 	if r, err := n.named(name); err == nil {
 		at := r.fresh.Load()
 		if v, err := r.signed(); err == nil && at != nil && n.host.Now().Sub(*at) <= age {

@@ -100,6 +100,9 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 		return list, err
 	}
 	for _, name := range names { // one that was between two shards is in none
+		if n.storesMirror(name) { // it has a log of its own, and needs no adoption
+			continue
+		}
 		if !slices.ContainsFunc(list, func(r Remains) bool { return r.Vault == name }) {
 			_, size, err := storeEngine(n.store).Founded(ctx, name)
 			list = append(list, Remains{Vault: name, Size: size, Alone: alone, Err: err})

@@ -42,6 +42,10 @@ func (n *Node) Incomplete() bool {
 		if s == nil {
 			return v.Region == n.region(&p)
 		}
+		if s.mirror(v.Name).Size > 0 {
+			_, err := n.copyOf(v.Name).vault()
+			return err != nil
+		}
 		r := s.named(v.Name)
 		if r == nil { // otherwise only its name was taken
 			return !s.met.Load() || v.To != 0 || v.Moves != 0

@@ -63,6 +63,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	inRegion("PUT /keys/{vault}", n.serveTakeKeys)
 	inRegion("GET /keys/{vault}", n.serveKeys)
 	inRegion("/services/{service}", n.serveService)
+	inRegion("POST /mirrors/{what}", func(w http.ResponseWriter, r *http.Request) error { return n.serveMirror(who(r), w, r) })
 	inRegion("POST /cosign", n.cosigning.serveCosign)
 	n.cosigning.routeWitnesses(inRegion)
 	vault("POST /vaults/{vault}/commit", func(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {

@@ -33,10 +33,11 @@ type shard struct {
 
 	reign atomic.Pointer[reign] // who leads, as far as this node knows; stored by run
 
-	mu     sync.RWMutex
-	vaults map[record.VaultID]*replica // guarded by mu; written by run, or before it
-	names  map[string]*replica         // the same
-	left   []departed                  // the same; see move.go
+	mu      sync.RWMutex
+	vaults  map[record.VaultID]*replica // guarded by mu; written by run, or before it
+	names   map[string]*replica         // the same
+	left    []departed                  // the same; see move.go
+	mirrors map[string]mirrorHead       // the same; see mirrors.go
 
 	// Owned by run.
 	cut       uint64 // where the log begins
@@ -102,6 +103,8 @@ func (s *shard) await(ctx context.Context, index uint64) error {
 type contents struct {
 	Vaults []content  `json:"vaults,omitempty"`
 	Left   []departed `json:"left,omitempty"` // and are not back
+	// Mirrors has the decided checkpoint of each mirror, by name.
+	Mirrors []mirrorHead `json:"mirrors,omitempty"`
 }
 
 type content struct {
@@ -143,6 +146,7 @@ func (n *Node) openShard(ctx context.Context, id groups.GroupID, begin groups.In
 	n.mu.Lock()
 	n.shards[id] = s
 	n.mu.Unlock()
+	s.learnMirrors(has.Mirrors...)
 	behind := false
 	for _, c := range has.Vaults {
 		r := &replica{shard: s, name: c.Name, id: c.Vault, moves: c.Moves, shadow: !n.hasMoved(c.Vault, c.Moves), least: c.Size, genesis: c.Genesis}
@@ -179,6 +183,9 @@ func (s *shard) add(r *replica) {
 
 // open opens the vault of a replica, which does not serve it yet.
 func (s *shard) open(ctx context.Context, r *replica) (*graven.Vault, error) {
+	if s.node.storesMirror(r.name) { // a first push that was never decided; reopen moves it aside
+		return nil, fmt.Errorf("vault %q: %w: this node has a mirror of that name", r.name, graven.ErrNoVault)
+	}
 	v, err := s.node.store.Vault(ctx, r.name)
 	if err != nil {
 		return nil, err
@@ -344,7 +351,7 @@ func (s *shard) entries(fn func(groups.Entry) error) error {
 // cutLog lets go of entries that no vault of this node needs.
 func (s *shard) cutLog() {
 	upTo := s.applied.Load()
-	has := contents{Left: s.left}
+	has := contents{Left: s.left, Mirrors: s.mirrorHeads()}
 	for _, r := range s.replicas() {
 		v := r.vault.Load()
 		switch {

@@ -86,7 +86,7 @@ func (n *Node) Vaults(context.Context) ([]string, error) {
 	p, _, _ := n.directory.snapshot()
 	names := []string{}
 	for _, v := range p.Vaults {
-		if s := n.shard(v.Shard); s != nil && s.named(v.Name) != nil {
+		if s := n.shard(v.Shard); s != nil && (s.named(v.Name) != nil || s.mirror(v.Name).Size > 0) {
 			names = append(names, v.Name)
 		}
 	}
@@ -201,12 +201,16 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 			vs.State = "on its way"
 		}
 		if s := n.shard(v.Shard); s != nil {
-			r := s.named(v.Name)
-			if r == nil && v.To == 0 && v.Moves == 0 {
+			r, mirror := s.named(v.Name), s.mirror(v.Name).Size > 0
+			if r == nil && !mirror && v.To == 0 && v.Moves == 0 {
 				continue // its name was taken, and nothing more
 			}
 			vs.State = "on its way"
-			if r != nil {
+			if mirror {
+				if open, err := n.copyOf(v.Name).vault(); err == nil {
+					vs.State, vs.Size = "here", open.View().Size()
+				}
+			} else if r != nil {
 				inRepair = inRepair || r.inRepair()
 				if r.moves == 0 && r.held.Load() {
 					imports++

@@ -51,6 +51,13 @@ func (r *relay) setNotarized(note []byte) {
 
 // WitnessStatus implements [cosign.Cluster].
 func (c *cosigning) WitnessStatus(ctx context.Context, vault string) (st cosign.Status, err error) {
+	if c.node.isMirror(vault) { // its source contacts the witnesses
+		v, err := c.node.Vault(ctx, vault)
+		if err != nil {
+			return st, err
+		}
+		return cosign.StatusOf(v), nil
+	}
 	err = c.node.askLeader(ctx, vault, func(_ context.Context, r *replica, v *graven.Vault) (err error) {
 		st, err = c.leadStatus(r, v)
 		return err
@@ -71,6 +78,9 @@ func (c *cosigning) AwaitWitnessed(ctx context.Context, vault string, size uint6
 
 // AwaitCosigned implements [cosign.Cluster].
 func (c *cosigning) AwaitCosigned(ctx context.Context, vault string, size uint64) (w *graven.View, err error) {
+	if c.node.isMirror(vault) { // its checkpoint has the cosignatures that its source collected
+		return nil, errMirror(vault)
+	}
 	err = c.node.watchdog.guard(ctx, func(ctx context.Context) error {
 		w, err = c.awaitCosigned(ctx, vault, size)
 		return err

@@ -105,6 +105,7 @@ func (s *Server) offerServices() {
 	offer(apiService, s, stateID)
 	offer(s3Service, s.s3, s3UploadID)
 	offer(uploadService, s.uploadRoutes(), nil)
+	s.offerPushes(offer)
 }
 
 // clientCertificate returns the identity in the certificate that the client has shown, to this node or to the first one.

@@ -66,8 +66,8 @@ func (s *Server) edge(credential, mirror string) (Edge, bool) {
 }
 
 // mirror is the one that a request may fill. What a vault grants does not count: the mirror of
-// an edge has the edge's grants.
-func (s *Server) mirror(r *http.Request) (*graven.Mirror, error) {
+// an edge has the edge's grants. Without an error, nil says that another node has answered the request.
+func (s *Server) mirror(r *http.Request) (graven.Target, error) {
 	name, who := r.PathValue("vault"), callerOf(r.Context())
 	e, listed := s.edge(who.credential, name)
 	if who.root {
@@ -75,23 +75,33 @@ func (s *Server) mirror(r *http.Request) (*graven.Mirror, error) {
 	} else if !listed {
 		return nil, fmt.Errorf("%w: this server's list of edges has no line with the mirror %q and the credential %s", graven.ErrDenied, name, who.credential)
 	}
-	store, ok := s.store.(*graven.Store)
-	if !ok || s.opts.Gateway != "" {
-		return nil, invalid("cluster nodes and tenants cannot hold mirrors: sync to a server that runs without --cluster and --tenants")
+	if answered, err := s.forwardPush(r); answered || err != nil {
+		return nil, err
 	}
 	if asked := r.URL.Query().Get("vkey"); asked != "" && asked != e.VKey {
 		// The list decides. The key of the mirror's log now is one that the list has accepted.
-		if v, err := store.Vault(r.Context(), name); err != nil || v.VKeys()[0] != asked {
+		if v, err := s.find(r.Context(), name); errors.Is(err, graven.ErrBusy) {
+			return nil, err
+		} else if err != nil || v.VKeys()[0] != asked {
 			return nil, fmt.Errorf("%w: this server's list of edges has the key %s for the mirror %q, not %.200s; name that key or none", graven.ErrOtherKey, e.VKey, name, asked)
 		}
 	}
-	return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
+	if c, ok := s.opts.Cluster.(MirrorCluster); ok {
+		return c.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
+	}
+	if store, ok := s.store.(*graven.Store); ok {
+		return store.Mirror(name, graven.SyncOptions{VKey: e.VKey}), nil
+	}
+	return nil, invalid("this server's store cannot hold mirrors")
 }
 
 // getPosition says what a mirror has.
 func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
 	var at graven.Position
 	m, err := s.mirror(r)
+	if m == nil && err == nil {
+		return
+	}
 	if err == nil {
 		s.deltas.abandon(r.PathValue("vault"))
 		at, err = m.Position(r.Context())
@@ -107,6 +117,9 @@ func (s *Server) getPosition(w http.ResponseWriter, r *http.Request) {
 func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 	var report graven.SyncReport
 	m, err := s.mirror(r)
+	if m == nil && err == nil {
+		return
+	}
 	if err == nil {
 		// What came before the line broke is applied all the same.
 		report, err = s.readDelta(m, r)

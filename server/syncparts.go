@@ -48,7 +48,7 @@ var (
 
 // readDelta applies the body of r to a mirror. The body is a whole delta, or with the query parameter
 // transfer, the part of one that starts at offset. The final part also has last=true.
-func (s *Server) readDelta(m *graven.Mirror, r *http.Request) (graven.SyncReport, error) {
+func (s *Server) readDelta(m graven.Target, r *http.Request) (graven.SyncReport, error) {
 	q, name, all := r.URL.Query(), r.PathValue("vault"), &s.deltas
 	if !q.Has("transfer") && !q.Has("offset") && !q.Has("last") {
 		all.abandon(name)

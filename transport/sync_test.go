@@ -149,7 +149,7 @@ func TestCentreCountsContradictions(t *testing.T) {
 		twin.write(2, 10)
 	}
 	tenant := siteOn(t, fsx.NewMem()).serve(nil, server.Options{Gateway: "Shown"})
-	if _, err := Sync(t.Context(), edge.main(), tenant, Options{}); !errors.Is(err, graven.ErrInvalid) {
+	if _, err := Sync(t.Context(), edge.main(), tenant, Options{}); err != nil {
 		t.Errorf("to a tenant: %v", err)
 	}
 }
