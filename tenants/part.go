@@ -150,7 +150,7 @@ func (p *Part) Reach() error {
 	return nil
 }
 
-// Enter confines a worker for good. Afterwards it can read only its store, its ticket and its token
+// Enter confines a worker for good. Afterwards it can read only its store, its ticket, its edges and its token
 // for anchors, so it must have read its other settings before.
 func (p *Part) Enter() error {
 	if p.entered != nil {
@@ -161,7 +161,7 @@ func (p *Part) Enter() error {
 		return err
 	}
 	read := []string{p.Folder}
-	for _, setting := range []Setting{Ticket, AnchorToken} {
+	for _, setting := range []Setting{Ticket, AnchorToken, Edges} {
 		if name := p.Settings[setting]; name != "" {
 			read = append(read, name)
 		}

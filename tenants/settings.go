@@ -28,6 +28,7 @@ const (
 	AnchorToken    Setting = "anchor-token-file"
 	Ticket         Setting = "cluster"
 	RecoveryKey    Setting = "recovery-key"
+	Edges          Setting = "edges"
 )
 
 // shareable reports whether several tenants may have the same file. An account at an outside service
@@ -133,7 +134,7 @@ func (s *Supervisor) versions(tenant string) map[Setting]string {
 			continue
 		}
 		st := info.Sys().(*syscall.Stat_t)
-		if found[setting] = fmt.Sprint(st.Dev, st.Ino); !info.IsDir() { // a worker reads its ticket's files anew by itself
+		if found[setting] = fmt.Sprint(st.Dev, st.Ino); !info.IsDir() && setting != Edges { // a worker rereads its ticket's files and its edges by itself
 			found[setting] += fmt.Sprint(" ", info.ModTime().UnixNano())
 		}
 	}

@@ -138,8 +138,8 @@ func (k *Keeper) placeOf(name string) (place, bool) { return placeOf(name, k.nod
 
 // mkdir makes a folder in a vault, or one of the store's own.
 func (k *Keeper) mkdir(name string, perm fs.FileMode) error {
-	_, ok := k.placeOf(name)
-	if !ok && name != vaultsName && !(k.node && (name == clusterName || name == asideName)) {
+	p, ok := k.placeOf(name)
+	if (!ok || p.top == spoolsName) && name != vaultsName && name != spoolsName && !(k.node && (name == clusterName || name == asideName)) {
 		return syscall.EPERM
 	}
 	return k.root.Mkdir(name, perm)

@@ -11,7 +11,7 @@ import (
 
 // place is where a name of a store's folder lies.
 type place struct {
-	top    string // vaults, or in a node's store also aside or cluster
+	top    string // vaults or incoming, or in a node's store also aside or cluster
 	vault  string // folder of the vault or of one in the making; empty: of the store itself
 	rest   string // the name in there; empty: the folder itself
 	making bool   // it is below a folder that has no published name yet, and so nobody's
@@ -20,9 +20,10 @@ type place struct {
 const (
 	lockName    = "lock"
 	vaultsName  = "vaults"
-	asideName   = "aside"   // replicas that a node has retired
-	clusterName = "cluster" // a node's own state
-	making      = ".new-"   // begins names in the making (docs/format.md §1)
+	asideName   = "aside"    // replicas that a node has retired
+	clusterName = "cluster"  // a node's own state
+	spoolsName  = "incoming" // what has arrived of a delta for each mirror
+	making      = ".new-"    // begins names in the making (docs/format.md §1)
 )
 
 // The folders of a vault's secrets (docs/format.md §1).
@@ -46,6 +47,10 @@ func placeOf(name string, node bool) (p place, ok bool) {
 		p.rest = rest
 		return p, node && rest != ""
 	}
+	if top == spoolsName {
+		p.rest = rest
+		return p, vaultName.MatchString(rest)
+	}
 	p.vault, p.rest, _ = strings.Cut(rest, "/")
 	if top == asideName {
 		return p, node && asideVault.MatchString(p.vault)
@@ -67,6 +72,8 @@ func (p place) may(v fsx.Verb) bool {
 	switch p.top {
 	case clusterName: // nothing in it is sealed
 		return true
+	case spoolsName: // no name leads into a vault or out of one
+		return v == fsx.Append || v == fsx.Discard
 	case asideName: // only keys change, so that a shred or a rotation reaches every copy of one
 		if strings.HasPrefix(p.rest, privateKeys) {
 			return v == fsx.Discard && rules.Allows(v, p.rest)

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -14,6 +15,9 @@ import (
 type edgeList struct {
 	name string
 	talk func(format string, args ...any)
+	// confined is set in a tenant's worker. It cannot read a file that has replaced the first one, so the supervisor
+	// restarts it then. The old list counts until that moment.
+	confined bool
 
 	mu    sync.Mutex  // guards what follows
 	seen  fs.FileInfo // when it was read; nil: it was not there
@@ -29,6 +33,9 @@ func (l *edgeList) load() error {
 		return nil
 	}
 	text, err := cli.ReadListFile(l.name)
+	if l.confined && errors.Is(err, fs.ErrPermission) && was != nil && now != nil && !os.SameFile(was, now) {
+		return nil
+	}
 	if l.edges = nil; err == nil {
 		l.edges, err = server.ParseEdges(string(text))
 	}

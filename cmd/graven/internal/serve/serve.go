@@ -105,7 +105,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.tls.ClientCAs, "tls-client-ca", "", "PEM file with the CAs whose client certificates are accepted instead of a token")
 	f.StringVar(&o.issuer, "oidc-issuer", "", "URL of an OpenID Connect provider whose ID tokens are accepted")
 	f.StringVar(&o.audience, "oidc-audience", "", "audience (aud claim) that ID tokens must have")
-	f.StringVar(&o.edges, "edges", "", "file that lists the vaults that graven sync may push here, as lines of MIRROR VKEY CREDENTIAL; reloaded when it changes")
+	f.StringVar(&o.edges, "edges", "", "file that lists the vaults that graven sync may push here, as lines of MIRROR VKEY CREDENTIAL; reloaded when it changes; with --tenants, a directory of such files named after tenants")
 	f.BoolVar(&o.console, "console", true, "serve the web console, which verifies data in the browser, at /console/")
 	f.BoolVar(&o.publicLogs, "public-logs", false, "let anyone who can reach the address read the logs without a token")
 	f.StringSliceVar(&o.origins, "allow-origin", nil, "web origin that may call the server (CORS), such as https://app.example.com")
@@ -150,8 +150,6 @@ func (o *serveOptions) check() error {
 		return cli.Usage("--apart %q: expected W0, W1 or W2", o.apart)
 	case o.apart != "W0" && o.tenants == "":
 		return cli.Usage("--apart sets the isolation level of tenants, so it requires --tenants")
-	case o.edges != "" && o.tenants+o.cluster != "":
-		return cli.Usage("--edges works only for a standalone store, not with --tenants or --cluster")
 	case (o.tls.Cert == "") != (o.tls.Key == ""):
 		return cli.Usage("--tls-cert and --tls-key must be used together")
 	case o.tls.ClientCAs != "" && !encrypted:
@@ -295,7 +293,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 	if options.Token, err = target.ReadToken(o.tokenFile); err != nil {
 		return options, nil, err
 	}
-	if o.edges != "" {
+	if o.edges != "" && o.tenants == "" { // each tenant's worker reads its own
 		list := &edgeList{name: o.edges, talk: a.Talk}
 		if err := list.load(); err != nil {
 			return options, nil, err

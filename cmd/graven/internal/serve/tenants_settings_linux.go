@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/server"
 	"graven/tenants"
 )
 
@@ -17,6 +18,7 @@ func settingsOf(a *cli.App, o *serveOptions) map[tenants.Setting]*string {
 	return map[tenants.Setting]*string{
 		tenants.Passphrase: &a.Conf.PassphraseFile, tenants.MasterKey: &a.Conf.MasterKeyFile, tenants.Signer: &a.Conf.SignerSocket,
 		tenants.TSACredentials: &a.Conf.TSACredentials, tenants.AnchorToken: &a.Conf.AnchorTokenFile, tenants.Ticket: &o.cluster,
+		tenants.Edges: &o.edges,
 	}
 }
 
@@ -131,4 +133,14 @@ func (o *workerOptions) destinations(a *cli.App) (func() []tenants.Destination, 
 		broken = err != nil
 		return slices.Concat(fixed, list)
 	}, nil
+}
+
+// tenantEdges returns [server.Options.Edges] for a worker. A mistake in the file does not stop the tenant.
+func tenantEdges(a *cli.App, name string) func() []server.Edge {
+	if name == "" {
+		return nil
+	}
+	list := &edgeList{name: name, talk: a.Talk, confined: true}
+	list.now() // a mistake is reported at startup
+	return list.now
 }

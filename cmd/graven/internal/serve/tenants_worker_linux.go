@@ -41,6 +41,7 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	o.site = box
 	s, err := assemble(ctx, a, o, server.Options{
 		Token: p.Token, Gateway: tenants.CredentialHeader, PublicLogs: o.publicLogs, Rate: o.rate, Origins: o.origins,
+		Edges: tenantEdges(a, o.edges),
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		return cli.WithHint(err, fmt.Sprintf("The worker runs as user %d, the owner of %s. That user must be able to read the tenant's store, secrets and ticket. "+
@@ -181,6 +182,9 @@ func awaitReplay(ctx context.Context, n *node) {
 
 // record writes the isolation level into a vault, unless it is there already.
 func (b *sandbox) record(ctx context.Context, v *graven.Vault) {
+	if v.Status().Mirror != "" { // only its source writes to it
+		return
+	}
 	if err := b.level.Record(ctx, v); err != nil && ctx.Err() == nil {
 		b.app.Talk("could not record the isolation level in vault %s of tenant %s: %s", v.Name(), b.Tenant, cli.OneLine(err.Error()))
 	}
