@@ -207,17 +207,20 @@ func (m *mirrorCopy) catchUp(ctx context.Context) error {
 // fetch fills the copy from any peer that has a decided checkpoint. The caller holds the lock.
 func (m *mirrorCopy) fetch(ctx context.Context, s *shard, decided mirrorHead) error {
 	peers, err := s.peers()
-	for _, peer := range peers {
-		pullErr := m.pull(ctx, peer, decided)
-		if contradicts(pullErr) || errors.Is(pullErr, graven.ErrVaultExists) { // whatever is here was never acknowledged
-			if _, pullErr = m.retire(pullErr); pullErr == nil {
-				pullErr = m.pull(ctx, peer, decided)
-			}
-		}
-		if pullErr == nil {
+	pullFromAny := func() bool {
+		return slices.ContainsFunc(peers, func(peer groups.NodeID) bool {
+			pullErr := m.pull(ctx, peer, decided)
+			err = errors.Join(err, pullErr)
+			return pullErr == nil
+		})
+	}
+	if pullFromAny() {
+		return nil
+	}
+	if contradicts(err) || errors.Is(err, graven.ErrVaultExists) { // what only this copy has was never acknowledged
+		if _, err = m.retire(err); err == nil && pullFromAny() {
 			return nil
 		}
-		err = errors.Join(err, pullErr)
 	}
 	return fmt.Errorf("mirror %q: %w: no peer has sent its first %d records: %v", m.name, graven.ErrBusy, decided.Size, err) //nolint:errorlint // a peer's damage is not the caller's
 }

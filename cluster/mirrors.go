@@ -26,7 +26,7 @@ import (
 //
 //   - A checkpoint is proposed only when a majority has published it, and it extends the decided one.
 //   - Readers see only decided checkpoints.
-//   - A copy is moved aside only if a peer has the decided checkpoint. Its files are never deleted.
+//   - A copy is moved aside only if a peer has the decided checkpoint, and is never deleted.
 
 // mirrorHead is a checkpoint of a mirror. Size is 0 if there is none.
 type mirrorHead struct {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -18,6 +19,9 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/fsx"
 	"graven/internal/service/errkind"
+	"graven/internal/testkit/simnet"
+	"graven/internal/testkit/tally"
+	"graven/record"
 	"graven/record/retention"
 )
 
@@ -280,6 +284,55 @@ func TestPushFailover(t *testing.T) {
 	})
 }
 
+// TestPushesAmidCrashes cuts the power of nodes at any moment of a push. No read may show less than one before it, or
+// than was acknowledged.
+func TestPushesAmidCrashes(t *testing.T) {
+	seeds := uint64(1)
+	if tally.Release() {
+		seeds = 20
+	}
+	for seed := range seeds {
+		synctest.Test(t, func(t *testing.T) {
+			l := begin(t, 210+seed, func(o *Options, _ *graven.Options) { o.CutEntries = 4 }, "", "", "")
+			l.net.be(simnet.Link{Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond})
+			e, least := l.newEdge(), uint64(0)
+			for i := range 12 {
+				e.put("key", fmt.Sprint(i))
+				pushed, to := make(chan error), e.target(l.receiver())
+				go func() {
+					_, err := graven.Sync(t.Context(), e.Vault, to)
+					pushed <- err
+				}()
+				time.Sleep(time.Duration(l.draw(50)) * time.Millisecond)
+				for range 1 + l.draw(3) {
+					l.machines[l.draw(3)].crash(true)
+				}
+				if <-pushed == nil {
+					least = e.View().Size()
+				}
+				l.start()
+				for range 3 {
+					m := l.machines[l.draw(3)]
+					l.until("reading the mirror", func(ctx context.Context) error {
+						v, err := nodeOf(m).Barrier(ctx, edgeName)
+						if err != nil && least > 0 {
+							return err
+						} else if err == nil && v.View().Size() < least {
+							t.Fatalf("seed %d: %s shows %d records after %d\n%s", seed, m.member.Name, v.View().Size(), least, l.tail(30))
+						} else if err == nil {
+							least = v.View().Size()
+						}
+						return nil
+					})
+				}
+			}
+			e.push()
+			e.shownBy("key", "11", l.machines...)
+			l.stop()
+		})
+	}
+}
+
 // A checkpoint counts only when a majority has its records, even if the log could decide it.
 func TestPushWaitsForTheCopies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -466,6 +519,19 @@ func TestMirrorJoinsAndLeavesACluster(t *testing.T) {
 			t.Errorf("after the recovery: %+v", report)
 		}
 	})
+}
+
+func TestMirrorEntryVector(t *testing.T) {
+	const head = `"name":"sensor","size":6,"root":"sha256:2d711642b726b04401627ca9fbac32f5c8530fb1903cc4db02258717921a4881","vkey":"KEY"`
+	step := &mirrorStep{mirrorHead{edgeName, 6, record.IDOf([]byte("x")), "KEY"}, 4}
+	for want, of := range map[string]any{
+		`{"mirror":{` + head + `,"after":4}}`: command{Mirror: step},
+		`{"mirrors":[{` + head + `}]}`:        contents{Mirrors: []mirrorHead{step.mirrorHead}},
+	} {
+		if got, err := json.Marshal(of); err != nil || string(got) != want {
+			t.Errorf("%s, expected %s: %v", got, want, err)
+		}
+	}
 }
 
 func TestFirstMirrorNeedsEveryNode(t *testing.T) {

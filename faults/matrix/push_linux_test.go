@@ -36,6 +36,7 @@ func TestPushes(t *testing.T) {
 		}
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
+			d.listeners = []string{"--debug-listen"}
 			s := layOutSite(t, program, d)
 			edges := s.newEdges(t, count)
 			s.start(t, s.nodes...)
@@ -185,7 +186,10 @@ func pushByCommand(t *testing.T, s *site, e edge) {
 	s.local(t, "--store", e.name, "sql", "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (42)")
 	s.local(t, sync(e.name, entry, e)...)
 	c.allHave("scan", value)
-	c.contains(c.admin("sql", "SELECT id FROM t"), "42")
+	for _, n := range s.nodes {
+		_, rows := n.request(t, http.MethodPost, "/sql/"+e.name, `{"sql":"SELECT id + 4200 FROM t"}`)
+		c.contains(rows, "4242")
+	}
 	c.admin("check")
 	c.admin("backup", "backup-of-mirror")
 	c.contains(c.failsAt(entry, exitDenied, "put", "key", "scan"), "mirror")
@@ -195,6 +199,13 @@ func pushByCommand(t *testing.T, s *site, e edge) {
 	}
 	for _, n := range s.nodes {
 		c.contains(c.fails(exitFailed, sync("twin", n, e)...), "meta/host/fork")
+	}
+	counted := 0.0
+	for _, n := range s.nodes {
+		counted += n.contradictions(t, e)
+	}
+	if counted != float64(len(s.nodes)) {
+		t.Errorf("the metrics count %v contradictions, expected %d", counted, len(s.nodes))
 	}
 
 	late := s.newEdge(t, "late")
@@ -221,6 +232,18 @@ func pushByCommand(t *testing.T, s *site, e edge) {
 	s.local(t, sync(e.name, entry, e)...)
 }
 
+// contradictions returns how many pushes of another history a node has refused.
+func (n *node) contradictions(t *testing.T, e edge) (count float64) {
+	metrics := &node{name: n.name, url: "http://" + n.flag("--debug-listen") + strings.TrimPrefix(n.url, n.gateway)}
+	_, text := metrics.request(t, http.MethodGet, "/metrics", "")
+	if _, rest, ok := strings.Cut(text, fmt.Sprintf("graven_mirror_contradictions_total{vault=%q}", e.name)); ok {
+		_, err := fmt.Sscan(rest, &count)
+		must(t, err)
+	}
+	return count
+}
+
+// mergeLane writes in a lane, merges it with a conflict, and refreshes it. In a cluster each request goes to the next node.
 func mergeLane(c *cell) {
 	if c.replicated {
 		c.entry = c.balancer(c.t)
