@@ -44,6 +44,6 @@
 //
 // An entry is a packed group (package wal: one line and the group's own lines and artifacts), or
 // one line of JSON: {"create":{…}} founds a vault or takes one in, {"leave":{…}} lets one go to
-// another shard, see move.go. Entries of the directory are lines of JSON, see
+// another shard, see move.go. {"mirror":{…}} decides the checkpoint of a mirror, see mirrors.go. Entries of the directory are lines of JSON, see
 // directoryCommand.
 package cluster

@@ -45,6 +45,9 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 	if !ok {
 		return fmt.Errorf("vault %q: %w", name, graven.ErrNoVault)
 	}
+	if err := n.refuseMirror(ctx, p); err != nil {
+		return err
+	}
 	if (p.Shard != to || p.To != 0) && p.To != to {
 		if err := n.tell(ctx, directoryCommand{Move: &placement{Name: name, To: to}}); err != nil {
 			return err

@@ -180,6 +180,9 @@ func (n *Node) held(ctx context.Context, g groups.GroupID, all holding) (vaults 
 			err = fmt.Errorf("vault %v: %w", id, errNotHere)
 		}
 	}
+	if err == nil {
+		err = s.holdsMirrors(ctx)
+	}
 	if err == nil && all.Keys {
 		err = s.gatherKeys(ctx)
 	}

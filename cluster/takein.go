@@ -30,6 +30,7 @@ type takenText struct {
 // for those that the cluster does not want.
 func (n *Node) looseVaults(ctx context.Context) (loose []string, err error) {
 	names, err := n.store.Vaults(ctx)
+	names = n.withoutMirrors(names)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, name := range names {

@@ -41,6 +41,9 @@ func (d replicatedDatabase) CatchUp(ctx context.Context) error {
 func (d replicatedDatabase) DialLocks(ctx context.Context) (life context.Context, conn io.ReadWriteCloser, err error) {
 	life, leader, err := d.node.WatchLeader(d.name)
 	switch {
+	case errors.Is(err, graven.ErrReadOnly): // a mirror, whose readers wait for no writer
+		life = context.WithoutCancel(ctx)
+		return life, d.ownLocks(life, d.database), nil
 	case err != nil:
 	case leader == d.node.ID():
 		var v *graven.Vault
