@@ -86,7 +86,7 @@ func (sp *spreader) run() {
 
 func (n *Node) carriesVaults(g groups.GroupID) bool {
 	s := n.shard(g)
-	return s != nil && len(s.replicas()) > 0
+	return s != nil && (len(s.replicas()) > 0 || s.hasMirrors())
 }
 
 // surplus returns the groups whose move to a node would even out the leadership. Groups with vaults are counted among

@@ -209,6 +209,7 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 			if mirror {
 				if open, err := n.copyOf(v.Name).vault(); err == nil {
 					vs.State, vs.Size = "here", open.View().Size()
+					served++
 				}
 			} else if r != nil {
 				inRepair = inRepair || r.inRepair()
