@@ -213,6 +213,21 @@ func (n *Node) supportsMirrors(ctx context.Context) error {
 	return nil
 }
 
+// followsMirrors reports whether a new member copies the mirrors of a group, if it has any. An earlier release ignores
+// them, and so says that it has everything.
+func (n *Node) followsMirrors(g groups.GroupID, peer groups.NodeID) bool {
+	if s := n.shard(g); s == nil || !s.hasMirrors() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(n.ctx, answerWithin)
+	defer cancel()
+	err := n.askMirror(ctx, peer, "supported", mirrorRequest{})
+	if errors.Is(err, errOldRelease) {
+		n.complain("a new node cannot vote", n.needsUpgrade(peer))
+	}
+	return err == nil
+}
+
 func (s *shard) hasMirrors() bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

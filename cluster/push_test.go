@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -555,6 +556,38 @@ func TestFirstMirrorNeedsEveryNode(t *testing.T) {
 		if l.node(0).storesMirror(edgeName) {
 			t.Error("something was stored")
 		}
+		l.stop()
+	})
+}
+
+func TestOldNodeGetsNoVoteOverMirrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var old atomic.Bool
+		l := begin(t, 208, func(o *Options, _ *graven.Options) {
+			o.Shards, o.Network = 1, altered{o.Network, func(_ groups.NodeID, path string, resp *http.Response) {
+				if old.Load() && path == "/mirrors/supported" {
+					resp.StatusCode = http.StatusNotFound
+				}
+			}}
+		}, "")
+		l.newEdge().push()
+		old.Store(true)
+		var late *machine
+		l.until("adding a node", func(ctx context.Context) error {
+			self, all, err := l.node(0).Add(ctx, Member{Name: "late", Address: "lab of late"})
+			if err == nil {
+				late = l.add(self, nil, all)
+			}
+			return err
+		})
+		l.start(late)
+		l.shows(late, "absent", "")
+		time.Sleep(20 * time.Second)
+		if members, err := l.node(0).shard(1).members(); err != nil || len(members.Voters) != 1 {
+			t.Fatalf("the members are %+v: %v", members, err)
+		}
+		old.Store(false)
+		l.votersAre(late, 1, late.member.ID)
 		l.stop()
 	})
 }
