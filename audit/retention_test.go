@@ -145,6 +145,11 @@ type forged struct {
 
 // judge adds each transaction to a copy of the ledger, and shows that to the audit, to check and to a mirror.
 func (k keeping) judge(t *testing.T, cases []forged) {
+	k.judgeBy(t, "the retention rules forbid it", cases)
+}
+
+// judgeBy is judge for a rule whose findings begin with some words.
+func (k keeping) judgeBy(t *testing.T, words string, cases []forged) {
 	s := newSite(t, k)
 	audited := []audit.Options{auditorOf(t, s, k.ledger, audit.Replay), auditorOf(t, s, k.ledger, audit.Transitions)}
 	for _, o := range audited {
@@ -165,7 +170,7 @@ func (k keeping) judge(t *testing.T, cases []forged) {
 				if o = copyOf(t, o); c.breach == "" {
 					passes(t, o)
 				} else {
-					reports("audit", finds(t, o, audit.Unsound, fmt.Sprintf("record %d: the retention rules forbid it", seq)))
+					reports("audit", finds(t, o, audit.Unsound, fmt.Sprintf("record %d: %s", seq, words)))
 				}
 			}
 			var found error

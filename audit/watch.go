@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven/internal/format/appendonly"
+	"graven/internal/format/ending"
 	"graven/proof"
 	"graven/record"
 )
@@ -29,12 +30,14 @@ type savedWatches struct {
 	Size      uint64             `json:"size"`
 	Tables    []appendonly.Entry `json:"tables"`
 	Retention savedRetention     `json:"retention"`
+	End       ending.State       `json:"end,omitzero"`
 }
 
 // watches is what a round knows about the rules.
 type watches struct {
 	tables    tableWatch
 	retention retentionWatch
+	end       ending.State
 	saved     [2]uint64 // the positions of both that are durable
 	savedAt   time.Time
 
@@ -60,6 +63,7 @@ func (r *round) readWatches() error {
 		saved = savedWatches{}
 	}
 	r.tables = tableWatch{set: appendonly.NewSet(saved.Tables), size: saved.Size}
+	r.end = saved.End
 	r.retention = retentionWatch{savedRetention: saved.Retention, size: saved.Retention.Seen}
 	if r.retention.Since != 0 {
 		err = r.openFacts()
@@ -77,7 +81,7 @@ func (r *round) saveWatches() error {
 	if err := r.writeFacts(); err != nil {
 		return err
 	}
-	b, err := json.Marshal(savedWatches{watchesVersion, r.tables.size, r.tables.set.Entries(), r.retention.savedRetention})
+	b, err := json.Marshal(savedWatches{watchesVersion, r.tables.size, r.tables.set.Entries(), r.retention.savedRetention, r.end})
 	if err == nil {
 		err = r.folder.Replace(tablesFile, append(b, '\n'))
 	}
@@ -127,6 +131,9 @@ func (r *round) watchGroup(ctx context.Context, size uint64, group []proof.Group
 
 // watch shows a verified record to the watches whose turn it is.
 func (r *round) watch(ctx context.Context, seq uint64, g proof.GroupRecord) error {
+	if err := r.watchEnd(ctx, seq, g); err != nil {
+		return err
+	}
 	if seq == r.tables.size && !r.tables.withheld {
 		if err := r.unlessWithheld(r.watchTables(ctx, g)); err != nil {
 			return err

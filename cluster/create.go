@@ -244,6 +244,9 @@ func (s *shard) plant(r *replica, f *vault.Founding, size uint64) error {
 		if err = nil; size == 0 {
 			v, err = s.plantNew(r, f)
 		}
+		if err != nil && s.dropRemoved(r) {
+			return nil
+		}
 	}
 	if err == nil && (v == nil || v.View().Size() < size) {
 		_, err = s.fetch(r, size)

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"graven"
 	"graven/cluster/groups"
@@ -30,6 +31,8 @@ type plan struct {
 	PerRegion int `json:"perRegion"`
 	// Signed is the authority's signature of Nodes and Gone. Once there is one, only the next one changes them.
 	Signed *SignedMembership `json:"signed,omitempty"`
+	// Endings are the nodes that have said that they can close and remove vaults. See end.go.
+	Endings []groups.NodeID `json:"endings,omitempty"`
 }
 
 // clone returns a copy that apply can change.
@@ -57,6 +60,8 @@ type directoryCommand struct {
 	// Former goes with a Node or a Signed that moves a node. It needs no signature, because a peer
 	// must show its certificate at either address.
 	Former string `json:"former,omitempty"`
+	// Endings are added to those of the plan. An earlier release ignores the command, and so only knows less.
+	Endings []groups.NodeID `json:"endings,omitempty"`
 }
 
 // began is the log that a node begins with.
@@ -135,6 +140,9 @@ func (p *plan) apply(c directoryCommand) {
 				break
 			}
 		}
+	case c.Endings != nil:
+		all := slices.DeleteFunc(slices.Concat(p.Endings, c.Endings), func(id groups.NodeID) bool { return !hasMember(p.Nodes, id) })
+		p.Endings = slices.Compact(slices.Sorted(slices.Values(all)))
 	case c.Move != nil:
 		p.Move(c.Move.Name, c.Move.To)
 	case c.Left != nil:
@@ -163,6 +171,9 @@ func (p *plan) members(g groups.GroupID) (ids []groups.NodeID) {
 type directory struct {
 	node  *Node
 	queue *queue
+
+	burying atomic.Bool // somebody deletes removed vaults; see end.go
+	buried  sync.Map    // name of a removed vault → why it could not be deleted, or ""
 
 	mu      sync.RWMutex
 	plan    plan          // guarded by mu

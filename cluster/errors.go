@@ -48,6 +48,7 @@ var kinds = []struct {
 	{"denied", graven.ErrDenied},
 	{"not-found", graven.ErrNotFound},
 	{"vault-exists", graven.ErrVaultExists},
+	{"removed", graven.ErrRemoved},
 	{"no-vault", graven.ErrNoVault},
 	{"full", graven.ErrFull},
 	{"busy", graven.ErrBusy},

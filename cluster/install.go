@@ -121,6 +121,9 @@ func (s *shard) mend(r *replica) bool {
 // better than none: if every peer that can be asked lacks something too, it is put back, and renew
 // returns false.
 func (s *shard) renew(r *replica, index uint64) (renewed bool) {
+	if r.gone.Load() && s.dropRemoved(r) {
+		return true
+	}
 	why := r.broken
 	s.node.opts.Logger.Error("a replica is out of service and will be rebuilt from a peer", "vault", r.name, "err", why)
 	r.renewing.Store(true)
@@ -201,6 +204,9 @@ func (s *shard) fetch(r *replica, size uint64) (lacking bool, err error) {
 		if _, err := s.node.store.VaultID(r.name); cut || !answered || !errors.Is(err, graven.ErrNoVault) {
 			break
 		}
+	}
+	if s.dropRemoved(r) {
+		return false, nil
 	}
 	return lacking && !cut, fmt.Errorf("cannot fetch the vault from any peer: %w", errors.Join(append(errs, graven.ErrBusy)...))
 }

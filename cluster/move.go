@@ -2,11 +2,13 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"graven"
 	"graven/cluster/groups"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // A vault moves to another shard of its region in steps. Whoever dies in between, another node goes
@@ -32,6 +34,8 @@ type departed struct {
 	Vault record.VaultID `json:"vault"`
 	Size  uint64         `json:"size"`  // records that it had
 	Moves uint64         `json:"moves"` // how often it had moved before
+	// Removed is the tombstone of a vault that goes to no other shard. See end.go.
+	Removed *retention.End `json:"removed,omitempty"`
 }
 
 // MoveVault lets another shard of its region, which is the group of that number, carry a vault, and
@@ -47,6 +51,9 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 	}
 	if err := n.refuseMirror(ctx, p); err != nil {
 		return err
+	}
+	if n.isRemoved(name) {
+		return fmt.Errorf("vault %q: %w", name, graven.ErrRemoved)
 	}
 	if (p.Shard != to || p.To != 0) && p.To != to {
 		if err := n.tell(ctx, directoryCommand{Move: &placement{Name: name, To: to}}); err != nil {
@@ -66,6 +73,9 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 				return nil
 			}
 		}
+		if n.isRemoved(name) {
+			return fmt.Errorf("vault %q: %w", name, graven.ErrRemoved)
+		}
 		if err := n.pause(ctx, n.opts.Tick); err != nil {
 			return fmt.Errorf("vault %q: %w: it is being moved to group %d, and the move will continue: %w", name, graven.ErrBusy, to, err)
 		}
@@ -74,6 +84,7 @@ func (n *Node) MoveVault(ctx context.Context, name string, group uint64) error {
 
 // moveVaults goes on with all moves out of the shards that this node leads.
 func (n *Node) moveVaults(p *plan) {
+	n.removeVaults()
 	for _, v := range p.Vaults {
 		s := n.shard(v.Shard)
 		if v.To == 0 || s == nil || s.leads.Load() == 0 {
@@ -85,7 +96,7 @@ func (n *Node) moveVaults(p *plan) {
 			}
 			continue
 		}
-		if d, ok := s.departure(v.Name); ok && d.Moves == v.Moves {
+		if d, ok := s.departure(v.Name); ok && d.Moves == v.Moves && d.Removed == nil {
 			if _, told := n.telling.LoadOrStore(v.Name, true); !told {
 				n.work.Go(func() {
 					defer n.telling.Delete(v.Name)
@@ -133,11 +144,16 @@ func (s *shard) sendOff(r *replica) {
 		if d.Size = v.View().Size(); err == nil && d.Size <= r.newest.Load() {
 			err = fmt.Errorf("vault %q has not applied all committed records: %w", r.name, graven.ErrBusy)
 		}
+		if err == nil && v.Removed() {
+			d.Removed, err = v.End()
+		}
 		if err == nil {
 			err = s.declare(s.node.ctx, term, command{Leave: &d})
 		}
 		if err == nil {
-			s.node.tellLeft(d)
+			if d.Removed == nil {
+				s.node.tellLeft(d)
+			}
 			return
 		}
 		s.node.complain("cannot move a vault out of its shard", err)
@@ -165,8 +181,15 @@ func (s *shard) part(d *departed) {
 	s.settled(func() bool { // soon nothing but its own files has what is in them
 		v := r.vault.Load()
 		groups, _ := r.Pending()
-		return v != nil && v.View().Size() >= d.Size && groups == 0
+		return v != nil && v.View().Size() >= d.Size && groups == 0 || v == nil && d.Removed != nil
 	})
+	if v := r.vault.Load(); v != nil && d.Removed != nil && !v.Removed() && s.node.ctx.Err() == nil {
+		s.node.opts.Logger.Error("the shard has removed a vault whose records do not allow that, so its replica is kept under aside/", "vault", r.name)
+		s.insist("keep a replica", func() error {
+			_, err := s.retire(r)
+			return err
+		})
+	}
 	s.insist("close a vault that is leaving its shard", func() error { return s.release(r) })
 	if s.node.ctx.Err() != nil {
 		return
@@ -219,6 +242,9 @@ func (s *shard) cutNow(index uint64) {
 // countMoves takes in what a shard says of itself where its log begins.
 func (n *Node) countMoves(has contents) {
 	for _, c := range has.Vaults {
+		if err := n.noteTombstone(c.Name, c.Vault); err != nil {
+			n.complain("cannot read the tombstone of a vault", err)
+		}
 		n.hasMoved(c.Vault, c.Moves)
 	}
 	for _, d := range has.Left {
@@ -245,7 +271,7 @@ func (s *shard) receive(name string, id record.VaultID, moves, size uint64) *rep
 	r := &replica{shard: s, name: name, id: id, moves: moves, least: size}
 	n := s.node
 	s.insist("receive a vault from another group", func() error {
-		if err := s.recall(id); err != nil {
+		if err := errors.Join(s.recall(id), n.noteTombstone(name, id)); err != nil {
 			return err
 		}
 		n.mu.Lock()

@@ -25,6 +25,9 @@ func commitRoute(tx []byte) string {
 
 // Upgraded implements [graven/internal/engine/clockwatch.Peers]. A node of release 0.1.0 does not answer with its clock.
 func (r *replica) Upgraded(features ...string) error {
+	if err := r.mayClose(features); err != nil {
+		return err
+	}
 	c, err := r.compareClocks(time.Time{})
 	if err == nil && slices.Contains(features, graven.FeatureProtection) {
 		c.old = append(c.old, c.unbound...)

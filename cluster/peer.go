@@ -37,6 +37,8 @@ import (
 //	POST /vaults/{vault}/commit-facts           the same, for one that changes retention
 //	POST /shards/{shard}/vaults                 graven.CreateOptions: found a vault, as the leader
 //	POST /shards/{shard}/taken                  takenText: take a vault in, as the leader
+//	GET  /ending?vault=                         an error unless the peer can remove that vault, or any; see end.go
+//	GET  /tombstone?vault=                      retention.End of a removed vault, or null
 //	POST /directory                             directoryCommand, to the directory's leader
 //	GET  /vaults/{vault}/founding               founding, with keys
 //	GET  /vaults/{vault}/head                   the signed checkpoint of its newest commit

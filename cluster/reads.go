@@ -34,7 +34,11 @@ func (n *Node) named(name string) (*replica, error) {
 	if s == nil {
 		return nil, n.withoutShard(p)
 	}
-	if r := s.named(name); r != nil {
+	r := s.named(name)
+	if (r == nil || r.vault.Load() == nil) && n.isRemoved(name) {
+		return nil, fmt.Errorf("vault %q: %w", name, graven.ErrRemoved)
+	}
+	if r != nil {
 		return r, nil
 	}
 	if s.mirror(name).Size > 0 {

@@ -83,7 +83,7 @@ func Recover(ctx context.Context, host graven.Host, o graven.Options) (list []Re
 	known := map[record.VaultID]bool{} // one that was moving is in two shards
 	for _, s := range n.shards {
 		for _, r := range s.replicas() {
-			if known[r.id] {
+			if known[r.id] || storeEngine(n.store).IsRemoved(r.name) {
 				continue
 			}
 			known[r.id] = true

@@ -48,7 +48,7 @@ func (n *Node) Incomplete() bool {
 		}
 		r := s.named(v.Name)
 		if r == nil { // otherwise only its name was taken
-			return !s.met.Load() || v.To != 0 || v.Moves != 0
+			return !s.met.Load() || (v.To != 0 || v.Moves != 0) && n.departedForGood(v.Name) == nil
 		}
 		_, err := r.signed()
 		return err != nil

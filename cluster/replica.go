@@ -308,6 +308,9 @@ func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 		if err == nil {
 			return f, nil
 		}
+		if r.removedMeanwhile() {
+			return nil, graven.ErrRemoved
+		}
 		n.opts.Logger.Warn("no peer has a required chunk block; will retry", "vault", r.name, "block", b.ID, "err", err)
 		if err := n.pause(n.ctx, time.Second); err != nil {
 			return nil, fmt.Errorf("chunk block %v: %w", b.ID, err)

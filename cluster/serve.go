@@ -60,6 +60,8 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	handle("POST /shards/{shard}/vaults", n.serveCreate)
 	handle("POST /shards/{shard}/taken", n.serveTaken)
 	handle("POST /directory", func(w http.ResponseWriter, r *http.Request) error { return n.serveDirectory(who(r), w, r) })
+	inRegion("GET /ending", n.serveEnding)
+	inRegion("GET /tombstone", n.serveTombstone)
 	inRegion("PUT /keys/{vault}", n.serveTakeKeys)
 	inRegion("GET /keys/{vault}", n.serveKeys)
 	inRegion("/services/{service}", n.serveService)

@@ -144,6 +144,9 @@ func (r *replica) SigningKeys(authority uint64, vkeys []string, decided bool) (p
 		case errors.Is(err, graven.ErrConflict):
 			return keys, errKeysGone
 		}
+		if r.removedMeanwhile() {
+			return keys, graven.ErrRemoved
+		}
 		n.opts.Logger.Warn("no peer has the new signing keys of a vault; will retry", "vault", r.name, "authority", authority, "err", err)
 		if err := n.pause(n.ctx, time.Second); err != nil {
 			return keys, err

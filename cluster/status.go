@@ -202,7 +202,7 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 		}
 		if s := n.shard(v.Shard); s != nil {
 			r, mirror := s.named(v.Name), s.mirror(v.Name).Size > 0
-			if r == nil && !mirror && v.To == 0 && v.Moves == 0 {
+			if r == nil && !mirror && (v.To == 0 && v.Moves == 0 || n.departedForGood(v.Name) != nil) {
 				continue // its name was taken, and nothing more
 			}
 			vs.State = "on its way"

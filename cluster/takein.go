@@ -82,7 +82,7 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	if err := n.upToDate(ctx, s.id, s.await); err != nil {
 		return err
 	}
-	if s.named(name) != nil {
+	if s.named(name) != nil || n.isRemoved(name) { // the copy of a removed vault is about to be deleted
 		return nil
 	}
 	if d, left := s.departure(name); left && d.Moves == p.Moves {
@@ -203,6 +203,9 @@ func (s *shard) finishTakeIn(r *replica, v *graven.Vault) {
 func (s *shard) holdBack(r *replica) {
 	s.node.work.Go(func() {
 		s.insist("replicate an added vault to a majority of nodes", func() error {
+			if r.gone.Load() {
+				return nil
+			}
 			return s.node.majority(s.node.ctx, s.id, func(ctx context.Context, peer groups.NodeID) error {
 				has, err := (&elder{node: s.node, peer: peer, vault: r.id}).sizeOf(ctx)
 				if err == nil && has < r.least {

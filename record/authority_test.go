@@ -154,7 +154,7 @@ func TestDocumentVersions(t *testing.T) {
 			t.Errorf("%s: %v", doc, err)
 		}
 	}
-	if _, err := ParsePolicy([]byte(`{"v":4,"kind":"policy"}`)); !errors.Is(err, ErrUnknownVersion) {
+	if _, err := ParsePolicy([]byte(`{"v":5,"kind":"policy"}`)); !errors.Is(err, ErrUnknownVersion) {
 		t.Error(err)
 	}
 	if _, err := ParsePolicy([]byte(`{"v":2,"kind":"authority"}`)); !errors.Is(err, ErrSyntax) {

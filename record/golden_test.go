@@ -157,7 +157,7 @@ func goldenDocuments(t *testing.T) map[string][]lineVector {
 		}
 		v := newVector(kind, doc, true)
 		v.Leaf = ""
-		next := map[string]string{KindAuthority: "3", KindPolicy: "4", KindWitness: "2"}[kind]
+		next := map[string]string{KindAuthority: "3", KindPolicy: "5", KindWitness: "2"}[kind]
 		list := []lineVector{v, {
 			Name: "version " + next, Line: `{"v":` + next + `,"kind":"` + kind + `","new":[]}`, Meaning: meaningVersion, Why: "a missing feature, not damage",
 		}}
@@ -180,7 +180,7 @@ func goldenDocuments(t *testing.T) map[string][]lineVector {
 	for _, c := range readRefusals() {
 		list = append(list, newVector(c.name, c.apply(t, doc), false))
 	}
-	files["document-"+KindPolicy] = list
+	files["document-"+KindPolicy] = append(list, closingVectors(t)...)
 	return files
 }
 

@@ -8,16 +8,17 @@ import (
 	"strings"
 )
 
-// The policy in force, in the three versions of the document:
+// The policy in force, in the four versions of the document:
 //
 //	{"v":1,"kind":"policy","features":["…"],"classes":["main"]}
 //	{"v":2,"kind":"policy","features":["…"],"classes":["main"],"actors":[{"actor":"alice","keys":["…"]}],"others":"allow"}
 //	{"v":3,"kind":"policy","features":["…"],"classes":["main"],"actors":[],"others":"allow","reads":"strict","purpose":"free","once":["decisions/"]}
+//	{"v":4,"kind":"policy","features":["…"],"classes":["main"],"actors":[],"others":"allow","successor":"…"}
 //
-// Of version 3 reads and purpose may be missing, or once. What an older version can say is written in it, so a policy has one text.
+// Of version 3 reads and purpose may be missing, or once. Version 4 may have them all. What an older version can say is written in it, so a policy has one text.
 
 // PolicyVersion is the newest version of a policy document that is known here.
-const PolicyVersion = 3
+const PolicyVersion = 4
 
 // Policy says what is in force for new records.
 type Policy struct {
@@ -38,6 +39,8 @@ type Policy struct {
 	// Once are beginnings of users' keys that can be written once: no second put, no
 	// delete. They are sorted, and none begins with another one. Empty: every key.
 	Once []string
+	// Successor is the verifier key of the log that continues a closed vault, or empty. See [Policy.Closing].
+	Successor string
 }
 
 // WritesOnce returns the beginning in Once that a stored key has.
@@ -83,6 +86,8 @@ func (y *Policy) Keys(actor string) (keys []string, known bool) {
 // Version is the version of the document that says this.
 func (y *Policy) Version() uint64 {
 	switch {
+	case y.Successor != "":
+		return 4
 	case y.Reads != "" || len(y.Once) > 0:
 		return 3
 	case len(y.Actors) > 0 || y.Refuse:
@@ -119,6 +124,9 @@ func (y *Policy) Append(dst []byte) ([]byte, error) {
 	}
 	if len(y.Once) > 0 {
 		dst = appendStrings(dst, `,"once":`, y.Once)
+	}
+	if y.Successor != "" {
+		dst = appendStringField(dst, `,"successor":`, y.Successor)
 	}
 	return append(dst, '}'), nil
 }
@@ -157,6 +165,9 @@ func ParsePolicy(doc []byte) (*Policy, error) {
 	}
 	if v > 2 {
 		p.rules(y)
+	}
+	if v > 3 {
+		y.Successor = p.string(`,"successor":`)
 	}
 	p.lit("}")
 	if p.end() == nil {
@@ -237,7 +248,7 @@ func (y *Policy) check() *FieldError {
 			return invalidText(field+".actor", y.Actors[i].Actor, "a value that sorts after "+short(y.Actors[i-1].Actor)+", the previous entry")
 		}
 	}
-	return nil
+	return y.checkSuccessor()
 }
 
 func (a *PolicyActor) check() *FieldError {

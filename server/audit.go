@@ -154,7 +154,7 @@ func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *read
 		write = (*reads.Ledger).RecordAhead
 	}
 	r, err := write(l, ctx, d.actor(), &e)
-	if errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
+	if errors.Is(err, graven.ErrRemoved) || errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
 		s.ledgers.CompareAndDelete(l.Name(), l)
 		if l, err = s.readLedger(ctx, d.About().Name()); err == nil {
 			r, err = write(l, ctx, d.actor(), &e)

@@ -14,7 +14,7 @@ import (
 func (s *Server) retentionRoutes() []routes.Route {
 	l := &retentionService{ledger{s}}
 	return []routes.Route{
-		l.writeOffRoute(),
+		l.writeOffRoute(), l.endRoute(), l.removalRoute(),
 		{
 			Pattern: "PUT /retention/{vault}/bindings", Handler: answerJSON(l.putBinding), Does: "Binds a class to a key prefix or a table, and returns {seq}. The body is {class, scope, requireSubject, subjectSegment, subjectColumn, override, reason}, or {remove: true, scope, override, reason}. A scope is {kind, value}, of the kind prefix or table. Requires the admin role, and for an override also governance.",
 			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"class", "scope", "requiresubject", "subjectsegment", "subjectcolumn", "remove", "override", "reason"}, Status: "200", Gives: anyJSON,

@@ -86,8 +86,8 @@ var entries = map[string]entry{
 	"POST /witnesses/{vault}/proposals": {right: manages, path: "/witnesses/VAULT/proposals", body: `{"policy":"none"}`, gone: "invalid_argument"},
 	"POST /documents/{vault}":           {right: manages, path: "/documents/VAULT", body: "none", gone: "invalid_argument"},
 
-	"GET /vaults":          {right: right{all: true}, path: "/vaults"},
-	"POST /checks/{vault}": {right: manages, path: "/checks/VAULT?quick=true"},
+	"GET /vaults":                             {right: right{all: true}, path: "/vaults"},
+	"POST /checks/{vault}":                    {right: manages, path: "/checks/VAULT?quick=true"},
 	"POST /checks/{vault}/snapshots/{number}": {right: manages, path: "/checks/VAULT/snapshots/99", gone: "not_found"},
 	"POST /backups/{vault}":                   {right: audits, path: "/backups/VAULT", body: `{}`, gone: "invalid_argument"},
 
@@ -95,6 +95,8 @@ var entries = map[string]entry{
 	"PUT /retention/{vault}/approvers": {right: manages, path: "/retention/VAULT/approvers", body: `{}`, gone: "invalid_argument"},
 	"PUT /retention/{vault}/approvals": {right: manages, path: "/retention/VAULT/approvals", body: `{}`, gone: "invalid_argument"},
 	"PUT /retention/{vault}/write-off": {right: manages, path: "/retention/VAULT/write-off", body: `{}`, gone: "invalid_argument"},
+	"PUT /retention/{vault}/removal":   {right: nobodys, path: "/retention/VAULT/removal", body: `{"dry":true}`, gone: "invalid_argument"},
+	"GET /retention/{vault}/end":       {right: audits, path: "/retention/VAULT/end"},
 	"GET /retention/{vault}/coverage":  {right: readAll, path: "/retention/VAULT/coverage"},
 
 	"GET /retention/{vault}/inventory":       {right: audits, path: "/retention/VAULT/inventory?values=true"},

@@ -168,6 +168,8 @@ type Server struct {
 	tasks   []scheduledTask
 	erasing sync.Map // name of a vault → chan struct{}, with one place for a scheduled shred or disposal
 
+	archiveNow func(ctx context.Context, vault string) (done bool, err error) // see [Server.SetArchiver]
+
 	checking sync.Mutex // held during a check of files
 
 	drained  context.Context // ends when no new requests should come

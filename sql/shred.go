@@ -21,7 +21,7 @@ import (
 // the current rows under the shredded keys, with their index entries. Its cost depends on those rows, and on the rows
 // that tables had before their subject columns. Rows that do not fit into that transaction are deleted just before it.
 //
-// A row stays if its table is append-only, or if a row that is not erased refers to it. No foreign key action runs. The
+// A row stays if its table is append-only, if the vault is closed, or if a row that is not erased refers to it. No foreign key action runs. The
 // report's warnings count such rows. They are unreadable all the same, and queries leave them out.
 func Shred(ctx context.Context, v *graven.Vault, request retention.ShredRequest) (*retention.Report, error) {
 	return shredWithin(ctx, v, request, record.MaxOps/4) // the facts and the conditions need the rest
@@ -69,6 +69,7 @@ type eraser struct {
 	vault   *graven.Vault
 	by      retention.Change
 	deletes int
+	closed  bool // the vault is closed, so all rows stay
 }
 
 // doomedRow is a version of a row that is about to be erased.
@@ -90,6 +91,8 @@ func (e *eraser) run(ctx context.Context, w *graven.View, tx *graven.Tx, keys []
 	if err != nil || len(rows) == 0 {
 		return nil, err
 	}
+	policy, _ := e.vault.Policy()
+	e.closed = policy.Closed()
 	// It evaluates the expressions of indexes, which depend on neither time nor chance.
 	db, err := Open(Vault{e.vault}, Options{Now: func() time.Time { return time.Time{} }})
 	if err != nil {
@@ -111,7 +114,7 @@ func (e *eraser) run(ctx context.Context, w *graven.View, tx *graven.Tx, keys []
 			return nil, err
 		}
 	}
-	return keptWarnings(rows), e.reader.AddTo(ctx, tx, nil)
+	return keptWarnings(rows, e.closed), e.reader.AddTo(ctx, tx, nil)
 }
 
 // pass deletes the rows that can go, and returns the others. It reads several rows before it deletes them, because a
@@ -167,7 +170,7 @@ func (e *eraser) commitEarly() error {
 // examine reads a row, and reports whether it must stay. The row is nil if it was replaced or deleted meanwhile.
 func (e *eraser) examine(d doomedRow) (row []any, stays bool, err error) {
 	t := d.table
-	if t.AppendOnly || t.Known() != nil {
+	if e.closed || t.AppendOnly || t.Known() != nil {
 		return nil, true, nil
 	}
 	if it, there, err := e.reader.Peek(d.key); err != nil || !there || it.Entry.Seq != d.seq {
@@ -197,7 +200,7 @@ func (e *eraser) isReferred(g touched) (bool, error) {
 	return false, nil
 }
 
-func keptWarnings(rows []doomedRow) (warnings []string) {
+func keptWarnings(rows []doomedRow, closed bool) (warnings []string) {
 	counts := map[*tables.Table]int{}
 	for _, row := range rows {
 		counts[row.table]++
@@ -206,6 +209,8 @@ func keptWarnings(rows []doomedRow) (warnings []string) {
 		why := "other rows refer to them, or they could not be read"
 		if t.AppendOnly {
 			why = "the table is append-only"
+		} else if closed {
+			why = "the vault is closed"
 		}
 		warnings = append(warnings, fmt.Sprintf("table %q keeps the keys of erased rows (%d), because %s; queries leave these rows out", t.Name, n, why))
 	}

@@ -88,7 +88,8 @@ func Begun() (*Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.Names = keeper.Ask(names); len(files) > 1 {
+	p.Names = keeper.Ask(names)
+	if p.Names.Folder = p.Folder; len(files) > 1 {
 		defer files[1].Close()
 		p.Peers, err = net.FileListener(files[1])
 	}

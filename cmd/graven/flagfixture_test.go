@@ -150,6 +150,9 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 		cli.Must(os.RemoveAll(filepath.Join(dir, "store")))
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "kept"))
 	}
+	if name == "vault remove" {
+		scratchStore{t, filepath.Join(dir, "store")}.ok("", "vault", "close", "main")
+	}
 	if name == "retention approve" {
 		scratchStore{t, filepath.Join(dir, "store")}.ok("", "retention", "approvers", "admin")
 		if mode == "" && !strings.HasPrefix(strings.Join(flags, ""), "--actor") {

@@ -63,6 +63,8 @@ var flagUses = []flagUse{
 	},
 	{"check, witnesses, witnesses set, witnesses clear", "vault output", storeFlags, "server" + callFlags},
 	{"vault, vault list, vault create", "output", storeFlags, "server" + callFlags},
+	{"vault close", "output", storeFlags, serverFlags},
+	{"vault remove", "output actor sign", storeFlags + " tsa-credentials", serverFlags},
 	{"init, rebuild, adopt, evict, recall, key encrypt, key decrypt", "vault output" + storeFlags, "", ""},
 	{"restore", "vault output" + storeFlags, "", ""}, // it has its own note for the flags of keys
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},

@@ -151,6 +151,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		root.AddCommand(c)
 		commands[c.Name()] = c
 	}
+	retentioncmd.AddVaultCommands(a, commands["vault"])
 	group := func(id, title string, names ...string) {
 		root.AddGroup(&cobra.Group{ID: id, Title: title})
 		for _, name := range names {

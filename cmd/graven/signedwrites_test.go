@@ -122,7 +122,7 @@ const unsignedCommands = "get, list, history, diff, find, show, export, prove, r
 	"keyring, keyring status, keyring backup, keyring restore, keyring forget, keyring rotate, " +
 	"snapshot, snapshot list, snapshot make, snapshot drop, snapshot verify, key rotate, key handover, key encrypt, key decrypt, " +
 	"policy, policy show, policy set, authority, authority show, authority propose, authority apply, authority sign, " +
-	"witnesses, witnesses set, witnesses clear, vault, vault list, vault create, " +
+	"witnesses, witnesses set, witnesses clear, vault, vault list, vault create, vault close, " +
 	"init, check, backup, rebuild, adopt, evict, recall, restore, repair, sync, " +
 	"lane, lane init, lane refresh, lane send, lane import, lane status, lane conflicts, lane origin, " +
 	"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove, cluster transfer, cluster move-vault, " +
@@ -133,6 +133,7 @@ const unsignedCommands = "get, list, history, diff, find, show, export, prove, r
 func TestEveryWritingCommandHasASignedRow(t *testing.T) {
 	t.Parallel()
 	known := append(strings.Split(unsignedCommands, ", "), "ingest") // it needs a database, and writes as put and load do
+	known = append(known, "vault remove")                            // it leaves no log to look at; the script end.txt signs it
 	for _, row := range signedWrites {
 		known = append(known, row.command)
 	}

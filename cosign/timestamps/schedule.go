@@ -188,7 +188,11 @@ func (s *Schedule) loop(ctx context.Context) {
 		s.adding.Lock()
 		jobs := s.options.Jobs
 		s.adding.Unlock()
-		for _, f := range s.vaults.Range {
+		for name, f := range s.vaults.Range {
+			if f.(*followed).vault.Removed() {
+				s.vaults.CompareAndDelete(name, f)
+				continue
+			}
 			for i := range jobs {
 				if due := s.attend(ctx, f.(*followed), &jobs[i], i); !due.IsZero() && due.Before(next) {
 					next = due
@@ -239,7 +243,7 @@ func (s *Schedule) run(ctx context.Context, f *followed, job *Job, t *task) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, err != nil && f.vault.Removed():
 	case err != nil:
 		if t.failures == 0 || job.Costly {
 			s.options.Logger.Warn(job.Name+" failed and will be tried again", "vault", f.vault.Name(), "err", err)

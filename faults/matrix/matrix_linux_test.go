@@ -37,6 +37,7 @@ var features = []struct {
 	{name: "roles", test: testRoles},
 	{name: "retention", test: testRetention},
 	{name: "shredding", test: testHoldsAndShredding},
+	{name: "end", test: testEnd},
 	{name: "witnesses", test: testWitnesses},
 	{name: "rotation", test: testRotation, short: true},
 	{name: "snapshots", test: testSnapshots},

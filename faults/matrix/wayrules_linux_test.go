@@ -29,6 +29,7 @@ var rules = []struct {
 	{name: "roles", test: ruleRoles},
 	{name: "revocation", test: ruleRevocation},
 	{name: "actors-must-sign", test: ruleSignatures},
+	{name: "closed", test: ruleClosed},
 	{name: "default-retention", test: ruleDefaultRetention},
 	{name: "witnesses", test: ruleWitnesses},
 	{name: "lanes", test: ruleLanes, alone: true},

@@ -110,7 +110,7 @@ func VaultRules() Rules {
 // StoreRules are the rules of a store's folder: vaults appear whole, with
 // PublishFolder, and have rules of their own.
 func StoreRules() Rules {
-	return Rules{{"vaults/*", Publish}, {"aside/*", Publish}, {"cluster", Publish}, {"incoming/*", Append | Discard}}
+	return Rules{{"vaults/*", Publish}, {"aside/*", Publish}, {"cluster", Publish}, {"incoming/*", Append | Discard}, {"removing/*", Replace | Discard}, {"removed/*", Publish}}
 }
 
 // Allows reports whether a path may change in this way. A temporary name may

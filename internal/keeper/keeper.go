@@ -117,6 +117,9 @@ func (k *Keeper) do(message []byte) (*os.File, error) {
 	}
 	flag, perm := int(binary.BigEndian.Uint32(message[1:])), fs.FileMode(binary.BigEndian.Uint32(message[5:]))&0o777
 	name, other, _ := strings.Cut(string(message[9:]), "\x00")
+	if message[0] != opServing && isOfRemoval(name) {
+		return k.doRemoval(message[0], name, other, flag, perm)
+	}
 	switch message[0] {
 	case opOpen:
 		return k.open(name, flag, perm)
@@ -125,7 +128,10 @@ func (k *Keeper) do(message []byte) (*os.File, error) {
 	case opRename:
 		return nil, k.rename(name, other)
 	case opRemove:
-		return nil, k.remove(name)
+		if err := k.remove(name); !errors.Is(err, syscall.EPERM) {
+			return nil, err
+		}
+		return nil, k.removePermitted(name)
 	case opMkdir:
 		return nil, k.mkdir(name, perm)
 	case opServing:

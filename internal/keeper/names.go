@@ -19,6 +19,9 @@ import (
 // request is under way at a time. Errors are like those of an [os.Root]: [syscall.EPERM] is what
 // the keeper's rules refuse.
 type Names struct {
+	// Folder is that of the store, for advice in errors. It may be set before the first request.
+	Folder string
+
 	mu   sync.Mutex
 	conn *net.UnixConn
 	buf  []byte
@@ -35,7 +38,7 @@ func (n *Names) Close() error { return n.conn.Close() }
 func (n *Names) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	f, err := n.ask(opOpen, uint32(flag), perm, name, "")
 	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		return nil, &fs.PathError{Op: "open", Path: name, Err: n.explainRefusal(name, err)}
 	}
 	return f, nil
 }

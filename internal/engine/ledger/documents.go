@@ -151,6 +151,9 @@ func (d *documents) Succeeds(next, now *rules.Policy) error {
 			return fmt.Errorf("feature %q is in force and cannot be removed", f)
 		}
 	}
+	if now.Closed() && next.Successor != now.Successor {
+		return fmt.Errorf("the vault was closed with the successor %q, and that cannot be changed", now.Successor)
+	}
 	if !slices.Contains(next.Classes, d.ledger.Genesis.Class) {
 		return fmt.Errorf("the classes %q must include the default class %q", next.Classes, d.ledger.Genesis.Class)
 	}
@@ -219,6 +222,11 @@ func (docs *documents) replayPolicy(seq uint64, line []byte, d *record.Document)
 	}
 	if docs.ledger.Audit == nil {
 		return nil
+	}
+	if end, err := docs.ledger.EndBefore(seq); err != nil {
+		return err
+	} else if end.Removed != 0 {
+		return fmt.Errorf("%w: record %d: policy %d follows the removal in record %d", base.ErrDamaged, seq, d.Number, end.Removed)
 	}
 	return docs.BeginsRetention(seq, next, now, base.ErrDamaged)
 }

@@ -227,7 +227,15 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 	l := r.Ledger
 	incoming, follows := r.Order.(arriving)
 	known, p := l.Tip.Retention, l.Tip.Policy
-	if l.Audit == nil && !follows || !p.Retains() {
+	if l.Audit == nil && !follows {
+		return nil, nil
+	}
+	if refusal, err := l.EndAllows(seq, ops); err != nil {
+		return nil, err
+	} else if refusal != nil && p.Lacks == "" {
+		return nil, fmt.Errorf("%w: record %d was committed although %v", base.ErrDamaged, seq, refusal)
+	}
+	if !p.Retains() {
 		return nil, nil
 	}
 	if known != nil && known.unknown {

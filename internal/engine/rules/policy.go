@@ -8,6 +8,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/merkle"
@@ -55,8 +56,15 @@ func (p *Policy) Allows(vault record.VaultID, actor, class string, req record.ID
 	if class != "" && !slices.Contains(p.Classes, class) {
 		return fmt.Errorf("%w: class %q: the vault policy allows only %q", base.ErrInvalid, class, p.Classes)
 	}
+	if p.Closed() {
+		if err := ending.AfterClosing(ops); err != nil {
+			return fmt.Errorf("%w: %w", base.ErrDenied, err)
+		}
+	}
 	keys, known := p.Keys(actor)
 	switch {
+	case actor == "" && sig == nil && p.IsClosingMarker(ops):
+		return nil
 	case p.Reads != "" && actor == "" && sig == nil && isNotice(ops):
 		return nil
 	case actor == "" && sig == nil && retain.OnlyBookkeeping(ops) && p.Retains():
@@ -156,7 +164,7 @@ const FeatureAppendOnly = "append-only/1"
 
 // KnowsFeature reports whether this program applies a feature that a policy lists.
 func KnowsFeature(f string) bool {
-	return f == FeatureAppendOnly || len(retain.FeaturesUpTo(f)) > 0 || f == stampkeys.Feature || slices.Contains(logscan.KnownFeatures, f)
+	return f == FeatureAppendOnly || f == record.FeatureClosed || len(retain.FeaturesUpTo(f)) > 0 || f == stampkeys.Feature || slices.Contains(logscan.KnownFeatures, f)
 }
 
 // With returns the document with a feature and some classes added, and whether it lacked any of them.

@@ -27,6 +27,9 @@ func (s *Store) Draft(c base.CreateOptions) (*vault.Founding, error) {
 	if !base.VaultName.MatchString(c.Vault) {
 		return nil, fmt.Errorf("vault name %q: %w: a name must have 1-63 characters from a-z, 0-9, '.', '_', '-', and start with a letter or digit", c.Vault, base.ErrInvalid)
 	}
+	if err := s.CheckFree(c.Vault); err != nil {
+		return nil, err
+	}
 	g, err := s.newGenesis(c)
 	if err != nil {
 		return nil, err
@@ -49,6 +52,9 @@ func (s *Store) Plant(f *vault.Founding) error {
 	g, at, head, err := f.Read()
 	if err != nil {
 		return fmt.Errorf("initial records of the vault: %w", err)
+	}
+	if err := s.CheckFree(g.Name); err != nil {
+		return err
 	}
 	if err := vaultdir.FitToSign(s.host.Disk); err != nil {
 		return base.OfVault(g.Name, err)

@@ -56,6 +56,9 @@ func (s *Store) openAlone(name string) (*vault.Vault, error) {
 
 // VaultID reads the id of a vault, without opening it. [base.ErrNoVault]: there is none of that name.
 func (s *Store) VaultID(name string) (record.VaultID, error) {
+	if s.IsRemoved(name) {
+		return record.VaultID{}, errRemoved(name)
+	}
 	if there, err := s.dir.Exists(vaultdir.VaultsName + "/" + name); err != nil || !there {
 		return record.VaultID{}, errors.Join(err, fmt.Errorf("vault %q: %w", name, base.ErrNoVault))
 	}

@@ -28,6 +28,9 @@ func (s *Store) Following(name string) (v *vault.Vault, err error) {
 	if v != nil {
 		return v, nil
 	}
+	if err := s.CheckFree(name); err != nil {
+		return nil, err
+	}
 	if there, err := s.dir.Exists(vaultdir.VaultsName + "/" + name); err != nil || !there {
 		return nil, cmp.Or(err, base.ErrNoVault)
 	}

@@ -18,6 +18,9 @@ func stageOf(name string) string { return vaultdir.VaultsName + "/" + stagePrefi
 
 // Stage returns the folder in which a vault is put together, with whatever an earlier attempt left there.
 func (s *Store) Stage(name string) (fsx.Disk, error) {
+	if err := s.CheckFree(name); err != nil {
+		return nil, err
+	}
 	if err := s.dir.MakeFolder(vaultdir.VaultsName); err != nil {
 		return nil, err
 	}
@@ -52,6 +55,9 @@ func (s *Store) InstallStage(name string) error {
 }
 
 func (s *Store) installStage(name string) error {
+	if err := s.CheckFree(name); err != nil {
+		return err
+	}
 	if s.isRestoring(name) {
 		if err := errors.Join(s.host.Disk.Remove(stageOf(name)+"/"+vaultdir.RestoringFile), s.host.Disk.SyncDir(stageOf(name))); err != nil {
 			return err

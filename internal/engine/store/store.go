@@ -108,6 +108,7 @@ func Open(ctx context.Context, host base.Host, o base.Options, task vault.NewTas
 	if err := errors.Join(s.dir.Sweep(vaultdir.VaultsName), s.sweepStages()); err != nil { // vaults whose creation a crash cut off
 		return nil, errors.Join(err, s.Close())
 	}
+	s.finishRemovals(ctx)
 	return s, nil
 }
 
@@ -222,9 +223,13 @@ func (s *Store) Vaults(context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	removed, err := s.dir.ReadDir(removedName)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
 	var names []string
 	for _, e := range entries {
-		if e.Dir && base.VaultName.MatchString(e.Name) {
+		if e.Dir && base.VaultName.MatchString(e.Name) && !slices.ContainsFunc(removed, func(r fsx.Entry) bool { return r.Name == e.Name }) {
 			names = append(names, e.Name)
 		}
 	}
@@ -238,6 +243,9 @@ func (s *Store) CheckVault(ctx context.Context, name string) error {
 		return err
 	}
 	if !slices.Contains(names, name) {
+		if s.IsRemoved(name) {
+			return errRemoved(name)
+		}
 		return fmt.Errorf("vault %q: %w; this store has: %s", name, base.ErrNoVault, strings.Join(names, ", "))
 	}
 	return nil

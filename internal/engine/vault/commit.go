@@ -451,6 +451,9 @@ func (g *group) refuse(err error) {
 
 // Writable says why the vault cannot be written, or nil.
 func (v *Vault) Writable() error {
+	if v.removed.Load() && v.ended.Load() {
+		return fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrRemoved)
+	}
 	if v.ended.Load() {
 		return fmt.Errorf("vault %q: %w", v.ledger.Name, base.ErrClosed)
 	}

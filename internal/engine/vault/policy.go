@@ -75,6 +75,9 @@ func (v *Vault) EncodePolicy(doc record.Policy, after uint64) (*Request, error) 
 	if err := next.ParseKeys(); err != nil {
 		return nil, fmt.Errorf("%w: policy: %w", base.ErrInvalid, err)
 	}
+	if err := v.checkSuccessor(next); err != nil {
+		return nil, err
+	}
 	return &Request{policy: next, bytes: len(text), Done: make(chan requestDone, 1)}, nil
 }
 
@@ -97,6 +100,11 @@ func (c *committer) sequencePolicy(g *group, r *Request) error {
 		return err
 	}
 	c.ledger.Tip.Policy = &next
+	if next.Closed() && !now.Closed() {
+		if err := c.markClosed(g); err != nil {
+			g.broken = err // the request is in the group already, and is refused with it
+		}
+	}
 	return nil
 }
 

@@ -312,7 +312,7 @@ func document(s *vaulttest.Script, number uint64, text string, sign bool) {
 // this program does not know.
 func TestPolicyOfTheFuture(t *testing.T) {
 	for name, doc := range map[string]string{
-		"version":  `{"v":4,"kind":"policy","anything":[]}`,
+		"version":  `{"v":5,"kind":"policy","anything":[]}`,
 		"zoning/3": `{"v":1,"kind":"policy","features":["authority/1","block/1","commit/1","genesis/1","policy/1","tx/1","zoning/3"],"classes":["main"]}`,
 	} {
 		mem := fsx.NewMem()

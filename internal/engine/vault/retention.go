@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/record"
 )
@@ -29,6 +30,7 @@ func (c *committer) beforeRetention(g *group, r *Request) (err error) {
 	if facts && r.retention && tip.Policy.Retains() && retain.OnlyNewLocks(c.ledger.FactsBefore(tip.Next), r.Ops) {
 		facts = false // locked puts share their groups
 	}
+	facts = facts || ending.IsRemoval(r.Ops) // it is judged like a shred
 	switch {
 	case facts && !r.retention:
 		return fmt.Errorf("%w: the keys under %q in the system space belong to the vault's retention API", base.ErrDenied, retain.Prefix)

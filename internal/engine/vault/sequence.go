@@ -123,6 +123,9 @@ func (c *committer) append(g *group, at time.Time, encode func(dst []byte) ([]by
 // tip, and if they hold writes the request's records into the group. Nothing of
 // a request that is refused is left behind. The error, if any, is the caller's.
 func (com *committer) sequence(g *group, r *Request) error {
+	if err := com.refuseRemoved(r); err != nil {
+		return err
+	}
 	if r.policy != nil {
 		return com.sequencePolicy(g, r)
 	}
@@ -148,6 +151,9 @@ func (com *committer) sequence(g *group, r *Request) error {
 		return r.denied
 	}
 	if err := com.ledger.Tip.Policy.AllowsOnce(r.Ops, nil); err != nil { // before it is asked whether there is something to delete
+		return err
+	}
+	if err := com.sequenceEnd(r); err != nil {
 		return err
 	}
 	if err := com.beforeRetention(g, r); err != nil {

@@ -55,6 +55,7 @@ type Vault struct {
 	poison   atomic.Pointer[error] // set once, by the first failed write
 	stop     chan struct{}         // closed by close
 	ended    atomic.Bool           // set by close
+	removed  atomic.Bool           // set by close, if the vault has committed its removal
 }
 
 // component is what every part of a vault begins with.
@@ -140,6 +141,7 @@ func (v *Vault) Close() error {
 	close(v.stop)
 	v.ledger.Stop()
 	<-v.committer.stopped
+	v.removed.Store(v.Removed())
 	<-v.publisher.settlerGone
 	v.compactor.keepers.Wait()
 	v.tasks.Wait()

@@ -46,7 +46,7 @@ func CheckAction(a retention.Action) error {
 	switch {
 	case a.Kind.Check() != nil:
 		return a.Kind.Check()
-	case a == WriteOffAction():
+	case a == WriteOffAction(), a == RemovalAction():
 		return nil
 	case !utf8.ValidString(a.Target) || len(a.Target) > record.MaxKey:
 	case a.Kind == retention.ActionShred && kind == "subject" && a.To == "":

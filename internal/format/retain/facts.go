@@ -10,6 +10,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/ending"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -193,7 +194,7 @@ func ParseNote(text []byte) (Note, error) {
 // ReadsBack reports whether the rule may need earlier lines or values to judge some lines of a log. They must be durable
 // first. For bookkeeping and for values it needs only the versions of facts.
 func ReadsBack(lines []byte) bool {
-	if bytes.Contains(lines, []byte(`,"wide":{`)) {
+	if bytes.Contains(lines, []byte(`,"wide":{`)) || bytes.Contains(lines, []byte(`"space":"00","key":"`+ending.RemovedPrefix)) {
 		return true
 	}
 	const fact = `"space":"00","key":"` + Prefix

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/ending"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -79,6 +80,10 @@ func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
 	}
 	if encrypted && readsFacts(tx.Ops) {
 		return s, breach("a transaction with encrypted values cannot have conditions on the system space")
+	}
+	if ending.IsRemoval(tx.Ops) {
+		closed, _ := ending.Removes(&tx.Ops[0])
+		return s, (&factJudge{log: log, tx: tx, before: s, after: s}).removal(closed)
 	}
 	if !HasFacts(tx.Ops) {
 		return s, nil

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/ending"
 	"graven/internal/format/stampkeys"
 	"graven/record"
 )
@@ -20,9 +21,9 @@ import (
 // ErrOutdated means that the rules or the clock have changed in a way that could alter a [Verdict].
 var ErrOutdated = errors.New("the retention rules have changed since the transaction was judged")
 
-// Destroys reports whether a transaction shreds or disposes.
+// Destroys reports whether a transaction shreds, disposes, or removes the vault.
 func Destroys(ops []record.Op) bool {
-	return slices.ContainsFunc(ops, func(op record.Op) bool {
+	return ending.IsRemoval(ops) || slices.ContainsFunc(ops, func(op record.Op) bool {
 		return IsFact(&op) && (string(op.Key) == ErasureKey || string(op.Key) == DisposalKey)
 	})
 }

@@ -12,6 +12,7 @@ import (
 
 // Store is what a backup or a restore needs of a store. [store.Store] implements it, and documents the methods.
 type Store interface {
+	CheckFree(name string) error
 	Claim(name string) (end func(), err error)
 	Describe(name string) vaultdir.VaultInfo
 	Dir() fsx.Dir

@@ -126,6 +126,9 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 	if err := base.CheckName(name); err != nil {
 		return nil, err
 	}
+	if err := s.CheckFree(name); err != nil {
+		return nil, err
+	}
 	if _, keys := m.File(vaultdir.LogKey); keys && name != m.name {
 		return nil, fmt.Errorf("%w: the backup of vault %q has a signing key, so it cannot become the mirror %q", base.ErrInvalid, m.name, name)
 	}

@@ -52,6 +52,7 @@ type Follower struct {
 	options FollowOptions
 	stop    func()
 	done    chan struct{}
+	flushes chan flush
 
 	mu     sync.Mutex // guards the map, and the fields of its values that metrics read
 	vaults map[string]*followed
@@ -74,7 +75,7 @@ type followed struct {
 // Follow starts archiving. Close the Follower before the store.
 func (a *Archive) Follow(store Store, o FollowOptions) *Follower {
 	ctx, stop := context.WithCancel(context.Background())
-	f := &Follower{archive: a, store: store, options: o, stop: stop, done: make(chan struct{}), vaults: map[string]*followed{}}
+	f := &Follower{archive: a, store: store, options: o, stop: stop, done: make(chan struct{}), flushes: make(chan flush), vaults: map[string]*followed{}}
 	go func() {
 		defer close(f.done)
 		for ctx.Err() == nil {
@@ -82,6 +83,8 @@ func (a *Archive) Follow(store Store, o FollowOptions) *Follower {
 			select {
 			case <-ctx.Done():
 			case <-time.After(o.Every):
+			case request := <-f.flushes:
+				request.answer <- f.flush(ctx, request.vault)
 			}
 		}
 	}()
@@ -113,6 +116,9 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 		}
 		if continuous && ctx.Err() != nil {
 			return
+		}
+		if errors.Is(err, graven.ErrRemoved) || v.vault != nil && v.vault.Removed() {
+			continue // its files may have gone during the backup
 		}
 		f.record(name, v, err)
 		if f.options.Archived != nil && v.vault != nil {

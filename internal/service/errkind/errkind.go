@@ -59,6 +59,7 @@ var kinds = []kind{
 	{"invalid", graven.ErrInvalid, connect.CodeInvalidArgument, nil},
 	{"not found", graven.ErrNotFound, connect.CodeNotFound, nil},
 	{Elsewhere, ErrElsewhere, connect.CodeFailedPrecondition, nil},
+	{"the vault was removed", graven.ErrRemoved, connect.CodeNotFound, nil},
 	{"no such vault", graven.ErrNoVault, connect.CodeNotFound, nil},
 	{"vault already exists", graven.ErrVaultExists, connect.CodeAlreadyExists, nil},
 	{"position is in the future", graven.ErrFuture, connect.CodeOutOfRange, nil},

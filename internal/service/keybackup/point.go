@@ -92,7 +92,7 @@ func (t *followed) isDue() bool {
 
 // record counts the result of a round. It logs a failure once, and its end.
 func (t *followed) record(ctx context.Context, err error) {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if errors.Is(ctx.Err(), context.Canceled) || t.public.Removed() {
 		return
 	}
 	log, failure := t.options.Logger.With("vault", t.v.Name()), ""

@@ -78,8 +78,8 @@ func welcome(a *cli.App, where string, v target.Made) error {
 
 func vaultCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "vault [list | create NAME]",
-		Short: "List vaults, or create one",
+		Use:   "vault [list | create NAME | close NAME | remove NAME]",
+		Short: "List, create, close or remove vaults",
 		Long: "A store holds one or more vaults. Each vault has its own log, values and signing keys. Other\n" +
 			"commands choose a vault with --vault.",
 		Example: "  graven vault create finance\n" +

@@ -142,6 +142,9 @@ func (a *App) Hint(err error) string {
 	var advising interface{ Advice() string }
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
+	if hint, is := endHint(err); is {
+		return hint
+	}
 	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice() == "") {
 		return hint
 	}

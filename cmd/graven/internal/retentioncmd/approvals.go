@@ -155,6 +155,9 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 		*action = retain.ShredAction(r.Pseudonym)
 		return strings.TrimSpace(text.String()), nil
 	}
+	if *action == retain.RemovalAction() {
+		return "the removal of the entire vault, if it is closed by now", nil
+	}
 	if *action == retain.WriteOffAction() {
 		return `the write-off of the data keys that are lost; "graven keyring write-off --dry-run" lists them`, nil
 	}

@@ -97,5 +97,6 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 		KeepEarlier: keys.KeepEarlier,
 	})
 	s.handler.AddMetrics(follower)
+	s.handler.SetArchiver(follower.Flush)
 	s.stops = append(s.stops, follower.Close)
 }

@@ -148,6 +148,9 @@ func showPolicy(ctx context.Context, a *cli.App) error {
 			if len(tables) == 0 && slices.Contains(doc.Features, graven.FeatureAppendOnly) {
 				fmt.Fprintln(w, "tables     may be append-only; none is yet")
 			}
+			if doc.Closed() {
+				fmt.Fprintf(w, "closed     no new data is accepted; successor: %s\n", cli.OneLine(cmp.Or(doc.Successor, "none")))
+			}
 			if slices.Contains(doc.Features, graven.FeatureRetention) {
 				fmt.Fprintf(w, "retention  enforced (feature %s); see graven retention list\n", graven.FeatureRetention)
 			}

@@ -278,7 +278,7 @@ func verdict(a *cli.App, r *proof.Result, times timeVerdict, t trust, o verifyOp
 		"root": r.Checkpoint().Root.String(), "says": says,
 	}
 	claim := claimWords(r.Claim(), o, out)
-	holds := explainHolds(r.Claim(), out)
+	holds := append(explainHolds(r.Claim(), out), explainEnd(r.Claim(), out)...)
 	if c, ok := r.Commit(); ok {
 		out["commit"], out["time"] = c.Seq, cli.FormatTime(c.Time)
 	}

@@ -1,0 +1,90 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"graven/internal/format/ending"
+	"graven/internal/format/retain"
+	"graven/internal/service/signedwire"
+	"graven/proof"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// End says whether the vault is closed. The closing and its successor are proven; that a vault is still open is not. To
+// close a vault, give [record.Policy.Closing] to [Documents.SetPolicy]. End requires the role audit, and for a removed
+// vault the server's own token.
+func (c *Client) End(ctx context.Context) (*retention.End, error) {
+	end := &retention.End{}
+	if err := c.callJSON(ctx, http.MethodGet, "/retention/"+c.vault+"/end", nil, end); err != nil {
+		return nil, err
+	}
+	if end.Closed == 0 {
+		return &retention.End{Vault: end.Vault, ID: end.ID}, nil
+	}
+	if err := c.verifyEnd(end); err != nil {
+		return nil, err
+	}
+	return end, nil
+}
+
+// RemoveVault deletes a closed vault that nothing keeps, and requires the server's own token. The records of the closing
+// and of the removal are proven. That the files are gone is unverified. The client cannot be used afterwards.
+func (c *Client) RemoveVault(ctx context.Context, q retention.RemoveRequest) (*retention.RemovalReport, error) {
+	body, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	if !q.DryRun {
+		note := putsNote(func(string) bool { return true }, retain.Note{Reason: q.Reason})
+		ctx = signedwire.Expect(ctx, signedwire.Expected{Accepts: func(draft []record.Op) bool { return ending.IsRemoval(draft) && note(draft[0]) }})
+	}
+	report := &retention.RemovalReport{}
+	if err := c.callJSON(ctx, http.MethodPut, "/retention/"+c.vault+"/removal", body, report); err != nil {
+		return nil, err
+	}
+	if err := c.verifyEnd(&report.End); err != nil {
+		return nil, err
+	}
+	return report, nil
+}
+
+// verifyEnd asks the server nothing, because the vault may be gone.
+func (c *Client) verifyEnd(end *retention.End) error {
+	v := c.memory.verifier.Load()
+	if end.HandoverProof != "" {
+		if next, err := v.Follow([]byte(end.HandoverProof)); err == nil { // otherwise the proofs fail if they need it
+			v = next
+		}
+	}
+	op, err := provenMarker(v, end.ClosingProof, end.Closed, end.Checkpoint)
+	if successor, is := ending.Closes(&op); err == nil && (!is || successor != end.Successor) {
+		err = fmt.Errorf("record %d is not the closing that the server describes", end.Closed)
+	}
+	if err == nil && end.Removed != 0 {
+		op, err = provenMarker(v, end.RemovalProof, end.Removed, end.Checkpoint)
+		if closed, is := ending.Removes(&op); err == nil && (!is || closed != end.Closed) {
+			err = fmt.Errorf("record %d is not the removal of the vault", end.Removed)
+		}
+	}
+	if err != nil {
+		return lie(err)
+	}
+	return nil
+}
+
+func provenMarker(v *proof.Verifier, file string, seq uint64, checkpoint string) (record.Op, error) {
+	r, err := v.Verify([]byte(file))
+	if err != nil {
+		return record.Op{}, err
+	}
+	claim, is := r.Claim().(proof.OpProven)
+	if !is || claim.Seq != seq || string(r.Note()) != checkpoint {
+		return record.Op{}, errors.New("the proof of the vault's end is about another record or checkpoint")
+	}
+	return claim.Op, nil
+}

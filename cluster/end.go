@@ -1,0 +1,299 @@
+package cluster
+
+// A vault is removed in steps, of which each follows from what was decided before:
+//
+//  1. the vault commits the record of its removal, which every replica judges and applies;
+//  2. the leader of its shard sees that record, and the shard decides that the vault leaves, as for a move. The entry has
+//     the tombstone, and the shard keeps it among its departed vaults when its log is cut;
+//  3. every node buries the vault when it has that entry, or a beginning of the log that lists it.
+//
+// The directory keeps the vault's place, and so its name. A node that is behind may need keys or blocks that its peers
+// have deleted. It then skips the vault's entries until it comes to the one of step 2; see [shard.dropRemoved].
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+
+	"graven"
+	"graven/cluster/groups"
+	"graven/internal/maintenance/removal"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// RemoveVault is [graven.Store.RemoveVault] for the nodes of this region. It returns when this node has deleted its copy.
+// The others do so when they learn of it, and a node that is down when it returns.
+func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveRequest) (*retention.RemovalReport, error) {
+	var report *retention.RemovalReport
+	v, err := n.Barrier(ctx, name)
+	if err == nil {
+		report, err = n.recordRemoval(ctx, v, r)
+	}
+	if err != nil && !errors.Is(err, graven.ErrRemoved) && (v == nil || !v.Removed()) {
+		return nil, err
+	}
+	if err == nil && r.DryRun {
+		return report, nil
+	}
+	for !storeEngine(n.store).IsRemoved(name) {
+		if err := n.pause(ctx, n.opts.Tick); err != nil {
+			return nil, fmt.Errorf("vault %q: %w: its removal is recorded, and the nodes will go on to delete it: %w", name, graven.ErrUnknown, err)
+		}
+	}
+	stored, readErr := removal.Earlier(storeEngine(n.store), name, r)
+	if readErr != nil {
+		return nil, readErr
+	}
+	if report != nil {
+		stored.Earlier, stored.Warnings = false, report.Warnings
+	}
+	if r.DryRun {
+		return stored, nil
+	}
+	return stored, n.bury(&stored.End)
+}
+
+func (n *Node) recordRemoval(ctx context.Context, v *graven.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
+	if engine(v).Mirror() != "" {
+		return nil, fmt.Errorf("vault %q: %w: a mirror cannot be removed from a cluster", v.Name(), graven.ErrReadOnly)
+	}
+	if engine(v).View().Policy().Closed() && !v.Removed() {
+		probed := v.Name()
+		if r.DryRun {
+			probed = ""
+		}
+		if err := n.allKnowEndings(ctx, probed); err != nil {
+			return nil, err
+		}
+	}
+	return removal.Record(ctx, storeEngine(n.store), engine(v), r)
+}
+
+// Tombstone returns what is left of a removed vault of this region, or nil.
+func (n *Node) Tombstone(name string) (*retention.End, error) {
+	if end := n.departedForGood(name); end != nil {
+		return end, nil
+	}
+	return n.store.Tombstone(name)
+}
+
+func (n *Node) departedForGood(name string) *retention.End {
+	for _, id := range n.shardIDs() {
+		if s := n.shard(id); s != nil {
+			if d, left := s.departure(name); left && d.Removed != nil {
+				return d.Removed
+			}
+		}
+	}
+	return nil
+}
+
+func (n *Node) isRemoved(name string) bool {
+	return n.departedForGood(name) != nil || storeEngine(n.store).IsRemoved(name)
+}
+
+// mayClose refuses a policy that would close a vault, unless every node of the region can follow it.
+func (r *replica) mayClose(features []string) error {
+	if v := r.vault.Load(); !slices.Contains(features, graven.FeatureClosed) || v != nil && engine(v).View().Policy().Closed() {
+		return nil
+	}
+	return r.shard.node.allKnowEndings(r.shard.node.ctx, "")
+}
+
+// allKnowEndings returns an error unless every node of the region is known to close and remove vaults. A node that does
+// not answer is known to if it has answered before. Those that answer must be able to delete the vault probed, if it is set.
+func (n *Node) allKnowEndings(ctx context.Context, probed string) error {
+	p, _, _ := n.directory.snapshot()
+	region := n.region(&p)
+	nodes := slices.DeleteFunc(p.Nodes, func(m Member) bool { return m.Region != region })
+	limited, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	errs := make([]error, len(nodes))
+	var asked sync.WaitGroup
+	for i, m := range nodes {
+		if m.ID != n.opts.Self.ID {
+			asked.Go(func() { errs[i] = n.getJSON(limited, m.ID, "/ending", url.Values{"vault": {probed}}, new(bool)) })
+		}
+	}
+	asked.Wait()
+	var news []groups.NodeID
+	for i, m := range nodes {
+		switch known := slices.Contains(p.Endings, m.ID); {
+		case errors.Is(errs[i], errOldRelease):
+			return n.needsUpgrade(m.ID)
+		case errors.Is(errs[i], graven.ErrDenied):
+			return fmt.Errorf("on node %q: %w", m.Name, errs[i])
+		case errs[i] != nil && !known:
+			return fmt.Errorf("%w: node %q does not answer, and may run a release that cannot close or remove vaults; start it, or remove it from the cluster", graven.ErrReadOnly, m.Name)
+		case !known:
+			news = append(news, m.ID)
+		}
+	}
+	if len(news) > 0 {
+		limited, cancel := context.WithTimeout(ctx, answerWithin)
+		defer cancel()
+		_ = n.tell(limited, directoryCommand{Endings: news}) // without it they only have to answer again
+	}
+	return nil
+}
+
+// serveEnding answers allKnowEndings.
+func (n *Node) serveEnding(w http.ResponseWriter, r *http.Request) error {
+	if name := r.URL.Query().Get("vault"); name != "" {
+		store := storeEngine(n.store)
+		if err := store.BeginRemoval(name); err != nil {
+			return err
+		}
+		if err := store.CancelRemoval(name); err != nil {
+			return err
+		}
+	}
+	return json.NewEncoder(w).Encode(true)
+}
+
+// serveTombstone answers null for a vault that was not removed.
+func (n *Node) serveTombstone(w http.ResponseWriter, r *http.Request) error {
+	end, err := n.Tombstone(r.URL.Query().Get("vault"))
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(w).Encode(end)
+}
+
+// removedMeanwhile reports whether a peer has removed the vault. What the replica waits for will then never come.
+func (r *replica) removedMeanwhile() bool {
+	n := r.shard.node
+	ctx, cancel := context.WithTimeout(n.ctx, 10*n.opts.Tick)
+	defer cancel()
+	peers, _ := r.shard.peers() // there are none if the node has ended
+	var asked sync.WaitGroup
+	removed := make([]bool, len(peers))
+	for i, peer := range peers {
+		asked.Go(func() {
+			var end *retention.End
+			err := n.getJSON(ctx, peer, "/tombstone", url.Values{"vault": {r.name}}, &end)
+			removed[i] = err == nil && end != nil && end.ID == r.id.String()
+		})
+	}
+	asked.Wait()
+	if slices.Contains(removed, true) {
+		r.gone.Store(true)
+	}
+	return slices.Contains(removed, true)
+}
+
+// dropRemoved makes a shadow of a replica whose vault a peer has removed, and reports whether it did. It deletes nothing,
+// because only the shard's decision may do that.
+func (s *shard) dropRemoved(r *replica) bool {
+	if !r.removedMeanwhile() || s.release(r) != nil {
+		return false
+	}
+	s.node.mu.Lock()
+	defer s.node.mu.Unlock()
+	r.shadow = true
+	return true
+}
+
+// noteTombstone makes everything history that a log still says of a vault which this node has buried. The tombstone of
+// another vault, which the store had before it joined the cluster, gives way.
+func (n *Node) noteTombstone(name string, id record.VaultID) error {
+	end, err := n.store.Tombstone(name)
+	switch {
+	case end == nil:
+		return err
+	case end.ID != id.String():
+		return storeEngine(n.store).RetireTombstone(name)
+	}
+	n.hasMoved(id, math.MaxUint64)
+	return nil
+}
+
+// awaitsWitnesses reports whether the witnesses of a vault may still cosign its removal.
+func (n *Node) awaitsWitnesses(v *graven.Vault) bool {
+	w := engine(v).View()
+	end, err := w.End()
+	cosigned := w.Ledger().Endorsed.Load()
+	if err != nil || w.Witnesses().Wait() == 0 || cosigned != nil && cosigned.Head.Size > end.Removed {
+		return false
+	}
+	return n.host.Now().Sub(w.CommitTime()).Abs() < w.Witnesses().Wait()
+}
+
+// removeVaults goes on with all removals: it sends off the vaults that this node leads, and buries those that have left.
+func (n *Node) removeVaults() {
+	var due []departed
+	for _, id := range n.shardIDs() {
+		s := n.shard(id)
+		for _, r := range s.replicas() {
+			if v := r.vault.Load(); v != nil && s.leads.Load() != 0 && v.Removed() && !n.awaitsWitnesses(v) {
+				s.queue.put(item{do: func() { s.sendOff(r) }})
+			}
+		}
+		s.mu.RLock()
+		for _, d := range s.left {
+			if failure, tried := n.directory.buried.Load(d.Name); d.Removed != nil && (!tried || failure != "") {
+				due = append(due, d)
+			}
+		}
+		s.mu.RUnlock()
+	}
+	if len(due) == 0 || n.directory.burying.Swap(true) {
+		return
+	}
+	n.work.Go(func() {
+		defer n.directory.burying.Store(false)
+		for _, d := range due {
+			n.buryDeparted(d)
+		}
+	})
+}
+
+// buryDeparted logs a failure only when it is new, because it is tried again every ten ticks.
+func (n *Node) buryDeparted(d departed) {
+	n.mu.Lock()
+	carried, lent := n.carried(d.Vault), n.lent[d.Vault]
+	n.mu.Unlock()
+	if carried != nil { // by the shard that it had left before, which is behind
+		return
+	}
+	var err error
+	if lent != nil {
+		err = lent.shard.recall(d.Vault)
+	}
+	if err == nil {
+		err = n.bury(d.Removed)
+	}
+	failure := ""
+	if err != nil {
+		failure = err.Error()
+	}
+	if before, _ := n.directory.buried.Swap(d.Name, failure); err != nil && before != failure {
+		n.complain("cannot delete a removed vault", err)
+	}
+}
+
+// bury deletes this node's copy of a removed vault, and the signing keys that waited for it in cluster/keys.
+func (n *Node) bury(end *retention.End) error {
+	if err := storeEngine(n.store).Bury(end); err != nil {
+		return err
+	}
+	waiting, err := n.dir.ReadDir("keys")
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	for _, e := range waiting {
+		if strings.HasPrefix(e.Name, end.ID) {
+			err = errors.Join(err, n.dir.Discard("keys/"+e.Name))
+		}
+	}
+	return err
+}

@@ -1,0 +1,80 @@
+package target
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+// End says whether the chosen vault is closed. removed says that only its tombstone is left.
+func End(ctx context.Context, a *cli.App) (end *retention.End, removed bool, err error) {
+	if a.Conf.Server == "" {
+		err = WithStore(ctx, a, true, func(s *graven.Store) (err error) {
+			if end, err = s.Tombstone(a.Conf.Vault); end != nil || err != nil {
+				removed = true
+				return err
+			}
+			return inVault(ctx, a, true, func(v *graven.Vault) (err error) {
+				end, err = v.End()
+				return err
+			})(s)
+		})
+		return end, removed, err
+	}
+	r, err := Dial(ctx, a)
+	if err == nil {
+		end, err = answeredResult(r.Client.End(ctx))
+	}
+	if !errors.Is(err, graven.ErrRemoved) {
+		return end, err == nil && end.Removed != 0, err
+	}
+	a.Unverified("the tombstone")
+	err = AskNode(ctx, a, http.MethodGet, "/retention/"+url.PathEscape(a.Conf.Vault)+"/end", nil, &end)
+	return end, true, err
+}
+
+// RemoveVault removes the chosen vault. prepare is called before a removal that is no dry run.
+func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, prepare func(Ledger)) (report *retention.RemovalReport, err error) {
+	if err := refuseReadLedger(a); err != nil {
+		return nil, err
+	}
+	begin := func(v Ledger) (err error) {
+		if q.Change, err = Author(a, v, q.Reason); err == nil && !q.DryRun {
+			prepare(v)
+		}
+		return err
+	}
+	if a.Conf.Server == "" {
+		err = WithStore(ctx, a, q.DryRun, func(s *graven.Store) error {
+			err := inVault(ctx, a, q.DryRun, func(v *graven.Vault) error { return begin(Stored{v, a}) })(s)
+			if err == nil || errors.Is(err, graven.ErrRemoved) {
+				report, err = s.RemoveVault(ctx, a.Conf.Vault, q)
+			}
+			return err
+		})
+		return report, err
+	}
+	r, err := Dial(ctx, a)
+	if err == nil {
+		err = begin(r)
+	}
+	if err == nil {
+		report, err = answeredResult(r.Client.RemoveVault(ctx, q))
+	}
+	if !errors.Is(err, graven.ErrRemoved) {
+		return report, err
+	}
+	body, err := json.Marshal(q)
+	if err != nil {
+		return nil, err
+	}
+	a.Unverified("the tombstone")
+	err = AskNode(ctx, a, http.MethodPut, "/retention/"+url.PathEscape(a.Conf.Vault)+"/removal", body, &report)
+	return report, err
+}
