@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 
+	"connectrpc.com/connect"
+
 	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/internal/service/signedwire"
@@ -51,6 +53,17 @@ func (c *Client) RemoveVault(ctx context.Context, q retention.RemoveRequest) (*r
 		return nil, err
 	}
 	return report, nil
+}
+
+// provesRemoval reports whether a refusal says that the vault was removed, and the server can prove that. Without the proof,
+// a server could disown any vault.
+func (c *Client) provesRemoval(ctx context.Context, refusal error) bool {
+	said, is := errors.AsType[*connect.Error](refusal)
+	if !is || said.Meta().Get(errorKindHeader) != "the vault was removed" {
+		return false
+	}
+	end, err := c.End(ctx)
+	return err == nil && end.Removed != 0
 }
 
 // verifyEnd asks the server nothing, because the vault may be gone.

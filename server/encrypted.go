@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -27,10 +28,10 @@ func retains(v *graven.Vault) bool {
 	return slices.Contains(policy.Features, graven.FeatureRetention)
 }
 
-// isFact reports whether a key, or every key with this prefix, is a fact of retention. Unlike grants, facts are for all
-// who may read the entire vault.
+// isFact reports whether a key, or every key with this prefix, is a fact of retention or of the vault's end. Unlike
+// grants, facts are for all who may read the entire vault.
 func isFact(space byte, key []byte) bool {
-	return space == record.SpaceSystem && bytes.HasPrefix(key, []byte(retain.Prefix))
+	return space == record.SpaceSystem && (bytes.HasPrefix(key, []byte(retain.Prefix)) || bytes.HasPrefix(key, []byte(ending.Prefix)))
 }
 
 // readValue returns the plaintext of an entry, and the text of its key if it is encrypted.

@@ -95,7 +95,7 @@ var entries = map[string]entry{
 	"PUT /retention/{vault}/approvers": {right: manages, path: "/retention/VAULT/approvers", body: `{}`, gone: "invalid_argument"},
 	"PUT /retention/{vault}/approvals": {right: manages, path: "/retention/VAULT/approvals", body: `{}`, gone: "invalid_argument"},
 	"PUT /retention/{vault}/write-off": {right: manages, path: "/retention/VAULT/write-off", body: `{}`, gone: "invalid_argument"},
-	"PUT /retention/{vault}/removal":   {right: nobodys, path: "/retention/VAULT/removal", body: `{"dry":true}`, gone: "invalid_argument"},
+	"PUT /retention/{vault}/removal":   {right: nobodys, path: "/retention/VAULT/removal", body: `{"reason":1}`, gone: "invalid_argument"},
 	"GET /retention/{vault}/end":       {right: audits, path: "/retention/VAULT/end"},
 	"GET /retention/{vault}/coverage":  {right: readAll, path: "/retention/VAULT/coverage"},
 

@@ -4,6 +4,7 @@ package data
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -33,6 +35,12 @@ var factWords = []struct{ prefix, words string }{
 
 // factText describes an op that writes a fact. It is empty for any other op, and for a fact that it does not know.
 func factText(op *record.Op) string {
+	if successor, is := ending.Closes(op); is {
+		return "close the vault; successor: " + cmp.Or(successor, "none")
+	}
+	if _, is := ending.Removes(op); is {
+		return "remove the vault"
+	}
 	if !retain.IsFact(op) {
 		return ""
 	}

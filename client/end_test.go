@@ -1,0 +1,65 @@
+package client_test
+
+import (
+	"bytes"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"connectrpc.com/connect"
+
+	"graven"
+	"graven/client"
+	"graven/internal/testkit/retentiontest"
+	"graven/record/retention"
+	"graven/server"
+)
+
+func TestTheEndOfAVaultMustBeProven(t *testing.T) {
+	t.Parallel()
+	f, ctx, secret := retentiontest.New(t, graven.Options{}), t.Context(), server.NewToken()
+	next, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "next", Origin: "example.org/next"})
+	f.Must(err)
+	honest, err := server.New(f.Store, server.Options{Token: secret})
+	f.Must(err)
+	defer honest.Close()
+	var lying atomic.Bool
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case !lying.Load():
+			honest.ServeHTTP(w, r)
+		case strings.HasSuffix(r.URL.Path, "/end"):
+			said := httptest.NewRecorder()
+			honest.ServeHTTP(said, r)
+			_, _ = w.Write(bytes.Replace(said.Body.Bytes(), []byte(`"successor":"example.org/next`), []byte(`"successor":"example.org/evil`), 1))
+		default:
+			refusal := connect.NewError(connect.CodeNotFound, graven.ErrRemoved)
+			refusal.Meta().Set("Graven-Error", "the vault was removed")
+			_ = connect.NewErrorWriter().Write(w, r, refusal)
+		}
+	}))
+	defer site.Close()
+	c, err := client.New(client.Options{URL: site.URL, Vault: "main", VKey: f.Vault.VKeys()[0], Token: secret})
+	f.Must(err)
+	f.Must(c.Update(ctx))
+	_, err = f.Vault.ClosePermanently(ctx, next.VKeys()[0])
+	f.Must(err)
+
+	lying.Store(true)
+	if _, err := c.End(ctx); !errors.Is(err, client.ErrLie) {
+		t.Errorf("another successor: %v", err)
+	}
+	if err := c.Update(ctx); !errors.Is(err, client.ErrLie) {
+		t.Errorf("a removal without a proof: %v", err)
+	}
+	lying.Store(false)
+	if report, err := c.RemoveVault(ctx, retention.RemoveRequest{}); err != nil || report.Removed == 0 || report.Successor != next.VKeys()[0] {
+		t.Fatalf("the removal: %+v, %v", report, err)
+	}
+	if err := c.Update(ctx); errors.Is(err, client.ErrLie) || connect.CodeOf(err) != connect.CodeNotFound {
+		t.Errorf("after the removal: %v", err)
+	}
+}
