@@ -78,6 +78,8 @@ func checkStoreOrEmpty(dir string) error {
 	var unexpected string
 	for _, entry := range entries {
 		switch name := entry.Name(); {
+		case name == "removed": // a store, even if it has no vault left
+			return nil
 		case name == "vaults":
 			vaults, err := os.ReadDir(filepath.Join(dir, name))
 			if err != nil {

@@ -83,6 +83,8 @@ func (s *Store) vacant(ctx context.Context) error {
 		switch e.Name {
 		case vaultdir.LockFile, vaultdir.VaultsName, vaultdir.ClusterName, vaultdir.SpoolsName:
 			continue
+		case removedName, removingName:
+			return fmt.Errorf("%w, whose vaults were all removed; create a vault in it, or choose another directory", base.ErrStoreExists)
 		}
 		if !vaultdir.IsDriveEntry(e.Name) {
 			return fmt.Errorf("%w: it holds %q", base.ErrNotEmpty, e.Name)

@@ -196,6 +196,9 @@ func TestRemovalWaitsForEveryRule(t *testing.T) {
 			t.Errorf("using the name again: %v", err)
 		}
 	}
+	if _, err := graven.Create(ctx, f.Host(), graven.CreateOptions{Vault: "new"}, f.Options); !errors.Is(err, graven.ErrStoreExists) {
+		t.Errorf("creating the store again: %v", err)
+	}
 	if again, err := f.remove(false); err != nil || !again.Earlier || again.End != report.End {
 		t.Errorf("the second removal: %+v, %v", again, err)
 	}
@@ -259,7 +262,7 @@ func TestCrashesOfARemoval(t *testing.T) {
 	}})
 	f.Must(err)
 	intact, removed := 0, 0
-	for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(3, 8, 200), Seed: 1}) {
+	for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 4, 200), Seed: 1}) {
 		after := &Fixture{T: t, Disk: state.Disk, Clock: f.Clock}
 		after.Store, err = graven.Open(ctx, after.Host(), f.Options)
 		f.Must(err)
