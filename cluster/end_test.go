@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -101,10 +102,10 @@ func TestRemoveVault(t *testing.T) {
 
 // A node that was down finds entries that need keys and blocks which nobody has any more, or a log that begins later.
 func TestRemovalReachesALateNode(t *testing.T) {
-	for _, cut := range []uint64{0, 5} {
-		t.Run(fmt.Sprint("cut after ", cut), func(t *testing.T) {
+	for _, cut := range []string{"never", "before", "after"} {
+		t.Run("cut "+cut, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := begin(t, 82, func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, cut }, "", "", "")
+				l := begin(t, 82, oneShard, "", "", "")
 				for _, name := range []string{"large", "rotated"} {
 					l.found(name, "")
 					l.machines[2].current(name)
@@ -120,18 +121,27 @@ func TestRemovalReachesALateNode(t *testing.T) {
 					_, err := l.machines[0].current("rotated").Rotate(ctx)
 					return err
 				})
+				cutLogs := func(when string) {
+					for i := 0; when == cut && i < 2; i++ {
+						s, done := l.node(i).shard(1), make(chan struct{})
+						s.queue.put(item{do: func() {
+							defer close(done)
+							s.cutNow(s.applied.Load())
+						}})
+						<-done
+					}
+				}
+				cutLogs("before")
 				removed := []string{"large", "rotated", "unseen"}
 				for _, name := range removed {
 					l.closeVault(l.machines[1], name)
 					l.removeVault(l.machines[1], name)
 					l.removeVault(l.machines[0], name)
 				}
-				for i := range 20 {
-					l.put(l.node(0), "main", fmt.Sprint(i), "v")
-					time.Sleep(200 * time.Millisecond) // the log is cut only where the vault has settled
-				}
+				l.put(l.node(0), "main", "later", "v")
+				cutLogs("after")
 				l.start(l.machines[2])
-				l.shows(l.machines[2], "19", "v")
+				l.shows(l.machines[2], "later", "v")
 				l.join("")
 				for _, name := range removed {
 					l.buried(name)
@@ -143,6 +153,28 @@ func TestRemovalReachesALateNode(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A leader that claims a removal which the vault's records lack does not get its peers to destroy anything.
+func TestUnrecordedRemovalKeepsTheReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 84, oneShard, "", "", "")
+		l.give(1, 1)
+		l.put(l.node(0), "main", "key", "a value to keep")
+		s, v := l.node(0).shard(1), l.replica(l.machines[0])
+		forged := departed{Name: "main", Vault: v.ID(), Size: v.View().Size(), Removed: &retention.End{Vault: "main", ID: v.ID().String()}}
+		l.until("forging", func(ctx context.Context) error { return s.declare(ctx, s.leads.Load(), command{Leave: &forged}) })
+		l.until("the tombstone", func(context.Context) error {
+			if !storeEngine(l.node(1).store).IsRemoved("main") {
+				return errNotHere
+			}
+			return nil
+		})
+		l.stop()
+		if kept := l.machines[1].filesWith("a value to keep"); !slices.ContainsFunc(kept, func(name string) bool { return strings.HasPrefix(name, "aside/main-") }) {
+			t.Errorf("the value is only in %q", kept)
+		}
+	})
 }
 
 // withoutEndings is a network on which node 3 cannot close vaults.
