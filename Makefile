@@ -77,8 +77,8 @@ test-concurrent: ## the concurrent tests of the server and SQL under the race de
 test-release: ## before a release: packages, the Helm chart, old S3 clients, the build for ARM and the largest sweeps; needs what .ci/run installs
 	.ci/install-helm
 	$(MAKE) test-packages test-chart interop GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run '^(TestBuildsElsewhere|TestFlippedBits|TestScale|TestScaleSingles|TestSimulation|TestDeltaCutAtEveryByte)$$' \
-	  . ./cluster ./internal/maintenance/delta ./internal/maintenance/scrub ./internal/tests/e2e
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run '^(TestBuildsElsewhere|TestFlippedBits|TestScale|TestScaleSingles|TestSimulation|TestDeltaCutAtEveryByte|TestClusterFourTimesItsDisks)$$' \
+	  . ./cluster ./faults/matrix ./internal/maintenance/delta ./internal/maintenance/scrub ./internal/tests/e2e
 
 .PHONY: test-race
 test-race: ## the tests of make test under the race detector; needs a C compiler

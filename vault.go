@@ -282,7 +282,7 @@ type EvictReport struct {
 	Staying    int   // blocks that stay because their stubs would take more than half of their space
 }
 
-// Evictor returns an evictor for the vault. A mirror and a replica in a cluster are [ErrUnsupported].
+// Evictor returns an evictor for the vault. A mirror is [ErrUnsupported]. In a cluster, each replica evicts by itself.
 func (v *Vault) Evictor() (*Evictor, error) {
 	e, err := evict.New(v.engine())
 	return (*Evictor)(e), err
@@ -311,6 +311,22 @@ func (v *Vault) Recall(ctx context.Context) (blocks int, bytes int64, err error)
 
 // NeedsArchive reports whether the vault has evicted blocks, which only the archive can supply.
 func (v *Vault) NeedsArchive() bool { return v.engine().Ledger().Blocks.NeedsArchive() }
+
+// Eviction describes the blocks that this copy of a vault has evicted.
+type Eviction struct {
+	Blocks     int
+	Bytes      int64    // of those blocks
+	LocalBytes int64    // of the other blocks, and of the stubs of the evicted ones
+	Archives   []string // the locations of the evicted blocks, each up to "/blocks/sealed/", in order and without repeats
+}
+
+// Eviction describes the evicted blocks, without using the archive.
+func (v *Vault) Eviction() (Eviction, error) {
+	blocks := v.engine().Ledger().Blocks
+	e, err := blocks.Eviction()
+	_, all := blocks.Stats()
+	return Eviction{Blocks: e.Blocks, Bytes: e.Bytes, LocalBytes: max(0, all-e.Bytes) + e.StubBytes, Archives: e.Archives}, err
+}
 
 // each converts the elements of a list. nil stays nil, and an empty list stays empty.
 func each[From, To any](list []From, convert func(From) To) []To {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 	"time"
 
 	"graven"
@@ -76,7 +77,7 @@ func (s *shard) obtain(r *replica, e *elder, replay bool) error {
 
 func (s *shard) copyVault(r *replica, e *elder, rebuild bool) error {
 	n := s.node
-	o := transfer.Options{Name: r.name, Vault: r.id, Genesis: r.genesis, Rebuild: rebuild}
+	o := transfer.Options{Name: r.name, Vault: r.id, Genesis: r.genesis, Rebuild: rebuild, Evicted: n.opts.Evicts}
 	if r.held.Load() && r.moves == 0 {
 		// It is being taken in, and may be written once a majority has its records. So its data keys come first.
 		o.Prepare = func(l *ledger.Ledger) error {
@@ -92,6 +93,10 @@ func (s *shard) copyVault(r *replica, e *elder, rebuild bool) error {
 		n.opts.Logger.Warn("the replica has started from a verified snapshot of a peer", "vault", r.name, "peer", e.peer, "records", done.Size, "replayed", done.Replayed, "bytes", done.Received)
 	case errors.Is(err, graven.ErrDamaged):
 		n.opts.Logger.Error("a peer's copy of a vault failed verification; run graven check on that node", "vault", r.name, "peer", e.peer, "err", err)
+	case errors.Is(err, graven.ErrFull) && n.opts.Evicts:
+		if err := s.evictAside(r, copySource{e}); err != nil {
+			n.opts.Logger.Warn("cannot evict blocks of a retired replica; delete its folder under aside/ to free the disk", "vault", r.name, "err", err)
+		}
 	}
 	return err
 }
@@ -100,7 +105,11 @@ func (s *shard) copyVault(r *replica, e *elder, rebuild bool) error {
 type copySource struct{ *elder }
 
 func (c copySource) Listing(ctx context.Context) (*transfer.Listing, error) {
-	body, err := c.watched(ctx, http.MethodGet, "listing", nil)
+	query := url.Values{}
+	if c.node.opts.Evicts { // release 0.2.0 ignores it, and has no evicted blocks
+		query.Set("evicted", "1")
+	}
+	body, err := c.watched(ctx, http.MethodGet, "listing", query, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +130,7 @@ func (c copySource) Open(ctx context.Context, p transfer.Part) (io.ReadCloser, e
 	if err != nil {
 		return nil, err
 	}
-	return c.watched(ctx, http.MethodPost, "file", bytes.NewReader(text))
+	return c.watched(ctx, http.MethodPost, "file", nil, bytes.NewReader(text))
 }
 
 func (c copySource) Keys(ctx context.Context) (proof.Keys, error) {
@@ -138,11 +147,11 @@ func (c copySource) Keys(ctx context.Context) (proof.Keys, error) {
 }
 
 // watched sends a request that ends when the peer is silent for too long.
-func (c copySource) watched(ctx context.Context, method, what string, body io.Reader) (io.ReadCloser, error) {
+func (c copySource) watched(ctx context.Context, method, what string, query url.Values, body io.Reader) (io.ReadCloser, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	w := &watchedBody{cancel: cancel, timer: time.AfterFunc(silentFor, cancel)}
 	var err error
-	w.body, _, err = c.node.request(ctx, c.peer, method, c.path(what), nil, body)
+	w.body, _, err = c.node.request(ctx, c.peer, method, c.path(what), query, body)
 	if w.timer.Stop(); err != nil {
 		cancel()
 		return nil, err
@@ -168,7 +177,11 @@ func (w *watchedBody) Close() error {
 }
 
 func serveListing(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
-	list, err := transfer.List(r.Context(), engine(v))
+	describe := transfer.List
+	if r.URL.Query().Has("evicted") {
+		describe = transfer.ListEvicted
+	}
+	list, err := describe(r.Context(), engine(v))
 	if err != nil {
 		return err
 	}

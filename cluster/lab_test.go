@@ -27,6 +27,8 @@ type lab struct {
 	work sync.WaitGroup // processes that begin or end
 	tune func(*Options, *graven.Options)
 
+	equip func(*machine, *graven.Host) // changes the host of each process; may be nil
+
 	ledgerStuck atomic.Bool  // no machine can open the vault "ledger" for writing
 	skipped     atomic.Int64 // nanoseconds that have passed on all machines without being simulated
 
@@ -187,6 +189,9 @@ func (m *machine) boot() *life {
 		Tick: 100*time.Millisecond + time.Duration(len(l.machines)*1000+int(id%997))*time.Nanosecond, // never at the same instant as others
 	}
 	vaults := graven.Options{ScrubPeriod: -1, SnapshotEvery: -1, CacheBytes: 1 << 20, Queue: 1024, Logger: logger}
+	if l.equip != nil {
+		l.equip(m, &host)
+	}
 	if l.tune != nil {
 		l.tune(&o, &vaults)
 	}

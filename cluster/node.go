@@ -78,6 +78,9 @@ type Options struct {
 	// SpreadAfter is how long this node must have been healthy before it asks for groups of a peer that leads more.
 	// 0 means 100 ticks. If it is negative, the node neither asks for groups nor gives any away on request.
 	SpreadAfter time.Duration
+	// Evicts says that the caller evicts blocks from this node's replicas. A replica that is copied from a peer then takes
+	// the stubs of the blocks that the peer has evicted, and reads them through [graven.Host.Archive].
+	Evicts bool
 }
 
 // Node is this machine's part of a cluster. It is safe for concurrent use.
@@ -99,6 +102,7 @@ type Node struct {
 	toldOf    atomic.Pointer[[]Member] // nodes that peers know; see askAround
 	asking    atomic.Bool              // somebody asks around
 	telling   sync.Map                 // names of vaults that somebody tells the directory of
+	postponed sync.Map                 // vaults whose rebuild waits for the archive; see evicted.go
 	services  sync.Map                 // an http.Handler for each name; see services.go
 	offering  atomic.Bool              // somebody looks after vaults that no shard carries
 	arranging atomic.Bool              // somebody looks after the members of groups

@@ -337,7 +337,7 @@ func (r *replica) Heal(id record.ID) ([]byte, error) {
 
 // Damaged implements [graven.Shared]: the replica is made again, when its shard comes to it.
 func (r *replica) Damaged(what error) {
-	if !r.doomed.CompareAndSwap(nil, &what) {
+	if what = r.due(what); what == nil || !r.doomed.CompareAndSwap(nil, &what) {
 		return
 	}
 	v := r.vault.Load()

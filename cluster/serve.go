@@ -235,7 +235,7 @@ func serveBlock(v *graven.Vault, w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	_, err = io.Copy(w, io.NewSectionReader(f, 0, size))
+	_, err = io.Copy(w, io.NewSectionReader(patient{r.Context(), f}, 0, size))
 	if err != nil {
 		panic(http.ErrAbortHandler)
 	}

@@ -292,7 +292,7 @@ func (s *shard) apply(e groups.Entry, own bool) {
 		}
 		s.insist("apply a group that is waiting for disk space or the signer", func() error {
 			err := r.apply(r.vault.Load(), e)
-			if errors.Is(err, graven.ErrFull) || errors.Is(err, graven.ErrNoSigner) && !errors.Is(err, graven.ErrPoisoned) {
+			if waitsForArchive(err) || errors.Is(err, graven.ErrFull) || errors.Is(err, graven.ErrNoSigner) && !errors.Is(err, graven.ErrPoisoned) {
 				return err
 			}
 			if err != nil && s.node.ctx.Err() == nil {

@@ -223,7 +223,7 @@ func TestArchiveOfAnUnrecoveredVault(t *testing.T) {
 func TestArchiveFromAServer(t *testing.T) {
 	u := newArchiveUser(t)
 	u.run(0, "retention", "set", "main", "--keep", "6y", "--mode", "compliance")
-	u.run(2, "serve", "--listen", "127.0.0.1:0", "--archive", archivePlace, "--tenants", "tenants", "--evict-above", "0")
+	u.run(2, "serve", "--listen", "127.0.0.1:0", "--tenants", "tenants", "--evict-above", "0")
 	u.bucket.stop()
 	said, kill := u.serve("--archive", archivePlace, "--archive-every", "50ms")
 	remote := []string{"--server", said["url"], "--token-file", "token", "--log-key", "@log.vkey"}

@@ -42,8 +42,6 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	}
 	s.run(0, adopt...)
 	s.run(0, "backup", "s3://records/second")
-	s.run(0, "cluster", "new", "tickets", "--node", "a=127.0.0.1:7421")
-	s.expect(7, "graven recall", "serve", "--listen", "127.0.0.1:0", "--cluster", "tickets/a", "--cluster-listen", "127.0.0.1:0")
 	s.expectRefusedTenant()
 	s.expect(0, "recalled=1", "recall")
 	s.run(0, "check")
@@ -57,6 +55,8 @@ func TestRestoreLeavesBlocksAndSalvages(t *testing.T) {
 	s.run(0, "prove", "large")
 	s.run(0, adopt...)
 	s.run(0, "backup", "s3://records/third")
+	s.run(0, "cluster", "new", "tickets", "--node", "a=127.0.0.1:7421")
+	s.expect(7, "graven repair", "serve", "--listen", "127.0.0.1:0", "--cluster", "tickets/a", "--cluster-listen", "127.0.0.1:0")
 	s.run(0, "repair", "--from", "first/vaults/main")
 	s.run(0, "check")
 

@@ -109,6 +109,9 @@ func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
 	to <- keyringFiles
 	to <- unbackedKeys
 	to <- clockWarning
+	to <- evictedBlocks
+	to <- evictedBytes
+	to <- localBlockBytes
 	for _, d := range slices.Concat(stampMetrics, anchorMetrics, scheduleMetrics) {
 		to <- d
 	}
@@ -134,6 +137,7 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 			to <- prometheus.MustNewConstMetric(g.desc, prometheus.GaugeValue, g.value(st), name)
 		}
 		collectRetention(to, v)
+		collectEviction(to, v)
 		m.s.collectStamps(ctx, to, v)
 		m.s.collectAnchors(ctx, to, v)
 		m.s.collectSchedules(to, v)

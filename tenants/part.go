@@ -232,11 +232,7 @@ func (p *Part) Keep(ctx context.Context, report func(error)) error {
 		}
 		go func() {
 			runtime.LockOSThread() // for good: the thread is the tenant's
-			serve := keeper.Serve
-			if of.Settings[Ticket] != "" {
-				serve = keeper.ServeNode
-			}
-			if err := serve(conn, of.Folder); err != nil {
+			if err := keeper.ServeEvicting(conn, of.Folder, of.Settings[Ticket] != "", of.Contents[permitKey]); err != nil {
 				report(fmt.Errorf("keeper of %s: %w", of.Folder, err))
 			}
 		}()

@@ -19,7 +19,13 @@ type Provision struct {
 	// Relay serves a connection from [Part.DialRelay], and closes it. ctx ends when the worker has exited, so the worker
 	// can use the relay while it shuts down. Several goroutines call it. It may be nil.
 	Relay func(ctx context.Context, conn io.ReadWriteCloser)
+	// PermitKey goes to the keeper, and never to the worker. With it, the keeper lets the worker evict each sealed block for
+	// which Relay has issued a permit. If it is empty, no block can be evicted.
+	PermitKey []byte
 }
+
+// permitKey is the entry of a keeper's [Part.Contents] that has [Provision.PermitKey].
+const permitKey Setting = "permit-key"
 
 const (
 	relayNetwork = "relay"

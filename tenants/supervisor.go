@@ -321,7 +321,7 @@ func (s *Supervisor) introduce(l line, name string, w *child, run *workerRun) (l
 			return level, err
 		}
 	}
-	names, err := s.keep(Part{Role: Keeper, Folder: p.Folder, Settings: p.Settings})
+	names, err := s.keep(Part{Role: Keeper, Folder: p.Folder, Settings: p.Settings, Contents: map[Setting][]byte{permitKey: run.PermitKey}})
 	if err == nil {
 		err = l.send(p, given(names, peers)...)
 	}

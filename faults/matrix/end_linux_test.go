@@ -26,7 +26,7 @@ func testEnd(c *cell) {
 	remove := []string{"vault", "remove", c.vault, "--yes"}
 	for i := 0; c.tenant && i < len(c.nodes); i++ {
 		c.contains(c.failsAt(c.entry, exitDenied, remove...), "the operator has created the file")
-		must(c.t, os.WriteFile(keeper.Permit(c.nodes[i].store, c.vault), nil, 0o600))
+		must(c.t, os.WriteFile(keeper.RemovalFile(c.nodes[i].store, c.vault), nil, 0o600))
 	}
 	c.contains(c.failsAt(c.entry, exitDenied, remove...), "case-17")
 	c.admin("hold", "release", "case-17", "--reason", "settled")

@@ -1,7 +1,7 @@
 package fsx
 
 // EvictionRules are those under which an eviction replaces sealed blocks by stubs, once an archive has them
-// (docs/format.md, "Evicted blocks"). The keeper of a tenant's store does not know them, and so refuses.
+// (docs/format.md, "Evicted blocks"). The keeper of a tenant's store has narrower rules, and requires a permit.
 func EvictionRules() Rules {
 	return Rules{
 		{"blocks/sealed/*/*.blk", Discard},

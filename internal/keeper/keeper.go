@@ -27,6 +27,7 @@ const (
 	opRemove
 	opMkdir
 	opServing // from now on requests are answered
+	opEvict   // remove a sealed block; the second name is its permit
 )
 
 // maxMessage is more than two names of a store have.
@@ -41,18 +42,20 @@ type Keeper struct {
 	twice   map[uint64]bool      // inodes of sealed files that have a second name for a while
 	begun   map[string]bool      // folders of log files in which one has begun since the last checkpoint
 	full    map[string][]string  // log files that the next checkpoint makes immutable, of each such folder
+
+	permitKey []byte // see [Permit]; empty: no block is evicted
 }
 
 // Serve does what comes over a connection, until that ends. It works with the rights of the
 // folder's owner if this process may take them; then the caller must have locked the goroutine to
 // its thread, and never unlock it.
-func Serve(conn *net.UnixConn, folder string) error { return serveStore(conn, folder, false) }
+func Serve(conn *net.UnixConn, folder string) error { return serveStore(conn, folder, false, nil) }
 
 // ServeNode is [Serve] for the store of a cluster's node. It also lets the worker change the files
 // in cluster/, and move a replica to aside/ and back.
-func ServeNode(conn *net.UnixConn, folder string) error { return serveStore(conn, folder, true) }
+func ServeNode(conn *net.UnixConn, folder string) error { return serveStore(conn, folder, true, nil) }
 
-func serveStore(conn *net.UnixConn, folder string, node bool) error {
+func serveStore(conn *net.UnixConn, folder string, node bool, permitKey []byte) error {
 	defer conn.Close()
 	info, err := os.Stat(folder)
 	if err != nil {
@@ -66,7 +69,7 @@ func serveStore(conn *net.UnixConn, folder string, node bool) error {
 		return err
 	}
 	defer root.Close()
-	k := &Keeper{root: root, node: node, twice: map[uint64]bool{}, begun: map[string]bool{}, full: map[string][]string{}}
+	k := &Keeper{root: root, node: node, permitKey: permitKey, twice: map[uint64]bool{}, begun: map[string]bool{}, full: map[string][]string{}}
 	if canSeal(folder) {
 		k.seal = immutable
 	}
@@ -134,13 +137,19 @@ func (k *Keeper) do(message []byte) (*os.File, error) {
 		return nil, k.removePermitted(name)
 	case opMkdir:
 		return nil, k.mkdir(name, perm)
+	case opEvict:
+		return nil, k.evict(name, other)
 	case opServing:
 		return nil, k.serve(strings.Split(name, "/"))
 	}
 	return nil, syscall.ENOSYS
 }
 
-func (k *Keeper) placeOf(name string) (place, bool) { return placeOf(name, k.node) }
+func (k *Keeper) placeOf(name string) (place, bool) {
+	p, ok := placeOf(name, k.node)
+	p.evicts = len(k.permitKey) > 0
+	return p, ok
+}
 
 // mkdir makes a folder in a vault, or one of the store's own.
 func (k *Keeper) mkdir(name string, perm fs.FileMode) error {

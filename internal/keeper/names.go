@@ -26,6 +26,8 @@ type Names struct {
 	conn *net.UnixConn
 	buf  []byte
 	err  error // the connection's; nothing goes any more
+
+	permit func(hash string) (string, error) // see UsePermits
 }
 
 // Ask returns names behind a connection to a keeper, which it takes over.
@@ -61,7 +63,8 @@ func (n *Names) Rename(old, new string) error {
 
 // Remove takes away a name.
 func (n *Names) Remove(name string) error {
-	if _, err := n.ask(opRemove, 0, 0, name, ""); err != nil {
+	_, err := n.ask(opRemove, 0, 0, name, "")
+	if err = n.evict(name, err); err != nil {
 		return &fs.PathError{Op: "remove", Path: name, Err: err}
 	}
 	return nil

@@ -14,8 +14,6 @@ import (
 	"regexp"
 	"strings"
 	"syscall"
-
-	"golang.org/x/sys/unix"
 )
 
 // The folders of a store for the removal of vaults (docs/format.md §51.3).
@@ -24,8 +22,8 @@ const (
 	removedName  = "removed"
 )
 
-// Permit returns the file whose existence lets a worker delete a vault of the store in a folder.
-func Permit(folder, vault string) string {
+// RemovalFile returns the file whose existence lets a worker delete a vault of the store in a folder.
+func RemovalFile(folder, vault string) string {
 	if absolute, err := filepath.Abs(folder); err == nil {
 		folder = absolute
 	}
@@ -33,7 +31,7 @@ func Permit(folder, vault string) string {
 }
 
 func (k *Keeper) permits(vault string) bool {
-	_, err := os.Lstat(Permit(k.root.Name(), vault))
+	_, err := os.Lstat(RemovalFile(k.root.Name(), vault))
 	return err == nil
 }
 
@@ -99,23 +97,10 @@ func (k *Keeper) removePermitted(name string) error {
 	return k.root.Remove(name)
 }
 
-// mutable takes back [immutable], likewise with the rights of the process.
-func mutable(f *os.File) error {
-	done := make(chan error)
-	go func() {
-		flags, err := unix.IoctlGetInt(int(f.Fd()), unix.FS_IOC_GETFLAGS)
-		if err == nil && flags&unix.STATX_ATTR_IMMUTABLE != 0 {
-			err = unix.IoctlSetPointerInt(int(f.Fd()), unix.FS_IOC_SETFLAGS, flags&^unix.STATX_ATTR_IMMUTABLE)
-		}
-		done <- err
-	}()
-	return <-done
-}
-
 // explainRefusal adds to the refusal of a removal's first step what the operator must do.
 func (n *Names) explainRefusal(name string, err error) error {
 	if m := removalName.FindStringSubmatch(name); m != nil && number(err) == syscall.EPERM && n.Folder != "" {
-		return fmt.Errorf("%w: a tenant's vault can be removed only after the operator has created the file %s on the server's machine", err, Permit(n.Folder, m[3]))
+		return fmt.Errorf("%w: a tenant's vault can be removed only after the operator has created the file %s on the server's machine", err, RemovalFile(n.Folder, m[3]))
 	}
 	return err
 }

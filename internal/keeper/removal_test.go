@@ -48,7 +48,7 @@ func TestRemovalNeedsTheOperator(t *testing.T) {
 		}
 	}
 
-	permit := keeper.Permit(dir, "main")
+	permit := keeper.RemovalFile(dir, "main")
 	if _, err := s.RemoveVault(t.Context(), "main", retention.RemoveRequest{}); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), permit) || v.Removed() {
 		t.Fatalf("without the permit: %v; the record was written: %v", err, v.Removed())
 	}

@@ -15,6 +15,7 @@ type place struct {
 	vault  string // folder of the vault or of one in the making; empty: of the store itself
 	rest   string // the name in there; empty: the folder itself
 	making bool   // it is below a folder that has no published name yet, and so nobody's
+	evicts bool   // the store may evict blocks
 }
 
 const (
@@ -69,6 +70,9 @@ var rules = fsx.VaultRules()
 
 // may reports whether something may happen to a name.
 func (p place) may(v fsx.Verb) bool {
+	if p.evicts && p.vault != "" && stubRules.Allows(v, p.rest) {
+		return true
+	}
 	switch p.top {
 	case clusterName: // nothing in it is sealed
 		return true

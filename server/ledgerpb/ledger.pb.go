@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87, 0}
 }
 
 type ListVaultsRequest struct {
@@ -3231,6 +3231,7 @@ type GetStatusResponse struct {
 	Warnings      []string               `protobuf:"bytes,24,rep,name=warnings,proto3" json:"warnings,omitempty"`                      // about the clock and the keyring
 	Damage        []*Damage              `protobuf:"bytes,25,rep,name=damage,proto3" json:"damage,omitempty"`
 	RecoveryPoint *RecoveryPoint         `protobuf:"bytes,26,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"` // absent if no server has backed the vault up
+	Eviction      *Eviction              `protobuf:"bytes,27,opt,name=eviction,proto3" json:"eviction,omitempty"`                                // absent if this server has evicted no block
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3447,6 +3448,82 @@ func (x *GetStatusResponse) GetRecoveryPoint() *RecoveryPoint {
 	return nil
 }
 
+func (x *GetStatusResponse) GetEviction() *Eviction {
+	if x != nil {
+		return x.Eviction
+	}
+	return nil
+}
+
+// Eviction describes the blocks that a server reads from its archive.
+type Eviction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Blocks        uint64                 `protobuf:"varint,1,opt,name=blocks,proto3" json:"blocks,omitempty"`
+	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`                             // of those blocks
+	LocalBytes    uint64                 `protobuf:"varint,3,opt,name=local_bytes,json=localBytes,proto3" json:"local_bytes,omitempty"` // of the blocks and stubs on the server's disk
+	Archives      []string               `protobuf:"bytes,4,rep,name=archives,proto3" json:"archives,omitempty"`                        // the places that have the blocks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Eviction) Reset() {
+	*x = Eviction{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Eviction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Eviction) ProtoMessage() {}
+
+func (x *Eviction) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Eviction.ProtoReflect.Descriptor instead.
+func (*Eviction) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *Eviction) GetBlocks() uint64 {
+	if x != nil {
+		return x.Blocks
+	}
+	return 0
+}
+
+func (x *Eviction) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *Eviction) GetLocalBytes() uint64 {
+	if x != nil {
+		return x.LocalBytes
+	}
+	return 0
+}
+
+func (x *Eviction) GetArchives() []string {
+	if x != nil {
+		return x.Archives
+	}
+	return nil
+}
+
 // RecoveryPoint says how much of a vault its archive and its key backup can bring back.
 type RecoveryPoint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3464,7 +3541,7 @@ type RecoveryPoint struct {
 
 func (x *RecoveryPoint) Reset() {
 	*x = RecoveryPoint{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3476,7 +3553,7 @@ func (x *RecoveryPoint) String() string {
 func (*RecoveryPoint) ProtoMessage() {}
 
 func (x *RecoveryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3489,7 +3566,7 @@ func (x *RecoveryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPoint.ProtoReflect.Descriptor instead.
 func (*RecoveryPoint) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *RecoveryPoint) GetSize() uint64 {
@@ -3564,7 +3641,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3576,7 +3653,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3589,7 +3666,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Damage) GetFile() string {
@@ -3653,7 +3730,7 @@ type DamagedKey struct {
 
 func (x *DamagedKey) Reset() {
 	*x = DamagedKey{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3665,7 +3742,7 @@ func (x *DamagedKey) String() string {
 func (*DamagedKey) ProtoMessage() {}
 
 func (x *DamagedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3678,7 +3755,7 @@ func (x *DamagedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedKey.ProtoReflect.Descriptor instead.
 func (*DamagedKey) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DamagedKey) GetSpace() uint32 {
@@ -3716,7 +3793,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3728,7 +3805,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3741,7 +3818,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Snapshot) GetNumber() uint64 {
@@ -3795,7 +3872,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3807,7 +3884,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3820,7 +3897,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ListSnapshotsRequest) GetVault() string {
@@ -3839,7 +3916,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3851,7 +3928,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3864,7 +3941,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -3884,7 +3961,7 @@ type CreateVaultRequest struct {
 
 func (x *CreateVaultRequest) Reset() {
 	*x = CreateVaultRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3896,7 +3973,7 @@ func (x *CreateVaultRequest) String() string {
 func (*CreateVaultRequest) ProtoMessage() {}
 
 func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3909,7 +3986,7 @@ func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultRequest.ProtoReflect.Descriptor instead.
 func (*CreateVaultRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *CreateVaultRequest) GetName() string {
@@ -3935,7 +4012,7 @@ type CreateVaultResponse struct {
 
 func (x *CreateVaultResponse) Reset() {
 	*x = CreateVaultResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3947,7 +4024,7 @@ func (x *CreateVaultResponse) String() string {
 func (*CreateVaultResponse) ProtoMessage() {}
 
 func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3960,7 +4037,7 @@ func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultResponse.ProtoReflect.Descriptor instead.
 func (*CreateVaultResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateVaultResponse) GetVault() *Vault {
@@ -3979,7 +4056,7 @@ type CreateSnapshotRequest struct {
 
 func (x *CreateSnapshotRequest) Reset() {
 	*x = CreateSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3991,7 +4068,7 @@ func (x *CreateSnapshotRequest) String() string {
 func (*CreateSnapshotRequest) ProtoMessage() {}
 
 func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4004,7 +4081,7 @@ func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateSnapshotRequest) GetVault() string {
@@ -4023,7 +4100,7 @@ type CreateSnapshotResponse struct {
 
 func (x *CreateSnapshotResponse) Reset() {
 	*x = CreateSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4035,7 +4112,7 @@ func (x *CreateSnapshotResponse) String() string {
 func (*CreateSnapshotResponse) ProtoMessage() {}
 
 func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4048,7 +4125,7 @@ func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateSnapshotResponse) GetSnapshot() *Snapshot {
@@ -4068,7 +4145,7 @@ type DropSnapshotRequest struct {
 
 func (x *DropSnapshotRequest) Reset() {
 	*x = DropSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4080,7 +4157,7 @@ func (x *DropSnapshotRequest) String() string {
 func (*DropSnapshotRequest) ProtoMessage() {}
 
 func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4093,7 +4170,7 @@ func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*DropSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DropSnapshotRequest) GetVault() string {
@@ -4118,7 +4195,7 @@ type DropSnapshotResponse struct {
 
 func (x *DropSnapshotResponse) Reset() {
 	*x = DropSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4130,7 +4207,7 @@ func (x *DropSnapshotResponse) String() string {
 func (*DropSnapshotResponse) ProtoMessage() {}
 
 func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4143,7 +4220,7 @@ func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*DropSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 // Grant lets whoever shows a credential do something in a vault.
@@ -4164,7 +4241,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4253,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4266,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Grant) GetCredential() string {
@@ -4252,7 +4329,7 @@ type TableGrant struct {
 
 func (x *TableGrant) Reset() {
 	*x = TableGrant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4341,7 @@ func (x *TableGrant) String() string {
 func (*TableGrant) ProtoMessage() {}
 
 func (x *TableGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4354,7 @@ func (x *TableGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
 func (*TableGrant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *TableGrant) GetTable() string {
@@ -4305,7 +4382,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4317,7 +4394,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4330,7 +4407,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -4357,7 +4434,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4369,7 +4446,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4382,7 +4459,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -4408,7 +4485,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4420,7 +4497,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4433,7 +4510,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -4452,7 +4529,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4464,7 +4541,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4477,7 +4554,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -4497,7 +4574,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4509,7 +4586,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4522,7 +4599,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -4548,7 +4625,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4560,7 +4637,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4573,7 +4650,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -4599,7 +4676,7 @@ type RetentionClass struct {
 
 func (x *RetentionClass) Reset() {
 	*x = RetentionClass{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4611,7 +4688,7 @@ func (x *RetentionClass) String() string {
 func (*RetentionClass) ProtoMessage() {}
 
 func (x *RetentionClass) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4624,7 +4701,7 @@ func (x *RetentionClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionClass.ProtoReflect.Descriptor instead.
 func (*RetentionClass) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RetentionClass) GetName() string {
@@ -4687,7 +4764,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4699,7 +4776,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4712,7 +4789,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Scope) GetKind() string {
@@ -4739,7 +4816,7 @@ type RetentionReceipt struct {
 
 func (x *RetentionReceipt) Reset() {
 	*x = RetentionReceipt{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4751,7 +4828,7 @@ func (x *RetentionReceipt) String() string {
 func (*RetentionReceipt) ProtoMessage() {}
 
 func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4764,7 +4841,7 @@ func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionReceipt.ProtoReflect.Descriptor instead.
 func (*RetentionReceipt) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RetentionReceipt) GetSeq() uint64 {
@@ -4783,7 +4860,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4795,7 +4872,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4808,7 +4885,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *GetRetentionRequest) GetVault() string {
@@ -4832,7 +4909,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4921,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4934,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetRetentionResponse) GetClasses() []*RetentionClass {
@@ -4917,7 +4994,7 @@ type Keyring struct {
 
 func (x *Keyring) Reset() {
 	*x = Keyring{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4929,7 +5006,7 @@ func (x *Keyring) String() string {
 func (*Keyring) ProtoMessage() {}
 
 func (x *Keyring) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4942,7 +5019,7 @@ func (x *Keyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keyring.ProtoReflect.Descriptor instead.
 func (*Keyring) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *Keyring) GetFiles() uint64 {
@@ -5000,7 +5077,7 @@ type KeyringBackup struct {
 
 func (x *KeyringBackup) Reset() {
 	*x = KeyringBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5012,7 +5089,7 @@ func (x *KeyringBackup) String() string {
 func (*KeyringBackup) ProtoMessage() {}
 
 func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5025,7 +5102,7 @@ func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringBackup.ProtoReflect.Descriptor instead.
 func (*KeyringBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *KeyringBackup) GetName() string {
@@ -5069,7 +5146,7 @@ type SetClassRequest struct {
 
 func (x *SetClassRequest) Reset() {
 	*x = SetClassRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5081,7 +5158,7 @@ func (x *SetClassRequest) String() string {
 func (*SetClassRequest) ProtoMessage() {}
 
 func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5094,7 +5171,7 @@ func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClassRequest.ProtoReflect.Descriptor instead.
 func (*SetClassRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *SetClassRequest) GetVault() string {
@@ -5136,7 +5213,7 @@ type ShowRetentionRequest struct {
 
 func (x *ShowRetentionRequest) Reset() {
 	*x = ShowRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5148,7 +5225,7 @@ func (x *ShowRetentionRequest) String() string {
 func (*ShowRetentionRequest) ProtoMessage() {}
 
 func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5161,7 +5238,7 @@ func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ShowRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ShowRetentionRequest) GetVault() string {
@@ -5194,7 +5271,7 @@ type ShowRetentionResponse struct {
 
 func (x *ShowRetentionResponse) Reset() {
 	*x = ShowRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5206,7 +5283,7 @@ func (x *ShowRetentionResponse) String() string {
 func (*ShowRetentionResponse) ProtoMessage() {}
 
 func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5219,7 +5296,7 @@ func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ShowRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShowRetentionResponse) GetVersions() []*RetainedVersion {
@@ -5249,7 +5326,7 @@ type RetainedVersion struct {
 
 func (x *RetainedVersion) Reset() {
 	*x = RetainedVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5261,7 +5338,7 @@ func (x *RetainedVersion) String() string {
 func (*RetainedVersion) ProtoMessage() {}
 
 func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5274,7 +5351,7 @@ func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedVersion.ProtoReflect.Descriptor instead.
 func (*RetainedVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RetainedVersion) GetSeq() uint64 {
@@ -5370,7 +5447,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5382,7 +5459,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5395,7 +5472,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RetentionRule) GetKind() string {
@@ -5461,7 +5538,7 @@ type Erased struct {
 
 func (x *Erased) Reset() {
 	*x = Erased{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5473,7 +5550,7 @@ func (x *Erased) String() string {
 func (*Erased) ProtoMessage() {}
 
 func (x *Erased) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5486,7 +5563,7 @@ func (x *Erased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erased.ProtoReflect.Descriptor instead.
 func (*Erased) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *Erased) GetSeq() uint64 {
@@ -5536,7 +5613,7 @@ type ExtendRetentionRequest struct {
 
 func (x *ExtendRetentionRequest) Reset() {
 	*x = ExtendRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5548,7 +5625,7 @@ func (x *ExtendRetentionRequest) String() string {
 func (*ExtendRetentionRequest) ProtoMessage() {}
 
 func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5561,7 +5638,7 @@ func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ExtendRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ExtendRetentionRequest) GetVault() string {
@@ -5603,7 +5680,7 @@ type RecordEventRequest struct {
 
 func (x *RecordEventRequest) Reset() {
 	*x = RecordEventRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5615,7 +5692,7 @@ func (x *RecordEventRequest) String() string {
 func (*RecordEventRequest) ProtoMessage() {}
 
 func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5628,7 +5705,7 @@ func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEventRequest.ProtoReflect.Descriptor instead.
 func (*RecordEventRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RecordEventRequest) GetVault() string {
@@ -5664,7 +5741,7 @@ type PlaceHoldRequest struct {
 
 func (x *PlaceHoldRequest) Reset() {
 	*x = PlaceHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5676,7 +5753,7 @@ func (x *PlaceHoldRequest) String() string {
 func (*PlaceHoldRequest) ProtoMessage() {}
 
 func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5689,7 +5766,7 @@ func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceHoldRequest.ProtoReflect.Descriptor instead.
 func (*PlaceHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PlaceHoldRequest) GetVault() string {
@@ -5732,7 +5809,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5744,7 +5821,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5757,7 +5834,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *ReleaseHoldRequest) GetVault() string {
@@ -5798,7 +5875,7 @@ type ListHoldsRequest struct {
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5810,7 +5887,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5823,7 +5900,7 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ListHoldsRequest) GetVault() string {
@@ -5849,7 +5926,7 @@ type ListHoldsResponse struct {
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5861,7 +5938,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5874,7 +5951,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*Hold {
@@ -5899,7 +5976,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5911,7 +5988,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5924,7 +6001,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Hold) GetMatter() string {
@@ -5985,7 +6062,7 @@ type ShredRequest struct {
 
 func (x *ShredRequest) Reset() {
 	*x = ShredRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5997,7 +6074,7 @@ func (x *ShredRequest) String() string {
 func (*ShredRequest) ProtoMessage() {}
 
 func (x *ShredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6010,7 +6087,7 @@ func (x *ShredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredRequest.ProtoReflect.Descriptor instead.
 func (*ShredRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *ShredRequest) GetVault() string {
@@ -6081,7 +6158,7 @@ type ShredReport struct {
 
 func (x *ShredReport) Reset() {
 	*x = ShredReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6093,7 +6170,7 @@ func (x *ShredReport) String() string {
 func (*ShredReport) ProtoMessage() {}
 
 func (x *ShredReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6106,7 +6183,7 @@ func (x *ShredReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
 func (*ShredReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ShredReport) GetDryRun() bool {
@@ -6195,7 +6272,7 @@ type DataKeyReport struct {
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6207,7 +6284,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6220,7 +6297,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -6282,7 +6359,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6294,7 +6371,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6307,7 +6384,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -6341,7 +6418,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6353,7 +6430,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6366,7 +6443,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -6401,7 +6478,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6413,7 +6490,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6426,7 +6503,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -6446,7 +6523,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6458,7 +6535,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6471,7 +6548,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -6494,7 +6571,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6506,7 +6583,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6519,7 +6596,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -6567,7 +6644,7 @@ type DisposeReport struct {
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6579,7 +6656,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6592,7 +6669,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -6670,7 +6747,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6759,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6772,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -6780,7 +6857,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6792,7 +6869,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6805,7 +6882,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -7071,7 +7148,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x18ProveConsistencyResponse\x12\x16\n" +
 	"\x06proofs\x18\x01 \x03(\tR\x06proofs\"(\n" +
 	"\x10GetStatusRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xce\x06\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xff\x06\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -7101,7 +7178,14 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x06mirror\x18\x17 \x01(\tR\x06mirror\x12\x1a\n" +
 	"\bwarnings\x18\x18 \x03(\tR\bwarnings\x12)\n" +
 	"\x06damage\x18\x19 \x03(\v2\x11.graven.v1.DamageR\x06damage\x12?\n" +
-	"\x0erecovery_point\x18\x1a \x01(\v2\x18.graven.v1.RecoveryPointR\rrecoveryPoint\"\x87\x02\n" +
+	"\x0erecovery_point\x18\x1a \x01(\v2\x18.graven.v1.RecoveryPointR\rrecoveryPoint\x12/\n" +
+	"\beviction\x18\x1b \x01(\v2\x13.graven.v1.EvictionR\beviction\"u\n" +
+	"\bEviction\x12\x16\n" +
+	"\x06blocks\x18\x01 \x01(\x04R\x06blocks\x12\x14\n" +
+	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1f\n" +
+	"\vlocal_bytes\x18\x03 \x01(\x04R\n" +
+	"localBytes\x12\x1a\n" +
+	"\barchives\x18\x04 \x03(\tR\barchives\"\x87\x02\n" +
 	"\rRecoveryPoint\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12.\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
@@ -7412,7 +7496,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -7455,65 +7539,66 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*ProveConsistencyResponse)(nil),       // 38: graven.v1.ProveConsistencyResponse
 	(*GetStatusRequest)(nil),               // 39: graven.v1.GetStatusRequest
 	(*GetStatusResponse)(nil),              // 40: graven.v1.GetStatusResponse
-	(*RecoveryPoint)(nil),                  // 41: graven.v1.RecoveryPoint
-	(*Damage)(nil),                         // 42: graven.v1.Damage
-	(*DamagedKey)(nil),                     // 43: graven.v1.DamagedKey
-	(*Snapshot)(nil),                       // 44: graven.v1.Snapshot
-	(*ListSnapshotsRequest)(nil),           // 45: graven.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),          // 46: graven.v1.ListSnapshotsResponse
-	(*CreateVaultRequest)(nil),             // 47: graven.v1.CreateVaultRequest
-	(*CreateVaultResponse)(nil),            // 48: graven.v1.CreateVaultResponse
-	(*CreateSnapshotRequest)(nil),          // 49: graven.v1.CreateSnapshotRequest
-	(*CreateSnapshotResponse)(nil),         // 50: graven.v1.CreateSnapshotResponse
-	(*DropSnapshotRequest)(nil),            // 51: graven.v1.DropSnapshotRequest
-	(*DropSnapshotResponse)(nil),           // 52: graven.v1.DropSnapshotResponse
-	(*Grant)(nil),                          // 53: graven.v1.Grant
-	(*TableGrant)(nil),                     // 54: graven.v1.TableGrant
-	(*CreateGrantRequest)(nil),             // 55: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 56: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 57: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 58: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 59: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 60: graven.v1.RevokeGrantResponse
-	(*RetentionClass)(nil),                 // 61: graven.v1.RetentionClass
-	(*Scope)(nil),                          // 62: graven.v1.Scope
-	(*RetentionReceipt)(nil),               // 63: graven.v1.RetentionReceipt
-	(*GetRetentionRequest)(nil),            // 64: graven.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),           // 65: graven.v1.GetRetentionResponse
-	(*Keyring)(nil),                        // 66: graven.v1.Keyring
-	(*KeyringBackup)(nil),                  // 67: graven.v1.KeyringBackup
-	(*SetClassRequest)(nil),                // 68: graven.v1.SetClassRequest
-	(*ShowRetentionRequest)(nil),           // 69: graven.v1.ShowRetentionRequest
-	(*ShowRetentionResponse)(nil),          // 70: graven.v1.ShowRetentionResponse
-	(*RetainedVersion)(nil),                // 71: graven.v1.RetainedVersion
-	(*RetentionRule)(nil),                  // 72: graven.v1.RetentionRule
-	(*Erased)(nil),                         // 73: graven.v1.Erased
-	(*ExtendRetentionRequest)(nil),         // 74: graven.v1.ExtendRetentionRequest
-	(*RecordEventRequest)(nil),             // 75: graven.v1.RecordEventRequest
-	(*PlaceHoldRequest)(nil),               // 76: graven.v1.PlaceHoldRequest
-	(*ReleaseHoldRequest)(nil),             // 77: graven.v1.ReleaseHoldRequest
-	(*ListHoldsRequest)(nil),               // 78: graven.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),              // 79: graven.v1.ListHoldsResponse
-	(*Hold)(nil),                           // 80: graven.v1.Hold
-	(*ShredRequest)(nil),                   // 81: graven.v1.ShredRequest
-	(*ShredReport)(nil),                    // 82: graven.v1.ShredReport
-	(*DataKeyReport)(nil),                  // 83: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 84: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 85: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 86: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 87: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 88: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 89: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 90: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 91: graven.v1.PendingFile
-	(*timestamppb.Timestamp)(nil),          // 92: google.protobuf.Timestamp
+	(*Eviction)(nil),                       // 41: graven.v1.Eviction
+	(*RecoveryPoint)(nil),                  // 42: graven.v1.RecoveryPoint
+	(*Damage)(nil),                         // 43: graven.v1.Damage
+	(*DamagedKey)(nil),                     // 44: graven.v1.DamagedKey
+	(*Snapshot)(nil),                       // 45: graven.v1.Snapshot
+	(*ListSnapshotsRequest)(nil),           // 46: graven.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),          // 47: graven.v1.ListSnapshotsResponse
+	(*CreateVaultRequest)(nil),             // 48: graven.v1.CreateVaultRequest
+	(*CreateVaultResponse)(nil),            // 49: graven.v1.CreateVaultResponse
+	(*CreateSnapshotRequest)(nil),          // 50: graven.v1.CreateSnapshotRequest
+	(*CreateSnapshotResponse)(nil),         // 51: graven.v1.CreateSnapshotResponse
+	(*DropSnapshotRequest)(nil),            // 52: graven.v1.DropSnapshotRequest
+	(*DropSnapshotResponse)(nil),           // 53: graven.v1.DropSnapshotResponse
+	(*Grant)(nil),                          // 54: graven.v1.Grant
+	(*TableGrant)(nil),                     // 55: graven.v1.TableGrant
+	(*CreateGrantRequest)(nil),             // 56: graven.v1.CreateGrantRequest
+	(*CreateGrantResponse)(nil),            // 57: graven.v1.CreateGrantResponse
+	(*ListGrantsRequest)(nil),              // 58: graven.v1.ListGrantsRequest
+	(*ListGrantsResponse)(nil),             // 59: graven.v1.ListGrantsResponse
+	(*RevokeGrantRequest)(nil),             // 60: graven.v1.RevokeGrantRequest
+	(*RevokeGrantResponse)(nil),            // 61: graven.v1.RevokeGrantResponse
+	(*RetentionClass)(nil),                 // 62: graven.v1.RetentionClass
+	(*Scope)(nil),                          // 63: graven.v1.Scope
+	(*RetentionReceipt)(nil),               // 64: graven.v1.RetentionReceipt
+	(*GetRetentionRequest)(nil),            // 65: graven.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),           // 66: graven.v1.GetRetentionResponse
+	(*Keyring)(nil),                        // 67: graven.v1.Keyring
+	(*KeyringBackup)(nil),                  // 68: graven.v1.KeyringBackup
+	(*SetClassRequest)(nil),                // 69: graven.v1.SetClassRequest
+	(*ShowRetentionRequest)(nil),           // 70: graven.v1.ShowRetentionRequest
+	(*ShowRetentionResponse)(nil),          // 71: graven.v1.ShowRetentionResponse
+	(*RetainedVersion)(nil),                // 72: graven.v1.RetainedVersion
+	(*RetentionRule)(nil),                  // 73: graven.v1.RetentionRule
+	(*Erased)(nil),                         // 74: graven.v1.Erased
+	(*ExtendRetentionRequest)(nil),         // 75: graven.v1.ExtendRetentionRequest
+	(*RecordEventRequest)(nil),             // 76: graven.v1.RecordEventRequest
+	(*PlaceHoldRequest)(nil),               // 77: graven.v1.PlaceHoldRequest
+	(*ReleaseHoldRequest)(nil),             // 78: graven.v1.ReleaseHoldRequest
+	(*ListHoldsRequest)(nil),               // 79: graven.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),              // 80: graven.v1.ListHoldsResponse
+	(*Hold)(nil),                           // 81: graven.v1.Hold
+	(*ShredRequest)(nil),                   // 82: graven.v1.ShredRequest
+	(*ShredReport)(nil),                    // 83: graven.v1.ShredReport
+	(*DataKeyReport)(nil),                  // 84: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 85: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 86: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 87: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 88: graven.v1.HealthCheckResponse
+	(*DisposeRequest)(nil),                 // 89: graven.v1.DisposeRequest
+	(*DisposeReport)(nil),                  // 90: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 91: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 92: graven.v1.PendingFile
+	(*timestamppb.Timestamp)(nil),          // 93: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
 	13,  // 3: graven.v1.CommitStreamResponse.conflict:type_name -> graven.v1.Conflict
-	85,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
+	86,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
 	7,   // 5: graven.v1.Op.put:type_name -> graven.v1.Put
 	8,   // 6: graven.v1.Op.delete:type_name -> graven.v1.Delete
 	9,   // 7: graven.v1.Op.append:type_name -> graven.v1.Append
@@ -7522,9 +7607,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	92,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	93,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	92,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	93,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	19,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	16,  // 18: graven.v1.ListRequest.at:type_name -> graven.v1.At
@@ -7535,131 +7620,132 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 23: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 24: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	26,  // 25: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	92,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	93,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	31,  // 27: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	36,  // 28: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	92,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	92,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	92,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	42,  // 32: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
-	41,  // 33: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
-	92,  // 34: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	92,  // 35: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
-	43,  // 36: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	92,  // 37: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	44,  // 38: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 39: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	44,  // 40: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	92,  // 41: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	54,  // 42: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	53,  // 43: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	53,  // 44: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	53,  // 45: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	61,  // 46: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	92,  // 47: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	66,  // 48: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	67,  // 49: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	92,  // 50: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	61,  // 51: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	71,  // 52: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	92,  // 53: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	92,  // 54: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	72,  // 55: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	73,  // 56: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	73,  // 57: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
-	62,  // 58: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	92,  // 59: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	92,  // 60: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	62,  // 61: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	92,  // 62: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	62,  // 63: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	62,  // 64: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	62,  // 65: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	80,  // 66: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	62,  // 67: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	92,  // 68: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	92,  // 69: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	83,  // 70: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	83,  // 71: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	83,  // 72: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	83,  // 73: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	72,  // 74: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	73,  // 75: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	82,  // 76: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 77: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	92,  // 78: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	82,  // 79: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	90,  // 80: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	90,  // 81: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	91,  // 82: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	72,  // 83: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	1,   // 84: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 85: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 86: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 87: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20,  // 88: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22,  // 89: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27,  // 90: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29,  // 91: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24,  // 92: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	32,  // 93: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	34,  // 94: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	37,  // 95: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	39,  // 96: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	45,  // 97: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	47,  // 98: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	49,  // 99: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	51,  // 100: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	55,  // 101: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	57,  // 102: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	59,  // 103: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	64,  // 104: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	68,  // 105: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	69,  // 106: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	74,  // 107: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	75,  // 108: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	76,  // 109: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	77,  // 110: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	78,  // 111: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	81,  // 112: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	88,  // 113: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	84,  // 114: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 115: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 116: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 117: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 118: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21,  // 119: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23,  // 120: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28,  // 121: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30,  // 122: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25,  // 123: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	33,  // 124: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	35,  // 125: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	38,  // 126: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	40,  // 127: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	46,  // 128: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	48,  // 129: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	50,  // 130: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	52,  // 131: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	56,  // 132: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	58,  // 133: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	60,  // 134: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	65,  // 135: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	63,  // 136: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	70,  // 137: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	63,  // 138: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	63,  // 139: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	63,  // 140: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	63,  // 141: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	79,  // 142: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	82,  // 143: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	89,  // 144: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	63,  // 145: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	115, // [115:146] is the sub-list for method output_type
-	84,  // [84:115] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	93,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	93,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	93,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	43,  // 32: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
+	42,  // 33: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
+	41,  // 34: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
+	93,  // 35: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	93,  // 36: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	44,  // 37: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
+	93,  // 38: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	45,  // 39: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 40: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	45,  // 41: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	93,  // 42: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	55,  // 43: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	54,  // 44: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	54,  // 45: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	54,  // 46: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	62,  // 47: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	93,  // 48: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	67,  // 49: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	68,  // 50: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	93,  // 51: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	62,  // 52: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	72,  // 53: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	93,  // 54: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	93,  // 55: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	73,  // 56: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	74,  // 57: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	74,  // 58: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
+	63,  // 59: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	93,  // 60: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	93,  // 61: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	63,  // 62: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	93,  // 63: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	63,  // 64: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	63,  // 65: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	63,  // 66: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	81,  // 67: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	63,  // 68: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	93,  // 69: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	93,  // 70: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	84,  // 71: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	84,  // 72: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	84,  // 73: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	84,  // 74: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	73,  // 75: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	74,  // 76: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	83,  // 77: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 78: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	93,  // 79: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	83,  // 80: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	91,  // 81: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	91,  // 82: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	92,  // 83: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	73,  // 84: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	1,   // 85: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 86: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 87: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 88: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20,  // 89: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22,  // 90: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27,  // 91: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29,  // 92: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24,  // 93: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	32,  // 94: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	34,  // 95: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	37,  // 96: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	39,  // 97: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	46,  // 98: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	48,  // 99: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	50,  // 100: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	52,  // 101: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	56,  // 102: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	58,  // 103: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	60,  // 104: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	65,  // 105: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	69,  // 106: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	70,  // 107: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	75,  // 108: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	76,  // 109: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	77,  // 110: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	78,  // 111: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	79,  // 112: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	82,  // 113: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	89,  // 114: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	85,  // 115: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 116: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 117: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 118: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 119: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21,  // 120: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23,  // 121: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28,  // 122: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30,  // 123: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25,  // 124: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	33,  // 125: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	35,  // 126: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	38,  // 127: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	40,  // 128: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	47,  // 129: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	49,  // 130: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	51,  // 131: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	53,  // 132: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	57,  // 133: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	59,  // 134: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	61,  // 135: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	66,  // 136: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	64,  // 137: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	71,  // 138: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	64,  // 139: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	64,  // 140: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	64,  // 141: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	64,  // 142: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	80,  // 143: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	83,  // 144: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	90,  // 145: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	64,  // 146: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	116, // [116:147] is the sub-list for method output_type
+	85,  // [85:116] is the sub-list for method input_type
+	85,  // [85:85] is the sub-list for extension type_name
+	85,  // [85:85] is the sub-list for extension extendee
+	0,   // [0:85] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -7694,14 +7780,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[89].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[90].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   91,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -389,6 +389,7 @@ func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) erro
 			return fmt.Errorf("%w: record %d was committed although policy %d did not allow it: %v", base.ErrDamaged, seq, p.Number, err)
 		}
 	}
+	r.keepRepeated(tx, ops)
 	if l.Tip.Tables, err = r.replayTables(seq, ops, chain, l.Tip.Tables); err != nil {
 		return err
 	}

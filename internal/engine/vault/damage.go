@@ -2,6 +2,7 @@ package vault
 
 import (
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -22,7 +23,9 @@ func (v *Vault) ReportDamage(from damage.Source, err error) {
 	if w := v.View(); w != nil && !v.Closed() { // startup may still recover, or fails with the error
 		v.damage.Add(from, w.Size(), damage.FindingOf(err, v.ledger.Startup.Longer))
 	}
-	v.replica.tellDamage(err)
+	if d, is := errors.AsType[*block.Damage](err); !is || !d.InArchive { // a new replica would read the same archive
+		v.replica.tellDamage(err)
+	}
 }
 
 // rememberAbsentBlocks records the sealed blocks that startup has neither found nor rebuilt. A replica or a mirror may

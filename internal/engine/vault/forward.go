@@ -51,7 +51,9 @@ func (rep *replication) forward(ctx context.Context, r *Request) (*Receipt, erro
 				head.Staged = map[int]block.Uploaded{}
 			}
 			head.Staged[i] = *up
-			blocks = append(blocks, up.Block)
+			if !up.Known || !rep.ledger.Blocks.IsEvicted(up.Block.ID) { // the leader knows it too, and a write must not need the archive
+				blocks = append(blocks, up.Block)
+			}
 		}
 	}
 	text, err := json.Marshal(head)

@@ -126,6 +126,9 @@ func (r *recovery) openWriting() error {
 	}
 	r.ledger.Index.SetMender(r.ledger.MendIndex)
 	if r.vault.replica.shared != nil {
+		if r.ledger.Blocks.HasLost() {
+			return fmt.Errorf(`%w: a vault with values that a salvage has lost cannot be a replica in a cluster; run "graven repair" first`, base.ErrUnsupported)
+		}
 		r.ledger.Blocks.SetHealer(r.vault.replica.shared.Heal)
 	}
 	r.vault.finishShreds()

@@ -10,9 +10,9 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/maintenance/evict"
 	"graven/internal/storage/block"
 	"graven/record"
 )
@@ -96,7 +96,7 @@ type staying map[record.ID]bool
 
 func (st staying) add(ops []record.Op) {
 	for i := range ops {
-		if op := &ops[i]; op.HasValue() && evict.Stays(op) {
+		if op := &ops[i]; op.HasValue() && ledger.Stays(op) {
 			st[*cmp.Or(op.Chunks, &op.Value)] = true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"graven/internal/engine/base"
 	"graven/internal/storage/block"
@@ -51,6 +52,11 @@ func (a *archiveReader) missed(err error) bool {
 	return true
 }
 
+const archiveDamage = "the archive's copy is damaged: "
+
+// InArchive reports whether a finding is about the archive's copy of a block. Rebuilding a replica does not repair that.
+func InArchive(f base.Finding) bool { return strings.HasPrefix(f.What, archiveDamage) }
+
 // EvictedFinding returns the finding for an evicted block that failed its verification.
 func EvictedFinding(id record.ID, err error) base.Finding {
 	f := base.Finding{File: block.EvictedFile(id), Offset: -1, What: err.Error()}
@@ -59,7 +65,7 @@ func EvictedFinding(id record.ID, err error) base.Finding {
 	case is && d.File == f.File:
 		f.Offset, f.What = d.Offset, DamageText(d)
 	case is:
-		f.What = fmt.Sprintf("the archive's copy is damaged: %s, offset %d: %s", d.File, d.Offset, DamageText(d))
+		f.What = fmt.Sprintf("%s%s, offset %d: %s", archiveDamage, d.File, d.Offset, DamageText(d))
 	}
 	return f
 }

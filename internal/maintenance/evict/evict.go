@@ -5,7 +5,8 @@
 // An [Evictor] follows the log of one open vault, and knows which sealed blocks of values are on the disk. While they
 // take more than a limit, [Evictor.Run] replaces the oldest by a stub with its location in the archive. Package [block]
 // then reads such a block through the host's port. [Recall] brings all blocks back. Eviction is local to one copy of the
-// vault: the log does not record it, and backups and mirrors get whole blocks.
+// vault: the log does not record it, each replica of a cluster has its own evictor, and backups and mirrors get whole
+// blocks.
 //
 // # Invariants
 //
@@ -72,7 +73,8 @@ type Evictor struct {
 	whole   map[record.ID]bool       // the lists of those that are chunked
 	copies  map[record.ID]bool       // those that were written again after their blocks had gone
 
-	swept bool
+	swept       bool
+	copiesFixed bool // this process may not remove second copies, as in a tenant
 }
 
 // candidate is a sealed block of values on the disk.
@@ -102,8 +104,6 @@ const askAgain = time.Minute
 func New(v *vault.Vault) (*Evictor, error) {
 	l := v.Ledger()
 	switch {
-	case l.Host.Share != nil:
-		return nil, fmt.Errorf("vault %q: %w: a replica in a cluster cannot evict blocks, because other nodes copy its files", l.Name, base.ErrUnsupported)
 	case v.Mirror() != "":
 		return nil, fmt.Errorf("vault %q: %w: a mirror cannot evict blocks", l.Name, base.ErrUnsupported)
 	case l.Host.Archive == nil:
@@ -139,7 +139,9 @@ func (e *Evictor) Run(ctx context.Context, o Options) (r Report, err error) {
 	for _, c := range e.local {
 		r.Local += int64(c.Size)
 	}
-	defer func() { err = base.MarkFull(errors.Join(err, e.reserve(o.Above))) }()
+	defer func() {
+		err = base.MarkFull(errors.Join(err, e.ledger.Blocks.WhileOpen(func() error { return e.reserve(o.Above) })))
+	}()
 	var damage error
 	outages := 0
 	for _, c := range slices.SortedStableFunc(slices.Values(e.local), func(a, b *candidate) int { return a.unavailable - b.unavailable }) {
@@ -267,7 +269,7 @@ func (e *Evictor) scan(ctx context.Context) error {
 	}
 	w, gone := e.vault.View(), map[place]bool{}
 	for u, err := range retain.Values(w.Facts(), e.ledger.Genesis.Class, nil, e.scanned, w.Seq()) {
-		if err = errors.Join(err, ctx.Err()); err == nil && Stays(u.Op) {
+		if err = errors.Join(err, ctx.Err()); err == nil && ledger.Stays(u.Op) {
 			err = e.note(u, gone)
 		}
 		if err != nil {
@@ -278,9 +280,6 @@ func (e *Evictor) scan(ctx context.Context) error {
 	e.scanned = w.Seq() + 1
 	return nil
 }
-
-// Stays reports whether an op's value must stay on the disk.
-func Stays(op *record.Op) bool { return !retain.IsUsers(op) || op.Space == record.SpaceObject }
 
 // note remembers a value that must stay. gone caches which blocks are not on the disk.
 func (e *Evictor) note(u retain.Use, gone map[place]bool) error {
@@ -313,6 +312,9 @@ func (e *Evictor) note(u retain.Use, gone map[place]bool) error {
 
 // dropSecondCopies removes the copies that writers left of evicted values.
 func (e *Evictor) dropSecondCopies(ctx context.Context) (int64, error) {
+	if e.copiesFixed {
+		return 0, nil
+	}
 	var scanErr error
 	scanned := false
 	freed, err := e.ledger.Blocks.EvictSecondCopies(func(id record.ID) bool {
@@ -321,19 +323,22 @@ func (e *Evictor) dropSecondCopies(ctx context.Context) (int64, error) {
 		}
 		return scanErr != nil || ctx.Err() != nil || e.copies[id]
 	})
+	if e.copiesFixed = errors.Is(err, fs.ErrPermission); e.copiesFixed {
+		err = nil
+	}
 	return freed, errors.Join(scanErr, base.WrapDamage(err))
 }
 
-// reserveFile holds space for a stub and a checkpoint. A full disk has none, and only an eviction frees any.
-const reserveFile = block.EvictedFolder + "/reserve"
+// ReserveFile holds space for a stub and a checkpoint. A full disk has none, and only an eviction frees any.
+const ReserveFile = block.EvictedFolder + "/reserve"
 
 // reserve sets that space aside, if the disk has it. A stub takes at most half of its block.
 func (e *Evictor) reserve(above int64) error {
 	size := max(256<<10, min(int64(e.ledger.Genesis.BlockBytes)/2, above/4))
-	if info, err := e.dir.Stat(reserveFile); err == nil && info.Size >= size {
+	if info, err := e.dir.Stat(ReserveFile); err == nil && info.Size >= size {
 		return nil
 	}
-	f, err := e.dir.Append(reserveFile, true)
+	f, err := e.dir.Append(ReserveFile, true)
 	if err == nil {
 		if err = f.Reserve(0, size); err == nil {
 			err = f.Truncate(size)
@@ -350,7 +355,7 @@ func (e *Evictor) reserve(above int64) error {
 // because a writer may take the space first.
 func (e *Evictor) release(n int64) bool {
 	const overhead = 16 << 10 // of the file system
-	f, err := e.dir.Append(reserveFile, false)
+	f, err := e.dir.Append(ReserveFile, false)
 	if err != nil {
 		return false
 	}
@@ -365,7 +370,7 @@ func Recall(ctx context.Context, v *vault.Vault) (blocks int, bytes int64, err e
 	if err := v.Writable(); err != nil {
 		return 0, 0, err
 	}
-	if err := l.Dir.WithRules(fsx.EvictionRules()).Discard(reserveFile); err != nil {
+	if err := l.Dir.WithRules(fsx.EvictionRules()).Discard(ReserveFile); err != nil {
 		return 0, 0, err
 	}
 	err = l.Blocks.Recall(ctx.Err, func(size int64) { blocks, bytes = blocks+1, bytes+size })

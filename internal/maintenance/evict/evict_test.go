@@ -330,18 +330,6 @@ func TestReadingAhead(t *testing.T) {
 	}
 }
 
-func TestNoCluster(t *testing.T) {
-	f := filled(t).evict()
-	f.Must(f.Store.Close())
-	host := f.host()
-	host.Share = func(*record.Genesis, uint64) (base.Shared, error) { return nil, errors.New("it came too far") }
-	s, err := store.Open(ctx, host, f.options(), scrub.New)
-	f.Must(err)
-	defer s.Close()
-	_, err = s.Vault(ctx, "main")
-	wantText(t, "a replica", err, "graven recall")
-}
-
 // rescue.sh lists what to download, and that is all that it needs.
 func TestRescue(t *testing.T) {
 	if _, err := exec.LookPath("basenc"); err != nil {

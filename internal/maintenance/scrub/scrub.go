@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/maintenance/check"
 )
 
 // A Scrubber reads a whole vault again and again, each time over a set period, so
@@ -229,7 +230,7 @@ func (s *Scrubber) did(after string) {
 // here too. Damage goes to the vault's register, and only the other findings are kept here.
 func (s *Scrubber) find(f base.Finding) {
 	f.What = strings.ReplaceAll(f.What, "\n", "; ")
-	if !f.Mended { // also if it is known, because an earlier report may not have led to a repair
+	if !f.Mended && !check.InArchive(f) { // also if it is known, because an earlier report may not have led to a repair
 		defer s.v.ReportDamage(damage.Source{}, fmt.Errorf("%w: %v", base.ErrDamaged, f))
 	}
 	if s.v.Damage().Add(damage.Source{By: "scrub"}, s.v.Published(), f) {

@@ -45,6 +45,9 @@ type Options struct {
 
 	// Rebuild leaves out the peer's index and state pages, and computes them from the log.
 	Rebuild bool
+	// Evicted takes the stubs of the blocks that the peer has evicted, and reads those blocks through the host's archive.
+	// The peer must answer with [ListEvicted]. Without it, the peer fetches them and sends them whole.
+	Evicted bool
 	// Prepare is called with the verified copy before it gets its name. It may be nil.
 	Prepare func(*ledger.Ledger) error
 }
@@ -69,7 +72,7 @@ var errStale = errors.New("a file of an interrupted copy was damaged")
 // [base.ErrDamaged]: the peer has sent something wrong, so try another one. [base.ErrFull]: the disk is full, and the
 // space that the copy took is free again. After other errors the next call resumes.
 func Copy(ctx context.Context, s Store, from Peer, o Options) (Result, error) {
-	c := &copier{store: s, peer: from, o: o}
+	c := &copier{store: s, peer: from, o: o, evicted: map[record.ID]record.ID{}}
 	err := c.run(ctx)
 	if errors.Is(err, fsx.ErrNoSpace) {
 		err = errors.Join(base.MarkFull(err), s.DiscardStage(o.Name))
@@ -95,8 +98,9 @@ type copier struct {
 	otherKeys uint64
 	received  atomic.Int64
 
-	mu     sync.Mutex         // guards frames while files are copied
-	frames map[string][]frame // of the open blocks, by file
+	mu      sync.Mutex              // guards what follows while files are copied
+	frames  map[string][]frame      // of the open blocks, by file
+	evicted map[record.ID]record.ID // the SHA-256 of the stubs that were verified, by block
 }
 
 func (c *copier) run(ctx context.Context) (err error) {
@@ -124,7 +128,7 @@ func (c *copier) run(ctx context.Context) (err error) {
 
 // attempt copies and verifies all of the newest listing.
 func (c *copier) attempt(ctx context.Context) (err error) {
-	if err := c.list.check(); err != nil {
+	if err := c.list.check(c.o.Evicted); err != nil {
 		return err
 	}
 	if c.o.Rebuild {
@@ -152,25 +156,28 @@ func (c *copier) attempt(ctx context.Context) (err error) {
 	if err := runAll(ctx, jobs); err != nil {
 		return err
 	}
+	if err := c.markEvicted(); err != nil {
+		return err
+	}
 	return c.finish(ctx)
 }
 
 // same reports whether two listings name the same files. With rebuild, index and state do not count.
 func (list *Listing) same(other *Listing, rebuild bool) bool {
 	return list.Size == other.Size && slices.Equal(list.Open, other.Open) && slices.Equal(list.Stubs, other.Stubs) &&
-		(rebuild || slices.Equal(list.Index, other.Index) && slices.Equal(list.State, other.State))
+		slices.Equal(list.Evicted, other.Evicted) && (rebuild || slices.Equal(list.Index, other.Index) && slices.Equal(list.State, other.State))
 }
 
 // check refuses a listing with names or sizes that no vault has.
-func (list *Listing) check() error {
-	if list.Version != Version {
+func (list *Listing) check(evicted bool) error {
+	if (list.Version != Version || len(list.Evicted) > 0) && (list.Version != VersionEvicted || !evicted) {
 		return fmt.Errorf("%w: the peer's listing has version %d, expected %d", base.ErrUnsupported, list.Version, Version)
 	}
 	seen := map[string]bool{}
 	for _, kind := range []struct {
 		files []File
 		form  *regexp.Regexp
-	}{{list.Log, logName}, {list.Open, openName}, {list.Stubs, stubName}, {list.Index, indexName}, {list.State, stateName}} {
+	}{{list.Log, logName}, {list.Open, openName}, {list.Stubs, stubName}, {list.Evicted, evictedName}, {list.Index, indexName}, {list.State, stateName}} {
 		for _, f := range kind.files {
 			if !kind.form.MatchString(f.Name) || f.Size < 0 || seen[f.Name] {
 				return fmt.Errorf("%w: the peer lists %q with %d bytes, twice or in the wrong place", base.ErrDamaged, f.Name, f.Size)

@@ -13,6 +13,7 @@
 //	checkpoint        the signature of the authority in force, and the succession from genesis to that authority
 //	sealed blocks     the SHA-256 in their records
 //	stubs             the records of their disposals
+//	evicted blocks    the stub's table against the index or the order of the log, what it keeps, and the trailer in the archive
 //	open blocks       the hash of every artifact, and its place in the index or in the order of the log
 //	index segments    the roots in their records; a segment without a record is rebuilt from the log
 //	state pages       every hash, up to the state root in the commit line at their position

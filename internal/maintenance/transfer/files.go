@@ -53,15 +53,19 @@ func (c *copier) plan() (jobs []job, err error) {
 		}
 	}
 	stubs := map[string]File{}
-	for _, f := range c.list.Stubs {
+	for _, f := range slices.Concat(c.list.Stubs, c.list.Evicted) {
 		stubs[f.Name] = f
 	}
 	for _, b := range c.log.scan.Blocks {
 		f := File{block.SealedFile(b.ID), int64(b.Size)}
-		if stub, ok := stubs[block.StubFile(b.ID)]; ok && !needed[stub.Name] {
-			add(func(ctx context.Context) error { return c.copyStub(ctx, stub, b) }, stub)
-		} else if !ok && !needed[f.Name] { // a chunk block may be recorded twice
-			add(func(ctx context.Context) error { return c.copySealed(ctx, f, b) }, f)
+		copyFile := c.copySealed
+		if stub, ok := stubs[block.StubFile(b.ID)]; ok {
+			f, copyFile = stub, c.copyStub
+		} else if stub, ok := stubs[block.EvictedFile(b.ID)]; ok {
+			f, copyFile = stub, c.copyEvicted
+		}
+		if !needed[f.Name] { // a chunk block may be recorded twice
+			add(func(ctx context.Context) error { return copyFile(ctx, f, b) }, f)
 		}
 	}
 	for _, f := range c.list.Log {
@@ -71,7 +75,7 @@ func (c *copier) plan() (jobs []job, err error) {
 }
 
 func (c *copier) copySealed(ctx context.Context, f File, b record.Block) error {
-	sum, err := c.stage.fetch(ctx, Part{File: f, Block: &b}, true)
+	sum, err := c.stage.fetch(ctx, Part{File: f, Block: &b, Local: c.o.Evicted}, true)
 	if err == nil && sum != b.ID {
 		return c.stage.reject(fmt.Errorf("%s has SHA-256 %s", f.Name, sum.Hex()), f)
 	}

@@ -35,6 +35,9 @@ func (c *copier) finish(ctx context.Context) (err error) {
 		err = errors.Join(c.verifyBlocks(l), c.verifyHead(l.View()))
 	}
 	if err == nil {
+		err = c.verifyEvicted(ctx, l)
+	}
+	if err == nil {
 		err = c.writeAround(l)
 	}
 	l.Stop()
@@ -43,7 +46,7 @@ func (c *copier) finish(ctx context.Context) (err error) {
 	}
 	// Only these are not bound by a hash in the log. The log itself is, unless the checkpoint is of another one.
 	c.log = nil
-	return c.stage.reject(err, slices.Concat(c.list.Open, c.list.Stubs, c.list.State, c.list.Log)...)
+	return c.stage.reject(err, slices.Concat(c.list.Open, c.list.Stubs, c.list.Evicted, c.list.State, c.list.Log)...)
 }
 
 // load replays the records after the copied index segments and state pages.
@@ -51,7 +54,7 @@ func (c *copier) load(l *ledger.Ledger) (err error) {
 	if err := l.OpenJournal(); err != nil {
 		return err
 	}
-	if l.Blocks, err = block.Open(l.Dir.Sub("blocks"), c.o.Vault); err != nil {
+	if err := l.OpenBlocks(); err != nil {
 		return err
 	}
 	if err := l.OpenDerived(c.list.Size); err != nil {
@@ -65,7 +68,7 @@ func (c *copier) load(l *ledger.Ledger) (err error) {
 		return fmt.Errorf("%w: the log reads differently after it was written", base.ErrDamaged)
 	}
 	c.replayed = s.Size - l.Startup.Entry.Size
-	if err := errors.Join(verifySets(l), c.verifyIndexed(l.Index)); err != nil {
+	if err := errors.Join(verifySets(l), c.verifyIndexed(l)); err != nil {
 		return err
 	}
 	if s, err = l.LoadOrStartOver(s, true, loading{}); err != nil {
@@ -101,33 +104,57 @@ func verifySets(l *ledger.Ledger) error {
 	return nil
 }
 
-// verifyIndexed compares the artifacts of the open blocks with the verified index, as far as that covers them. The
-// replay verifies the later ones.
-func (c *copier) verifyIndexed(x *index.Index) error {
-	entered, err := x.Entered()
+// verifyIndexed compares the artifacts of the open blocks and the tables of the evicted ones with the verified index, as
+// far as that covers them. The replay verifies the later ones.
+func (c *copier) verifyIndexed(l *ledger.Ledger) error {
+	entered, err := l.Index.Entered()
 	if err != nil {
 		return err
 	}
 	for name, frames := range c.frames {
 		h, _ := parseOpenName(name, c.o.Vault)
-		i := slices.IndexFunc(entered, func(e index.Entered) bool { return e.Class == h.Class })
-		if i < 0 || entered[i].Number < h.Number {
+		if err := indexHas(l.Index, entered, name, h, frames); err != nil {
+			return err
+		}
+	}
+	for _, b := range c.log.scan.Blocks {
+		if b.Number == nil || len(c.list.Evicted) == 0 || !l.Blocks.IsEvicted(b.ID) {
 			continue
 		}
-		if entered[i].Number == h.Number {
-			frames = frames[:min(entered[i].Count, uint64(len(frames)))]
+		table, err := l.Blocks.StubFromBlock(b)
+		if err != nil {
+			return base.WrapDamage(err)
 		}
-		for _, f := range frames {
-			found := false
-			for p, err := range x.Artifact(f.id) {
-				if err != nil {
-					return err
-				}
-				found = found || !p.Chunk && p.Class == h.Class && p.Number == h.Number && p.Offset == f.offset
+		frames := make([]frame, len(table.Entries))
+		for i, e := range table.Entries {
+			frames[i] = frame{e.ID, e.Offset}
+		}
+		if err := indexHas(l.Index, entered, block.EvictedFile(b.ID), block.Header{Class: b.Class, Number: *b.Number}, frames); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// indexHas is [copier.verifyIndexed] for one numbered block.
+func indexHas(x *index.Index, entered []index.Entered, name string, h block.Header, frames []frame) error {
+	i := slices.IndexFunc(entered, func(e index.Entered) bool { return e.Class == h.Class })
+	if i < 0 || entered[i].Number < h.Number {
+		return nil
+	}
+	if entered[i].Number == h.Number {
+		frames = frames[:min(entered[i].Count, uint64(len(frames)))]
+	}
+	for _, f := range frames {
+		found := false
+		for p, err := range x.Artifact(f.id) {
+			if err != nil {
+				return err
 			}
-			if !found {
-				return fmt.Errorf("%w: %s has artifact %v at offset %d, but the index does not", base.ErrDamaged, name, f.id, f.offset)
-			}
+			found = found || !p.Chunk && p.Class == h.Class && p.Number == h.Number && p.Offset == f.offset
+		}
+		if !found {
+			return fmt.Errorf("%w: %s has artifact %v at offset %d, but the index does not", base.ErrDamaged, name, f.id, f.offset)
 		}
 	}
 	return nil

@@ -20,8 +20,11 @@ import (
 	"graven/record"
 )
 
-// Version is that of the [Listing].
-const Version = 1
+// The versions of a [Listing].
+const (
+	Version        = 1
+	VersionEvicted = 2 // it has Evicted, and is sent only to a receiver that has asked for that
+)
 
 // Listing is what a replica says of its files at one commit. Nothing in it is trusted.
 type Listing struct {
@@ -34,6 +37,9 @@ type Listing struct {
 	Stubs []File `json:"stubs,omitempty"` // of disposed blocks; the log names the other sealed ones
 	Index []File `json:"index,omitempty"`
 	State []File `json:"state,omitempty"` // the files of one set of pages
+
+	// Evicted has the stubs of the blocks that the replica has evicted.
+	Evicted []File `json:"evicted,omitempty"`
 
 	// Dropped has the SHA-256 of index files that the replica no longer needs, but that the roots of segments cover.
 	Dropped map[string]record.ID `json:"dropped,omitempty"`
@@ -50,15 +56,18 @@ type Part struct {
 	File
 	From  int64         `json:"from,omitempty"`
 	Block *record.Block `json:"block,omitempty"` // the record of a sealed block
+	// Local asks for [base.ErrNotFound] in place of a block that was evicted after it was listed.
+	Local bool `json:"local,omitempty"`
 }
 
 // The names that may be copied. None leads to a key.
 var (
-	logName   = regexp.MustCompile(`^log/log-[0-9a-f]{16}\.jsonl$`)
-	openName  = regexp.MustCompile(`^blocks/open/([a-z0-9][a-z0-9._-]*)-([0-9]{8,16})\.blk$`)
-	stubName  = regexp.MustCompile(`^blocks/disposed/[0-9a-f]{64}\.stub$`)
-	indexName = regexp.MustCompile(`^index/(?:keys|ids|log|shard-[0-9a-f]{3})/([0-9])-([0-9]{8})\.seg$`)
-	stateName = regexp.MustCompile(`^state/[0-9]{8}\.pages$`)
+	logName     = regexp.MustCompile(`^log/log-[0-9a-f]{16}\.jsonl$`)
+	openName    = regexp.MustCompile(`^blocks/open/([a-z0-9][a-z0-9._-]*)-([0-9]{8,16})\.blk$`)
+	stubName    = regexp.MustCompile(`^blocks/disposed/[0-9a-f]{64}\.stub$`)
+	evictedName = regexp.MustCompile(`^blocks/evicted/[0-9a-f]{64}\.stub$`)
+	indexName   = regexp.MustCompile(`^index/(?:keys|ids|log|shard-[0-9a-f]{3})/([0-9])-([0-9]{8})\.seg$`)
+	stateName   = regexp.MustCompile(`^state/[0-9]{8}\.pages$`)
 )
 
 // parseOpenName returns the header of the open block that a file holds.
@@ -168,20 +177,25 @@ func sized(l *ledger.Ledger, names []string) (files []File) {
 }
 
 // Send writes a part of a file. [base.ErrNotFound] says that the file has gone since it was listed, and comes before
-// the first byte. Second copies take the place of artifacts that are damaged here.
+// the first byte. Second copies take the place of artifacts that are damaged here, and an evicted block is read
+// from the archive.
 func Send(l *ledger.Ledger, p Part, to io.Writer) (err error) {
 	h, open := parseOpenName(p.Name, l.Genesis.Vault)
 	switch {
 	case p.From < 0 || p.From > p.Size:
 		return fmt.Errorf("%w: bytes %d to %d of %q", base.ErrInvalid, p.From, p.Size, p.Name)
-	case p.Block != nil && hasSecondCopies(l):
+	case p.Block != nil && p.Local && l.Blocks.IsEvicted(p.Block.ID):
+		err = fs.ErrNotExist
+	case p.Block != nil && (hasSecondCopies(l) || l.Blocks.IsEvicted(p.Block.ID)):
 		_, err = l.Blocks.CopySealed(*p.Block, &skipping{to, p.From})
 	case p.Block != nil:
 		p.Name = block.SealedFile(p.Block.ID)
-		err = sendPlain(l, p, to)
+		if err = sendPlain(l, p, to); errors.Is(err, fs.ErrNotExist) && !p.Local && l.Blocks.IsEvicted(p.Block.ID) { // just now
+			_, err = l.Blocks.CopySealed(*p.Block, &skipping{to, p.From})
+		}
 	case open:
 		err = sendOpen(l, h, p, to)
-	case logName.MatchString(p.Name), stubName.MatchString(p.Name), indexName.MatchString(p.Name), stateName.MatchString(p.Name):
+	case logName.MatchString(p.Name), stubName.MatchString(p.Name), evictedName.MatchString(p.Name), indexName.MatchString(p.Name), stateName.MatchString(p.Name):
 		err = sendPlain(l, p, to)
 	default:
 		return fmt.Errorf("%w: %q is not a file that replicas copy", base.ErrInvalid, p.Name)

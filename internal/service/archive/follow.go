@@ -35,7 +35,9 @@ type FollowOptions struct {
 	Leads func(vault string) bool
 	// After is called in every round for each vault, unless the bucket is unavailable. It is also called if the backup has
 	// failed otherwise, because eviction may be what frees a full disk. Its error is logged. It may be nil.
-	After func(ctx context.Context, v *graven.Vault, archived *Vault) error
+	After func(ctx context.Context, v *graven.Vault, archived Locator) error
+	// Replica returns a vault that this node does not archive, so that After is called for it too. It may be nil.
+	Replica func(vault string) (*graven.Vault, error)
 	// BeforeIndex is [Vault.BeforeIndex] for each vault. It may be nil.
 	BeforeIndex func(ctx context.Context, v *graven.Vault, size uint64)
 	// KeepEarlier is [Vault.KeepEarlier] for each vault. It may be nil.
@@ -53,6 +55,8 @@ type Follower struct {
 	stop    func()
 	done    chan struct{}
 	flushes chan flush
+
+	others map[string]*watched // the vaults that other nodes archive
 
 	mu     sync.Mutex // guards the map, and the fields of its values that metrics read
 	vaults map[string]*followed
@@ -125,10 +129,17 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 			f.options.Archived(ctx, v.vault, v.complete, exceptLocks(err))
 		}
 		if continuous && f.options.After != nil && v.vault != nil && v.archived != nil && (Archived(err) || !errors.Is(err, ErrUnavailable)) {
-			if err := f.options.After(ctx, v.vault, v.archived); err != nil && ctx.Err() == nil {
-				f.options.Logger.Error("the work after archiving failed", "vault", name, "err", err)
-			}
+			f.after(ctx, name, v.vault, v.archived)
 		}
+	}
+	if continuous && f.options.After != nil && f.options.Replica != nil {
+		f.afterOthers(ctx, names)
+	}
+}
+
+func (f *Follower) after(ctx context.Context, name string, v *graven.Vault, archived Locator) {
+	if err := f.options.After(ctx, v, archived); err != nil && ctx.Err() == nil {
+		f.options.Logger.Error("the work after archiving failed", "vault", name, "err", err)
 	}
 }
 

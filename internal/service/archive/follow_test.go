@@ -79,7 +79,7 @@ func TestFollower(t *testing.T) {
 		}
 		return nil
 	}
-	w := f.follow(archive.FollowOptions{After: func(context.Context, *graven.Vault, *archive.Vault) error { after++; return nil }})
+	w := f.follow(archive.FollowOptions{After: func(context.Context, *graven.Vault, archive.Locator) error { after++; return nil }})
 	full := archive.Lock{Mode: retention.Compliance, Until: f.Clock.Now().AddDate(6, 0, 0)}
 	w.round()
 	f.put("tail", "", 10)

@@ -29,7 +29,10 @@ const prefix = "all/acme/"
 
 // connect returns a way to a server, and a function that waits for its requests.
 func connect(t *testing.T, b archive.Bucket, keys keybackup.Place) (_ Dial, wait func()) {
-	s := NewServer(b, prefix, keys)
+	return connectTo(t, NewServer(b, prefix, keys))
+}
+
+func connectTo(t *testing.T, s *Server) (_ Dial, wait func()) {
 	var serving sync.WaitGroup
 	t.Cleanup(serving.Wait)
 	return func(context.Context) (io.ReadWriteCloser, error) {

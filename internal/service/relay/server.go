@@ -34,11 +34,12 @@ type Server struct {
 	prefix string
 	keys   keybackup.Place
 	memory *semaphore.Weighted
+	guard  guard
 }
 
 // NewServer gives access to the objects under a prefix, which ends with a slash, and to all of keys. bucket and keys may be nil.
 func NewServer(bucket archive.Bucket, prefix string, keys keybackup.Place) *Server {
-	return &Server{bucket, prefix, keys, semaphore.NewWeighted(uploadMemory)}
+	return &Server{bucket: bucket, prefix: prefix, keys: keys, memory: semaphore.NewWeighted(uploadMemory)}
 }
 
 // Serve answers one request, and closes the connection.
@@ -114,7 +115,7 @@ func (s *Server) put(ctx context.Context, x *exchange) (err error) {
 		return err
 	}
 	defer s.memory.Release(memory)
-	x.last.Listed.Object, err = s.bucket.Put(ctx, x.Object.Key, x, x.PutOptions)
+	x.last.Listed.Object, err = s.bucket.Put(ctx, x.Object.Key, s.guard.upload(x.Object.Key, x), x.PutOptions)
 	return err
 }
 
@@ -129,7 +130,7 @@ func (s *Server) useBucket(ctx context.Context, x *exchange) (err error) {
 		}
 		defer body.Close()
 		if err = send(x.out, answer{Listed: archive.Listed{Object: found}}); err == nil {
-			_, err = io.Copy(x, body)
+			_, err = io.Copy(io.MultiWriter(s.guard.watch(found, x.Offset), x), body)
 		}
 		return err
 	case opList:
@@ -144,7 +145,11 @@ func (s *Server) useBucket(ctx context.Context, x *exchange) (err error) {
 	case opFolders:
 		err = x.sendNames(s.bucket.Folders(ctx, x.Object.Key))
 	case opDelete:
-		err = s.bucket.Delete(ctx, x.Object)
+		if err = s.guard.mayDelete(x.Object.Key); err == nil {
+			err = s.bucket.Delete(ctx, x.Object)
+		}
+	case opPermit:
+		x.last.Permit, err = s.guard.permit(ctx, s.bucket, strings.TrimPrefix(x.Object.Key, s.prefix))
 	case opLocking:
 		x.last.Locking, err = s.bucket.Locking(ctx)
 	case opLock:

@@ -38,6 +38,7 @@ const (
 	opLock
 	opRetain
 	opHold
+	opPermit // the key is the prefix and a block's hash
 
 	opReadFile // this one and the later ones are for the key backup
 	opReplaceFile
@@ -57,6 +58,7 @@ type answer struct {
 	Listed  archive.Listed  `json:",omitzero"` // or only an object, a name or a tag
 	Lock    archive.Lock    `json:",omitzero"`
 	Locking archive.Locking `json:",omitzero"`
+	Permit  string          `json:",omitzero"`
 	Bytes   int             `json:",omitzero"` // that follow this line
 
 	Last  bool     `json:",omitzero"`

@@ -94,7 +94,7 @@ type remote struct {
 // ReadAt implements [io.ReaderAt] for ranges inside the block. The archive's own error is quoted and not wrapped, so
 // that no caller can take it for a missing file or for damage.
 func (r remote) ReadAt(p []byte, off int64) (int, error) {
-	err := errors.New(`this process has no access to an archive; a tenant never has, so run "graven recall" on its store first`)
+	err := errors.New("this process has no access to an archive")
 	if len(p) == 0 {
 		return 0, nil
 	} else if r.of.location == lostLocation {
@@ -120,7 +120,7 @@ func (s *removal) download(r *remnant, to io.Writer) error {
 		return err
 	}
 	if got := record.ID(sum.Sum(nil)); got != r.id {
-		return &Damage{File: r.location, What: "file", Wanted: r.id.String(), Got: got.String()}
+		return &Damage{File: r.location, What: "file", Wanted: r.id.String(), Got: got.String(), InArchive: true}
 	}
 	return nil
 }
@@ -187,7 +187,7 @@ func (s *removal) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 	}
 	copy(b, next.bytes)
 	if got := record.IDOf(b); got != id {
-		return nil, &Damage{File: r.location, Offset: ref.off, What: "artifact", ID: id, Wanted: id.String(), Got: got.String()}
+		return nil, &Damage{File: r.location, Offset: ref.off, What: "artifact", ID: id, Wanted: id.String(), Got: got.String(), InArchive: true}
 	}
 	r.ahead.Store(next)
 	return b, nil

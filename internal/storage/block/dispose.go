@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"graven/internal/fsx"
 	"graven/record"
@@ -187,6 +188,9 @@ type removal struct {
 	archive  Archive    // see SetArchive
 	marked   bool       // Open met evictionMark
 	removing sync.Mutex // held while a disposal, an eviction or a recall changes which files a block has
+
+	evicting   atomic.Bool // a block was evicted since Open
+	summarized stubSummaries
 }
 
 // Dispose is told that a published record disposes of a block, and which table that record names. It gives the block its

@@ -56,6 +56,8 @@ type Damage struct {
 	ID     record.ID // the artifact concerned; zero if it is not about one
 	Wanted string
 	Got    string
+	// InArchive says that File is the location of an evicted block, so that nothing on this disk is at fault.
+	InArchive bool
 }
 
 // Error says file, offset, what was wanted and what was found.

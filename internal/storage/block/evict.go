@@ -55,9 +55,10 @@ func (s *removal) Evict(rec record.Block, location string, keep func(offset int6
 	if err := s.store.usable(); err != nil || s.HasStub(rec.ID) {
 		return 0, err
 	}
-	err = s.replaceByStub(rec, text)
+	s.evicting.Store(true)
+	err = replaceByStub(s.dir, rec, text)
 	for errors.Is(err, fsx.ErrNoSpace) && release(int64(len(text))) {
-		err = s.replaceByStub(rec, text)
+		err = replaceByStub(s.dir, rec, text)
 	}
 	if err != nil {
 		return 0, err
@@ -66,8 +67,19 @@ func (s *removal) Evict(rec record.Block, location string, keep func(offset int6
 	return r.size - int64(len(text)), nil
 }
 
-func (s *removal) replaceByStub(rec record.Block, text []byte) error {
-	dir := s.dir.WithRules(fsx.EvictionRules())
+// WhileOpen calls change unless the store is closed, and makes Close wait for it. The folder of a closed replica may have
+// been moved away, and must not be made again.
+func (s *removal) WhileOpen(change func() error) error {
+	s.removing.Lock()
+	defer s.removing.Unlock()
+	if err := s.store.usable(); err != nil {
+		return err
+	}
+	return change()
+}
+
+func replaceByStub(blocks fsx.Dir, rec record.Block, text []byte) error {
+	dir := blocks.WithRules(fsx.EvictionRules())
 	mark, err := dir.Append(evictionMark, true)
 	if err != nil {
 		return err

@@ -11,19 +11,20 @@ import (
 
 // OpenFile opens the file of a sealed block, or of a chunk block that waits for its
 // transaction, for somebody who copies it whole. What is in it is not looked at. ErrMissing
-// says that it is not there. Of a disposed block it opens the stub. Close it after use.
-func (s *blockDir) OpenFile(rec record.Block) (fsx.File, error) {
+// says that it is not there. Of a disposed block it opens the stub, and an evicted one is read from
+// the archive. Close it after use.
+func (s *removal) OpenFile(rec record.Block) (fsx.File, error) {
 	if s.HasStub(rec.ID) {
 		return s.files.openPlain(stubName(rec.ID))
 	}
 	f, err := s.files.openPlain(sealedName(rec.ID))
-	if rec.Number != nil || !errors.Is(err, ErrMissing) {
+	if !errors.Is(err, ErrMissing) {
 		return f, err
 	}
 	if up, waits := s.files.openFile(upName(rec.ID)); waits == nil {
 		return up, nil
 	}
-	return s.files.openPlain(sealedName(rec.ID)) // it may have been admitted between the two
+	return s.openArchived(rec.ID) // or it was admitted between the two
 }
 
 // Waits reports whether a chunk block waits here already, whole. Then it counts on that as

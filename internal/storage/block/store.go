@@ -264,6 +264,8 @@ func (s *Store) Close() error {
 	for _, b := range open {
 		errs = append(errs, b.close())
 	}
+	s.removing.Lock() // an eviction that is changing files ends first
+	defer s.removing.Unlock()
 	s.files.close()
 	return errors.Join(errs...)
 }

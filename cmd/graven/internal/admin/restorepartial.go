@@ -102,8 +102,7 @@ func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
 	if v.LeftBlocks > 0 {
 		item["unverified"] = map[string]any{"blocks": v.LeftBlocks, "bytes": v.LeftBytes}
 		lines = append(lines, fmt.Sprintf("  not verified: %s of users' values in %s left in the bucket, and the hashes of those blocks; graven check verifies them",
-			cli.FormatBytes(v.LeftBytes), cli.CountOf(v.LeftBlocks, "block")),
-			"  a cluster or a tenant cannot use this vault before graven recall")
+			cli.FormatBytes(v.LeftBytes), cli.CountOf(v.LeftBlocks, "block")))
 	}
 	var losses []string
 	if len(p.older) > 0 {

@@ -194,6 +194,13 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if point != nil {
 					out["recoveryPoint"] = point
 				}
+				evicted, err := target.Eviction(v)
+				if err != nil {
+					return err
+				}
+				if evicted.Blocks > 0 {
+					out["evicted"] = map[string]any{"blocks": evicted.Blocks, "bytes": evicted.Bytes, "local_bytes": evicted.LocalBytes, "archives": evicted.Archives}
+				}
 				stamp := newestStamp(cmd.Context(), v)
 				if stamp != nil {
 					out["stamp"] = stamp
@@ -217,6 +224,10 @@ func statusCommand(a *cli.App) *cobra.Command {
 					fmt.Fprintf(w, "newest     %s\nroot       %v\nstate      %v\n", cli.FormatTime(st.Time), st.Root, st.State)
 					fmt.Fprintf(w, "keys       %d now, %d ever, %d versions\n", st.Live, st.Keys, st.Versions)
 					fmt.Fprintf(w, "artifacts  %d in blocks of %s; log %s\n", st.Artifacts, cli.FormatBytes(st.BlockBytes), cli.FormatBytes(st.LogBytes))
+					if evicted.Blocks > 0 {
+						fmt.Fprintf(w, "evicted    %s of %s to %s; %s of blocks and stubs are local\n", cli.CountOf(evicted.Blocks, "block"),
+							cli.FormatBytes(evicted.Bytes), cli.OneLine(strings.Join(evicted.Archives, ", ")), cli.FormatBytes(evicted.LocalBytes))
+					}
 					if stamp != nil {
 						fmt.Fprintf(w, "stamped    records 0 to %d, the newest at %s by %s\n", stamp.To-1, cli.FormatTime(stamp.Time), cli.OneLine(stamp.Authority))
 					}

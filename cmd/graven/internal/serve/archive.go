@@ -19,7 +19,7 @@ type archiveOptions struct {
 	url   string // empty: no archiving
 	every time.Duration
 	// after is [archive.FollowOptions.After].
-	after func(ctx context.Context, v *graven.Vault, archived *archive.Vault) error
+	after func(ctx context.Context, v *graven.Vault, archived archive.Locator) error
 
 	keys keyBackupOptions
 
@@ -78,8 +78,9 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	}
 	follow := keybackup.FollowOptions{Place: o.keys.place, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
 	follow.SameDisk = func() bool { return o.keys.sameDisk || keybackup.SameDisk(o.keys.place, store) }
+	var replica func(string) (*graven.Vault, error)
 	if n, ok := s.store.(*node); ok {
-		follow.Leads = n.Leads
+		follow.Leads, replica = n.Leads, n.Replica
 	}
 	if o.bucket != nil {
 		follow.Archive = o.place.String()
@@ -94,7 +95,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	}
 	follower := archive.New(o.bucket, o.place, archive.Options{}).Follow(s.store, archive.FollowOptions{
 		Every: o.every, Logger: s.log, Leads: follow.Leads, After: o.after, BeforeIndex: keys.BeforeIndex, Archived: keys.Archived,
-		KeepEarlier: keys.KeepEarlier,
+		KeepEarlier: keys.KeepEarlier, Replica: replica,
 	})
 	s.handler.AddMetrics(follower)
 	s.handler.SetArchiver(follower.Flush)

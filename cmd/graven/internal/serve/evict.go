@@ -2,10 +2,11 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/pflag"
@@ -34,26 +35,25 @@ func (o *serveOptions) checkEviction(f *pflag.FlagSet) error {
 	case !o.evict.above.Given && o.evict.unlocked:
 		return cli.Usage("--evict-unlocked requires --evict-above")
 	case !o.evict.above.Given:
-	case o.tenants != "":
-		return cli.Usage("--evict-above does not work with --tenants: a tenant's worker cannot remove sealed blocks")
-	case o.cluster != "":
-		return cli.Usage("--evict-above does not work with --cluster: nodes repair and replace each other from the blocks on their disks")
 	case !f.Changed("archive"):
 		return cli.Usage("--evict-above requires --archive s3://BUCKET/PREFIX, where the evicted blocks are kept")
 	}
 	return nil
 }
 
-// checkEvictedNode refuses a store with evicted or lost blocks before it becomes a node's, which recall and repair refuse.
-func checkEvictedNode(store string) error {
-	files := os.DirFS(store)
-	marks, _ := fs.Glob(files, "vaults/[^.]*/"+block.MarkFile) // the pattern is valid
-	if _, err := fs.Stat(files, "cluster/node.json"); err == nil || len(marks) == 0 {
+// checkLostNode refuses a store with lost blocks before it becomes a node's, which repair and recall refuse.
+func checkLostNode(store string) error {
+	if _, err := os.Stat(filepath.Join(store, "cluster", "node.json")); err == nil {
 		return nil
 	}
-	name := strings.Split(marks[0], "/")[1]
-	return cli.WithHint(fmt.Errorf("vault %q has evicted or lost blocks, so it cannot be a replica in a cluster", name),
-		fmt.Sprintf("Nothing was changed. If a salvage has lost values, run graven repair first. Then run: graven recall --store %s --vault %s", store, name))
+	vaults, _ := os.ReadDir(filepath.Join(store, "vaults")) // a new node has none
+	for _, v := range vaults {
+		if name := v.Name(); !strings.HasPrefix(name, ".") && block.MarksLoss(os.DirFS(filepath.Join(store, "vaults", name))) {
+			return cli.WithHint(fmt.Errorf("vault %q has values that a salvage has lost, so it cannot be a replica in a cluster", name),
+				fmt.Sprintf("Nothing was changed. Run graven repair first. Then run: graven recall --store %s --vault %s", store, name))
+		}
+	}
+	return nil
 }
 
 // evicting is the state of one vault's eviction.
@@ -64,12 +64,12 @@ type evicting struct {
 }
 
 // afterArchiving returns [archive.FollowOptions.After], or nil if the server does not evict.
-func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *graven.Vault, *archive.Vault) error {
+func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *graven.Vault, archive.Locator) error {
 	if !o.above.Given {
 		return nil
 	}
 	vaults := map[string]*evicting{}
-	return func(ctx context.Context, v *graven.Vault, archived *archive.Vault) (err error) {
+	return func(ctx context.Context, v *graven.Vault, archived archive.Locator) (err error) {
 		e := vaults[v.Name()]
 		if e == nil || e.vault != v { // it was opened again
 			e = &evicting{vault: v}
@@ -80,6 +80,9 @@ func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *g
 			return err
 		}
 		r, err := e.evictor.Run(ctx, graven.EvictOptions{Above: o.above.Bytes, AllowUnlocked: o.unlocked, Locate: target.Locator(archived)})
+		if errors.Is(err, graven.ErrClosed) || errors.Is(err, block.ErrClosed) { // a replica is being rebuilt or moved
+			return nil
+		}
 		if r.Evicted > 0 {
 			log.Info("evicted blocks", "vault", v.Name(), "blocks", r.Evicted, "freed", r.Freed, "local", r.Local)
 		}

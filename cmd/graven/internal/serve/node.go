@@ -32,7 +32,7 @@ func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	if t.Self == nil {
 		return nil, cli.Usage("--cluster %s: this is not a node's ticket; the authority directory is only for --authority", o.cluster)
 	}
-	if err := checkEvictedNode(a.Conf.Store); err != nil {
+	if err := checkLostNode(a.Conf.Store); err != nil {
 		return nil, err
 	}
 	file := func(name string) string { return filepath.Join(o.cluster, name) }
@@ -63,7 +63,7 @@ func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	}
 	n, err := cluster.Open(ctx, host, o.store, cluster.Options{
 		Self: *t.Self, Founders: t.Founders, Known: t.Known, Shards: t.Shards, Membership: t.Membership,
-		Network: way, Bind: way.Bind, Logger: log,
+		Network: way, Bind: way.Bind, Logger: log, Evicts: o.evict.above.Given,
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", a.Conf.Store, err), way.Close(), host.Close())

@@ -94,7 +94,7 @@ func (o *archiveOptions) placeOf(tenant string) archive.Place {
 }
 
 // relay returns the relay of a worker, and adds what the worker must know to contents. keyFile may be empty.
-func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, contents map[tenants.Setting][]byte) func(context.Context, io.ReadWriteCloser) {
+func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, contents map[tenants.Setting][]byte, e relay.Eviction) func(context.Context, io.ReadWriteCloser) {
 	if b.bucket == nil && b.keys.place == nil {
 		return nil
 	}
@@ -114,7 +114,9 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 			place = unusablePlace{place, err}
 		}
 	}
-	return relay.NewServer(b.bucket, b.placeOf(tenant).Prefix, place).Serve
+	server := relay.NewServer(b.bucket, b.placeOf(tenant).Prefix, place)
+	server.GuardEviction(e)
+	return server.Serve
 }
 
 // unusablePlace fails every round of a key backup. The tenant is still served and archived, and its status says why.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -77,7 +78,8 @@ func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
 		Env: partEnv(os.Environ()),
 		Provide: func(ctx context.Context, tenant string, entries map[tenants.Setting]string) (p tenants.Provision, err error) {
 			if p.Contents, err = secrets.fetch(ctx, tenant); err == nil {
-				p.Relay = backups.relay(ctx, tenant, entries[tenants.RecoveryKey], p.Contents)
+				eviction, key := o.evict.forTenant(filepath.Join(o.tenants, tenant))
+				p.Relay, p.PermitKey = backups.relay(ctx, tenant, entries[tenants.RecoveryKey], p.Contents, eviction), key
 			}
 			return p, err
 		},

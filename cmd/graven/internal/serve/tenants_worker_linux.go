@@ -93,6 +93,7 @@ func (b *sandbox) enter() (err error) {
 	if b.lent, err = b.Host(); err != nil {
 		return err
 	}
+	b.useArchive()
 	return b.Enter()
 }
 
@@ -133,15 +134,14 @@ func (b *sandbox) opened(ctx context.Context, store offered, options *server.Opt
 	return nil
 }
 
-// checkEvicted refuses an adopted vault with blocks in an archive, which a worker cannot read. Any other vault gets a
+// checkEvicted refuses an adopted vault with blocks in an archive that the worker cannot read. Any other vault gets a
 // warning, because release 0.2.0 serves it.
 func (b *sandbox) checkEvicted() error {
 	for _, v := range b.vaults {
-		if !v.NeedsArchive() {
+		problem := b.unreadableBlocks(v)
+		if problem == "" {
 			continue
 		}
-		problem := fmt.Sprintf(`vault %q has blocks that are only in the archive, which a tenant cannot read; `+
-			`move the tenant's folder out, and run "graven recall --vault %[1]s" on it`, v.Name())
 		if v.Status().Epoch > 0 {
 			return fmt.Errorf("tenant %s is not served: %s", b.Tenant, problem)
 		}

@@ -24,7 +24,7 @@ const (
 // when an evicted block is read. A stub names a bucket and an object, and never chooses the endpoint.
 func ArchiveReader(ctx context.Context) func(location string, p []byte, off int64) error {
 	var client atomic.Pointer[s3bucket.Client]
-	return func(location string, p []byte, off int64) error {
+	return TimedReader(ctx, func(ctx context.Context, location string, p []byte, off int64) error {
 		if client.Load() == nil { // an error is not kept, because a credentials file may appear later
 			c, err := s3bucket.FromEnv(os.Getenv)
 			if err != nil {
@@ -32,14 +32,21 @@ func ArchiveReader(ctx context.Context) func(location string, p []byte, off int6
 			}
 			client.CompareAndSwap(nil, c)
 		}
+		return client.Load().ReadAt(ctx, location, p, off)
+	})
+}
+
+// TimedReader returns [graven.Host.Archive] for a function that reads an archive. It gives up when a read takes too long.
+func TimedReader(ctx context.Context, read func(ctx context.Context, location string, p []byte, off int64) error) func(string, []byte, int64) error {
+	return func(location string, p []byte, off int64) error {
 		ctx, cancel := context.WithTimeout(ctx, archiveWait+time.Duration(len(p)/archiveRate)*time.Second)
 		defer cancel()
-		return client.Load().ReadAt(ctx, location, p, off)
+		return read(ctx, location, p, off)
 	}
 }
 
 // Locator returns [graven.EvictOptions.Locate] for the archive of a vault.
-func Locator(archived *archive.Vault) func(context.Context, record.ID) (graven.ArchivedBlock, error) {
+func Locator(archived archive.Locator) func(context.Context, record.ID) (graven.ArchivedBlock, error) {
 	return func(ctx context.Context, block record.ID) (b graven.ArchivedBlock, err error) {
 		b.Location, b.LockedUntil, b.Held, err = archived.Locate(ctx, block)
 		return b, err

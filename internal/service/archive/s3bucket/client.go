@@ -12,7 +12,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -139,20 +138,8 @@ func (c *Client) Bucket(name string) archive.Bucket {
 // the bucket, it reads the current one. The caller must hash the bytes.
 func (c *Client) ReadAt(ctx context.Context, location string, p []byte, offset int64) error {
 	l, err := archive.ParseLocation(location)
-	if err != nil || len(p) == 0 {
-		return err
-	}
-	b := c.Bucket(l.Bucket)
-	body, _, err := b.Get(ctx, l.Object, offset, int64(len(p)))
-	if errors.Is(err, archive.ErrNoObject) && l.Version != "" {
-		body, _, err = b.Get(ctx, archive.Object{Key: l.Key}, offset, int64(len(p)))
-	}
 	if err != nil {
 		return err
 	}
-	defer body.Close()
-	if _, err = io.ReadFull(body, p); errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: %s ends before offset %d", graven.ErrDamaged, location, offset+int64(len(p)))
-	}
-	return err
+	return archive.ReadAt(ctx, c.Bucket(l.Bucket), l, p, offset)
 }
