@@ -1,7 +1,9 @@
 package matrix
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
@@ -12,10 +14,11 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync/atomic"
+	"sync"
 	"syscall"
 	"testing"
 
+	"graven/internal/storage/block"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 )
@@ -39,6 +42,9 @@ func TestClusterFourTimesItsDisks(t *testing.T) {
 	}
 	e := startEvicting(t, deployment{replicated: true}, size)
 	e.fill()
+	if size.disk > 0 {
+		e.returnToFullDisk()
+	}
 	e.replaceNode()
 	e.readBack()
 }
@@ -62,11 +68,13 @@ func TestTenantsEvict(t *testing.T) {
 type evicting struct {
 	*cell
 	evictionSize
-	downloaded atomic.Int64 // bytes of sealed blocks that the bucket has sent to any node
+
+	mu         sync.Mutex
+	downloaded map[string]int64 // guarded by mu: the bytes that the bucket has sent to any node, by the hash of their block
 }
 
 func startEvicting(t *testing.T, d deployment, size evictionSize) *evicting {
-	program, e := proctest.Program(t), &evicting{evictionSize: size}
+	program, e := proctest.Program(t), &evicting{evictionSize: size, downloaded: map[string]int64{}}
 	bucket := newSite(t, program, deployment{listeners: []string{"--s3-listen"}})
 	proxy := httptest.NewServer(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -74,8 +82,13 @@ func startEvicting(t *testing.T, d deployment, size evictionSize) *evicting {
 			r.Out.Host = r.In.Host // which is signed
 		},
 		ModifyResponse: func(a *http.Response) error {
-			if r := a.Request; r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blocks/sealed/") && a.Header.Get("Content-Type") != "application/xml" {
-				e.downloaded.Add(a.ContentLength)
+			r, query := a.Request, a.Request.URL.Query()
+			// The scrub may read one chunk at any time. A download begins with the header.
+			sample := r.Header.Get("Range") != "" && !strings.HasPrefix(r.Header.Get("Range"), "bytes=0-") && a.ContentLength != block.TrailerSize
+			if r.Method == http.MethodGet && !sample && !query.Has("retention") && !query.Has("legal-hold") {
+				e.mu.Lock()
+				defer e.mu.Unlock()
+				e.downloaded[strings.TrimSuffix(filepath.Base(r.URL.Path), ".blk")] += a.ContentLength
 			}
 			return nil
 		},
@@ -85,6 +98,7 @@ func startEvicting(t *testing.T, d deployment, size evictionSize) *evicting {
 		"AWS_ENDPOINT_URL=" + proxy.URL, "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_ACCESS_KEY_ID=" + bucketOwner.s3.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + bucketOwner.s3.SecretAccessKey,
 	}
+	d.listeners = []string{"--debug-listen"}
 	e.cell = &cell{site: layOutSite(t, program, d), t: t}
 	for _, n := range e.nodes {
 		e.equip(n)
@@ -150,6 +164,23 @@ func (e *evicting) fill() {
 	e.awaitEviction(e.values)
 }
 
+// returnToFullDisk lets a node miss three times as many values as it has space for.
+func (e *evicting) returnToFullDisk() {
+	late, missed := e.nodes[1], 12
+	var disk syscall.Statfs_t // while it runs, because it gives up its reserves when it stops
+	must(e.t, errors.Join(syscall.Statfs(e.path(late.name), &disk), late.server.stop()))
+	for range missed {
+		e.at(e.nodes[0], "put", fmt.Sprint("value", e.values), e.write(e.t, "value", e.value(e.values)))
+		e.values++
+	}
+	ballast, err := os.Create(e.path(late.name, "ballast"))
+	must(e.t, err)
+	must(e.t, errors.Join(syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(disk.Bavail)*int64(disk.Bsize)-int64(missed/3*e.each)), ballast.Close()))
+	e.start(e.t, late)
+	e.awaitEviction(e.values)
+	must(e.t, os.Remove(ballast.Name()))
+}
+
 // replaceNode gives the cluster a new node in place of its last one.
 func (e *evicting) replaceNode() {
 	e.admin("key", "rotate") // otherwise so small a vault comes from the Raft log
@@ -160,7 +191,9 @@ func (e *evicting) replaceNode() {
 	e.put(e.entry, "without "+old.name, "v")
 	e.admin("cluster", "remove", old.name, "--authority", "tickets/authority")
 	e.admin("cluster", "add", d.name, "--address", d.peer, "--authority", "tickets/authority")
-	before := e.downloaded.Load()
+	e.mu.Lock()
+	clear(e.downloaded)
+	e.mu.Unlock()
 	e.start(e.t, d)
 	e.put(d, "joined", "v")
 	m := regexp.MustCompile(`started from a verified snapshot.* vault=` + e.vault + ` .* bytes=(\d+)`).FindStringSubmatch(d.server.said())
@@ -169,9 +202,27 @@ func (e *evicting) replaceNode() {
 	}
 	fromPeer, _ := strconv.Atoi(m[1])
 	got, peer := e.evicted(d), e.evicted(e.entry)
-	if fromBucket := int(e.downloaded.Load() - before); got.Blocks != peer.Blocks || fromBucket != 32*got.Blocks || fromPeer >= peer.LocalBytes+e.each/2 {
-		e.t.Errorf("the new node has %+v and its peer %+v; it received %d bytes from the peer, and the bucket sent %d", got, peer, fromPeer, fromBucket)
+	if got.Blocks != peer.Blocks || fromPeer >= peer.LocalBytes+e.each/2 {
+		e.t.Errorf("the new node has %+v and its peer %+v; it has received %d bytes", got, peer, fromPeer)
 	}
+	stubs, _ := filepath.Glob(e.inVault(d, "blocks/evicted/*.stub"))
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	for _, name := range stubs {
+		hash := strings.TrimSuffix(filepath.Base(name), ".stub")
+		if n := e.downloaded[hash]; n < block.TrailerSize || n > 10*block.TrailerSize { // a copy may begin again
+			e.t.Errorf("the bucket has sent %d bytes of block %s, expected its trailer", n, hash)
+		}
+	}
+}
+
+func (e *evicting) metrics(n *node) string {
+	a, err := http.Get("http://" + n.flag("--debug-listen") + strings.TrimPrefix(n.url, n.gateway) + "/metrics")
+	must(e.t, err)
+	defer a.Body.Close()
+	text, err := io.ReadAll(a.Body)
+	must(e.t, err)
+	return string(text)
 }
 
 func (e *evicting) readBack() {
@@ -194,6 +245,7 @@ func (e *evicting) readBack() {
 			e.t.Errorf("node %s has %d stubs and %d bytes of sealed blocks, and reports %+v", n.name, len(stubs), local, got)
 		}
 		e.contains(e.at(n, "status"), fmt.Sprintf("evicted    %d blocks of ", got.Blocks))
+		e.contains(e.metrics(n), fmt.Sprintf("graven_vault_evicted_blocks{vault=%q} %d\n", e.vault, got.Blocks))
 		for i := range e.values {
 			if e.at(n, "get", fmt.Sprint("value", i)) != e.value(i) {
 				e.t.Errorf("node %s returns other bytes for value %d", n.name, i)
@@ -203,4 +255,6 @@ func (e *evicting) readBack() {
 	}
 	e.admin("backup", "copy")
 	e.local(e.t, "restore", "copy", "--store", "restored") // without stubs, so it has verified every block
+	must(e.t, e.entry.server.stop())
+	e.contains(e.local(e.t, "--store", e.entry.store, "--vault", e.vault, "status"), " to "+place)
 }

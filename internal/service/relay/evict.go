@@ -26,6 +26,8 @@ type Eviction struct {
 	Permit func(hash string) string
 	// Unlocked also permits that for a copy without a lock or a legal hold.
 	Unlocked bool
+	// Now is the clock against which locks are compared. It is required with Permit.
+	Now func() time.Time
 	// HasStub reports whether the tenant may have evicted a block earlier. It is used if Permit is nil, and may be nil.
 	HasStub func(hash string) bool
 }
@@ -166,7 +168,7 @@ func (g *guard) permit(ctx context.Context, bucket archive.Bucket, block string)
 		switch lock, err := bucket.Lock(ctx, o); {
 		case err != nil:
 			why = err
-		case g.Unlocked || lock.Hold || lock.Until.After(time.Now()):
+		case g.Unlocked || lock.Hold || lock.Until.After(g.Now()):
 			return g.Permit(block), nil
 		default:
 			why = errors.New("no lock or legal hold protects the archive's copy")

@@ -42,7 +42,7 @@ func TestPermitNeedsAProtectedCopy(t *testing.T) {
 			o, err := b.Put(ctx, key, bytes.NewReader(c.stored), archive.PutOptions{Size: int64(len(c.stored)), Lock: c.lock})
 			expect(t, err, nil)
 			s := NewServer(b, prefix, nil)
-			s.GuardEviction(Eviction{Unlocked: c.unlocked, Permit: func(hash string) string { return "for " + hash }})
+			s.GuardEviction(Eviction{Unlocked: c.unlocked, Now: time.Now, Permit: func(hash string) string { return "for " + hash }})
 			dial, _ := connectTo(t, s)
 			e := NewEvicted(dial, archive.Place{Bucket: "records", Prefix: prefix})
 			for _, r := range c.reads {

@@ -24,7 +24,7 @@ const permitWithin = 30 * time.Second
 // forTenant returns how the supervisor guards the blocks of a tenant's store, and the key for its keeper. The key is nil
 // if the server does not evict.
 func (o *evictOptions) forTenant(folder string) (e relay.Eviction, key []byte) {
-	e.Unlocked = o.unlocked
+	e.Unlocked, e.Now = o.unlocked, time.Now
 	e.HasStub = func(hash string) bool {
 		stubs, _ := fs.Glob(os.DirFS(folder), "*/*/"+block.EvictedFolder+"/"+hash+".stub") // the pattern is valid
 		return len(stubs) > 0
