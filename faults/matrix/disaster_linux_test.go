@@ -31,10 +31,7 @@ func TestTotalLoss(t *testing.T) {
 			t.Parallel()
 			bucket := newSite(t, program, deployment{listeners: []string{"--s3-listen"}})
 			d.listeners = []string{"--s3-listen"}
-			d.env = []string{
-				"AWS_ENDPOINT_URL=http://" + bucket.nodes[0].flag("--s3-listen"), "AWS_EC2_METADATA_DISABLED=true",
-				"AWS_ACCESS_KEY_ID=" + bucketOwner.s3.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + bucketOwner.s3.SecretAccessKey,
-			}
+			d.env = bucket.credentials()
 			s := layOutSite(t, program, d)
 			o := &operator{cell: &cell{site: s, t: t, vault: "main", entry: s.nodes[0]}}
 			for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
@@ -45,6 +42,14 @@ func TestTotalLoss(t *testing.T) {
 				t.Errorf("these commands of the page were not run: %q", o.blocks)
 			}
 		})
+	}
+}
+
+// credentials returns the variables with which a command uses a site as its object store.
+func (s *site) credentials() []string {
+	return []string{
+		"AWS_ENDPOINT_URL=http://" + s.nodes[0].flag("--s3-listen"), "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_ACCESS_KEY_ID=" + bucketOwner.s3.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + bucketOwner.s3.SecretAccessKey,
 	}
 }
 

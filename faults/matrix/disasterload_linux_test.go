@@ -2,6 +2,7 @@ package matrix
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -29,11 +30,17 @@ type load struct {
 	mu      sync.Mutex
 	written []round
 	failure error // the latest
+	lie     error // the latest failure that was a wrong proof
 }
 
 var visitID atomic.Int64
 
 func startLoad(c *cell, as login, prefix string) *load {
+	return startPacedLoad(c, as, prefix, 20*time.Millisecond) // leaves processor time for the servers
+}
+
+// startPacedLoad pauses after each round.
+func startPacedLoad(c *cell, as login, prefix string, pause time.Duration) *load {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	l, cl := &load{cell: c, cancel: cancel}, c.client(c.entry)
 	c.t.Cleanup(func() { l.stop() })
@@ -52,9 +59,11 @@ func startLoad(c *cell, as login, prefix string) *load {
 			l.mu.Lock()
 			if l.failure = err; err == nil {
 				l.written = append(l.written, r)
+			} else if errors.Is(err, client.ErrLie) {
+				l.lie = err
 			}
 			l.mu.Unlock()
-			time.Sleep(20 * time.Millisecond) // leaves processor time for the servers
+			time.Sleep(pause)
 		}
 	})
 	return l
