@@ -130,7 +130,9 @@ func writeUntilKilled(t *testing.T, dir string) {
 // It returns what the child was told before: the size and root of each key.
 func killWhen(t *testing.T, dir, pattern string) (got map[string]string) {
 	t.Helper()
-	child := exec.Command(os.Args[0], "-test.run=^TestKillWhileKeeping$", "-test.timeout=5m")
+	// Under make test-arm the kernel cannot run this program without the emulator.
+	args := append(strings.Fields(os.Getenv("GRAVEN_EMULATOR")), os.Args[0], "-test.run=^TestKillWhileKeeping$", "-test.timeout=5m")
+	child := exec.Command(args[0], args[1:]...)
 	child.Env = append(os.Environ(), killEnv+"="+dir, killAtEnv+"="+pattern)
 	out, err := child.StdoutPipe()
 	if err != nil {
