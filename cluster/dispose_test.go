@@ -13,6 +13,7 @@ import (
 )
 
 // Every replica frees the blocks: one that follows, one that was down, and one that is made again from the stubs.
+// The values are unreadable on every node as soon as one has acknowledged the disposal.
 func TestDisposalOnAllNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 81, oneShard, "", "", "")
@@ -24,17 +25,26 @@ func TestDisposalOnAllNodes(t *testing.T) {
 		l.secret(follower, "short", "v", "someone")
 		l.secret(leader, "large", strings.Repeat("v", 300<<10), "someone")
 		shred := l.shred(leader, "someone").Shredded[0].Seq
-		dispose := func(m *machine) *retention.DisposeReport {
-			r, err := l.replica(m).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		// The leader is as slow to remove the blocks as it can be: it takes this for a disposal of its own.
+		_, err := engine(l.replica(leader)).Dispose(func() {
+			r, err := l.replica(follower).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
 			l.must(err)
-			return r
-		}
-		if r := dispose(follower); len(r.Disposed) != 1 || len(r.Pending) > 0 || len(r.Kept) != 1 || r.Kept[0].Because != retention.KeptBusy {
-			t.Fatalf("a follower reports %+v, expected the chunk block, and an open block that stays", r)
-		}
-		if r := dispose(leader); len(r.Disposed) != 1 || len(r.Kept) > 0 {
-			t.Fatalf("the leader reports %+v, expected the other block", r)
-		}
+			if len(r.Disposed) != 2 || len(r.Pending)+len(r.Kept) > 0 {
+				t.Fatalf("a follower reports %+v, expected the chunk block, and the block that was open", r)
+			}
+			w := l.replica(leader).View()
+			for _, key := range []string{"short", "large"} {
+				e, err := w.Get([]byte(key))
+				l.must(err)
+				if _, err = w.StoredValue(e); !errors.Is(err, graven.ErrErased) {
+					t.Errorf("after the disposal was acknowledged, the leader reads %s with the error %v", key, err)
+				}
+			}
+			if len(allFiles(leader.disk, "vaults/main/blocks/disposed")) > 0 {
+				t.Error("the leader has already removed the blocks, so its reads show nothing")
+			}
+		})
+		l.must(err)
 		l.start(down)
 		l.replica(down)
 		l.rebuild(follower)

@@ -34,7 +34,7 @@ func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) e
 // locate finds the artifact that holds the value of an entry. It returns the zero value for
 // a chunked value and for every problem, which View.Value then handles.
 func (l *Ledger) locate(e *Entry) block.Wanted {
-	if !e.Live || e.Chunks != nil {
+	if !e.Live || e.Chunks != nil || l.checkDoomed(e.Value, nil) != nil {
 		return block.Wanted{}
 	}
 	var ref block.Ref

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
@@ -25,6 +26,8 @@ type disposals struct {
 	tried   uint64             // the newest such record that FinishDisposals has seen
 	done    map[record.ID]bool // blocks whose files were removed since the ledger was opened
 	pending map[string]error   // files that could not be removed, relative to the vault's folder
+
+	doomed atomic.Pointer[doomed] // nil unless a replica has a disposal to carry out; it needs no lock
 }
 
 // Table implements [retain.Tables].
@@ -60,6 +63,7 @@ func (l *Ledger) finishDisposals(size uint64, retry bool, turn sync.Locker) (pen
 	d, log := &l.disposals, l.FactsBefore(size)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	defer l.forgetDoomed(size)
 	newest, err := log.Fact(retain.DisposalKey)
 	if err == nil && (newest.Seq == 0 || newest.Seq <= d.tried && !retry) {
 		return d.pending

@@ -30,6 +30,9 @@ func (w *View) StoredValue(e Entry) (*Value, error) {
 	if !e.Live {
 		return nil, fmt.Errorf("key %s: %w: record %d deletes it", base.KeyText(e.Key), base.ErrNotFound, e.Seq)
 	}
+	if err := w.ledger.checkDoomed(e.Value, e.Chunks); err != nil {
+		return nil, err
+	}
 	if e.Place != nil {
 		p := block.Place{Class: e.Place.Class, ID: e.Value, Number: e.Place.Number, Offset: e.Place.Offset, Size: uint32(e.Size)}
 		if b, err := w.ledger.Blocks.ReadPlace(p); err == nil {
@@ -45,6 +48,9 @@ func (w *View) StoredValue(e Entry) (*Value, error) {
 func (w *View) StoredValueOf(op *record.Op) (*Value, error) {
 	if !op.HasValue() {
 		return nil, fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, base.ErrNotFound)
+	}
+	if err := w.ledger.checkDoomed(op.Value, op.Chunks); err != nil {
+		return nil, err
 	}
 	return w.ledger.Value(op.Value, op.Size, op.Chunks)
 }

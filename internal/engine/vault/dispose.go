@@ -3,10 +3,22 @@ package vault
 import (
 	"context"
 	"errors"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 )
 
-// SealBlocks ends the open blocks of some classes, and returns when their records are published.
+// SealBlocks ends the open blocks of some classes, and returns when their records are published. A replica asks
+// its leader; the error is [base.ErrNotLeader] if that has not done it.
 func (v *Vault) SealBlocks(ctx context.Context, classes []string) error {
+	err := v.sealHere(ctx, classes)
+	if errors.Is(err, base.ErrNotLeader) && v.replica.shared != nil {
+		return v.replica.sealAtLeader(ctx, classes)
+	}
+	return err
+}
+
+func (v *Vault) sealHere(ctx context.Context, classes []string) error {
 	for _, e := range []*Errand{{end: classes}, {flush: true}} {
 		if _, err := v.committer.Ask(ctx, e); err != nil {
 			return err
@@ -16,6 +28,16 @@ func (v *Vault) SealBlocks(ctx context.Context, classes []string) error {
 		}
 	}
 	return nil
+}
+
+// refuseDisposed makes a replica refuse the values that a group disposes of, before it reports the group as applied.
+func (c *committer) refuseDisposed(g *group) {
+	if c.vault.replica.shared == nil || !g.after.Policy.Retains() || !ledger.Disposes(g.touched) {
+		return
+	}
+	if err := c.ledger.RefuseDisposed(g.touched); err != nil {
+		c.ledger.Options.Logger.Error("disposed values stay readable until their blocks are removed", "vault", c.ledger.Name, "err", err)
+	}
 }
 
 // Dispose calls commit, which records disposals, and then removes the files of all disposed blocks. It returns those that

@@ -72,6 +72,7 @@ func (c *committer) persist(g *group) (err error) {
 	}
 	c.ledger.Current.Store(view)
 	c.finishShreds(g)
+	c.refuseDisposed(g)
 	c.vault.grown.ring()
 	c.vault.compactor.leaveOldGround(view)
 	c.reply(g, view)

@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"graven"
+)
+
+func TestRepeatIsReportedByEveryNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 82, oneShard, "", "", "")
+		leader := l.leader()
+		followers := l.others(leader)
+		for i, m := range []*machine{followers[0], followers[0], followers[1], leader} {
+			l.with(m, "writing", func(ctx context.Context, v *graven.Vault) error {
+				tx := &graven.Tx{Actor: "lab", ID: "once"}
+				tx.Put([]byte("key"), graven.Bytes([]byte("value")), graven.PutOptions{})
+				r, err := v.Commit(ctx, tx)
+				if err == nil && r.Replayed != (i > 0) {
+					t.Errorf("attempt %d, at node %d: Replayed is %v", i+1, m.member.ID, r.Replayed)
+				}
+				return err
+			})
+		}
+		l.stop()
+	})
+	if seq, err := readForwardAnswer(t.Context(), strings.NewReader("7\n")); seq != 7 || err != nil {
+		t.Errorf("the answer of release 0.2.0 gives %d, %v", seq, err)
+	}
+}
