@@ -42,7 +42,7 @@ func newS3Gate(s *Server) *s3Gate {
 
 // S3 returns the handler of the S3 API. It needs an address of its own, because a bucket's name is the
 // first part of the path. Requests are signed with an access key that a vault has granted, or with the
-// id "admin" and the server's own token as the secret.
+// id "admin" and the server's own token as the secret. A tenant has [accesskey.OwnID] instead.
 func (s *Server) S3() http.Handler { return s.s3 }
 
 func (g *s3Gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -128,6 +128,9 @@ func (g *s3Gate) identify(r *http.Request, signature *sigv4.Signature) (caller, 
 		return caller{}, nil, err
 	}
 	invalid := g.verifier.Verify(r, signature, secret, s.now())
+	if s.opts.Gateway != "" && s.opts.AccessKeys.IsOwn(signature.AccessKey) {
+		return caller{root: true}, nil, invalid
+	}
 	id := identity{credential: S3Credential + signature.AccessKey}
 	who, term, err := s.known(r.Context(), id)
 	if errors.Is(err, errNobody) && invalid == nil && s.opts.Cluster != nil { // the grant may not have reached this node yet

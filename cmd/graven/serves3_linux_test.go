@@ -40,6 +40,15 @@ func TestS3ForTenants(t *testing.T) {
 	expectS3(t, zeta.sign("GET", bucket+"a//b%20c", ""), http.StatusOK, "short")
 	expectS3(t, s3Key{acme.id, zeta.secret}.sign("GET", bucket, ""), http.StatusForbidden, "SignatureDoesNotMatch")
 	expectS3(t, s3Key{"admin", tenantsToken}.sign("GET", bucket, ""), http.StatusForbidden, "InvalidAccessKeyId")
+	own := parseS3Key(t, mustRun(t, "", "grant", "tenant-key", "acme", "--token-file", token))
+	ownOfZeta := parseS3Key(t, mustRun(t, "", "grant", "tenant-key", "zeta", "--token-file", token))
+	expectS3(t, acme.sign("PUT", m.S3+"/made", ""), http.StatusForbidden, "AccessDenied")
+	expectS3(t, own.sign("PUT", m.S3+"/made", ""), http.StatusOK, "")
+	expectS3(t, own.sign("GET", bucket+"a//b%20c", ""), http.StatusOK, long)
+	expectS3(t, ownOfZeta.sign("GET", m.S3+"/made", ""), http.StatusNotFound, "NoSuchBucket")
+	for _, secret := range []string{own.secret, zeta.secret, tenantsToken} {
+		expectS3(t, s3Key{ownOfZeta.id, secret}.sign("GET", bucket, ""), http.StatusForbidden, "SignatureDoesNotMatch")
+	}
 	for _, c := range []struct {
 		url, body string
 		status    int

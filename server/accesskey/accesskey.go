@@ -40,6 +40,7 @@ const (
 	randomLength = 14
 	idLength     = len(storePrefix) + tagLength + randomLength
 	alphabet     = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
+	ownSuffix    = "ADMINOFATENANT" // in place of the random characters
 
 	secretBytes = 30   // 40 characters in base64, like the secrets of AWS
 	tokenRounds = 4096 // slow down the holder of a secret who guesses the token
@@ -61,6 +62,15 @@ func Valid(id string) bool {
 func Tag(name string) string {
 	sum := sha256.Sum256([]byte("graven s3 store v1\n" + name))
 	return base32.StdEncoding.EncodeToString(sum[:5])[:tagLength]
+}
+
+// OwnID returns the id of the key that may do everything in a tenant. No vault grants it, and its secret is derived from
+// the token of the tenant's worker.
+func OwnID(tenant string) string { return tokenPrefix + Tag(tenant) + ownSuffix }
+
+// IsOwn reports whether id is the [OwnID] of this store.
+func (k *Keys) IsOwn(id string) bool {
+	return strings.HasSuffix(id, ownSuffix) && id == OwnID(k.name())
 }
 
 // TagOf returns the tag in an id, or "" if the id is not valid.

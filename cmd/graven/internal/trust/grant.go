@@ -22,7 +22,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 	var prefix, expires, cert, oidc, accessKey string
 	var s3 bool
 	cmd := &cobra.Command{
-		Use:   "grant ACTOR [--role ROLE[,ROLE…]] [--table NAME=ACTION[,ACTION…]]… [--prefix PREFIX] [--expires AGE|TIME] [--s3] | grant list | grant revoke CREDENTIAL",
+		Use:   "grant ACTOR [--role ROLE[,ROLE…]] [--table NAME=ACTION[,ACTION…]]… [--prefix PREFIX] [--expires AGE|TIME] [--s3] | grant list | grant revoke CREDENTIAL | grant tenant-key TENANT",
 		Short: "Grant, list and revoke access through graven serve",
 		Long: "Grant ACTOR access to the vault through graven serve, and print the access token. The token is shown\n" +
 			"only once; the vault stores only its hash. With --cert or --oidc, the actor authenticates with a\n" +
@@ -132,7 +132,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 			})
 		},
 	}
-	for _, c := range []*cobra.Command{list, revoke} {
+	for _, c := range []*cobra.Command{list, revoke, tenantKeyCommand(a)} {
 		c.DisableFlagsInUseLine = true
 		cmd.AddCommand(c)
 	}
@@ -147,8 +147,7 @@ func printGrant(a *cli.App, g server.Grant, secret string) error {
 		return a.Print(out, func(io.Writer) {})
 	}
 	if id, ok := strings.CutPrefix(g.Credential, server.S3Credential); ok {
-		out["access_key_id"], out["secret_access_key"] = id, secret
-		return a.Print(out, func(w io.Writer) { fmt.Fprintf(w, "AWS_ACCESS_KEY_ID=%s\nAWS_SECRET_ACCESS_KEY=%s\n", id, secret) })
+		return printAccessKey(a, out, id, secret)
 	}
 	out["token"] = secret
 	return a.Print(out, func(w io.Writer) { fmt.Fprintln(w, secret) })
