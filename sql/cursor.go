@@ -76,6 +76,7 @@ func (s *Session) open(name string, query syntax.Parsed, kinds []types.Type, arg
 	own.lockless, own.backend = true, s.self()
 	own.temporaries.changes = s.temporaries.changes // the reader has the temporary tables
 	own.configured, own.numbers, own.indirect, own.may = s.configured, s.numbers, s.indirect, s.may
+	own.databaseAlias = s.databaseAlias
 	c := &portal{session: own, args: args}
 	if s.txn != nil {
 		own.txn.catalog, c.savepoint = s.txn.catalog, len(s.txn.savepoints)

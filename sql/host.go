@@ -73,6 +73,7 @@ func (h host) WithNames(t types.Type, v any) (any, error) {
 }
 
 func (h host) Database() string               { return h.session.db.opts.Name }
+func (h host) DatabaseAlias() string          { return h.session.databaseAlias }
 func (h host) Functions() builtin.Registry    { return functions() }
 func (h host) SetFunctions() builtin.Registry { return setFunctions() }
 func (h host) StoredNames() (end func())      { return h.session.storedNames() }

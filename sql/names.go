@@ -207,7 +207,7 @@ func (b *planner) catalogRef(f *syntax.TableRef, c *tables.Catalog) *syntax.Tabl
 
 // otherDatabase refuses a relation's name that begins with another database.
 func (s *Session) otherDatabase(n syntax.Name) error {
-	if n.Outer == "" || n.Outer == s.db.opts.Name {
+	if n.Outer == "" || s.databaseNamed(n.Outer) == s.db.opts.Name {
 		return nil
 	}
 	return sqlstate.New(sqlstate.FeatureNotSupported, "cross-database references are not implemented: %q", n.Outer+"."+n.String())

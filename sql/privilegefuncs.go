@@ -206,7 +206,9 @@ func (s *Session) securedObject(c *pgcatalog.Catalog, kind string, a []any) (o p
 		}
 		table, code = "pg_namespace", sqlstate.NoSchema
 	case "database":
-		code = sqlstate.NoDatabase
+		if code = sqlstate.NoDatabase; isName {
+			a = []any{s.databaseNamed(name)}
+		}
 	case "server":
 		table = "pg_foreign_server"
 	}

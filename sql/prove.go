@@ -120,7 +120,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 		return nil, err
 	}
 	defer in.Close()
-	in.may, in.configured, in.lockless = s.may, s.configured, true
+	in.may, in.configured, in.databaseAlias, in.lockless = s.may, s.configured, s.databaseAlias, true
 	here, err := s.reader(false)
 	if err != nil {
 		return nil, err

@@ -27,6 +27,7 @@ type Session struct {
 	configured
 	first configured // what it began with
 	isolated
+	databaseAlias string // see AliasDatabase
 
 	txn         *transaction        // nil: none was begun
 	statement   *tables.Reader      // of the statement that runs outside of a transaction; nil: none does

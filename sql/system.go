@@ -64,6 +64,9 @@ func (b *planner) systemTable(t *pgcatalog.Table) (string, []*bind.Attribute, er
 	text, as, err := b.known(columns, r)
 	if err == nil {
 		as[len(t.Columns)].Hidden = true
+		for _, a := range as {
+			a.Database = namesDatabase(a.Name)
+		}
 	}
 	return text, as, err
 }

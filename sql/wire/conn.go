@@ -32,6 +32,7 @@ type conn struct {
 	secret []byte  // it and the process ID end a statement from outside
 
 	forwarded *sql.Origin // what a forwarding server says of the client, or nil
+	alias     string      // the name by which the client has asked a forwarding server for the database
 
 	ctx      context.Context
 	session  *sql.Session

@@ -28,9 +28,12 @@ const (
 // originParameter has the client's origin in JSON. A server that does not know it ignores it, because of its prefix.
 const originParameter = "_pq_.graven_origin"
 
+// aliasParameter has the name by which the client has asked for the database.
+const aliasParameter = "_pq_.graven_database"
+
 // dropForwarded removes the parameters that only a forwarding server may set.
 func dropForwarded(parameters map[string]string) {
-	for _, name := range []string{vouched, credentialParameter, passwordParameter, originParameter} {
+	for _, name := range []string{vouched, credentialParameter, passwordParameter, originParameter, aliasParameter} {
 		delete(parameters, name)
 	}
 }
@@ -86,7 +89,7 @@ func (c *conn) forward(start *pgproto3.StartupMessage) error {
 	}
 	_ = c.raw.SetDeadline(time.Time{})    // whoever has the database sees to it
 	origin, _ := json.Marshal(c.origin()) // it has only strings and a number
-	start.Parameters["database"], start.Parameters[originParameter] = name, string(origin)
+	start.Parameters["database"], start.Parameters[originParameter], start.Parameters[aliasParameter] = name, string(origin), database
 	greeting, err := start.Encode(nil)
 	if err != nil {
 		return err

@@ -32,7 +32,9 @@ func (c *conn) greet() (start *pgproto3.StartupMessage, ok bool, err error) {
 		case *pgproto3.StartupMessage:
 			return m, true, nil
 		case *pgproto3.CancelRequest:
-			c.server.cancel(m.ProcessID, m.SecretKey)
+			if elsewhere := c.server.opts.CancelElsewhere; !c.server.Cancel(m.ProcessID, m.SecretKey) && elsewhere != nil {
+				elsewhere(c.ctx, m.ProcessID, m.SecretKey)
+			}
 			return nil, false, nil
 		case *pgproto3.SSLRequest:
 			if c.server.opts.TLS == nil || c.secure {
@@ -90,6 +92,9 @@ func (c *conn) login(start *pgproto3.StartupMessage) error {
 	if origin := start.Parameters[originParameter]; err == nil && origin != "" && c.server.opts.Led {
 		err = json.Unmarshal([]byte(origin), &c.forwarded)
 	}
+	if c.server.opts.Led {
+		c.alias = start.Parameters[aliasParameter]
+	}
 	dropForwarded(start.Parameters)
 	if err != nil {
 		return err
@@ -109,6 +114,7 @@ func (c *conn) open(guest *Guest, database, user string, trusted bool, start *pg
 	if c.session, err = guest.DB.Session(guest.Actor); err != nil {
 		return err
 	}
+	c.session.AliasDatabase(c.alias)
 	c.ctx = withRights(c.ctx, guest.May)
 	unbound := c.ctx // the message that the credential has expired is shown too
 	terminate := c.expireWith(guest)

@@ -34,6 +34,8 @@ type Options struct {
 	Identify func(ctx context.Context, password string) (credential string, err error)
 	// EnterAs, on a server with Led, is Enter for a credential that Identify has returned.
 	EnterAs func(ctx context.Context, database, user, credential string) (*Guest, error)
+	// CancelElsewhere, if it is set, gets the requests to cancel that name no connection of this server.
+	CancelElsewhere func(ctx context.Context, pid uint32, secret []byte)
 
 	Logger *slog.Logger
 	// Conns is how many clients may be logged in; 0: 256. How many connect at all the listener bounds. One user gets half
@@ -119,15 +121,17 @@ func (s *Server) forget(c *conn) {
 	s.leave(c)
 }
 
-// cancel ends the statement that a connection runs, for who knows its secret.
-func (s *Server) cancel(number uint32, secret []byte) {
+// Cancel ends the statement of the connection that has this process ID and secret, and reports whether there is one.
+func (s *Server) Cancel(number uint32, secret []byte) (found bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, pid := range s.conns { // sessions of two databases can have the same ID
 		if pid == number && subtle.ConstantTimeCompare(c.secret, secret) == 1 {
 			c.interrupt()
+			found = true
 		}
 	}
+	return found
 }
 
 // cancelKey notes the process ID of a connection's session, and returns the message that tells the client.

@@ -81,6 +81,8 @@ type Attribute struct {
 	Place   int
 	Origin  Origin
 	pin     *Pin // in a view: the stored column that it is
+
+	Database bool // a system table has the name of a database in it
 }
 
 // Scope is where names are looked up.

@@ -36,6 +36,7 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 	if err != nil || volatile || t.Kind == types.Float4 {
 		return b.inByParts(n, list, x, s)
 	}
+	column := n
 	if n, err = b.comparableAs(n, t, x.At); err != nil {
 		return nil, err
 	}
@@ -44,7 +45,7 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 		if list[i], err = b.Cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
 			return nil, err
 		}
-		texts = append(texts, b.Emit(list[i]))
+		texts = append(texts, b.Emit(b.unaliased(column, list[i])))
 	}
 	return Native(types.Of(types.Bool), "("+b.Ordered(n)+" "+not+"IN ("+strings.Join(texts, ",")+"))", append(list, n)...), nil
 }

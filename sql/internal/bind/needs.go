@@ -13,6 +13,8 @@ type Host interface {
 	builtin.Host
 	// Database returns the name that can qualify a schema.
 	Database() string
+	// DatabaseAlias returns a second name for it, or "".
+	DatabaseAlias() string
 	// Functions and SetFunctions return the scalar and the set-returning functions.
 	Functions() builtin.Registry
 	SetFunctions() builtin.Registry

@@ -42,9 +42,13 @@ var engineOps = map[string]string{"=": "=", "<>": "<>", "<": "<", "<=": "<=", ">
 
 // compare checks a comparison. Values that the engine can order it compares itself: so it can use an index.
 func (b *Binder) compare(op string, l, r *Node, at int) (*Node, error) {
+	left, right := l, r
 	l, r, err := b.Match(op, l, r, at)
 	if err != nil {
 		return nil, err
+	}
+	if (op == "=" || op == "<>") && left.isDatabase() != right.isDatabase() {
+		l, r = b.unaliased(right, l), b.unaliased(left, r)
 	}
 	t := l.Typ
 	if pgfmt.Comparable(t) == nil {

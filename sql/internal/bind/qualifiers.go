@@ -19,6 +19,9 @@ type qualifier struct {
 
 // qualifier returns the qualifier of a table's name. outer is what stands before that name.
 func (b *Binder) qualifier(outer, table string) qualifier {
+	if alias := b.host.DatabaseAlias(); alias != "" {
+		outer = strings.TrimPrefix(outer, alias+".")
+	}
 	return qualifier{tables.TempAlias(strings.TrimPrefix(outer, b.host.Database()+".")), table}
 }
 

@@ -114,7 +114,7 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 	}
 	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose}
 	if n.isColumn() {
-		c.Table, c.Place = n.Cols[0].Table, n.Cols[0].Place
+		c.Table, c.Place, c.Database = n.Cols[0].Table, n.Cols[0].Place, n.Cols[0].Database
 	}
 	r.nodes, r.columns = append(r.nodes, n), append(r.columns, c)
 	return b.grouped(n, s)

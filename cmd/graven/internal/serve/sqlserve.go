@@ -243,10 +243,17 @@ func (ds *databases) admit(ctx context.Context, guest *server.Guest) (db *sql.DB
 
 // serve answers clients of PostgreSQL until end is called.
 func (ds *databases) serve(ctx context.Context, l net.Listener, token string, secure *tls.Config, led bool) (end func()) {
-	return answerSQL(ctx, l, wire.Options{
+	o := wire.Options{
 		Enter: ds.enter, EnterAs: ds.enterAs, TLS: secure, Led: led, Secret: func(user string) (string, bool) { return token, user == sqlAdmin },
 		Logger: ds.log, Timeout: ds.timeout,
-	})
+	}
+	if ds.cluster == nil {
+		return answerSQL(ctx, l, o)
+	}
+	o.CancelElsewhere = ds.cancelAtPeers
+	w := wire.New(o)
+	ds.cluster.RegisterService(cancelService, serveCancels(w))
+	return answerWith(ctx, l, w)
 }
 
 // sessions returns [server.Options.SQLSession].
@@ -261,9 +268,12 @@ func (ds *databases) sessions() func(context.Context, *server.Guest, net.Conn) {
 
 // answerSQL answers clients of PostgreSQL until end is called.
 func answerSQL(ctx context.Context, l net.Listener, o wire.Options) (end func()) {
+	return answerWith(ctx, l, wire.New(o))
+}
+
+func answerWith(ctx context.Context, l net.Listener, w *wire.Server) (end func()) {
 	l = netutil.LimitListener(l, maxConnections()/2) // requests have as many again, and more
-	w := wire.New(o)
-	go func() { _ = w.Serve(ctx, l) }() // until the listener is closed
+	go func() { _ = w.Serve(ctx, l) }()              // until the listener is closed
 	return func() {
 		_ = l.Close()
 		w.Close()
