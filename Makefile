@@ -18,6 +18,10 @@ TESTFLAGS = -vet=off -count=1
 PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
 # test-clients runs these in full, so test-faults leaves them out.
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
+DEPLOYMENTS = cluster tenant
+# The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
+DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
+ARM_PACKAGES = ./internal/engine/... ./internal/wal ./internal/storage/... ./merkle ./record/... ./state ./proof/... ./internal/format/... ./internal/cache
 CONCURRENT = ./sql ./server ./sql/wire ./server/s3
 # SQLite is translated C with its own heap, which the race detector cannot see. Instrumenting it only takes minutes.
 RACE = -race -gcflags='modernc.org/...=-race=false'
@@ -74,11 +78,32 @@ test-concurrent: ## the concurrent tests of the server and SQL under the race de
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 20m -run "$$($(GO) run ./internal/testkit/tally/sweeps -concurrent $(CONCURRENT))" $(CONCURRENT)
 
 .PHONY: test-release
-test-release: ## before a release: packages, the Helm chart, old S3 clients, the build for ARM and the largest sweeps; needs what .ci/run installs
+test-release: ## before a release: packages, the Helm chart, old S3 clients, all deployments, ARM and the largest sweeps; needs what .ci/run installs
 	.ci/install-helm
-	$(MAKE) test-packages test-chart interop GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run '^(TestBuildsElsewhere|TestFlippedBits|TestScale|TestScaleSingles|TestSimulation|TestDeltaCutAtEveryByte|TestClusterFourTimesItsDisks)$$' \
-	  . ./cluster ./faults/matrix ./internal/maintenance/delta ./internal/maintenance/scrub ./internal/tests/e2e
+	.ci/install-qemu
+	$(MAKE) test-packages test-chart interop test-deployments test-arm GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run '^(TestBuildsElsewhere|TestFlippedBits|TestScale|TestScaleSingles|TestSimulation|TestDeltaCutAtEveryByte)$$' \
+	  . ./cluster ./internal/maintenance/delta ./internal/maintenance/scrub ./internal/tests/e2e
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -p 1 -parallel 1 -run '^(TestClusterFourTimesItsDisks|TestPushes)$$' ./faults/matrix
+
+SOAK ?= 30m
+.PHONY: test-soak
+test-soak: ## a cluster with every feature on, under load and faults for SOAK; needs pgbench and a quiet machine
+	GRAVEN_SOAK=$(SOAK) $(GO) test $(TESTFLAGS) -v -timeout 0 -run '^TestSoak$$' ./faults/matrix
+
+.PHONY: test-deployments
+test-deployments: ## the suites for SQL, isolation, S3, Python and TypeScript against each of DEPLOYMENTS; needs what .ci/run installs
+	@set -e; for GRAVEN_DEPLOYMENT in $(DEPLOYMENTS); do export GRAVEN_DEPLOYMENT; echo "== $$GRAVEN_DEPLOYMENT"; \
+	  $(TEST) -C interop $(TESTFLAGS) -timeout 30m -run "^($$(cd interop && sed -n 's/^func \(Test[A-Za-z0-9]*\).*/\1/p' $(DEPLOYED_SUITES) | paste -sd '|' -))\$$" . -transactions 0; \
+	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestIsolation$$/^deployed$$' ./sql; \
+	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestClients$$' ./clients/conformance; \
+	done
+
+# The report's own program must run on this machine, so go test runs without it.
+.PHONY: test-arm
+test-arm: ## the short tests of ARM_PACKAGES for arm64 and 32-bit ARM, emulated; needs .ci/install-qemu
+	GRAVEN_EMULATOR=qemu-aarch64 GOARCH=arm64 $(GO) test $(TESTFLAGS) -short -timeout 240m -exec qemu-aarch64 $(ARM_PACKAGES)
+	GRAVEN_EMULATOR=qemu-arm GOARCH=arm GOARM=7 $(GO) test $(TESTFLAGS) -short -timeout 240m -exec qemu-arm $(ARM_PACKAGES)
 
 .PHONY: test-race
 test-race: ## the tests of make test under the race detector; needs a C compiler

@@ -11,7 +11,6 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -20,6 +19,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/proctest"
 	"graven/local"
 )
@@ -32,19 +32,19 @@ var filled = flag.Int("transactions", transactions, "size of the shared log; 0 s
 // writers commit at the same time, so that one sync serves many.
 const writers = 256
 
-// serving is a server in a process of its own, over a store with a vault "main".
+// serving is the deployment of this run, by default one server, over a store with a vault "main".
 type serving struct {
 	url, token, tokenFile string
 	origin                string
 	database              string   // as clients of PostgreSQL write it
 	vkeys                 []string // from the store itself: a client must not take them from the server
-	cmd                   *proctest.Process
+	deployment            *deploy.Deployment
 }
 
 // shared is the server with the large log. Tests may commit to it.
 var shared *serving
 
-// program is the command, built from the directory above.
+// program is the command, built from the directory above unless GRAVEN_BINARY names it.
 var program string
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -57,7 +57,10 @@ func run(m *testing.M) (code int) {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	if program, err = proctest.Build(dir); err != nil {
+	if program = os.Getenv("GRAVEN_BINARY"); program == "" {
+		program, err = proctest.Build(dir)
+	}
+	if err != nil {
 		log.Print(err)
 		return 1
 	}
@@ -83,32 +86,25 @@ func serve(dir string, fill func(context.Context, *graven.Vault) error) (*servin
 	if err != nil {
 		return nil, err
 	}
-	s := &serving{token: "a-token-of-the-tests", tokenFile: dir + ".token"}
+	s := &serving{token: "a-token-of-the-tests"}
 	v, err := store.Vault(ctx, "main")
 	if err == nil {
 		s.origin, s.vkeys = v.Origin(), v.VKeys()
 		err = fill(ctx, v)
 	}
-	if err := errors.Join(err, store.Close(), os.WriteFile(s.tokenFile, []byte(s.token), 0o600)); err != nil {
+	if err := errors.Join(err, store.Close()); err != nil {
 		return nil, err
 	}
-	cmd := exec.Command(program, "--store", dir, "serve", "--listen", "127.0.0.1:0", "--sql-listen", "127.0.0.1:0", "--token-file", s.tokenFile)
-	cmd.Stderr = os.Stderr
-	if s.cmd, err = proctest.Launch(cmd); err != nil {
-		return nil, err
-	}
-	said, err := s.cmd.ReadFields("url", "sql")
+	d, err := deploy.Launch(deploy.Options{Program: program, Store: dir, Token: s.token, SQL: true, Log: os.Stderr})
 	if err != nil {
-		s.cmd.Kill()
 		return nil, err
 	}
-	user, address, _ := strings.Cut(said["sql"], "@")
-	s.url, s.database = said["url"], user+":"+s.token+"@"+address+"?sslmode=disable"
+	s.deployment, s.url, s.database, s.tokenFile = d, d.URL, d.SQL, d.TokenFile
 	return s, nil
 }
 
 // stop ends the server as an operator does. Its exit code must be 0.
-func (s *serving) stop() error { return s.cmd.Stop() }
+func (s *serving) stop() error { return s.deployment.Stop() }
 
 // stopOnce returns a function that stops a server, whose exit code must be 0. The end of the test calls it too.
 func stopOnce(t *testing.T, server *proctest.Process) func() {

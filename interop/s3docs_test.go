@@ -2,11 +2,14 @@ package interop
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/proctest"
 )
 
 // docsS3Address is where the manual's S3 server listens.
@@ -51,4 +54,15 @@ func playS3Page(t *testing.T, g *s3Graven, page, fence string) {
 	shell(strings.Join(blocks[:serve], ""))
 	g.listen(t)
 	shell(strings.NewReplacer("http://"+docsS3Address, g.url, "http://127.0.0.1:7410", g.api).Replace(strings.Join(blocks[serve+1:], "")))
+}
+
+// listen runs graven serve as the manual does, but on ports that the system chooses. It must later stop with exit code 0.
+func (g *s3Graven) listen(t *testing.T) {
+	t.Helper()
+	cmd := exec.Command(program, "serve", "--listen", "127.0.0.1:0", "--s3-listen", "127.0.0.1:0")
+	cmd.Dir, cmd.Env = g.dir, g.clientEnv(g.s3Endpoint)
+	server := proctest.Start(t, cmd)
+	g.stop = stopOnce(t, server)
+	printed := server.Fields(t, "url", "s3")
+	g.api, g.url = printed["url"], printed["s3"]
 }

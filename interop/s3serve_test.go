@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/deploy"
 )
 
 // s3Token is the server's own token, which is the secret of the access key "admin".
@@ -35,7 +35,7 @@ type s3Graven struct {
 func startS3(t *testing.T) *s3Graven {
 	t.Helper()
 	g := &s3Graven{dir: t.TempDir()}
-	g.start(t)
+	g.start(t, "")
 	return g
 }
 
@@ -51,28 +51,28 @@ func startS3TLS(t *testing.T) *s3Graven {
 	}
 	der := sure(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 	g.cert = g.write("tls.crt", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	g.write("tls.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: sure(x509.MarshalPKCS8PrivateKey(key))}))
-	g.start(t, "--tls-cert", "tls.crt", "--tls-key", "tls.key")
+	keyFile := g.write("tls.key", pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: sure(x509.MarshalPKCS8PrivateKey(key))}))
+	g.start(t, keyFile)
 	return g
 }
 
-func (g *s3Graven) start(t *testing.T, flags ...string) {
+// start serves a new store in the deployment of this run. key is the file with the certificate's key, if there is one.
+func (g *s3Graven) start(t *testing.T, key string) {
 	t.Helper()
 	g.write("log.vkey", []byte(g.local(t, "init")))
 	g.write("token", []byte(s3Token))
-	g.listen(t, append(flags, "--token-file", "token")...)
-	g.accessKey, g.secretKey = "admin", s3Token
-}
-
-// listen runs graven serve on ports that the system chooses. It must later stop with exit code 0.
-func (g *s3Graven) listen(t *testing.T, flags ...string) {
-	t.Helper()
-	cmd := exec.Command(program, append([]string{"serve", "--listen", "127.0.0.1:0", "--s3-listen", "127.0.0.1:0"}, flags...)...)
-	cmd.Dir, cmd.Env = g.dir, g.clientEnv(g.s3Endpoint)
-	server := proctest.Start(t, cmd)
-	g.stop = stopOnce(t, server)
-	printed := server.Fields(t, "url", "s3")
-	g.api, g.url = printed["url"], printed["s3"]
+	d := deploy.Start(t, deploy.Options{
+		Program: program, Store: filepath.Join(g.dir, "graven-data"), Token: s3Token, S3: true, Cert: g.cert, Key: key, Env: g.clientEnv(g.s3Endpoint),
+	})
+	g.api, g.s3Endpoint = d.URL, s3Endpoint{d.S3, "admin", s3Token}
+	if deploy.Chosen() == deploy.Tenant {
+		g.s3Endpoint = g.printedKey(t, g.local(t, "grant", "tenant-key", deploy.TenantName, "--token-file", "token"))
+	}
+	g.stop = func() {
+		if err := d.Stop(); err != nil {
+			t.Errorf("stopping graven serve: %v", err)
+		}
+	}
 }
 
 // write creates a file in the server's folder, and returns its path.
@@ -130,8 +130,14 @@ func (g *s3Graven) remote(t *testing.T, args ...string) string {
 // grant returns the endpoint with new credentials, which have these roles in the vault "main".
 func (g *s3Graven) grant(t *testing.T, actor, roles string) s3Endpoint {
 	t.Helper()
+	return g.printedKey(t, g.remote(t, "grant", actor, "--role", roles, "--s3"))
+}
+
+// printedKey returns the endpoint with the access key that graven grant has printed.
+func (g *s3Graven) printedKey(t *testing.T, output string) s3Endpoint {
+	t.Helper()
 	printed := map[string]string{}
-	for _, line := range strings.Fields(g.remote(t, "grant", actor, "--role", roles, "--s3")) {
+	for _, line := range strings.Fields(output) {
 		name, value, _ := strings.Cut(line, "=")
 		printed[name] = value
 	}

@@ -1,8 +1,10 @@
 package interop
 
 import (
+	"context"
 	"database/sql"
 	"errors"
+	"net/url"
 	"os"
 	"os/exec"
 	"slices"
@@ -18,6 +20,8 @@ import (
 	"github.com/pressly/goose/v3"
 	gormpostgres "gorm.io/driver/postgres"
 	"gorm.io/gorm"
+
+	"graven/internal/testkit/proctest"
 )
 
 // database opens the vault as lib/pq does.
@@ -222,9 +226,45 @@ func TestJDBC(t *testing.T) {
 	if _, err2 := os.Stat(driver); err1 != nil || err2 != nil {
 		t.Skip("Java or its driver is not installed")
 	}
-	_, address, _ := strings.Cut(shared.database, "@")
+	db := parseURL(t, shared.database)
+	address := db.Host + "/" + url.PathEscape(db.Path[1:]) + "?" + db.RawQuery // the driver refuses a slash in the name
 	out, err := exec.CommandContext(t.Context(), "java", "-cp", driver, "testdata/Metadata.java", "jdbc:postgresql://"+address, shared.token).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
+	}
+}
+
+// TestCancel cancels a statement that waits for a lock. Behind a balancer, the request reaches another node.
+func TestCancel(t *testing.T) {
+	holder, waiter := sure(database(t).Conn(t.Context())), sure(database(t).Conn(t.Context()))
+	defer holder.Close()
+	defer waiter.Close()
+	sure(holder.ExecContext(t.Context(), "SELECT pg_advisory_lock(57)"))
+	sure(waiter.ExecContext(t.Context(), "SET lock_timeout = '2min'")) // it ends a statement whose cancellation was lost
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	ended := make(chan error, 1)
+	go func() {
+		_, err := waiter.ExecContext(ctx, "SELECT pg_advisory_lock(57)")
+		ended <- err
+	}()
+	proctest.Eventually(t, func() error {
+		return holder.QueryRowContext(t.Context(), "SELECT pid FROM pg_locks WHERE NOT granted AND objid = 57").Scan(new(int))
+	})
+	cancel()
+	err := <-ended
+	if e, is := errors.AsType[*pq.Error](err); !is || e.Code != "57014" {
+		t.Errorf("the statement ended with %v, expected a cancellation", err)
+	}
+}
+
+// TestDatabaseName looks a table up by the name of the connection's database, which for a tenant is TENANT/VAULT.
+func TestDatabaseName(t *testing.T) {
+	db, name := database(t), strings.TrimPrefix(parseURL(t, shared.database).Path, "/")
+	sure(db.Exec("CREATE TABLE " + pq.QuoteIdentifier(name) + ".public.named (id int); INSERT INTO main.public.named VALUES (1)"))
+	var shown string
+	err := db.QueryRow("SELECT table_catalog FROM information_schema.tables WHERE table_catalog = $1 AND table_name = 'named'", name).Scan(&shown)
+	if err != nil || shown != "main" {
+		t.Errorf("the table is in the database %q: %v", shown, err)
 	}
 }

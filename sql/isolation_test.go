@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -14,6 +16,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"graven"
+	"graven/internal/testkit/deploy"
+	"graven/internal/testkit/proctest"
 	"graven/record"
 	"graven/sql/sqlstate"
 )
@@ -120,6 +124,9 @@ func TestIsolation(t *testing.T) {
 			}}
 		})
 	})
+	if os.Getenv(deploy.Variable) != "" {
+		t.Run("deployed", func(t *testing.T) { each(t, deployedStages(t)) })
+	}
 	t.Run("postgres", func(t *testing.T) {
 		if testing.Short() {
 			t.Skip("skipped: -short")
@@ -145,20 +152,57 @@ func postgresStage(t *testing.T, steps string) stage {
 					patience = "10ms"
 				}
 			}
-			conn, err := pgconn.Connect(t.Context(), "host="+os.Getenv("GRAVEN_POSTGRES")+" user=postgres dbname=postgres deadlock_timeout="+patience)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Cleanup(func() { _ = conn.Close(context.Background()) })
-			return func(text string) (rows []string, tag string, err error) {
-				for one := range strings.SplitSeq(text, "; ") { // as run does
-					if rows, tag, err = (&oracle{conn: conn}).ask(one); err != nil {
-						break
-					}
-				}
-				return rows, tag, err
-			}
+			return connectStage(t, "host="+os.Getenv("GRAVEN_POSTGRES")+" user=postgres dbname=postgres deadlock_timeout="+patience)
 		},
+	}
+}
+
+// connectStage opens a session of a stage over the network.
+func connectStage(t *testing.T, address string) func(text string) (rows []string, tag string, err error) {
+	conn, err := pgconn.Connect(t.Context(), address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = conn.Close(context.Background()) })
+	return func(text string) (rows []string, tag string, err error) {
+		for one := range strings.SplitSeq(text, "; ") { // as run does
+			if rows, tag, err = (&oracle{conn: conn}).ask(one); err != nil {
+				break
+			}
+		}
+		return rows, tag, err
+	}
+}
+
+// deployedStages starts the real program in the deployment of this run. Each stage gets a new vault of it.
+func deployedStages(t *testing.T) func(*testing.T, string) stage {
+	program, store := proctest.Program(t), filepath.Join(t.TempDir(), "store")
+	command := func(t *testing.T, args ...string) {
+		cmd := exec.Command(program, args...)
+		cmd.Env = append(os.Environ(), "XDG_STATE_HOME="+filepath.Dir(store))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", cmd, err, out)
+		}
+	}
+	command(t, "--store", store, "init")
+	d := deploy.Start(t, deploy.Options{Program: program, Store: store, Token: "the-token-of-this-test", SQL: true, Flags: []string{"--sql-read-committed"}})
+	vaults := 0
+	return func(t *testing.T, _ string) stage {
+		vaults++
+		vault := fmt.Sprint("stage", vaults)
+		command(t, "--server", d.URL, "--token-file", d.TokenFile, "vault", "create", vault)
+		address := strings.Replace(d.SQL, "/main?", "/"+vault+"?", 1)
+		watch := connectStage(t, address)
+		return stage{
+			blocked: func() int {
+				rows, _, err := watch("SELECT DISTINCT pid FROM pg_locks WHERE NOT granted")
+				if err != nil {
+					t.Fatal(err)
+				}
+				return len(rows)
+			},
+			connect: func(string) func(string) ([]string, string, error) { return connectStage(t, address) },
+		}
 	}
 }
 

@@ -1,12 +1,14 @@
 package conformance
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/proctest"
 )
 
@@ -53,6 +55,21 @@ func newCheckout(t *testing.T) checkout {
 	return c
 }
 
+// forSuites returns the program that the clients' own suites run as graven. Its serve starts the deployment of this run.
+func (c checkout) forSuites(t *testing.T) string {
+	t.Helper()
+	if deploy.Chosen() == deploy.Server {
+		return c.graven
+	}
+	dir := t.TempDir()
+	standin, script := filepath.Join(dir, "standin"), filepath.Join(dir, "graven")
+	run(t, c.root, nil, "go", "build", "-o", standin, "./internal/testkit/deploy/standin")
+	if err := os.WriteFile(script, fmt.Appendf(nil, "#!/bin/sh\nexec '%s' '%s' '%s' \"$@\"\n", standin, deploy.Chosen(), c.graven), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	return script
+}
+
 // serve starts a server with a new store, and returns the variables that the examples read.
 func (c checkout) serve(t *testing.T) []string {
 	t.Helper()
@@ -61,8 +78,8 @@ func (c checkout) serve(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := proctest.Start(t, exec.Command(c.graven, "--store", store, "serve", "--listen", "127.0.0.1:0")).Fields(t, "url", "token")
-	return []string{"GRAVEN_LOG_KEY=" + strings.TrimSpace(string(key)), "GRAVEN_URL=" + at["url"], "GRAVEN_TOKEN=" + at["token"]}
+	d := deploy.Start(t, deploy.Options{Program: c.graven, Store: store, Token: "a-token-of-the-examples"})
+	return []string{"GRAVEN_LOG_KEY=" + strings.TrimSpace(string(key)), "GRAVEN_URL=" + d.URL, "GRAVEN_TOKEN=" + d.Token}
 }
 
 // TestClients runs everything that needs the graven program.

@@ -25,7 +25,7 @@ func checkSummary(t *testing.T, output, ran, skipped string) {
 }
 
 func (c checkout) pythonSuite(t *testing.T) {
-	env := []string{"GRAVEN_BINARY=" + c.graven, "PYTHONDONTWRITEBYTECODE=1"}
+	env := []string{"GRAVEN_BINARY=" + c.forSuites(t), "PYTHONDONTWRITEBYTECODE=1"}
 	output := run(t, filepath.Join(c.root, "clients/python"), env, Python(t), "-m", "unittest", "discover", "-v", "-s", "tests")
 	checkSummary(t, output, `(?m)^Ran [1-9]\d* tests`, `(?m)^.*\bskipped ['\x22].*$`)
 }
@@ -36,7 +36,7 @@ func (c checkout) typescriptSuite(t *testing.T) {
 	if err != nil || len(files) == 0 {
 		t.Fatalf("found no test files in %s: %v", dir, err)
 	}
-	env := []string{"GRAVEN_BINARY=" + c.graven, Unpack(t, c.tarballFile(t))}
+	env := []string{"GRAVEN_BINARY=" + c.forSuites(t), Unpack(t, c.tarballFile(t))}
 	output := run(t, dir, env, append([]string{Node(t), "--test", "--test-reporter=tap"}, files...)...)
 	checkSummary(t, output, `(?m)^# pass [1-9]\d*`, `(?m)^.* # (SKIP|TODO)\b.*$`)
 }

@@ -8,6 +8,7 @@ import threading
 import unittest
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from urllib.parse import urlsplit
 
 import support  # noqa: F401
 
@@ -16,6 +17,8 @@ from graven import Client
 
 BINARY = os.environ.get("GRAVEN_BINARY") or os.environ.get("GRAVEN")
 TOKEN = "a-token-for-the-tests-0123456789"
+# The kinds of the records that serving adds to a vault. A tenant's worker records its isolation level.
+STARTUP = ["tx", "commit"] if os.environ.get("GRAVEN_DEPLOYMENT") == "tenant" else []
 
 
 class Store:
@@ -51,7 +54,7 @@ class Store:
         return process, line.split()[1]
 
     def serve(self, *options):
-        address = self.url.partition("://")[2]
+        address = urlsplit(self.url).netloc
         self.process, self.url = self.start("serve", "--listen", address, "--token-file", "token", *options)
         return self
 
@@ -93,9 +96,10 @@ class Forwarder(BaseHTTPRequestHandler):
         if answer := self.server.before(self):
             kind = "application/json" if answer[1].startswith(b"{") else "text/html"
             return self.answer(answer[0], {"Content-Type": kind}, answer[1])
-        upstream = http.client.HTTPConnection(self.server.store.url.partition("://")[2], timeout=60)
+        url = urlsplit(self.server.store.url)
+        upstream = http.client.HTTPConnection(url.netloc, timeout=60)
         try:
-            upstream.request(self.command, self.path, self.body or None, dict(self.headers))
+            upstream.request(self.command, url.path + self.path, self.body or None, dict(self.headers))
             response = upstream.getresponse()
             content = self.server.after(self, response.read())
         finally:

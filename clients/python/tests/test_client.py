@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import datetime, timedelta, timezone
 
-from servers import TOKEN, Proxy, ServerTest, Store
+from servers import STARTUP, TOKEN, Proxy, ServerTest, Store
 from support import PROJECT
 
 # isort: split
@@ -227,7 +227,7 @@ class ClientTest(ServerTest):
         other.put("only there", "1")
         self.assertRaises(graven.NotFoundError, self.ledger.get, "only there")
         kinds = [record.kind for record in other.follow(wait=False)]
-        self.assertEqual(kinds, ["genesis", "commit", "tx", "commit"])
+        self.assertEqual(kinds, ["genesis", "commit", *STARTUP, "tx", "commit"])
         with self.assertRaises(graven.ProofError) as refusal:
             self.store.client(vault="other").get("only there")
         self.assertEqual(refusal.exception.code, "origin")

@@ -12,7 +12,7 @@ from unittest import mock
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
-from servers import TOKEN, Proxy, ServerTest, Store
+from servers import STARTUP, TOKEN, Proxy, ServerTest, Store
 from support import PROJECT
 
 # isort: split
@@ -73,7 +73,7 @@ class TrustTest(ServerTest):
         (file,) = store.folder.glob(".local/state/graven/*/main/checkpoint")
         with mock.patch.dict(os.environ, {"XDG_STATE_HOME": str(store.folder / ".local/state")}):
             ledger = store.client(state=None)
-            self.assertEqual((ledger.state_file, ledger.checkpoint.size), (file, 2))
+            self.assertEqual((ledger.state_file, ledger.checkpoint.size), (file, 2 + len(STARTUP)))
             ledger.put("a", "1")
             self.assertEqual(store.run("get", "a"), "1")
             store.stop()
@@ -81,7 +81,7 @@ class TrustTest(ServerTest):
             successor.url = store.url
             successor.serve().client(state=None).put("a", "another log at the same URL")
             self.assertEqual(store.client(state=None).checkpoint, ledger.checkpoint)
-            self.assertEqual(successor.client(state=None).checkpoint.size, 4)
+            self.assertEqual(successor.client(state=None).checkpoint.size, 4 + len(STARTUP))
 
     def test_processes_share_a_file(self):
         store, state = Store(self).serve(), self.temporary() / "checkpoint"
@@ -138,8 +138,8 @@ class TrustTest(ServerTest):
         policy = store.folder / "policy"
         policy.write_text(f"log {store.key.split()[0]}\nwitness w {witness_key} {url}\nquorum w\n")
         self.assert_refused("quorum", store.serve().client(witnesses=policy).get, "a")
-        store.stop()
         store.run("witnesses", "set", "policy")
+        store.stop()
         ledger = store.serve().client(witnesses=policy)
         ledger.put("a", "1")
         self.assertEqual(ledger.get("a").value, b"1")

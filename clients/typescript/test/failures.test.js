@@ -15,7 +15,7 @@ const server = served.skip ? null : await serve(await newStore());
 test("the checkpoint is the graven command's by default", served, async () => {
   const ledger = server.client({ state: undefined });
   const { checkpoint } = await ledger.put("a", "1");
-  const folder = join(process.env.XDG_STATE_HOME, "graven", `http:%2F%2F127.0.0.1:${server.port}`, "main");
+  const folder = join(process.env.XDG_STATE_HOME, "graven", server.url.replaceAll("/", "%2F"), "main");
   assert.equal(readFileSync(join(folder, "checkpoint"), "utf8"), checkpoint.note);
   await server.command("delete", "a");
   assert.ok((await server.client({ state: undefined }).checkpoint()).size > checkpoint.size);

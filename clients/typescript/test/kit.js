@@ -10,6 +10,8 @@ import { promisify } from "node:util";
 import graven from "./package.js";
 
 const binary = process.env.GRAVEN_BINARY ?? process.env.GRAVEN;
+// For a cluster or a tenant the command is internal/testkit/deploy/standin, which kills its processes on SIGQUIT.
+const standIn = ["cluster", "tenant"].includes(process.env.GRAVEN_DEPLOYMENT);
 /** The options of a test that needs a server. */
 export const served = { skip: !binary && "set GRAVEN_BINARY to the path of a graven command", timeout: 120_000 };
 export const token = "the-token-of-these-tests";
@@ -46,7 +48,7 @@ export async function start(...args) {
   const ended = once(child, "exit");
   const stop = () => {
     running.delete(stop);
-    child.kill("SIGKILL");
+    child.kill(standIn && args[0] === "serve" ? "SIGQUIT" : "SIGKILL");
     return ended;
   };
   running.add(stop);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { readdirSync, rmSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { all, newStore, serve, served, text } from "./kit.js";
 import graven from "./package.js";
@@ -67,7 +67,8 @@ test("a write-off is verified", served, async () => {
   await first.client().put("l/1", "v", secret("ann"));
   const token = (await first.command("grant", "app", "--role", "read,prove", "--prefix", "l/")).trim();
   await first.stop();
-  rmSync(join(first.store, readdirSync(first.store, { recursive: true }).find((name) => name.endsWith(join("keys", "data")))), { recursive: true });
+  const folder = dirname(first.store); // the other nodes of a cluster are here too
+  for (const name of readdirSync(folder, { recursive: true })) if (name.endsWith(join("keys", "data"))) rmSync(join(folder, name), { recursive: true });
   const again = await serve(first);
   const [seq] = JSON.parse(await again.command("keyring", "write-off", "--reason", "fire", "-o", "json")).records;
   const lying = async (url, init) => {

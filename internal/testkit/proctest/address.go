@@ -3,6 +3,7 @@
 package proctest
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -24,6 +25,13 @@ var ports struct {
 // with the same number reserves it against other test processes.
 func Address(t testing.TB) string {
 	t.Helper()
+	address, err := Reserve()
+	must(t, err)
+	return address
+}
+
+// Reserve is [Address] for a caller without a test.
+func Reserve() (string, error) {
 	const first, count = 26000, 6000
 	ports.Lock()
 	defer ports.Unlock()
@@ -37,11 +45,10 @@ func Address(t testing.TB) string {
 		}
 		ports.reserved = append(ports.reserved, reservation)
 		if canBind(port) {
-			return address
+			return address, nil
 		}
 	}
-	t.Fatal("no port is free")
-	return ""
+	return "", errors.New("no port is free")
 }
 
 // canBind tries a TCP port. It keeps other tests from forking meanwhile, because a child would hold the port
