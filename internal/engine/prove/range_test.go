@@ -3,6 +3,7 @@ package prove_test
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 
@@ -125,11 +126,15 @@ func TestProveRanges(t *testing.T) {
 
 // TestLimitOfAList: a limit that no proof file can hold is refused, not proven.
 func TestLimitOfAList(t *testing.T) {
+	limit := uint64(record.MaxInt + 1)
+	if limit > math.MaxInt {
+		t.Skip("an int of 32 bits cannot hold such a limit")
+	}
 	s := vaulttest.NewScript(t, fsx.NewMem(), vaulttest.Small)
 	defer s.Close()
 	s.Group(vaulttest.Put("a", "1"))
 	var over *base.LimitError
-	if _, err := prove.List(s.Vault.View(), ledger.Query{Limit: record.MaxInt + 1}); !errors.As(err, &over) || over.Field != "limit" {
+	if _, err := prove.List(s.Vault.View(), ledger.Query{Limit: int(limit)}); !errors.As(err, &over) || over.Field != "limit" {
 		t.Error(err)
 	}
 }
