@@ -21,7 +21,7 @@ func (rep *replication) sealAtLeader(ctx context.Context, classes []string) erro
 	}
 	seq, err := rep.shared.Forward(ctx, append([]byte(sealRequest), list...), nil, nil)
 	if errors.Is(err, base.ErrInvalid) || errors.Is(err, base.ErrUnknown) && ctx.Err() == nil {
-		return fmt.Errorf("%w, and has not sealed the blocks: %v", base.ErrNotLeader, err) //nolint:errorlint // asking again is harmless
+		return fmt.Errorf("%w, and has not sealed the blocks: %v", base.ErrNotLeader, err) // asking again is harmless
 	}
 	if err == nil {
 		_, err = rep.vault.Await(ctx, seq)

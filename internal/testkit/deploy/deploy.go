@@ -77,9 +77,6 @@ type Deployment struct {
 	ended     bool
 }
 
-// ErrMissing means that a program that the deployment needs is not installed.
-var ErrMissing = errors.New("a program is missing")
-
 // Start is like [Launch], and stops the deployment when the test ends.
 func Start(t testing.TB, o Options) *Deployment {
 	t.Helper()

@@ -8,8 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"graven/internal/testkit/proctest"
 )
 
 // Debian's nginx, and its module for TCP.
@@ -18,11 +16,11 @@ const (
 	streamModule = "/usr/lib/nginx/modules/ngx_stream_module.so"
 )
 
-// FindNginx returns an error that wraps [ErrMissing] if this machine cannot run a [Cluster].
+// FindNginx returns an error if this machine cannot run a [Cluster].
 func FindNginx() error {
 	for _, file := range []string{nginx, streamModule} {
 		if _, err := os.Stat(file); err != nil {
-			return fmt.Errorf("%w: %w; install nginx-light and libnginx-mod-stream", ErrMissing, err)
+			return fmt.Errorf("a cluster requires nginx-light and libnginx-mod-stream: %w", err)
 		}
 	}
 	return nil
@@ -66,10 +64,8 @@ func (d *Deployment) startBalancer(front addresses, nodes []addresses) error {
 	if err != nil {
 		return err
 	}
-	var p *proctest.Process
-	if p, err = d.launch(nginx, "-e", "stderr", "-p", filepath.Dir(file), "-c", file); err != nil {
+	if d.balancer, err = d.launch(nginx, "-e", "stderr", "-p", filepath.Dir(file), "-c", file); err != nil {
 		return err
 	}
-	d.balancer = p
-	return await(p, d.answers(d.URL+"/readyz")) // nginx opens all its ports before it answers on one
+	return await(d.balancer, d.answers(d.URL+"/readyz")) // nginx opens all its ports before it answers on one
 }
