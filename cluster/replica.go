@@ -3,10 +3,8 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"net/http"
 	"net/url"
@@ -407,7 +405,7 @@ func (r *replica) Forward(ctx context.Context, tx []byte, blocks []record.Block,
 		switch {
 		case err == nil:
 			defer body.Close()
-			err = json.NewDecoder(io.LimitReader(body, 4096)).Decode(&seq)
+			seq, err = readForwardAnswer(ctx, body)
 		case errors.As(err, &said), errors.As(err, &conflict):
 			return err
 		case errors.Is(err, errOldRelease):

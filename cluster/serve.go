@@ -135,11 +135,7 @@ func serveCommit(v *graven.Vault, w http.ResponseWriter, r *http.Request) error 
 	if err != nil {
 		return err
 	}
-	seq, err := engine(v).CommitForwarded(r.Context(), text)
-	if err != nil {
-		return err
-	}
-	return json.NewEncoder(w).Encode(seq)
+	return answerForwarded(r.Context(), w, v, text)
 }
 
 func serveFounding(v *graven.Vault, w http.ResponseWriter, _ *http.Request) error {

@@ -58,7 +58,7 @@ var flagSamples = map[string][]string{
 	"lane import":  {"$D/lane --store $D/second"},
 	"lane refresh": {"--store $D/lane", "--store $D/lane --home $URL --token-file $D/secret"},
 
-	"grant": {"bob --role read"}, "grant list": {""}, "grant revoke": {"cert:dns:ann"},
+	"grant": {"bob --role read"}, "grant list": {""}, "grant revoke": {"cert:dns:ann"}, "grant tenant-key": {"acme --token-file $D/secret"},
 	"serve":   {"--listen 127.0.0.1:0 --drain 0s --token-file $D/secret"},
 	"witness": {"--dir $D/new --logs $D/policy --name w --listen 127.0.0.1:0"},
 	"mirror":  {"--dir $D/new --logs $D/policy --name m --listen 127.0.0.1:0"},

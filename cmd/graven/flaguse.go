@@ -86,6 +86,7 @@ var flagUses = []flagUse{
 	},
 	{"cluster policy", "output" + serverFlags, "", ""},
 	{"authority sign", "output sign", "", ""},
+	{"grant tenant-key", "output token-file", "", ""},
 	{"verify, cluster new, cluster renew, version", "output", "", ""},
 	{"demo, man, completion bash, completion fish, completion powershell, completion zsh", "", "", ""},
 }

@@ -106,13 +106,15 @@ func (v *Vault) commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	if v.replica.shared != nil {
 		r.fence = fence.Token(ctx)
 	}
+	unanswered := false
 	if v.replica.leads() {
 		receipt, err := v.committer.transact(ctx, r, tx.Queued)
 		if v.replica.shared == nil || !errors.Is(err, base.ErrNotLeader) && (r.id == "" || !errors.Is(err, base.ErrUnknown) || ctx.Err() != nil) {
 			return receipt, err
 		}
+		unanswered = errors.Is(err, base.ErrUnknown)
 	}
-	return v.replica.forward(ctx, r)
+	return v.replica.forward(ctx, r, unanswered)
 }
 
 func (c *committer) enqueueTransaction(ctx context.Context, r *Request, queued func()) error {

@@ -38,8 +38,9 @@ type forwarded struct {
 	Fence     string           `json:"fence,omitempty"`
 }
 
-// forward lets the leader commit a request, and waits until this replica has it.
-func (rep *replication) forward(ctx context.Context, r *Request) (*Receipt, error) {
+// forward lets the leader commit a request, and waits until this replica has it. unanswered says that this
+// call has already made an attempt, so a record that exists may be its own.
+func (rep *replication) forward(ctx context.Context, r *Request, unanswered bool) (*Receipt, error) {
 	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Fence: r.fence}
 	var blocks []record.Block
 	for i := range r.Ops {
@@ -69,15 +70,21 @@ func (rep *replication) forward(ctx context.Context, r *Request) (*Receipt, erro
 			text = block.AppendFrame(text, block.Artifact{ID: c.id, Bytes: c.bytes})
 		}
 	}
+	ctx, replayed := WatchReplay(ctx)
 	for {
 		seq, err := rep.shared.Forward(ctx, text, blocks, rep.ledger.Blocks.OpenFile)
 		if errors.Is(err, base.ErrUnknown) && r.id != "" && ctx.Err() == nil {
+			unanswered = true
 			continue // the id sees to it that it happens once
 		}
 		if err != nil {
 			return nil, err
 		}
-		return rep.receiptOf(ctx, seq)
+		receipt, err := rep.receiptOf(ctx, seq)
+		if err == nil {
+			receipt.Replayed = replayed.Load() && !unanswered
+		}
+		return receipt, err
 	}
 }
 
@@ -109,6 +116,9 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if bytes.HasPrefix(text, []byte(DocumentPrefix)) {
 		return v.replica.enactForwarded(ctx, text)
 	}
+	if bytes.HasPrefix(text, []byte(sealRequest)) {
+		return v.sealForwarded(ctx, text)
+	}
 	var head forwarded
 	tx, err := v.replica.unforward(text, &head)
 	if err != nil {
@@ -126,6 +136,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, err
 	}
+	NoteReplay(ctx, receipt.Replayed)
 	return receipt.Seq, nil
 }
 
