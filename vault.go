@@ -98,7 +98,13 @@ func (v *Vault) Status() Status {
 
 // Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, and data keys without a
 // backup.
-func (v *Vault) Warnings() []string { return v.Retention().engine().Warnings() }
+func (v *Vault) Warnings() []string {
+	warnings := v.Retention().engine().Warnings()
+	if v.Removed() {
+		warnings = append(warnings, "this copy has the record of the vault's removal; it can be read and proven, but accepts no write, even if it is adopted")
+	}
+	return warnings
+}
 
 // Policy returns a copy of the policy in force, and its number. The first has the number 0.
 func (v *Vault) Policy() (doc record.Policy, number uint64) { return v.engine().Policy() }

@@ -364,7 +364,10 @@ func (c *Client) Update(ctx context.Context) error {
 	}
 	size := max(known, 1)
 	a, err := c.api.ProveConsistency(ctx, connect.NewRequest(&ledgerpb.ProveConsistencyRequest{Vault: c.vault, OldSizes: []uint64{size}}))
-	if code := connect.CodeOf(err); known > 0 && (code == connect.CodeNotFound || code == connect.CodeOutOfRange) && !c.provesRemoval(ctx, err) {
+	if code := connect.CodeOf(err); known > 0 && (code == connect.CodeNotFound || code == connect.CodeOutOfRange) {
+		if removal := c.asRemoval(ctx, err); removal != nil {
+			return removal
+		}
 		return lie(c.orNewOrigin(ctx, fmt.Errorf("the log has signed a checkpoint of %d records, but the server no longer has them all: %w", known, err)))
 	} else if err != nil {
 		return err

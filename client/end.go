@@ -55,15 +55,20 @@ func (c *Client) RemoveVault(ctx context.Context, q retention.RemoveRequest) (*r
 	return report, nil
 }
 
-// provesRemoval reports whether a refusal says that the vault was removed, and the server can prove that. Without the proof,
-// a server could disown any vault.
-func (c *Client) provesRemoval(ctx context.Context, refusal error) bool {
+// asRemoval returns the error for a refusal that says that the vault was removed, or nil if the server cannot support that
+// claim. Otherwise a server could disown any vault. A mirror cannot write a record, so only its closing is proven.
+func (c *Client) asRemoval(ctx context.Context, refusal error) error {
 	said, is := errors.AsType[*connect.Error](refusal)
 	if !is || said.Meta().Get(errorKindHeader) != "the vault was removed" {
-		return false
+		return nil
 	}
-	end, err := c.End(ctx)
-	return err == nil && end.Removed != 0
+	switch end, err := c.End(ctx); {
+	case err != nil || end.Removed == 0 && !end.Mirror:
+		return nil
+	case end.Removed != 0 || c.trustErasures:
+		return refusal
+	}
+	return fmt.Errorf("the server says that it has removed its mirror of the closed vault %q; %w", c.vault, ErrUnproven)
 }
 
 // verifyEnd asks the server nothing, because the vault may be gone.

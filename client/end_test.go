@@ -63,3 +63,33 @@ func TestTheEndOfAVaultMustBeProven(t *testing.T) {
 		t.Errorf("after the removal: %v", err)
 	}
 }
+
+func TestARemovedMirrorIsNoLie(t *testing.T) {
+	t.Parallel()
+	edge, centre := retentiontest.New(t, graven.Options{}), retentiontest.New(t, graven.Options{})
+	ctx, secret := t.Context(), server.NewToken()
+	_, err := edge.Vault.ClosePermanently(ctx, "")
+	edge.Must(err)
+	_, err = graven.Sync(ctx, edge.Vault, centre.Store.Mirror("sensor", graven.SyncOptions{}))
+	centre.Must(err)
+	s, err := server.New(centre.Store, server.Options{Token: secret})
+	centre.Must(err)
+	defer s.Close()
+	site := httptest.NewServer(s)
+	defer site.Close()
+	var clients []*client.Client
+	for _, trusts := range []bool{false, true} {
+		c, err := client.New(client.Options{URL: site.URL, Vault: "sensor", VKey: edge.Vault.VKeys()[0], Token: secret, TrustErasures: trusts})
+		centre.Must(err)
+		centre.Must(c.Update(ctx))
+		clients = append(clients, c)
+	}
+	_, err = clients[0].RemoveVault(ctx, retention.RemoveRequest{})
+	centre.Must(err)
+	if err := clients[0].Update(ctx); errors.Is(err, client.ErrLie) || !errors.Is(err, client.ErrUnproven) {
+		t.Errorf("a removed mirror: %v", err)
+	}
+	if err := clients[1].Update(ctx); errors.Is(err, client.ErrLie) || connect.CodeOf(err) != connect.CodeNotFound {
+		t.Errorf("a removed mirror, with trust: %v", err)
+	}
+}

@@ -171,6 +171,9 @@ func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
 	if err := catchUp(s.id, s.await); err != nil {
 		return nil, err
 	}
+	if n.isRemoved(name) {
+		return nil, fmt.Errorf("%w: a vault named %q was removed from this cluster, and its name cannot be used again", graven.ErrVaultExists, name)
+	}
 	if p.Moves > 0 || s.carries(name) {
 		return nil, errNoMirror(name)
 	}

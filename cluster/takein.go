@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 
 	"graven"
 	"graven/cluster/groups"
@@ -30,7 +31,7 @@ type takenText struct {
 // for those that the cluster does not want.
 func (n *Node) looseVaults(ctx context.Context) (loose []string, err error) {
 	names, err := n.store.Vaults(ctx)
-	names = n.withoutMirrors(names)
+	names = slices.DeleteFunc(n.withoutMirrors(names), n.isRemoved)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for _, name := range names {

@@ -19,7 +19,7 @@ import (
 var flagSamples = map[string][]string{
 	"init": {"--store $D/new"}, "vault": {""}, "vault list": {""}, "vault create": {"second"}, "status": {""}, "checkpoint": {""},
 	"key": {""}, "key rotate": {""}, "key handover": {""}, "key decrypt": {""}, "key encrypt": {"--new-passphrase-file $D/secret"},
-	"vault close": {"main"}, "vault remove": {"main --yes"},
+	"vault close": {"main"}, "vault remove": {"main"},
 	"policy": {""}, "policy show": {""}, "policy set": {"--once x/"}, "keygen": {"bob --out $D/new"},
 	"authority": {""}, "authority show": {""}, "authority propose": {"--out $D/new --add @$D/ann.vkey"},
 	"authority sign": {"$D/proposal --sign $D/ann.skey"}, "authority apply": {"$D/proposal"},
@@ -77,7 +77,7 @@ var flagSamples = map[string][]string{
 // flagProbes are values for flags on which the default value for their type has no effect.
 var flagProbes = map[string]string{
 	"output": "json", "vault": "other", "actor": "ann", "read-for": "audit", "read-case": "c17", "list from": "b",
-	"vault remove yes": "false", "load null": "a", "load create": "false",
+	"load null": "a", "load create": "false",
 }
 
 // unseenFlags have an effect that one short run does not show. Other tests cover them.

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"graven/internal/keeper"
+	"graven/record/retention"
 )
 
 // ruleClosed refuses every way in after the closing.
@@ -22,13 +23,18 @@ func testEnd(c *cell) {
 	c.put(c.entry, "a", "value")
 	c.admin("snapshot", "make") // which seals a block
 	c.contains(c.admin("vault", "close", c.vault), "closed at record")
+	if dry := c.admin("vault", "remove", c.vault, "--dry-run"); c.tenant {
+		c.contains(dry, "the operator has created the file")
+	}
 	c.admin("hold", "place", "case-17", "--key", "a", "--reason", "subpoena")
-	remove := []string{"vault", "remove", c.vault, "--yes"}
+	remove := []string{"vault", "remove", c.vault}
 	for i := 0; c.tenant && i < len(c.nodes); i++ {
 		c.contains(c.failsAt(c.entry, exitDenied, remove...), "the operator has created the file")
 		must(c.t, os.WriteFile(keeper.RemovalFile(c.nodes[i].store, c.vault), nil, 0o600))
 	}
-	c.contains(c.failsAt(c.entry, exitDenied, remove...), "case-17")
+	refusal := c.failsAt(c.entry, exitDenied, remove...)
+	c.contains(refusal, "case-17")
+	c.contains(refusal, "graven hold list --vault "+c.vault)
 	c.admin("hold", "release", "case-17", "--reason", "settled")
 	c.contains(c.admin(remove...), "removed by record")
 	for _, n := range c.nodes {
@@ -40,5 +46,18 @@ func testEnd(c *cell) {
 		})
 		c.contains(c.local(c.t, "verify", filepath.Join(n.store, "removed", c.vault, "removal.proof"), "--vkey", c.vkey), "removed at record")
 		c.contains(c.failsAt(n, exitGone, "get", "a"), "was removed")
+	}
+}
+
+// removeAfterRelease removes a vault through a follower of a cluster that archives. The report would have a warning if the
+// archive had not been told of the released hold.
+func removeAfterRelease(c *cell) {
+	c.put(c.entry, "a", "value")
+	c.admin("hold", "place", "case-17", "--key", "a", "--reason", "subpoena")
+	c.admin("vault", "close", c.vault)
+	c.admin("hold", "release", "case-17", "--reason", "settled")
+	var report retention.RemovalReport
+	if c.decode(c.admin("vault", "remove", c.vault, "-o", "json"), &report); report.Removed == 0 || len(report.Warnings) > 0 {
+		c.t.Errorf("removed by record %d, with the warnings %q", report.Removed, report.Warnings)
 	}
 }

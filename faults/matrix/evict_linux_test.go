@@ -46,6 +46,7 @@ func TestClusterFourTimesItsDisks(t *testing.T) {
 		e.returnToFullDisk()
 	}
 	e.replaceNode()
+	removeAfterRelease(newCell(t, e.site, "short-lived"))
 	e.readBack()
 }
 

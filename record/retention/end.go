@@ -12,6 +12,8 @@ type End struct {
 	Successor string `json:"successor,omitempty"`
 	// Removed is the record of the removal, or 0. A mirror can be removed without one.
 	Removed uint64 `json:"removed,omitempty"`
+	// Mirror says that the tombstone is that of a mirror. No proof covers it.
+	Mirror bool `json:"mirror,omitempty"`
 
 	// Checkpoint is the signed note under which the proofs were made.
 	Checkpoint string `json:"checkpoint,omitempty"`

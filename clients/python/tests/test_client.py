@@ -41,6 +41,20 @@ class ClientTest(ServerTest):
         self.assertIn(b"present in a log of", done.stdout)
         self.assertEqual((folder / "copy.bin").read_bytes(), (folder / "image.bin").read_bytes())
 
+    def test_removed_vault(self):
+        store = Store(self)
+        store.run("vault", "create", "other")
+        ledger = store.serve().client()
+        ledger.put("a", "1")
+        store.run("vault", "close", "main")
+        if os.environ.get("GRAVEN_DEPLOYMENT") == "tenant":
+            self.skipTest("a tenant's operator must allow the removal")
+        store.run("vault", "remove", "main")
+        for call in (lambda: ledger.get("a"), lambda: store.client().put("a", "2")):
+            with self.assertRaises(graven.ServerError) as refusal:
+                call()
+            self.assertEqual(refusal.exception.code, "removed")
+
     def test_awkward_keys_and_values(self):
         keys = ['q"\\\n\x00\x7f\x85', "é\u2028\ufeff😀", "..", "a//b/ +%41?#&", "record:2", '","time":"x"}']
         for key in [*keys, b"\xff\xfe", "k" * 1024]:

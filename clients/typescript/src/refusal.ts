@@ -84,8 +84,11 @@ export function refusalOf({ status, headers }: Response, body: Uint8Array): Serv
   } catch {
     // A proxy may answer in JSON of its own, and a response to HEAD has no body. The status describes both.
   }
+  const kind = headers.get("Graven-Error") ?? "";
+  // That is a refusal to serve, and no claim about a key or the log's size.
+  if (kind === "the vault was removed") error = new ServerError("removed", error.message);
   error.status = status;
-  error.kind = headers.get("Graven-Error") ?? "";
+  error.kind = kind;
   if (error instanceof UnavailableError) error.retryAfter = Number(headers.get("Retry-After")) || 0;
   return error;
 }

@@ -127,3 +127,16 @@ test("the disposal of an expired value is proven", served, async () => {
   }
   await assert.rejects(ledger.get("expired"), { name: "ErasedError", proven: true, seq: report.disposed[0].seq });
 });
+
+const removable = { ...served, skip: served.skip || (process.env.GRAVEN_DEPLOYMENT === "tenant" && "a tenant's operator must allow the removal") };
+
+test("a removed vault is a refusal, and no failed verification", removable, async () => {
+  const ended = await serve(await newStore());
+  const ledger = ended.client();
+  await ledger.put("a", "1");
+  await ended.command("vault", "close", "main");
+  await ended.command("vault", "remove", "main");
+  await assert.rejects(ledger.get("a"), { name: "ServerError", code: "removed" });
+  await assert.rejects(ledger.checkpoint(), { name: "ServerError", code: "removed" });
+  await ended.stop();
+});

@@ -88,7 +88,7 @@ func (s *Store) BeginRemoval(name string) error {
 		if refused, ok := errors.AsType[*fs.PathError](err); ok {
 			err = refused.Err // its path is a temporary name
 		}
-		return fmt.Errorf("vault %q: %w: its files could not be deleted: %w", name, base.ErrDenied, err)
+		return fmt.Errorf("vault %q: %w: nothing was removed, because its files may not be deleted: %w", name, base.ErrDenied, err)
 	}
 	return base.MarkFull(err)
 }

@@ -83,7 +83,9 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 			if v.View().Policy().Retains() {
 				err = v.JudgeFacts(tx)
 			}
-			if err == nil && !r.DryRun {
+			if err == nil && r.DryRun {
+				report.Warnings = append(report.Warnings, hostObjects(s, name)...)
+			} else if err == nil {
 				err = s.BeginRemoval(name)
 			}
 		} else {
@@ -103,7 +105,20 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 		}
 	}
 	report.End = *end
+	report.Mirror = v.Mirror() != ""
 	return report, nil
+}
+
+// hostObjects returns a warning if the host would refuse the removal, as a tenant's keeper does without its operator.
+func hostObjects(s *store.Store, name string) []string {
+	err := s.BeginRemoval(name)
+	if errors.Is(err, base.ErrDenied) {
+		return []string{"a removal would be refused now: " + err.Error()}
+	}
+	if err == nil {
+		_ = s.CancelRemoval(name) // otherwise the next startup does it
+	}
+	return nil
 }
 
 func commit(ctx context.Context, s *store.Store, v *vault.Vault, tx *vault.Tx) error {

@@ -88,6 +88,8 @@ class Response:
             with suppress(VerificationError):
                 error = parse_refusal(Message.parse(body), code)
         error.status, error.kind = self.status, self.header("Graven-Error")
+        if error.kind == "the vault was removed":  # a refusal to serve, and no claim about a key or the log's size
+            error.code = "removed"
         if re.fullmatch("[0-9]{1,9}", self.header("Retry-After")):
             error.retry_after = int(self.header("Retry-After"))
         return error

@@ -19,16 +19,17 @@ func ClosingText(seq uint64, successor string) string {
 
 // endHint returns the advice for an error about a closed or removed vault. Other refusals share its kind, so a server's
 // refusal of a write is known only by its text.
-func endHint(err error) (hint string, is bool) {
+func endHint(err error, vault string) (hint string, is bool) {
 	says := func(kind error, text string) bool { return errors.Is(err, kind) && strings.Contains(err.Error(), text) }
 	switch {
 	case errors.Is(err, graven.ErrRemoved):
-		return "Its name cannot be used again. To see when it ended and what continues it, run: graven vault close NAME", true
+		return "Its name cannot be used again. The folder removed/" + vault + " in the store says when it ended, and what continues it.", true
 	case says(graven.ErrDenied, ending.Refusal+", and accepts"):
-		return "Nothing was written. To see which vault continues this one, run: graven vault close NAME", true
+		return "Nothing was written. To see which vault continues this one, run: graven policy --vault " + vault, true
 	case says(graven.ErrDenied, "only a closed vault can be removed"):
-		return "Nothing was changed. Close it first with: graven vault close NAME", true
-	case says(graven.ErrDenied, "its files could not be deleted"), says(graven.ErrVaultExists, "its name cannot be used again"):
+		return "Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: graven vault close " + vault +
+			" --successor @FILE, or leave out --successor if no vault continues it.", true
+	case says(graven.ErrDenied, "its files may not be deleted"), says(graven.ErrDenied, "own token can remove vaults"), says(graven.ErrVaultExists, "its name cannot be used again"):
 		return "", true // the message says what to do
 	}
 	return "", false

@@ -142,10 +142,10 @@ func (a *App) Hint(err error) string {
 	var advising interface{ Advice() string }
 	var conflict *graven.ConflictError
 	var fork *client.ForkError
-	if hint, is := endHint(err); is {
+	if hint, is := endHint(err, a.Conf.Vault); is {
 		return hint
 	}
-	if hint, is := retentionHint(err); is && (!errors.As(err, &advising) || advising.Advice() == "") {
+	if hint, is := retentionHint(err, a.Conf.Vault); is && (!errors.As(err, &advising) || advising.Advice() == "") {
 		return hint
 	}
 	switch {

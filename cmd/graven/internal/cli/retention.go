@@ -12,7 +12,7 @@ const LacksSubject = "but the write names none"
 
 // retentionHint returns the advice for an error of retention or encryption. It replaces that for the error's general
 // kind, because neither a grant nor a signature helps. Refusals by the rules have no type that a server passes on.
-func retentionHint(err error) (hint string, is bool) {
+func retentionHint(err error, vault string) (hint string, is bool) {
 	text := err.Error()
 	denied := func(part string) bool { return errors.Is(err, graven.ErrDenied) && strings.Contains(text, part) }
 	switch {
@@ -25,7 +25,11 @@ func retentionHint(err error) (hint string, is bool) {
 	case errors.Is(err, graven.ErrErased):
 		return "The value was destroyed on purpose, and its proofs still verify. To see who erased it and why, run graven show with that record.", true
 	case errors.Is(err, graven.ErrRetained):
-		return "See what keeps a value with: graven retention show KEY. See the legal holds with: graven hold list", true
+		in := ""
+		if vault != "main" {
+			in = " --vault " + vault
+		}
+		return "See what keeps a value with: graven retention show KEY" + in + ". See the legal holds with: graven hold list" + in, true
 	case errors.Is(err, graven.ErrPassphrase) && strings.Contains(text, "master key"):
 		return "Encrypted values need the passphrase of the keyring. Give it with --passphrase-file FILE.", true
 	case errors.Is(err, graven.ErrNoSigner) && strings.Contains(text, "keyring"):

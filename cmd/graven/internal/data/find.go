@@ -51,13 +51,7 @@ func findCommand(a *cli.App) *cobra.Command {
 
 // findInOne searches the chosen vault.
 func findInOne(ctx context.Context, a *cli.App, arg string, scan bool) error {
-	id, size, err := valueID(ctx, a, arg, func() (largest uint64, err error) {
-		err = target.WithView(ctx, a, "", func(w target.View) error {
-			largest, err = target.FinderOf(w, scan).LargestValue(ctx)
-			return err
-		})
-		return largest, err
-	})
+	id, size, err := valueID(ctx, a, arg, func() (uint64, error) { return largestValue(ctx, a, a.Conf.Vault, scan) })
 	if err != nil {
 		return err
 	}
@@ -69,6 +63,15 @@ func findInOne(ctx context.Context, a *cli.App, arg string, scan bool) error {
 		}
 		return err
 	}))
+}
+
+// largestValue returns the size of a vault's largest value.
+func largestValue(ctx context.Context, a *cli.App, vault string, scan bool) (size uint64, err error) {
+	err = target.WithViewOf(ctx, a, vault, func(w target.View) error {
+		size, err = target.FinderOf(w, scan).LargestValue(ctx)
+		return err
+	})
+	return size, err
 }
 
 // valueID is the id that an argument of find names. size is that of a file, and -1 for an id.
@@ -101,14 +104,14 @@ const smallInput = 64 << 20
 
 // hashInput returns the id of a value. Input beyond the first small bytes is read only up to the size
 // of the vault's largest value, because longer input cannot be found and may be endless.
-func hashInput(ctx context.Context, name string, in io.Reader, small int64, largestValue func() (uint64, error)) (id record.ID, err error) {
+func hashInput(ctx context.Context, name string, in io.Reader, small int64, limit func() (uint64, error)) (id record.ID, err error) {
 	h := sha256.New()
 	to := &cli.CtxWriter{Ctx: ctx, W: h}
 	n, err := io.Copy(to, io.LimitReader(in, small))
 	if err != nil || n < small {
 		return record.ID(h.Sum(nil)), err
 	}
-	size, err := largestValue()
+	size, err := limit()
 	if err != nil {
 		return id, err
 	}

@@ -26,14 +26,11 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 	names = slices.DeleteFunc(names, func(name string) bool { _, is := reads.Of(name); return is })
 	id, size, err := valueID(ctx, a, arg, func() (largest uint64, err error) {
 		for _, name := range names {
-			err := target.WithViewOf(ctx, a, name, func(w target.View) error {
-				size, err := target.FinderOf(w, scan).LargestValue(ctx)
-				largest = max(largest, size)
-				return err
-			})
+			size, err := largestValue(ctx, a, name, scan)
 			if err != nil && !errors.Is(err, graven.ErrDenied) {
 				return 0, err
 			}
+			largest = max(largest, size)
 		}
 		return largest, nil
 	})

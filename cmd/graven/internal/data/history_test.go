@@ -42,10 +42,11 @@ func TestFindLimitsItsInput(t *testing.T) {
 	}
 	a := &cli.App{Out: io.Discard, Err: io.Discard, Conf: cli.Config{Store: dir, Vault: "main"}}
 	for _, small := range []int64{10, 100, 101} {
-		if id, err := hashInput(t.Context(), a, "-", strings.NewReader(value), small, small == 10); err != nil || id != entry.Value {
+		limit := func() (uint64, error) { return largestValue(t.Context(), a, "main", small == 10) }
+		if id, err := hashInput(t.Context(), "-", strings.NewReader(value), small, limit); err != nil || id != entry.Value {
 			t.Errorf("after %d bytes: %v, %v", small, id, err)
 		}
-		if _, err := hashInput(t.Context(), a, "-", endlessZeros{}, small, small == 10); !errors.Is(err, graven.ErrNotFound) {
+		if _, err := hashInput(t.Context(), "-", endlessZeros{}, small, limit); !errors.Is(err, graven.ErrNotFound) {
 			t.Errorf("endless input after %d bytes: %v", small, err)
 		}
 	}

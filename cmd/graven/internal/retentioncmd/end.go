@@ -124,9 +124,8 @@ func closingText(end *retention.End) string { return cli.ClosingText(end.Closed,
 
 func removeCommand(a *cli.App) *cobra.Command {
 	var r retention.RemoveRequest
-	var yes bool
 	cmd := &cobra.Command{
-		Use:   "remove NAME (--yes | --dry-run) [--reason TEXT]",
+		Use:   "remove NAME [--dry-run] [--reason TEXT]",
 		Short: "Delete a closed vault with its keys",
 		Long: "Delete a closed vault: its log, its values, its data keys and its signing keys. This cannot be undone.\n" +
 			"A tombstone stays in removed/NAME in the store, with the last checkpoint and the proofs of the closing\n" +
@@ -136,14 +135,11 @@ func removeCommand(a *cli.App) *cobra.Command {
 			"own token. A mirror can be removed if its own records show that the vault is closed and not covered.\n\n" +
 			"Backups, archives, key backups, mirrors and the read ledger are not deleted; the report lists them. If\n" +
 			"the command is interrupted, run it again.",
-		Example: "  graven vault remove books-2021 --dry-run\n  graven vault remove books-2021 --yes --reason 'ten years have passed'",
+		Example: "  graven vault remove books-2021 --dry-run\n  graven vault remove books-2021 --reason 'ten years have passed'",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			if err := graven.CheckName(argv[0]); err != nil {
 				return err
-			}
-			if !yes && !r.DryRun {
-				return cli.Usage("removing vault %q deletes its data and keys, and cannot be undone; confirm with --yes, or try --dry-run first", argv[0])
 			}
 			a.Conf.Vault = argv[0]
 			report, err := target.RemoveVault(cmd.Context(), a, r, func(v target.Ledger) { stampFirst(cmd.Context(), a, v) })
@@ -153,7 +149,6 @@ func removeCommand(a *cli.App) *cobra.Command {
 			return a.Print(report, func(w io.Writer) { printRemoval(w, report) })
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "confirm the deletion")
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "find out whether the vault could be removed now, and change nothing")
 	reasonFlag(cmd, &r.Reason)
 	return cmd

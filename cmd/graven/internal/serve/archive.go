@@ -98,6 +98,10 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 		KeepEarlier: keys.KeepEarlier, Replica: replica,
 	})
 	s.handler.AddMetrics(follower)
-	s.handler.SetArchiver(follower.Flush)
+	flush := flusher(follower.Flush)
+	if n, ok := s.store.(*node); ok {
+		flush = flushAtLeader(n.Node, flush)
+	}
+	s.handler.SetArchiver(flush)
 	s.stops = append(s.stops, follower.Close)
 }

@@ -70,6 +70,9 @@ func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *g
 	}
 	vaults := map[string]*evicting{}
 	return func(ctx context.Context, v *graven.Vault, archived archive.Locator) (err error) {
+		if v.Status().Mirror != "" { // it keeps whole blocks, and that is no failure
+			return nil
+		}
 		e := vaults[v.Name()]
 		if e == nil || e.vault != v { // it was opened again
 			e = &evicting{vault: v}
