@@ -63,11 +63,11 @@ func TestCatchUpFindsNewVaults(t *testing.T) {
 		l.found("far", "us")
 		short, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		if _, err := late.CatchUp(short); !errors.Is(err, graven.ErrBusy) {
+		if _, err := late.CatchUpAll(short); !errors.Is(err, graven.ErrBusy) {
 			t.Errorf("a node that is cut off: %v", err)
 		}
 		l.net.heal()
-		elsewhere, err := late.CatchUp(t.Context())
+		elsewhere, err := late.CatchUpAll(t.Context())
 		if names, _ := late.Vaults(t.Context()); err != nil || len(names) != 2 || fmt.Sprint(elsewhere) != "map[us:]" {
 			t.Errorf("vaults %q, other regions %v, %v", names, elsewhere, err)
 		}

@@ -72,9 +72,9 @@ func addressOf(p *plan, region string) string {
 	return ""
 }
 
-// CatchUp waits until this node has applied all that its groups had decided before the call. It returns the other regions
+// CatchUpAll waits until this node has applied all that its groups had decided before the call. It returns the other regions
 // that have vaults, each with the API address of a node, or "" if none has one.
-func (n *Node) CatchUp(ctx context.Context) (elsewhere map[string]string, err error) {
+func (n *Node) CatchUpAll(ctx context.Context) (elsewhere map[string]string, err error) {
 	// The directory comes last: it names a vault before the vault's shard does.
 	for _, g := range append(n.shardIDs(), directoryGroup) {
 		await := n.directory.await

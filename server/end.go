@@ -70,15 +70,15 @@ func (l *retentionService) putRemoval(r *http.Request) (any, error) {
 	var q retention.RemoveRequest
 	in := json.NewDecoder(r.Body)
 	in.DisallowUnknownFields() // a misspelled dryRun would remove
-	if err := in.Decode(&q); err != nil {
-		return nil, invalid("request body: %v", err)
-	}
+	malformed := in.Decode(&q)
 	v, by, err := l.author(ctx, plainRequest{name, &q.Change})
-	if errors.Is(err, graven.ErrRemoved) {
-		return store.RemoveVault(ctx, name, q)
-	}
-	if err != nil {
+	switch {
+	case err != nil && !errors.Is(err, graven.ErrRemoved):
 		return nil, err
+	case malformed != nil:
+		return nil, invalid("request body: %v", malformed)
+	case err != nil:
+		return store.RemoveVault(ctx, name, q)
 	}
 	q.Change, q.Archive = by, s.archiveNow
 	q.Recorded = func(ctx context.Context, seq uint64) []string {

@@ -30,9 +30,9 @@ type Region interface {
 	Peers(service string) map[string]http.RoundTripper
 	// Incomplete reports whether this node may lack a vault of its region.
 	Incomplete() bool
-	// CatchUp waits until this node has all that its region had acknowledged before the call. It returns the other
+	// CatchUpAll waits until this node has all that its region had acknowledged before the call. It returns the other
 	// regions that have vaults, each with the URL of a node, or "" if none is known.
-	CatchUp(ctx context.Context) (elsewhere map[string]string, err error)
+	CatchUpAll(ctx context.Context) (elsewhere map[string]string, err error)
 	// ExportStaged writes a staged value with its key. ImportStaged stages that in another replica of the vault.
 	ExportStaged(w io.Writer, c graven.Content) error
 	ImportStaged(ctx context.Context, v *graven.Vault, r io.Reader) (graven.Content, error)

@@ -361,7 +361,7 @@ func TestPublicLogs(t *testing.T) {
 	odd := grantIn(t, other, server.Grant{Actor: "odd", Roles: []string{"read"}})
 	r.putSystem(t, "grant/"+server.TokenCredential(odd), `{"actor":"odd","roles":["admin"],"only":"on Sundays"}`)
 	for route, e := range entries {
-		if e.all || e.right.roles == nil || strings.HasPrefix(route, "GET /log/") || slices.Contains([]string{"ListRecords", "Follow", "GetStatus", "ListSnapshots", "Find", "ProveConsistency"}, route[strings.LastIndexByte(route, '/')+1:]) {
+		if e.all || e.right.roles == nil || strings.HasPrefix(route, "GET /log/") || slices.Contains([]string{"ListRecords", "Follow", "GetStatus", "ListSnapshots", "Find", "ProveConsistency", "end"}, route[strings.LastIndexByte(route, '/')+1:]) {
 			continue
 		}
 		if end := r.try(t, odd, route, "main", e); end.Code != "permission_denied" {

@@ -22,7 +22,7 @@ func (s *Server) completeList(ctx context.Context, request, response http.Header
 	}
 	within, cancel := context.WithTimeout(ctx, freshWithin)
 	defer cancel()
-	others, err := s.region.CatchUp(within)
+	others, err := s.region.CatchUpAll(within)
 	if err != nil {
 		return fmt.Errorf("%w: this node cannot list all vaults now, because it has not caught up: %v", graven.ErrBusy, err) //nolint:errorlint // the deadline is not the caller's
 	}

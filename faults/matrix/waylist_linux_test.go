@@ -21,6 +21,7 @@ var notWaysIn = map[string]string{
 	"server/grants.go":        "grants", "reads": "the read ledger", "tenants": "the isolation level",
 	"cosign/anchors": "anchors", "cosign/timestamps": "time stamps",
 	"internal/maintenance/disposal": "disposals", "internal/maintenance/retentionadmin": "classes, holds and shreds",
+	"internal/maintenance/removal": "the removal of a vault",
 }
 
 // TestEveryWayInHasARow finds in the source each listener flag, and each package that commits a transaction. In the

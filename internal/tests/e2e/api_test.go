@@ -149,7 +149,7 @@ func TestPublicTypesHaveTheEnginesFields(t *testing.T) {
 	}{
 		{graven.Options{}, base.Options{}, "WALBytes StateBytes StatePuts ClosePuts SaveOps SnapshotBytes Scripted"},
 		{graven.CreateOptions{}, base.CreateOptions{}, "Genesis"},
-		{graven.Host{}, base.Host{}, ""},
+		{graven.Host{}, base.Host{}, "Handles"},
 		{graven.Status{}, vault.Status{}, ""},
 		{graven.ScrubStatus{}, base.ScrubStatus{}, ""},
 		{graven.Tx{}, vault.Tx{}, ""},
