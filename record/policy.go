@@ -17,8 +17,11 @@ import (
 //
 // Of version 3 reads and purpose may be missing, or once. Version 4 may have them all. What an older version can say is written in it, so a policy has one text.
 
-// PolicyVersion is the newest version of a policy document that is known here.
-const PolicyVersion = 4
+// PolicyVersion is the newest version of a policy document that names no successor.
+const PolicyVersion = 3
+
+// SuccessorPolicyVersion is the version of a closed vault's policy that names one. It is the newest that is known here.
+const SuccessorPolicyVersion = 4
 
 // Policy says what is in force for new records.
 type Policy struct {
@@ -87,7 +90,7 @@ func (y *Policy) Keys(actor string) (keys []string, known bool) {
 func (y *Policy) Version() uint64 {
 	switch {
 	case y.Successor != "":
-		return 4
+		return SuccessorPolicyVersion
 	case y.Reads != "" || len(y.Once) > 0:
 		return 3
 	case len(y.Actors) > 0 || y.Refuse:
@@ -153,7 +156,7 @@ func (y *Policy) appendActors(dst []byte) []byte {
 // [Parse] otherwise.
 func ParsePolicy(doc []byte) (*Policy, error) {
 	p := scanner{b: doc}
-	v, err := p.documentStart(KindPolicy, PolicyVersion)
+	v, err := p.documentStart(KindPolicy, SuccessorPolicyVersion)
 	if err != nil {
 		return nil, err
 	}

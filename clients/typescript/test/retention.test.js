@@ -137,6 +137,6 @@ test("a removed vault is a refusal, and no failed verification", removable, asyn
   await ended.command("vault", "close", "main");
   await ended.command("vault", "remove", "main");
   await assert.rejects(ledger.get("a"), { name: "ServerError", code: "removed" });
-  await assert.rejects(ledger.checkpoint(), { name: "ServerError", code: "removed" });
+  await assert.rejects(ledger.update(), { name: "ServerError", code: "removed" });
   await ended.stop();
 });
