@@ -76,6 +76,8 @@ type soak struct {
 	edges  []edge
 	script string   // for pgbench
 	large  []string // the keys of large values
+
+	witness *process
 }
 
 func newSoak(t *testing.T) *soak {
@@ -95,8 +97,7 @@ func newSoak(t *testing.T) *soak {
 	s.as = s.switchEverythingOn()
 	s.admin("retention", "set", "files", "--keep", "6y", "--mode", "compliance")
 
-	logs := s.write(t, "logs", "log "+s.vkey+"\nquorum none\n")
-	w := s.spawn(t, "witness", "witness", "--dir", "witness", "--logs", logs, "--name", "witness.example/w", "--listen", "127.0.0.1:0")
+	w := s.startWitness(s.vkey, proctest.Address(t))
 	s.admin("witnesses", "set", s.write(t, "policy", fmt.Sprintf("log %s\nwitness w %s %s\nquorum w\n", s.vkey, w.VKeys[0], w.URL)), "--wait=20s")
 	authority := tsatest.New(time.Now)
 	stamper := httptest.NewServer(authority)
@@ -107,6 +108,13 @@ func newSoak(t *testing.T) *soak {
 	must(t, err)
 	s.script = s.write(t, "transfer", fmt.Sprintf(pgbenchScript, "UPDATE pgbench_branches SET bbalance = bbalance + :d WHERE bid = 1"))
 	return s
+}
+
+// startWitness starts a witness that knows the log by a key. It reads that only at startup.
+func (s *soak) startWitness(vkey, address string) *process {
+	logs := s.write(s.t, "logs", "log "+vkey+"\nquorum none\n")
+	s.witness = s.spawn(s.t, "witness", "witness", "--dir", "witness", "--logs", logs, "--name", "witness.example/w", "--listen", address)
+	return s.witness
 }
 
 // withPgbench runs transfers through every node. A client ends when its node dies.
@@ -164,7 +172,9 @@ func (s *soak) chores(cycle int) {
 	case 2:
 		s.at(n, "snapshot", "drop", regexp.MustCompile(`"number":(\d+)`).FindStringSubmatch(s.at(n, "snapshot", "make", "-o", "json"))[1])
 	case 3:
-		s.at(n, "key", "rotate")
+		vkey := firstLine(s.at(n, "key", "rotate"))
+		must(s.t, s.witness.stop())
+		s.startWitness(vkey, strings.TrimPrefix(s.witness.URL, "http://"))
 	case 4:
 		s.at(n, "backup", "copy")
 	}
