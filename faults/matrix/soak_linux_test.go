@@ -78,6 +78,7 @@ type soak struct {
 	large  []string // the keys of large values
 
 	witness *process
+	logKeys string // the lines of its policy
 }
 
 func newSoak(t *testing.T) *soak {
@@ -110,9 +111,10 @@ func newSoak(t *testing.T) *soak {
 	return s
 }
 
-// startWitness starts a witness that knows the log by a key. It reads that only at startup.
+// startWitness starts a witness that knows the log by one more key. It reads the keys only at startup.
 func (s *soak) startWitness(vkey, address string) *process {
-	logs := s.write(s.t, "logs", "log "+vkey+"\nquorum none\n")
+	s.logKeys += "log " + vkey + "\n"
+	logs := s.write(s.t, "logs", s.logKeys+"quorum none\n")
 	s.witness = s.spawn(s.t, "witness", "witness", "--dir", "witness", "--logs", logs, "--name", "witness.example/w", "--listen", address)
 	return s.witness
 }
