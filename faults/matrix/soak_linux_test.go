@@ -222,7 +222,7 @@ func (s *soak) levelsOff(samples []usage) {
 	}{
 		{"the live heap in KiB", func(u usage) int { return u.HeapKiB }, 4 << 10},
 		{"descriptors", func(u usage) int { return u.Descriptors }, 8},
-		{"goroutines", func(u usage) int { return u.Goroutines }, 8},
+		{"goroutines", func(u usage) int { return u.Goroutines }, 32}, // a leader has about 25 more than a follower
 		{"the Raft log in KiB", func(u usage) int { return u.RaftLogKiB }, 64 << 10},
 	} {
 		var medians []int
