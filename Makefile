@@ -18,6 +18,8 @@ TESTFLAGS = -vet=off -count=1
 PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
 # test-clients runs these in full, so test-faults leaves them out.
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
+# At the size of test-release, these need the machine to themselves.
+LARGE_TESTS = ^(TestClusterFourTimesItsDisks|TestPushes)$$
 DEPLOYMENTS = cluster tenant
 # The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
@@ -63,15 +65,18 @@ endif
 
 # BROWSER_TALLY names the GRAVEN_TALLY of a make browser that has already run, which is then not repeated.
 .PHONY: test-faults
-test-faults: ## the full fault sweeps, the browser tests and a short fuzzing run
-	@sweeps=$$($(GO) run ./internal/testkit/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)' -timeout 60m $(PACKAGES) && \
+test-faults: ## the fault sweeps with their minimum counts, the browser tests and a short fuzzing run
+	@sweeps=$$($(GO) run ./internal/testkit/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)$(ALONE)' -timeout 120m $(PACKAGES) && \
 	  $(if $(BROWSER_TALLY),cat "$(BROWSER_TALLY)" >> "$$GRAVEN_TALLY",$(MAKE) browser) && $(TABLE) "$$GRAVEN_TALLY"
 	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
 
 .PHONY: test-cgo
-test-cgo: ## tenant isolation in a build with cgo, as a plain go build makes it; needs a C compiler
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/util/confine ./tenants
+test-cgo: ## process confinement in a build with cgo, and with GRAVEN_RELEASE=1 the tenants; needs a C compiler
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/util/confine
+ifdef GRAVEN_RELEASE
+	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./tenants
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
+endif
 
 .PHONY: test-concurrent
 test-concurrent: ## the concurrent tests of the server and SQL under the race detector; needs a C compiler
@@ -81,10 +86,9 @@ test-concurrent: ## the concurrent tests of the server and SQL under the race de
 test-release: ## before a release: packages, the Helm chart, old S3 clients, all deployments, ARM and the largest sweeps; needs what .ci/run installs
 	.ci/install-helm
 	.ci/install-qemu
-	$(MAKE) test-packages test-chart interop test-deployments test-arm GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m -run '^(TestBuildsElsewhere|TestFlippedBits|TestScale|TestScaleSingles|TestSimulation|TestDeltaCutAtEveryByte)$$' \
-	  . ./cluster ./internal/maintenance/delta ./internal/maintenance/scrub ./internal/tests/e2e
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -p 1 -parallel 1 -run '^(TestClusterFourTimesItsDisks|TestPushes)$$' ./faults/matrix
+	$(MAKE) test-packages test-chart test-cgo interop test-deployments test-arm test-faults ALONE='|$(LARGE_TESTS)' \
+	  GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -parallel 1 -run '$(LARGE_TESTS)' ./faults/matrix
 
 SOAK ?= 30m
 .PHONY: test-soak
@@ -134,7 +138,7 @@ screenshots: ## the same, and write its pictures to docs/console
 fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be a number of inputs (5000x)
 	@set -e; for pkg in $$($(GO) list $(FUZZED)); do \
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
-	    echo "$$pkg $$target"; $(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 2s $$pkg; \
+	    echo "$$pkg $$target"; $(GO) test -vet=off -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 2s $$pkg; \
 	  done; done
 
 .PHONY: test-immudb

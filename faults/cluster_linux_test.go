@@ -15,7 +15,7 @@ import (
 // processes, while nodes are killed, stand still, and lose each other. Nothing that a client
 // begins may fail, and what all of them saw must have an order.
 func TestClusterHistories(t *testing.T) {
-	histories := tally.Cases(1, 8, 200)
+	histories := tally.RareCases(1, 4, 8, 200)
 	newWires(t, 1, tally.Histories, histories) // or skip all of them
 	program := proctest.Program(t)
 	t.Run("seed", func(t *testing.T) {
@@ -36,8 +36,8 @@ func TestClusterHistories(t *testing.T) {
 // TestStaleReads shows that these histories can find a mistake: nodes that answer with what they
 // have, and do not ask the leader what is new.
 func TestStaleReads(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test plants a sample of the bugs; make test-faults plants this one too")
+	if !tally.Release() {
+		t.Skip("it compiles a modified release; make test-release runs this one")
 	}
 	newWires(t, 1, tally.PlantedBugs, 1)
 	program := proctest.Variant(t, proctest.Edit{File: "cluster/reads.go", Old: "read, err := n.readIndex(ctx, s.id)", New: "read, err := uint64(0), error(nil)"})

@@ -76,11 +76,22 @@ func testsOf(rows []row) map[string][]string {
 	return tests
 }
 
+// plantedPackages matches the tests whose bugs this run plants. Compiling the packages a second time is most of the cost,
+// so the layers above the engine are left to make test-release.
+func plantedPackages() *regexp.Regexp {
+	switch {
+	case testing.Short():
+		return regexp.MustCompile(`^merkle `)
+	case tally.Release():
+		return regexp.MustCompile(``)
+	}
+	return regexp.MustCompile(`^(merkle|record|state|proof|internal/(wal|fsx|storage|engine))\b`)
+}
+
 // TestPlantedBugs plants one defect after the other.
 func TestPlantedBugs(t *testing.T) {
-	bugs := slices.DeleteFunc(slices.Clone(planted), func(r row) bool {
-		return r.what == "" || testing.Short() && !strings.HasPrefix(r.test, "merkle ") // short: what is built and run in a moment
-	})
+	selected := plantedPackages()
+	bugs := slices.DeleteFunc(slices.Clone(planted), func(r row) bool { return r.what == "" || !selected.MatchString(r.test) })
 	b := &plantedBuild{overlay: plant(t), dir: t.TempDir(), built: map[string]error{}}
 	t.Run("none", func(t *testing.T) {
 		for pkg, names := range testsOf(bugs) {
@@ -145,7 +156,7 @@ func (b *plantedBuild) run(t *testing.T, pkg, bug string, names ...string) strin
 	}
 	cmd := exec.Command(file, "-test.v", "-test.short", "-test.timeout=10m", fmt.Sprint("-test.failfast=", bug != ""), "-test.run", "^("+strings.Join(names, "|")+")$")
 	cmd.Dir = filepath.Join("..", pkg)
-	cmd.Env = append(os.Environ(), "GRAVEN_PLANTED="+bug, "GRAVEN_TALLY=", "GRAVEN_DEEP=")
+	cmd.Env = append(os.Environ(), "GRAVEN_PLANTED="+bug, "GRAVEN_TALLY=", "GRAVEN_DEEP=", "GRAVEN_RELEASE=")
 	out, _ := cmd.CombinedOutput() // it says what failed
 	if strings.Contains(string(out), "panic: test timed out") {
 		t.Fatalf("it does not end:\n%s", tail(string(out)))

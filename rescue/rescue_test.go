@@ -395,7 +395,7 @@ func TestEveryByte(t *testing.T) {
 			names = append(names, name)
 		}
 	}
-	for range tally.Cases(3, 12, 100) {
+	for range tally.RareCases(3, 4, 12, 100) {
 		name := names[random.Intn(len(names))]
 		data := bytes.Clone(v.files[name])
 		at, bit := random.Intn(len(data)), byte(1)<<random.Intn(8)

@@ -193,7 +193,7 @@ func TestLogic(t *testing.T) {
 	if _, err := exec.LookPath("xz"); err != nil {
 		t.Skip("sqllogictest is packed with xz, which is not installed")
 	}
-	every := tally.Cases(200, 50, 1)
+	every := tally.RareCases(200, 200, 50, 1)
 	if text := os.Getenv("GRAVEN_EVERY"); text != "" {
 		every, _ = strconv.Atoi(text)
 	}

@@ -12,12 +12,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestBigRoundTrip takes real files all the way: import, backup, import more,
 // incremental backup, restore, adopt, sync to a mirror, export, which must give the same
-// tree. It takes the Go distribution, with GRAVEN_DEEP all of /usr, or the tree that
-// GRAVEN_BIG names.
+// tree. It takes a part of the Go distribution, with GRAVEN_RELEASE all of it, with GRAVEN_DEEP
+// all of /usr, or the tree that GRAVEN_BIG names.
 func TestBigRoundTrip(t *testing.T) {
 	// Not parallel: a child's peak memory includes that of this process.
 	source := os.Getenv("GRAVEN_BIG")
@@ -25,7 +27,7 @@ func TestBigRoundTrip(t *testing.T) {
 	case source != "":
 	case os.Getenv("GRAVEN_DEEP") != "":
 		source = "/usr"
-	case testing.Short():
+	case !tally.Release():
 		source = filepath.Join(goroot(t), "src", "crypto")
 	default:
 		source = goroot(t)

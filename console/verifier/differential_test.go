@@ -208,8 +208,8 @@ func recordVectors(t *testing.T, n int) (all []vector) {
 
 // TestAgreesWithGo wants the same verdict of both verifiers, and of what they accept the same content.
 func TestAgreesWithGo(t *testing.T) {
-	needNode(t, tally.Cases(500, 8_000, 48_000))
-	rounds := tally.Cases(1, usualRounds, 6*usualRounds)
+	needNode(t, tally.RareCases(500, 2_000, 8_000, 48_000))
+	rounds := tally.RareCases(1, 4, usualRounds, 6*usualRounds)
 	all := append(proofVectors(t, rounds), recordVectors(t, 300*rounds)...)
 	counts, refused := map[string]int{}, 0
 	for _, v := range all {

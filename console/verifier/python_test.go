@@ -28,7 +28,7 @@ func TestPythonAgreesWithGo(t *testing.T) {
 		must(os.Stat(client + "/" + name))
 	}
 
-	rounds := tally.Cases(1, usualRounds, 6*usualRounds)
+	rounds := tally.RareCases(1, 4, usualRounds, 6*usualRounds)
 	var lines bytes.Buffer
 	for _, v := range slices.Concat(attacks(t), proofVectors(t, rounds), recordVectors(t, 300*rounds)) {
 		lines.Write(append(must(json.Marshal(v)), '\n'))

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // TestTotalLoss runs every command of docs/disaster-recovery.md as it is printed there.
@@ -23,10 +24,7 @@ func TestTotalLoss(t *testing.T) {
 	program := proctest.Program(t)
 	page, err := os.ReadFile("../../docs/disaster-recovery.md")
 	must(t, err)
-	for _, d := range deployments {
-		if testing.Short() && (d.tenant || d.replicated) {
-			continue
-		}
+	for _, d := range deployments[:tally.RareCases(1, 3, 4, 4)] {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			bucket := newSite(t, program, deployment{listeners: []string{"--s3-listen"}})

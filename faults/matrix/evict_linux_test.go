@@ -53,7 +53,7 @@ func TestClusterFourTimesItsDisks(t *testing.T) {
 func TestTenantsEvict(t *testing.T) {
 	t.Parallel()
 	for _, d := range deployments {
-		if !d.tenant || d.replicated && testing.Short() {
+		if !d.tenant || d.replicated && !tally.Release() {
 			continue
 		}
 		t.Run(d.name, func(t *testing.T) {

@@ -31,7 +31,7 @@ func TestPushes(t *testing.T) {
 		count = 100
 	}
 	for _, d := range deployments {
-		if !d.tenant && !d.replicated || d.tenant && d.replicated && testing.Short() { // package transport covers a single server
+		if !d.tenant && !d.replicated || d.tenant && d.replicated && !tally.Release() { // package transport covers a single server
 			continue
 		}
 		t.Run(d.name, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // rules must hold for every way in. Each gets a new vault with its name. The last one leaves the entry node unusable.
@@ -37,14 +38,12 @@ var rules = []struct {
 	{name: "rate", test: ruleRate},
 }
 
-// TestRules checks every rule against every way in. Without -short it does so in every kind of deployment.
+// TestRules checks every rule against every way in. Without -short it does so in a tenant and a cluster too, and
+// before a release in a replicated tenant.
 func TestRules(t *testing.T) {
 	t.Parallel()
 	program := proctest.Program(t)
-	for _, d := range deployments {
-		if testing.Short() && (d.tenant || d.replicated) {
-			continue
-		}
+	for _, d := range deployments[:tally.RareCases(1, 3, 4, 4)] {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			d.listeners = []string{"--sql-listen", "--s3-listen", "--debug-listen"}

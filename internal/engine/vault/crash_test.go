@@ -36,8 +36,8 @@ func TestCrashStates(t *testing.T) {
 // TestCrashesInRecovery cuts the power again while what the first cut left is
 // being recovered.
 func TestCrashesInRecovery(t *testing.T) {
-	every := tally.Cases(7001, 1009, 53) // of the first crashes
-	perPrefix, least := tally.Cases(2, 6, 6), tally.Cases(100, 3_000, 50_000)
+	every := tally.RareCases(7001, 3001, 1009, 53) // of the first crashes
+	perPrefix, least := tally.Cases(2, 6, 6), tally.RareCases(100, 1_000, 3_000, 50_000)
 	mem := fsx.NewMem()
 	vaulttest.Story(t, mem)
 	born := func(state *fsx.CrashState) bool { return slices.Contains(state.Events, any(vaulttest.Created{})) }
@@ -85,7 +85,7 @@ func (p process) Open(name string, mode fsx.Mode) (fsx.File, error) {
 func TestKillsThenPowerCuts(t *testing.T) {
 	count := fsx.Fault(fsx.NewMem(), func(fsx.Call) error { return nil })
 	live(count)
-	perPrefix, stride := tally.Cases(1, 2, 3), tally.Cases(83, 9, 1) // of all calls every so many
+	perPrefix, stride := tally.Cases(1, 2, 3), tally.RareCases(83, 37, 9, 1) // of all calls every so many
 	kills := 0
 	states := vaulttest.EachCut(t, func(yield func(*fsx.CrashState) bool) {
 		for n := 0; n < count.Calls(); n += stride {

@@ -88,9 +88,9 @@ func TestEveryCallFails(t *testing.T) {
 	if err := errors.Join(errs...); err != nil || len(acks) < 10 {
 		t.Fatalf("without faults: %d acknowledged, %v", len(acks), err)
 	}
-	ways := tally.Cases(1, 4, 8)
+	ways := tally.RareCases(1, 1, 4, 8)
 	var cuts atomic.Int64
-	vaulttest.EachCall(t, 0, counting.Calls(), ways, 17, func(f vaulttest.Failure) error {
+	vaulttest.EachCall(t, 0, counting.Calls(), ways, tally.Cases(17, 1, 1), func(f vaulttest.Failure) error {
 		mem := fsx.NewMem()
 		mem.Record()
 		acks, errs := live(f.On(mem))
@@ -141,7 +141,7 @@ func TestEveryCallOfARecoveryFails(t *testing.T) {
 		t.Fatal(err)
 	}
 	var cuts atomic.Int64
-	vaulttest.EachCall(t, 0, counting.Calls(), 2, 5, func(f vaulttest.Failure) error {
+	vaulttest.EachCall(t, 0, counting.Calls(), tally.RareCases(2, 1, 2, 2), tally.Cases(5, 1, 1), func(f vaulttest.Failure) error {
 		disk := mem.Clone()
 		disk.Record()
 		failed := open(f.On(disk))

@@ -190,7 +190,7 @@ func explained(v *vault.Vault, d fsx.Disk, newest vault.SnapshotInfo) error {
 // TestSnapshotCrashStates cuts the power after every disk operation of a life with
 // snapshots.
 func TestSnapshotCrashStates(t *testing.T) {
-	perPrefix, least := tally.Cases(1, 8, 1500), tally.Cases(100, 1_200, 15_000)
+	perPrefix, least := tally.RareCases(1, 2, 8, 1500), tally.RareCases(100, 300, 1_200, 15_000)
 	every := tally.Cases(3, 1, 1)
 	mem := fsx.NewMem()
 	snapCrashStory(t, mem)

@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -195,7 +196,7 @@ func TestSnapshotEveryCallFails(t *testing.T) {
 	if _, err := life(whole); err != nil {
 		t.Fatal(err)
 	}
-	vaulttest.EachCall(t, before.Calls(), whole.Calls(), 1, 23, func(f vaulttest.Failure) error {
+	vaulttest.EachCall(t, before.Calls(), whole.Calls(), 1, tally.RareCases(23, 5, 1, 1), func(f vaulttest.Failure) error {
 		mem := fsx.NewMem()
 		acks, failed := life(f.On(mem))
 		mem.Kill()

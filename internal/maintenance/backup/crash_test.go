@@ -12,6 +12,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -170,7 +171,7 @@ func TestEveryCallOfABackupFails(t *testing.T) {
 	if err := run(mem.Clone(), counting); err != nil {
 		t.Fatal(err)
 	}
-	vaulttest.EachCall(t, 0, counting.Calls(), 1, 23, func(f vaulttest.Failure) error {
+	vaulttest.EachCall(t, 0, counting.Calls(), 1, tally.Cases(23, 1, 1), func(f vaulttest.Failure) error {
 		disk := mem.Clone()
 		to := fsx.Under(disk, "b")
 		failed := run(disk, f.On(to))
@@ -203,7 +204,7 @@ func TestEveryCallOfARestoreFails(t *testing.T) {
 	if err := vaulttest.RestoreInto(counting, from, true); err != nil {
 		t.Fatal(err)
 	}
-	vaulttest.EachCall(t, 0, counting.Calls(), 1, 37, func(f vaulttest.Failure) error {
+	vaulttest.EachCall(t, 0, counting.Calls(), 1, tally.RareCases(37, 7, 1, 1), func(f vaulttest.Failure) error {
 		disk := mem.Clone()
 		to := fsx.Under(disk, "r")
 		failed := vaulttest.RestoreInto(f.On(to), backup.In(fsx.Under(disk, "b")), true)

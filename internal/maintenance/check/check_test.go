@@ -121,7 +121,7 @@ func TestCheckBesideAWriter(t *testing.T) {
 	}
 	mem = fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
-	every := tally.Cases(10, 1, 1)
+	every := tally.RareCases(10, 3, 1, 1)
 	for i := range 150 {
 		s.Group(vaulttest.Put(fmt.Sprint("k", i), strings.Repeat("v", 30)+fmt.Sprint(i)))
 		step := [](func() error){s.Vault.Committer().SyncLog, s.Vault.Publisher().SealFull, s.Vault.Publisher().FlushTiles, s.Vault.Publisher().Settle}[i%4]

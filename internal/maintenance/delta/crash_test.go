@@ -35,10 +35,7 @@ func TestSyncCrashStates(t *testing.T) {
 		want := vaulttest.LedgerOf(t, from)
 		to.Record()
 		vaulttest.MustSync(t, from, &vaulttest.Shown{Disk: to, Mem: to})
-		every := 1
-		if testing.Short() {
-			every = 7
-		}
+		every := tally.RareCases(7, 5, 1, 1)
 		states := vaulttest.EachCut(t, vaulttest.Some(every, to.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 4}), nil), func(state *fsx.CrashState, _ int) error {
 			size := uint64(0)
 			for _, e := range state.Events {
@@ -74,7 +71,7 @@ func TestEveryCallOfASyncFails(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		vaulttest.EachCall(t, 0, calls, 1, 37, func(f vaulttest.Failure) error {
+		vaulttest.EachCall(t, 0, calls, 1, tally.RareCases(37, 7, 1, 1), func(f vaulttest.Failure) error {
 			left, _, failed := run(fsx.FailCall(f.Call, f.Err, f.Onwards))
 			if errors.Is(failed, base.ErrFork) || errors.Is(failed, base.ErrConflict) {
 				t.Errorf("%s, %v: %v", side, f, failed)

@@ -72,7 +72,7 @@ func TestDeltaCutAtEveryByte(t *testing.T) {
 	vaulttest.SourceStory(t, from)[0]()
 	s := &vaulttest.Script{T: t, Host: vaulttest.ScriptHost(from, 2)}
 	s.Reopen()
-	m, unbroken, step := mirrorOn(t, to), mirrorOn(t, fsx.NewMem()), tally.RareCases(23, 3, 1, 1)
+	m, unbroken, step := mirrorOn(t, to), mirrorOn(t, fsx.NewMem()), tally.RareCases(23, 7, 1, 1)
 	var want, got []byte
 	atOnce := func() {
 		delta := deltaFor(t, s.Vault, unbroken)
@@ -276,7 +276,7 @@ func longStory(t testing.TB, seed uint64, groups int) (from *fsx.Mem, delta []by
 
 // TestJoinedGroups: a mirror makes many groups durable with one sync, and has the same bytes.
 func TestJoinedGroups(t *testing.T) {
-	for seed := range uint64(tally.Cases(3, 20, 500)) {
+	for seed := range uint64(tally.RareCases(3, 8, 20, 500)) {
 		from, delta := longStory(t, seed, 150)
 		to, frames := fsx.NewMem(), 0
 		m := mirrorOn(t, to)
@@ -295,7 +295,7 @@ func TestJoinedCrashStates(t *testing.T) {
 	to, want := fsx.NewMem(), vaulttest.LedgerOf(t, from)
 	to.Record()
 	take(mirrorOn(t, to), t, delta)
-	states := vaulttest.Some(tally.Cases(9, 1, 1), to.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 2, 50), Seed: 4}), nil)
+	states := vaulttest.Some(tally.RareCases(9, 3, 1, 1), to.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 2, 50), Seed: 4}), nil)
 	if n := vaulttest.EachCut(t, states, func(state *fsx.CrashState, _ int) error {
 		return vaulttest.SyncGoesOn(from.Clone(), want, state.Disk, 0, 0)
 	}); n < 20 {

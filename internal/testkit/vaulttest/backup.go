@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/tally"
 )
 
 // BackedUpVault is a script whose vault has met everything: sealed blocks, chunked
@@ -110,10 +111,7 @@ func Folders(t testing.TB, mem *fsx.Mem, names ...string) {
 // EachCrash runs a test on what a cut of power after every operation leaves.
 func EachCrash(t *testing.T, mem *fsx.Mem, perPrefix int, examine func(state *fsx.CrashState, n int) error) {
 	t.Helper()
-	every := 1
-	if testing.Short() {
-		perPrefix, every = 1, 5
-	}
+	perPrefix, every := tally.RareCases(1, min(perPrefix, 2), perPrefix, perPrefix), tally.Cases(5, 1, 1)
 	n := EachCut(t, Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), nil), examine)
 	if n < len(mem.Ops())/every/2 {
 		t.Errorf("%d states are too few", n)

@@ -85,14 +85,10 @@ func (f Failure) On(d fsx.Disk) fsx.Disk { return fsx.Fault(d, fsx.FailCall(f.Ca
 
 // EachCall runs a test with every call from one on to the last failing, on all cores. Each
 // fails in some of eight ways: four errors, once or from then on; its neighbours in others.
-// A short run takes every so many. The error that run returns is that of the caller whose
+// It takes one call in step. The error that run returns is that of the caller whose
 // disk failed: it must be of a kind that he can tell.
-func EachCall(t testing.TB, from, calls, ways, short int, run func(f Failure) error) {
+func EachCall(t testing.TB, from, calls, ways, step int, run func(f Failure) error) {
 	t.Helper()
-	step := 1
-	if testing.Short() {
-		step = short
-	}
 	errs := []error{fsx.ErrIO, fsx.ErrNoSpace, fsx.ErrTooManyFiles, fsx.ErrShort}
 	var next, runs, failed atomic.Int64
 	var workers sync.WaitGroup

@@ -111,7 +111,7 @@ var lifeSigns = map[string]*regexp.Regexp{
 // many histories. They are dealt out to as many processes as there are processors.
 func TestSecondReader(t *testing.T) {
 	read := secondReader(t)
-	lives := tally.Cases(100, 2000, 10_000)
+	lives := tally.RareCases(100, 500, 2000, 10_000)
 	type count struct {
 		records, files int
 		signs          map[string]bool

@@ -61,7 +61,7 @@ func TestScale(t *testing.T) {
 func BenchmarkScale(b *testing.B) { speed.Run(b, liveAtScale) }
 
 func liveAtScale(t testing.TB) {
-	keys := cmp.Or(*scaleFlag, tally.RareCases(50_000, 200_000, 1_000_000, 10_000_000))
+	keys := cmp.Or(*scaleFlag, tally.RareCases(50_000, 50_000, 1_000_000, 10_000_000))
 	if speed.Measured(t) && *scaleFlag == 0 {
 		keys = max(keys, 1_000_000)
 	}
