@@ -190,6 +190,8 @@ func (s *shard) command(e groups.Entry) {
 	case err != nil:
 	case c.Create != nil:
 		err = s.found(c.Create, c.Size, c.Moves, e.Index)
+	case c.Leave != nil && s.mirror(c.Leave.Name).Size > 0:
+		s.partMirror(c.Leave)
 	case c.Leave != nil:
 		s.part(c.Leave)
 	case c.Mirror != nil:

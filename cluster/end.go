@@ -38,7 +38,7 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 	if err == nil {
 		report, err = n.recordRemoval(ctx, v, r)
 	}
-	if err != nil && !errors.Is(err, graven.ErrRemoved) && (v == nil || !v.Removed()) {
+	if err != nil && !errors.Is(err, graven.ErrRemoved) && (v == nil || !v.Removed() || engine(v).Mirror() != "") {
 		return nil, err
 	}
 	if err == nil && r.DryRun {
@@ -63,10 +63,8 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 }
 
 func (n *Node) recordRemoval(ctx context.Context, v *graven.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
-	if engine(v).Mirror() != "" {
-		return nil, fmt.Errorf("vault %q: %w: a mirror cannot be removed from a cluster", v.Name(), graven.ErrReadOnly)
-	}
-	if engine(v).View().Policy().Closed() && !v.Removed() {
+	mirror := engine(v).Mirror() != ""
+	if engine(v).View().Policy().Closed() && (mirror || !v.Removed()) {
 		probed := v.Name()
 		if r.DryRun {
 			probed = ""
@@ -74,6 +72,9 @@ func (n *Node) recordRemoval(ctx context.Context, v *graven.Vault, r retention.R
 		if err := n.allKnowEndings(ctx, probed); err != nil {
 			return nil, err
 		}
+	}
+	if mirror {
+		return n.copyOf(v.Name()).remove(ctx, r)
 	}
 	return removal.Record(ctx, storeEngine(n.store), engine(v), r)
 }
@@ -268,6 +269,9 @@ func (n *Node) buryDeparted(d departed) {
 	var err error
 	if lent != nil {
 		err = lent.shard.recall(d.Vault)
+	}
+	if err == nil && d.Removed.Mirror {
+		err = n.copyOf(d.Name).mayBury(d)
 	}
 	if err == nil {
 		err = n.bury(d.Removed)

@@ -35,6 +35,16 @@ func (l *lab) removeVault(m *machine, name string) {
 	})
 }
 
+// cutLog compacts all that a node has applied of the first shard's log.
+func (l *lab) cutLog(node int) {
+	s, done := l.node(node).shard(1), make(chan struct{})
+	s.queue.put(item{do: func() {
+		defer close(done)
+		s.cutNow(s.applied.Load())
+	}})
+	<-done
+}
+
 // buried waits until every node has the tombstone of a vault and nothing else of it, and serves its other vaults.
 func (l *lab) buried(name string) {
 	l.t.Helper()
@@ -47,7 +57,7 @@ func (l *lab) buried(name string) {
 			end, err := n.store.Tombstone(name)
 			_, absent := n.host.Disk.Stat("vaults/" + name)
 			st, _ := n.Status()
-			if end == nil || end.RemovalProof == "" || absent == nil || !st.Ready || n.Incomplete() {
+			if end == nil || end.RemovalProof == "" && !end.Mirror || absent == nil || !st.Ready || n.Incomplete() {
 				return fmt.Errorf("tombstone %v, %v; folder: %v; status %+v", end != nil, err, absent, st)
 			}
 			return nil
@@ -123,12 +133,7 @@ func TestRemovalReachesALateNode(t *testing.T) {
 				})
 				cutLogs := func(when string) {
 					for i := 0; when == cut && i < 2; i++ {
-						s, done := l.node(i).shard(1), make(chan struct{})
-						s.queue.put(item{do: func() {
-							defer close(done)
-							s.cutNow(s.applied.Load())
-						}})
-						<-done
+						l.cutLog(i)
 					}
 				}
 				cutLogs("before")

@@ -39,6 +39,7 @@ func (s *shard) install(in *groups.Install) {
 	s.mu.Lock()
 	s.left = has.Left
 	s.mu.Unlock()
+	s.forgetRemovedMirrors()
 	for _, c := range has.Vaults {
 		s.mu.RLock()
 		r := s.vaults[c.Vault]

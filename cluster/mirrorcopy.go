@@ -33,7 +33,7 @@ type mirrorCopy struct {
 	own       *vault.Vault   // the store's; nil: it is not open
 	served    *vault.Vault   // the readers'; nil: own has not been at a decided checkpoint
 	undecided []*ledger.View // that own has published since, the oldest first
-	changed   chan struct{}  // closed when served moves
+	changed   chan struct{}  // closed when served moves, or the mirror is removed
 }
 
 // maxUndecided bounds the views that wait for a decision.
@@ -118,11 +118,22 @@ func (m *mirrorCopy) present() bool {
 		} else {
 			m.served.Present(w)
 		}
-		close(m.changed)
-		m.changed = make(chan struct{})
+		m.wakeLocked()
 	}
 	m.undecided = slices.DeleteFunc(m.undecided, func(w *ledger.View) bool { return w.Size() <= decided.Size })
 	return m.served != nil && m.served.View().Size() == decided.Size
+}
+
+// wake lets those who wait for the copy look again.
+func (m *mirrorCopy) wake() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.wakeLocked()
+}
+
+func (m *mirrorCopy) wakeLocked() {
+	close(m.changed)
+	m.changed = make(chan struct{})
 }
 
 // vault returns what readers get, which may be behind.
@@ -143,6 +154,9 @@ func (m *mirrorCopy) await(ctx context.Context, size uint64) (*graven.Vault, err
 		m.mu.Unlock()
 		if v, err := m.vault(); err == nil && v.View().Size() >= size {
 			return v, nil
+		}
+		if m.node.isRemoved(m.name) {
+			return nil, fmt.Errorf("vault %q: %w", m.name, graven.ErrRemoved)
 		}
 		m.tendSoon()
 		select {
@@ -167,7 +181,7 @@ func (m *mirrorCopy) settled() bool {
 	shown, own := m.present(), m.opened()
 	_, decided := m.node.decidedMirror(m.name)
 	if decided.Size == 0 {
-		return own == nil || own.View() == m.refused.Load()
+		return own == nil || own.View() == m.refused.Load() || m.node.isRemoved(m.name)
 	}
 	return shown && own != nil && own.View().Size() == decided.Size && !m.needsRepair(own)
 }

@@ -23,10 +23,15 @@ import (
 //	/mirrors/delta       a delta from the position to the head, or further
 //	/mirrors/hold        from the leader: answers when the peer has copied the head from it
 //	/mirrors/offer       to the leader: answers when it has copied the head from the sender, and that is decided
+//	/mirrors/remove      to the leader: answers when it has applied the entry Leave
 type mirrorRequest struct {
 	Head     mirrorHead `json:"head"`
 	Position string     `json:"position,omitempty"`
+	Leave    *departed  `json:"leave,omitempty"`
 }
+
+// maxMirrorRequest has space for a position, or for a tombstone with its proofs.
+const maxMirrorRequest = 2*graven.MaxPosition + 16<<20
 
 // copyWithin bounds one request that waits for a copy. The next one resumes where it ended.
 const copyWithin = 10 * time.Minute
@@ -55,7 +60,7 @@ func (n *Node) serveMirror(peer groups.NodeID, w http.ResponseWriter, r *http.Re
 		return nil
 	}
 	var q mirrorRequest
-	if err := json.NewDecoder(io.LimitReader(r.Body, 2*graven.MaxPosition)).Decode(&q); err != nil {
+	if err := json.NewDecoder(io.LimitReader(r.Body, maxMirrorRequest)).Decode(&q); err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	if err := graven.CheckName(q.Head.Name); err != nil {
@@ -80,6 +85,8 @@ func (n *Node) serveMirror(peer groups.NodeID, w http.ResponseWriter, r *http.Re
 		return m.hold(ctx, peer, q.Head)
 	case "offer":
 		return m.adopt(ctx, peer, q.Head)
+	case "remove":
+		return m.declareRemoval(ctx, q.Leave)
 	}
 	http.NotFound(w, r)
 	return nil
@@ -120,7 +127,7 @@ func (p peerCopy) WriteDelta(ctx context.Context, w io.Writer, at delta.Position
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(silentFor+time.Duration(at.Kept/skipRate)*time.Second, cancel)
-	body, err := p.node.requestMirror(ctx, p.peer, "delta", mirrorRequest{p.head, at.String()})
+	body, err := p.node.requestMirror(ctx, p.peer, "delta", mirrorRequest{Head: p.head, Position: at.String()})
 	if silence.Stop(); err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ import (
 //
 //   - A checkpoint is proposed only when a majority has published it, and it extends the decided one.
 //   - Readers see only decided checkpoints.
-//   - A copy is moved aside only if a peer has the decided checkpoint, and is never deleted.
+//   - A copy is moved aside only if a peer has the decided checkpoint. Only a removal deletes it (mirrorend.go).
 
 // mirrorHead is a checkpoint of a mirror. Size is 0 if there is none.
 type mirrorHead struct {
@@ -93,7 +93,7 @@ func (s *shard) learnMirrors(heads ...mirrorHead) {
 // them while ctx lasts.
 func (s *shard) holdsMirrors(ctx context.Context) error {
 	for _, head := range s.mirrorHeads() {
-		if _, err := s.node.copyOf(head.Name).await(ctx, head.Size); err != nil {
+		if _, err := s.node.copyOf(head.Name).await(ctx, head.Size); err != nil && !errors.Is(err, graven.ErrRemoved) {
 			return err
 		}
 	}
@@ -244,12 +244,12 @@ func (m *mirrorCopy) tendSoon() {
 		}
 		err := m.tend(n.ctx)
 		<-n.mirrors.slots
-		if err != nil && n.ctx.Err() == nil && m.reported != err.Error() {
+		if err != nil && n.ctx.Err() == nil && !n.isRemoved(m.name) && m.reported != err.Error() {
 			m.reported = err.Error()
 			n.complain(fmt.Sprintf("the copy of mirror %q differs from the cluster's", m.name), err)
 		}
 		m.tending.Store(false)
-		if err == nil && !m.present() && m.behind() { // a newer checkpoint was decided meanwhile
+		if err == nil && !m.present() && m.behind() && !n.isRemoved(m.name) { // a newer checkpoint was decided meanwhile
 			m.tendSoon()
 		}
 	})
@@ -258,6 +258,9 @@ func (m *mirrorCopy) tendSoon() {
 // tend brings a copy and the cluster to the same checkpoint. A copy is ahead after a push whose leader failed, and if
 // the store had the mirror before its node joined the cluster.
 func (m *mirrorCopy) tend(ctx context.Context) error {
+	if m.node.isRemoved(m.name) { // after a restart, the shard's log still has its checkpoints
+		return nil
+	}
 	if err := m.catchUp(ctx); err != nil {
 		return err
 	}
@@ -272,7 +275,7 @@ func (m *mirrorCopy) tend(ctx context.Context) error {
 	switch err = m.offer(ctx, head); {
 	case errors.Is(err, graven.ErrConflict):
 		return m.withdraw(ctx, head, err)
-	case errors.Is(err, graven.ErrVaultExists):
+	case errors.Is(err, graven.ErrVaultExists) && !m.node.isRemoved(m.name):
 		m.refused.Store(own.View())
 		m.node.opts.Logger.Error("a mirror in this store could not be added to the cluster and is not served", "vault", m.name, "err", err)
 		return nil

@@ -38,12 +38,7 @@ func testEnd(c *cell) {
 	c.admin("hold", "release", "case-17", "--reason", "settled")
 	c.contains(c.admin(remove...), "removed by record")
 	for _, n := range c.nodes {
-		eventually(c.t, func() error {
-			if _, err := os.Stat(c.inVault(n, "")); !errors.Is(err, fs.ErrNotExist) {
-				return fmt.Errorf("%s still has the vault's folder: %v", n.name, err)
-			}
-			return nil
-		})
+		c.awaitDeletion(n)
 		c.contains(c.local(c.t, "verify", filepath.Join(n.store, "removed", c.vault, "removal.proof"), "--vkey", c.vkey), "removed at record")
 		c.contains(c.failsAt(n, exitGone, "get", "a"), "was removed")
 	}
@@ -60,4 +55,31 @@ func removeAfterRelease(c *cell) {
 	if c.decode(c.admin("vault", "remove", c.vault, "-o", "json"), &report); report.Removed == 0 || len(report.Warnings) > 0 {
 		c.t.Errorf("removed by record %d, with the warnings %q", report.Removed, report.Warnings)
 	}
+}
+
+// removeMirror removes a device's mirror once the device has closed its vault.
+func removeMirror(c *cell, e edge) {
+	remove := []string{"vault", "remove", e.name}
+	sync := []string{"sync", e.name, c.entry.url, "--vault", "main", "--as", e.name, "--token-file", e.name + ".token"}
+	for i := 0; c.tenant && i < len(c.nodes); i++ {
+		must(c.t, os.WriteFile(keeper.RemovalFile(c.nodes[i].store, e.name), nil, 0o600))
+	}
+	c.contains(c.failsAt(c.entry, exitDenied, remove...), "closed")
+	c.local(c.t, "--store", e.name, "vault", "close", "main")
+	c.local(c.t, sync...)
+	c.at(c.nodes[len(c.nodes)-1], remove...)
+	for _, n := range c.nodes {
+		c.awaitDeletion(n)
+		c.contains(c.local(c.t, "verify", filepath.Join(n.store, "removed", e.name, "closing.proof"), "--vkey", e.vkey), "closed at record")
+	}
+	c.contains(c.fails(exitConflict, sync...), "removed")
+}
+
+func (c *cell) awaitDeletion(n *node) {
+	eventually(c.t, func() error {
+		if _, err := os.Stat(c.inVault(n, "")); !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("%s still has the vault's folder: %v", n.name, err)
+		}
+		return nil
+	})
 }

@@ -71,9 +71,10 @@ func TestFeatures(t *testing.T) {
 
 // Exit codes of the command.
 const (
-	exitFailed = 1 // a proof is invalid, or data is damaged
-	exitGone   = 3 // not found, or erased
-	exitDenied = 4
+	exitFailed   = 1 // a proof is invalid, or data is damaged
+	exitGone     = 3 // not found, or erased
+	exitDenied   = 4
+	exitConflict = 6
 )
 
 // cell is one feature in one deployment.

@@ -50,6 +50,7 @@ func TestPushes(t *testing.T) {
 				s.start(t, s.nodes...)
 				s.pushAll(t, edges[1:])
 			})
+			t.Run("removal", func(t *testing.T) { removeMirror(s.mirrorOf(t, edges[1]), edges[1]) })
 		})
 	}
 }
