@@ -9,8 +9,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"runtime"
+	"sync"
 	"time"
 
 	"graven"
@@ -236,5 +238,23 @@ func (p *Part) Keep(ctx context.Context, report func(error)) error {
 				report(fmt.Errorf("keeper of %s: %w", of.Folder, err))
 			}
 		}()
+	}
+}
+
+// OnDrain calls drain in a worker when the server begins to stop. The worker must go on answering the requests that the
+// gateway has accepted, and end those that would last for ever. Call stop before the worker ends.
+func (p *Part) OnDrain(drain func()) (stop func()) {
+	told := make(chan os.Signal, 1)
+	signal.Notify(told, drainSignal)
+	var waiting sync.WaitGroup
+	waiting.Go(func() {
+		for range told {
+			drain()
+		}
+	})
+	return func() {
+		signal.Stop(told)
+		close(told)
+		waiting.Wait()
 	}
 }

@@ -76,6 +76,18 @@ func ownerOf(folder string) (owner, error) {
 	return owner{st.Uid, st.Gid}, nil
 }
 
+// drainSignal tells a worker that the gateway is stopping; see [Part.OnDrain].
+const drainSignal = syscall.SIGUSR1
+
+// drainWorkers lets the workers end their streams, for which the gateway would otherwise wait.
+func (s *Supervisor) drainWorkers() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, w := range s.workers {
+		w.signal(drainSignal)
+	}
+}
+
 // look is how often the supervisor looks for tenants that came or went.
 const look = 2 * time.Second
 
@@ -119,6 +131,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 		return l.send(Part{Role: Gate, Heartbeat: s.timeout() / beats, Sockets: s.in("sockets"), Digest: digest[:], Token: TokenOf(s.Token, ""), HasS3: s.S3 != nil}, given(s.Listen, s.SQL, s.S3)...)
 	})
 	defer gateway.end()
+	defer s.drainWorkers()
 	for {
 		select {
 		case <-ctx.Done():

@@ -60,6 +60,7 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	case *graven.Store:
 		p.Watch(func() { box.touch(ctx, store) })
 	}
+	defer p.OnDrain(s.handler.Drain)()
 	if err := p.Ready(box.level); err != nil {
 		return err
 	}
