@@ -19,6 +19,8 @@ const (
 	idleEvery = time.Hour
 	// lastPassWithin bounds the backup that a Follower makes when it is closed.
 	lastPassWithin = 15 * time.Second
+	// opensWithin is how long a new vault may be busy before that is a failure. A cluster lists it before it has opened it.
+	opensWithin = time.Minute
 )
 
 // Store has the vaults that a [Follower] archives. A [*graven.Store] and a node of a cluster implement it.
@@ -69,6 +71,7 @@ type followed struct {
 	succeeded time.Time
 	failures  uint64
 
+	since     time.Time       // when this process began to follow it
 	archived  *Vault          // nil until the archive lists it
 	complete  uint64          // the size of its newest backup that lacked no block
 	checked   time.Time       // when the bucket was last asked, without an error
@@ -123,6 +126,9 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 		}
 		if errors.Is(err, graven.ErrRemoved) || v.vault != nil && v.vault.Removed() {
 			continue // its files may have gone during the backup
+		}
+		if continuous && v.vault == nil && errors.Is(err, graven.ErrBusy) && f.archive.now().Sub(v.since) < opensWithin {
+			continue
 		}
 		f.record(name, v, err)
 		if f.options.Archived != nil && v.vault != nil {
@@ -184,7 +190,7 @@ func (f *Follower) refresh(ctx context.Context, names []string) (failed map[stri
 	var added []string
 	for name, v := range open {
 		if f.vaults[name] == nil {
-			f.vaults[name] = &followed{}
+			f.vaults[name] = &followed{since: f.archive.now()}
 		}
 		if f.vaults[name].vault = v; f.vaults[name].archived == nil {
 			added = append(added, name)

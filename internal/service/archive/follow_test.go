@@ -26,6 +26,14 @@ type follower struct {
 type gatedStore struct {
 	*graven.Store
 	waiting, begin chan struct{}
+	busy           bool // it lists its vaults, but opens none
+}
+
+func (s *gatedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
+	if s.busy {
+		return nil, graven.ErrBusy
+	}
+	return s.Store.Vault(ctx, name)
 }
 
 func (s *gatedStore) Vaults(ctx context.Context) ([]string, error) {
@@ -41,7 +49,7 @@ func (s *gatedStore) Vaults(ctx context.Context) ([]string, error) {
 }
 
 func (f *fixture) follow(o archive.FollowOptions) *follower {
-	s := &gatedStore{f.Store, make(chan struct{}), make(chan struct{})}
+	s := &gatedStore{Store: f.Store, waiting: make(chan struct{}), begin: make(chan struct{})}
 	o.Every, o.Logger = time.Nanosecond, slog.New(slog.DiscardHandler)
 	w := &follower{f.archive().Follow(s, o), s, prometheus.NewRegistry()}
 	w.registry.MustRegister(w.Follower)
@@ -138,4 +146,18 @@ func TestFollowersTakeTurns(t *testing.T) {
 		}
 	}
 	f.mustRestore(f.raided())
+}
+
+func TestANewVaultMayBeBusyForAWhile(t *testing.T) {
+	f := newFixture(t)
+	w := f.follow(archive.FollowOptions{})
+	defer w.Close()
+	w.store.busy = true
+	if w.round(); w.metric("failures_total") > 0 {
+		t.Error("a vault that is still being opened counts as a failure")
+	}
+	f.Clock.Pass(time.Minute)
+	if w.round(); w.metric("failures_total") != 1 {
+		t.Errorf("a vault that stays busy has %v failures", w.metric("failures_total"))
+	}
 }
