@@ -1,6 +1,7 @@
 package keybackup
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,6 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/engine/datakeys"
+	"graven/internal/fsx"
 	"graven/internal/service/archive"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/testkit/archivetest"
@@ -213,5 +215,20 @@ func TestAFolderOnTheStoresDiskWarns(t *testing.T) {
 		if f.expectPoint(f.Vault.View().Size(), ""); (recovery.Warnings(f.Vault) == nil) != (place == f.place) {
 			t.Errorf("for %v the warnings are %q", place, recovery.Warnings(f.Vault))
 		}
+	}
+}
+
+func TestAMirrorWithoutDataKeysWarns(t *testing.T) {
+	f := newFixture(t)
+	store := must(graven.OpenForSync(f.ctx, graven.Host{Disk: fsx.NewMem(), Now: f.Clock.Now, Rand: rand.Reader}, graven.Options{}))
+	defer store.Close()
+	must(graven.Sync(f.ctx, f.Vault, store.Mirror("copy", graven.SyncOptions{})))
+	mirror := must(store.Vault(f.ctx, "copy"))
+	if got := recovery.Warnings(mirror); got != nil {
+		t.Errorf("without a recovery point the warnings are %q", got)
+	}
+	newFollowed(mirror, f.options(0), true).step(f.ctx, 0, archiveResult{size: mirror.View().Size()})
+	if got := recovery.Warnings(mirror); len(got) != 1 || !strings.Contains(got[0], "no data keys") {
+		t.Errorf("the warnings are %q", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/engine/datakeys"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
@@ -160,7 +161,24 @@ func Warnings(v *graven.Vault) []string {
 	if read[Note](dirOf(v), pointFile).SameDisk {
 		warnings = append(warnings, SameDiskWarning)
 	}
+	if lacksDataKeys(v) && PointOf(v) != nil {
+		warnings = append(warnings, "this mirror has no data keys, so its recovery point cannot make encrypted values readable; back up the keys at its source")
+	}
 	return warnings
+}
+
+// lacksDataKeys reports whether a vault is a mirror whose source has a keyring, and that has none itself.
+func lacksDataKeys(v *graven.Vault) bool {
+	e := (*vault.Vault)(v)
+	if e.Mirror() == "" {
+		return false
+	}
+	first, err := e.Ledger().DataKeys.PseudonymKey() // which every keyring has
+	if err != nil {
+		return false
+	}
+	there, err := e.Ledger().Dir.Exists(datakeys.BatchOf(first).Path())
+	return err == nil && !there
 }
 
 // outdated says if a vault's signing keys or their passphrase have changed, and were not saved since.
