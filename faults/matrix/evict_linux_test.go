@@ -28,24 +28,29 @@ type evictionSize struct {
 	values, each int
 	above        int // that stays on a disk
 	disk         int // 0: the disks have no limit
+	devices      int // that push their ledgers
 }
 
 var smallEviction = evictionSize{values: 6, each: 1 << 20, above: 3 << 19}
 
-// TestClusterFourTimesItsDisks lets three nodes evict, and replaces one. With GRAVEN_RELEASE=1 the disks are small file
-// systems, and the vault is four times as large as one of them.
+// TestClusterFourTimesItsDisks lets three nodes evict, and replaces one. Devices push before and after that. With
+// GRAVEN_RELEASE=1 the disks are small file systems, the vault is four times as large as one, and there are 100 devices.
 func TestClusterFourTimesItsDisks(t *testing.T) {
 	t.Parallel()
 	size := smallEviction
+	size.devices = 2
 	if tally.Release() {
-		size = evictionSize{values: 192, each: 16 << 20, above: 64 << 20, disk: 768 << 20}
+		size = evictionSize{values: 192, each: 16 << 20, above: 64 << 20, disk: 768 << 20, devices: 100}
 	}
 	e := startEvicting(t, deployment{replicated: true}, size)
-	e.fill()
+	e.pushAll(t, e.edges)
+	e.fill(0, size.values/2)
+	e.replaceNode()
+	e.pushAll(t, e.edges)
+	e.fill(size.values/2, size.values)
 	if size.disk > 0 {
 		e.returnToFullDisk()
 	}
-	e.replaceNode()
 	removeAfterRelease(newCell(t, e.site, "short-lived"))
 	e.readBack()
 }
@@ -59,7 +64,7 @@ func TestTenantsEvict(t *testing.T) {
 		t.Run(d.name, func(t *testing.T) {
 			t.Parallel()
 			e := startEvicting(t, d, smallEviction)
-			e.fill()
+			e.fill(0, e.values)
 			e.readBack()
 		})
 	}
@@ -69,6 +74,7 @@ func TestTenantsEvict(t *testing.T) {
 type evicting struct {
 	*cell
 	evictionSize
+	edges []edge
 
 	mu         sync.Mutex
 	downloaded map[string]int64 // guarded by mu: the bytes that the bucket has sent to any node, by the hash of their block
@@ -103,6 +109,9 @@ func startEvicting(t *testing.T, d deployment, size evictionSize) *evicting {
 	e.cell = &cell{site: layOutSite(t, program, d), t: t}
 	for _, n := range e.nodes {
 		e.equip(n)
+	}
+	if size.devices > 0 {
+		e.edges = e.newEdges(t, size.devices)
 	}
 	e.start(t, e.nodes...)
 	e.cell = newCell(t, e.site, "records")
@@ -155,14 +164,15 @@ func (e *evicting) awaitEviction(written int) {
 	}
 }
 
-func (e *evicting) fill() {
-	for i := range e.values {
+// fill writes the values with numbers in [from, to).
+func (e *evicting) fill(from, to int) {
+	for i := from; i < to; i++ {
 		e.at(e.nodes[i%len(e.nodes)], "put", fmt.Sprint("value", i), e.write(e.t, "value", e.value(i)))
 		if i%12 == 11 { // a writer that is faster than the archive would be refused
 			e.awaitEviction(i + 1)
 		}
 	}
-	e.awaitEviction(e.values)
+	e.awaitEviction(to)
 }
 
 // returnToFullDisk lets a node miss three times as many values as it has space for.
@@ -187,6 +197,7 @@ func (e *evicting) replaceNode() {
 	e.admin("key", "rotate") // otherwise so small a vault comes from the Raft log
 	old, d := e.nodes[2], e.newNode(e.t, "d")
 	e.equip(d)
+	e.give(e.t, d, "--edges", e.path("edges"))
 	old.server.Kill()
 	e.entry, e.nodes[2] = e.nodes[0], d
 	e.put(e.entry, "without "+old.name, "v")
