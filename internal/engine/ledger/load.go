@@ -79,6 +79,7 @@ func (l *Ledger) NewScan() (s *logscan.Scanner, line journal.LineFunc, finish fu
 	if l.Tiles, err = tilestore.Open(l.Dir.Sub("tile")); err != nil {
 		return nil, nil, nil, err
 	}
+	l.Tiles.LimitCache(l.Options.CacheBytes / 4)
 	leaves := make([]merkle.Hash, 0, 512)
 	finish = func() {
 		l.Tiles.Append(leaves)

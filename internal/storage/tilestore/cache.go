@@ -12,6 +12,16 @@ const cacheTiles = 512
 // every size.
 type tileCache = cache.Cache[merkle.TileID, *tile]
 
-func newCache() *tileCache {
-	return cache.New[merkle.TileID, *tile](cacheTiles, func(id merkle.TileID) uint64 { return cache.Spread(id.Index<<8 | uint64(id.Level)) })
+// LimitCache lets the cache use fewer bytes than the 8 MiB that it has by default. Call it before the store is used.
+func (s *Store) LimitCache(bytes int64) {
+	const tileBytes, least = 16 << 10, 32
+	if tiles := max(bytes/tileBytes, least); tiles < cacheTiles {
+		s.cache = newCacheOf(tiles)
+	}
+}
+
+func newCache() *tileCache { return newCacheOf(cacheTiles) }
+
+func newCacheOf(tiles int64) *tileCache {
+	return cache.New[merkle.TileID, *tile](tiles, func(id merkle.TileID) uint64 { return cache.Spread(id.Index<<8 | uint64(id.Level)) })
 }
