@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/client"
 	"graven/internal/testkit/proctest"
 	"graven/proof/tsa/tsatest"
 )
@@ -161,6 +162,7 @@ func (s *soak) chores(cycle int) {
 		s.at(n, "put", key, s.write(s.t, "large", largeValue(key)), "--class", "files")
 		s.large = append(s.large, key)
 	}
+	s.fillRaftLog(n, name)
 	s.pushAll(s.t, s.edges)
 	switch cycle % 5 {
 	case 0:
@@ -179,6 +181,19 @@ func (s *soak) chores(cycle int) {
 		s.startWitness(vkey, strings.TrimPrefix(s.witness.URL, "http://"))
 	case 4:
 		s.at(n, "backup", "copy")
+	}
+}
+
+// fillRaftLog writes 8 MiB of values that are small enough to travel in the log. That log reuses its files only when it
+// has five of 64 MiB, which the steady load would not reach.
+func (s *soak) fillRaftLog(n *node, name string) {
+	for i := range 8 {
+		tx := &client.Tx{}
+		for j := range 32 {
+			tx.Put(fmt.Appendf(nil, "medium/%s/%d/%d", name, i, j), client.Bytes([]byte(randomText(32<<10))), client.PutOptions{})
+		}
+		_, err := s.commit(n, tx)
+		must(s.t, err)
 	}
 }
 
