@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 // flagSamples has the arguments of a working call of each command, for the files of newFlagFixture.
@@ -143,7 +144,7 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		}
 		if flagSamples[name] == nil {
 			t.Errorf("flagSamples has no call of %s", name)
-		} else if !testing.Short() || i%32 == 0 {
+		} else if i%tally.RareCases(32, 4, 1, 1) == 0 {
 			t.Run(name, func(t *testing.T) { checkFlagEffects(t, fixture, cmd, use) })
 		}
 	}

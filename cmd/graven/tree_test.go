@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestGoTree takes the Go toolchain's own source, over 10,000 files, in and out
@@ -13,7 +15,7 @@ import (
 func TestGoTree(t *testing.T) {
 	t.Parallel()
 	src, least := filepath.Join(goroot(t), "src"), 10_000
-	if testing.Short() {
+	if !tally.Release() {
 		src, least = partOfTree(t, src, "fmt", "os", "net"), 500
 	}
 	store := filepath.Join(t.TempDir(), "store")

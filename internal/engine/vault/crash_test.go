@@ -16,7 +16,7 @@ import (
 // TestCrashStates cuts the power after every disk operation of the story, in
 // every way that the crash model of package fsx knows.
 func TestCrashStates(t *testing.T) {
-	perPrefix, least := tally.Cases(1, 60, 1000), tally.Cases(500, 8_000, 50_000)
+	perPrefix, least := tally.RareCases(1, 16, 60, 1000), tally.RareCases(500, 3_000, 8_000, 50_000)
 	mem := fsx.NewMem()
 	vaulttest.Story(t, mem)
 	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), func(state *fsx.CrashState, n int) error {

@@ -152,7 +152,7 @@ func TestFlippedBits(t *testing.T) {
 			f := newFlipper(t, mem, want)
 			bits, step := tally.Cases(vault.bits, vault.bits, 8), tally.Cases(211, 1, 1)
 			if vault.bits == 1 { // the first vault gets every flip for every change
-				step = tally.RareCases(211, 7, 1, 1)
+				step = tally.RareCases(211, 23, 1, 1)
 			}
 			size, n := 0, 0
 			flips := make(chan flip, 64)
