@@ -314,19 +314,21 @@ func TestReadersMeanwhile(t *testing.T) {
 }
 
 func TestReadingAhead(t *testing.T) {
-	f := newFixture(t)
-	for i := range 8 {
-		f.put(fmt.Sprint(i), 900, "")
-	}
-	f.upload("main")
-	f.evict()
-	f.archive.reads = 0
-	for i := range 8 {
-		_, err := f.get(fmt.Sprint(i))
-		f.Must(err)
-	}
-	if f.archive.reads != 3 {
-		t.Errorf("8 values in a row took %d requests, expected 3", f.archive.reads)
+	for _, order := range []string{"01234567", "76543210"} {
+		f := newFixture(t)
+		for i := range 8 {
+			f.put(fmt.Sprint(i), 900, "")
+		}
+		f.upload("main")
+		f.evict()
+		f.archive.reads = 0
+		for _, key := range order {
+			_, err := f.get(string(key))
+			f.Must(err)
+		}
+		if f.archive.reads != 3 {
+			t.Errorf("the values %s took %d requests, expected 3", order, f.archive.reads)
+		}
 	}
 }
 

@@ -167,8 +167,22 @@ type fetched struct {
 	bytes    []byte // nil if nothing was read ahead
 }
 
-// fetch reads an artifact from the archive, and hashes it. While reads follow each other through a block, as those of a
-// sync or an export do, each request takes twice as much as the one before.
+// widen returns the range to request for an artifact, after this one. While reads follow each other through a block,
+// each request takes twice as much as the one before. A sync goes forwards, and a history or a read ledger backwards.
+func (last *fetched) widen(off, end, blockSize int64) (from, to int64) {
+	if last == nil || end-off >= maxAhead {
+		return off, end
+	}
+	switch more := min(2*(last.end-last.off), maxAhead); {
+	case last.off < off && off <= last.end+nearby:
+		return off, max(end, min(blockSize, end+more))
+	case off < last.off && last.off <= end+nearby:
+		return max(0, off-more), end
+	}
+	return off, end
+}
+
+// fetch reads an artifact from the archive, and hashes it.
 func (s *removal) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 	b, end, last := make([]byte, ref.size), ref.off+ref.Size(), r.ahead.Load()
 	if last != nil && last.bytes != nil && last.off <= ref.off && end <= last.end {
@@ -176,16 +190,15 @@ func (s *removal) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 			return b, nil
 		}
 	}
-	next, into := &fetched{off: ref.off, end: end}, b
-	if last != nil && last.off < ref.off && ref.off <= last.end+nearby && ref.Size() < maxAhead {
-		next.end = max(end, min(r.size, end+min(2*(last.end-last.off), maxAhead)))
+	next, into := &fetched{}, b
+	if next.off, next.end = last.widen(ref.off, end, r.size); next.end-next.off > ref.Size() {
 		next.bytes = make([]byte, next.end-next.off)
 		into = next.bytes
 	}
-	if _, err := (remote{s.archive, r}).ReadAt(into, ref.off); err != nil {
+	if _, err := (remote{s.archive, r}).ReadAt(into, next.off); err != nil {
 		return nil, err
 	}
-	copy(b, next.bytes)
+	copy(b, into[ref.off-next.off:])
 	if got := record.IDOf(b); got != id {
 		return nil, &Damage{File: r.location, Offset: ref.off, What: "artifact", ID: id, Wanted: id.String(), Got: got.String(), InArchive: true}
 	}
