@@ -227,7 +227,8 @@ func (s *soak) measure() (u usage) {
 	return u
 }
 
-// levelsOff compares the median of the last third of the run with that of the middle third.
+// levelsOff compares the lower quartile of the last third of the run with that of the middle third. A leak raises that
+// floor, and a backup that happens to run during a sample does not.
 func (s *soak) levelsOff(samples []usage) {
 	third := len(samples) / 3
 	for _, q := range []struct {
@@ -240,17 +241,17 @@ func (s *soak) levelsOff(samples []usage) {
 		{"goroutines", func(u usage) int { return u.Goroutines }, 32}, // a leader has about 25 more than a follower
 		{"the Raft log in KiB", func(u usage) int { return u.RaftLogKiB }, 64 << 10},
 	} {
-		var medians []int
+		var floors []int
 		for part := range slices.Chunk(samples[len(samples)-3*third:], third) {
 			values := make([]int, len(part))
 			for i, u := range part {
 				values[i] = q.of(u)
 			}
 			slices.Sort(values)
-			medians = append(medians, values[len(values)/2])
+			floors = append(floors, values[len(values)/4])
 		}
-		if s.t.Logf("%s, by thirds: %v", q.name, medians); medians[2] > medians[1]+medians[1]/10+q.slack {
-			s.t.Errorf("%s: still growing, by thirds %v", q.name, medians)
+		if s.t.Logf("%s, by thirds: %v", q.name, floors); floors[2] > floors[1]+floors[1]/10+q.slack {
+			s.t.Errorf("%s: still growing, by thirds %v", q.name, floors)
 		}
 	}
 }
