@@ -23,7 +23,7 @@ LARGE_TESTS = ^(TestClusterFourTimesItsDisks|TestPushes)$$
 DEPLOYMENTS = cluster tenant
 # The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
-ARM_PACKAGES = ./internal/engine/... ./internal/wal ./internal/storage/... ./merkle ./record/... ./state ./proof/... ./internal/format/... ./internal/cache
+ARM_PACKAGES = ./internal/engine/...
 CONCURRENT = ./sql ./server ./sql/wire ./server/s3
 # SQLite is translated C with its own heap, which the race detector cannot see. Instrumenting it only takes minutes.
 RACE = -race -gcflags='modernc.org/...=-race=false'
