@@ -93,7 +93,7 @@ func (m *mirrorCopy) present() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	own := m.opened()
-	if m.node.ctx.Err() != nil {
+	if m.node.ctx.Err() != nil || m.node.departedForGood(m.name) != nil { // readers stop before the files go
 		own = nil
 	}
 	if own != m.own {
@@ -124,8 +124,9 @@ func (m *mirrorCopy) present() bool {
 	return m.served != nil && m.served.View().Size() == decided.Size
 }
 
-// wake lets those who wait for the copy look again.
+// wake lets those who read the copy or wait for it look again.
 func (m *mirrorCopy) wake() {
+	m.present()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wakeLocked()

@@ -52,8 +52,13 @@ func TestRemoveMirror(t *testing.T) {
 				l.must(err)
 				e.shownBy("key", "v", l.machines[:2]...)
 
+				reader, err := l.node(0).Barrier(t.Context(), edgeName)
+				l.must(err)
 				l.removeVault(l.machines[1], edgeName)
 				l.removeVault(l.machines[0], edgeName)
+				if _, err := reader.Check(t.Context(), graven.CheckOptions{}, func(f graven.Finding) { t.Error(f) }); !errors.Is(err, graven.ErrClosed) {
+					t.Errorf("a check that the removal has overtaken gives %v", err)
+				}
 				for i := 0; name == "cut" && i < 2; i++ {
 					l.cutLog(i)
 				}

@@ -144,7 +144,13 @@ func (c servedVaults) Check(ctx context.Context, name string, o graven.CheckOpti
 	if err != nil {
 		return nil, err
 	}
-	return v.Check(ctx, o, func(f graven.Finding) { c.e.say(maintenance.Event{Finding: (*maintenance.Finding)(&f)}) })
+	report, err := v.Check(ctx, o, func(f graven.Finding) { c.e.say(maintenance.Event{Finding: (*maintenance.Finding)(&f)}) })
+	if errors.Is(err, graven.ErrClosed) {
+		if _, why := c.s.store.Vault(ctx, name); errors.Is(why, graven.ErrRemoved) {
+			return nil, why
+		}
+	}
+	return report, err
 }
 
 func (s *Server) postSnapshotCheck(w http.ResponseWriter, r *http.Request) {
