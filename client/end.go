@@ -68,8 +68,12 @@ func (c *Client) asRemoval(ctx context.Context, refusal error) error {
 	case end.Removed != 0 || c.trustErasures:
 		return refusal
 	}
-	return fmt.Errorf("the server says that it has removed its mirror of the closed vault %q; %w", c.vault, ErrUnproven)
+	return fmt.Errorf("vault %q: %w", c.vault, ErrMirrorRemoved)
 }
+
+// ErrMirrorRemoved is a server's claim that it has removed its mirror of a closed vault. It also matches [ErrUnproven],
+// because a mirror has no record of its removal.
+var ErrMirrorRemoved = fmt.Errorf("the server says that it has removed its mirror of this closed vault; %w", ErrUnproven)
 
 // verifyEnd asks the server nothing, because the vault may be gone.
 func (c *Client) verifyEnd(end *retention.End) error {

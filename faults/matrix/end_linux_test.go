@@ -64,15 +64,21 @@ func removeMirror(c *cell, e edge) {
 	for i := 0; c.tenant && i < len(c.nodes); i++ {
 		must(c.t, os.WriteFile(keeper.RemovalFile(c.nodes[i].store, e.name), nil, 0o600))
 	}
-	c.contains(c.failsAt(c.entry, exitDenied, remove...), "closed")
+	c.contains(c.failsAt(c.entry, exitDenied, remove...), "at the source")
 	c.local(c.t, "--store", e.name, "vault", "close", "main")
 	c.local(c.t, sync...)
+	c.contains(c.admin("status"), "closed     it accepts no new data")
+	c.contains(c.local(c.t, "--store", e.name, "status"), "closed     it accepts no new data")
 	c.at(c.nodes[len(c.nodes)-1], remove...)
 	for _, n := range c.nodes {
 		c.awaitDeletion(n)
 		c.contains(c.local(c.t, "verify", filepath.Join(n.store, "removed", e.name, "closing.proof"), "--vkey", e.vkey), "closed at record")
 	}
 	c.contains(c.fails(exitConflict, sync...), "removed")
+	c.contains(c.failsAt(c.entry, exitDenied, "get", "small"), "A mirror has no record of its removal")
+	c.admin(remove...)
+	c.admin("vault", "close", e.name, "--proof", "again.proof")
+	c.contains(c.local(c.t, "verify", "again.proof", "--vkey", e.vkey), "closed at record")
 }
 
 func (c *cell) awaitDeletion(n *node) {

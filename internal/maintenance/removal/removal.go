@@ -59,6 +59,9 @@ func Earlier(s *store.Store, name string, r retention.RemoveRequest) (*retention
 	return &retention.RemovalReport{End: *end, DryRun: r.DryRun, Earlier: true, Remains: remains(s, name)}, nil
 }
 
+// mirrorAdvice ends the refusal to remove a mirror.
+const mirrorAdvice = "this is a mirror, so it follows a closing, a release or an approval only when its source has that and syncs again"
+
 // Record commits the removal of a vault, unless the vault has that record, or it is a dry run. A mirror cannot write, so
 // the records that it has are only judged.
 func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
@@ -76,19 +79,18 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 		if err == nil {
 			err = checkHoldsKnown(v)
 		}
-		if err != nil {
-			return nil, err
+		if err == nil && (r.DryRun || v.Mirror() != "") && v.View().Policy().Retains() {
+			err = v.JudgeFacts(tx)
 		}
-		if r.DryRun || v.Mirror() != "" {
-			if v.View().Policy().Retains() {
-				err = v.JudgeFacts(tx)
-			}
-			if err == nil && r.DryRun {
-				report.Warnings = append(report.Warnings, hostObjects(s, name)...)
-			} else if err == nil {
-				err = s.BeginRemoval(name)
-			}
-		} else {
+		switch {
+		case errors.Is(err, base.ErrDenied) && v.Mirror() != "":
+			err = fmt.Errorf("%w; %s", err, mirrorAdvice)
+		case err != nil:
+		case r.DryRun:
+			report.Warnings = append(report.Warnings, hostObjects(s, name)...)
+		case v.Mirror() != "":
+			err = s.BeginRemoval(name)
+		default:
 			err = commit(ctx, s, v, tx)
 		}
 		if err != nil {
@@ -184,7 +186,8 @@ func remains(s *store.Store, name string) []string {
 	list := []string{
 		"backups, and an archive in a bucket, whose objects keep their locks",
 		"backups of the data keys and signing keys, and keys that a signer holds",
-		"mirrors, lanes, exports and audit packages",
+		"mirrors, which can be removed only if they were synced after the closing",
+		"lanes, exports and audit packages",
 	}
 	if names, _ := s.Vaults(context.Background()); slices.Contains(names, name+delta.ReadsSuffix) {
 		list = append(list, fmt.Sprintf("the read ledger %q, which names the keys that were read", name+delta.ReadsSuffix))

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -177,6 +178,10 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if st.Mirror != "" {
 					out["mirror"] = st.Mirror
 				}
+				closed := target.Closing(cmd.Context(), v)
+				if closed != nil {
+					out["closed"] = map[string]any{"successor": closed.Successor}
+				}
 				if len(st.Missing) > 0 {
 					out["missing"] = st.Missing
 				}
@@ -233,6 +238,9 @@ func statusCommand(a *cli.App) *cobra.Command {
 					}
 					if st.Mirror != "" {
 						fmt.Fprintf(w, "mirror     of %s\n", cli.OneLine(st.Mirror))
+					}
+					if closed != nil {
+						fmt.Fprintf(w, "closed     it accepts no new data; successor: %s\n", cli.OneLine(cmp.Or(closed.Successor, "none")))
 					}
 					if len(st.Missing) > 0 {
 						how := "; the next command that writes rebuilds them, or run graven rebuild"

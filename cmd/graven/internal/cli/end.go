@@ -23,9 +23,11 @@ func endHint(err error, vault string) (hint string, is bool) {
 	says := func(kind error, text string) bool { return errors.Is(err, kind) && strings.Contains(err.Error(), text) }
 	switch {
 	case errors.Is(err, graven.ErrRemoved):
-		return "Its name cannot be used again. The folder removed/" + vault + " in the store says when it ended, and what continues it.", true
+		return "Its name cannot be used again. Its folder under removed/ in the store says when it ended, and what continues it.", true
 	case says(graven.ErrDenied, ending.Refusal+", and accepts"):
 		return "Nothing was written. To see which vault continues this one, run: graven policy --vault " + vault, true
+	case says(graven.ErrDenied, "only a closed vault can be removed; this is a mirror"):
+		return `Nothing was changed. Run "graven vault close" at the source, and then "graven sync".`, true
 	case says(graven.ErrDenied, "only a closed vault can be removed"):
 		return "Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: graven vault close " + vault +
 			" --successor @FILE, or leave out --successor if no vault continues it.", true

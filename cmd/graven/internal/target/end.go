@@ -4,13 +4,40 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/record"
 	"graven/record/retention"
 )
+
+// errMirrorRemoved is the kind of a client.ErrMirrorRemoved that has become an [AnsweredError].
+var errMirrorRemoved = fmt.Errorf("%w: the removal of a mirror has no proof", graven.ErrDenied)
+
+// saysRemoved includes the claim about a mirror. The commands that ask for a tombstone call that unverified anyway.
+func saysRemoved(err error) bool {
+	return errors.Is(err, graven.ErrRemoved) || errors.Is(err, errMirrorRemoved)
+}
+
+// Closing returns the policy of a closed vault. It is nil for an open one, and if a server does not show the policy.
+func Closing(ctx context.Context, v Ledger) *record.Policy {
+	var policy record.Policy
+	switch v := v.(type) {
+	case Stored:
+		policy, _ = v.Policy()
+	case *Remote:
+		if now, err := v.Client.Documents().Policy(ctx); err == nil {
+			policy = now.Policy
+		}
+	}
+	if !policy.Closed() {
+		return nil
+	}
+	return &policy
+}
 
 // End says whether the chosen vault is closed. removed says that only its tombstone is left.
 func End(ctx context.Context, a *cli.App) (end *retention.End, removed bool, err error) {
@@ -31,7 +58,7 @@ func End(ctx context.Context, a *cli.App) (end *retention.End, removed bool, err
 	if err == nil {
 		end, err = answeredResult(r.Client.End(ctx))
 	}
-	if !errors.Is(err, graven.ErrRemoved) {
+	if !saysRemoved(err) {
 		return end, err == nil && end.Removed != 0, err
 	}
 	a.Unverified("the tombstone")
@@ -67,7 +94,7 @@ func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, pre
 	if err == nil {
 		report, err = answeredResult(r.Client.RemoveVault(ctx, q))
 	}
-	if !errors.Is(err, graven.ErrRemoved) {
+	if !saysRemoved(err) {
 		return report, err
 	}
 	body, err := json.Marshal(q)

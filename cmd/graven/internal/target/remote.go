@@ -303,6 +303,8 @@ func Answered(err error) error {
 		return err
 	case errors.As(err, &unconfirmed):
 		return &client.UnconfirmedError{ID: unconfirmed.ID, Err: Answered(unconfirmed.Err)}
+	case errors.Is(err, client.ErrMirrorRemoved):
+		return cli.WithHint(&AnsweredError{err.Error(), errMirrorRemoved}, "A mirror has no record of its removal. To accept the server's claim, pass --trust-erasures.")
 	case errors.Is(err, client.ErrUnproven) && !errors.Is(err, graven.ErrErased):
 		return cli.WithHint(&AnsweredError{err.Error(), graven.ErrDenied}, "Use a grant that may read the entire vault, or accept the server's claim with --trust-erasures.")
 	case errors.Is(err, client.ErrNotFound):
