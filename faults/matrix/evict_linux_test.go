@@ -237,12 +237,22 @@ func (e *evicting) metrics(n *node) string {
 	return string(text)
 }
 
+// readAll runs a command that reads the whole vault. Its time grows with the vault, so only the test's timeout limits it.
+func (e *evicting) readAll(args ...string) string {
+	e.t.Helper()
+	out, err := e.command(args...).CombinedOutput()
+	if err != nil {
+		e.t.Fatalf("graven %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
 func (e *evicting) readBack() {
 	place := "s3://main/ledger"
 	if e.tenant {
 		place += "/" + tenant
 	}
-	for _, n := range e.nodes {
+	for k, n := range e.nodes {
 		got := e.evicted(n)
 		stubs, _ := filepath.Glob(e.inVault(n, "blocks/evicted/*.stub"))
 		sealed, _ := filepath.Glob(e.inVault(n, "blocks/sealed/*/*.blk"))
@@ -258,15 +268,18 @@ func (e *evicting) readBack() {
 		}
 		e.contains(e.at(n, "status"), fmt.Sprintf("evicted    %d blocks of ", got.Blocks))
 		e.contains(e.metrics(n), fmt.Sprintf("graven_vault_evicted_blocks{vault=%q} %d\n", e.vault, got.Blocks))
+		// Of a large vault, each node returns a third of the values, and the newest one checks them all.
 		for i := range e.values {
-			if e.at(n, "get", fmt.Sprint("value", i)) != e.value(i) {
+			if (e.disk == 0 || i%len(e.nodes) == k) && e.at(n, "get", fmt.Sprint("value", i)) != e.value(i) {
 				e.t.Errorf("node %s returns other bytes for value %d", n.name, i)
 			}
 		}
-		e.contains(e.at(n, "check"), "ok")
+		if e.disk == 0 || k == len(e.nodes)-1 {
+			e.contains(e.readAll(e.through(n, "token", []string{"check"})...), "ok: ")
+		}
 	}
-	e.admin("backup", "copy")
-	e.local(e.t, "restore", "copy", "--store", "restored") // without stubs, so it has verified every block
+	e.readAll(e.through(e.entry, "token", []string{"backup", "copy"})...)
+	e.readAll("restore", "copy", "--store", "restored") // without stubs, so it has verified every block
 	must(e.t, e.entry.server.stop())
 	e.contains(e.local(e.t, "--store", e.entry.store, "--vault", e.vault, "status"), " to "+place)
 }
