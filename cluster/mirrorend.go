@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"graven"
@@ -104,10 +105,13 @@ func (s *shard) forgetRemovedMirrors() {
 }
 
 // mayBury judges this node's own copy, so that one faulty node cannot have all copies deleted. A copy that lacks the
-// last checkpoint cannot be judged, and is not among the majority that the checkpoint required.
+// last checkpoint, or is damaged, cannot be judged. One that is ahead may have a hold from an unfinished push.
 func (m *mirrorCopy) mayBury(d departed) error {
-	own, _ := m.open() // nil after an error
-	if own == nil || own.View().Size() != d.Size {
+	own, err := m.open()
+	if err != nil && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrRemoved) {
+		return err
+	}
+	if own == nil || own.View().Size() < d.Size {
 		return nil
 	}
 	if _, err := removal.Record(m.node.ctx, storeEngine(m.node.store), own, retention.RemoveRequest{DryRun: true}); err != nil {

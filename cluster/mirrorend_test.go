@@ -103,6 +103,9 @@ func TestHoldOutlivesTheRemovalOfAMirror(t *testing.T) {
 		declare := func(ctx context.Context) error { return leader.declareRemoval(ctx, judged) }
 		l.until("the late entry", declare)
 		e.shownBy("key", "v", l.machines...)
+		if err := leader.mayBury(*judged); !errors.Is(err, graven.ErrRetained) {
+			t.Errorf("a copy with a hold after the judged checkpoint may be deleted: %v", err)
+		}
 
 		judged.Size = e.View().Size()
 		l.until("the false entry", declare)
