@@ -116,7 +116,8 @@ func (s *site) pushAll(t *testing.T, edges []edge) {
 	}}
 	values := map[string]string{"small": rand.Text(), "large": randomText(largeBytes)}
 	push := func(e edge) (err error) {
-		store, err := local.OpenForSync(t.Context(), s.path(e.name), graven.Options{})
+		// A snapshot by time could follow the sync, and the device's log would be longer than the report says.
+		store, err := local.OpenForSync(t.Context(), s.path(e.name), graven.Options{SnapshotEvery: -1})
 		if err != nil {
 			return err
 		}
