@@ -103,6 +103,10 @@ func (w *View) ListChanged(other *View, q Query) iter.Seq2[Entry, error] {
 	return entriesOf(w.engine().ListChanged(other.engine(), ledger.Query(q)))
 }
 
+// Estimate returns the number of live keys in a query's range, at the cost of two searches. It is exact for the newest
+// position. For an earlier one it is the number at the view's checkpoint. It ignores Limit and Deleted.
+func (w *View) Estimate(q Query) (uint64, error) { return w.engine().Estimate(ledger.Query(q)) }
+
 // History yields the versions of a key, deletes included, from the newest to the oldest. For a key that never existed
 // it yields [ErrNotFound].
 func (w *View) History(key []byte) iter.Seq2[Entry, error] { return entriesOf(w.engine().History(key)) }

@@ -142,7 +142,7 @@ func (b *planner) kept(o *chained, names []string, at int) (err error) {
 	if o.Columns, err = b.Renamed(o.Columns, names, at, o.Name); err != nil {
 		return err
 	}
-	o.Text, o.number, err = b.session.conn.Table(declaration(t), f)
+	o.Text, o.number, err = b.session.conn.Table(declaration(t), bind.Hashed(&b.session.joinSpace, f, declaration(t), f.types))
 	return err
 }
 

@@ -69,16 +69,17 @@ type DB struct {
 	lockServer *locks.Server // nil without Options.Cluster
 	lockClient *locks.Client // likewise
 
-	backends backends
-	memo     tables.Memo
-	locks    *locks.Manager
-	moves    atomic.Uint64 // commits that have changed a primary key, see Session.latest
-	limits   tables.Limits // of one record, except in tests
-	claims   claims
-	mu       sync.Mutex
-	catalogs map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
-	counters map[int64]*counter         // guarded by mu: numbers of sequences that were taken, by theirs
-	newest   uint64                     // guarded by mu: what the last id of a row began with
+	backends  backends
+	memo      tables.Memo
+	locks     *locks.Manager
+	moves     atomic.Uint64 // commits that have changed a primary key, see Session.latest
+	limits    tables.Limits // of one record, except in tests
+	joinBytes int64         // of memory for each hash table of a join
+	claims    claims
+	mu        sync.Mutex
+	catalogs  map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
+	counters  map[int64]*counter         // guarded by mu: numbers of sequences that were taken, by theirs
+	newest    uint64                     // guarded by mu: what the last id of a row began with
 }
 
 // engines: what SQLite is told stays for the life of the process, so it is told once.
@@ -98,13 +99,22 @@ func Open(l Ledger, o Options) (*DB, error) {
 	db := &DB{
 		ledger: l, engine: e, opts: o, prove: (*Session).proveRows, check: (*Session).checkTable, catalogs: map[uint64]*tables.Catalog{}, counters: map[int64]*counter{},
 		claims: claims{life: claimLife}, backends: backends{byPID: map[int64]*backend{}}, functions: functions, setFunctions: setFunctions,
-		locks: locks.New(maxLocks, maxLocks/shareOfLocks), limits: tables.DefaultLimits(),
+		locks: locks.New(maxLocks, maxLocks/shareOfLocks), limits: tables.DefaultLimits(), joinBytes: 64 << 20,
 	}
 	db.locks.Now = o.Now
+	if v, is := l.(interface{ Memory() int64 }); is && v.Memory() > 0 {
+		db.fit(v.Memory())
+	}
 	if err == nil && o.Cluster != nil {
 		err = db.joinCluster()
 	}
 	return db, err
+}
+
+// fit sizes the caches for the memory budget of the vault's store.
+func (db *DB) fit(budget int64) {
+	db.joinBytes, db.memo.Columns.MaxBytes = min(budget/16, 1<<30), int(budget/16)
+	tables.LimitRowCache(budget / 16)
 }
 
 func (db *DB) random() (float64, error) {

@@ -134,8 +134,6 @@ func placeOf(n *bind.Node) int {
 	return n.Cols[0].Place - 1
 }
 
-var turned = map[string]string{"=": "=", "<": ">", "<=": ">=", ">": "<", ">=": "<="}
-
 // tests takes a condition apart; false: there is more in it than comparisons.
 func (b *planner) tests(d *direct, x syntax.Expr, s *bind.Scope) bool {
 	switch x := x.(type) {
@@ -145,7 +143,7 @@ func (b *planner) tests(d *direct, x syntax.Expr, s *bind.Scope) bool {
 		if x.Op == "and" {
 			return b.tests(d, x.L, s) && b.tests(d, x.R, s)
 		}
-		return turned[x.Op] != "" && b.test(d, x.Op, x.L, x.R, s)
+		return bind.Turned[x.Op] != "" && b.test(d, x.Op, x.L, x.R, s)
 	case *syntax.Between:
 		return !x.Not && !x.Symmetric && b.test(d, ">=", x.X, x.Low, s) && b.test(d, "<=", x.X, x.High, s)
 	}
@@ -163,7 +161,7 @@ func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *bind.Scope) bo
 		return false
 	}
 	if placeOf(l) < 0 {
-		l, r, op = r, l, turned[op]
+		l, r, op = r, l, bind.Turned[op]
 	}
 	i := placeOf(l)
 	if i < 0 || !r.Settled() || r.Wild || d.source.table.Columns[i].Typ.Array || l.Typ.Kind >= types.IntervalKind {
@@ -192,8 +190,7 @@ func (d *direct) choose(order []engine.Order) bool {
 		}
 		a := parseAccess(c.Plan)
 		ok, reverse := indexOrder(t, x.Columns, a.equal, order)
-		c.Uses = c.Uses[:len(c.Uses)-len(a.hashes)] // nothing is read twice here
-		if a.reverse, a.hashes = reverse, nil; ok && c.Cost < ordered.Cost {
+		if a.reverse, a.ordered = reverse, order != nil; ok && c.Cost < ordered.Cost {
 			c.Plan = a.String()
 			ordered = c
 		}

@@ -34,9 +34,10 @@ func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *bin
 		return false
 	}
 	var list []total
+	ends := true // all are min or max of an indexed column, for which the engine reads the ends of indexes
 	for _, it := range items {
 		call, is := it.Expr.(*syntax.Call)
-		if !is || len(items) == 1 && (call.Name.Name == "min" || call.Name.Name == "max") { // the engine reads one end of an index
+		if !is {
 			return false
 		}
 		t, ok := b.total(d.source.table, call, s)
@@ -44,8 +45,9 @@ func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *bin
 			return false
 		}
 		list = append(list, t)
+		ends = ends && (call.Name.Name == "min" || call.Name.Name == "max") && s.Relations[0].Columns[t.column].Sorted != ""
 	}
-	if !d.choose(nil) || parseAccess(d.plan).index != 0 {
+	if ends || !d.choose(nil) || parseAccess(d.plan).index != 0 {
 		return false
 	}
 	d.totals = list

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/bind"
+	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -17,19 +18,19 @@ import (
 type explained struct {
 	*plan
 	reads map[string]*tables.Table // by the names that the engine has for them
-	names map[string]string
+	shown map[string]bind.Shown
 }
 
 // explain asks the engine how it would run a query.
 func (b *planner) explain(q *syntax.Query) (*explained, error) {
-	b.reads, b.Names = map[string]*tables.Table{}, map[string]string{}
+	b.reads, b.Shown = map[string]*tables.Table{}, map[string]bind.Shown{}
 	text, _, err := b.Query(q, nil)
 	if err != nil {
 		return nil, err
 	}
 	number := types.Of(types.Int8)
 	p, err := b.plan("EXPLAIN QUERY PLAN "+text, []*bind.Attribute{{Typ: number}, {Typ: number}, {Typ: number}, {Typ: types.Of(types.Text)}})
-	return &explained{p, b.reads, b.Names}, err
+	return &explained{p, b.reads, b.Shown}, err
 }
 
 // show gives a line for each step, moved in behind the step that it belongs to.
@@ -73,14 +74,18 @@ func (p *Prepared) analyze(ctx context.Context, args []any, give func(row []any)
 // step says in words of ours what the engine calls SCAN r1 VIRTUAL TABLE INDEX 0:plan.
 func (x *explained) step(text string) string {
 	words := strings.Fields(text)
-	if len(words) < 2 || x.names[words[1]] == "" {
+	if len(words) < 2 || x.shown[words[1]].Name == "" {
 		return text
 	}
-	name := x.names[words[1]]
-	t := x.reads[words[1]]
+	name, t := x.shown[words[1]].Name, x.reads[words[1]]
 	_, plan, ok := strings.Cut(text, "INDEX 0:")
+	plan, places := hashjoin.Explain(plan)
+	hashed := ""
+	for i, place := range places {
+		hashed += map[bool]string{true: ", hashed by ", false: ", "}[i == 0] + x.shown[words[1]].Columns[place]
+	}
 	if t == nil || !ok {
-		return words[0] + " " + name
+		return words[0] + " " + name + hashed
 	}
 	a := parseAccess(plan)
 	by, columns := "the primary key", t.ColumnsOf(a.index)
@@ -94,6 +99,9 @@ func (x *explained) step(text string) string {
 			limits = append(limits, column+" =")
 		case i == a.equal:
 			for _, op := range []string{a.low, a.high} {
+				if op == notNull {
+					op = "IS NOT NULL"
+				}
 				if op != "" {
 					limits = append(limits, column+" "+op)
 				}
@@ -103,9 +111,12 @@ func (x *explained) step(text string) string {
 	if a.index == byRowKey {
 		return "rows of " + name + " by a partial or expression index"
 	}
-	hashed := ""
-	if len(a.hashes) > 0 {
-		hashed = ", hashed by " + strings.Join(t.ColumnNames(a.hashes), ", ")
+	for _, position := range a.positions {
+		column, op := splitPosition(position)
+		if limits == nil {
+			by = "position"
+		}
+		limits = append(limits, column+" "+op)
 	}
 	if limits == nil {
 		return "all rows of " + name + map[bool]string{true: " in the order of " + by}[a.index > 0] + hashed

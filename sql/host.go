@@ -10,6 +10,7 @@ import (
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
+	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -78,7 +79,15 @@ func (h host) Functions() builtin.Registry    { return functions() }
 func (h host) SetFunctions() builtin.Registry { return setFunctions() }
 func (h host) StoredNames() (end func())      { return h.session.storedNames() }
 func (h host) Made() *bind.Made               { return &h.session.made }
+func (h host) JoinSpace() *hashjoin.Space     { return &h.session.joinSpace }
 func (h host) Tick() error                    { return h.session.tick() }
+
+func (h host) Arguments() (in []any) {
+	for i, v := range h.session.arguments.values {
+		in = append(in, bind.ToEngine(h.session.arguments.kinds[i], v))
+	}
+	return in
+}
 
 func (h host) UserType(c *tables.Catalog, t types.Type) (types.Type, *tables.Domain, error) {
 	return h.session.userType(c, t)

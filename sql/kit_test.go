@@ -73,15 +73,7 @@ func run(s *Session, text string, args ...string) (rows []string, tag string, er
 		}
 		rows = nil
 		tag, err = p.Run(s.ctx, in, func(row []any) error {
-			var parts []string
-			for i, v := range row {
-				text := s.FormatValue(p.Columns()[i].Type, v)
-				if v == nil {
-					text = `\N`
-				}
-				parts = append(parts, text)
-			}
-			rows = append(rows, strings.Join(parts, "|"))
+			rows = append(rows, rowText(s, p, row))
 			return nil
 		})
 		if err = errors.Join(err, p.Close()); err != nil {
@@ -89,6 +81,18 @@ func run(s *Session, text string, args ...string) (rows []string, tag string, er
 		}
 	}
 	return rows, tag, nil
+}
+
+func rowText(s *Session, p *Prepared, row []any) string {
+	var parts []string
+	for i, v := range row {
+		text := s.FormatValue(p.Columns()[i].Type, v)
+		if v == nil {
+			text = `\N`
+		}
+		parts = append(parts, text)
+	}
+	return strings.Join(parts, "|")
 }
 
 func (k *kit) must(text string, args ...string) []string {

@@ -232,11 +232,11 @@ func (c *ledgerCursor) Close() { c.stop() }
 // shownTable is how the engine names a table of the schema graven.
 func (b *planner) shownTable(t *ledgerTable, slot int) (text string, columns []*bind.Attribute, err error) {
 	var names []string
+	var kinds []types.Type
 	for i, c := range t.columns {
-		names = append(names, "c"+itoa(i+1))
+		names, kinds = append(names, "c"+itoa(i+1)), append(kinds, c.Type)
 		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i], NotNull: i == 0 && c.Type.IsInteger()})
 	}
-	text, number, err := b.session.conn.Table(strings.Join(names, ","), &ledgerSource{b.session, t, slot})
-	b.Numbers = append(b.Numbers, number)
+	text, err = b.readAt(&ledgerSource{b.session, t, slot}, slot, strings.Join(names, ","), kinds)
 	return text, columns, err
 }

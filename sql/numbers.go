@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
+	"time"
 
 	"graven/record"
 	"graven/sql/internal/builtin"
@@ -23,8 +25,13 @@ import (
 // Who has written the document in a transaction counts in that, too: before the commit no other may see these numbers,
 // and without one they were never taken.
 
-// most is how many numbers are taken at a time.
-const most = 32
+// A lot has leastLot numbers. One that is used up within quickLot is followed by one of twice its size, so that a load
+// writes few records. A crash therefore skips only the numbers of a second or two.
+const (
+	leastLot = 32
+	mostLot  = 1 << 16
+	quickLot = time.Second
+)
 
 // counter has numbers that were taken from the ledger, and not given yet.
 type counter struct {
@@ -33,6 +40,21 @@ type counter struct {
 	step  int64
 	left  int64
 	since uint64 // the record that has the sequence's document
+
+	size  int64     // of the last lot
+	taken time.Time // when that was taken
+}
+
+// nextLot returns how many numbers to take now. It is never more than a small part of the sequence's range.
+func (n *counter) nextLot(q *tables.Sequence, now time.Time) int64 {
+	if now.Sub(n.taken) < quickLot {
+		n.size *= 2
+	} else {
+		n.size /= 2
+	}
+	share := (float64(q.Max) - float64(q.Min)) / math.Abs(float64(q.Increment)) / 256
+	n.size, n.taken = max(min(n.size, int64(min(share, mostLot))), leastLot), now
+	return n.size
 }
 
 func (db *DB) counter(ctx context.Context, q *tables.Sequence) (*counter, error) {
@@ -81,16 +103,26 @@ func (s *Session) take(ctx context.Context, q *tables.Sequence) (int64, error) {
 	defer func() { <-n.turn }()
 	e, err := s.db.view().In(record.SpaceSQL).Get(q.Key())
 	if n.left == 0 || err != nil || e.Seq != n.since {
+		if e.Seq != n.since {
+			n.size = 0
+		}
 		n.left = 0
 		var left int64
+		size := n.nextLot(q, s.db.opts.Now())
 		if err := s.count(ctx, q, func(r *tables.Reader, now *tables.Sequence, since uint64) (err error) {
 			n.step, n.since = now.Increment, since
-			n.next, left, err = now.Take(r, most)
+			n.next, left, err = now.Take(r, size)
 			return err
 		}); err != nil {
 			return 0, err
 		}
 		n.left = left
+	}
+	if n.size > leastLot {
+		if s.largeLots == nil {
+			s.largeLots = map[int64]*tables.Sequence{}
+		}
+		s.largeLots[q.Number] = q
 	}
 	next := n.next
 	n.next, n.left = next+n.step, n.left-1
@@ -169,20 +201,45 @@ func giveBack(q *tables.Sequence, w *writer) error {
 		return err
 	}
 	defer func() { <-n.turn }()
-	doc, _, err := w.reader.Get(q.Key())
+	return n.giveBack(q, w.reader)
+}
+
+// returnLots gives back what is left of the large lots that the session has used, so that the numbers of the next
+// process follow without a large gap. If that fails, the numbers are skipped.
+func (s *Session) returnLots() {
+	if s.largeLots == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), quickLot)
+	defer cancel()
+	for _, q := range s.largeLots {
+		n, err := s.db.counter(ctx, q)
+		if err != nil {
+			return
+		}
+		if n.left > leastLot {
+			_ = s.count(ctx, q, func(r *tables.Reader, now *tables.Sequence, _ uint64) error { return n.giveBack(now, r) })
+		}
+		<-n.turn
+	}
+	s.largeLots = nil
+}
+
+func (n *counter) giveBack(q *tables.Sequence, r *tables.Reader) error {
+	doc, _, err := r.Get(q.Key())
 	if err != nil || n.left == 0 || doc.Own != nil || doc.Entry.Seq != n.since {
 		return err
 	}
-	it, there, err := w.reader.Get(q.CounterKey())
+	it, there, err := r.Get(q.CounterKey())
 	if err != nil || !there {
 		return err
 	}
-	text, err := w.reader.Text(it)
+	text, err := r.Text(it)
 	if err != nil || string(text) != fmt.Sprint(n.next+(n.left-1)*n.step) {
 		return err
 	}
-	n.left = 0
-	return q.Save(w.reader, n.next-n.step)
+	n.left, n.size = 0, 0
+	return q.Save(r, n.next-n.step)
 }
 
 // sequenceFunctions take numbers: what they do is not undone.

@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"slices"
 	"strings"
 
 	"graven/record"
@@ -26,14 +27,26 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 	}
 	s := b.session
 	p := &pastRows{table: l.Table, own: historyColumns, last: true, keyed: l.Keyed}
-	p.rows = func(span tables.Span) (versions, describer) {
+	// written is nil, or the first and the last record whose versions are needed.
+	history := func(span tables.Span, written *[2]uint64) (versions, describer) {
 		r := s.readers[at.slot]
 		if r.Watched {
 			r.Read(span.From, span.To)
 		}
-		lines := map[uint64]*record.Record{}
-		rows := s.noting(p, l.Alterations, l.Numbered(r.View, span, s.tick))
-		return rows, func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
+		lines, rows := map[uint64]*record.Record{}, l.Numbered(r.View, span, s.tick)
+		if written != nil {
+			rows = l.Written(r.View, span, written[0], written[1], s.tick)
+		}
+		return s.noting(p, l.Alterations, rows), func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
+	}
+	p.rows = func(span tables.Span) (versions, describer) { return history(span, nil) }
+	p.written = func(span tables.Span, bounds []positionBound) (versions, describer, error) {
+		first, last, err := recordsWithin(s.readers[at.slot].View, bounds)
+		if err != nil {
+			return nil, nil, err
+		}
+		rows, own := history(span, &[2]uint64{first, last})
+		return rows, own, nil
 	}
 	return b.past(p, at)
 }
@@ -135,8 +148,7 @@ func (b *planner) past(p *pastRows, at moment) (text string, columns []*bind.Att
 	if err != nil {
 		return "", nil, err
 	}
-	text, number, err := b.session.conn.Table(declared, p)
-	b.Numbers = append(b.Numbers, number)
+	text, err = b.readAt(p, at.slot, declared, p.types)
 	return text, columns, err
 }
 
@@ -154,7 +166,7 @@ func (b *planner) pastColumns(p *pastRows, at moment, hide bool) (_ string, colu
 	if err := b.maySelect(p.table); err != nil {
 		return "", nil, err
 	}
-	p.erased = b.session.leaveOut
+	p.session = b.session
 	var declared []string
 	add := func(name string, t types.Type) *bind.Attribute {
 		a := &bind.Attribute{Name: name, Typ: t, Text: "c" + itoa(len(declared)+1)}
@@ -163,7 +175,7 @@ func (b *planner) pastColumns(p *pastRows, at moment, hide bool) (_ string, colu
 		if t.Kind == types.Numeric && !t.Array {
 			one += " COLLATE numeric"
 		}
-		declared, columns = append(declared, one), append(columns, a)
+		declared, columns, p.types = append(declared, one), append(columns, a), append(p.types, t)
 		return a
 	}
 	var always []*bind.Attribute
@@ -184,7 +196,8 @@ func (b *planner) pastColumns(p *pastRows, at moment, hide bool) (_ string, colu
 		own()
 	}
 	for _, c := range p.table.Columns {
-		add(c.Name, c.Typ).Origin.Number = c.Number
+		a := add(c.Name, c.Typ)
+		a.Origin.Number, a.Indexed = c.Number, p.keyed && slices.Contains(p.table.Primary, c.Number)
 	}
 	if p.last {
 		own()

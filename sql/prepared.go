@@ -13,6 +13,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -300,10 +301,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 			s.settings = s.lasting
 			s.unlock(0)
 		}
-		for _, t := range s.hashing {
-			t.hashed = nil
-		}
-		s.hashing, s.reasons = s.hashing[:0], nil
+		s.reasons = nil
 		s.tellErased()
 		if closed := s.programs.release(s.conn); err == nil {
 			err = closed
@@ -556,7 +554,12 @@ func (b *planner) ledgerTable(t *tables.Table, slot int) (string, error) {
 	if name := s.tables[key]; name != "" {
 		return name, nil
 	}
-	name, number, err := s.conn.Table(declaration(t), &source{session: s, table: t, slot: slot})
+	columns := declaration(t) + "," + bind.SeekColumn + " HIDDEN"
+	rows := &source{session: s, table: t, slot: slot, sorted: sortable(t)}
+	for _, i := range rows.sorted {
+		columns += ",o" + itoa(i+1) + " HIDDEN" + pgfmt.Collate(t.Columns[i].Typ)
+	}
+	name, number, err := s.conn.Table(columns, s.hashed(rows, slot, columns, typesOf(t)))
 	if err == nil {
 		s.tables[key], s.numbered = name, append(s.numbered, number)
 	}

@@ -110,8 +110,12 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 	for i, c := range t.Columns {
 		columns[i].Origin = bind.Origin{Table: t.Identity(), Number: c.Number, Fixed: at.view != nil}
 	}
+	for _, i := range sortable(t) {
+		columns[i].Sorted = "o" + itoa(i+1)
+	}
 	text, err = b.NamedStored(s, text, columns, alias, f.Columns, f.Name.At)
 	if err == nil {
+		s.Relations[len(s.Relations)-1].Stored = true
 		noteIndexes(s, f, t, at.slot)
 	}
 	return b.explains(text, t), err
@@ -141,6 +145,7 @@ func (b *planner) depends(key string) {
 func attributesOf(t *tables.Table) (columns []*bind.Attribute) {
 	for i, c := range t.Columns {
 		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Typ, Text: "c" + itoa(i+1), NotNull: c.NotNull, Key: slices.Contains(t.Primary, c.Number), Table: tableOID(t), Place: i + 1})
+		columns[i].Indexed = hasIndex(t, &c)
 	}
 	return append(columns, &bind.Attribute{Name: bind.RowID, Typ: types.Of(types.Text), Text: "k", Hidden: true})
 }

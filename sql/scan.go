@@ -5,9 +5,6 @@ import (
 	"database/sql/driver"
 	"fmt"
 	"hash/maphash"
-	"math"
-	"slices"
-	"strconv"
 	"strings"
 
 	"graven"
@@ -22,146 +19,22 @@ type source struct {
 	session *Session
 	table   *tables.Table
 	slot    int // of the session's readers: the present, or an older position
-	hashed  *hashed
-}
-
-// access is a way to the rows: an index, how many of its columns are known, and what is known of the next one.
-type access struct {
-	index   int // number; 0: the rows themselves
-	equal   int
-	low     string // > or >=, or empty
-	high    string // < or <=
-	reverse bool
-	hashes  []int // numbers of other columns whose values are known: see hashed
-}
-
-func (a access) String() string {
-	text := fmt.Sprintf("%d %d %s. %s. %v", a.index, a.equal, a.low, a.high, a.reverse)
-	for _, n := range a.hashes {
-		text += " " + itoa(n)
-	}
-	return text
-}
-
-func parseAccess(text string) (a access) {
-	f := strings.Fields(text)
-	if len(f) < 5 {
-		return a
-	}
-	for _, n := range f[5:] {
-		if column, err := strconv.Atoi(n); err == nil { // EXPLAIN has words there
-			a.hashes = append(a.hashes, column)
-		}
-	}
-	a.index, _ = strconv.Atoi(f[0])
-	a.equal, _ = strconv.Atoi(f[1])
-	a.low, a.high, a.reverse = strings.TrimSuffix(f[2], "."), strings.TrimSuffix(f[3], "."), f[4] == "true"
-	return a
-}
-
-// byRowKey stands in place of an index for a lookup by the hidden last column, which is the key of the row.
-const byRowKey = -1
-
-// guess is how many rows a table is thought to have: what matters is that an index is better than none.
-const guess = 1 << 20
-
-// Choose implements [engine.Table].
-func (s *source) Choose(q engine.Question) engine.Choice {
-	if i := slices.Index(q.Limits, engine.Limit{Column: len(s.table.Columns), Op: "="}); i >= 0 {
-		return engine.Choice{Plan: access{index: byRowKey}.String(), Uses: []int{i}, Unique: true, Rows: 1, Cost: 1}
-	}
-	best := s.choose(0, s.table.Primary, true, q)
-	for _, x := range s.table.Indexes {
-		if x.Building || x.Computed() {
-			continue
-		}
-		if c := s.choose(x.Number, x.Columns, x.Unique, q); c.Cost < best.Cost {
-			best = c
-		}
-	}
-	return best
-}
-
-func (s *source) choose(index int, columns []int, unique bool, q engine.Question) engine.Choice {
-	a, c := accessFor(s.table, index, columns, unique, q)
-	if missesNulls(s.table, index, c, q) {
-		return engine.Choice{Cost: math.MaxFloat64}
-	}
-	read := c.Rows
-	if !c.Unique {
-		a.hashes = s.hashable(&c, q)
-	}
-	c.Ordered, a.reverse = s.ordered(columns, a.equal, a.low != "" || a.high != "", q.Order)
-	c.Cost = float64(c.Rows) * 4
-	if index != 0 {
-		c.Cost *= 2 // each row is looked up besides
-	}
-	if len(a.hashes) > 0 { // the first time all are read
-		c.Cost = c.Cost*3 + float64(read)/16
-	}
-	if !c.Ordered && len(q.Order) > 0 {
-		c.Cost *= 1.5
-	}
-	c.Plan = a.String()
-	return c
-}
-
-// accessFor is how an index finds rows of which something is known.
-func accessFor(t *tables.Table, index int, columns []int, unique bool, q engine.Question) (a access, c engine.Choice) {
-	a.index, c.Rows = index, guess
-	limit := func(column int, ops ...string) int {
-		return slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == column && slices.Contains(ops, l.Op) })
-	}
-	for _, n := range columns {
-		i := limit(t.Place(n), "=", "is", "is null")
-		if i < 0 {
-			break
-		}
-		a.equal++
-		c.Uses = append(c.Uses, i)
-		c.Rows = max(c.Rows/64, 1)
-	}
-	switch {
-	case a.equal == len(columns) && a.equal > 0 && unique:
-		c.Rows, c.Unique = 1, !slices.ContainsFunc(c.Uses, func(i int) bool { return q.Limits[i].Op != "=" })
-	case a.equal < len(columns) && t.ByNumber(columns[a.equal]).Typ.Kind != types.Enum: // keys have labels, in the order of text
-		next := t.Place(columns[a.equal])
-		for _, side := range []struct {
-			to  *string
-			ops []string
-		}{{&a.low, []string{">", ">="}}, {&a.high, []string{"<", "<="}}} {
-			if i := limit(next, side.ops...); i >= 0 {
-				*side.to = q.Limits[i].Op
-				c.Uses = append(c.Uses, i)
-				c.Rows = max(c.Rows/8, 1)
-			}
-		}
-	}
-	return a, c
-}
-
-// ordered reports whether an index gives rows in an order. NULL is the greatest value there, and the least one for
-// who asks, so a column that can be NULL is in no order; the one behind the equal ones cannot if it has a bound.
-func (s *source) ordered(columns []int, equal int, bound bool, order []engine.Order) (ordered, reverse bool) {
-	for i, o := range order {
-		at := equal + i
-		if at >= len(columns) || s.table.Place(columns[at]) != o.Column || s.table.Columns[o.Column].Typ.Kind == types.Enum || !s.table.Columns[o.Column].NotNull && (i > 0 || !bound) || i > 0 && o.Desc != reverse {
-			return false, false
-		}
-		reverse = o.Desc
-	}
-	return true, reverse
+	size    rowCount
+	sorted  []int // see sortable
 }
 
 // Scan implements [engine.Table].
 func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 	a, r := parseAccess(plan), s.session.readers[s.slot]
 	if a.index == byRowKey {
-		c := &cursor{source: s, reader: r, next: inTurn(nil), stop: func() {}}
+		c := &cursor{source: s, reader: r, next: noItems, stop: func() {}}
 		if key, _ := args[0].(string); strings.HasPrefix(key, string(s.table.RowPrefix(0))) && len(key) <= tables.MaxKey {
 			return c.single([]byte(key))
 		}
 		return c, nil
+	}
+	if a.equal == 0 && a.high == "<" && a.low == ">=" && args[1] == bind.AfterAllText && !a.ordered {
+		a = access{} // a pattern without a prefix: the table is faster to read than all of an index
 	}
 	columns := s.table.ColumnsOf(a.index)
 	c := &cursor{source: s, reader: r, index: a.index, skip: len(columns)}
@@ -171,65 +44,20 @@ func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 	}
 	from, to := keys.From, keys.To
 	if bytes.Compare(from, to) >= 0 {
-		c.next, c.stop = func() (tables.Item, error, bool) { return tables.Item{}, nil, false }, func() {}
+		c.next, c.stop = noItems, func() {}
 		return c, nil
 	}
 	if a.equal == len(columns) && a.equal > 0 && (a.index == 0 || s.table.Unique(a.index)) {
 		return c.single(equal)
 	}
-	known := args[len(args)-len(a.hashes):]
-	if len(a.hashes) > 0 {
-		here := *c // another cursor, which reads them all
-		rows, ok, err := s.hash(&hashed{reader: r, changes: r.Changes, plan: plan, from: from, to: to}, a.hashes, known, func() *cursor {
-			here.next, here.stop = r.Walk(from, to, a.reverse, here.announce())
-			return &here
-		})
-		if ok || err != nil {
-			c.next, c.stop = inTurn(rows), func() {}
-			return c, err
-		}
-	}
 	c.next, c.stop = r.Walk(from, to, a.reverse, c.announce())
+	if a.inChunks {
+		return s.inChunks(c, keys, a.columns), nil
+	}
 	return c, nil
 }
 
-// keySpan is the range of keys that an access reads: they begin with equal, which is made of the values that are known.
-func keySpan(t *tables.Table, a access, args []driver.Value) (equal []byte, s tables.Span, err error) {
-	columns := t.ColumnsOf(a.index)
-	equal = t.RowPrefix(a.index)
-	add := func(key []byte, n int, arg driver.Value) ([]byte, error) {
-		return types.AppendKey(key, t.ByNumber(n).Typ, bind.FromEngine(t.ByNumber(n).Typ, arg))
-	}
-	for i := range a.equal {
-		if equal, err = add(equal, columns[i], args[i]); err != nil {
-			return nil, s, err
-		}
-	}
-	if len(equal) > tables.MaxKey { // no row has such a key
-		return equal, tables.Span{From: equal, To: equal}, nil
-	}
-	s, args = tables.Span{From: equal, To: tables.After(equal)}, args[a.equal:]
-	for _, x := range []struct {
-		op string
-		to *[]byte
-	}{{a.low, &s.From}, {a.high, &s.To}} {
-		if x.op == "" {
-			continue
-		}
-		key, err := add(slices.Clone(equal), columns[a.equal], args[0])
-		if err != nil {
-			return nil, s, err
-		}
-		switch {
-		case args[0] == nil: // nothing is above or below NULL
-			key = equal
-		case x.op == ">" || x.op == "<=":
-			key = tables.After(key)
-		}
-		*x.to, args = key, args[1:]
-	}
-	return equal, s, nil
-}
+func noItems() (tables.Item, error, bool) { return tables.Item{}, nil, false }
 
 // cursor is a way through the rows. A row's document is read when a column is asked for.
 type cursor struct {
@@ -395,6 +223,15 @@ func (c *cursor) Column(i int) (driver.Value, error) {
 		key, err := c.rowKey(c.at)
 		return string(key), err
 	}
+	if hidden := i - len(c.source.table.Columns) - 2; hidden == -1 { // bind.SeekColumn
+		return greatest, nil
+	} else if hidden >= 0 {
+		v, err := c.Column(c.source.sorted[hidden])
+		if v == nil {
+			v = greatest
+		}
+		return v, err
+	}
 	if !c.loaded {
 		if err := c.load(); err != nil {
 			return nil, err
@@ -402,6 +239,9 @@ func (c *cursor) Column(i int) (driver.Value, error) {
 	}
 	return engineValue(c.source.table.Columns[i].Typ, c.members[i])
 }
+
+// greatest comes after every number, text and UUID in the engine's order.
+var greatest = bytes.Repeat([]byte{0xff}, len(types.UUID{})+1)
 
 // engineValue is a member of a row as the engine has it.
 func engineValue(t types.Type, m tables.Member) (driver.Value, error) {
@@ -418,14 +258,13 @@ func engineValue(t types.Type, m tables.Member) (driver.Value, error) {
 	return bind.ToEngine(t, v), nil
 }
 
-// ids makes numbers of keys. Two keys of one number would be taken for one row by an outer join: of a billion rows
-// that happens once in tens of tables.
+// ids is the seed for the hashes by which other tables identify their rows.
 var ids = maphash.MakeSeed()
 
 // ID implements [engine.Cursor].
 func (c *cursor) ID() (int64, error) {
 	key, err := c.rowKey(c.at)
-	return int64(maphash.Bytes(ids, key)), err
+	return tables.KeyID(key), err
 }
 
 // Close implements [engine.Cursor].

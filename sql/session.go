@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -29,24 +30,25 @@ type Session struct {
 	isolated
 	databaseAlias string // see AliasDatabase
 
-	txn         *transaction        // nil: none was begun
-	statement   *tables.Reader      // of the statement that runs outside of a transaction; nil: none does
-	readers     []*tables.Reader    // what the statement that runs reads: the present, then older positions
-	tables      map[tableAt]string  // tables that the engine knows, by their names there
-	numbered    []int64             // and their numbers
-	tidied      int                 // how often it has forgotten them
-	rows        int64               // that the statement has looked at
-	start       time.Time           // of the statement, outside of a transaction
-	insists     bool                // if its commit loses, it claims what it has read
-	endClaim    context.CancelFunc  // nil: it has no claim
-	ctx         context.Context     // of the statement that runs
-	indirect    bool                // tests: the engine runs all queries
-	may         *userRights         // nil if the user may do everything; the sessions of cursors and proofs share it
-	defining    *tables.Catalog     // that a statement is changing; nil: none is
-	written     uint64              // the last record that it has written
-	numbers     map[int64]int64     // that it took last, by sequence; 0: of whichever
-	made        bind.Made           // by functions, for the value that is computed
-	hashing     []*source           // tables whose rows the statement has hashed
+	txn         *transaction               // nil: none was begun
+	statement   *tables.Reader             // of the statement that runs outside of a transaction; nil: none does
+	readers     []*tables.Reader           // what the statement that runs reads: the present, then older positions
+	tables      map[tableAt]string         // tables that the engine knows, by their names there
+	numbered    []int64                    // and their numbers
+	tidied      int                        // how often it has forgotten them
+	rows        int64                      // that the statement has looked at
+	start       time.Time                  // of the statement, outside of a transaction
+	insists     bool                       // if its commit loses, it claims what it has read
+	endClaim    context.CancelFunc         // nil: it has no claim
+	ctx         context.Context            // of the statement that runs
+	indirect    bool                       // tests: the engine runs all queries
+	may         *userRights                // nil if the user may do everything; the sessions of cursors and proofs share it
+	defining    *tables.Catalog            // that a statement is changing; nil: none is
+	written     uint64                     // the last record that it has written
+	numbers     map[int64]int64            // that it took last, by sequence; 0: of whichever
+	largeLots   map[int64]*tables.Sequence // whose large lots it has used, by their numbers
+	made        bind.Made                  // by functions, for the value that is computed
+	joinSpace   hashjoin.Space
 	erased      map[string]*leftOut // by table: the rows that the statement has left out
 	deleting    int64               // the number of the table whose lost rows a DELETE is searching too, or 0
 	reasons     map[uint64]any      // by record: those that the statement has read
@@ -102,6 +104,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 	}
 	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
 	s.made.Memory = &db.engine.Memory
+	s.joinSpace = hashjoin.Space{Engine: db.engine, Conn: conn, Bytes: db.joinBytes, Tick: s.tick}
 	s.owner, s.locks = &locks.Owner{Group: actor}, db.locks
 	if db.lockClient != nil {
 		s.useLeaderLocks()
@@ -127,6 +130,7 @@ func (s *Session) Close() error {
 		s.db.lockClient.Forget(s.leader)
 	}
 	s.detach()
+	s.returnLots()
 	return s.conn.Close()
 }
 

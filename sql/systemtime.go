@@ -98,7 +98,7 @@ func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bin
 	if err != nil {
 		return "", err
 	}
-	r := &timedRows{timing: *when, session: b.session, slot: at.slot, lineage: l}
+	r := &timedRows{timing: *when, slot: at.slot, lineage: l}
 	r.pastRows = pastRows{table: l.Table, own: slices.Concat(historyColumns, endColumns), last: true, keyed: l.Keyed}
 	if when.period == nil && when.bounds == nil { // a fixed position has its own types, and knows nothing later
 		r.table, r.own = t, historyColumns
@@ -116,8 +116,8 @@ func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bin
 		}
 	}
 	r.args = len(args)
-	text, number, err := b.session.conn.Table(declared+",here HIDDEN", r)
-	if b.Numbers = append(b.Numbers, number); err != nil {
+	text, err := b.readAt(r, at.slot, declared+",here HIDDEN", r.types)
+	if err != nil {
 		return "", err
 	}
 	text, err = b.NamedStored(s, text+"("+strings.Join(args, ",")+")", columns, bind.AliasOf(f), f.Columns, f.Name.At)
@@ -129,7 +129,6 @@ func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bin
 type timedRows struct {
 	pastRows
 	timing
-	session *Session
 	slot    int
 	lineage *lineage.Lineage
 	args    int // the number of those hidden columns

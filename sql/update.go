@@ -46,17 +46,9 @@ func (b *planner) found(c *change, q *search, pinned []*bind.Common) error {
 	for _, a := range columns {
 		items = append(items, a.Text)
 	}
-	condition := ""
-	if q.where != nil {
-		n, err := b.Condition(q.where, s, "WHERE")
-		if err != nil {
-			return err
-		}
-		indexed, err := b.IndexConditions(q.where, s)
-		if err != nil {
-			return err
-		}
-		condition = " WHERE " + b.Emit(n) + indexed
+	condition, err := b.Where(q.where, s)
+	if err != nil {
+		return err
 	}
 	if q.set != nil {
 		s.NoAggs, s.NoWindows = "UPDATE", "UPDATE"
@@ -99,8 +91,11 @@ func (b *planner) found(c *change, q *search, pinned []*bind.Common) error {
 			c.others = append(c.others, o)
 		}
 	}
-	text := before + "SELECT " + strings.Join(items, ",") + from + condition
-	if q.sources != nil && repeatable(text) {
+	text, err := b.Joined("SELECT "+strings.Join(items, ",")+from+condition, s)
+	if err != nil {
+		return err
+	}
+	if text = before + text; q.sources != nil && repeatable(text) {
 		c.recheck = q
 	}
 	c.source, err = b.plan(text, columns)

@@ -23,8 +23,12 @@ type pastRows struct {
 	last  bool     // that stands behind the columns of the table, and not before them
 	keyed bool     // all versions have the keys that the table's primary key gives them
 	rows  func(tables.Span) (versions, describer)
+	// written is rows for at least the versions within some bounds on historyColumns. It is nil except for a history.
+	written func(tables.Span, []positionBound) (versions, describer, error)
 
-	erased tables.LeaveOut
+	session *Session
+	types   []types.Type // of all columns, in the engine's order
+	size    rowCount
 }
 
 type versions = iter.Seq2[*lineage.Version, error]
@@ -34,8 +38,9 @@ type describer func(v *lineage.Version, column int) (any, error)
 
 // Choose implements [engine.Table].
 func (p *pastRows) Choose(q engine.Question) engine.Choice {
+	rows := 4 * p.size.of(p.session, p.table) // each row has some versions
 	if !p.keyed {
-		return engine.Choice{Rows: 4 * guess, Cost: 16 * guess}
+		return engine.Choice{Rows: rows, Cost: 4 * float64(rows)}
 	}
 	if !p.last {
 		q.Limits = slices.Clone(q.Limits)
@@ -43,17 +48,29 @@ func (p *pastRows) Choose(q engine.Question) engine.Choice {
 			q.Limits[i].Column -= len(p.own)
 		}
 	}
+	q.Order = nil
 	a, c := accessFor(p.table, 0, p.table.Primary, true, q)
-	return engine.Choice{Plan: a.String(), Uses: c.Uses, Rows: 4 * c.Rows, Cost: 16 * float64(c.Rows)}
+	if p.written != nil && a.equal == 0 {
+		a.positions = p.positionLimits(&c, q)
+	}
+	rows = max(scaled(c.Rows, rows), 4)
+	return engine.Choice{Plan: a.String(), Uses: c.Uses, Rows: rows, Cost: 4 * float64(rows)}
 }
 
 // Scan implements [engine.Table].
 func (p *pastRows) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
-	_, s, err := keySpan(p.table, parseAccess(plan), args)
+	a := parseAccess(plan)
+	_, s, err := keySpan(p.table, a, args)
 	if err != nil {
 		return nil, err
 	}
-	rows, own := p.rows(s)
+	var rows versions
+	var own describer
+	if a.positions == nil {
+		rows, own = p.rows(s)
+	} else if rows, own, err = p.written(s, positionBounds(a.positions, args)); err != nil {
+		return nil, err
+	}
 	c := &pastCursor{of: p, own: own}
 	c.next, c.stop = iter.Pull2(rows)
 	return c, nil
@@ -77,7 +94,7 @@ func (c *pastCursor) Next() (there bool, err error) {
 		if by == nil {
 			return true, nil
 		}
-		if err := c.of.erased(c.of.table, &c.at.Entry, by); err != nil {
+		if err := c.of.session.leaveOut(c.of.table, &c.at.Entry, by); err != nil {
 			return false, err
 		}
 	}

@@ -16,7 +16,7 @@ import (
 // hit takes no lock and writes nothing but a flag that is not set yet.
 type Cache[K comparable, V any] struct {
 	hash   func(K) uint64
-	limit  int64
+	limit  atomic.Int64
 	kept   atomic.Int64 // see Keep; at most a quarter of limit
 	shards [1 << shardBits]shard[K, V]
 }
@@ -26,12 +26,19 @@ const shardBits = 4
 // New returns an empty cache for values that cost so much together, in bytes. The hash
 // spreads keys over shards and buckets; only its highest bits count.
 func New[K comparable, V any](limit int64, hash func(K) uint64) *Cache[K, V] {
-	c := &Cache[K, V]{hash: hash, limit: limit}
+	c := &Cache[K, V]{hash: hash}
+	c.limit.Store(limit)
 	for i := range c.shards {
 		c.shards[i].table.Store(newTable[K, V](firstBits))
 	}
 	return c
 }
+
+// Limit returns what the values may cost together.
+func (c *Cache[K, V]) Limit() int64 { return c.limit.Load() }
+
+// SetLimit changes that. Values beyond a lower limit go when the next ones come in.
+func (c *Cache[K, V]) SetLimit(limit int64) { c.limit.Store(limit) }
 
 // Spread is a hash of numbers whose highest bits depend on all of theirs (Fibonacci
 // hashing, Knuth 1973).
@@ -65,7 +72,7 @@ func (c *Cache[K, V]) Put(key K, value V, cost int64) {
 	if s.table.Load().find(hash, key) != nil {
 		return // somebody else was faster
 	}
-	for most := (c.limit - c.kept.Load()) >> shardBits; s.hand != nil && s.cost+cost > most; {
+	for most := (c.limit.Load() - c.kept.Load()) >> shardBits; s.hand != nil && s.cost+cost > most; {
 		s.tick()
 	}
 	s.add(&entry[K, V]{key: key, hash: hash, value: value, cost: cost})
@@ -86,10 +93,11 @@ func (c *Cache[K, V]) Remove(key K) {
 // likes: the next values that come in drive out the more. All that is kept so is at most a
 // quarter of the limit; if it would be more, Keep is false and takes nothing.
 func (c *Cache[K, V]) Keep(cost int64) bool {
-	if c.kept.Load()+cost > c.limit/4 { // nearly always, once it is full: nothing is written
+	most := c.limit.Load() / 4
+	if c.kept.Load()+cost > most { // nearly always, once it is full: nothing is written
 		return false
 	}
-	if c.kept.Add(cost) <= c.limit/4 {
+	if c.kept.Add(cost) <= most {
 		return true
 	}
 	c.kept.Add(-cost)

@@ -12,6 +12,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -115,11 +116,12 @@ func (e *Engine) call(_ *sqlite.FunctionContext, args []driver.Value) (v driver.
 type Conn struct {
 	engine *Engine
 	raw    driver.Conn
-	fault  error           // the first error of ours in a statement that runs: SQLite would only keep its text
-	own    map[int64]bool  // numbers of its functions and tables
-	ctx    context.Context // of the statement that runs
-	made   int             // bytes of long values that functions have made since a table was last moved
-	call   string          // a statement that calls body, see within
+	fault  error             // the first error of ours in a statement that runs: SQLite would only keep its text
+	own    map[int64]bool    // numbers of its functions and tables
+	ctx    context.Context   // of the statement that runs
+	locals map[any]io.Closer // of the statement that runs, see Local
+	made   int               // bytes of long values that functions have made since a table was last moved
+	call   string            // a statement that calls body, see within
 	body   func()
 	caller driver.Stmt // it is call, prepared; nil: it runs
 }

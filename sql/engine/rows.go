@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -12,8 +13,7 @@ import (
 // the connection.
 func (s *Stmt) Run(ctx context.Context, args []any) (*Rows, error) {
 	c := s.conn
-	before := c.ctx // a function of another statement may run this one
-	c.fault, c.made, c.ctx = nil, 0, ctx
+	leave := c.enter(ctx)
 	named := make([]driver.NamedValue, len(args))
 	for i, a := range args {
 		named[i] = driver.NamedValue{Ordinal: i + 1, Value: a}
@@ -21,11 +21,11 @@ func (s *Stmt) Run(ctx context.Context, args []any) (*Rows, error) {
 	if s.plain {
 		raw, err := s.raw.(driver.StmtQueryContext).QueryContext(ctx, named)
 		if err != nil {
-			c.ctx = before
+			_ = leave() // the first error counts
 			return nil, c.because(errors.Join(ctx.Err(), err))
 		}
 		row := make([]driver.Value, len(raw.Columns()))
-		return &Rows{func() ([]driver.Value, error) { return c.step(ctx, raw, row) }, func() error { c.ctx = before; return raw.Close() }}, nil
+		return &Rows{func() ([]driver.Value, error) { return c.step(ctx, raw, row) }, func() error { return cmp.Or(raw.Close(), leave()) }}, nil
 	}
 	next, stop := iter.Pull2(func(yield func([]driver.Value, error) bool) {
 		var err error
@@ -56,7 +56,7 @@ func (s *Stmt) Run(ctx context.Context, args []any) (*Rows, error) {
 	return &Rows{func() ([]driver.Value, error) {
 		row, err, _ := next()
 		return row, err
-	}, func() error { stop(); c.ctx = before; return nil }}, nil
+	}, func() error { stop(); return leave() }}, nil
 }
 
 // step gets the next row; nil: there is none.

@@ -21,12 +21,14 @@ type Table interface {
 type Question struct {
 	Limits []Limit
 	Order  []Order
+	// Columns has a bit for each column that the statement uses. The highest bit stands for all further columns too.
+	Columns uint64
 }
 
 // Limit compares a column with a value that will be known.
 type Limit struct {
 	Column int
-	Op     string // =, <, <=, >, >=, is null; is: = that also finds NULL
+	Op     string // =, <, <=, >, >=, is null, is not null; is: = that also finds NULL
 }
 
 // Order is a column to order by. NULL is the least value of all here.
@@ -44,6 +46,7 @@ type Choice struct {
 	Unique  bool  // it is one at most
 	Rows    int64 // how many, about
 	Cost    float64
+	Inexact int // so many of Uses, the last ones, are tested again even if it is exact
 }
 
 // Cursor goes over rows.
@@ -86,11 +89,12 @@ func (t *table) Destroy() error    { return nil }
 
 var ops = map[vtab.ConstraintOp]string{
 	vtab.OpEQ: "=", vtab.OpLT: "<", vtab.OpLE: "<=", vtab.OpGT: ">", vtab.OpGE: ">=", vtab.OpISNULL: "is null", vtab.OpIS: "is",
+	vtab.OpISNOTNULL: "is not null",
 }
 
 func (t *table) BestIndex(info *vtab.IndexInfo) (err error) {
 	defer t.conn.guard(&err)
-	var q Question
+	q := Question{Columns: info.ColUsed}
 	var at []int // of each limit, where it stands
 	for i, c := range info.Constraints {
 		if op := ops[c.Op]; op != "" && c.Usable && c.Column >= 0 {
@@ -107,7 +111,7 @@ func (t *table) BestIndex(info *vtab.IndexInfo) (err error) {
 		info.IdxFlags = vtab.IndexScanUnique
 	}
 	for n, i := range c.Uses {
-		info.Constraints[at[i]].ArgIndex, info.Constraints[at[i]].Omit = n, c.Exact
+		info.Constraints[at[i]].ArgIndex, info.Constraints[at[i]].Omit = n, c.Exact && n < len(c.Uses)-c.Inexact
 	}
 	return nil
 }

@@ -29,6 +29,9 @@ func DecimalOf(n int64) Decimal { return Decimal{coef: big.NewInt(n)} }
 
 // ParseDecimal reads a finite number such as -12.50 or 1e3.
 func ParseDecimal(s string) (Decimal, error) {
+	if n, scale, ok := ShortDecimal(s); ok {
+		return Decimal{big.NewInt(n), scale}, nil
+	}
 	text := strings.Trim(s, blanks)
 	mantissa, exp := text, 0
 	if i := strings.IndexAny(text, "eE"); i >= 0 {
@@ -51,6 +54,31 @@ func ParseDecimal(s string) (Decimal, error) {
 		coef.Neg(coef)
 	}
 	return scaled(coef, len(frac)-exp)
+}
+
+// ShortDecimal reads a number of at most 18 digits, with nothing but a minus sign and a point besides, as
+// coefficient / 10^scale. It does not allocate. ok is false for any other text.
+func ShortDecimal(s string) (coefficient int64, scale int, ok bool) {
+	s, negative := strings.CutPrefix(s, "-")
+	point := -1
+	for i := range len(s) {
+		switch digit := s[i] - '0'; {
+		case digit <= 9:
+			coefficient = coefficient*10 + int64(digit)
+		case s[i] == '.' && point < 0:
+			point, scale = i, len(s)-i-1
+		default:
+			return 0, 0, false
+		}
+	}
+	digits := len(s)
+	if point >= 0 {
+		digits--
+	}
+	if negative {
+		coefficient = -coefficient
+	}
+	return coefficient, scale, digits > 0 && digits <= 18
 }
 
 // scaled makes coef / 10^scale, also for a scale below 0.
@@ -98,7 +126,15 @@ func (d Decimal) Sign() int { return d.int().Sign() }
 
 // weight is how many digits there are before the point; 0 or less for what is below 1.
 func (d Decimal) weight() int {
-	return len(new(big.Int).Abs(d.int()).Text(10)) - d.scale
+	return len(d.digits()) - d.scale
+}
+
+// digits are those of the coefficient, without a sign.
+func (d Decimal) digits() string {
+	if n := d.int(); n.IsInt64() { // much faster
+		return strings.TrimPrefix(strconv.FormatInt(n.Int64(), 10), "-")
+	}
+	return strings.TrimPrefix(d.int().Text(10), "-")
 }
 
 // String writes all digits.
@@ -106,7 +142,7 @@ func (d Decimal) String() string {
 	if !d.IsFinite() {
 		return FormatFloat(d.coarse())
 	}
-	digits := new(big.Int).Abs(d.int()).Text(10)
+	digits := d.digits()
 	if n := d.scale + 1 - len(digits); n > 0 {
 		digits = strings.Repeat("0", n) + digits
 	}
@@ -221,7 +257,7 @@ func (d Decimal) Leading() (weight, digit int) {
 	if d.Sign() == 0 {
 		return 0, 0
 	}
-	digits := new(big.Int).Abs(d.int()).Text(10)
+	digits := d.digits()
 	places := len(digits) - d.scale // before the point
 	weight = floorDiv(places-1, 4)
 	n := places - 4*weight // digits of the first group, 1 to 4

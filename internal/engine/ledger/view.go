@@ -86,6 +86,13 @@ func (w *View) WithNotes(own, both []byte) *View {
 	return &other
 }
 
+// OnPages returns the view with an equal state that stands on newer pages. It holds no memory of the earlier ones.
+func (w *View) OnPages(m state.Map) *View {
+	other := *w
+	other.state, other.earlier = m, PastState{}
+	return &other
+}
+
 // WithoutTime returns the view as if it had been asked for by its position, not by a time.
 func (w *View) WithoutTime() *View {
 	other := *w
@@ -272,6 +279,12 @@ func (w *View) List(q Query) iter.Seq2[Entry, error] {
 			yield(Entry{}, w.ledger.Damaged(err))
 		}
 	}
+}
+
+// Estimate counts the live keys of a query's range in the state of the view's commit.
+func (w *View) Estimate(q Query) (uint64, error) {
+	r := proof.Covered(record.RangeSubject{Space: w.space, Prefix: q.Prefix, From: q.From, To: q.To}, 0, nil, nil)
+	return w.state.Count(r)
 }
 
 // bounds are the stored keys between which a query's answers lie.

@@ -151,6 +151,7 @@ func (b *Binder) aggregate(x *syntax.Call, s *Scope) (*Node, error) {
 		return b.statistic(x, st.window(t, text+over, nodes, x.At), direct, s)
 	}
 	n := Native(t, st.define(&st.aggregates, text))
+	b.noteExtreme(st, n.Text, x, args)
 	if n.At = x.At; name == "string_agg" && x.Distinct {
 		return joined(n, args[1]), nil
 	}

@@ -31,11 +31,18 @@ type Binder struct {
 	Beside    *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
 	Late      bool             // constants that cannot be converted are an error when they are needed, not before
 
-	Names map[string]string // aliases, by the engine's name; nil: nobody asks
+	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
 	budget    budget
 	volatiles int // calls of volatile functions so far
+	unstable  int // uses so far of queries that lock rows, or whose rows may differ each time that they are computed
 	registers int // in use around the expression that is checked, see once
+}
+
+// Shown is what EXPLAIN calls a relation, and the columns of its table in the engine.
+type Shown struct {
+	Name    string
+	Columns []string
 }
 
 // New returns a binder that gives names the meaning that they have in a catalogue.
@@ -63,6 +70,7 @@ type Relation struct {
 
 	rowNames []string      // of the fields of its whole row, which a list of aliases does not change for a table; nil: its columns'
 	present  []*Attribute  // in a view: the columns that a stored relation has now
+	Stored   bool          // it is a table of the ledger, with a [SeekColumn]
 	Indexed  *IndexedTable // nil unless it is a table with a partial or expression index
 }
 
@@ -82,6 +90,11 @@ type Attribute struct {
 	Origin  Origin
 	pin     *Pin // in a view: the stored column that it is
 
+	Indexed bool // an index of its table has it
+	// Sorted is the hidden column of a stored table that has this column's value, but one greater than all others in
+	// place of NULL. The engine passes an order to a table only if NULL comes first in it. Empty: there is none.
+	Sorted   string
+	computed bool // it is an expression in a subquery that the engine may merge into the query around it
 	Database bool // a system table has the name of a database in it
 }
 
@@ -101,6 +114,7 @@ type Scope struct {
 	NoWindows string
 	inside    bool // of an aggregate's arguments
 
+	limited  bool                   // the query has a LIMIT
 	placed   bool                   // the rows want their places, see cut
 	Target   bool                   // the first table is to change: those beside it cannot use it
 	nullable bool                   // a join may put NULL in place of rows that are bound here
@@ -110,6 +124,7 @@ type Scope struct {
 	beside *Scope // what stands before a join in the same FROM, see aside
 	sets   bool   // set-returning functions are allowed here
 
+	joins     *joins     // of the FROM clause; nil: this is another kind of scope
 	steps     *steps     // of the SELECT; nil: this is another kind of scope
 	ordered   bool       // the SELECT has an ORDER BY
 	filter    bool       // in a WHERE or ON condition
@@ -128,6 +143,7 @@ type Common struct {
 	Text    string // how the engine names it
 	Schema  string // of the table without an alias that it stands for, see pinned
 	Columns []*Attribute
+	stable  bool // it has the same rows throughout the statement, and they are finite
 }
 
 // Wrong makes an error about a place in the statement.

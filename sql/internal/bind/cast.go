@@ -74,7 +74,7 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 		}
 	}
 	m := Apply("cast"+itoa(how), to, do, n)
-	m.At = n.At
+	m.At, m.op = n.At, "cast"
 	return m, nil
 }
 

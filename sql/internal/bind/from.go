@@ -5,13 +5,15 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/layers"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
 
-// From writes a FROM, and makes its relations known.
+// From writes a FROM, and makes its relations known. Pass the whole SELECT to [Binder.Joined] before it runs.
 func (b *Binder) From(list []syntax.From, s *Scope) (string, error) {
 	var texts []string
+	s.joins = &joins{first: b.Relations + 1, nested: s.nested()}
 	for i, f := range list {
 		apart := i > 0 && keepsRight(f) // it is one table beside those before it
 		free := func() {}
@@ -21,7 +23,7 @@ func (b *Binder) From(list []syntax.From, s *Scope) (string, error) {
 		case i > 0 && s.Target:
 			free = bar(s.Relations[:1], sqlstate.BadColumnReference)
 		}
-		text, err := b.relation(f, s)
+		text, err := b.enclosed(apart, f, s)
 		free()
 		if err != nil {
 			return "", err
@@ -65,6 +67,29 @@ func bar(tables []*Relation, code string) (free func()) {
 
 // relation writes a table, a query or a join, and adds what it has to the scope.
 func (b *Binder) relation(f syntax.From, s *Scope) (string, error) {
+	if j, is := f.(*syntax.Join); is {
+		return b.joinText(j, s)
+	}
+	relations, calls, unstable := b.Relations, b.volatiles, b.unstable
+	text, err := b.source(f, s)
+	if err != nil {
+		return "", err
+	}
+	return b.member(s, text, b.volatiles == calls && b.unstable == unstable && !layers.Uses(text, 1, relations)), nil
+}
+
+// enclosed is relation for a text that may be put in parentheses.
+func (b *Binder) enclosed(parentheses bool, f syntax.From, s *Scope) (string, error) {
+	if j := s.joins; parentheses {
+		defer func(outer int) { j.group = outer }(j.group)
+		j.groups++
+		j.group = j.groups
+	}
+	return b.relation(f, s)
+}
+
+// source is relation for anything but a join.
+func (b *Binder) source(f syntax.From, s *Scope) (string, error) {
 	switch f := f.(type) {
 	case *syntax.TableRef:
 		return b.tableRef(f, s)
@@ -87,8 +112,6 @@ func (b *Binder) relation(f syntax.From, s *Scope) (string, error) {
 			s.InSchema(b.resolver.SchemaOf(b.Catalog, *f.Of))
 		}
 		return text, err
-	case *syntax.Join:
-		return b.joinText(f, s)
 	}
 	return "", sqlstate.New(sqlstate.FeatureNotSupported, "this kind of table is not supported: %T", f)
 }
@@ -134,9 +157,6 @@ func (b *Binder) Named(s *Scope, text string, columns []*Attribute, alias string
 		}
 	}
 	s.Relations = append(s.Relations, r)
-	if b.Names != nil {
-		b.Names[name] = alias
-	}
 	return text + " AS " + name, nil
 }
 
@@ -148,6 +168,9 @@ func (b *Binder) tableRef(f *syntax.TableRef, s *Scope) (string, error) {
 	}
 	if w == nil {
 		return b.resolver.StoredRef(f, s)
+	}
+	if !w.stable {
+		b.unstable++
 	}
 	text, err := b.Named(s, w.Text, w.Columns, AliasOf(f), f.Columns, f.Name.At)
 	if err == nil {
@@ -165,13 +188,14 @@ func (b *Binder) inView() bool { return b.Depth > 0 }
 
 // joinText writes a join.
 func (b *Binder) joinText(j *syntax.Join, s *Scope) (string, error) {
-	in := &Scope{Outer: s.Outer, With: s.With, NoAggs: "JOIN conditions", NoWindows: "JOIN conditions", beside: s.aside(), mentions: s.mentions, query: s.query}
+	in := &Scope{Outer: s.Outer, With: s.With, NoAggs: "JOIN conditions", NoWindows: "JOIN conditions", beside: s.aside(), mentions: s.mentions, query: s.query, joins: s.joins}
 	in.nullable = s.nullable || j.Kind == "right" || j.Kind == "full"
+	first := len(s.joins.members)
 	left, err := b.relation(j.Left, in)
 	if err != nil {
 		return "", err
 	}
-	l := *in
+	l, middle := *in, len(s.joins.members)
 	in.beside, in.Relations, in.Columns = in.aside(), nil, nil
 	in.nullable = s.nullable || j.Kind == "left" || j.Kind == "full"
 	_, nested := j.Right.(*syntax.Join)
@@ -182,7 +206,7 @@ func (b *Binder) joinText(j *syntax.Join, s *Scope) (string, error) {
 	if j.Kind == "right" || j.Kind == "full" {
 		freeLeft = bar(l.Relations, sqlstate.BadColumnReference)
 	}
-	right, err := b.relation(j.Right, in)
+	right, err := b.enclosed(nested, j.Right, in)
 	freeLeft()
 	free()
 	if err != nil {
@@ -190,9 +214,21 @@ func (b *Binder) joinText(j *syntax.Join, s *Scope) (string, error) {
 	}
 	r := *in
 	in.Relations, in.Columns = slices.Concat(l.Relations, r.Relations), slices.Concat(l.Columns, r.Columns)
-	on, err := b.joinCondition(j, &l, &r, in)
+	conditions, err := b.joinCondition(j, &l, &r, in)
 	if err != nil {
 		return "", err
+	}
+	on, kind := " ON 1", j.Kind
+	if kind == "cross" {
+		kind = "inner"
+	}
+	if conditions != nil {
+		on = " ON " + b.condition(s.joins, kind, slices.Clip(s.joins.members[middle:]), conditions...)
+	} else if kind == "inner" {
+		on = ""
+	}
+	for i, m := range s.joins.members[first:] {
+		m.nullable = m.nullable || kind == "full" || kind == map[bool]string{true: "left", false: "right"}[first+i >= middle]
 	}
 	for kind, side := range map[string]*Scope{"left": &r, "right": &l} {
 		if j.Kind != kind && j.Kind != "full" {
@@ -240,14 +276,14 @@ func (b *Binder) alias(j *syntax.Join, s *Scope) error {
 	return nil
 }
 
-// joinCondition writes ON; with USING and NATURAL it merges the columns of that name.
-func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (string, error) {
+// joinCondition checks ON; with USING and NATURAL it merges the columns of that name.
+func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (conditions []*Node, err error) {
 	if j.On != nil {
 		n, err := b.Condition(j.On, both, "JOIN conditions")
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		return " ON " + b.Emit(n), nil
+		return []*Node{n}, nil
 	}
 	names := j.Using
 	if j.Natural {
@@ -258,22 +294,21 @@ func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (string, error
 			}
 		}
 	}
-	var conditions []string
 	var merged []visible
 	for _, name := range names {
 		a, err := b.shared(l, name, "left", j.At)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		c, err := b.shared(r, name, "right", j.At)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
 		same, err := b.compare("=", a, c, j.At)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		conditions = append(conditions, b.Emit(same))
+		conditions = append(conditions, same)
 		if a.Typ.Plain() != c.Typ.Plain() { // the merged column has the common type
 			t, err := b.common("JOIN/USING", a, c)
 			if err == nil {
@@ -283,7 +318,7 @@ func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (string, error
 				c, err = b.Cast(c, t, builtin.Implicitly)
 			}
 			if err != nil {
-				return "", err
+				return nil, err
 			}
 		}
 		one := a
@@ -296,19 +331,13 @@ func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (string, error
 			one = c
 		case "full":
 			if one, err = b.choose("coalesce", []*Node{a, c}, j.At); err != nil {
-				return "", err
+				return nil, err
 			}
 		}
 		merged = append(merged, visible{name, one})
 	}
 	both.Columns = append(merged, slices.DeleteFunc(both.Columns, func(c visible) bool { return slices.Contains(names, c.name) })...)
-	if conditions == nil {
-		if j.Kind == "inner" || j.Kind == "cross" {
-			return "", nil
-		}
-		return " ON 1", nil
-	}
-	return " ON " + strings.Join(conditions, " AND "), nil
+	return conditions, nil
 }
 
 // shared is the one column of a side that USING names.

@@ -30,8 +30,8 @@ type whereFacts struct {
 	equals map[string]*Node // for an expression, a value that does not depend on the row
 }
 
-// IndexConditions returns conditions for the engine, each beginning with AND, that let it use computed indexes.
-func (b *Binder) IndexConditions(where syntax.Expr, s *Scope) (text string, err error) {
+// indexConditions returns conditions for the engine, each beginning with AND, that let it use computed indexes.
+func (b *Binder) indexConditions(where syntax.Expr, s *Scope) (text string, err error) {
 	if !slices.ContainsFunc(s.Relations, func(r *Relation) bool { return r.Indexed != nil }) {
 		return "", nil
 	}

@@ -182,7 +182,45 @@ func (b *Binder) quantified(x *syntax.Quantified, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return b.quantify(x.Op, x.All, l, r, x.At)
+	n, err := b.quantify(x.Op, x.All, l, r, x.At)
+	if err != nil || x.Op != map[bool]string{true: "<>", false: "="}[x.All] || !s.filter || s.joins == nil {
+		return n, err
+	}
+	return b.inArray(n, x.All, s.joins)
+}
+
+// inArray writes = ANY or <> ALL of an array as IN or NOT IN. The engine then reads the array once, and can search an
+// index for each element. It returns n if the array is another one for each row and no index can help.
+func (b *Binder) inArray(n *Node, not bool, j *joins) (*Node, error) {
+	value, array := n.args[0], n.args[1]
+	varying, _ := j.uses(b.Emit(array))
+	column := j.alone(b.Emit(value))
+	joined := !not && value.column() != nil && column != nil && !slices.Contains(varying, column)
+	if n.Volatile || n.Wild || pgfmt.Comparable(value.Typ) != nil || value.Typ.Array || varying != nil && !joined {
+		return n, nil
+	}
+	elements := func(array any) []any {
+		if array == nil { // it makes the result NULL, as such an element does
+			return []any{nil}
+		}
+		return types.Elements(array.([]any))
+	}
+	text := "(" + b.Ordered(value) + map[bool]string{true: " NOT"}[not] + " IN "
+	if !joined || varying == nil && !value.column().Indexed { // one scan is enough, so the table need not know
+		text = "(+" + text[1:]
+	}
+	if array.IsConst && len(elements(array.Value)) < LongList {
+		var list []string
+		for _, e := range elements(array.Value) {
+			list = append(list, literalOf(ToEngine(value.Typ, e)))
+		}
+		return Native(n.Typ, text+"("+strings.Join(list, ",")+"))", value), nil
+	}
+	table, _, err := b.set([]*setCall{{
+		args: []*Node{array}, lenient: true, columns: []builtin.Field{{Type: value.Typ}},
+		do: func(_ *builtin.Env, a []any) (any, error) { return builtin.Each(elements(a[0])), nil },
+	}}, false)
+	return Native(n.Typ, text+table+")", value, array), err
 }
 
 // quantifiedQuery is x < ANY (query): true, false and unknown are the greatest, least and NULL among the answers.
@@ -194,6 +232,7 @@ func (b *Binder) quantifiedQuery(x *syntax.Quantified, s *Scope) (*Node, error) 
 	if err != nil {
 		return nil, err
 	}
+	relations, unstable := b.Relations, b.unstable
 	q, err := b.Subquery(x.Query, s)
 	if err != nil {
 		return nil, err
@@ -213,8 +252,19 @@ func (b *Binder) quantifiedQuery(x *syntax.Quantified, s *Scope) (*Node, error) 
 	if l.Volatile {
 		return nil, b.Wrong(x.At, sqlstate.FeatureNotSupported, "%s ANY or ALL of a subquery is not supported for a volatile left operand; compute it in a subquery in FROM", x.Op)
 	}
-	if q.constant { // the comparison runs again for each outer row, and the query must not
-		text = "WITH m AS MATERIALIZED (" + text + ") SELECT * FROM m"
+	switch {
+	case Turned[one.op] == "" && one.op != "<>" || b.unstable != unstable || layers.Uses(text, 1, relations):
+		if q.constant { // the comparison runs again for each outer row, and the query must not
+			text = "WITH m AS MATERIALIZED (" + text + ") SELECT * FROM m"
+		}
+	default: // the least value, the greatest and NULL decide the result, and are the same for each outer row
+		value := one.operands[1]
+		text = "WITH m AS MATERIALIZED (SELECT min(" + b.Ordered(value) + ") AS least,max(" + b.Ordered(value) + ") AS most,count(*) AS n,count(" +
+			b.Emit(value) + ") AS known FROM (" + text + ") AS " + name + ") SELECT least AS c1 FROM m WHERE known>0 " +
+			"UNION ALL SELECT most FROM m WHERE known>0 UNION ALL SELECT NULL FROM m WHERE known<n"
+		if one, err = b.compare(x.Op, one.operands[0], Native(value.Typ, name+".c1"), x.At); err != nil {
+			return nil, err
+		}
 	}
 	function, empty, decided := "max", "0", "1"
 	if x.All {

@@ -3,6 +3,7 @@ package bind
 import (
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -26,12 +27,17 @@ type Host interface {
 	Made() *Made
 	// Tick counts a row that is produced. An error ends the statement.
 	Tick() error
+	// JoinSpace returns where the session keeps hashed rows.
+	JoinSpace() *hashjoin.Space
+	// Arguments returns the parameters of the running statement, as the engine has them.
+	Arguments() []any
 }
 
 // Conn registers the functions and tables that the text of a query refers to. See [engine.Conn].
 type Conn interface {
 	Func(f engine.Func) int64
 	Table(columns string, t engine.Table) (name string, number int64, err error)
+	Lookup(name string) (t engine.Table, columns string)
 }
 
 // Resolver binds what depends on the ledger, the user's rights or locks. It calls back into the binder.

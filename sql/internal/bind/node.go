@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
@@ -44,6 +45,11 @@ type Node struct {
 	single    bool    // a scalar subquery that is volatile, but runs only once
 	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
 	conjuncts []*Node // of a volatile AND
+
+	// What the planner needs to know of a condition or a cast. op is "and", a comparison, "row " and a comparison, a
+	// pattern operator or "cast". The operands of the last two are in args.
+	op       string
+	operands []*Node
 }
 
 func Constant(t types.Type, v any) *Node {
@@ -83,6 +89,12 @@ func Native(t types.Type, text string, over ...*Node) *Node {
 	for _, o := range over {
 		n.Cols, n.far, n.Volatile = append(n.Cols, o.Cols...), n.far || o.far, n.Volatile || o.Volatile
 	}
+	return n
+}
+
+// as notes what kind of condition a node is, and returns the node.
+func (n *Node) as(op string, operands ...*Node) *Node {
+	n.op, n.operands = op, operands
 	return n
 }
 
@@ -177,25 +189,7 @@ func (b *Binder) Emit(n *Node) string {
 	}
 	number, known := b.calls[key]
 	if !known {
-		m, kinds, t := b.host.Made(), make([]types.Type, len(leaves)), n.Typ
-		for i, l := range leaves {
-			kinds[i] = l.Typ
-		}
-		number = b.conn.Func(func(args []driver.Value) (driver.Value, error) {
-			defer m.forget(m.bytes)
-			in := make([]any, len(args))
-			for i, a := range args {
-				var err error
-				if in[i], err = m.keep(m.bytes, FromEngine(kinds[i], a), nil); err != nil {
-					return nil, err
-				}
-			}
-			v, err := run(in)
-			if err != nil {
-				return nil, err
-			}
-			return ToEngine(t, v), nil
-		})
+		number = b.conn.Func(b.engineFunc(n.Typ, run, leaves))
 		b.calls[key] = number
 		b.Numbers = append(b.Numbers, number)
 	}
@@ -207,6 +201,26 @@ func (b *Binder) Emit(n *Node) string {
 		text += "," + b.Emit(l)
 	}
 	return text + ")"
+}
+
+// engineFunc makes a closure of type t a function over the engine's values of its leaves.
+func (b *Binder) engineFunc(t types.Type, run func(in []any) (any, error), leaves []*Node) engine.Func {
+	m, kinds := b.host.Made(), typesOf(leaves)
+	return func(args []driver.Value) (driver.Value, error) {
+		defer m.forget(m.bytes)
+		in := make([]any, len(args))
+		for i, a := range args {
+			var err error
+			if in[i], err = m.keep(m.bytes, FromEngine(kinds[i], a), nil); err != nil {
+				return nil, err
+			}
+		}
+		v, err := run(in)
+		if err != nil {
+			return nil, err
+		}
+		return ToEngine(t, v), nil
+	}
 }
 
 // closure puts functions that lie in each other together. What the engine has to give them is appended to leaves.

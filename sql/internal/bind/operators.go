@@ -22,7 +22,7 @@ func (b *Binder) binary(op string, l, r *Node, at int) (*Node, error) {
 		if err != nil {
 			return nil, err
 		}
-		return Native(types.Of(types.Bool), "("+b.Emit(l)+" "+strings.ToUpper(op)+" "+b.Emit(r)+")", l, r), nil
+		return Native(types.Of(types.Bool), "("+b.Emit(l)+" "+strings.ToUpper(op)+" "+b.Emit(r)+")", l, r).as(op, l, r), nil
 	case "=", "<>", "<", "<=", ">", ">=", "is distinct from", "is not distinct from":
 		return b.compare(op, l, r, at)
 	}
@@ -52,7 +52,7 @@ func (b *Binder) compare(op string, l, r *Node, at int) (*Node, error) {
 	}
 	t := l.Typ
 	if pgfmt.Comparable(t) == nil {
-		return Native(types.Of(types.Bool), "("+b.Ordered(l)+" "+engineOps[op]+" "+b.Emit(r)+")", l, r), nil
+		return Native(types.Of(types.Bool), "("+b.Ordered(l)+" "+engineOps[op]+" "+b.Emit(r)+")", l, r).as(op, l, r), nil
 	}
 	if t.Kind == types.JSON || t.Kind == types.Record {
 		return nil, b.noOperator(op, l, r, at)
@@ -60,6 +60,12 @@ func (b *Binder) compare(op string, l, r *Node, at int) (*Node, error) {
 	if t.Kind == types.JSONB && strings.ContainsAny(op[:1], "<>") && op != "<>" {
 		return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "ordering jsonb values is not supported")
 	}
+	return comparedInGo(op, l, r), nil
+}
+
+// comparedInGo compares two expressions of one type in a function.
+func comparedInGo(op string, l, r *Node) *Node {
+	t := l.Typ
 	n := Apply(op, types.Of(types.Bool), func(_ *builtin.Env, args []any) (any, error) {
 		if args[0] == nil || args[1] == nil {
 			switch op {
@@ -73,7 +79,7 @@ func (b *Binder) compare(op string, l, r *Node, at int) (*Node, error) {
 		return Holds(op, pgfmt.Order(t, args[0], args[1])), nil
 	}, l, r)
 	n.Lenient = true
-	return n, nil
+	return n
 }
 
 func Holds(op string, c int) bool {
@@ -172,7 +178,7 @@ func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
 	}
 	n, err := b.applied(op, f, []*Node{l, r})
 	if err == nil {
-		n.At = at
+		n.At, n.op = at, op
 	}
 	return n, err
 }

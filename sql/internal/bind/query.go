@@ -16,6 +16,7 @@ import (
 func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
 	q = unwrapped(q)
 	if q.Locks != nil {
+		b.unstable++
 		return b.resolver.Locking(q, outer)
 	}
 	s := &Scope{Outer: outer}
@@ -27,6 +28,7 @@ func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*A
 	if err != nil {
 		return "", nil, err
 	}
+	s.limited = q.Limit != nil
 	s.placed = q.Ties || far // the engine wants to know a LIMIT before the first row
 	cut, calls := "", b.volatiles
 	if q.Limit != nil || q.Offset != nil {
@@ -330,6 +332,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 			}
 		}
 		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
+		c.computed = op.All && op.Op == "union" && (lc[i].computed || rc[i].computed || l.Do != nil || r.Do != nil)
 		columns = append(columns, c)
 		ls, rs = append(ls, b.Ordered(l)+" AS "+c.Text), append(rs, b.Ordered(r)+" AS "+c.Text)
 	}

@@ -206,14 +206,18 @@ func (b *Binder) binaryExpr(x *syntax.Binary, s *Scope) (*Node, error) {
 		return b.records(x.Op, l, r, x.At)
 	}
 	lookup := x.Op == "=" && l.isColumn() && r.single && s.filter
+	operator := b.binary
 	if engineOps[x.Op] != "" && !lookup {
-		return b.leftToRight(x.Op, l, r, x.At)
+		operator = b.leftToRight
 	}
-	n, err := b.binary(x.Op, l, r, x.At)
-	if err == nil && lookup {
-		n.lookup = true
+	n, err := operator(x.Op, l, r, x.At)
+	if err != nil {
+		return nil, err
 	}
-	return n, err
+	if n.lookup = lookup; s.filter && s.joins != nil {
+		n = b.bounded(s.joins, n)
+	}
+	return n, nil
 }
 
 // rows compares two rows that are written down.
@@ -279,7 +283,7 @@ func (b *Binder) vectors(op string, l, r []*Node, at int) (*Node, error) {
 		l[i], r[i] = a, c
 		ls, rs = append(ls, b.Ordered(a)), append(rs, b.Ordered(c))
 	}
-	return Native(types.Of(types.Bool), "(("+strings.Join(ls, ",")+") "+op+" ("+strings.Join(rs, ",")+"))", slices.Concat(l, r)...), nil
+	return Native(types.Of(types.Bool), "(("+strings.Join(ls, ",")+") "+op+" ("+strings.Join(rs, ",")+"))", slices.Concat(l, r)...).as("row "+op, slices.Concat(l, r)...), nil
 }
 
 // rowQuery compares a row with the one that a query gives.

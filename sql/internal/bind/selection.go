@@ -38,18 +38,10 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 		return "", nil, err
 	}
 	st.last, s.steps, s.ordered = b.Relations, st, order != nil
-	if sel.Where != nil {
-		n, err := b.Condition(sel.Where, s, "WHERE")
-		b.compared(sel.Where, s)
-		if err != nil {
-			return "", nil, err
-		}
-		indexed, err := b.IndexConditions(sel.Where, s)
-		if err != nil {
-			return "", nil, err
-		}
-		st.where = " WHERE " + b.Emit(n) + indexed
+	if st.where, err = b.Where(sel.Where, s); err != nil {
+		return "", nil, err
 	}
+	b.compared(sel.Where, s)
 	s.sets = true
 	r := &result{distinct: sel.Distinct}
 	if r.items, err = b.Expand(sel.Items, s); err != nil {
@@ -88,8 +80,25 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 	for i, n := range r.nodes {
 		r.nodes[i] = st.windowKey(n)
 	}
+	b.fromIndexEnds(r, s)
 	text, err := b.write(r, s, sel.At)
+	if err == nil {
+		text, err = b.Joined(text, s)
+	}
 	return text, r.columns, err
+}
+
+// Where writes the WHERE clause for the FROM clause of a scope. x may be nil.
+func (b *Binder) Where(x syntax.Expr, s *Scope) (string, error) {
+	if x == nil {
+		return "", nil
+	}
+	n, err := b.Condition(x, s, "WHERE")
+	if err != nil {
+		return "", err
+	}
+	indexed, err := b.indexConditions(x, s)
+	return " WHERE " + b.condition(s.joins, "inner", nil, n) + indexed, err
 }
 
 // outputColumn checks item i of a select list, and appends it to the result.
@@ -115,7 +124,9 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose}
 	if n.isColumn() {
 		c.Table, c.Place, c.Database = n.Cols[0].Table, n.Cols[0].Place, n.Cols[0].Database
+		c.Indexed = n.Cols[0].Indexed
 	}
+	c.computed = !s.grouped && !r.distinct && (n.column() == nil || n.column().computed)
 	r.nodes, r.columns = append(r.nodes, n), append(r.columns, c)
 	return b.grouped(n, s)
 }

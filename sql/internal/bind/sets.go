@@ -125,8 +125,7 @@ func (b *Binder) set(calls []*setCall, ordinal bool) (text string, columns []*At
 	}
 	t.columns, t.args = len(names), len(args)
 	hidden = append(hidden, "here HIDDEN")
-	text, number, err := b.conn.Table(strings.Join(append(names, hidden...), ","), t)
-	b.Numbers = append(b.Numbers, number)
+	text, err = b.Table(strings.Join(append(names, hidden...), ","), t, t.types)
 	if args != nil {
 		text += "(" + strings.Join(args, ",") + ")"
 	}

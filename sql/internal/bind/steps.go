@@ -27,6 +27,7 @@ type steps struct {
 	windows      definitions
 	sets         []*listedSet
 
+	extremes   map[string]extreme    // by reference
 	setOf      map[string]*listedSet // by reference
 	windowKeys map[string]*Node      // volatile PARTITION BY and ORDER BY expressions of windows, by key
 }
@@ -237,6 +238,9 @@ func (b *Binder) writeOrder(stack *layers.Stack, r *result, s *Scope, at int) (s
 		stack.Clause(" WHERE " + nth + "=1")
 	}
 	if !postponed {
+		if text := s.indexOrder(r); text != "" {
+			return text, nil
+		}
 		return b.orderClause(r.order, !s.placed || r.distinct), nil
 	}
 	stack.Clause(b.orderClause(r.order, false))

@@ -127,7 +127,7 @@ func (b *Binder) logical(op string, l, r *Node, s *Scope, at int) (*Node, error)
 			put, get := b.register(l)
 			first, again = put.Text, get.Text
 		}
-		n = Native(n.Typ, "(CASE WHEN "+first+" IS "+decided+" THEN "+decided+" ELSE "+again+" "+strings.ToUpper(op)+" "+right+" END)", l, r)
+		n = Native(n.Typ, "(CASE WHEN "+first+" IS "+decided+" THEN "+decided+" ELSE "+again+" "+strings.ToUpper(op)+" "+right+" END)", l, r).as(op, l, r)
 	}
 	if op == "and" && n.Volatile {
 		n.conjuncts = slices.Concat(l.split(), r.split())
@@ -186,5 +186,5 @@ func (b *Binder) guarded(n *Node, s *Scope) *Node {
 		put, _ := b.register(Native(n.Typ, "CASE WHEN "+text+" THEN 1 WHEN 1 THEN 0 ELSE "+never+" END"))
 		last = append(last, put.Text)
 	}
-	return Native(n.Typ, "("+strings.Join(append(first, last...), " AND ")+")", n)
+	return Native(n.Typ, "("+strings.Join(append(first, last...), " AND ")+")", n).as("and", n.split()...)
 }

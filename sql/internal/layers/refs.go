@@ -2,6 +2,7 @@ package layers
 
 import (
 	"iter"
+	"slices"
 	"strings"
 )
 
@@ -63,6 +64,16 @@ func Rewrite(text string, replace func(Ref) string) string {
 func Uses(text string, first, last int) bool {
 	for r := range Refs(text) {
 		if r.Relation >= first && r.Relation <= last {
+			return true
+		}
+	}
+	return false
+}
+
+// Mentions reports whether a text has a word outside its string literals.
+func Mentions(text, word string) bool {
+	for i, part := range strings.Split(text, "'") {
+		if i%2 == 0 && slices.Contains(strings.FieldsFunc(part, func(c rune) bool { return c > 'z' || !inName(byte(c)) }), word) {
 			return true
 		}
 	}

@@ -2,6 +2,7 @@ package tables
 
 import (
 	"bytes"
+	"hash/maphash"
 	"iter"
 	"slices"
 	"sync"
@@ -12,10 +13,28 @@ import (
 // Chunk is some columns of all rows in a range of keys. It does not change.
 type Chunk struct {
 	Rows    int
-	Vectors []*Vector // by the place of the column; nil for one that was not read
+	Vectors []*Vector // by the place of the column; nil for one that was not read. The last is at [IDPlace].
 
 	keys Span
 	seq  uint64 // the position at which it was read
+}
+
+// IDPlace is the place by which to ask for the ids of a table's rows, as if they were a column.
+func IDPlace(t *Table) int { return len(t.Columns) }
+
+// ID returns the [KeyID] of row i, if the ids were read.
+func (c *Chunk) ID(i int) int64 { return int64(c.Vectors[len(c.Vectors)-1].words[i]) }
+
+var keySeed = maphash.MakeSeed()
+
+// KeyID makes a number of a key. Two keys of one number would be taken for one row by an outer join: of a billion rows
+// that happens once in tens of tables.
+func KeyID(key []byte) int64 { return int64(maphash.Bytes(keySeed, key)) }
+
+// Has reports whether some columns of a table are kept, although perhaps for an earlier position.
+func (c *Columns) Has(t *Table, places []int) bool {
+	k := c.find(t)
+	return len(k.chunks) > 0 && k.chunks[0].has(places)
 }
 
 func (c *Chunk) has(places []int) bool {
@@ -139,7 +158,15 @@ func (k *keptTable) with(places []int, maxBytes int) []int {
 // read reads a range from the ledger.
 func (c *Columns) read(w *graven.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
 	return InBatches(w, keys, c.chunkRows(), func(b Batch) (*Chunk, error) {
-		chunk := &Chunk{Rows: len(b.Entries), Vectors: make([]*Vector, len(t.Columns)), keys: b.Span, seq: w.Seq()}
+		chunk := &Chunk{Rows: len(b.Entries), Vectors: make([]*Vector, len(t.Columns)+1), keys: b.Span, seq: w.Seq()}
+		places := places
+		if i := slices.Index(places, IDPlace(t)); i >= 0 {
+			ids := &Vector{form: asInt, words: make([]uint64, chunk.Rows)}
+			for i := range b.Entries {
+				ids.words[i] = uint64(KeyID(b.Entries[i].Key))
+			}
+			chunk.Vectors[IDPlace(t)], places = ids, slices.Delete(slices.Clone(places), i, i+1)
+		}
 		if len(places) == 0 { // the keys tell how many rows there are
 			return chunk, nil
 		}

@@ -110,6 +110,9 @@ func (t *Table) Unique(number int) bool {
 // table's definition, so none of them ever gets old.
 var decoded = cache.New[rowOf, rowAt](64<<20, func(r rowOf) uint64 { return binary.BigEndian.Uint64(r.value[:]) })
 
+// LimitRowCache sets the memory for decoded rows, which all databases of the process share.
+func LimitRowCache(bytes int64) { decoded.SetLimit(bytes) }
+
 type rowOf struct {
 	table *Table
 	value record.ID

@@ -173,3 +173,13 @@ type changed struct {
 func (w changed) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 	return w.ListChanged(w.other, q)
 }
+
+// CountRows estimates the committed rows of a table. known is false if the view cannot tell at once.
+func CountRows(v View, t *Table) (rows int64, known bool) {
+	w, local := v.(stored)
+	if !local || t.Temporary() {
+		return 0, false
+	}
+	n, err := w.Estimate(graven.Query{Prefix: t.RowPrefix(0)})
+	return int64(n), err == nil // whatever is damaged fails the statement that reads it
+}

@@ -1,0 +1,118 @@
+package bind
+
+import (
+	"database/sql/driver"
+	"encoding/json"
+	"hash/maphash"
+	"math"
+	"strings"
+
+	"graven/sql/engine"
+	"graven/sql/internal/hashjoin"
+	"graven/sql/internal/pgfmt"
+	"graven/sql/types"
+)
+
+// Hashed makes a table searchable by equal values in its first columns, which have the given types. columns is its
+// declaration for the engine.
+func Hashed(space *hashjoin.Space, t engine.Table, columns string, kinds []types.Type) *hashjoin.Table {
+	h := &hashjoin.Table{Source: t, Width: strings.Count(columns, ",") + 1, Space: space}
+	for _, kind := range kinds {
+		h.Hashes = append(h.Hashes, hashFor(kind))
+	}
+	return h
+}
+
+var hashSeed = maphash.MakeSeed()
+
+// hashFor returns the hash of engine values of a type, or nil if they have no equality.
+func hashFor(t types.Type) hashjoin.Hash {
+	switch {
+	case t.Kind == types.Unknown || pgfmt.Comparable(t) != nil:
+		return nil
+	case pgfmt.Collate(t) == "":
+		return hashPlain
+	case t.Kind == types.Numeric && !t.Array:
+		return func(v driver.Value) int64 {
+			if text, is := v.(string); is {
+				return hashDigits(text)
+			}
+			return hashDigits(literalOf(v))
+		}
+	}
+	return func(v driver.Value) int64 { return hashValue(t.Elem(), FromEngine(t, v)) }
+}
+
+// hashPlain hashes a value that the engine compares without a collation.
+func hashPlain(v driver.Value) int64 {
+	switch x := v.(type) {
+	case int64:
+		return int64(maphash.Comparable(hashSeed, x))
+	case float64:
+		if x == math.Trunc(x) && x >= math.MinInt64 && x < math.MaxInt64 { // the engine takes 1 and 1.0 as equal
+			return hashPlain(int64(x))
+		}
+		return hashPlain(int64(math.Float64bits(x)))
+	case string:
+		return int64(maphash.String(hashSeed, x))
+	case []byte:
+		return int64(maphash.Bytes(hashSeed, x))
+	}
+	return 0
+}
+
+// hashDigits hashes the text of a number, whatever its scale.
+func hashDigits(text string) int64 {
+	if strings.ContainsAny(text, "eE") {
+		if d, err := types.ParseNumeric(text); err == nil {
+			text = d.String()
+		}
+	}
+	if strings.Contains(text, ".") {
+		text = strings.TrimSuffix(strings.TrimRight(text, "0"), ".")
+	}
+	if text == "-0" {
+		text = "0"
+	}
+	return int64(maphash.String(hashSeed, text))
+}
+
+// hashValue hashes a value of type t, or an array of them.
+func hashValue(t types.Type, v any) (hash int64) {
+	switch x := v.(type) {
+	case nil:
+		return 0
+	case []any:
+		for _, e := range x {
+			hash = hash*31 + hashValue(t, e) + 1
+		}
+		return hash
+	case string:
+		if t.Kind == types.JSONB {
+			return hashJSON(types.ReadJSON(x))
+		}
+		return hashPlain(x)
+	}
+	key, _ := types.AppendKey(nil, t, v) // a type without keys has one hash
+	return hashPlain(key)
+}
+
+func hashJSON(v any) (hash int64) {
+	switch x := v.(type) {
+	case string:
+		return hashPlain(x)
+	case json.Number:
+		return hashDigits(x.String())
+	case bool:
+		return map[bool]int64{true: 1, false: 2}[x]
+	case []any:
+		for _, e := range x {
+			hash = hash*31 + hashJSON(e) + 1
+		}
+	case map[string]any:
+		for name, e := range x {
+			hash += hashPlain(hashPlain(name) + hashJSON(e))
+		}
+	}
+	return hash
+}

@@ -1,0 +1,119 @@
+package sql
+
+import (
+	"database/sql/driver"
+	"fmt"
+	"iter"
+	"math/bits"
+
+	"graven/sql/engine"
+	"graven/sql/internal/bind"
+	"graven/sql/internal/tables"
+)
+
+// A scan of a whole table begins row by row, because it may end soon. After so many rows it continues with the table's
+// columns in chunks, which are several times faster to read, and are kept for the next scan.
+const (
+	rowsBeforeKeptChunks = 256
+	rowsBeforeNewChunks  = 8192
+)
+
+// inChunks returns a cursor that continues a scan of all rows in chunks, or c itself if it cannot. columns is as in
+// [engine.Question].
+func (s *source) inChunks(c *cursor, keys tables.Span, columns uint64) engine.Cursor {
+	w, local := c.reader.Local(keys)
+	if !local || s.table.Encrypted() || bits.Len64(columns) > min(len(s.table.Columns), 63) { // kept columns would outlive an erasure
+		return c
+	}
+	places := []int{tables.IDPlace(s.table)}
+	for i := range bits.Len64(columns) {
+		if columns>>i&1 == 1 {
+			places = append(places, i)
+		}
+	}
+	kept := &s.session.db.memo.Columns
+	scan := &chunkCursor{cursor: c, chunks: kept.Chunks(w, s.table, keys, places), from: rowsBeforeNewChunks}
+	if kept.Has(s.table, places) {
+		scan.from = rowsBeforeKeptChunks
+	}
+	return scan
+}
+
+// chunkCursor is a cursor whose rows after the first ones come from chunks.
+type chunkCursor struct {
+	*cursor
+	chunks iter.Seq2[*tables.Chunk, error]
+	from   int // rows that come from the cursor
+	given  int // rows so far
+
+	next  func() (*tables.Chunk, error, bool) // nil: rows come from the cursor
+	stop  func()
+	chunk *tables.Chunk
+	at    int
+}
+
+// Next implements [engine.Cursor].
+func (c *chunkCursor) Next() (bool, error) {
+	if c.given++; c.given == c.from+1 {
+		c.next, c.stop = iter.Pull2(c.chunks)
+		c.chunk, c.at = &tables.Chunk{}, c.from-1
+	}
+	if c.next == nil {
+		return c.cursor.Next()
+	}
+	for c.at++; c.at >= c.chunk.Rows; {
+		chunk, err, there := c.next()
+		if err != nil {
+			return c.resumeByRows()
+		}
+		if !there {
+			return false, nil
+		}
+		c.chunk, c.at = chunk, c.at-c.chunk.Rows
+	}
+	return true, c.source.session.tick()
+}
+
+// resumeByRows continues after a chunk could not be read. The query may end before the row that is the cause.
+func (c *chunkCursor) resumeByRows() (there bool, err error) {
+	c.stop()
+	c.next = nil
+	for range c.given - c.from {
+		if there, err = c.cursor.Next(); err != nil || !there {
+			break
+		}
+	}
+	return there, err
+}
+
+// Column implements [engine.Cursor].
+func (c *chunkCursor) Column(i int) (driver.Value, error) {
+	if c.next == nil {
+		return c.cursor.Column(i)
+	}
+	columns := c.source.table.Columns
+	if i >= len(columns) || c.chunk.Vectors[i] == nil {
+		return nil, fmt.Errorf("the engine reads column %d of table %q, which it has not announced", i+1, c.source.table.Name)
+	}
+	number, m := c.chunk.Vectors[i].At(c.at)
+	if number != nil {
+		return bind.ToEngine(columns[i].Typ, number), nil
+	}
+	return engineValue(columns[i].Typ, m)
+}
+
+// ID implements [engine.Cursor].
+func (c *chunkCursor) ID() (int64, error) {
+	if c.next == nil {
+		return c.cursor.ID()
+	}
+	return c.chunk.ID(c.at), nil
+}
+
+// Close implements [engine.Cursor].
+func (c *chunkCursor) Close() {
+	if c.next != nil {
+		c.stop()
+	}
+	c.cursor.Close()
+}
