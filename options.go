@@ -6,11 +6,15 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/budget"
 	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
 )
+
+// LeastMemory is the smallest [Options.Memory].
+const LeastMemory = budget.Least
 
 // Options are a store's settings. The zero value is useful.
 type Options struct {
@@ -30,7 +34,13 @@ type Options struct {
 	Queue int
 	// CacheBytes is each open vault's memory for pages of the index and the state. The default is 128 MiB. To fit, the
 	// index needs about 130 bytes for a key and its value, and proofs need about 180 more for the key's state.
+	// With Memory, the vaults share one cache unless CacheBytes is set.
 	CacheBytes int64
+	// Memory is one budget for the whole store, in bytes, which its vaults share as they need it. It covers the caches,
+	// the changes of the state that are not in pages yet, and their garbage at the collector's default setting. More
+	// memory makes large loads faster. Less than [LeastMemory] counts as that. If it is 0, each vault has its own caches
+	// of fixed sizes. docs/tuning.md lists what is outside the budget.
+	Memory int64
 
 	// SnapshotCommits and SnapshotEvery schedule snapshots: so many commits after the last one, or so much later by the
 	// times of the records, if there was a transaction. The defaults are 10,000 and 5 minutes. Negative means never.
@@ -69,7 +79,7 @@ func (o *Options) engine() *base.Options {
 	}
 	return &base.Options{
 		ReadOnly: o.ReadOnly, LockWait: o.LockWait, PublishEvery: o.PublishEvery,
-		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes,
+		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes, Memory: o.Memory,
 		SnapshotCommits: o.SnapshotCommits, SnapshotEvery: o.SnapshotEvery, SnapshotKeep: o.SnapshotKeep,
 		ScrubPeriod: o.ScrubPeriod, ScrubRate: o.ScrubRate,
 		OpenKey: o.OpenKey, SealKey: o.SealKey, MasterKey: o.MasterKey, Signer: o.Signer, Logger: o.Logger,

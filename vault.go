@@ -345,3 +345,11 @@ func each[From, To any](list []From, convert func(From) To) []To {
 	}
 	return out
 }
+
+// Memory returns the budget of the vault's store in bytes, or 0 if it has none. See [Options.Memory].
+func (v *Vault) Memory() int64 {
+	if b := v.View().engine().Ledger().Options.Budget; b != nil {
+		return b.Bytes()
+	}
+	return 0
+}

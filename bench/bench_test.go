@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 func TestClaims(t *testing.T) {
 	stores := []string{"commit", "growth", "load", "get", "open"}
 	want := map[string][]string{
-		"graven":           append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "package", "commands", "size"}, stores...),
-		"graven-384M":      append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "package", "commands", "size"}, stores...),
+		"graven":           append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "package", "commands", "size", "budget"}, stores...),
+		"graven-plain":     append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "package", "commands", "size", "budget"}, stores...),
 		"graven-encrypted": append([]string{"shred"}, stores...),
 		"graven-subjects":  append([]string{"shred"}, stores...),
 		"graven-server":    append([]string{"call", "guarded", "append", "vaults", "verify", "list"}, stores...),
@@ -45,8 +45,8 @@ func TestClaims(t *testing.T) {
 		"iavl-v2":          {"growth", "load", "get"},
 		"graven-sql":       {"sql"},
 		"immudb-sql":       {"sql"},
-		"postgres":         {"sql", "bulk"},
-		"graven-sql-node":  {"sql", "bulk"},
+		"postgres":         {"sql", "bulk", "reports"},
+		"graven-sql-node":  {"sql", "bulk", "reports"},
 		"graven-ingest":    {"ingest"},
 		"graven-s3":        {"s3"},
 		"minio":            {"s3"},

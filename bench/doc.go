@@ -25,12 +25,14 @@
 //   - vaults: 256 writers on one ledger, and spread over 100 of one store
 //   - growth: the load with a hundredth and a tenth of the entries
 //   - load: n entries, 1,000 a transaction, 4 committers, until all can be read
+//   - budget: the peak memory of that load and some gets, in one vault and spread over 100
 //   - get: random keys that are there and keys that are not, by 1 and 2 readers
 //   - verify: a proof made and checked, in the loaded store (wide transactions) and
 //     in one of transactions with a single entry
 //   - list: 100 keys in a row, without and with the proof that none is missing
 //   - sql: single statements of one connection, on a table of n rows with an index
 //   - bulk: a table of n rows loaded by COPY and by INSERT, summed and indexed
+//   - reports: the server's CPU time for joins, groups and lookups, with n rows in the largest table
 //   - s3: puts of 4 KiB by 64 clients, and objects of 256 MiB, through the S3 API
 //   - open: after a clean end, and after a process was killed while it had the
 //     store open with n/10 entries more

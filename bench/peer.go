@@ -189,9 +189,8 @@ func can[T any](p Peer) bool {
 // in a directory, or makes it there if that is missing.
 func kinds() []kind {
 	return slices.Concat([]kind{
-		kindOf("graven", "", openGraven(graven.Options{})),
-		// With as much memory as immudb takes for a million entries.
-		kindOf("graven-384M", "", openGraven(graven.Options{CacheBytes: 384 << 20})),
+		kindOf("graven", "", openGraven(withBudget())),
+		kindOf("graven-plain", "", openGraven(graven.Options{})),
 		kindOf("graven-encrypted", "", openEncrypted(0)),
 		kindOf("graven-subjects", "", openEncrypted(1000)),
 		kindOf("graven-envelope", "", openEnvelope(0)),

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 
-	"graven"
 	"graven/server"
 )
 
@@ -22,7 +21,7 @@ type gravenServer struct {
 }
 
 func openGravenServer(ctx context.Context, dir string) (*gravenServer, error) {
-	store, err := openGraven(graven.Options{})(ctx, dir)
+	store, err := openGraven(withBudget())(ctx, dir)
 	if err != nil {
 		return nil, err
 	}

@@ -35,6 +35,8 @@ const (
 	bindingsWork = "bindings" // is for the long form
 	disposeWork  = "dispose"  // is for the long form
 	archiveWork  = "archive"  // is for the long form
+	reportsWork  = "reports"  // is for the long form
+	budgetWork   = "budget"   // is for the long form
 	sizeWork     = "size"     // is for the long form
 )
 
@@ -51,6 +53,9 @@ func workloads() []workload {
 		{name: "vaults", fits: can[Splitter], parts: []part{{measure: vaults}}},
 		{name: growthWork, fits: can[Store], parts: []part{{share: 100, equal: true, measure: load}, {share: 10, equal: true, measure: load}}},
 		{name: loadWork, fits: can[Store], parts: []part{{loaded: true, equal: true, measure: load}}},
+		{name: budgetWork, fits: can[*gravenPeer], parts: []part{
+			{label: "1 vault", equal: true, measure: spreadLoad(1)}, {label: "100 vaults", equal: true, measure: spreadLoad(100)},
+		}},
 		{name: "get", fits: can[Store], parts: []part{{loaded: true, equal: true, measure: gets}}},
 		{name: "verify", fits: can[Prover], parts: []part{
 			{label: "transactions of 1,000", loaded: true, equal: true, measure: verifyWide},
@@ -65,6 +70,7 @@ func workloads() []workload {
 		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
 		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
 		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
+		{name: reportsWork, fits: can[*sqlServer], parts: []part{{measure: reportCosts}}},
 		{name: "ingest", fits: can[*ingestPeer], parts: []part{{measure: ingests}}},
 		{name: "s3", fits: can[*s3Peer], parts: []part{{measure: s3SmallPuts}, {measure: s3LargeObjects}}},
 		{name: "open", fits: durable, parts: []part{

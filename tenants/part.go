@@ -49,6 +49,7 @@ type Part struct {
 	Foreign        string // a folder that is none of its business
 	Shared         bool   // its user has other processes or folders too
 	URL            string // as clients reach this tenant
+	Memory         int64  // its share of [Supervisor.Memory]
 	// Settings has the path of each entry that the operator has given this tenant.
 	Settings map[Setting]string
 	// Contents has what the supervisor has fetched for a setting, which the worker uses instead of a file.

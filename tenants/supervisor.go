@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -41,6 +42,9 @@ type Supervisor struct {
 	Destinations func() []Destination
 	// Timeout is how long a process that is not busy may send no heartbeat before it is replaced; 0: [DefaultTimeout].
 	Timeout time.Duration
+	// Memory is the budget of all workers together, in bytes. A worker that starts gets an equal share, by the number of
+	// tenants at that time, in [Part.Memory].
+	Memory int64
 	// Env is the environment of the processes; nil: that of this one.
 	Env []string
 	// Provide is called before each start of a worker, with the paths of the tenant's entries. After an error, the start is
@@ -52,6 +56,8 @@ type Supervisor struct {
 
 	misnamed map[string]bool // stores whose folder is called as no tenant can be; that was said
 	unused   map[string]bool // tickets without a tenant's folder, which were reported
+
+	tenants atomic.Int64 // how many there were at the last look
 
 	ending sync.WaitGroup // workers that are shutting down
 
@@ -224,6 +230,7 @@ func (s *Supervisor) find() error {
 		}
 	}
 	s.reportUnusedTickets(there)
+	s.tenants.Store(int64(len(there)))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name, w := range s.workers {
@@ -325,7 +332,7 @@ func (s *Supervisor) introduce(l line, name string, w *child, run *workerRun) (l
 	p := Part{
 		Role: Worker, Heartbeat: s.timeout() / beats, Tenant: name, Folder: filepath.Join(s.Folder, name), Temp: s.in("tmp", name),
 		Token: TokenOf(s.Token, name), URL: s.URL + Prefix + name, Foreign: s.other(name), Shared: s.shares(name, w.user),
-		Settings: run.entries, Contents: run.Contents,
+		Settings: run.entries, Contents: run.Contents, Memory: s.Memory / max(s.tenants.Load(), 1),
 	}
 	w.versions.Store(&run.versions)
 	var peers *os.File

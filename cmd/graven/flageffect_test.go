@@ -97,6 +97,7 @@ var unseenFlags = map[string]string{
 	"dispose tsa-credentials":      "needs a vault with an authority",
 	"anchor-token-file":            "needs a vault that anchors in a Graven server",
 	"no-color":                     "needs a terminal",
+	"memory":                       "changes only the speed",
 	"lock-wait":                    "needs a locked store",
 	"passphrase-command":           "a reader runs it only for an encrypted key",
 	"master-key-command":           "a reader runs it only for an encrypted value",

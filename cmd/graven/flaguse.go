@@ -19,7 +19,7 @@ import (
 // Groups of global flags, separated by spaces.
 const (
 	keyFlags    = " passphrase-file passphrase-command signer-socket master-key-file master-key-command"
-	storeFlags  = " store lock-wait" + keyFlags
+	storeFlags  = " store lock-wait memory" + keyFlags
 	callFlags   = cli.LoginFlags + " consistency read-for read-case"
 	trustFlags  = " log-key trust-first-key"
 	serverFlags = " server trust-erasures" + callFlags + trustFlags
@@ -68,11 +68,11 @@ var flagUses = []flagUse{
 	{"init, rebuild, adopt, evict, recall, key encrypt, key decrypt", "vault output" + storeFlags, "", ""},
 	{"restore", "vault output" + storeFlags, "", ""}, // it has its own note for the flags of keys
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},
-	{"sync", "vault output lock-wait" + callFlags, "", ""},
+	{"sync", "vault output lock-wait memory" + callFlags, "", ""},
 	{"lane init", "vault output log-key" + storeFlags + callFlags, "", ""},
 	{"lane refresh", "vault output" + storeFlags + callFlags, "", ""},
 	{"lane send, lane import", "vault output" + storeFlags, "", ""},
-	{"lane merge, lane resolve", "vault output actor sign lock-wait", "store" + keyFlags, serverFlags},
+	{"lane merge, lane resolve", "vault output actor sign lock-wait memory", "store" + keyFlags, serverFlags},
 	{"lane, lane status, lane conflicts, lane origin", "vault output", storeFlags, serverFlags},
 	{"audit", "output read-for read-case" + cli.LoginFlags + trustFlags, "", ""},
 	{"serve", "output tsa-credentials anchor-token-file" + storeFlags, "", ""},

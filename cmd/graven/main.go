@@ -55,7 +55,7 @@ func main() {
 	// A broken pipe is an error of the write, so that the store is closed in
 	// order before the command ends without a word.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-	os.Exit(run(cli.UntilSignal(context.Background()), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(cli.OwnProcess(cli.UntilSignal(context.Background())), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
 // run executes a command line and returns the exit code.

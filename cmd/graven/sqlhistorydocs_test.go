@@ -16,3 +16,8 @@ func TestDocsSQLCatalogs(t *testing.T) {
 	t.Parallel()
 	docsPlay(t, "docs/sql-catalogs.md", 5)
 }
+
+func TestDocsSQLPlans(t *testing.T) {
+	t.Parallel()
+	docsPlay(t, "docs/sql-plans.md", 3)
+}

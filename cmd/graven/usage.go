@@ -25,7 +25,7 @@ type flagSection struct {
 // flags, and also receives any flag that no section names.
 func globalFlagSections(firstTitle string) []flagSection {
 	return []flagSection{
-		{firstTitle, []string{"store", "vault", "output", "actor", "server", "config", "lock-wait", "no-color"}},
+		{firstTitle, []string{"store", "vault", "output", "actor", "server", "config", "lock-wait", "memory", "no-color"}},
 		{"Flags for signing:", []string{"sign", "passphrase-file", "passphrase-command", "signer-socket"}},
 		{"Flags for encrypted values:", []string{"master-key-file", "master-key-command"}},
 		{"Flags for time stamps and anchors:", []string{"tsa-credentials", "anchor-token-file"}},

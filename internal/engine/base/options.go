@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"graven/internal/engine/budget"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/record"
@@ -60,6 +61,11 @@ type Options struct {
 	// open vault. Default: 128 MiB. Reads are fastest when what they want fits:
 	// about 130 bytes a key and value in the index, 180 a key in the state, for proofs.
 	CacheBytes int64
+	// Memory is the size of Budget in bytes; 0: there is none. WithDefaults creates Budget, which copies of its result share.
+	Memory int64
+	Budget *budget.Budget
+	// SharedCache is set by WithDefaults if the vaults use the cache of Budget, and not one of CacheBytes each.
+	SharedCache bool
 	// SnapshotCommits and SnapshotEvery say when a vault makes a snapshot by itself:
 	// so many commits after the last one, or so long by the times of the records, if
 	// there was a transaction since. Defaults: 10,000 and 5 minutes; below 0: never.
@@ -118,6 +124,9 @@ func (o Options) WithDefaults() Options {
 	set(&o.BatchBytes, 8<<20)
 	o.BatchBytes = min(o.BatchBytes, 512<<20) // a group's frame in the WAL stays below its limit
 	set(&o.Queue, 65536)
+	if o.Memory > 0 && o.Budget == nil {
+		o.Budget, o.SharedCache = budget.New(o.Memory), o.CacheBytes <= 0
+	}
 	if o.CacheBytes <= 0 {
 		o.CacheBytes = 128 << 20
 	}
@@ -134,7 +143,9 @@ func (o Options) WithDefaults() Options {
 		o.WALBytes = 8 << 20
 	}
 	if o.StateBytes <= 0 {
-		o.StateBytes = 32 << 20
+		if o.StateBytes = 32 << 20; o.Budget != nil {
+			o.StateBytes = min(o.StateBytes, o.Budget.ForChanges()/2)
+		}
 	}
 	set(&o.StatePuts, 65536)
 	set(&o.ClosePuts, 1024)

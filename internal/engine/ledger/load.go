@@ -79,7 +79,9 @@ func (l *Ledger) NewScan() (s *logscan.Scanner, line journal.LineFunc, finish fu
 	if l.Tiles, err = tilestore.Open(l.Dir.Sub("tile")); err != nil {
 		return nil, nil, nil, err
 	}
-	l.Tiles.LimitCache(l.Options.CacheBytes / 4)
+	if l.Tiles.LimitCache(l.Options.CacheBytes / 4); l.Options.SharedCache {
+		l.Tiles.ShareCache(l.Options.Budget.Pages())
+	}
 	leaves := make([]merkle.Hash, 0, 512)
 	finish = func() {
 		l.Tiles.Append(leaves)

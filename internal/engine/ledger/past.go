@@ -132,7 +132,11 @@ func (w *View) StateAt(commit uint64) (state.Map, error) {
 
 // KeepState keeps a state for who asks for it again, or for one behind it.
 func (w *View) KeepState(s PastState) {
-	w.ledger.Past.keep(s, StatePressure*w.ledger.Options.StateBytes) // as much as the committer's own
+	most := StatePressure * w.ledger.Options.StateBytes // as much as the committer's own
+	if b := w.ledger.Options.Budget; b != nil {
+		most = b.ForPast()
+	}
+	w.ledger.Past.keep(s, most)
 }
 
 // PagedBefore is the newest state at or before a commit that is in pages.

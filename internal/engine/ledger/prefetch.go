@@ -17,7 +17,7 @@ const cachedKeyBytes = 180
 // not. It does nothing while the whole state is small beside the cache.
 func (w *View) PrefetchForCaller(ops []record.Op) {
 	m := w.State()
-	if len(ops) >= state.MinFetch || int64(m.Len())*cachedKeyBytes < w.ledger.Options.CacheBytes {
+	if len(ops) >= state.MinFetch || int64(m.Len())*cachedKeyBytes < w.ledger.read.Limit() {
 		return
 	}
 	for _, key := range storedKeys(ops) {

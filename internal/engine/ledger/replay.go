@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
+	"graven/internal/engine/pace"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
@@ -259,7 +260,11 @@ func (r *Replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 			}
 		}
 	}
-	heavy := r.Edit != nil && (r.Edit.Weight() >= int64(times)*l.Options.StateBytes || r.Edit.Puts() >= times*l.Options.StatePuts)
+	limits := pace.Sets{Bytes: int64(times) * l.Options.StateBytes, Puts: times * l.Options.StatePuts}
+	if b := l.Options.Budget; b != nil && r.late { // what a load has left is put again without a set between
+		limits = limits.LoadingWithin(b.ForChanges())
+	}
+	heavy := r.Edit != nil && limits.Due(r.Edit.Weight(), r.Edit.Puts())
 	if !heavy && (r.Edit == nil || !l.Pins.asksFor(seq+1)) {
 		return nil
 	}

@@ -74,6 +74,9 @@ func OpenIndex(dir fsx.Dir, g *record.Genesis, read *cache.Pages) (x *index.Inde
 // openRooms opens index and pages, and says what it met.
 func (l *Ledger) openRooms() (notes []string, err error) {
 	read := cache.NewPages(l.Options.CacheBytes)
+	if l.Options.SharedCache {
+		read = l.Options.Budget.Pages()
+	}
 	l.read, l.opPlaces = read, read.Files()
 	if l.Index, notes, err = OpenIndex(l.Dir.Sub("index"), l.Genesis, read); err != nil {
 		return nil, err

@@ -15,5 +15,9 @@ type Sets struct {
 // garbage collector multiplies it by about three.
 func (s Sets) Loading() Sets { return Sets{s.Bytes * 3 / 2, s.Puts * 4} }
 
+// LoadingWithin returns the limits during a bulk load that may take so many bytes. The puts stay bounded whatever the
+// memory, because a restart after a crash repeats them.
+func (s Sets) LoadingWithin(bytes int64) Sets { return Sets{max(bytes, s.Bytes), s.Puts * 16} }
+
 // Due reports whether a set should be written, for changes of so many bytes and puts.
 func (s Sets) Due(bytes int64, puts int) bool { return bytes >= s.Bytes || puts >= s.Puts }

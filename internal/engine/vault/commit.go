@@ -238,14 +238,16 @@ func (com *committer) commitLoop() {
 		if stop == nil && filling == nil && syncing == nil {
 			return
 		}
-		queue, chores := com.queue, com.chores
+		queue, chores, grounded := com.queue, com.chores, com.vault.compactor.grounded
 		if stop == nil || com.held != nil || filling != nil && com.closed(filling) {
 			queue = nil
 		}
 		if filling != nil || syncing != nil {
-			chores = nil
+			chores, grounded = nil, nil
 		}
 		select {
+		case <-grounded:
+			com.vault.compactor.restOnGround()
 		case c := <-chores:
 			c.done <- c.do()
 		case r := <-queue:

@@ -47,3 +47,17 @@ func (c *compactor) leaveOldGround(view *ledger.View) {
 		c.ground.CompareAndSwap(g, nil)
 	}
 }
+
+// restOnGround moves an idle committer and its view to the newest ground. Otherwise they would hold the changes that
+// are in pages now until the next write.
+func (c *compactor) restOnGround() {
+	g, view := c.ground.Load(), c.ledger.View()
+	if g == nil || c.ledger.Tip.Next != view.Size() {
+		return
+	}
+	c.ledger.Tip.State = g.rebase(c.ledger.Tip.State)
+	view = view.OnPages(c.ledger.Tip.State)
+	c.ledger.Current.Store(view)
+	c.leaveOldGround(view)
+	c.noteChanges()
+}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/budget"
 	"graven/internal/engine/ledger"
-	"graven/internal/engine/pace"
 	"graven/internal/engine/snapshot"
 	"graven/internal/storage/index"
 	"graven/state"
@@ -28,6 +28,10 @@ type compactor struct {
 	bulkEnd atomic.Uint64               // size of the log after the newest large group
 	ground  atomic.Pointer[ground]      // from the keeper to the committer
 	paged   atomic.Pointer[state.Map]   // the newest pages that became a ground; nil: the one of the open holds
+
+	share     *budget.Share // fixed: nil without a memory budget
+	loadEnded atomic.Uint64 // bulkEnd when a load was last seen to pause
+	grounded  chan struct{} // buffered 1: there is a new ground for a committer that is idle
 }
 
 // keep does what follows behind settle, at its leisure: it writes pages of the state
@@ -80,15 +84,6 @@ func (c *compactor) stateHeavy() bool {
 	return c.sets().Due(now.Weight(), now.Puts())
 }
 
-// sets returns the limits of the state now. A bulk load lasts until its last group is published.
-func (c *compactor) sets() pace.Sets {
-	limits := pace.Sets{Bytes: c.ledger.Options.StateBytes, Puts: c.ledger.Options.StatePuts}
-	if c.bulkEnd.Load() > c.vault.Published() {
-		return limits.Loading()
-	}
-	return limits
-}
-
 // writeState writes the pages of the newest settled state, and prepares the ground
 // for the committer to go on from.
 func (c *compactor) writeState() error {
@@ -116,6 +111,7 @@ func (c *compactor) writeStateOf(view *ledger.View) error {
 	c.paged.Store(&m)
 	c.ground.Store(g)
 	c.settled.Store(nil) // it holds the memory of the old ground
+	poke(c.grounded)
 	return nil
 }
 
@@ -152,9 +148,13 @@ func (c *compactor) makeAll(ctx context.Context) error {
 func (c *compactor) keepLoop(ctx context.Context) {
 	defer c.keepers.Done()
 	c.keepOnce(ctx)
+	var pause pauseWatch
 	for {
+		pause.renew(c)
 		select {
 		case <-c.covered:
+		case <-pause.timer:
+			pause.expire(c)
 		case <-ctx.Done():
 			return
 		}

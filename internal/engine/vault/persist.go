@@ -75,6 +75,7 @@ func (c *committer) persist(g *group) (err error) {
 	c.refuseDisposed(g)
 	c.vault.grown.ring()
 	c.vault.compactor.leaveOldGround(view)
+	c.vault.compactor.noteChanges()
 	c.reply(g, view)
 	if c.vault.replica.shared == nil || g.after.Policy.Retains() && ledger.Disposes(g.touched) { // otherwise the cluster says when: see Settle
 		c.vault.publisher.wake()

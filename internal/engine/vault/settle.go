@@ -349,7 +349,7 @@ func (c *committer) relieve() error {
 		}
 	}
 	runs := c.ledger.EndedRuns() >= ledger.RunPressure
-	state := c.ledger.View().State().Weight() >= c.vault.compactor.sets().Bytes+c.ledger.Options.StateBytes && c.vault.compactor.stateHeavy() // if pages can be written at all
+	state := c.ledger.View().State().Weight() >= c.vault.compactor.statePressure() && c.vault.compactor.stateHeavy() // if pages can be written at all
 	if !runs && !state {
 		return nil
 	}

@@ -100,6 +100,11 @@ func (v *Vault) start() {
 	v.publisher.settlerGone = make(chan struct{})
 	v.compactor.covered = make(chan struct{}, 1)
 	v.compactor.sealed = make(chan struct{}, 1)
+	v.compactor.grounded = make(chan struct{}, 1)
+	if b := v.ledger.Options.Budget; b != nil && v.ledger.ReadOnly == "" {
+		v.compactor.share = b.Join(v.compactor.wake)
+		v.compactor.noteChanges()
+	}
 	ctx := v.ledger.Context()
 	if v.committer.wal != nil && v.ledger.ReadOnly != "" { // it was opened for writing, and may not be written
 		v.ledger.MadeNothing()
@@ -157,7 +162,9 @@ func (v *Vault) Close() error {
 	}
 	v.publisher.settling.Lock() // a Publish under way ends first, a later one finds the vault closed
 	defer v.publisher.settling.Unlock()
-	v.ended.Store(true)
+	if v.ended.Store(true); v.compactor.share != nil {
+		v.compactor.share.Leave()
+	}
 	return errors.Join(append(errs, v.closeRooms())...)
 }
 

@@ -11,7 +11,7 @@ func TestLimitCache(t *testing.T) {
 		s := &Store{cache: newCache()}
 		s.LimitCache(bytes)
 		for n := range uint64(3 * cacheTiles) {
-			s.cache.Put(merkle.TileID{Index: n}, nil, 1)
+			s.cache.Put(merkle.TileID{Index: n}, nil)
 		}
 		if got := s.cache.Len(); got > want || got < want/2 {
 			t.Errorf("with %d bytes the cache has %d tiles, expected %d", bytes, got, want)

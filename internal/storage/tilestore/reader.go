@@ -95,7 +95,7 @@ func (r *Reader) onDisk(id merkle.TileID) (*tile, error) {
 	if got != want {
 		return nil, r.store.damage(id, 0, fmt.Sprintf("hashes with root %v", want), got.String())
 	}
-	r.store.cache.Put(id, t, 1)
+	r.store.cache.Put(id, t)
 	return t, nil
 }
 

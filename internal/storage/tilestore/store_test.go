@@ -410,7 +410,7 @@ func TestFlushOnAReadOnlyDisk(t *testing.T) {
 func TestCacheIsBounded(t *testing.T) {
 	c := newCache()
 	for n := range uint64(3 * cacheTiles) {
-		c.Put(id(0, n), new(tile), 1)
+		c.Put(id(0, n), new(tile))
 		c.Get(id(0, 0)) // stays because it is used
 	}
 	if n := c.Len(); n > cacheTiles || n < cacheTiles*9/10 {

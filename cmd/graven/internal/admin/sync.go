@@ -191,7 +191,7 @@ func namesAt(ctx context.Context, a *cli.App, from *syncEnd, o syncOptions) (nam
 	case from.folder != "":
 		return transport.Names(from.folder)
 	}
-	source, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), graven.Options{ReadOnly: true, LockWait: a.Conf.LockWait})
+	source, err := local.OpenWithArchive(ctx, from.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, a, graven.Options{ReadOnly: true, LockWait: a.Conf.LockWait}))
 	if err != nil {
 		return nil, adviseStore(err)
 	}
@@ -215,7 +215,7 @@ func runSync(ctx context.Context, a *cli.App, from, to *syncEnd, o syncOptions) 
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
 		defer func() { undo(err) }()
-		if to.store, err = local.OpenForSync(ctx, to.dir, graven.Options{LockWait: a.Conf.LockWait}); errors.Is(err, graven.ErrLocked) {
+		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait})); errors.Is(err, graven.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {
 			return err

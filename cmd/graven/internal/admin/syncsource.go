@@ -23,7 +23,7 @@ type syncSource struct {
 }
 
 func (s *syncSource) open(ctx context.Context) (err error) {
-	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), graven.Options{ReadOnly: true, LockWait: s.a.Conf.LockWait}); err != nil {
+	if s.store, err = local.OpenWithArchive(ctx, s.dir, target.ArchiveReader(ctx), target.WithMemory(ctx, s.a, graven.Options{ReadOnly: true, LockWait: s.a.Conf.LockWait})); err != nil {
 		return adviseStore(err)
 	}
 	if s.vault, err = s.store.Vault(ctx, s.name); err == nil {

@@ -30,6 +30,7 @@ import (
 //	actor = "alice"           who writes, as it is recorded
 //	sign = "alice.skey"       the signing key, where the policy wants it; in a file relative to that
 //	lock-wait = "2s"          how long to wait for a store that another process holds
+//	memory = "2GiB"           the budget of the store
 //	no-color = false
 //	signer-socket = "socket"  of the graven signer that has the vaults' signing keys
 //	passphrase-file = "pass"  opens the vaults' signing keys; new ones are encrypted with it
@@ -85,6 +86,9 @@ type Config struct {
 	Actor    string        `koanf:"actor"`
 	Sign     string        `koanf:"sign"`
 	LockWait time.Duration `koanf:"lock-wait"`
+	// Memory is the text of the setting; see MemoryBudget.
+	Memory string `koanf:"memory"`
+	memory Size
 	// PassphraseFile holds the passphrase of the vaults' signing keys; empty: a person is asked.
 	PassphraseFile string `koanf:"passphrase-file"`
 	// MasterKeyFile holds the secret that protects the vaults' keyrings.
@@ -109,7 +113,7 @@ type Config struct {
 }
 
 // Settings are the keys that may stand in a file.
-var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command", "tsa-credentials", "anchor-token-file", "sql-read-committed", "shred-every", "dispose-every", "renew-every"}
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "memory", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command", "tsa-credentials", "anchor-token-file", "sql-read-committed", "shred-every", "dispose-every", "renew-every"}
 
 // LoginFlags are the global flags for connecting and logging in to a server, each after a space.
 const LoginFlags = " token-file server-ca client-cert client-key"
@@ -139,6 +143,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("actor", "", "name to record as the author of a write, up to 256 bytes")
 	f.String("sign", "", "file with the signing key or key reference of --actor, if the vault policy requires signatures")
 	f.Duration("lock-wait", 2*time.Second, "how long to wait for a store that another process has locked")
+	f.String("memory", "", "memory budget for the store, such as 512MiB (default: a quarter of the machine's, up to 4GiB)")
 	f.String("passphrase-file", "", "file with the passphrase that decrypts the vault's signing keys and encrypts new ones")
 	f.String("passphrase-command", "", "program, with its arguments, that prints the passphrase; no shell runs it")
 	f.String("signer-socket", "", "socket of the graven signer process that holds the vault's signing keys")
@@ -216,7 +221,7 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	if c.LockWait < 0 {
 		return Usage("lock-wait %v: expected at least 0", c.LockWait)
 	}
-	return nil
+	return c.loadMemory()
 }
 
 // checkOutput refuses a format that the command cannot print. Listings declare CSV in an annotation.

@@ -28,6 +28,7 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 		}
 	}
 	a.Conf.Store = p.Folder
+	a.Conf.UseMemory(max(p.Memory, graven.LeastMemory))
 	for setting, value := range settingsOf(a, o) {
 		*value = p.Settings[setting]
 	}

@@ -23,6 +23,13 @@ func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (graven.Opti
 	})
 }
 
+// WithMemory gives a store the command's memory budget. [WithKeys] includes it.
+func WithMemory(ctx context.Context, a *cli.App, o graven.Options) graven.Options {
+	a.Conf.LimitHeap(ctx)
+	o.Memory = a.Conf.MemoryBudget()
+	return o
+}
+
 // OpenWith opens the store of this machine alone.
 func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store, error) {
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {

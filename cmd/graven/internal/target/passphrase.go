@@ -25,6 +25,7 @@ func WithKeys(ctx context.Context, a *cli.App, o graven.Options) (graven.Options
 
 // WithKeysThrough is [WithKeys] for a process that reaches its signer with dial.
 func WithKeysThrough(ctx context.Context, a *cli.App, o graven.Options, dial func(context.Context, string, string) (net.Conn, error)) (_ graven.Options, err error) {
+	o = WithMemory(ctx, a, o)
 	var remote *signer.Client
 	if a.Conf.SignerSocket != "" {
 		remote = signer.NewClientThrough(a.Conf.SignerSocket, dial)
