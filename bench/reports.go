@@ -26,7 +26,8 @@ func reportCosts(ctx context.Context, t task) ([]metric, error) {
 			return value, err
 		}
 		if d.Postgres { // all of its work is then in the process of this connection
-			own, err := exec("SELECT pg_backend_pid(), set_config('max_parallel_workers_per_gather', '0', false), set_config('jit', 'off', false)")
+			own, err := exec("SELECT pg_backend_pid(), set_config('max_parallel_workers_per_gather', '0', false), set_config('jit', 'off', false), " +
+				"set_config('statement_timeout', '1min', false)")
 			if pid, _ = strconv.Atoi(own); err != nil {
 				return nil, err
 			}

@@ -72,3 +72,4 @@ SELECT v, n FROM narrow UNION ALL SELECT 'Zz', '1.25' ORDER BY 1;
 SELECT * FROM (VALUES ('a'::varchar(1), 1::numeric(3,1)), ('Zz', '1.25')) AS x;
 SELECT lag(n, 1, '1.25') OVER (), lead(v, 1, 'Zz') OVER (), nullif('1.25', n), array_append(a, '1.25'), a || '{1.25}' FROM narrow;
 SELECT 1.3::numeric(3,1) IN ('1.25', '7'), 1.3::numeric(3,1) = '1.25', 1.3::numeric(3,1) = ANY ('{1.25}'), 'a'::varchar(1) IN ('Zz', 'b');
+SELECT unnest(array_agg(s::char(3) ORDER BY id))::text FROM (VALUES (1, 'a'), (2, 'bcd')) t(id, s);

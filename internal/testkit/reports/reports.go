@@ -22,7 +22,8 @@ type Report struct {
 type Database struct {
 	// Rows is the size of the largest table, lineitem. Orders and payments have a quarter of it, and the others less.
 	Rows int
-	// Postgres selects the texts for PostgreSQL, where ordinary tables stand for the history and the past.
+	// Postgres selects the texts for PostgreSQL, where ordinary tables stand for the history and the past. Where
+	// PostgreSQL would take quadratic time, it gets an index or another form of the query.
 	Postgres bool
 
 	past, recent string // positions in Graven
@@ -86,6 +87,7 @@ func (d *Database) Load(exec Exec) (err error) {
 		do("CREATE TABLE orders_past AS SELECT * FROM orders")
 		do("CREATE TABLE orders_history AS SELECT *, 1 AS version, 1 AS seq, timestamptz '2026-01-01' AS time FROM orders")
 		do("CREATE INDEX ON orders_history (seq); CREATE INDEX ON orders_history (time); CREATE INDEX ON orders_history (id)")
+		do("CREATE INDEX ON lineitem (part_id); SET work_mem = '64MB'") // without them, correlated subqueries and NOT IN are quadratic
 	} else {
 		d.past = do("SELECT max(seq) FROM graven.log")
 	}
@@ -107,6 +109,11 @@ func (d *Database) Reports() (list []Report) {
 	names := strings.NewReplacer("{past}", past, "{recent}", d.recent, "{orders}", fmt.Sprint(d.Rows/4))
 	for one := range strings.SplitSeq(strings.TrimSuffix(text, ";\n"), ";\n") {
 		name, query, _ := strings.Cut(strings.TrimPrefix(one, "-- "), "\n")
+		if ours, theirs, has := strings.Cut(query, "\n-- in PostgreSQL\n"); has && d.Postgres {
+			query = theirs
+		} else {
+			query = ours
+		}
 		list = append(list, Report{name, names.Replace(query), strings.HasPrefix(name, "lookup: ")})
 	}
 	return list

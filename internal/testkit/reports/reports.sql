@@ -15,7 +15,9 @@ SELECT count(*) FROM orders o JOIN payments p ON p.id % 1000 = o.id % 1000 AND p
 -- join on a cast that a filter guards
 SELECT count(*) FROM orders o LEFT JOIN payments p ON p.id % 2 = 0 AND p.code::int = o.id + 0;
 -- join on IS NOT DISTINCT FROM
-SELECT count(*) FROM orders o JOIN payments p ON upper(p.ref) IS NOT DISTINCT FROM upper(o.ref);
+SELECT count(*) FROM orders o JOIN payments p ON upper(p.ref) IS NOT DISTINCT FROM upper(o.ref)
+-- in PostgreSQL
+SELECT count(*) FROM orders o JOIN payments p ON upper(p.ref) = upper(o.ref);
 -- three tables joined on expressions
 SELECT count(*) FROM payments p JOIN orders o ON lower(o.ref) = lower(p.ref) JOIN customer c ON lower(c.email) = lower(o.email);
 -- left join on an expression
@@ -32,7 +34,9 @@ FULL JOIN (SELECT order_id / 2 AS k, count(*) AS n FROM payments GROUP BY 1) b U
 -- equality and a range
 SELECT count(*) FROM orders a JOIN orders b ON b.email = a.email AND b.id < a.id;
 -- unselective equality and a narrow range
-SELECT count(*) FROM orders a JOIN orders b ON b.status = a.status AND b.id BETWEEN a.id - 3 AND a.id + 3;
+SELECT count(*) FROM orders a JOIN orders b ON b.status = a.status AND b.id BETWEEN a.id - 3 AND a.id + 3
+-- in PostgreSQL
+SELECT count(*) FROM orders a, LATERAL (SELECT status FROM orders WHERE id BETWEEN a.id - 3 AND a.id + 3 OFFSET 0) b WHERE b.status = a.status;
 -- unselective index and an expression
 SELECT count(*) FROM orders a JOIN orders b ON b.status = a.status AND lower(b.ref) = lower(a.ref);
 -- subqueries joined on computed columns
@@ -56,11 +60,17 @@ SELECT count(*) FROM orders o WHERE NOT EXISTS (SELECT 1 FROM paid v WHERE v.key
 -- NOT IN
 SELECT count(*) FROM orders WHERE lower(ref) NOT IN (SELECT lower(ref) FROM payments);
 -- at least ALL
-SELECT count(*) FROM orders WHERE total >= ALL (SELECT amount FROM payments WHERE amount < 900);
+SELECT count(*) FROM orders WHERE total >= ALL (SELECT amount FROM payments WHERE amount < 900)
+-- in PostgreSQL
+SELECT count(*) FROM orders WHERE total >= (SELECT max(amount) FROM payments WHERE amount < 900);
 -- less than ANY
-SELECT count(*) FROM orders WHERE id < ANY (SELECT order_id / 2 FROM payments);
+SELECT count(*) FROM orders WHERE id < ANY (SELECT order_id / 2 FROM payments)
+-- in PostgreSQL
+SELECT count(*) FROM orders WHERE id < (SELECT max(order_id / 2) FROM payments);
 -- ANY of a long array
-SELECT count(*) FROM payments WHERE order_id = ANY (ARRAY(SELECT id FROM orders WHERE id % 3 = 0));
+SELECT count(*) FROM payments WHERE order_id = ANY (ARRAY(SELECT id FROM orders WHERE id % 3 = 0))
+-- in PostgreSQL
+SELECT count(*) FROM payments WHERE order_id IN (SELECT id FROM orders WHERE id % 3 = 0);
 -- join to a history
 SELECT count(*), sum(h.version) FROM payments p JOIN orders_history h ON lower(h.ref) = lower(p.ref);
 -- left join to a history on a column

@@ -88,7 +88,7 @@ func (b *Binder) converted(f *builtin.Overload, args []*Node) ([]*Node, error) {
 			err = b.Wrong(a.At, sqlstate.DatatypeMismatch, "could not determine polymorphic type because input has type unknown")
 		case want.Kind == types.Unknown && a.Typ.Kind == types.Unknown:
 			a, err = b.Cast(a, types.Of(types.Text), builtin.Implicitly)
-		case want.Kind == types.Padded && a.Typ.Mod > 0:
+		case want.Kind == types.Padded && a.Typ.Mod > 0 && !want.Array:
 			a = shown(a)
 		case want.Kind != types.Unknown:
 			a, err = b.Cast(a, want, builtin.Implicitly)
