@@ -298,7 +298,7 @@ func TestDiskIsPlain(t *testing.T) {
 }
 
 // engine lists the packages of the engine from the bottom up.
-var engine = []string{"base", "damage", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
+var engine = []string{"budget", "base", "damage", "vaultdir", "logscan", "rules", "signingkeys", "datakeys", "clockwatch", "pace", "ledger", "founding", "snapshot", "prove", "vault", "store"}
 
 // TestEngineLayers keeps the engine's packages in their order. Other packages use the engine through the root package.
 // Only the cluster, which replicates below that API, and the key backup, whose secrets that API never reveals, use it

@@ -11,7 +11,12 @@ import (
 func TestPlansInExplain(t *testing.T) {
 	k := newKit(t)
 	k.must(`CREATE TABLE a (id int PRIMARY KEY, mail text, at date); CREATE INDEX by_mail ON a (mail); CREATE INDEX by_at ON a (at);
-		CREATE TABLE b (id int PRIMARY KEY, first text, last text)`)
+		CREATE TABLE b (id int PRIMARY KEY, first text, last text); CREATE TABLE c (id int PRIMARY KEY, mail text); CREATE INDEX ON c (lower(mail))`)
+	for _, condition := range []string{"= 'a'", "IN ('a', 'b')", "= ANY ('{a,b}')", "= ANY (string_to_array('a,b', ','))", "BETWEEN 'a' AND 'b'", "> 'a' AND 'b' > lower(mail)"} {
+		if plan := k.must("EXPLAIN SELECT * FROM c WHERE lower(mail) " + condition); plan[0] != "rows of c by a partial or expression index" {
+			t.Errorf("lower(mail) %s: %q", condition, plan)
+		}
+	}
 	for query, want := range map[string]string{
 		`SELECT * FROM a LEFT JOIN b ON b.first || b.last = lower(a.mail)`:        "all rows of a\nall rows of b, hashed by an expression of first and last",
 		`SELECT * FROM a LEFT JOIN b_history h ON h.first = a.mail`:               "all rows of a\nall rows of h, hashed by first",

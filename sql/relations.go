@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"graven/sql/internal/bind"
-	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -189,37 +188,5 @@ func (b *planner) SchemaOf(c *tables.Catalog, n syntax.Name) string {
 func noteIndexes(s *bind.Scope, f *syntax.TableRef, t *tables.Table, slot int) {
 	if f.Columns == nil && slices.ContainsFunc(t.Indexes, bind.UsableComputed) {
 		s.Relations[len(s.Relations)-1].Indexed = &bind.IndexedTable{Table: t, Lookup: tableAt{t, slot}.lookup}
-	}
-}
-
-// lookup returns a function that lists the keys of the rows whose entries in an index begin with its arguments.
-func (it tableAt) lookup(x *tables.Index, values []*bind.Node) builtin.Function {
-	return func(e *builtin.Env, args []any) (_ any, err error) {
-		from := it.table.RowPrefix(x.Number)
-		for i, v := range args {
-			if from, err = types.AppendKey(from, values[i].Typ, v); err != nil {
-				return nil, err
-			}
-		}
-		s := sessionOf(e)
-		c := &cursor{source: &source{table: it.table}, reader: s.readers[it.slot], index: x.Number, skip: len(x.Keys)}
-		var keys []any
-		if len(from) > tables.MaxKey { // no entry is that long
-			return builtin.Each(keys), nil
-		}
-		for entry, err := range c.reader.Scan(from, tables.After(from), false) {
-			if err == nil {
-				err = s.tick()
-			}
-			if err != nil {
-				return nil, err
-			}
-			key, err := c.rowKey(entry)
-			if err != nil {
-				return nil, err
-			}
-			keys = append(keys, string(key))
-		}
-		return builtin.Each(keys), nil
 	}
 }

@@ -53,6 +53,10 @@ SELECT count(*), count(v.id) FROM orders o LEFT JOIN paid v ON v.key = lower(o.r
 SELECT count(*) FROM orders o LEFT JOIN (SELECT ref FROM orders UNION ALL SELECT ref FROM payments) u ON upper(u.ref) = upper(o.ref);
 -- series joined on an expression
 SELECT count(*), count(g) FROM orders o LEFT JOIN generate_series(1, {orders}) g ON g * 2 = o.id + 0;
+-- recursive query on the right of a left join
+WITH RECURSIVE r AS (SELECT 1 AS k UNION ALL SELECT k + 1 FROM r WHERE k < {orders}) SELECT count(*), sum(r.k) FROM orders o LEFT JOIN r ON r.k * 2 = o.id + 0;
+-- left join with the equality in WHERE
+SELECT count(*) FROM orders o LEFT JOIN payments p ON true WHERE lower(p.ref) = lower(o.ref);
 -- EXISTS on an expression
 SELECT count(*) FROM orders o WHERE EXISTS (SELECT 1 FROM payments p WHERE lower(p.ref) = lower(o.ref));
 -- NOT EXISTS on a view

@@ -36,6 +36,7 @@ type Binder struct {
 	budget    budget
 	volatiles int // calls of volatile functions so far
 	unstable  int // uses so far of queries that lock rows, or whose rows may differ each time that they are computed
+	lazy      int // uses so far of a [Common] that is lazy
 	registers int // in use around the expression that is checked, see once
 }
 
@@ -143,7 +144,9 @@ type Common struct {
 	Text    string // how the engine names it
 	Schema  string // of the table without an alias that it stands for, see pinned
 	Columns []*Attribute
-	stable  bool // it has the same rows throughout the statement, and they are finite
+	stable  bool // it has the same rows throughout the statement
+	lazy    bool // it is volatile or recursive, and perhaps only its first rows are to be computed
+	reads   int  // while it was not stable
 }
 
 // Wrong makes an error about a place in the statement.

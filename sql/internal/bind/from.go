@@ -70,12 +70,12 @@ func (b *Binder) relation(f syntax.From, s *Scope) (string, error) {
 	if j, is := f.(*syntax.Join); is {
 		return b.joinText(j, s)
 	}
-	relations, calls, unstable := b.Relations, b.volatiles, b.unstable
+	relations, calls, unstable, lazy := b.Relations, b.volatiles, b.unstable, b.lazy
 	text, err := b.source(f, s)
 	if err != nil {
 		return "", err
 	}
-	return b.member(s, text, b.volatiles == calls && b.unstable == unstable && !layers.Uses(text, 1, relations)), nil
+	return b.member(s, text, b.unstable == unstable && !layers.Uses(text, 1, relations), b.volatiles != calls || b.lazy != lazy), nil
 }
 
 // enclosed is relation for a text that may be put in parentheses.
@@ -169,8 +169,12 @@ func (b *Binder) tableRef(f *syntax.TableRef, s *Scope) (string, error) {
 	if w == nil {
 		return b.resolver.StoredRef(f, s)
 	}
+	if w.lazy {
+		b.lazy++
+	}
 	if !w.stable {
 		b.unstable++
+		w.reads++
 	}
 	text, err := b.Named(s, w.Text, w.Columns, AliasOf(f), f.Columns, f.Name.At)
 	if err == nil {

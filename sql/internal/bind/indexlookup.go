@@ -16,9 +16,22 @@ import (
 // IndexedTable is a relation that is a table with a computed index.
 type IndexedTable struct {
 	Table *tables.Table
-	// Lookup returns a function that lists the keys of the rows whose entries in x begin with its arguments.
-	Lookup func(x *tables.Index, values []*Node) builtin.Function
+	// Lookup returns a function that lists the keys of the rows that a search finds in x. Its arguments are the values
+	// of Equal, and then of Next.
+	Lookup func(x *tables.Index, search IndexSearch) builtin.Function
 }
+
+// IndexSearch is what a WHERE says about the first keys of an index.
+type IndexSearch struct {
+	Equal []*Node
+	// Next are the values that the following key may have. One of an array type stands for its elements.
+	Next []*Node
+	// Between makes Next the least and the greatest value instead.
+	Between bool
+}
+
+// narrowness orders searches by how much they say.
+func (s IndexSearch) narrowness() int { return 2*len(s.Equal) + min(len(s.Next), 1) }
 
 func UsableComputed(x tables.Index) bool {
 	return x.Computed() && !x.Unbuilt && !x.Building && !HasEarlierRegexps(&x)
@@ -28,6 +41,9 @@ func UsableComputed(x tables.Index) bool {
 type whereFacts struct {
 	holds  []string
 	equals map[string]*Node // for an expression, a value that does not depend on the row
+
+	among     map[string][]*Node // likewise: values or arrays, of which it equals one
+	low, high map[string]*Node   // likewise: bounds
 }
 
 // indexConditions returns conditions for the engine, each beginning with AND, that let it use computed indexes.
@@ -57,7 +73,7 @@ func (b *Binder) indexConditions(where syntax.Expr, s *Scope) (text string, err 
 }
 
 func (b *Binder) factsOf(where syntax.Expr, s *Scope) (whereFacts, error) {
-	facts := whereFacts{equals: map[string]*Node{}}
+	facts := whereFacts{equals: map[string]*Node{}, among: map[string][]*Node{}, low: map[string]*Node{}, high: map[string]*Node{}}
 	for _, x := range conjuncts(where) {
 		simple := true
 		syntax.Walk(x, func(x any) bool {
@@ -68,22 +84,71 @@ func (b *Binder) factsOf(where syntax.Expr, s *Scope) (whereFacts, error) {
 		if !simple {
 			continue
 		}
-		list := []syntax.Expr{x}
-		if equal, ok := x.(*syntax.Binary); ok && equal.Op == "=" && !isRow(equal.L) && !isRow(equal.R) {
-			list = append(list, equal.L, equal.R)
-		}
-		nodes, err := b.Exprs(list, s)
+		op, operands := comparison(x)
+		nodes, err := b.Exprs(append([]syntax.Expr{x}, operands...), s)
 		if err != nil {
 			return facts, err
 		}
 		facts.holds = append(facts.holds, nodes[0].Key)
-		for i, side := range nodes[1:] {
-			if other := nodes[2-i]; other.Settled() && !other.Wild && !other.Volatile {
-				facts.equals[side.Key] = other
-			}
+		if facts.note(op, nodes[1:]); Turned[op] != "" {
+			facts.note(Turned[op], []*Node{nodes[2], nodes[1]})
 		}
 	}
 	return facts, nil
+}
+
+// comparison takes apart a condition that an index could serve. op is a comparison, "among", "any" or "between".
+func comparison(x syntax.Expr) (op string, operands []syntax.Expr) {
+	switch x := x.(type) {
+	case *syntax.Binary:
+		if Turned[x.Op] != "" {
+			op, operands = x.Op, []syntax.Expr{x.L, x.R}
+		}
+	case *syntax.In:
+		if !x.Not && len(x.List) < LongList {
+			op, operands = "among", append([]syntax.Expr{x.X}, x.List...)
+		}
+	case *syntax.Quantified:
+		if x.Op == "=" && !x.All {
+			op, operands = "any", []syntax.Expr{x.L, x.R}
+		}
+	case *syntax.Between:
+		if !x.Not && !x.Symmetric {
+			op, operands = "between", []syntax.Expr{x.X, x.Low, x.High}
+		}
+	}
+	if slices.ContainsFunc(operands, isRow) {
+		return "", nil
+	}
+	return op, operands
+}
+
+// note records what a comparison says about its first operand, if the others do not depend on the row.
+func (f whereFacts) note(op string, operands []*Node) {
+	if op == "" || slices.ContainsFunc(operands[1:], func(n *Node) bool { return !n.Settled() || n.Wild || n.Volatile }) {
+		return
+	}
+	switch key, values := operands[0].Key, operands[1:]; op {
+	case "=":
+		f.equals[key] = values[0]
+	case "among":
+		f.among[key] = values
+	case "any":
+		array := *values[0]
+		array.Typ.Array = true // also of a quoted literal, which has no type yet
+		f.among[key] = []*Node{&array}
+	case "between":
+		f.low[key], f.high[key] = values[0], values[1]
+	case ">", ">=":
+		f.low[key] = values[0]
+	default:
+		f.high[key] = values[0]
+	}
+}
+
+// compares reports whether a conjunct is true only if an expression is not NULL.
+func (f whereFacts) compares(key string) bool {
+	return f.equals[key] != nil || f.among[key] != nil || f.low[key] != nil || f.high[key] != nil
 }
 
 func isRow(x syntax.Expr) bool {
@@ -102,7 +167,7 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 	}
 	t := r.Indexed.Table
 	var best *tables.Index
-	var values []*Node
+	var search IndexSearch
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
 		if !UsableComputed(*x) {
@@ -112,14 +177,14 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if known := b.knownKeys(m, facts); len(known) > len(values) {
-			best, values = x, known
+		if known := b.knownKeys(m, facts); known.narrowness() > search.narrowness() {
+			best, search = x, known
 		}
 	}
 	if best == nil {
 		return "", nil
 	}
-	call := &setCall{args: values, do: r.Indexed.Lookup(best, values), columns: []builtin.Field{{Name: RowID, Type: types.Of(types.Text)}}}
+	call := &setCall{args: slices.Concat(search.Equal, search.Next), lenient: true, do: r.Indexed.Lookup(best, search), columns: []builtin.Field{{Name: RowID, Type: types.Of(types.Text)}}}
 	from, columns, err := b.set([]*setCall{call}, false)
 	if err != nil {
 		return "", err
@@ -127,25 +192,42 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 	return " AND " + r.Columns[len(r.Columns)-1].Text + " IN (SELECT " + columns[0].Text + " FROM " + from + ")", nil
 }
 
-// knownKeys returns the values that WHERE gives the first keys of an index, if it selects only rows that the index has.
-func (b *Binder) knownKeys(m indexMeaning, facts whereFacts) (values []*Node) {
+// knownKeys returns what WHERE says about the first keys of an index, if it selects only rows that the index has.
+func (b *Binder) knownKeys(m indexMeaning, facts whereFacts) (search IndexSearch) {
 	for _, condition := range m.Conditions {
-		// An expression that equals something is not NULL, so WHERE need not say that.
+		// An expression that compares with something is not NULL, so WHERE need not say that.
 		if !slices.Contains(facts.holds, condition) && !slices.ContainsFunc(m.Keys, func(k *Node) bool {
-			return facts.equals[k.Key] != nil && condition == "("+b.Emit(k)+" IS NOT NULL)"
+			return facts.compares(k.Key) && condition == "("+b.Emit(k)+" IS NOT NULL)"
 		}) {
-			return nil
+			return search
 		}
 	}
 	for _, k := range m.Keys {
-		v := facts.equals[k.Key]
-		if v != nil && v.IsConst && v.Typ.Kind == types.Unknown {
-			v, _ = b.Cast(v, k.Typ.Plain(), builtin.Implicitly) // the comparison has reported any error
+		if equal := b.asKeys(k, facts.equals[k.Key]); equal != nil {
+			search.Equal = append(search.Equal, equal...)
+			continue
 		}
-		if v == nil || !SameMeaning(v.Typ, k.Typ) {
-			break
+		// One bound alone may select most rows, which are faster to read from the table.
+		if search.Next = b.asKeys(k, facts.among[k.Key]...); search.Next == nil && k.Typ.Kind != types.Enum {
+			search.Next, search.Between = b.asKeys(k, facts.low[k.Key], facts.high[k.Key]), true
 		}
-		values = append(values, v)
+		break
 	}
-	return values
+	return search
+}
+
+// asKeys returns values in the type of a key, or of an array of it. It returns nil if one is missing or has another type.
+func (b *Binder) asKeys(key *Node, values ...*Node) (list []*Node) {
+	for _, v := range values {
+		if v != nil && v.IsConst && v.Typ.Kind == types.Unknown {
+			to, literal := key.Typ.Plain(), *v
+			to.Array, literal.Typ.Array = v.Typ.Array, false
+			v, _ = b.Cast(&literal, to, builtin.Implicitly) // the comparison has reported any error
+		}
+		if v == nil || !SameMeaning(v.Typ.Elem(), key.Typ) {
+			return nil
+		}
+		list = append(list, v)
+	}
+	return list
 }

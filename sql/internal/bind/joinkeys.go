@@ -45,7 +45,7 @@ func (b *Binder) joinKeys(j *joins, c *clause, n *Node) []string {
 		side := operand{Node: o, text: b.Emit(o)}
 		side.members, side.varies = j.uses(side.text)
 		side.varies = side.varies || side.members != nil
-		if side.of = j.alone(side.text); slices.Contains(c.nullable, side.of) && o.column() == nil {
+		if side.of = j.alone(side.text); slices.Contains(c.nullable, side.of) && o.strictIn() == nil {
 			side.of = nil // the expression need not be NULL where the relation's row is missing
 		}
 		sides[i] = side
@@ -58,27 +58,45 @@ func (b *Binder) joinKeys(j *joins, c *clause, n *Node) []string {
 	// The engine stores a parenthesized join and searches it by itself, so it would not see that a key is unknown.
 	strict := slices.ContainsFunc(slices.Concat(sides[0].members, sides[1].members), func(m *member) bool { return m.group != c.group })
 	var texts [2]string
+	var implied []string
 	for i, side := range sides {
+		if n.op == "=" && slices.Contains(c.nullable, side.of) {
+			// Only this form lets the engine turn an outer join of a virtual table into an inner one.
+			implied = append(implied, "("+side.strictIn().Text+" IS NOT NULL AND 1)")
+		}
 		if m := side.of; m != nil && (m.table || m.gathered) && side.column() == nil {
 			m.keys = append(m.keys, joinKey{side.Node, b.filter(j, m, c), strict})
 			texts[i] = m.name + ".h" + itoa(len(m.keys))
 		}
 	}
 	if texts == [2]string{} {
-		return nil
+		return implied
 	}
 	for i, side := range sides {
 		if texts[i] == "" {
 			texts[i] = b.hashOf(side)
 		}
 	}
-	return []string{texts[0] + " " + engineOps[n.op] + " " + texts[1]}
+	return append(implied, texts[0]+" "+engineOps[n.op]+" "+texts[1])
 }
 
 // column returns the column that a node is, or nil.
 func (n *Node) column() *Attribute {
 	if n.Do == nil && n.isColumn() {
 		return n.Cols[0]
+	}
+	return nil
+}
+
+// strictIn returns a column whose NULL makes an expression NULL, or nil.
+func (n *Node) strictIn() *Attribute {
+	if n.Do == nil || n.Lenient {
+		return n.column()
+	}
+	for _, arg := range n.args {
+		if a := arg.strictIn(); a != nil {
+			return a
+		}
 	}
 	return nil
 }
@@ -95,10 +113,10 @@ func (o operand) searchable() bool {
 // as it is keeps the use of the indexes of its tables.
 func (j *joins) serve(c *clause, side, other operand) {
 	m := side.of
-	if m == nil || !m.repeats || m.root {
+	right := slices.Contains(c.right, m)
+	if m == nil || !m.repeats || m.root || m.lazy && (!right || c.kind == "inner" || j.nested) {
 		return
 	}
-	right := slices.Contains(c.right, m)
 	switch {
 	case c.kind == "right" || c.kind == "full": // the engine builds no index of its own for these
 		m.gathered = m.gathered || right

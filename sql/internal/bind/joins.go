@@ -34,6 +34,7 @@ type member struct {
 
 	table    bool // it is a table of the engine, and can have keys
 	repeats  bool // it is a subquery with the same rows throughout the statement, so it can be gathered into a table
+	lazy     bool // but it is volatile or recursive, so only where the engine would compute all its rows anyway
 	gathered bool
 	root     bool // it is left for the outermost loop
 	nullable bool // a join that was bound so far may put NULL in place of its rows
@@ -61,12 +62,12 @@ func (j *joins) placeholder(text string) (ref string, place int) {
 }
 
 // member notes the relation that was just added to a scope, and returns what stands for its text.
-func (b *Binder) member(s *Scope, text string, repeats bool) string {
+func (b *Binder) member(s *Scope, text string, repeats, lazy bool) string {
 	j, at := s.joins, strings.LastIndex(text, " AS ")
 	m := &member{Relation: s.Relations[len(s.Relations)-1], number: b.Relations, name: text[at+len(" AS "):], source: text[:at], group: j.group}
 	name, _, _ := strings.Cut(m.source, "(")
 	t, _ := b.conn.Lookup(name)
-	m.table, m.repeats = t != nil, repeats && t == nil
+	m.table, m.repeats, m.lazy = t != nil, repeats && t == nil, lazy
 	b.describe(m, name)
 	text, m.place = j.placeholder(text)
 	j.members = append(j.members, m)

@@ -25,7 +25,7 @@ func (b *Binder) commonTables(q *syntax.Query, s *Scope) (texts []string, err er
 		return nil, err
 	}
 	for _, c := range list {
-		relations, calls, unstable := b.Relations, b.volatiles, b.unstable
+		relations, calls, unstable, lazy := b.Relations, b.volatiles, b.unstable, b.lazy
 		b.Relations++
 		w := &Common{Name: c.Name, Text: "w" + itoa(b.Relations)}
 		var text string
@@ -43,7 +43,9 @@ func (b *Binder) commonTables(q *syntax.Query, s *Scope) (texts []string, err er
 			return nil, err
 		}
 		s.With = append(s.With, w)
-		w.stable = !recursive && b.volatiles == calls && b.unstable == unstable && !layers.Uses(text, 1, relations)
+		b.unstable -= w.reads // its own recursion
+		w.stable = b.unstable == unstable && !layers.Uses(strings.Join(before, ",")+","+text, 1, relations)
+		w.lazy = recursive || b.volatiles != calls || b.lazy != lazy
 		how := ""
 		if volatile := b.volatiles != calls; volatile || c.Materialized && !recursive {
 			direct := readOnce(q, c.Name)
