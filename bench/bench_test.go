@@ -31,7 +31,8 @@ func TestClaims(t *testing.T) {
 		"graven-envelope":  {"commit"},
 		"graven-image":     {"commit"},
 		"graven-client":    stores,
-		"graven-node":      {"cluster"},
+		"graven-node":      {"cluster", "serve"},
+		"immudb-node":      {"serve"},
 		"graven-cluster":   {"cluster"},
 		"graven-follower":  {"cluster"},
 		"graven-join":      {"join"},
@@ -92,7 +93,7 @@ func TestSmoke(t *testing.T) {
 	for _, o := range r.Rows {
 		for peer, v := range o.Samples {
 			parts[o.Work+" "+peer]++
-			mayBeNone := o.Case == "refused and repeated" || o.Work == "cluster" && (strings.HasPrefix(o.Unit, "%") || strings.Contains(o.Case, "CPU")) // the system counts in hundredths of a second
+			mayBeNone := o.Case == "refused and repeated" || (o.Work == "cluster" || o.Work == "serve") && (strings.HasPrefix(o.Unit, "%") || strings.Contains(o.Case, "CPU")) // the system counts in hundredths of a second
 			if len(v) != 1 && o.Work != sizeWork || v[0] < 0 || v[0] == 0 && !mayBeNone {
 				t.Errorf("%s, %s, %s: %v", o.Work, o.Case, peer, v)
 			}

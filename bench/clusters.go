@@ -83,21 +83,7 @@ func overLines(ctx context.Context, t task, p Served, writers, ledgers int, from
 			return nil, 0, err
 		}
 	}
-	write := func(w int, e Entry) error { return commits[w](e) }
-	if _, err := writeFor(ctx, t.Phase/5, writers, from, write); err != nil {
-		return nil, 0, err
-	}
-	before, err := p.Work()
-	if err != nil {
-		return nil, 0, err
-	}
-	if b, err = writeFor(ctx, t.Phase, writers, from, write); err != nil {
-		return nil, 0, err
-	}
-	after, err := p.Work()
-	for i := range after {
-		work += after[i] - before[i]
-	}
+	b, work, err = charged(ctx, t, p.Work, writers, from, func(w int, e Entry) error { return commits[w](e) })
 	errs := []error{err}
 	for _, end := range ends {
 		errs = append(errs, end())

@@ -197,7 +197,7 @@ func kinds() []kind {
 		kindOf("graven-image", "", openEnvelope(1<<30)),
 		kindOf("graven-server", "", openGravenServer),
 		kindOf("graven-client", "", openGravenVerifying),
-		kindOf("graven-node", "", openGravenNodes(1, false)),
+		kindOf("graven-node", "", openGravenNode),
 		kindOf("graven-cluster", "", openGravenNodes(3, false)),
 		kindOf("graven-follower", "", openGravenNodes(3, true)),
 		kindOf("graven-join", "", openGravenJoin),

@@ -47,6 +47,19 @@ func openGravenNodes(nodes int, follow bool) func(context.Context, string) (*gra
 	}
 }
 
+// gravenNode is one such process.
+type gravenNode struct{ *gravenNodes }
+
+func openGravenNode(ctx context.Context, dir string) (*gravenNode, error) {
+	p, err := openGravenNodes(1, false)(ctx, dir)
+	return &gravenNode{p}, err
+}
+
+// Commit implements [LoneServer], with a connection for each caller.
+func (p *gravenNode) Commit(ctx context.Context, entries []Entry) error {
+	return p.Calls().Commit(ctx, entries)
+}
+
 func (p *gravenNodes) start(ctx context.Context, dir string, n int) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -93,8 +106,14 @@ func (p *gravenNodes) start(ctx context.Context, dir string, n int) error {
 	return p.ready(ctx)
 }
 
+// programVariable names the environment variable that names another build of the command to measure.
+const programVariable = "GRAVEN_BENCH_PROGRAM"
+
 // buildGraven builds the command of the module that this program was built with.
 func buildGraven(ctx context.Context, dir string) (string, error) {
+	if given := os.Getenv(programVariable); given != "" {
+		return given, nil
+	}
 	module, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "graven").Output()
 	if err != nil {
 		return "", fmt.Errorf("the servers are built from their source, so this must run in its module: %w", err)

@@ -24,11 +24,8 @@ import (
 // claims the same numbers, so they cannot be in one program.
 func rivalServers() []kind {
 	const module = "github.com/codenotary/immudb"
-	return []kind{kindOf("immudb-server", module, openImmudbServer), kindOf("immudb-sql", module, openImmudbSQL)}
+	return []kind{kindOf("immudb-server", module, openImmudbServer), kindOf("immudb-node", module, openImmudbNode), kindOf("immudb-sql", module, openImmudbSQL)}
 }
-
-// nodeIfAsked is for rivals that run this program again as their nodes.
-func nodeIfAsked() {}
 
 // serverPeer is immudb's server, and its client with one session over the loopback
 // interface, both in this process. Only what else the server would listen on is
@@ -40,28 +37,39 @@ type serverPeer struct {
 	client  client.ImmuClient
 }
 
-func openImmudbServer(ctx context.Context, dir string) (*serverPeer, error) {
-	own := filepath.Join(dir, "client") // where the client remembers the state that it trusts
-	if err := os.MkdirAll(own, 0o755); err != nil {
-		return nil, err
-	}
-	quiet := logger.NewSimpleLoggerWithLevel("immudb", io.Discard, logger.LogError)
+// newImmudbServer prepares a server that listens on a port of the loopback interface; 0: any that is free.
+func newImmudbServer(dir string, port int) (*server.ImmuServer, error) {
 	s := server.DefaultServer()
-	s.WithLogger(quiet)
+	s.WithLogger(logger.NewSimpleLoggerWithLevel("immudb", io.Discard, logger.LogError))
 	s.WithOptions(server.DefaultOptions().
 		WithDir(filepath.Join(dir, "server")).
-		WithAddress("127.0.0.1").WithPort(0). // any that is free
+		WithAddress("127.0.0.1").WithPort(port).
 		WithMetricsServer(false).WithWebServer(false).WithPgsqlServer(false).
 		WithLogFormat(logger.LogFormatJSON)) // or it greets on standard output, which belongs to the figures
-	if err := s.Initialize(); err != nil {
+	return s, s.Initialize()
+}
+
+// connect opens the client's session.
+func (p *serverPeer) connect(ctx context.Context, dir string, port int) error {
+	own := filepath.Join(dir, "client") // where the client remembers the state that it trusts
+	if err := os.MkdirAll(own, 0o755); err != nil {
+		return err
+	}
+	p.client = client.NewClient().WithOptions(client.DefaultOptions().WithDir(own).WithPort(port))
+	return p.client.OpenSession(ctx, []byte(auth.SysAdminUsername), []byte(auth.SysAdminPassword), server.DefaultDBName)
+}
+
+func openImmudbServer(ctx context.Context, dir string) (*serverPeer, error) {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	s, err := newImmudbServer(dir, 0)
+	if err != nil {
 		return nil, err
 	}
 	p := &serverPeer{server: s, stopped: make(chan error, 1)}
 	go func() { p.stopped <- s.Start() }()
-	p.client = client.NewClient().WithOptions(client.DefaultOptions().
-		WithDir(own).WithPort(s.Listener.Addr().(*net.TCPAddr).Port))
-	err := p.client.OpenSession(ctx, []byte(auth.SysAdminUsername), []byte(auth.SysAdminPassword), server.DefaultDBName)
-	if err != nil {
+	if err := p.connect(ctx, dir, s.Listener.Addr().(*net.TCPAddr).Port); err != nil {
 		return nil, errors.Join(err, p.stop())
 	}
 	return p, nil

@@ -46,6 +46,7 @@ func workloads() []workload {
 		{name: "machine", fits: can[*rawPeer], parts: []part{{measure: machine}}},
 		{name: "commit", fits: func(p Peer) bool { return durable(p) || can[*gravenEnvelope](p) }, parts: []part{{measure: commits}}},
 		{name: "call", fits: can[Caller], parts: []part{{measure: calls}}},
+		{name: "serve", fits: can[LoneServer], parts: []part{{measure: serving}}},
 		{name: "cluster", fits: can[Served], parts: []part{{measure: clusters}}},
 		{name: "join", fits: can[*gravenJoin], parts: []part{{measure: joins}}},
 		{name: "guarded", fits: can[Guarder], parts: []part{{measure: guarded}}},
