@@ -79,6 +79,13 @@ func DayNumber(t time.Time) int64 { return floorDiv64(t.Unix()-epoch.Unix(), 864
 // parseTime reads dates and times as ISO 8601 and PostgreSQL write them. A zone is taken off where the type
 // has one, and passed over where it has not.
 func parseTime(t Type, s string) (any, error) {
+	if v, ok := parseStoredTime(t, s); ok {
+		return v, nil
+	}
+	return parseAnyTime(t, s)
+}
+
+func parseAnyTime(t Type, s string) (any, error) {
 	text := strings.TrimSpace(s)
 	wrong := sqlstate.New(sqlstate.BadDatetime, "invalid input syntax for type %s: %q", t.Plain(), s)
 	switch strings.ToLower(text) {

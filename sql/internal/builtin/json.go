@@ -130,26 +130,17 @@ func within(text string, at any) string {
 		if either {
 			name = string(path)
 		}
-		var all map[string]json.RawMessage
 		if is || either {
-			_ = json.Unmarshal([]byte(text), &all)
+			return jsonMember(text, name)
 		}
-		return string(all[name])
 	case '[':
 		i, is := at.(int64)
 		if either {
 			n, err := strconv.ParseInt(string(path), 10, 64)
 			i, is = n, err == nil
 		}
-		var all []json.RawMessage
 		if is {
-			_ = json.Unmarshal([]byte(text), &all)
-		}
-		if i < 0 {
-			i += int64(len(all))
-		}
-		if i >= 0 && i < int64(len(all)) {
-			return string(all[i])
+			return jsonElement(text, i)
 		}
 	}
 	return ""

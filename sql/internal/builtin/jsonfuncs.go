@@ -83,8 +83,11 @@ func membersOf(doc string) (list []piece, kind json.Delim) {
 
 // unquoted is a document as ->> gives it: a string without its quotes, and NULL for null.
 func unquoted(doc string) any {
-	if doc == "null" || strings.HasPrefix(doc, `"`) {
-		return types.ReadJSON(doc)
+	if doc == "null" {
+		return nil
+	}
+	if strings.HasPrefix(doc, `"`) {
+		return jsonString(doc)
 	}
 	return doc
 }
