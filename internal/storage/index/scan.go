@@ -3,6 +3,7 @@ package index
 import (
 	"bytes"
 	"container/heap"
+	"sync"
 
 	"graven/internal/storage/segment"
 )
@@ -45,8 +46,9 @@ type scan struct {
 	pos      uint64
 	reverse  bool
 
-	set     *set    // whose segments sources read; nil at first
-	sources sources // a heap; each stands on a key that is left to scan
+	set     *set      // whose segments sources read; nil at first
+	sources sources   // a heap; each stands on a key that is left to scan
+	memory  *[]source // that sources point into; from spareSources
 
 	// What the last look at memory found and is left to scan; see table.scan. Versions at or
 	// before pos do not change, so it stays true when a Seal moves them to a segment.
@@ -91,7 +93,14 @@ func (s *scan) close() {
 	if s.set != nil {
 		s.set.release()
 	}
+	if s.memory != nil {
+		spareSources.Put(s.memory)
+		s.memory, s.sources = nil, s.sources[:0]
+	}
 }
+
+// spareSources keeps sources with the memory of their iterators, which is most of what a short scan would allocate.
+var spareSources = sync.Pool{New: func() any { return new([]source) }}
 
 // batch returns the next items: all that are left up to the last key that memory
 // had in one look, but no more than batch.
@@ -176,12 +185,16 @@ func (s *scan) open() error {
 		return err
 	}
 	s.close()
-	s.set, s.sources = set, s.sources[:0]
-	for _, g := range set.segs {
+	s.set, s.memory = set, spareSources.Get().(*[]source)
+	if len(*s.memory) < len(set.segs) {
+		*s.memory = make([]source, len(set.segs))
+	}
+	for i, g := range set.segs {
 		if g.from > s.pos {
 			break
 		}
-		src := &source{f: g.keys, it: g.keys.Iter(), from: s.from, to: s.to, pos: s.pos, reverse: s.reverse, rank: g.from}
+		src := &(*s.memory)[i]
+		*src = source{f: g.keys, it: g.keys.IterIn(src.it), from: s.from, to: s.to, pos: s.pos, reverse: s.reverse, rank: g.from, key: src.key}
 		if src.start() {
 			s.sources = append(s.sources, src)
 		} else if src.it.Err() != nil {
@@ -233,7 +246,8 @@ func (s *source) seek(lower []byte) bool { return s.settle(s.it.Seek(lower, newe
 
 // settle goes on from the newest row of a key until there is a version at pos.
 func (s *source) settle(ok bool) bool {
-	for ok {
+	const seekEvery = 8 // most keys have few versions, and a step is much cheaper than a seek
+	for steps := 1; ok; steps++ {
 		s.row = s.it.Row()
 		if s.to != nil && bytes.Compare(s.row.Key, s.to) >= 0 {
 			return false
@@ -242,9 +256,10 @@ func (s *source) settle(ok bool) bool {
 		if s.row.Seq <= s.pos {
 			return true
 		}
-		if ok = s.it.Seek(s.key, s.pos); ok && bytes.Equal(s.it.Row().Key, s.key) {
-			s.row = s.it.Row()
-			return true
+		if steps%seekEvery == 0 {
+			ok = s.it.Seek(s.key, s.pos)
+		} else if ok = s.it.Next(); ok && !bytes.Equal(s.it.Row().Key, s.key) {
+			steps = 0
 		}
 	}
 	return false

@@ -29,6 +29,15 @@ type way struct {
 // Iter returns an iterator.
 func (r *Reader) Iter() *Iter { return &Iter{r: r} }
 
+// IterIn returns an iterator in the memory of one that is no longer used, which may be nil.
+func (r *Reader) IterIn(old *Iter) *Iter {
+	if old == nil {
+		return r.Iter()
+	}
+	*old = Iter{r: r, path: old.path[:0], key: old.key}
+	return old
+}
+
 // Err returns what failed in the last move.
 func (it *Iter) Err() error { return it.err }
 
