@@ -16,6 +16,7 @@ func (s *Session) hashed(t engine.Table, slot int, columns string, kinds []types
 	h := bind.Hashed(&s.joinSpace, t, columns, kinds)
 	// A transaction that reads all rows conflicts with every writer of the table, and each row counts against a limit.
 	h.MayReadAll = func() bool { return !s.readers[slot].Watched && s.db.opts.Rows == 0 }
+	_, h.Costly = t.(*pastRows)
 	return h
 }
 

@@ -9,10 +9,31 @@ import (
 	"graven/sql/internal/packed"
 )
 
-// searchOf names a search within a run of a statement.
-type searchOf struct {
-	table *Table
-	plan  string
+// searches are those of one table in one run of a statement. There are few.
+type searches []*search
+
+// of returns the search of a plan.
+func (all *searches) of(t *Table, text string) *search {
+	for _, s := range *all {
+		if s.text == text {
+			return s
+		}
+	}
+	s := &search{table: t, text: text, plan: parsePlan(text), hashed: map[string]*buckets{}}
+	*all = append(*all, s)
+	return s
+}
+
+// Close frees the hash tables.
+func (all *searches) Close() (err error) {
+	for _, s := range *all {
+		for _, b := range s.hashed {
+			if b != nil {
+				err = errors.Join(err, b.Close())
+			}
+		}
+	}
+	return err
 }
 
 // search is the repeated use of one plan in one run of a statement.
@@ -21,53 +42,64 @@ type searchOf struct {
 // If it is asked for other rows each time, it hashes all rows once the questions have cost as much as that does.
 type search struct {
 	table *Table
+	text  string // of the plan
 	*plan
 	asked, read int64 // questions that went to the source, and the rows of its answers
 
 	recent [maxHashed]string   // the source's arguments in the last questions
 	hashed map[string]*buckets // by the source's plan and arguments; nil for rows that cannot be hashed
 	all    *engine.Choice      // the way to all rows, once it is known
-	places []int               // see hashedCursor
+	whole  *buckets            // of all rows, if they are the same for all questions
+	places []int               // of each column in a stored row; -1 for one that the statement does not use
+	used   []int               // the columns that have a place
 	name   []byte
+	spare  *hashedCursor
 }
 
 const (
 	// maxHashed bounds the hash tables of a search. A statement may use one plan in several places, with other arguments.
 	maxHashed = 4
-	// questionCost is what it costs to ask the source, in rows of a scan.
-	questionCost = 2
+	// What it costs to ask the source for one key or for a range, and to read a row of its answer, in rows of a scan.
+	keyCost   = 2
+	rangeCost = 12
+	rowCost   = 2
 	// leastCost is the cost below which reading all rows is not considered.
 	leastCost = 256
 )
-
-// Close frees the hash tables.
-func (s *search) Close() (err error) {
-	for _, b := range s.hashed {
-		if b != nil {
-			err = errors.Join(err, b.Close())
-		}
-	}
-	return err
-}
 
 func (s *search) find(args []driver.Value) (engine.Cursor, error) {
 	b, err := s.hashTable(args)
 	if err != nil {
 		return nil, err
 	}
-	if b != nil {
-		hash, known := s.hashOf(func(i int) driver.Value { return args[i] })
-		if known {
-			if known, err = s.smallEnough(b, hash); err != nil {
-				return nil, err
-			}
+	hash, known := s.hashOf(func(i int) driver.Value { return args[i] })
+	if b != nil && known {
+		small, err := s.smallEnough(b, hash)
+		if err != nil {
+			return nil, err
 		}
-		if known {
-			return &hashedCursor{b.read(hash), s.places, s.table.Space.Tick}, nil
+		if small {
+			return s.cursor(b, hash), nil
 		}
 	}
 	s.asked++
-	return s.table.direct(s.inner, args[:s.own], &s.read)
+	c, err := s.table.direct(s.inner, args[:s.own], &s.read)
+	if err != nil || !known || len(s.limits) == s.own {
+		return c, err
+	}
+	return s.sieved(c, args[:s.own], hash), nil
+}
+
+// cursor returns the rows of a bucket. It reuses the last cursor that was closed.
+func (s *search) cursor(b *buckets, hash int64) *hashedCursor {
+	c := s.spare
+	if s.spare = nil; c == nil {
+		c = &hashedCursor{search: s}
+	}
+	row := c.row
+	c.bucketReader = b.read(hash)
+	c.row = row
+	return c
 }
 
 // smallEnough reports whether a bucket is cheaper than the source. It may not be if the source searches a range.
@@ -76,11 +108,14 @@ func (s *search) smallEnough(b *buckets, hash int64) (bool, error) {
 		return true, nil
 	}
 	n, err := b.count(hash)
-	return n <= 2*(s.read/s.asked+questionCost), err
+	return n <= 2*(s.read/s.asked+keyCost), err
 }
 
 // hashTable returns the hashed rows that include those of a question, or nil if the source is to answer it.
 func (s *search) hashTable(args []driver.Value) (*buckets, error) {
+	if s.whole != nil {
+		return s.whole, nil
+	}
 	needed := len(s.limits) > s.own // the source alone cannot search by all equalities
 	if needed {
 		name := s.nameOf(s.inner, args[:s.own])
@@ -92,7 +127,10 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 		}
 		s.recent[s.asked%maxHashed] = string(name)
 	}
-	cost := s.read + questionCost*s.asked
+	cost := rowCost*s.read + rangeCost*s.asked
+	if s.unique {
+		cost = rowCost*s.read + keyCost*s.asked
+	}
 	if s.all == nil {
 		if cost < leastCost || s.asked < 2*maxHashed {
 			return nil, nil
@@ -103,7 +141,7 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 		}
 		s.all = &c
 	}
-	if s.all.Rows < 0 || cost < s.all.Rows || s.read < s.all.Rows/8 { // searches that find nothing are cheap
+	if s.all.Rows < 0 || cost < s.all.Rows || s.read < s.all.Rows/32 { // searches that find nothing are cheap
 		return nil, nil
 	}
 	var given []driver.Value
@@ -111,6 +149,9 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 		given = append(given, args[i])
 	}
 	b, tried := s.hashed[string(s.nameOf(s.all.Plan, given))]
+	if given == nil && !needed {
+		s.whole = b
+	}
 	if tried || len(s.hashed) == maxHashed {
 		return b, nil
 	}
@@ -140,73 +181,4 @@ func (s *search) hashOf(value func(limit int) driver.Value) (hash int64, known b
 		hash = hash*0x2545F4914F6CDD1D + one
 	}
 	return hash, true
-}
-
-// errNotHashed ends a build without ending the statement.
-var errNotHashed = errors.New("the rows cannot be hashed")
-
-// build hashes an answer of the source. It returns nil if a row cannot be read or stored.
-func (s *search) build(plan string, args []driver.Value) (*buckets, error) {
-	if s.hashed == nil {
-		s.hashed = map[string]*buckets{}
-	}
-	name, b := string(s.nameOf(plan, args)), newBuckets(s.table.Space)
-	b.noFile = s.unique // a search by a unique key is faster than one in a file
-	s.hashed[name] = b
-	err := s.fill(b, plan, args)
-	if errors.Is(err, errNotHashed) {
-		s.hashed[name], _ = nil, b.Close() // whatever has failed is not needed
-		return nil, nil
-	}
-	return b, err
-}
-
-func (s *search) fill(b *buckets, plan string, args []driver.Value) error {
-	t := s.table
-	c, err := t.direct(plan, args, nil)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	var used []int
-	s.places = make([]int, t.Width+len(t.Keys))
-	for i := range s.places {
-		s.places[i] = -1
-		if s.columns>>min(i, 63)&1 == 1 || slices.ContainsFunc(s.limits, func(l engine.Limit) bool { return l.Column == i && t.hashes(l) }) {
-			s.places[i], used = len(used), append(used, i)
-		}
-	}
-	row := make([]driver.Value, len(used)+1)
-	for {
-		if there, err := c.Next(); err != nil || !there {
-			return err
-		}
-		for at, i := range used {
-			if row[at], err = c.Column(i); err != nil {
-				return errNotHashed
-			}
-		}
-		hash, known := s.hashOf(func(i int) driver.Value { return row[s.places[s.limits[i].Column]] })
-		if !known && !s.excluded(c) {
-			return errNotHashed
-		}
-		if !known || slices.ContainsFunc(s.limits, func(l engine.Limit) bool { return l.Op == "=" && t.hashes(l) && row[s.places[l.Column]] == nil }) {
-			continue
-		}
-		id, err := c.ID()
-		if row[len(used)] = id; err != nil || b.add(hash, row) != nil {
-			return errNotHashed
-		}
-	}
-}
-
-// excluded reports whether the query's conditions on this table alone exclude the row of a cursor.
-func (s *search) excluded(c engine.Cursor) bool {
-	return slices.ContainsFunc(s.limits, func(l engine.Limit) bool {
-		if l.Column < s.table.Width || s.table.Keys[l.Column-s.table.Width].Filter == nil {
-			return false
-		}
-		v, err := s.table.Keys[l.Column-s.table.Width].Filter(c)
-		return err == nil && v != int64(1)
-	})
 }

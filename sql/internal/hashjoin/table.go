@@ -37,6 +37,8 @@ type Table struct {
 	Space  *Space
 	// MayReadAll reports whether all rows may be read in place of many searches that each use an index. Nil: they may.
 	MayReadAll func() bool
+	// Costly is true if reading a row costs much more than storing it, so that no row should be read twice.
+	Costly bool
 }
 
 // Scan implements [engine.Table].
@@ -44,8 +46,7 @@ func (t *Table) Scan(text string, args []driver.Value) (engine.Cursor, error) {
 	if !strings.Contains(text, bar) {
 		return t.direct(text, args, nil)
 	}
-	s := engine.Local(t.Space.Conn, searchOf{t, text}, func() *search { return &search{table: t, plan: parsePlan(text)} })
-	return s.find(args)
+	return engine.Local(t.Space.Conn, t, func() *searches { return new(searches) }).of(t, text).find(args)
 }
 
 // direct asks the source. The cursor counts its rows in read, which may be nil.
@@ -99,24 +100,23 @@ func (c *sourceCursor) Column(i int) (driver.Value, error) {
 // hashedCursor reads rows from a hash table. Each has the columns that the statement uses, and then its id.
 type hashedCursor struct {
 	bucketReader
-	places []int // of each column in a row; -1 for one that the statement does not use
-	tick   func() error
+	search *search
 }
 
 // Next implements [engine.Cursor].
 func (c *hashedCursor) Next() (bool, error) {
 	there, err := c.next()
 	if there {
-		err = c.tick()
+		err = c.search.table.Space.Tick()
 	}
 	return there, err
 }
 
 // Column implements [engine.Cursor].
-func (c *hashedCursor) Column(i int) (driver.Value, error) { return c.row[c.places[i]], nil }
+func (c *hashedCursor) Column(i int) (driver.Value, error) { return c.row[c.search.places[i]], nil }
 
 // ID implements [engine.Cursor].
 func (c *hashedCursor) ID() (int64, error) { return c.row[len(c.row)-1].(int64), nil }
 
 // Close implements [engine.Cursor].
-func (c *hashedCursor) Close() {}
+func (c *hashedCursor) Close() { c.search.spare = c }

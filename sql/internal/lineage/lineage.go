@@ -114,7 +114,7 @@ func LastUsed(w tables.View, t *tables.Table, catalogs Catalogs, match func(*tab
 
 // readEras returns the committed definitions of a table, the oldest first. It may omit some from before its first row.
 func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err error) {
-	for {
+	for now := w; ; {
 		c, err := catalogs(w)
 		if err != nil {
 			return nil, err
@@ -149,7 +149,10 @@ func readEras(w tables.View, identity int64, catalogs Catalogs) (list []era, err
 		if len(list) == known {
 			break
 		}
-		if oldest := list[len(list)-1].table; len(oldest.Earlier) == 0 { // this spares reading another catalogue
+		// To find no row spares reading another catalogue, but it passes over every row that was written later.
+		const few = 4096
+		oldest := list[len(list)-1].table
+		if rows, _ := tables.CountRows(now, oldest); len(oldest.Earlier) == 0 && rows <= few {
 			if used, err := hasRows(w, oldest, true); err != nil {
 				return nil, err
 			} else if !used {

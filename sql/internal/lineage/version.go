@@ -36,9 +36,10 @@ type Version struct {
 	// Entry holds the values. For a delete, these are the values that the row had last.
 	Entry graven.Entry
 
-	view  tables.View
-	table *tables.Table // the definition that Entry is read with
-	row   []any         // by the columns of table; nil until it is read
+	view    tables.View
+	table   *tables.Table   // the definition that Entry is read with
+	members []tables.Member // by the columns of table; nil until it is read
+	row     []any           // their values, as far as they were parsed
 	// asStored: columns are found by their numbers, and one that table lacks has the value that it was added with.
 	asStored bool
 
@@ -76,20 +77,33 @@ func (v *Version) Key() []byte {
 	return v.Entry.Key
 }
 
-func (v *Version) read() error {
-	if v.row != nil {
+// load reads the version, and parses no more than its key.
+func (v *Version) load() error {
+	if v.members != nil {
 		return nil
 	}
 	text, err := v.view.Bytes(v.Entry)
 	if err != nil {
 		return tables.LedgerError(err)
 	}
-	row, err := v.table.Values(text)
-	if err == nil {
-		err = v.table.Belongs(v.Entry.Key, row)
+	v.members, err = v.table.DecodeAt(v.Entry.Key, text)
+	v.row = make([]any, len(v.members))
+	return err
+}
+
+// parse fills a place of row.
+func (v *Version) parse(i int) error {
+	if v.row[i] != nil {
+		return nil
 	}
-	if err == nil {
-		v.row = row
+	return v.table.ParseColumns(v.row, []int{v.table.Columns[i].Number}, v.members)
+}
+
+// read reads the version and parses all its values.
+func (v *Version) read() error {
+	err := v.load()
+	for i := 0; err == nil && i < len(v.row); i++ {
+		err = v.parse(i)
 	}
 	return err
 }
@@ -99,7 +113,7 @@ func (v *Version) Erased() *retention.ErasedError {
 	if !v.table.Encrypted() {
 		return nil
 	}
-	return tables.Erasure(v.read())
+	return tables.Erasure(v.load())
 }
 
 // erasedPrint is the fingerprint of an erased version, which equals no other version.
@@ -107,11 +121,15 @@ func (v *Version) erasedPrint() Fingerprint { return Fingerprint(v.Entry.Value[:
 
 // Value returns what the version has in a column of [Lineage.Table] or [Difference.Table], in that column's type.
 func (v *Version) Value(c *tables.Column) (any, error) {
-	if err := v.read(); err != nil {
+	i, err := v.table.Place(v.source(c)), v.load()
+	if err == nil && i >= 0 {
+		err = v.parse(i)
+	}
+	if err != nil {
 		return nil, err
 	}
 	var text string
-	switch i := v.table.Place(v.source(c)); {
+	switch {
 	case i < 0 && v.asStored && c.Missing != nil:
 		text = *c.Missing
 	case i < 0 || v.row[i] == nil:

@@ -158,6 +158,18 @@ func (c *keyCheck) belongs(key []byte, row []Member) error {
 	return t.Belongs(key, c.values)
 }
 
+// DecodeAt decodes the text of a row, and checks that the row belongs at its key.
+func (t *Table) DecodeAt(key, text []byte) ([]Member, error) {
+	row, err := t.decodeRow(text)
+	if err == nil {
+		err = t.newKeyCheck().belongs(key, row)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return row, nil
+}
+
 // ParseColumns stores the values of the columns with some numbers at their places in values.
 func (t *Table) ParseColumns(values []any, numbers []int, row []Member) (err error) {
 	for _, n := range numbers {
