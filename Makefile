@@ -82,11 +82,18 @@ endif
 test-concurrent: ## the concurrent tests of the server and SQL under the race detector; needs a C compiler
 	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 20m -run "$$($(GO) run ./internal/testkit/tally/sweeps -concurrent $(CONCURRENT))" $(CONCURRENT)
 
+BUDGETS ?= 33554432 2000000000
+.PHONY: test-budgets
+test-budgets: ## the sweeps for crashes, damage and planted bugs, with each of BUDGETS as the memory of every store
+	@set -e; sweeps=$$($(GO) run ./internal/testkit/tally/sweeps); for bytes in $(BUDGETS); do echo "== $$bytes bytes"; \
+	  GOFLAGS="$$GOFLAGS -tags=testbudget" GRAVEN_TEST_MEMORY=$$bytes GOGC=400 $(GO) test $(TESTFLAGS) -run "$$sweeps" -timeout 120m \
+	  ./faults ./internal/engine/... ./internal/maintenance/...; done
+
 .PHONY: test-release
 test-release: ## before a release: packages, the Helm chart, old S3 clients, all deployments, ARM and the largest sweeps; needs what .ci/run installs
 	.ci/install-helm
 	.ci/install-qemu
-	$(MAKE) test-packages test-chart test-cgo interop test-deployments test-arm test-faults ALONE='|$(LARGE_TESTS)' \
+	$(MAKE) test-packages test-chart test-cgo interop test-deployments test-arm test-budgets test-faults ALONE='|$(LARGE_TESTS)' \
 	  GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
 	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -parallel 1 -run '$(LARGE_TESTS)' ./faults/matrix
 

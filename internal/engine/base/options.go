@@ -124,7 +124,7 @@ func (o Options) WithDefaults() Options {
 	set(&o.BatchBytes, 8<<20)
 	o.BatchBytes = min(o.BatchBytes, 512<<20) // a group's frame in the WAL stays below its limit
 	set(&o.Queue, 65536)
-	if o.Memory > 0 && o.Budget == nil {
+	if o.Memory = memoryInUse(o.Memory); o.Memory > 0 && o.Budget == nil {
 		o.Budget, o.SharedCache = budget.New(o.Memory), o.CacheBytes <= 0
 	}
 	if o.CacheBytes <= 0 {
