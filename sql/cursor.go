@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"graven"
+	"graven/internal/format/retain"
+	"graven/record"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
@@ -27,8 +30,9 @@ type portal struct {
 	cancel    context.CancelFunc
 	ended     bool // there are no more rows
 	failed    error
-	savepoint int  // how many there were when it was made; outlived: its transaction has committed
-	hold      bool // it was declared WITH HOLD
+	savepoint int    // how many there were when it was made; outlived: its transaction has committed
+	hold      bool   // it was declared WITH HOLD
+	erasure   uint64 // the record of the last shred or disposal that it has noticed
 }
 
 // outlived is the savepoint of a cursor that no rollback closes.
@@ -252,6 +256,7 @@ func (s *Session) fetch(ctx context.Context, st *syntax.Fetch, give func(row []a
 func (s *Session) advance(ctx context.Context, c *portal, most int64, give func(row []any) error) (n int, err error) {
 	defer context.AfterFunc(ctx, c.cancel)() // this statement's end is that of the query
 	c.session.Notify = s.Notify
+	c.noticeErasures()
 	defer func() { c.session.tellErased(); c.session.Notify = nil }()
 	for ; int64(n) != most && !c.ended; n++ {
 		row, err, more := c.next()
@@ -270,6 +275,22 @@ func (s *Session) advance(ctx context.Context, c *portal, most int64, give func(
 		}
 	}
 	return n, nil
+}
+
+// noticeErasures keeps the joins of a cursor from returning rows that they hashed before an erasure.
+func (c *portal) noticeErasures() {
+	if len(c.query.decrypts) == 0 {
+		return
+	}
+	now := c.session.db.view()
+	last, err := now.In(record.SpaceSystem).Get([]byte(retain.ErasureKey))
+	if err != nil && !errors.Is(err, graven.ErrNotFound) { // any record may be one
+		last.Seq = now.Seq()
+	}
+	if last.Seq != c.erasure {
+		c.erasure = last.Seq
+		c.session.joinSpace.Epoch++
+	}
 }
 
 // closeCursors closes those that were made behind so many savepoints.

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -281,5 +282,18 @@ func TestLikeSaysThatItDoesNotEncrypt(t *testing.T) {
 	k.must(`CREATE TABLE copied (LIKE people INCLUDING ALL)`)
 	if len(k.notices) != 1 || !strings.Contains(k.notices[0], `"copied" is not encrypted`) {
 		t.Errorf("the notices are %q", k.notices)
+	}
+}
+
+// A cursor hashes the rows of a join again after a shred.
+func TestErasedRowsOfAnOpenJoin(t *testing.T) {
+	k := newSecretKit(t).withPeople()
+	k.must(`INSERT INTO people SELECT i, 's3cr3t-' || CASE i % 4 WHEN 0 THEN 'ada' ELSE 'bob' END, 's3cr3t', 'Bonn' FROM generate_series(101, 140) i`)
+	k.must(`BEGIN; DECLARE c CURSOR FOR SELECT p.id FROM generate_series(101, 140) g LEFT JOIN people p ON p.id + 0 = g; FETCH 9 FROM c`)
+	k.shredded(k.vault.Retention().Shred(t.Context(), erasing("s3cr3t-ada")))
+	k.must(`MOVE 2 FROM c`)
+	rows := k.must(`FETCH 5 FROM c`)
+	if want := []string{`\N`, "113", "114", "115", `\N`}; !slices.Equal(rows, want) {
+		t.Errorf("got %q, expected %q", rows, want)
 	}
 }

@@ -119,7 +119,7 @@ func (x *explained) step(text string) string {
 		limits = append(limits, column+" "+op)
 	}
 	if limits == nil {
-		return "all rows of " + name + map[bool]string{true: " in the order of " + by}[a.index > 0] + hashed
+		return "all rows of " + name + map[bool]string{true: " in the order of " + by}[a.index > 0 || a.reverse] + hashed
 	}
 	return name + " by " + by + ": " + strings.Join(limits, ", ") + hashed
 }

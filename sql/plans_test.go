@@ -1,6 +1,7 @@
 package sql
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 	"strings"
@@ -21,6 +22,10 @@ func TestPlansInExplain(t *testing.T) {
 		`SELECT * FROM a LEFT JOIN b ON b.first || b.last = lower(a.mail)`:        "all rows of a\nall rows of b, hashed by an expression of first and last",
 		`SELECT * FROM a LEFT JOIN b_history h ON h.first = a.mail`:               "all rows of a\nall rows of h, hashed by first",
 		`SELECT * FROM a WHERE id = ANY ('{1,2}')`:                                "a by the primary key: id =",
+		`SELECT * FROM a WHERE id IN (1.0, 2.5)`:                                  "a by the primary key: id =",
+		`SELECT * FROM a WHERE at IN (timestamp '2026-01-01')`:                    "a by index by_at: at >=, at <=",
+		`SELECT * FROM a LEFT JOIN b ON lower(b.last) IN (a.mail)`:                "all rows of a\nall rows of b, hashed by an expression of last",
+		`SELECT * FROM a ORDER BY id DESC LIMIT 3`:                                "all rows of a in the order of the primary key",
 		`SELECT * FROM a WHERE id = 1.0`:                                          "a by the primary key: id =",
 		`SELECT * FROM a WHERE at > now()::timestamp AND id % 2 = 0`:              "a by index by_at: at >=",
 		`SELECT * FROM a WHERE mail LIKE 'ann%'`:                                  "a by index by_mail: mail >=, mail <",
@@ -31,6 +36,24 @@ func TestPlansInExplain(t *testing.T) {
 		`SELECT * FROM a_history WHERE seq > 3 AND time < timestamptz '2030-1-1'`: "a_history by position: seq >, time <",
 	} {
 		k.wants(want, "EXPLAIN "+query)
+	}
+}
+
+func TestTimeoutOfAScan(t *testing.T) {
+	k := newKit(t)
+	list, err := Parse(`SELECT count(*) FROM generate_series(1, 1000000000)`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := k.Prepare(list[0], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+	defer cancel()
+	if _, err := p.Run(ctx, nil, func([]any) error { return nil }); err == nil || !strings.Contains(err.Error(), "statement timeout") {
+		t.Errorf("got %v", err)
 	}
 }
 

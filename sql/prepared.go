@@ -55,6 +55,7 @@ type Prepared struct {
 	change   *change     // nil: it changes no rows
 	locks    []tableLock // that it takes before it runs
 	forRows  bool        // it has a locking clause that locks rows
+	gathers  int         // subqueries that it gathers into tables
 }
 
 // plan is a query as the engine runs it.
@@ -184,6 +185,7 @@ func (p *Prepared) prepare() (err error) {
 			s.undo(made)
 		}
 	}()
+	defer func(before int) { p.gathers = s.joinSpace.Planned - before }(s.joinSpace.Planned)
 	p.beside, p.decrypts = "", map[string]bool{}
 	b := s.planner(c, p.parsed.Text)
 	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
@@ -265,7 +267,9 @@ func engineError(err error, text string) error {
 	switch {
 	case errors.As(err, new(*sqlstate.Error)):
 		return err
-	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, context.DeadlineExceeded):
+		return sqlstate.New(sqlstate.Canceled, "canceling statement due to statement timeout")
+	case errors.Is(err, context.Canceled):
 		return sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
 	case errors.Is(err, engine.ErrTempDir):
 		return tempDirError()
@@ -316,7 +320,7 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 			s.abandon(ctx, p.parsed.Statement)
 		}
 		if err != nil && ctx.Err() != nil && sqlstate.Of(err) == sqlstate.Internal {
-			err = sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
+			err = canceled(ctx)
 		}
 	}()
 	defer caught(&err)
@@ -343,10 +347,10 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	}
 	switch p.parsed.Statement.(type) {
 	case *syntax.Query, *syntax.Explain: // rows that were given cannot be taken back
-		return p.try(ctx, args, give)
+		return p.perform(ctx, args, give)
 	}
 	err = s.Retry(func() (err error) {
-		tag, err = p.try(ctx, args, give)
+		tag, err = p.perform(ctx, args, give)
 		return err
 	})
 	return tag, err

@@ -65,6 +65,23 @@ func (b *Binder) bounded(j *joins, n *Node) *Node {
 	return Native(n.Typ, "("+b.Emit(n)+" AND "+strings.Join(bounds, " AND ")+")", n).as("and", n)
 }
 
+// listBounded adds bounds to the text of an IN whose list has another type than its column.
+func (b *Binder) listBounded(text string, column *Node, list []*Node) string {
+	const most = 100 // the engine limits the depth of an OR
+	var each []string
+	for _, value := range list {
+		if len(list) > most || !value.Settled() || value.Wild {
+			return text
+		}
+		bounds := b.castBounds("=", column, value)
+		if bounds == nil {
+			return text
+		}
+		each = append(each, strings.Join(bounds, " AND "))
+	}
+	return "(" + text + " AND (" + strings.Join(each, " OR ") + "))"
+}
+
 // castBounds compares a column with a value of its own type, where the query compares it as another type.
 func (b *Binder) castBounds(op string, column, value *Node) (list []string) {
 	from, to := column.column().Typ.Plain(), value.Typ.Plain()

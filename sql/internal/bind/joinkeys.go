@@ -120,6 +120,7 @@ func (j *joins) serve(c *clause, side, other operand) {
 	switch {
 	case c.kind == "right" || c.kind == "full": // the engine builds no index of its own for these
 		m.gathered = m.gathered || right
+	case m.gathered:
 	case side.searchable() && (other.members != nil || side.column().Table != 0):
 	case c.kind == "left" && !right:
 	case c.kind == "inner" && !j.hasRoot && !j.nested && !m.nullable && other.searchable():
@@ -159,6 +160,7 @@ func (b *Binder) gather(j *joins, m *member, text string) error {
 		}
 	}
 	g := &hashjoin.Gathered{Space: b.host.JoinSpace(), Columns: len(names)}
+	g.Space.Planned++
 	table, err := b.Table(strings.Join(append(names, "a1 HIDDEN"), ","), g, kinds)
 	add, end := b.conn.Func(g.Add), b.conn.Func(g.End)
 	b.Numbers = append(b.Numbers, add, end)

@@ -67,7 +67,7 @@ func (b *Binder) member(s *Scope, text string, repeats, lazy bool) string {
 	m := &member{Relation: s.Relations[len(s.Relations)-1], number: b.Relations, name: text[at+len(" AS "):], source: text[:at], group: j.group}
 	name, _, _ := strings.Cut(m.source, "(")
 	t, _ := b.conn.Lookup(name)
-	m.table, m.repeats, m.lazy = t != nil, repeats && t == nil, lazy
+	m.table, m.repeats, m.lazy = t != nil, repeats && t == nil && !b.host.JoinSpace().NoGathering, lazy
 	b.describe(m, name)
 	text, m.place = j.placeholder(text)
 	j.members = append(j.members, m)

@@ -33,7 +33,8 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 	}
 	t, err := b.common("IN", append([]*Node{n}, list...)...)
 	volatile := slices.ContainsFunc(list, func(e *Node) bool { return e.Volatile || n.Volatile && b.varies(e, s) })
-	if err != nil || volatile || t.Kind == types.Float4 {
+	joins := len(list) == 1 && b.varies(list[0], s) && !n.Volatile // as an equality it can be hashed
+	if err != nil || volatile || joins || t.Kind == types.Float4 {
 		return b.inByParts(n, list, x, s)
 	}
 	column := n
@@ -47,7 +48,11 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 		}
 		texts = append(texts, b.Emit(b.unaliased(column, list[i])))
 	}
-	return Native(types.Of(types.Bool), "("+b.Ordered(n)+" "+not+"IN ("+strings.Join(texts, ",")+"))", append(list, n)...), nil
+	text := "(" + b.Ordered(n) + " " + not + "IN (" + strings.Join(texts, ",") + "))"
+	if s.filter && s.joins != nil && !x.Not && n != column && s.joins.indexed(column) {
+		text = b.listBounded(text, column, list)
+	}
+	return Native(types.Of(types.Bool), text, append(list, n)...), nil
 }
 
 // comparableAs converts the left operand of IN to the type of the list.

@@ -17,6 +17,13 @@ type Space struct {
 	Conn   *engine.Conn
 	Bytes  int64        // of memory for one hash table
 	Tick   func() error // counts a row that is read; an error ends the statement
+
+	// Planned counts the [Gathered] tables that were planned, and Completed how often one has got all its rows.
+	Planned, Completed int
+	// NoGathering tells the planner to leave every subquery as it is.
+	NoGathering bool
+	// Epoch is raised when rows that were read may have been erased since. They are then read and hashed again.
+	Epoch int
 }
 
 // buckets maps hashes to rows, in the order in which they were added. Its memory has no pointers.

@@ -36,7 +36,10 @@ func (g *Gathered) Add(row []driver.Value) (driver.Value, error) {
 
 // End is an [engine.Func] that completes the table.
 func (g *Gathered) End([]driver.Value) (driver.Value, error) {
-	g.state().complete = true
+	if s := g.state(); !s.complete {
+		s.complete = true
+		g.Space.Completed++
+	}
 	return int64(1), nil
 }
 

@@ -15,11 +15,11 @@ type searches []*search
 // of returns the search of a plan.
 func (all *searches) of(t *Table, text string) *search {
 	for _, s := range *all {
-		if s.text == text {
+		if s.text == text && s.epoch == t.Space.Epoch { // an older one may still have a cursor
 			return s
 		}
 	}
-	s := &search{table: t, text: text, plan: parsePlan(text), hashed: map[string]*buckets{}}
+	s := &search{table: t, text: text, epoch: t.Space.Epoch, plan: parsePlan(text), hashed: map[string]*buckets{}}
 	*all = append(*all, s)
 	return s
 }
@@ -43,6 +43,7 @@ func (all *searches) Close() (err error) {
 type search struct {
 	table *Table
 	text  string // of the plan
+	epoch int    // of the Space
 	*plan
 	asked, read int64 // questions that went to the source, and the rows of its answers
 
