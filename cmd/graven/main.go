@@ -181,7 +181,7 @@ func flagError(err error) error {
 	}
 	f := invalid.GetFlag()
 	wanted, ok := map[string]string{
-		"int": "an integer", "uint64": "a non-negative integer", "duration": "a duration such as 500ms or 2s", "bool": "true or false",
+		"int": "an integer", "int64": "an integer", "uint64": "a non-negative integer", "duration": "a duration such as 500ms or 2s", "bool": "true or false",
 	}[f.Value.Type()]
 	if !ok {
 		wanted = invalid.Unwrap().Error()

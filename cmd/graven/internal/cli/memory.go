@@ -41,10 +41,10 @@ func (c *Config) loadMemory() error {
 		return nil
 	}
 	if err := c.memory.Set(c.Memory); err != nil {
-		return Usage("memory %q: expected %w", c.Memory, err)
+		return Usage("--memory, GRAVEN_MEMORY or the setting memory is %q: expected %w", c.Memory, err)
 	}
 	if c.memory.Bytes < graven.LeastMemory {
-		return Usage("memory %q: expected at least %dMiB", c.Memory, graven.LeastMemory>>20)
+		return Usage("--memory, GRAVEN_MEMORY or the setting memory is %q: expected at least %dMiB", c.Memory, graven.LeastMemory>>20)
 	}
 	return nil
 }
