@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -147,7 +148,7 @@ func TestPublicTypesHaveTheEnginesFields(t *testing.T) {
 		public, engine any
 		engineOnly     string
 	}{
-		{graven.Options{}, base.Options{}, "WALBytes StateBytes StatePuts ClosePuts SaveOps SnapshotBytes Scripted"},
+		{graven.Options{}, base.Options{}, "Budget SharedCache WALBytes StateBytes StatePuts ClosePuts SaveOps SnapshotBytes Scripted"},
 		{graven.CreateOptions{}, base.CreateOptions{}, "Genesis"},
 		{graven.Host{}, base.Host{}, "Handles"},
 		{graven.Status{}, vault.Status{}, ""},
@@ -159,18 +160,19 @@ func TestPublicTypesHaveTheEnginesFields(t *testing.T) {
 		{graven.SnapshotReport{}, check.SnapshotReport{}, ""},
 	} {
 		public, engine := exportedFields(pair.public), exportedFields(pair.engine)
-		if expected := strings.TrimSpace(public + " " + pair.engineOnly); engine != expected {
+		expected := append(public, strings.Fields(pair.engineOnly)...)
+		slices.Sort(expected)
+		if slices.Sort(engine); !slices.Equal(engine, expected) {
 			t.Errorf("%T has the fields\n%s\nexpected\n%s", pair.engine, engine, expected)
 		}
 	}
 }
 
-func exportedFields(value any) string {
-	var names []string
+func exportedFields(value any) (names []string) {
 	for field := range reflect.TypeOf(value).Fields() {
 		if field.IsExported() {
 			names = append(names, field.Name)
 		}
 	}
-	return strings.Join(names, " ")
+	return names
 }
