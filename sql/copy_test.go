@@ -186,7 +186,7 @@ func TestCopyEncodingsAgainstPostgres(t *testing.T) {
 // and writes the rows out again with other options.
 func TestCopyRandomAgainstPostgres(t *testing.T) {
 	p := newCopyPair(t, "CREATE TABLE t (a text, b text, c int)")
-	loaded, cases := 0, tally.Cases(60, 1000, 50_000)
+	loaded, cases := 0, tally.RareCases(60, 400, 1000, 50_000)
 	for seed := 0; seed < cases && !t.Failed(); seed++ {
 		r := rand.New(rand.NewPCG(34, uint64(seed)))
 		pick := func(list ...string) string { return list[r.IntN(len(list))] }

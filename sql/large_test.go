@@ -153,7 +153,7 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 
 // TestRandomLargeTransactions compares transactions that write early with the same ones in memory.
 func TestRandomLargeTransactions(t *testing.T) {
-	for seed := range tally.Cases(4, 40, 1000) {
+	for seed := range tally.RareCases(4, 16, 40, 1000) {
 		random := rand.New(rand.NewPCG(uint64(seed), 41))
 		plain, base := newKit(t), newKit(t)
 		k, _ := base.cramped(seed%2 == 0)

@@ -120,7 +120,7 @@ func TestDeltaDamaged(t *testing.T) {
 		want := vaulttest.LedgerOf(t, from)
 		_, v := vaulttest.OpenMain(t, from.Clone(), vaulttest.ReadingOptions())
 		delta := deltaFor(t, v, mirrorOn(t, to.Clone()))
-		places := rand.New(rand.NewPCG(1, 2)).Perm(len(delta))[:tally.Cases(15, 100, len(delta))]
+		places := rand.New(rand.NewPCG(1, 2)).Perm(len(delta))[:tally.RareCases(15, 40, 100, len(delta))]
 		ended := regexp.MustCompile(`ended [1-9]\d*\n\S+ \d+ \d`).FindIndex(delta)
 		refused := 0
 		for i, at := range append(places, ended[1]-1) {

@@ -266,7 +266,7 @@ func (m *model) expireAll() {
 // destroyed by the true time, and the dates of compliance mode may only grow.
 func TestRandomCommandsAndClocks(t *testing.T) {
 	t.Parallel()
-	histories, early := tally.Cases(15, 60, 2000), 0
+	histories, early := tally.RareCases(15, 30, 60, 2000), 0
 	for seed := range histories {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &model{
