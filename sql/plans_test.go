@@ -39,6 +39,19 @@ func TestPlansInExplain(t *testing.T) {
 	}
 }
 
+// TestJoinOrder requires that a join of many tables does not look up each of them for every row of the largest.
+func TestJoinOrder(t *testing.T) {
+	const rows = 20_000
+	k, list := loadReports(t, rows)
+	for _, r := range list {
+		if name, _, _ := strings.Cut(r.Name, ":"); name == "TPC-H 5" || name == "TPC-H 7" || name == "TPC-H 8" {
+			if _, cost := k.measure(r.Text); cost.rows > 3.5*rows {
+				t.Errorf("%s reads %v rows\n%s", r.Name, cost.rows, strings.Join(k.must("EXPLAIN "+r.Text), "\n"))
+			}
+		}
+	}
+}
+
 func TestTimeoutOfAScan(t *testing.T) {
 	k := newKit(t)
 	list, err := Parse(`SELECT count(*) FROM generate_series(1, 1000000000)`)

@@ -145,3 +145,10 @@ INSERT INTO raw SELECT 7, 7, '7' UNION ALL SELECT o.id + 10, n, '0' FROM raw o L
 UPDATE raw o SET i = i + (SELECT n FROM cooked c WHERE c.id + 0 = o.id) WHERE o.id = 3;
 COMMIT;
 SELECT * FROM raw;
+SELECT a.id, b.id FROM a JOIN b ON b.id = a.id WHERE a.i = 1 AND b.id < 20 OR a.i IS NOT DISTINCT FROM NULL AND b.id <> 3 OR 2 < a.i AND lower(b.t) = 'ab1';
+SELECT a.id, b.id FROM a LEFT JOIN b ON b.id = a.id AND (a.i = 1 AND b.id < 20 OR a.i = 2 AND b.id > 20);
+SELECT a.id, b.id FROM a FULL JOIN b ON b.id = a.id + 30 WHERE a.id = 1 AND b.id IS DISTINCT FROM 2 OR a.id IS DISTINCT FROM 2 AND b.id = 3;
+SELECT r.id, a.id FROM raw r JOIN a ON a.id = r.id WHERE a.id = 1 AND r.t::int + a.id = 2 OR a.id = 3 AND r.t::int + a.id = 6;
+PREPARE either(float8, float8) AS SELECT w.id, sum(z.id) FROM a w, b x, a y, b z WHERE x.id = w.i AND y.id = x.id AND z.id = y.i AND (w.f < $1 AND z.f = $2 OR w.f > $1 AND z.f > $2) GROUP BY 1;
+EXECUTE either(10, 1);
+SELECT w.id, count(x.id), sum(y.id), count(z.id) FROM a w LEFT JOIN b x ON x.id = w.i AND x.f > 1 JOIN a y ON y.i = w.id LEFT JOIN b z ON z.id = y.i WHERE w.f IS DISTINCT FROM 2 GROUP BY 1;

@@ -183,6 +183,12 @@ SELECT o.id, c.email FROM orders o JOIN customer c ON c.id = o.customer_id ORDER
 SELECT count(*) FROM customer WHERE email LIKE 'User17@%';
 -- lookup: few rows joined to many
 SELECT count(*), sum(l.price) FROM orders o JOIN lineitem l ON l.order_id = o.id JOIN part p ON p.id = l.part_id WHERE o.id BETWEEN 10 AND 20;
+-- lookup: a range among many tables
+SELECT count(*), sum(o.total) FROM orders o, customer c, nation n, region r
+WHERE c.id = o.customer_id AND n.id = c.nation_id AND r.id = n.region_id AND r.name <> 'region 2' AND o.at < '2026-01-01 00:10';
+-- lookup: the newest rows among many tables
+SELECT o.id, n.name FROM orders o, customer c, nation n, region r
+WHERE c.id = o.customer_id AND n.id = c.nation_id AND r.id = n.region_id AND r.name <> 'none' ORDER BY o.at DESC LIMIT 5;
 -- lookup: history by position
 SELECT count(*), sum(total) FROM orders_history WHERE seq > {recent};
 -- lookup: history by time

@@ -181,13 +181,16 @@ func (b *Binder) Table(columns string, t engine.Table, kinds []types.Type) (name
 	return name, err
 }
 
-// addKeys replaces the table of a member by one that also has its keys.
+// addKeys replaces the table of a member by one that also has its keys and estimates.
 func (b *Binder) addKeys(m *member) error {
 	name, _, _ := strings.Cut(m.source, "(")
 	source, columns := b.conn.Lookup(name)
 	keyed := *Hashed(b.host.JoinSpace(), source, columns, nil)
 	if t, is := source.(*hashjoin.Table); is {
 		keyed = *t
+	}
+	if m.estimates != nil {
+		keyed.Estimates = *m.estimates
 	}
 	places := map[string]int{}
 	for i, ref := range columnRefs(m.name, columns) {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/layers"
 )
 
@@ -39,6 +40,9 @@ type member struct {
 	root     bool // it is left for the outermost loop
 	nullable bool // a join that was bound so far may put NULL in place of its rows
 	keys     []joinKey
+
+	restricted bool                // an OR implies a condition on it alone
+	estimates  *hashjoin.Estimates // nil: none
 }
 
 // showsHidden reports whether the hidden columns of a stored table can be used, and have a value in every joined row.
@@ -82,7 +86,8 @@ func (b *Binder) condition(j *joins, kind string, right []*member, parts ...*Nod
 		texts, c.conjuncts = append(texts, b.Emit(n)), n.appendConjuncts(c.conjuncts)
 	}
 	for _, n := range c.conjuncts {
-		if n.op == "or" { // as in a.id = b.id AND x OR a.id = b.id AND y
+		if n.op == "or" { // see implied.go
+			texts = append(texts, b.restrictions(j, n)...)
 			for _, common := range n.equalities() {
 				texts, c.conjuncts = append(texts, b.Emit(common)), append(c.conjuncts, common)
 			}
@@ -108,32 +113,6 @@ func (n *Node) appendConjuncts(list []*Node) []*Node {
 		list = append(list, n)
 	}
 	return list
-}
-
-// equalities returns those that are true whenever a condition is.
-func (n *Node) equalities() []*Node {
-	switch n.op {
-	case "=":
-		return []*Node{n}
-	case "and":
-		var list []*Node
-		for _, o := range n.operands {
-			list = append(list, o.equalities()...)
-		}
-		return list
-	case "or":
-		left := n.operands[0].equalities()
-		if len(left) == 0 {
-			return nil
-		}
-		right := n.operands[1].equalities()
-		return slices.DeleteFunc(left, func(l *Node) bool {
-			return !slices.ContainsFunc(right, func(r *Node) bool {
-				return l.Key == r.Key || l.operands[0].Key == r.operands[1].Key && l.operands[1].Key == r.operands[0].Key
-			})
-		})
-	}
-	return nil
 }
 
 // uses returns the members that a text refers to, and whether it refers to a query around theirs.
@@ -189,6 +168,7 @@ func (b *Binder) Joined(text string, s *Scope) (string, error) {
 	if len(j.texts) == 0 {
 		return text, nil
 	}
+	b.estimate(s)
 	for _, c := range j.clauses {
 		for _, n := range c.conjuncts {
 			for _, more := range slices.Concat(b.rowBounds(j, c, n), b.joinKeys(j, c, n)) {
@@ -201,13 +181,14 @@ func (b *Binder) Joined(text string, s *Scope) (string, error) {
 		if m.gathered {
 			err = b.gather(j, m, text)
 		}
-		if m.keys != nil && err == nil {
+		extended := m.keys != nil || m.estimates != nil
+		if extended && err == nil {
 			err = b.addKeys(m)
 		}
 		if err != nil {
 			return "", err
 		}
-		if m.gathered || m.keys != nil {
+		if m.gathered || extended {
 			j.texts[m.place] = m.source + " AS " + m.name
 		}
 	}

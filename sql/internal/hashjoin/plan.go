@@ -104,18 +104,25 @@ func (t *Table) Choose(q engine.Question) engine.Choice {
 	for _, i := range c.Uses {
 		p.limits = append(p.limits, q.Limits[i])
 	}
+	t.refine(&c, p.limits)
 	read := max(c.Rows, 1)
 	for i, l := range q.Limits {
 		if !c.Unique && t.hashes(l) && !slices.Contains(p.limits, l) {
 			p.limits, c.Uses, c.Rows = append(p.limits, l), append(c.Uses, i), max(c.Rows/64, 1)
 		}
 	}
+	if t.Estimates.Filtered && len(p.limits) == 0 {
+		c.Rows = max(c.Rows/passing, 1)
+	}
 	if !slices.ContainsFunc(p.limits, t.hashes) {
 		return c
 	}
 	if c.Inexact = len(p.limits) - p.own; c.Inexact > 0 {
-		// SQLite knows no cost that is paid once. A share of the first reading makes it prefer an index.
-		c.Cost = 3*c.Cost*float64(c.Rows)/float64(read) + float64(read)/16
+		// SQLite knows no cost that is paid once. A share of the first reading makes it prefer an index. A column with
+		// many values is probably searched more often.
+		values := t.Estimates.mostValues(p.limits[p.own:])
+		c.Rows = max(min(c.Rows, read/values), 1)
+		c.Cost = 3*c.Cost*float64(c.Rows)/float64(read) + float64(read)/float64(max(values/64, 16))
 	}
 	if c.Ordered {
 		p.order = q.Order

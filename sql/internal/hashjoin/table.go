@@ -39,6 +39,8 @@ type Table struct {
 	MayReadAll func() bool
 	// Costly is true if reading a row costs much more than storing it, so that no row should be read twice.
 	Costly bool
+
+	Estimates Estimates
 }
 
 // Scan implements [engine.Table].
