@@ -58,6 +58,7 @@ import (
 	"path"
 	"sync"
 
+	"graven/internal/cache"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -118,6 +119,8 @@ type WAL struct {
 
 	// Reading.
 	buf []byte // a frame; reused
+
+	frame cache.Buffer // that Append writes
 
 	// Writing. Owned by the goroutine that uses the log.
 	read       bool  // Read has ended well since Open

@@ -132,16 +132,14 @@ func (w *WAL) Append(g *Group) error {
 	}
 	f := w.cur
 	h.generation, h.salt = f.generation, f.salt
-	w.buf = g.appendFrame(w.buf[:0], &h)
+	buf := w.frame.Take()
+	*buf, w.buf = g.appendFrame(*buf, &h), nil // reading is over
 	zeros := min(endBytes, f.size-f.end-frame)
-	w.buf = append(w.buf, make([]byte, zeros)...)
+	*buf = append(*buf, make([]byte, zeros)...)
 	// Before this write nothing of the group is on the disk. From here until
 	// Sync returns, a crash leaves any part of it: a torn frame, or the whole.
-	if _, err := f.f.WriteAt(w.buf, f.end); err != nil {
+	if _, err := f.f.WriteAt(*buf, f.end); err != nil {
 		return w.fail(err)
-	}
-	if cap(w.buf) > int(2*w.opts.FileBytes) {
-		w.buf = nil // one great group need not hold the memory for ever
 	}
 	w.before = before{last: w.last, end: f.end, height: f.last}
 	if f.end == 0 {

@@ -9,7 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"graven/internal/cache"
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/pace"
 	"graven/internal/fence"
 )
@@ -32,8 +34,8 @@ type committer struct {
 	syncing    *group                   // loop: it was handed to persist, so the blocks may lack its artifacts
 	pace       pace.Rounds              // loop
 	clock      clock
-	frames     []byte // persist: memory for the artifacts of a group
-	markedOpen bool   // persist: meta/host/clean says open
+	frames     cache.Buffer // persist: memory for the artifacts of a group
+	markedOpen bool         // persist: meta/host/clean says open
 
 	filing sync.Mutex // held by whoever writes to the log files
 }
@@ -429,6 +431,7 @@ func (c *committer) revert(g *group) {
 // forgetPending ends the time in which a group's artifacts are known only to
 // the committer: they are in the blocks now, or were taken back.
 func (c *committer) forgetPending(g *group) {
+	large := len(c.pending) >= ledger.BulkChunk
 	for class, arts := range g.artifacts {
 		for _, a := range arts {
 			delete(c.pending, artifactKey{class, a.ID})
@@ -436,6 +439,9 @@ func (c *committer) forgetPending(g *group) {
 	}
 	for _, b := range g.admits {
 		delete(c.pending, artifactKey{"", b.ID})
+	}
+	if large && len(c.pending) == 0 { // a map does not shrink
+		c.pending = map[artifactKey]struct{}{}
 	}
 }
 

@@ -39,16 +39,15 @@ func (c *committer) persist(g *group) (err error) {
 		LogFile: c.ledger.Journal.Tail().File, LogOffset: c.ledger.Journal.Tail().Offset,
 		Records: g.records, Lines: g.lines,
 	}
-	frames := c.frames
+	buffer := c.frames.Take()
+	frames := *buffer
 	for _, class := range sortedClasses(g.classes) {
 		number, offset, _ := c.ledger.Blocks.Tail(class)
 		from := len(frames)
 		frames = block.AppendSection(frames, block.Header{Vault: c.ledger.Genesis.Vault, Class: class, Number: number}, offset, g.artifacts[class])
 		w.Sections = append(w.Sections, wal.Section{Class: class, Number: number, Offset: offset, Count: len(g.artifacts[class]), Bytes: frames[from:]})
 	}
-	if cap(frames) <= 2<<20 {
-		c.frames = frames[:0]
-	}
+	*buffer = frames
 	if err := c.reserve(w, g.admits, len(g.lines)+len(frames)); err != nil {
 		return err
 	}
