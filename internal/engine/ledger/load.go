@@ -109,7 +109,11 @@ func (l *Ledger) OpenJournal() (err error) {
 			return err
 		}
 	}
-	l.Journal, err = journal.Open(l.Dir.Sub("log"), journal.Options{FileRecords: l.Genesis.FileRecords, FileBytes: l.Genesis.FileBytes})
+	o := journal.Options{FileRecords: l.Genesis.FileRecords, FileBytes: l.Genesis.FileBytes}
+	if l.Options.SharedCache {
+		o.Cache = l.Options.Budget.Pages()
+	}
+	l.Journal, err = journal.Open(l.Dir.Sub("log"), o)
 	if err != nil {
 		return l.Damaged(err)
 	}

@@ -45,6 +45,7 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -54,6 +55,7 @@ import (
 	"strings"
 	"sync"
 
+	"graven/internal/cache"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -101,6 +103,8 @@ func (e *DamageError) Is(target error) bool { return target == ErrDamaged }
 type Options struct {
 	FileRecords uint64 // records, at least 1
 	FileBytes   uint64 // bytes, at least 1, at most 2^31
+
+	Cache *cache.Pages // for the positions of old lines; nil: the log has its own
 }
 
 // maxFileBytes leaves the last group of a file room below the 4 GiB that the
@@ -170,6 +174,8 @@ func Open(dir fsx.Dir, opts Options) (*Log, error) {
 		return nil, fmt.Errorf("log file limits of %d records and %d bytes: each must be at least 1, and the bytes at most %d", opts.FileRecords, opts.FileBytes, uint64(maxFileBytes))
 	}
 	l := &Log{dir: dir, opts: opts, readers: handles{dir: dir, open: map[uint64]*handle{}}, cursor: NewCursor(opts)}
+	l.bundles.pages = cmp.Or(opts.Cache, cache.NewPages(ownCacheBytes))
+	l.bundles.clear()
 	entries, err := dir.ReadDir(".")
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("list %s: %w", dir.Path(), err)

@@ -1,10 +1,12 @@
 package journal
 
 import (
-	"container/list"
 	"fmt"
 	"sort"
 	"sync"
+	"sync/atomic"
+
+	"graven/internal/cache"
 )
 
 // Grid names, for a record that is not in the table, one at or before it whose
@@ -157,54 +159,29 @@ func (l *Log) known(s stretch) (at uint64, off int64, err error) {
 	return at, pos.Offset, nil
 }
 
-// maxBundles bounds the cache: a little more than 1 KiB each, 3 MiB together.
-const maxBundles = 2560
+// ownCacheBytes bounds the cache of a log that shares none. A bundle takes a little more than 1 KiB.
+const ownCacheBytes = 3 << 20
 
-// bundles is a cache, the least recently used bundle of which goes first. Old
-// lines stay where they are, so what it says is never out of date.
+// bundles is a part of a cache. Old lines stay where they are, so what it says is never out of date.
 type bundles struct {
-	mu      sync.Mutex // guards what follows
-	byFirst map[uint64]*list.Element
-	order   list.List // of bundle, the most recently used in front
+	pages *cache.Pages
+	file  atomic.Uint64 // its number in pages
 }
+
+func (c *bundles) key(first uint64) cache.Page { return cache.Page{File: c.file.Load(), Off: first} }
 
 // get returns the bundle of a stretch.
 func (c *bundles) get(s stretch) (bundle, bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	e, ok := c.byFirst[s.first]
-	if !ok {
-		return bundle{}, false
-	}
-	b := e.Value.(bundle)
-	if b.first+uint64(len(b.offsets)) < s.end {
-		return bundle{}, false // more lines of it are old now
-	}
-	c.order.MoveToFront(e)
-	return b, true
+	found, _ := c.pages.Get(c.key(s.first))
+	b, ok := found.(bundle)
+	return b, ok && b.first+uint64(len(b.offsets)) >= s.end // otherwise more lines of it are old now
 }
 
-// clear empties the cache.
-func (c *bundles) clear() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.byFirst = nil
-	c.order.Init()
-}
+// clear makes the cache forget all bundles.
+func (c *bundles) clear() { c.file.Store(c.pages.Files()) }
 
 // put takes a bundle in, in place of a shorter one.
 func (c *bundles) put(b bundle) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.byFirst == nil {
-		c.byFirst = make(map[uint64]*list.Element)
-	}
-	if e, ok := c.byFirst[b.first]; ok {
-		c.order.Remove(e)
-	}
-	c.byFirst[b.first] = c.order.PushFront(b)
-	if c.order.Len() > maxBundles {
-		oldest := c.order.Remove(c.order.Back()).(bundle)
-		delete(c.byFirst, oldest.first)
-	}
+	c.pages.Remove(c.key(b.first))
+	c.pages.Put(c.key(b.first), b, 200+4*int64(cap(b.offsets)))
 }

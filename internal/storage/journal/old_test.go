@@ -11,6 +11,7 @@ import (
 	"testing"
 	"weak"
 
+	"graven/internal/cache"
 	"graven/internal/fsx"
 )
 
@@ -265,13 +266,14 @@ func second[T any](_ T, err error) error { return err }
 
 // TestBundlesAreBounded fills the cache.
 func TestBundlesAreBounded(t *testing.T) {
-	var c bundles
-	for n := range uint64(3 * maxBundles) {
+	c := bundles{pages: cache.NewPages(ownCacheBytes)}
+	const most = ownCacheBytes >> 10
+	for n := range uint64(3 * most) {
 		c.put(bundle{first: n * 256, offsets: make([]uint32, 256)})
 		c.get(stretch{first: 0, end: 256}) // stays because it is used
 	}
-	if len(c.byFirst) != maxBundles || c.order.Len() != maxBundles {
-		t.Errorf("%d bundles, %d in order", len(c.byFirst), c.order.Len())
+	if n := c.pages.Len(); n > most || n < most/2 {
+		t.Errorf("%d bundles", n)
 	}
 	if _, ok := c.get(stretch{first: 0, end: 256}); !ok {
 		t.Error("the wrong bundle went")
@@ -280,7 +282,7 @@ func TestBundlesAreBounded(t *testing.T) {
 		t.Error("an old bundle stayed")
 	}
 	c.put(bundle{first: 0, offsets: make([]uint32, 9)})
-	if _, ok := c.get(stretch{first: 0, end: 10}); ok || len(c.byFirst) != maxBundles {
+	if _, ok := c.get(stretch{first: 0, end: 10}); ok {
 		t.Error("a bundle that is too short was given")
 	}
 }
