@@ -30,7 +30,7 @@ type Options struct {
 	// last. The defaults are 4,096 ops and 8 MiB.
 	BatchOps   int
 	BatchBytes int
-	// Queue is how many transactions may wait. The default is 65,536.
+	// Queue is how many transactions may wait. The default is 65,536, or down to 4,096 with a Memory below 2 GiB.
 	Queue int
 	// CacheBytes is each open vault's memory for pages of the index and the state. The default is 128 MiB. To fit, the
 	// index needs about 130 bytes for a key and its value, and proofs need about 180 more for the key's state.

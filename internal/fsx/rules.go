@@ -102,6 +102,7 @@ func VaultRules() Rules {
 		{"snapshots/**", Publish | Replace | Discard},
 		{"tmp/**", Discard},
 		{spareName, Append},
+		{"tmp/run", Append},         // the index of the unfinished run
 		{"tmp/spool/*", Append},     // parts of uploads
 		{"tmp/scratch/**", Publish}, // rooms on the side: index and state pages
 	}

@@ -55,7 +55,7 @@ type Options struct {
 	// one of them. Defaults: 4,096 ops, 8 MiB.
 	BatchOps   int
 	BatchBytes int
-	// Queue is how many transactions may wait. Default: 65,536.
+	// Queue is how many transactions may wait. Default: 65,536, or fewer with a small Budget.
 	Queue int
 	// CacheBytes is the memory, in bytes, for pages of the index and of the state, of each
 	// open vault. Default: 128 MiB. Reads are fastest when what they want fits:
@@ -123,10 +123,13 @@ func (o Options) WithDefaults() Options {
 	set(&o.BatchOps, 4096)
 	set(&o.BatchBytes, 8<<20)
 	o.BatchBytes = min(o.BatchBytes, 512<<20) // a group's frame in the WAL stays below its limit
-	set(&o.Queue, 65536)
 	if o.Memory = memoryInUse(o.Memory); o.Memory > 0 && o.Budget == nil {
 		o.Budget, o.SharedCache = budget.New(o.Memory), o.CacheBytes <= 0
 	}
+	if o.Budget != nil {
+		set(&o.Queue, o.Budget.ForQueue())
+	}
+	set(&o.Queue, 65536)
 	if o.CacheBytes <= 0 {
 		o.CacheBytes = 128 << 20
 	}

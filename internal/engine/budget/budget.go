@@ -2,9 +2,9 @@
 //
 // A little less than half of the budget is for live data, because Go's collector lets the heap grow to twice that.
 // Within that half, the vaults share one cache, and each holds changes of its state that are not in pages yet. Whatever
-// the changes leave is the cache's.
+// the changes and the unfinished runs leave is the cache's.
 //
-//	├── changes of the state, up to 1/4 ──┤├── cache, at least 1/6 ──┤├ 1/32 for past states ┤├──── garbage ────┤
+//	├── changes, up to 1/4 ──┤├ runs, up to 1/12 ┤├ cache, at least 1/12 ┤├ past states, 1/32 ┤├──── garbage ────┤
 //
 // A vault at rest keeps at most an equal part of half the room for changes. One that is loading may take all that the
 // others do not hold. Nothing here affects what is committed, only when derived files are written.
@@ -27,6 +27,8 @@ type Budget struct {
 
 	vaults  atomic.Int64
 	changes atomic.Int64 // that all vaults hold
+	runs    atomic.Int64 // likewise
+	turns   chan struct{}
 
 	mu     sync.Mutex
 	shares map[*Share]struct{} // guarded by mu
@@ -34,8 +36,8 @@ type Budget struct {
 
 // New returns a budget of so many bytes.
 func New(bytes int64) *Budget {
-	b := &Budget{bytes: max(bytes, Least), shares: map[*Share]struct{}{}}
-	b.pages = cache.NewPages(b.cacheBytes(0))
+	b := &Budget{bytes: max(bytes, Least), shares: map[*Share]struct{}{}, turns: make(chan struct{}, turns), pages: cache.NewPages(0)}
+	b.fitCache()
 	return b
 }
 
@@ -51,36 +53,48 @@ func (b *Budget) ForChanges() int64 { return b.bytes / 4 }
 // ForPast returns how much one vault may keep of the states that it has built for proofs about the past.
 func (b *Budget) ForPast() int64 { return b.bytes / 32 / max(b.vaults.Load(), 1) }
 
-func (b *Budget) cacheBytes(changes int64) int64 {
-	return b.bytes/4 + b.bytes/6 - min(changes, b.ForChanges())
+// ForQueue returns how many transactions may wait in one vault by default. Their slots take memory even when empty.
+func (b *Budget) ForQueue() int { return int(min(max(b.bytes>>15, 4096), 65536)) }
+
+// fitCache gives the cache what the vaults leave.
+func (b *Budget) fitCache() {
+	runs := max(min(b.runs.Load(), b.forRuns())-runsBeside, 0)
+	b.pages.SetLimit(b.bytes/4 + b.bytes/6 - min(b.changes.Load(), b.ForChanges()) - runs)
 }
 
 // Share is the part of one writable vault.
 type Share struct {
 	budget *Budget
 	held   atomic.Int64
+	run    atomic.Int64
 	shrink func()
 }
 
-// Join adds a vault. shrink is called when the vault holds more than [Share.AtRest] because another one has joined. It
-// must not wait.
+// Join adds a vault. shrink is called when the vault holds too much because another one has joined or grown. It must
+// not wait.
 func (b *Budget) Join(shrink func()) *Share {
 	s := &Share{budget: b, shrink: shrink}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.shares[s] = struct{}{}
 	b.vaults.Store(int64(len(b.shares)))
-	for other := range b.shares {
-		if other.held.Load() >= other.AtRest() {
-			other.shrink()
+	b.askToShrink()
+	return s
+}
+
+// askToShrink tells the vaults that hold too much. The caller holds mu.
+func (b *Budget) askToShrink() {
+	for s := range b.shares {
+		if s.held.Load() >= s.AtRest() || s.RunDue(0) {
+			s.shrink()
 		}
 	}
-	return s
 }
 
 // Leave removes the vault.
 func (s *Share) Leave() {
 	s.Hold(0)
+	s.HoldRun(0)
 	b := s.budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,8 +104,8 @@ func (s *Share) Leave() {
 
 // Hold notes how many bytes of changes the vault holds now.
 func (s *Share) Hold(bytes int64) {
-	b := s.budget
-	b.pages.SetLimit(b.cacheBytes(b.changes.Add(bytes - s.held.Swap(bytes))))
+	s.budget.changes.Add(bytes - s.held.Swap(bytes))
+	s.budget.fitCache()
 }
 
 // AtRest returns the bytes of changes at which a vault that is not loading writes them.

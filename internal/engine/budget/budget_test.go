@@ -22,3 +22,22 @@ func TestVaultsShareTheRoom(t *testing.T) {
 		t.Errorf("alone again: %d MiB while loading, %d for the cache", loading, cache)
 	}
 }
+
+func TestRunsShareTheRoom(t *testing.T) {
+	b, shrunk := New(1200<<20), 0
+	large, small := b.Join(func() { shrunk++ }), b.Join(func() { t.Error("a vault with less than its part was asked to shrink") })
+	large.HoldRun(100 << 20)
+	if cache := b.Pages().Limit() >> 20; large.RunDue(0) || cache != 432 {
+		t.Errorf("within the room: due %t, %d MiB for the cache", large.RunDue(0), cache)
+	}
+	small.HoldRun(40 << 20)
+	if cache := b.Pages().Limit() >> 20; !large.RunDue(0) || large.RunDue(50<<20) || small.RunDue(0) || large.RunsPress() || shrunk != 1 || cache != 400 {
+		t.Errorf("above it: due %t and %t, asked %d times, %d MiB for the cache", large.RunDue(0), small.RunDue(0), shrunk, cache)
+	}
+	if large.HoldRun(200 << 20); !large.RunsPress() {
+		t.Error("writers do not wait far above it")
+	}
+	if large.Leave(); small.RunsPress() {
+		t.Error("a vault that has left still counts")
+	}
+}

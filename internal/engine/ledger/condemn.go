@@ -68,7 +68,7 @@ func (l *Ledger) DiscardCondemned() (files bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, file := range c.Files {
-		if file == SavedRunFile {
+		if file == SavedRunFile || file == spillFile {
 			err = errors.Join(err, l.Dir.Discard(file))
 		} else {
 			err = errors.Join(err, l.Index.Discard(file))

@@ -57,6 +57,8 @@ type Ledger struct {
 	Arriving sync.Map             // record.ID → []byte: artifacts of the group under way, which are in no block yet
 	Current  atomic.Pointer[View] // newest durable position; stored by the writer
 
+	partial partialState
+
 	runsMu    sync.Mutex  // guards runsEnded
 	runsEnded []*EndedRun // runs whose segments are not made yet
 

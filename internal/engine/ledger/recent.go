@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"maps"
 	"slices"
 	"sort"
 	"sync"
@@ -139,9 +140,17 @@ func (d *recent) forget(seq uint64) {
 	for _, r := range d.signedRows[:signed] {
 		delete(d.signed, r.req)
 	}
-	// Cloned, so that the old rows can go from memory.
+	// Copied, so that the old rows can go from memory. A map does not shrink either.
+	d.ids, d.signed = maps.Collect(maps.All(d.ids)), maps.Collect(maps.All(d.signed))
 	d.idRows, d.signedRows = slices.Clone(d.idRows[ids:]), slices.Clone(d.signedRows[signed:])
 	d.others = slices.Clone(d.others[d.othersBefore(seq):])
+}
+
+// weight returns about how many bytes the rows and their entries in the maps take.
+func (d *recent) weight() int64 {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return int64(280*len(d.idRows) + 120*len(d.signedRows) + 32*len(d.others))
 }
 
 // idsBefore counts the rows before a seq. Callers of this and its likes hold mu.

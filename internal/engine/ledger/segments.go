@@ -56,8 +56,8 @@ func (l *Ledger) sealRun(r *EndedRun) error {
 
 // sealSegment writes the segment of a run and puts it in play.
 func (l *Ledger) sealSegment(r *EndedRun) (index.Made, error) {
-	if l.Startup.saved.begins(r.number) {
-		return l.sealSavedRun(r)
+	if l.partial.get().exists() {
+		return l.sealPartial(r)
 	}
 	rows, err := l.rowsOf(r)
 	if err != nil {

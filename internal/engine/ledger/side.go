@@ -41,10 +41,14 @@ func (l *Ledger) MendIndex(d *index.DamageError) bool {
 	if m.Ctx.Err() != nil || l.owner.Writable() != nil || m.Tries[d.File] >= MaxMends || d.File == SavedRunFile {
 		return false
 	}
-	if whole, err := l.segmentWhole(d.File); err != nil || whole {
+	var err error
+	if d.File == spillFile {
+		err = l.mendSpill()
+	} else if whole, failed := l.segmentWhole(d.File); failed != nil || whole {
 		return whole // somebody else has mended it
+	} else {
+		err = l.remakeSegment(d)
 	}
-	err := l.remakeSegment(d)
 	if err != nil {
 		if m.Ctx.Err() == nil {
 			m.Tries[d.File]++

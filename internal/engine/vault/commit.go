@@ -399,7 +399,7 @@ func (c *committer) Persisted(g, next *group, err error) {
 	c.syncing = nil
 	if err == nil {
 		c.forgetPending(g)
-		if cap(g.lines) <= 1<<20 {
+		if cap(g.lines) <= 128<<10 { // an idle vault keeps it too
 			c.room = g.lines[:0]
 		}
 		return

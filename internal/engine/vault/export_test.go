@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"testing"
 	"time"
 
 	"graven/internal/engine/base"
@@ -96,3 +97,9 @@ func (v *Vault) SnapshotsPart() *snapshots { return &v.snapshots }
 func (v *Vault) Replica() *replication { return &v.replica }
 
 func (v *Vault) StateHeavy() bool { return v.compactor.stateHeavy() }
+
+// HoldStill waits for the keeper, and stops it until the test ends.
+func (c *compactor) HoldStill(t *testing.T) {
+	c.keeping.Lock()
+	t.Cleanup(c.keeping.Unlock)
+}

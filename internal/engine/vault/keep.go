@@ -31,6 +31,7 @@ type compactor struct {
 
 	share     *budget.Share // fixed: nil without a memory budget
 	loadEnded atomic.Uint64 // bulkEnd when a load was last seen to pause
+	unspilled atomic.Int64  // the weight of the run when a spill last failed
 	grounded  chan struct{} // buffered 1: there is a new ground for a committer that is idle
 }
 
@@ -51,7 +52,7 @@ func (c *compactor) keep() error {
 			return err
 		}
 	}
-	return c.ledger.SealRuns(c.vault.Published())
+	return c.sealAndSpill()
 }
 
 // wake tells the keeper that there may be more to write.
@@ -63,7 +64,7 @@ func (c *compactor) catchUp(runs, state bool) {
 	defer c.keeping.Unlock()
 	var err error
 	if runs {
-		err = c.ledger.SealRuns(c.vault.Published())
+		err = c.sealAndSpill()
 	}
 	if state && c.stateHeavy() {
 		err = errors.Join(err, c.writeState())
@@ -133,6 +134,12 @@ func (c *compactor) keepAtEnd() error {
 	}
 	_, _, err = c.ledger.Pages.Write(c.ledger.Tip.State, c.ledger.Tip.Next)
 	return err
+}
+
+// saveForStartup waits for a turn, since a store closes its vaults at the same time.
+func (c *compactor) saveForStartup() error {
+	defer c.share.Turn()()
+	return c.ledger.SaveForStartup()
 }
 
 // makeAll makes, at once, the segments that an open left to the keeper and the merger.

@@ -93,6 +93,7 @@ func (p *publisher) Settle() error {
 		}
 		return err
 	}
+	p.vault.compactor.noteRun() // the keeper may be waiting for its turn
 	p.vault.compactor.wake()
 	return nil
 }
@@ -220,10 +221,12 @@ func (p *publisher) SealFull() error {
 			continue
 		}
 		before, recorded := p.missedSeal(open)
+		done := p.vault.compactor.share.Turn()
 		rec, err := p.ledger.Blocks.Seal(open.Class, open.Number, open.Count)
 		if isRot(err) { // maybe only of the ending, by a bit that flipped on its way to the disk: it is written anew
 			rec, err = p.ledger.Blocks.Seal(open.Class, open.Number, open.Count)
 		}
+		done()
 		if err == nil && recorded && rec.ID != before.ID {
 			err = fmt.Errorf("%w: block %d of class %s gives %v, the log records %v", block.ErrDamaged, open.Number, open.Class, rec.ID, before.ID)
 		}
@@ -348,7 +351,7 @@ func (c *committer) relieve() error {
 			return err
 		}
 	}
-	runs := c.ledger.EndedRuns() >= ledger.RunPressure
+	runs := c.ledger.EndedRuns() >= ledger.RunPressure || c.vault.compactor.spillDue() && c.vault.compactor.share.RunsPress()
 	state := c.ledger.View().State().Weight() >= c.vault.compactor.statePressure() && c.vault.compactor.stateHeavy() // if pages can be written at all
 	if !runs && !state {
 		return nil

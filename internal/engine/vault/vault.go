@@ -104,6 +104,7 @@ func (v *Vault) start() {
 	if b := v.ledger.Options.Budget; b != nil && v.ledger.ReadOnly == "" {
 		v.compactor.share = b.Join(v.compactor.wake)
 		v.compactor.noteChanges()
+		v.compactor.noteRun()
 	}
 	ctx := v.ledger.Context()
 	if v.committer.wal != nil && v.ledger.ReadOnly != "" { // it was opened for writing, and may not be written
@@ -173,7 +174,7 @@ func (v *Vault) closeClean() error {
 	if err := v.publisher.Settle(); err != nil {
 		return err
 	}
-	if err := errors.Join(v.compactor.keepAtEnd(), v.ledger.SaveForStartup()); err != nil {
+	if err := errors.Join(v.compactor.keepAtEnd(), v.compactor.saveForStartup()); err != nil {
 		v.ledger.Options.Logger.Error("index and state on disk are out of date; the next startup will take longer", "vault", v.ledger.Name, "err", err)
 	}
 	if err := v.snapshots.retainPins(); err != nil {

@@ -47,7 +47,7 @@ func (s *Store) LoadOpen(class string, number uint64, count int) (Loaded, error)
 	if b != nil {
 		c.artifacts.cut(b.frames, 0)
 		b.size, b.count, b.twin = 0, 0, nil
-		b.prefix, b.frames.skipped = Prefix{}, 0
+		b.prefix, b.forgotten, b.frames.skipped = Prefix{}, frameSum{}, 0
 	} else {
 		b = s.newOpen(c, number)
 	}

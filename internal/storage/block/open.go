@@ -34,7 +34,8 @@ type openBlock struct {
 	stubbed bool   // it holds placeholders, and was sealed with a stub
 	loose   bool   // found on disk: other bytes may stand behind size. Written under write as well
 
-	prefix Prefix // what LoadOpen skipped, and count and size include; zero: nothing. Guarded by Store.mu
+	prefix    Prefix   // what LoadOpen skipped or ForgetOpen forgot, and count and size include; zero: nothing. Guarded by Store.mu
+	forgotten frameSum // of the second kind; zero: nothing. Likewise
 
 	// Guarded by Store.write.
 	reserved int64 // room is reserved up to here

@@ -134,8 +134,9 @@ func (b *openBlock) holdsExactly(s *Store, want []Entry) bool {
 
 // prefixCheck verifies the frames of a skipped prefix, in order, as loading them would have.
 type prefixCheck struct {
-	prefix Prefix
-	seen   map[record.ID]struct{}
+	prefix    Prefix
+	want, got frameSum
+	seen      map[record.ID]struct{}
 }
 
 // covers reports whether the next frame belongs to the prefix.
@@ -149,10 +150,15 @@ func (c *prefixCheck) frame(file string, e Entry, loaded bool) error {
 	if _, twice := c.seen[e.ID]; twice || loaded {
 		return &Damage{File: file, Offset: e.start(), What: "frame", ID: e.ID, Wanted: "an artifact that the class does not have yet", Got: "a duplicate"}
 	}
-	c.seen[e.ID] = struct{}{}
+	if c.seen[e.ID] = struct{}{}; c.want != (frameSum{}) && uint64(len(c.seen)) > c.want.after {
+		c.got.add(e)
+	}
 	if !c.covers() && (e.ID != c.prefix.Last || e.end() != c.prefix.End) {
 		wanted := "artifact " + c.prefix.Last.String() + " up to offset " + strconv.FormatInt(c.prefix.End, 10)
 		return &Damage{File: file, Offset: e.start(), What: "frame", ID: e.ID, Wanted: wanted, Got: e.ID.String()}
+	}
+	if !c.covers() && c.got.sum != c.want.sum {
+		return &Damage{File: file, Offset: e.start(), What: "frame", Wanted: "the artifacts that were appended up to this one", Got: "others"}
 	}
 	return nil
 }

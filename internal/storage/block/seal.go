@@ -140,7 +140,7 @@ func (s *Store) planSeal(b *openBlock, h sized, count uint64) (sealPlan, error) 
 	whole.Write(header)
 	tail := appendTOCHead(make([]byte, 0, tailSize(count, size)), count)
 	w := newWindow(h, size)
-	skipped := &prefixCheck{prefix: b.prefix}
+	skipped := &prefixCheck{prefix: b.prefix, want: b.forgotten}
 	end, n, err := hashFrames(w, int64(len(header)), count, whole, func(e Entry, got record.ID) error {
 		if err := s.checkSealed(b, skipped, file, w, e, got); err != nil {
 			return err

@@ -247,13 +247,13 @@ func (g *generation) cut(key []byte, hash uint32, seq uint64) (n int) {
 // wasteful reports whether most of the generation's memory holds versions that were cut.
 func (g *generation) wasteful() bool { return g.dead >= versionPage && 2*g.dead > g.count }
 
-// compacted returns a copy without the versions that were cut.
-func (g *generation) compacted() *generation {
+// compacted returns a copy without the versions that were cut, or are before floor.
+func (g *generation) compacted(floor uint64) *generation {
 	c := newGeneration(g.seed, 0, 0)
 	var refs []ref
 	for i, newest := range g.newest {
 		key := g.keys.key(uint32(i))
-		refs = slices.AppendSeq(refs[:0], g.between(newest, 0, math.MaxUint64))
+		refs = slices.AppendSeq(refs[:0], g.between(newest, floor, math.MaxUint64))
 		for _, r := range slices.Backward(refs) {
 			v := g.version(r)
 			c.add(key, hashKey(g.seed, key), &v)

@@ -139,7 +139,7 @@ func (t *table) cut(key []byte, seq uint64) int {
 		// While the disk is full, any number of groups may be refused before a run ends.
 		if n += g.cut(key, hash, max(seq, t.floor)); g.wasteful() {
 			t.gens = slices.Clone(t.gens)
-			t.gens[i] = g.compacted()
+			t.gens[i] = g.compacted(t.floor)
 		}
 	}
 	return n
