@@ -113,7 +113,8 @@ func Open(l Ledger, o Options) (*DB, error) {
 
 // fit sizes the caches for the memory budget of the vault's store.
 func (db *DB) fit(budget int64) {
-	db.joinBytes, db.memo.Columns.MaxBytes = min(budget/16, 1<<30), int(budget/16)
+	db.joinBytes = min(budget/16, 1<<30)
+	db.memo.Columns.Share(int(budget / 16))
 	tables.LimitRowCache(budget / 16)
 }
 

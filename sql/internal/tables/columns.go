@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"graven"
 )
@@ -61,8 +62,29 @@ type Columns struct {
 	// ChunkRows and MaxBytes replace the defaults if they are not 0. Tests set them before use.
 	ChunkRows, MaxBytes int
 
+	own    shelf
+	shared uint64 // its number among the users of sharedShelf; 0 if it has its own
+}
+
+// shelf holds the kept tables of one or several [Columns].
+type shelf struct {
 	mu     sync.Mutex
 	tables []*keptTable // guarded by mu; the most recently used is the last
+}
+
+var (
+	sharedShelf shelf
+	sharers     atomic.Uint64
+)
+
+// Share makes maxBytes the bound for c together with all others in the process that share. Call it before use.
+func (c *Columns) Share(maxBytes int) { c.MaxBytes, c.shared = maxBytes, sharers.Add(1) }
+
+func (c *Columns) shelf() *shelf {
+	if c.shared != 0 {
+		return &sharedShelf
+	}
+	return &c.own
 }
 
 const (
@@ -74,6 +96,7 @@ const (
 // keptTable is what is kept of one definition of a table. It does not change.
 type keptTable struct {
 	table  *Table
+	user   uint64   // see Columns.shared
 	seq    uint64   // each chunk is valid from its own seq up to this one
 	chunks []*Chunk // from the first key on without a gap, but perhaps not to the last key
 	size   int
@@ -86,7 +109,7 @@ func (c *Columns) Chunks(w *graven.View, t *Table, keys Span, places []int) iter
 		return c.read(w, t, keys, places)
 	}
 	return func(yield func(*Chunk, error) bool) {
-		now, full := &keptTable{table: t, seq: w.Seq()}, false
+		now, full := &keptTable{table: t, user: c.shared, seq: w.Seq()}, false
 		for chunk, err := range c.refresh(w, c.find(t), keys, places) {
 			if !yield(chunk, err) || err != nil {
 				return
@@ -205,10 +228,11 @@ func (c *Columns) maxBytes() int {
 
 // find returns what is kept of a table, which may be nothing.
 func (c *Columns) find(t *Table) *keptTable {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, k := range c.tables {
-		if k.table == t {
+	s := c.shelf()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.tables {
+		if k.table == t && k.user == c.shared {
 			return k
 		}
 	}
@@ -218,16 +242,18 @@ func (c *Columns) find(t *Table) *keptTable {
 // keep stores the chunks of a table, unless those of a later position are there. The tables
 // that were not used for the longest time make room.
 func (c *Columns) keep(now *keptTable) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if slices.ContainsFunc(c.tables, func(k *keptTable) bool { return k.table == now.table && k.seq > now.seq }) {
+	s := c.shelf()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	same := func(k *keptTable) bool { return k.table == now.table && k.user == now.user }
+	if slices.ContainsFunc(s.tables, func(k *keptTable) bool { return same(k) && k.seq > now.seq }) {
 		return
 	}
-	c.tables = append(slices.DeleteFunc(c.tables, func(k *keptTable) bool { return k.table == now.table }), now)
+	s.tables = append(slices.DeleteFunc(s.tables, same), now)
 	size := 0
-	for i, k := range slices.Backward(c.tables) {
-		if size += k.size; size > c.maxBytes() || len(c.tables)-i > maxKeptTables {
-			c.tables = slices.Delete(c.tables, 0, i+1)
+	for i, k := range slices.Backward(s.tables) {
+		if size += k.size; size > c.maxBytes() || len(s.tables)-i > maxKeptTables {
+			s.tables = slices.Delete(s.tables, 0, i+1)
 			return
 		}
 	}
