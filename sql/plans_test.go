@@ -52,6 +52,24 @@ func TestJoinOrder(t *testing.T) {
 	}
 }
 
+// An index of any kind that leaves few rows is a better start than a small table with a filter.
+func TestJoinOrderKeepsToAnIndex(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TYPE state AS ENUM ('done', 'open');
+		CREATE TABLE lands (id int PRIMARY KEY, name text); CREATE TABLE towns (id int PRIMARY KEY, land int);
+		CREATE TABLE people (id int PRIMARY KEY, town int); CREATE TABLE orders (id int PRIMARY KEY, person int, state state, code text, urgent bool, day int);
+		CREATE INDEX ON orders (state); CREATE INDEX ON orders (lower(code)); CREATE INDEX ON orders (day) WHERE urgent;
+		INSERT INTO lands SELECT i, 'l' || i % 2 FROM generate_series(0, 4) i; INSERT INTO towns SELECT i, i % 5 FROM generate_series(0, 49) i;
+		INSERT INTO people SELECT i, i % 50 FROM generate_series(0, 999) i;
+		INSERT INTO orders SELECT i, i % 1000, CASE WHEN i < 5 THEN 'open' ELSE 'done' END::state, 'C' || i, i < 5, i % 3 FROM generate_series(0, 4999) i`)
+	for filter, want := range map[string]string{"o.state = 'open'": "3", "lower(o.code) = 'c2'": "1", "o.urgent AND o.day = 1": "1"} {
+		query := `SELECT count(*) FROM lands l, towns t, people p, orders o WHERE t.land = l.id AND p.town = t.id AND o.person = p.id AND l.name = 'l0' AND ` + filter
+		if rows, cost := k.measure(query); rows[0] != want || cost.rows > 100 {
+			t.Errorf("%s gives %s and reads %v rows\n%s", filter, rows, cost.rows, strings.Join(k.must("EXPLAIN "+query), "\n"))
+		}
+	}
+}
+
 func TestTimeoutOfAScan(t *testing.T) {
 	k := newKit(t)
 	list, err := Parse(`SELECT count(*) FROM generate_series(1, 1000000000)`)

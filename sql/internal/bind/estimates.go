@@ -19,7 +19,7 @@ const leastEstimated = 4
 // few rows. So there are none if a LIMIT, an outer row or an index may leave few.
 func (b *Binder) estimate(s *Scope) {
 	j := s.joins
-	if len(j.members) < leastEstimated || !s.grouped || j.nested ||
+	if len(j.members) < leastEstimated || !s.grouped || j.nested || j.computedIndex ||
 		slices.ContainsFunc(j.members, func(m *member) bool { return !m.Stored || !m.table }) {
 		return
 	}
@@ -49,7 +49,7 @@ func (b *Binder) filtersByIndex(j *joins, n *Node) bool {
 	}
 	return slices.ContainsFunc(n.Cols, func(a *Attribute) bool {
 		c := b.storedColumn(j, a)
-		return c.of != nil && len(c.search(">").Uses) > 0
+		return c.of != nil && c.beginsIndex()
 	})
 }
 
@@ -95,4 +95,10 @@ func (b *Binder) storedColumn(j *joins, a *Attribute) storedColumn {
 // search returns the table's way to the rows for a comparison of the column.
 func (c storedColumn) search(op string) engine.Choice {
 	return c.table.Choose(engine.Question{Limits: []engine.Limit{{Column: c.place, Op: op}}})
+}
+
+// beginsIndex reports whether an index can search by the column. The limits that only a hash table serves are inexact.
+func (c storedColumn) beginsIndex() bool {
+	equal := c.search("=")
+	return len(equal.Uses) > equal.Inexact || len(c.search(">").Uses) > 0
 }

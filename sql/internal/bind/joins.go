@@ -21,6 +21,9 @@ type joins struct {
 	nested  bool     // the SELECT may run once for each row of another
 	group   int      // of the parenthesized join that is being bound; 0: none is
 	groups  int
+
+	computedIndex bool // WHERE searches a partial or expression index
+
 	hasRoot bool // one subquery is left for the outermost loop, see serve
 }
 

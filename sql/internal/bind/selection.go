@@ -98,6 +98,7 @@ func (b *Binder) Where(x syntax.Expr, s *Scope) (string, error) {
 		return "", err
 	}
 	indexed, err := b.indexConditions(x, s)
+	s.joins.computedIndex = indexed != ""
 	return " WHERE " + b.condition(s.joins, "inner", nil, n) + indexed, err
 }
 
