@@ -32,6 +32,7 @@ type compactor struct {
 	share     *budget.Share // fixed: nil without a memory budget
 	loadEnded atomic.Uint64 // bulkEnd when a load was last seen to pause
 	unspilled atomic.Int64  // the weight of the run when a spill last failed
+	crowded   chan struct{} // buffered 1: other vaults need memory that this one holds
 	grounded  chan struct{} // buffered 1: there is a new ground for a committer that is idle
 }
 
@@ -160,6 +161,9 @@ func (c *compactor) keepLoop(ctx context.Context) {
 		pause.renew(c)
 		select {
 		case <-c.covered:
+		case <-c.crowded: // nobody has written, so no snapshot may follow
+			c.keepOnce(ctx)
+			continue
 		case <-pause.timer:
 			pause.expire(c)
 		case <-ctx.Done():

@@ -9,12 +9,14 @@ import (
 	"runtime"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/budget"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
 	"graven/internal/testkit/vaulttest"
@@ -122,4 +124,32 @@ func TestManyVaultsSpill(t *testing.T) {
 	}
 	writers.Wait()
 	checkAll()
+}
+
+// An idle vault spills when others grow, and that adds nothing to its log, although a snapshot is due.
+func TestIdleVaultMakesRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mem, b := fsx.NewMem(), budget.New(budget.Least)
+		s := vaulttest.NewScript(t, mem, nil)
+		s.Group(vaulttest.Wide("k", 4000))
+		s.Close()
+		store, err := vaulttest.Open(t.Context(), vaulttest.LiveHost(mem, 9), base.Options{Memory: b.Bytes(), Budget: b, WALBytes: 4096, SnapshotCommits: 1, ScrubPeriod: -1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer store.Close()
+		v, err := store.Vault(t.Context(), "main")
+		if err != nil {
+			t.Fatal(err)
+		}
+		size, held := v.View().Size(), v.Ledger().RunWeight()
+		for range 200 {
+			b.Join(func() {}).HoldRun(200 << 10)
+		}
+		time.Sleep(5 * time.Second)
+		synctest.Wait()
+		if now := v.Ledger().RunWeight(); held < 256<<10 || now > 2000 || v.View().Size() != size {
+			t.Errorf("the vault held %d bytes and holds %d; its %d records became %d", held, now, size, v.View().Size())
+		}
+	})
 }

@@ -100,9 +100,10 @@ func (v *Vault) start() {
 	v.publisher.settlerGone = make(chan struct{})
 	v.compactor.covered = make(chan struct{}, 1)
 	v.compactor.sealed = make(chan struct{}, 1)
+	v.compactor.crowded = make(chan struct{}, 1)
 	v.compactor.grounded = make(chan struct{}, 1)
 	if b := v.ledger.Options.Budget; b != nil && v.ledger.ReadOnly == "" {
-		v.compactor.share = b.Join(v.compactor.wake)
+		v.compactor.share = b.Join(func() { poke(v.compactor.crowded) })
 		v.compactor.noteChanges()
 		v.compactor.noteRun()
 	}

@@ -1,9 +1,9 @@
 package block
 
-import (
-	"hash/maphash"
-	"unsafe"
-)
+import "hash/maphash"
+
+// The sizes of a frameEntry and a slot.
+const entryBytes, slotBytes = 48, 12
 
 // Weight returns about how many bytes the places of the artifacts in memory take.
 func (s *Store) Weight() (bytes int64) {
@@ -11,7 +11,7 @@ func (s *Store) Weight() (bytes int64) {
 	defer s.mu.RUnlock()
 	for _, c := range s.classes {
 		for _, of := range []*catalog{c.artifacts, c.chunks} {
-			bytes += int64(of.used)*int64(unsafe.Sizeof(frameEntry{})) + int64(len(of.slots))*int64(unsafe.Sizeof(slot{}))
+			bytes += int64(of.used*entryBytes + len(of.slots)*slotBytes)
 		}
 	}
 	return bytes

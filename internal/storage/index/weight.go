@@ -1,9 +1,9 @@
 package index
 
-import (
-	"slices"
-	"unsafe"
-)
+import "slices"
+
+// The sizes of a stored, an extra and a first.
+const storedBytes, extraBytes, firstBytes = 96, 32, 56
 
 // Weight returns about how many bytes the versions in memory take.
 func (x *Index) Weight() (bytes int64) {
@@ -12,11 +12,11 @@ func (x *Index) Weight() (bytes int64) {
 	defer t.mu.RUnlock()
 	for _, g := range t.gens {
 		bytes += int64(cap(g.keys.bytes) + 8*(cap(g.keys.ends)+len(g.slots)) + 4*(cap(g.newest)+cap(g.order)))
-		bytes += int64(g.count)*int64(unsafe.Sizeof(stored{})) + int64(cap(g.extras))*int64(unsafe.Sizeof(extra{}))
+		bytes += int64(g.count*storedBytes + cap(g.extras)*extraBytes)
 	}
 	for i := range t.spans {
 		firsts := t.spans[i].firsts
-		bytes += int64(len(firsts))*int64(unsafe.Sizeof(first{})) + int64(firsts[len(firsts)-1].to-firsts[0].from)
+		bytes += int64(len(firsts)*firstBytes) + int64(firsts[len(firsts)-1].to-firsts[0].from)
 	}
 	return bytes
 }
