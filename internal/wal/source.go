@@ -176,15 +176,16 @@ func (w *WAL) frameAt(s *source, off int64) (frame, error) {
 		fr.reason = fmt.Sprintf("expected %d bytes after the header, got %d before the end of the file", h.body, room)
 		return fr, nil
 	}
-	w.buf = slices.Grow(w.buf[:0], int(h.body))[:h.body]
-	if err := readFull(s.f, w.buf, off+int64(n)); err != nil {
+	body := w.frame.Take()
+	*body = slices.Grow(*body, int(h.body))[:h.body]
+	if err := readFull(s.f, *body, off+int64(n)); err != nil {
 		return frame{}, err
 	}
-	if sum := checksum(head[:n-sumLength-1], w.buf); sum != h.sum {
+	if sum := checksum(head[:n-sumLength-1], *body); sum != h.sum {
 		fr.reason = fmt.Sprintf("expected checksum %016x, got %016x", h.sum, sum)
 		return fr, nil
 	}
-	if fr.group, err = parseBody(&h, w.buf); err != nil {
+	if fr.group, err = parseBody(&h, *body); err != nil {
 		fr.reason = err.Error()
 		return fr, nil
 	}

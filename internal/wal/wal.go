@@ -117,10 +117,7 @@ type WAL struct {
 	dir  fsx.Dir
 	opts Options
 
-	// Reading.
-	buf []byte // a frame; reused
-
-	frame cache.Buffer // that Append writes
+	frame cache.Buffer // that is read or written
 
 	// Writing. Owned by the goroutine that uses the log.
 	read       bool  // Read has ended well since Open

@@ -133,7 +133,7 @@ func (w *WAL) Append(g *Group) error {
 	f := w.cur
 	h.generation, h.salt = f.generation, f.salt
 	buf := w.frame.Take()
-	*buf, w.buf = g.appendFrame(*buf, &h), nil // reading is over
+	*buf = g.appendFrame(*buf, &h)
 	zeros := min(endBytes, f.size-f.end-frame)
 	*buf = append(*buf, make([]byte, zeros)...)
 	// Before this write nothing of the group is on the disk. From here until

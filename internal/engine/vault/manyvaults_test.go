@@ -90,6 +90,36 @@ func TestIdleVaultsAreSmall(t *testing.T) {
 	}
 }
 
+// Nor does a vault keep the group that startup has read from the WAL.
+func TestOpenedVaultIsSmall(t *testing.T) {
+	mem := fsx.NewMem()
+	o := base.Options{Scripted: true, Queue: 16}
+	store, err := vaulttest.Create(t.Context(), vaulttest.ScriptHost(mem, 1), base.CreateOptions{}, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, err := store.Vault(t.Context(), "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	tx := &vault.Tx{Actor: "script"}
+	for i := range 10 {
+		tx.Put(fmt.Append(nil, i), vault.Bytes(fmt.Appendf(nil, "%200000d", i)), vault.PutOptions{})
+	}
+	if _, err := vaulttest.CommitGroup(v, tx); err != nil {
+		t.Fatal(err)
+	}
+	if err := store.Close(); err != nil {
+		t.Fatal(err)
+	}
+	before := liveBytes()
+	store, _ = vaulttest.OpenMain(t, mem, o)
+	defer store.Close()
+	if held := liveBytes() - before; held > 1<<20 {
+		t.Errorf("the vault holds %d bytes", held)
+	}
+}
+
 // Beside many others that fill the room, vaults spill while they are written and read, and while their runs and blocks end.
 func TestManyVaultsSpill(t *testing.T) {
 	const groups, keys = 30, 200
