@@ -68,6 +68,12 @@ func TestJoinOrderKeepsToAnIndex(t *testing.T) {
 			t.Errorf("%s gives %s and reads %v rows\n%s", filter, rows, cost.rows, strings.Join(k.must("EXPLAIN "+query), "\n"))
 		}
 	}
+	const query = `SELECT count(*) FROM orders o JOIN people p ON o.person = p.id JOIN towns t ON p.town = t.id JOIN lands l ON t.land = l.id WHERE l.name = 'l1'`
+	_, without := k.measure(query)
+	k.must(`CREATE INDEX ON lands (name)`)
+	if _, with := k.measure(query); with.rows > without.rows {
+		t.Errorf("with an index on the small table, the query reads %v rows instead of %v", with.rows, without.rows)
+	}
 }
 
 func TestTimeoutOfAScan(t *testing.T) {

@@ -15,8 +15,11 @@ import (
 // leastEstimated is the number of tables from which a better order is worth declaring them anew for the statement.
 const leastEstimated = 4
 
+// smallRows is the size up to which an index saves too little to do without estimates.
+const smallRows = 1000
+
 // estimate fills in the estimates for a FROM clause of stored tables. They are too rough to risk a plan that reads only a
-// few rows. So there are none if a LIMIT, an outer row or an index may leave few.
+// few rows. So there are none if a LIMIT, an outer row or an index of a larger table may leave few.
 func (b *Binder) estimate(s *Scope) {
 	j := s.joins
 	if len(j.members) < leastEstimated || !s.grouped || j.nested || j.computedIndex ||
@@ -42,14 +45,15 @@ func (b *Binder) estimate(s *Scope) {
 	}
 }
 
-// filtersByIndex reports whether a condition is not one between tables, and has a column that begins an index.
+// filtersByIndex reports whether a condition is not one between tables, and has a column that begins an index of a
+// table that is not small.
 func (b *Binder) filtersByIndex(j *joins, n *Node) bool {
 	if members, _ := j.uses(b.Emit(n)); len(members) > 1 && n.op != "or" {
 		return false
 	}
 	return slices.ContainsFunc(n.Cols, func(a *Attribute) bool {
 		c := b.storedColumn(j, a)
-		return c.of != nil && c.beginsIndex()
+		return c.of != nil && c.beginsIndex() && c.table.Choose(engine.Question{}).Rows > smallRows
 	})
 }
 
