@@ -91,7 +91,7 @@ type startup struct {
 	Entry     start           // where the open began
 	Synced    uint64          // how many records the open knew to be synced
 	Longer    bool            // it is read while a writer or a sync is at work behind the checkpoint, or was cut off there
-	lost      bool            // a sealed block could not be loaded
+	lost      error           // why a sealed block could not be loaded; nil: all could
 	Missed    []record.Block  // sealed blocks that the log records and the open did not find
 	Mentioned block.Mark      // what had entered the blocks when the vault was opened
 }

@@ -223,7 +223,7 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 		for _, met := range []error{block.ErrDamaged, block.ErrMissing, block.ErrWrongVault, block.ErrUnknownVersion} {
 			if errors.Is(err, met) {
 				l.Note("%v", err)
-				l.Startup.lost, err = true, nil
+				l.Startup.lost, err = err, nil
 			}
 		}
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/damage"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/index"
@@ -57,6 +58,9 @@ func (l *Ledger) sealPartial(r *EndedRun) (made index.Made, err error) {
 		made, err = side.sealSegment(ended)
 		return err
 	})
+	if errors.Is(err, base.ErrDamaged) && !errors.Is(err, base.ErrDerived) { // the second ledger has no owner to tell
+		return made, l.Report(damage.Source{By: "seal"}, err)
+	}
 	if err == nil {
 		err = l.Index.Adopt(r.number)
 	}

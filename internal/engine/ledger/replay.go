@@ -439,7 +439,7 @@ func (r *Replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 		// Of a sealed block that is lost the open has said so already; its
 		// values are missed when they are read.
 		err := r.Order.Mention(class, op.Value)
-		if err != nil && l.Audit == nil && !l.Startup.lost {
+		if err != nil && l.Audit == nil && l.Startup.lost == nil {
 			return fmt.Errorf("%w: record %d op %d: %w", base.ErrDamaged, seq, i, err)
 		}
 		if l.Audit == nil {

@@ -175,8 +175,8 @@ func (l *Ledger) loadSide(s *logscan.Scanner, until *block.Mark) error {
 	} else {
 		l.Blocks.LoadUnnamedWithin(*until)
 	}
-	if l.Startup.lost {
-		return fmt.Errorf("%w: a sealed block cannot be read", base.ErrDamaged)
+	if l.Startup.lost != nil {
+		return fmt.Errorf("%w: a sealed block cannot be read: %w", base.ErrDamaged, l.Startup.lost)
 	}
 	if err := l.Docs.LoadDocuments(); err != nil {
 		return err

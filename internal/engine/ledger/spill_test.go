@@ -1,6 +1,7 @@
 package ledger_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
@@ -127,6 +129,27 @@ func TestDamagedSpillIsMended(t *testing.T) {
 	mustSpill(s)
 	if got := fmt.Sprint(vaulttest.SaysOf(t, s.Vault)); got != want || files != 2 {
 		t.Errorf("%d files were written; equal answers: %t", files, got == want)
+	}
+}
+
+// The seal of a spilled run reads its records again. It reports damage there, and succeeds after a repair.
+func TestSealOfASpilledRunReportsDamage(t *testing.T) {
+	const name = "vaults/main/blocks/open/log-00000000.blk"
+	mem := fsx.NewMem()
+	s := newSaving(t, mem, func(g *record.Genesis) { g.RunOps = 500 })
+	defer s.Close()
+	s.Group(vaulttest.Wide("a", 300))
+	mustSpill(s)
+	s.Group(vaulttest.Wide("b", 300))
+	whole := vaulttest.ReadAll(mem, name)
+	vaulttest.RewriteFile(t, mem, name, append(append(bytes.Clone(whole[:5000]), ^whole[5000]), whole[5001:]...))
+	err := s.Vault.Publish()
+	if found := s.Vault.Status().Damage; !errors.Is(err, base.ErrDamaged) || len(found) != 1 || !strings.HasSuffix(name, found[0].File) {
+		t.Errorf("%v; the status has %+v", err, found)
+	}
+	vaulttest.RewriteFile(t, mem, name, whole)
+	if s.Settle(); len(s.Vault.Ledger().Index.Ends()) != 1 {
+		t.Error("the run is not sealed after the repair")
 	}
 }
 

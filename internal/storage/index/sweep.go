@@ -99,7 +99,7 @@ func (x *Index) dropIDs() {
 	}
 }
 
-// Check reads every page of every segment in play and holds it against its
+// Check reads every page of every segment in play, except a partial one, and holds it against its
 // checksum, and rows against their order, their numbers, what a table may hold,
 // and the filter. Findings match [ErrDamaged]. The error is the disk's, ctx's, or
 // one that fn returned: that ends the check.
@@ -109,7 +109,7 @@ func (x *Index) Check(ctx context.Context, fn func(error) error) error {
 		return err
 	}
 	defer s.release()
-	for _, g := range s.segs {
+	for _, g := range s.sealed() {
 		for _, table := range x.tables() {
 			f := *g.file(table)
 			if f == nil {
