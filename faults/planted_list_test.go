@@ -276,8 +276,8 @@ var planted = []row{
 	// What is read is not looked at.
 	{
 		"the checksum of a group is not checked", "internal/wal TestZeroedAndSmeared", "internal/wal/source.go",
-		`if sum := checksum(head[:n-sumLength-1], w.buf); sum != h.sum {`,
-		`if sum := checksum(head[:n-sumLength-1], w.buf); !BUG && sum != h.sum {`,
+		`if sum := checksum(head[:n-sumLength-1], *body); sum != h.sum {`,
+		`if sum := checksum(head[:n-sumLength-1], *body); !BUG && sum != h.sum {`,
 	},
 	{
 		"an artifact is not hashed when it is read", "internal/storage/block TestEveryFlippedBit", "internal/storage/block/read.go",
