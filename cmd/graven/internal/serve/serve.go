@@ -112,7 +112,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 	f.DurationVar(&o.drain, "drain", time.Second, "at shutdown, how long to keep accepting requests after /readyz starts to fail")
 	f.IntVar(&o.store.BatchOps, "batch-ops", 0, "close a commit group when it reaches this many operations (default 4096)")
 	f.IntVar(&o.store.BatchBytes, "batch-bytes", 0, "close a commit group when it reaches this many bytes (default 8 MiB)")
-	f.IntVar(&o.store.Queue, "queue", 0, "maximum number of queued transactions (default 65536, or fewer with a --memory below 2GiB)")
+	f.IntVar(&o.store.Queue, "queue", 65536, "maximum number of queued transactions")
 	f.Int64Var(&o.store.CacheBytes, "cache-bytes", 0, "give each vault its own read cache of this many bytes, instead of one within --memory for all")
 	f.StringVar(&o.sqlListen, "sql-listen", "", "address and port for PostgreSQL clients such as psql; each vault is a database")
 	f.StringVar(&o.s3Listen, "s3-listen", "", "address and port for S3 clients; each vault is a bucket; see docs/s3.md")
