@@ -33,7 +33,7 @@ func (p partialRun) exists() bool { return p.to > 0 }
 
 // partialState is the [partialRun] of a ledger.
 type partialState struct {
-	changing sync.Mutex // held from a replay until its result is in play. Its holder reads nothing that may be mended
+	changing sync.Mutex // held from a replay until the index uses its result. Its holder must not cause a call of MendIndex
 	now      atomic.Pointer[partialRun]
 }
 

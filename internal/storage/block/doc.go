@@ -20,7 +20,7 @@
 // who knows the log. What it adds is the way from an id to its place, and the files.
 //
 // In memory are the places of what lies in open blocks, but for a [Prefix] that
-// loading skipped, and of what came lately.
+// loading skipped or [Store.ForgetOpen] freed, and of what came lately.
 // An index on disk, which a store sees as a [Finder], has the others: when a run
 // of the log ends, [Store.Mark] tells how far the classes have come,
 // [Store.Entered] lists what entered since the [Mark] before, and when the index
