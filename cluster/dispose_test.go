@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"graven"
 	"graven/record/retention"
@@ -67,6 +68,28 @@ func TestDisposalOnAllNodes(t *testing.T) {
 			l.erased(m, "large", shred)
 		}
 		l.equal()
+		l.stop()
+	})
+}
+
+// A node cannot overwrite the Raft log for one vault, so a disposal of clear text says that it may stay there.
+func TestDisposalOfClearTextWarnsOfTheRaftLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 82, oneShard, "", "", "")
+		leader := l.leader()
+		class := retention.Class{Name: "people", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}
+		_, err := l.replica(leader).Retention().SetClass(t.Context(), class, officer)
+		l.must(err)
+		l.secret(leader, "letter", "clear text", "")
+		class.Closed = true
+		_, err = l.replica(leader).Retention().SetClass(t.Context(), class, officer)
+		l.must(err)
+		time.Sleep(3 * time.Second) // in virtual time
+		r, err := l.replica(leader).Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		l.must(err)
+		if len(r.Disposed) != 1 || len(r.Pending) > 0 || !strings.Contains(strings.Join(r.Shred.Warnings, "\n"), "Raft log") {
+			t.Errorf("the report is %+v, with the warnings %q", r, r.Shred.Warnings)
+		}
 		l.stop()
 	})
 }

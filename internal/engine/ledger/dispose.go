@@ -23,7 +23,7 @@ import (
 // disposals is how far a ledger has carried out its disposal records.
 type disposals struct {
 	mu      sync.Mutex
-	tried   uint64             // the newest such record that FinishDisposals has seen
+	tried   atomic.Uint64      // the newest such record that FinishDisposals has seen; it may be read without the lock
 	done    map[record.ID]bool // blocks whose files were removed since the ledger was opened
 	pending map[string]error   // files that could not be removed, relative to the vault's folder
 
@@ -56,6 +56,9 @@ func (l *Ledger) RetryDisposals(size uint64, turn sync.Locker) (pending map[stri
 	return l.finishDisposals(size, true, turn)
 }
 
+// LastDisposal returns the newest record of a disposal that was carried out since the ledger was opened, or 0.
+func (l *Ledger) LastDisposal() uint64 { return l.disposals.tried.Load() }
+
 func (l *Ledger) finishDisposals(size uint64, retry bool, turn sync.Locker) (pending map[string]error) {
 	if !l.View().policy.Retains() || size == 0 {
 		return nil
@@ -65,10 +68,11 @@ func (l *Ledger) finishDisposals(size uint64, retry bool, turn sync.Locker) (pen
 	defer d.mu.Unlock()
 	defer l.forgetDoomed(size)
 	newest, err := log.Fact(retain.DisposalKey)
-	if err == nil && (newest.Seq == 0 || newest.Seq <= d.tried && !retry) {
+	if err == nil && (newest.Seq == 0 || newest.Seq <= d.tried.Load() && !retry) {
 		return d.pending
 	}
-	if d.tried, d.pending = newest.Seq, map[string]error{}; d.done == nil {
+	d.tried.Store(newest.Seq)
+	if d.pending = map[string]error{}; d.done == nil {
 		d.done = map[record.ID]bool{}
 	}
 	if err == nil {

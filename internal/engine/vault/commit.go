@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"graven/internal/cache"
@@ -38,6 +39,9 @@ type committer struct {
 	markedOpen bool         // persist: meta/host/clean says open
 
 	filing sync.Mutex // held by whoever writes to the log files
+
+	persisting sync.Mutex    // held by whoever uses wal; it is taken before the publisher's settling
+	wiped      atomic.Uint64 // wal holds no value that a record up to this one disposes of
 }
 
 // Commit makes a transaction durable and returns its receipt. It encodes and

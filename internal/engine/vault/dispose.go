@@ -3,6 +3,7 @@ package vault
 import (
 	"context"
 	"errors"
+	"maps"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -40,8 +41,11 @@ func (c *committer) refuseDisposed(g *group) {
 	}
 }
 
-// Dispose calls commit, which records disposals, and then removes the files of all disposed blocks. It returns those that
-// stay. Writes may have to wait for the publisher, so this goroutine removes the files, and lets it run between two blocks.
+// Replicated reports whether the vault's write-ahead log is that of a cluster.
+func (v *Vault) Replicated() bool { return v.replica.shared != nil }
+
+// Dispose calls commit, which records disposals, and then removes the files of all disposed blocks, and their copies in
+// the write-ahead log. It returns the files that stay. Writes may have to wait for the publisher, so this goroutine removes the files, and lets it run between two blocks.
 func (v *Vault) Dispose(commit func()) (pending map[string]error, err error) {
 	v.publisher.disposing.Add(1)
 	defer v.publisher.wake() // it may have skipped the disposal of another replica
@@ -50,5 +54,10 @@ func (v *Vault) Dispose(commit func()) (pending map[string]error, err error) {
 	if err := v.Publish(); err != nil {
 		return nil, err
 	}
-	return v.ledger.RetryDisposals(v.Published(), &v.publisher.settling), nil
+	pending = map[string]error{}
+	maps.Copy(pending, v.ledger.RetryDisposals(v.Published(), &v.publisher.settling))
+	if err := v.committer.wipeDisposed(true); err != nil {
+		pending["wal"] = err
+	}
+	return pending, nil
 }

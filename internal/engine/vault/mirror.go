@@ -129,7 +129,13 @@ func (v *Vault) Follow(ctx context.Context, groups []*logscan.Group, from Origin
 func (v *Vault) Shown() uint64 { return v.publisher.shown }
 
 // Show publishes a checkpoint of the source, once the mirror holds all that it covers.
-func (v *Vault) Show(head proof.Checkpoint, note []byte) error { return v.publisher.show(head, note) }
+func (v *Vault) Show(head proof.Checkpoint, note []byte) error {
+	if err := v.publisher.show(head, note); err != nil {
+		return err
+	}
+	v.committer.tryWipe()
+	return nil
+}
 
 // Announce brings the files of keys and authority in step with the published checkpoint.
 func (v *Vault) Announce(a *rules.Authority) error { return v.publisher.announce(a, nil) }

@@ -145,6 +145,9 @@ func (r *recovery) openWriting() error {
 	if r.unsettled = r.vault.replica.shared != nil && errors.Is(err, base.ErrFull) && r.vault.Writable() == nil; r.unsettled {
 		return nil
 	}
+	if err == nil {
+		r.vault.committer.tryWipe() // a crash may have interrupted a disposal
+	}
 	return err
 }
 

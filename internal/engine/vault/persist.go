@@ -18,6 +18,8 @@ import (
 // It runs beside the committer, one group at a time. An error says that no
 // byte of the group was written, or that the vault is poisoned.
 func (c *committer) persist(g *group) (err error) {
+	c.persisting.Lock()
+	defer c.persisting.Unlock()
 	if g.decided == nil && c.vault.replica.leads() {
 		if err := c.vault.replica.fit(nil); err != nil {
 			return err

@@ -68,6 +68,7 @@ func (r *recovery) recover() (*logscan.Scanner, error) {
 		// Whole groups behind the size of the mark: it is not of this log.
 		r.ledger.Note("meta/host/clean says size %d, but the write-ahead log holds records up to %d", cleanSize, held.Next)
 	case clean && err == nil:
+		r.vault.committer.wiped.Store(cleanSize)
 		return s, endsAt(cleanSize, s, tail)
 	case s == nil || clean:
 		return nil, err

@@ -158,6 +158,11 @@ func (v *Vault) Close() error {
 	if v.committer.wal != nil {
 		_ = v.ledger.Dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.Writable() == nil {
+			v.committer.tryWipe()
+		}
+		v.committer.persisting.Lock() // a wipe under way ends first, a later one finds the vault closed
+		defer v.committer.persisting.Unlock()
+		if v.Writable() == nil {
 			errs = append(errs, v.closeClean())
 			v.ledger.TendValueIndex(context.Background(), ledger.ValuesAtClose)
 		}

@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/scrub"
 	"graven/internal/testkit/retentiontest"
@@ -166,11 +167,11 @@ func (f *fixture) findings() []graven.Finding {
 	return r.Findings
 }
 
-// leftovers returns an error if a file of the blocks still has a value under gone/p, or a stub's block is there.
+// leftovers returns an error if a file that was not set aside still has a value under gone/p, or a stub's block is there.
 func (f *fixture) leftovers() error {
 	files := retentiontest.Files(f.T, f.Disk)
 	for name, b := range files {
-		if strings.Contains(name, "blocks/") && bytes.Contains(b, []byte("<gone/p")) {
+		if !strings.Contains(name, vaultdir.CutFolder) && bytes.Contains(b, []byte("<gone/p")) {
 			return fmt.Errorf("%s still holds a disposed value", name)
 		}
 		if before, id, is := strings.Cut(strings.TrimSuffix(name, ".stub"), "disposed/"); is && files[before+"sealed/"+id[:2]+"/"+id+".blk"] != nil {

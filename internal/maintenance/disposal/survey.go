@@ -48,6 +48,7 @@ type surveyed struct {
 	// is not that of the block.
 	selected bool
 	bound    string
+	clear    bool   // some of its values are not encrypted
 	pruned   bool   // some of its values are free only by pruning
 	current  uint64 // how many are the present values of their keys, and not shredded
 }
@@ -201,7 +202,7 @@ func (s *survey) addValue(u retain.Use) error {
 		}
 	}
 	b.report.Rules = retain.AppendBinding(b.report.Rules, standing.Rules, s.now)
-	b.shared = b.shared || !due
+	b.shared, b.clear = b.shared || !due, b.clear || u.Op.Enc == ""
 	b.held = b.held || due && len(standing.Rules) > 0
 	b.open = b.open || standing.Expired && !standing.Closed && u.Op.Enc == ""
 	b.shared = b.shared || !standing.Free() && !b.held && !b.open // its data key also has values that must be kept
