@@ -366,7 +366,8 @@ func (c *checker) checkSigner(name string, vkeys []string, open func(string) (st
 		return
 	}
 	if info, err := c.dir.Stat(name); err == nil && !info.Private {
-		c.findBenign(name, "other users can read this signing key; restrict it with chmod 600 and consider the key exposed")
+		// This is no finding, because copying or unpacking an intact store often loses the permissions.
+		c.note("%s: other users can read this signing key; restrict it with chmod 600 and consider the key exposed", name)
 	}
 	if base.IsSealed(b) {
 		return // the next open for writing shows what is in it

@@ -33,6 +33,7 @@ func checkCommand(a *cli.App) *cobra.Command {
 			cli.Details +
 			"If the vault is intact, its time stamps and their renewals are verified too. No authority is\n" +
 			"contacted.\n\n" +
+			"A signing key that other users can read is not damage. It gets a warning.\n\n" +
 			"Tiles, the checkpoint, the verifier keys, the copies of documents, the index and the state are\n" +
 			"derived from the log and blocks. If they are damaged and no other process has locked the store, they\n" +
 			"are rebuilt and listed as such. \"graven rebuild\" also rebuilds the other derived files, and an\n" +
@@ -156,6 +157,9 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
 		}
 	}
 	for _, r := range results {
+		if r.Err == nil && c.options.Rebuild {
+			r.Err = notRebuilt(r.Report)
+		}
 		if r.Report != nil && (r.Err == nil || c.several) {
 			if err := c.report(r.Report); err != nil {
 				return err
@@ -187,11 +191,25 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 	})
 }
 
+// printNotes prints the notes of a report, and returns those that are warnings.
+func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
+	for _, note := range r.Notes {
+		if isExposedKey(note) {
+			warnings = append(warnings, note)
+		} else if !refusesExposedKey(note) { // that would repeat the warning
+			c.vaultNote(r.Vault, note)
+		}
+	}
+	for _, text := range warnings {
+		c.a.Talk("warning: %s%s", cli.OneLine(text), c.suffix(r.Vault))
+	}
+	c.a.ExplainChmod(strings.Join(warnings, "\n"))
+	return warnings
+}
+
 // report prints the notes and findings of a vault, and keeps its verdict for the end.
 func (c *checkRun) report(r *graven.Report) error {
-	for _, note := range r.Notes {
-		c.vaultNote(r.Vault, note)
-	}
+	warnings := c.printNotes(r)
 	if err := c.printFindings(r.Vault, r.Findings[min(c.printed[r.Vault], len(r.Findings)):]); err != nil {
 		return err
 	}
@@ -203,6 +221,9 @@ func (c *checkRun) report(r *graven.Report) error {
 	out := map[string]any{
 		"vault": r.Vault, "size": r.Size, "records": r.Records, "blocks": r.Blocks,
 		"artifacts": r.Artifacts, "tiles": r.Tiles, "bytes": r.Bytes, "findings": found, "ok": !r.Damaged(),
+	}
+	if len(warnings) > 0 {
+		out["warnings"] = warnings
 	}
 	root := "no root, because the log cannot be read"
 	if r.Root != (merkle.Hash{}) {

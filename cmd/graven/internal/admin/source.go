@@ -66,8 +66,9 @@ func (l *storeSource) check(ctx context.Context, name string, o inspect.Options,
 	if err != nil {
 		return nil, err
 	}
-	results := inspect.Run(ctx, s, name, o)
-	results[0].Err = errors.Join(results[0].Err, s.Close())
+	checked := &checkedStore{Store: s, open: l.open}
+	results := inspect.Run(ctx, checked, name, o)
+	results[0].Err = errors.Join(results[0].Err, checked.Close())
 	return results, nil
 }
 

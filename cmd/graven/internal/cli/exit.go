@@ -125,7 +125,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 			hint = advised.hint
 		}
 		a.Talk("graven: %s\n%s", OneLine(err.Error()), hint)
-		a.explainChmod(err)
+		a.ExplainChmod(err.Error())
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
 		a.Talk("graven: %v; every acknowledged write is durable", s)
@@ -138,7 +138,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	if hint := cmp.Or(a.addressHint(cmd, err), a.Hint(err)); hint != "" {
 		a.Talk("%s", hint)
 	}
-	a.explainChmod(err)
+	a.ExplainChmod(err.Error())
 	return Code(err)
 }
 

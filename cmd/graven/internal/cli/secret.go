@@ -37,10 +37,10 @@ func OpenSecret(flag, name string) (*os.File, error) {
 	return os.Open(name)
 }
 
-// explainChmod corrects the advice to use chmod on Windows, and in a pod, where the kubelet sets the permissions.
-func (a *App) explainChmod(err error) {
+// ExplainChmod corrects a message's advice to use chmod on Windows, and in a pod, where the kubelet sets the permissions.
+func (a *App) ExplainChmod(message string) {
 	switch {
-	case !strings.Contains(err.Error(), "chmod 600"):
+	case !strings.Contains(message, "chmod 600"):
 	case runtime.GOOS == "windows":
 		a.Talk("%s", `Windows has no chmod. In PowerShell, run: icacls FILE /reset; icacls FILE /inheritance:r /grant:r "${env:USERNAME}:F"`)
 	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":

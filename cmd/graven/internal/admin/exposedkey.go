@@ -1,0 +1,60 @@
+package admin
+
+// This file lets a check finish on a vault whose signing key other users can read, as is common in a copy. Such a vault
+// is not damaged, but it cannot be opened for writing.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"graven"
+)
+
+// isExposedKey recognizes a check's note about such a key.
+func isExposedKey(note string) bool {
+	return strings.Contains(note, "other users can read this signing key")
+}
+
+// refusesExposedKey recognizes a writer's refusal of such a key.
+func refusesExposedKey(message string) bool {
+	return strings.Contains(message, "invalid: other users can read ")
+}
+
+// notRebuilt returns an error if such a key has kept a rebuild from writing.
+func notRebuilt(r *graven.Report) error {
+	if i := slices.IndexFunc(r.Notes, refusesExposedKey); i >= 0 && !r.Damaged() {
+		_, why, _ := strings.Cut(r.Notes[i], "invalid: ")
+		return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, graven.ErrInvalid, why)
+	}
+	return nil
+}
+
+// checkedStore opens a vault with such a key read-only, so that its time stamps and its read ledger are checked too.
+type checkedStore struct {
+	*graven.Store
+	open   func(readOnly bool) (*graven.Store, error)
+	reader *graven.Store // nil until it is needed
+}
+
+func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
+	v, err := s.Store.Vault(ctx, name)
+	if err == nil || !refusesExposedKey(err.Error()) {
+		return v, err
+	}
+	if s.reader == nil {
+		if s.reader, err = s.open(true); err != nil {
+			return nil, err
+		}
+	}
+	return s.reader.Vault(ctx, name)
+}
+
+func (s *checkedStore) Close() (err error) {
+	if s.reader != nil {
+		err = s.reader.Close()
+	}
+	return errors.Join(err, s.Store.Close())
+}
