@@ -60,7 +60,7 @@ func proveCommand(a *cli.App) *cobra.Command {
 			"A proof is about the newest state, or about an earlier one with --at. If AT is a seq, the proof is\n" +
 			"about the state after that record. If AT is a time, a date (its end in UTC) or an age, it is about\n" +
 			"that instant by the log's own clock. A list or a count is proven as of the last commit at or before\n" +
-			"AT.\n\n" +
+			"AT, and a note says if that omits records.\n\n" +
 			"--stamped adds a time stamp, and --anchored an anchor in another log, so that the proof carries a\n" +
 			"time that is not the log's own claim. See graven timestamp and graven anchor.\n\n" +
 			"Mail and chat programs damage a plain proof by wrapping its lines. With --armor, the proof is\n" +
@@ -177,6 +177,9 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 	} else if atEnd {
 		a.Talk("No record is later than %s: the proof is about the current state, at size %d, and not about that time.", cli.OneLine(o.at), size)
 	}
+	if f := cmd.Flags(); f.Changed("list") || f.Changed("count") {
+		noteOmitted(a, r, w.Seq())
+	}
 	if cli.ShowsAbsence(r.Claim()) {
 		a.Talk("note: the key has no value, so this proof shows that it is absent")
 	}
@@ -193,6 +196,21 @@ func prove(a *cli.App, cmd *cobra.Command, v target.Ledger, w target.View, argv 
 		a.Talk("%s: %d bytes, for size %d; verify it with: %s", cli.OneLine(o.out), len(file), size, verifyLine(r, o.out)+demands)
 	}
 	return printProof(a, file, r.Checkpoint(), o.out)
+}
+
+// noteOmitted says so if a list or a count ends before the record that was asked for. Only a commit has a state root
+// to prove it against, whereas "graven list --at" shows the state after any record.
+func noteOmitted(a *cli.App, r *proof.Result, asked uint64) {
+	commit, ok := r.Commit()
+	if !ok || commit.Seq >= asked {
+		return
+	}
+	omitted := fmt.Sprintf("record %d", asked)
+	if asked > commit.Seq+1 {
+		omitted = fmt.Sprintf("records %d to %d", commit.Seq+1, asked)
+	}
+	a.Talk("note: lists and counts are proven only at commits, so this proof is as of record %d and omits what %s wrote. "+
+		"To include that, give --at the seq of the next commit; find it with: graven log --kind commit --from %d -n 1", commit.Seq, omitted, asked)
 }
 
 func makeProof(ctx context.Context, v target.Ledger, subject string, o proveOptions) (_ []byte, err error) {
