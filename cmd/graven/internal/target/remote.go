@@ -345,7 +345,7 @@ func Answered(err error) error {
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
 		return cli.WithHint(&AnsweredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
 	case connect.CodePermissionDenied:
-		if text := said.Message(); strings.Contains(text, "the vault policy") || strings.Contains(text, "denied: actor ") { // only the advice differs
+		if text := said.Message(); !grantCanHelp(text) {
 			return &AnsweredError{text, graven.ErrDenied}
 		}
 		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant")
