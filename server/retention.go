@@ -161,18 +161,27 @@ func (l *retentionService) ExtendRetention(ctx context.Context, r *connect.Reque
 		if r.Msg.Until.CheckValid() != nil {
 			return 0, invalid("until: expected a time such as 2036-11-21T12:00:00Z")
 		}
+		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
+			return 0, err
+		}
 		return manager.Extend(ctx, retentionwire.FromScope(r.Msg.Scope), r.Msg.Until.AsTime(), by)
 	})
 }
 
 func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[ledgerpb.RecordEventRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
+			return 0, err
+		}
 		return manager.Event(ctx, retentionwire.FromScope(r.Msg.Scope), by)
 	})
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
+		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
+			return 0, err
+		}
 		return manager.PlaceHold(ctx, r.Msg.Matter, retentionwire.FromScope(r.Msg.Scope), by)
 	})
 }

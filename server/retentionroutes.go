@@ -78,9 +78,23 @@ func (s *Server) classesOf(v *graven.Vault) retention.Manager {
 	return s.opts.Retention(v)
 }
 
+// checkTable refuses a new rule that misspells the name of a table, if the manager knows the tables.
+func checkTable(manager retention.Manager, s retention.Scope) error {
+	tables, ok := manager.(interface{ CheckTable(name string) error })
+	if s, _ = s.Dates(); !ok || s.Kind != retention.OfTable {
+		return nil
+	}
+	return tables.CheckTable(s.Value)
+}
+
 func (l *retentionService) putBinding(r *http.Request) (any, error) {
 	var q retentionwire.BindingChange
 	return l.plainChange(r, &q, &q.Change, func(v *graven.Vault, by retention.Change) (uint64, error) {
+		if !q.Remove {
+			if err := checkTable(l.s.classesOf(v), q.Scope); err != nil {
+				return 0, err
+			}
+		}
 		switch {
 		case !q.Remove && by.Sign != nil: // a client cannot sign the rows of an altered table
 			return v.Retention().Bind(r.Context(), q.Binding, by)

@@ -140,6 +140,23 @@ func TableName(w View, text string) (string, error) {
 	return tableName(c, text)
 }
 
+// CheckTable refuses the name in a scope if no table has it, but [TableName] reads it as the name of one, or of a view.
+// A rule about it would protect nothing. A server cannot replace the name instead, because a client signs and verifies
+// the rule that it has sent. Any other name may be that of a former or a future table.
+func (r tableRetention) CheckTable(name string) error {
+	c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(r.vault.View()).In(record.SpaceSQL), false))
+	if err != nil || c.Tables[name] != nil {
+		return err
+	}
+	switch meant, err := tableName(c, name); {
+	case err != nil && c.HasRelation(name):
+		return err
+	case err == nil && c.Tables[meant] != nil:
+		return fmt.Errorf("%w: no table has the exact name %q, so nothing would be covered; send the name %q", graven.ErrInvalid, name, meant)
+	}
+	return nil
+}
+
 func tableName(c *tables.Catalog, text string) (string, error) {
 	n, err := syntax.ParseName(text)
 	switch name := tables.Join(n.Schema, n.Name); {

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/local"
 	"graven/server"
+	"graven/sql"
 )
 
 // theServer finds the server of a script.
@@ -35,7 +36,7 @@ func scriptServe(ts *testscript.TestScript, _ bool, args []string) {
 	v, err := s.Vault(context.Background(), "main")
 	ts.Check(err)
 	token := server.NewToken()
-	h, err := server.New(s, server.Options{Token: token})
+	h, err := server.New(s, server.Options{Token: token, Retention: sql.Retention})
 	ts.Check(err)
 	listening, secure := httptest.NewServer(h), httptest.NewTLSServer(h)
 	ts.Setenv("TLSURL", secure.URL)
