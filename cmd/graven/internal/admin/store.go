@@ -1,13 +1,10 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +13,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/local"
 	"graven/reads"
-	"graven/record/stamping"
 )
 
 func initCommand(a *cli.App) *cobra.Command {
@@ -150,212 +146,6 @@ func listVaults(ctx context.Context, a *cli.App) error {
 		}
 	}
 	return l.End(nil)
-}
-
-func statusCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "status",
-		Short: "Show a vault's size, roots and health",
-		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
-			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
-			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +
-			"have no backup, and of time stamps that are late or about to expire.\n\n" +
-			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
-			"The last lines say what a vault in production still lacks: a backup, a key backup, or an outside\n" +
-			"witness, time stamp or anchor. Each comes with the commands that supply it; replace the words in\n" +
-			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",
-		Args: cli.Args(cobra.NoArgs),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
-				st, err := v.Status()
-				if err != nil {
-					return err
-				}
-				a.Unverified("this status")
-				out := map[string]any{
-					"vault": st.Name, "id": st.Vault, "origin": st.Origin, "size": st.Size, "published": st.Published,
-					"height": st.Height, "epoch": st.Epoch, "root": st.Root.String(), "state": st.State.String(),
-					"keys": st.Live, "keys_ever": st.Keys, "versions": st.Versions, "artifacts": st.Artifacts,
-					"log_bytes": st.LogBytes, "block_bytes": st.BlockBytes, "time": cli.FormatTime(st.Time),
-				}
-				if st.Mirror != "" {
-					out["mirror"] = st.Mirror
-				}
-				closed := target.Closing(cmd.Context(), v)
-				if closed != nil {
-					out["closed"] = map[string]any{"successor": closed.Successor}
-				}
-				if len(st.Missing) > 0 {
-					out["missing"] = st.Missing
-				}
-				warnings, err := v.Warnings()
-				if err != nil {
-					return err
-				}
-				if len(warnings) > 0 {
-					out["warnings"] = warnings
-				}
-				point, err := target.RecoveryPoint(v)
-				if err != nil {
-					return err
-				}
-				if point != nil {
-					out["recoveryPoint"] = point
-				}
-				evicted, err := target.Eviction(v)
-				if err != nil {
-					return err
-				}
-				if evicted.Blocks > 0 {
-					out["evicted"] = map[string]any{"blocks": evicted.Blocks, "bytes": evicted.Bytes, "local_bytes": evicted.LocalBytes, "archives": evicted.Archives}
-				}
-				stamp := newestStamp(cmd.Context(), v)
-				if stamp != nil {
-					out["stamp"] = stamp
-				}
-				if len(st.Damage) > 0 {
-					out["damage"] = damageJSON(st.Damage)
-				}
-				earlier, err := target.Predecessors(cmd.Context(), v, st)
-				if err != nil {
-					return err
-				}
-				cli.WithPredecessors(out, earlier)
-				noteOtherDamage(a)
-				out["scrub"] = scrubJSON(st.Scrub)
-				if why := notWritable(st); why != "" {
-					out["not_writable"] = why
-				}
-				lacks, err := target.Lacks(cmd.Context(), v, notWritable(st) == "")
-				if err != nil {
-					return err
-				}
-				if lacks != nil {
-					out["lacks"] = lacks
-				}
-				return a.Print(out, func(w io.Writer) {
-					fmt.Fprintf(w, "vault      %s  %s\norigin     %s\n", st.Name, st.Vault, cli.OneLine(st.Origin))
-					fmt.Fprintf(w, "size       %d records, commit %d, epoch %d\n", st.Size, st.Height, st.Epoch)
-					fmt.Fprintf(w, "newest     %s\nroot       %v\nstate      %v\n", cli.FormatTime(st.Time), st.Root, st.State)
-					fmt.Fprintf(w, "keys       %d now, %d ever, %d versions\n", st.Live, st.Keys, st.Versions)
-					fmt.Fprintf(w, "artifacts  %d in blocks of %s; log %s\n", st.Artifacts, cli.FormatBytes(st.BlockBytes), cli.FormatBytes(st.LogBytes))
-					if evicted.Blocks > 0 {
-						fmt.Fprintf(w, "evicted    %s of %s to %s; %s of blocks and stubs are local\n", cli.CountOf(evicted.Blocks, "block"),
-							cli.FormatBytes(evicted.Bytes), cli.OneLine(strings.Join(evicted.Archives, ", ")), cli.FormatBytes(evicted.LocalBytes))
-					}
-					if stamp != nil {
-						fmt.Fprintf(w, "stamped    records 0 to %d, the newest at %s by %s\n", stamp.To-1, cli.FormatTime(stamp.Time), cli.OneLine(stamp.Authority))
-					}
-					if st.Mirror != "" {
-						fmt.Fprintf(w, "mirror     of %s\n", cli.OneLine(st.Mirror))
-					}
-					if closed != nil {
-						fmt.Fprintf(w, "closed     it accepts no new data; successor: %s\n", cli.OneLine(cmp.Or(closed.Successor, "none")))
-					}
-					if len(st.Missing) > 0 {
-						how := "; the next command that writes rebuilds them, or run graven rebuild"
-						if notWritable(st) != "" && st.Mirror == "" {
-							how = " until the vault is writable again"
-						}
-						slower := "startup"
-						if slices.Equal(st.Missing, []string{"valueindex"}) {
-							slower = "find"
-						}
-						fmt.Fprintf(w, "missing    files in %s/: %s is slower%s\n", strings.Join(st.Missing, "/, "), slower, how)
-					}
-					fmt.Fprintf(w, "scrub      %s\n", scrubText(st.Scrub))
-					for _, f := range st.Scrub.Findings {
-						fmt.Fprintf(w, "found      %s\n", cli.OneLine(f.String()))
-					}
-					if st.Scrub.More > 0 {
-						fmt.Fprintf(w, "found      %d more; run graven check\n", st.Scrub.More)
-					}
-					cli.PrintPredecessors(w, earlier...)
-					printDamage(w, st.Damage)
-					if why := notWritable(st); why != "" {
-						fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
-					}
-					for _, text := range warnings {
-						fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
-					}
-					if point != nil {
-						fmt.Fprintf(w, "recovery point  %v\n", point)
-						if point.HeldBack != "" {
-							fmt.Fprintf(w, "held back  %s\n", cli.OneLine(point.HeldBack))
-						}
-					}
-					printLacks(w, lacks)
-				})
-			})
-		},
-	}
-}
-
-// printLacks gives every line a label, like the rest of the status, so that scripts can select lines by their first word.
-func printLacks(w io.Writer, lacks []target.Lack) {
-	for _, lack := range lacks {
-		fmt.Fprintf(w, "lacks      %s\n", cli.OneLine(lack.Text))
-		for _, command := range lack.Commands {
-			fmt.Fprintf(w, "  run      %s\n", cli.OneLine(command))
-		}
-	}
-}
-
-// newestStamp returns nil if there is no stamp, or if it cannot be read. A server may be older than time stamps or deny
-// the request, and for a local vault the reason is among its warnings.
-func newestStamp(ctx context.Context, v target.Ledger) *stamping.Stamp {
-	status, err := v.Timestamps().Status(ctx)
-	if err != nil {
-		return nil
-	}
-	return status.Newest
-}
-
-// scrubText says how far the reading of the whole vault over time has come.
-func scrubText(s graven.ScrubStatus) string {
-	if s.Started.IsZero() {
-		return "has not begun; it runs while a process has the vault open for writing"
-	}
-	text := "no pass has finished yet"
-	if !s.Finished.IsZero() {
-		text = "last full pass ended " + cli.FormatTime(s.Finished)
-	}
-	if s.Done < 1 {
-		text += fmt.Sprintf("; under way since %s, about %d %%", cli.FormatTime(s.Started), int(100*s.Done))
-	}
-	return text
-}
-
-func scrubJSON(s graven.ScrubStatus) map[string]any {
-	out := map[string]any{"done": s.Done, "findings": findingsJSON(s.Findings), "more": s.More}
-	if !s.Started.IsZero() {
-		out["started"] = cli.FormatTime(s.Started)
-	}
-	if !s.Finished.IsZero() {
-		out["finished"] = cli.FormatTime(s.Finished)
-	}
-	return out
-}
-
-func findingsJSON(list []graven.Finding) []finding {
-	found := []finding{}
-	for _, f := range list {
-		item := finding{File: f.File, What: f.What, Mended: f.Mended}
-		if f.Offset >= 0 {
-			item.Offset = &f.Offset
-		}
-		found = append(found, item)
-	}
-	return found
-}
-
-// notWritable says why a vault could not be written. That status itself opened
-// it for reading only is no reason.
-func notWritable(st graven.Status) string {
-	if st.Writable || strings.HasSuffix(st.Why, "it was opened for reading") {
-		return ""
-	}
-	return st.Why
 }
 
 func checkpointCommand(a *cli.App) *cobra.Command {
