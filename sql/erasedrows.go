@@ -76,7 +76,7 @@ func (e *ErasedRows) identifies(s lineage.Stage) bool {
 // Find looks up the row whose key columns have these texts, also before rewrites of the table.
 func (e *ErasedRows) Find(key []*string) (RowFate, error) {
 	if len(key) != len(e.key) {
-		return RowFate{}, sqlstate.New(sqlstate.InvalidParameter, "the key has %d values for %d columns", len(key), len(e.key))
+		return RowFate{}, sqlstate.New(sqlstate.InvalidParameter, "expected one value for each column of the key: %d, not %d", len(e.key), len(key))
 	}
 	for _, s := range slices.Backward(e.stages) {
 		if stored := e.storedKey(s, key); stored != nil {

@@ -83,7 +83,7 @@ func (l *Load) findPosition(ctx context.Context) error {
 	if n, err := l.countRows(ctx, match.rows); err != nil {
 		return err
 	} else if n < match.rows && !l.opts.Resume {
-		return tabular.Errorf(0, "", "%d rows of this file were loaded before, but %s has only %d now; if the others were deleted or erased on purpose, "+
+		return tabular.Errorf(0, "", "an earlier load added %d of this file's rows, but %s has only %d now; if the others were deleted or erased on purpose, "+
 			"set --resume to skip them; otherwise empty the table, or set --again to add every row of the file", match.rows, l.Table(), n)
 	}
 	l.position, l.Loaded = match, match.rows

@@ -247,7 +247,7 @@ func (r *Rows) fit(row *Row) error {
 			len(row.Cells), named, r.adviceOnShort(*row, named), f.adviceOnQuotes(*row))
 	}
 	if n := width(*row); n > len(f.Header) {
-		return Errorf(row.Line, "", "the row has %d values, and there are %d columns; put a value that contains %q in quotes, or set --delimiter%s",
+		return Errorf(row.Line, "", "the row has %d values, expected at most %d; put a value that contains %q in quotes, or set --delimiter%s",
 			n, len(f.Header), string(f.Delimiter), f.adviceOnQuotes(*row))
 	}
 	for len(row.Cells) < len(f.Header) {
