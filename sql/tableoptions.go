@@ -72,7 +72,7 @@ func onlyGrows(t *tables.Table, action string) error {
 	}
 	e := sqlstate.New(sqlstate.InsufficientPrivilege, "cannot %s table %q, because it is append-only", action, t.Name)
 	e.Cause = graven.ErrDenied
-	e.Table, e.Hint = t.Name, "Its rows can never be changed or removed."
+	e.Table, e.Hint = t.Name, "No statement can change or remove its rows."
 	if strings.HasPrefix(action, "update") || strings.Contains(action, "delete") {
 		e.Hint += " Insert a row that corrects the earlier one."
 	}

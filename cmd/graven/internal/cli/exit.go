@@ -233,7 +233,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, proof.ErrTooOld):
 		return "Ask for a newer proof: this one dates from when the log had fewer records than you require."
 	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
-		return "This was probably written by a newer version of Graven and may be intact. Use a newer version to read it."
+		return "If this was written by a newer version of Graven, it may be intact. Use a newer version to read it."
 	case errors.Is(err, graven.ErrDerived):
 		return "" // it says what makes it again
 	case errors.Is(err, graven.ErrDamaged):
