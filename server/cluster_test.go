@@ -84,7 +84,9 @@ func testConsistency(t *testing.T) {
 	}
 	defer store.Close()
 	n := &node{Store: store}
-	h, err := server.New(n, server.Options{Token: token, Cluster: n})
+	var h *server.Server
+	statement := func(ctx context.Context, _ *server.Guest, _ []byte) (any, error) { return "", h.CatchUp(ctx, "main", 0) }
+	h, err = server.New(n, server.Options{Token: token, Cluster: n, SQL: statement})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,6 +119,9 @@ func testConsistency(t *testing.T) {
 		{"POST", ledgerAPI + "Commit", `{"vault":"main","ops":[{"delete":{"key":"k"}}]}`, nil, 200, "1s"},
 		{"POST", ledgerAPI + "Commit", `{"vault":"main","ops":[{"put":{"key":"l","text":"v"}}]}`, []string{"Graven-Consistency", "eventual"}, 200, "1s"},
 		{"DELETE", "/values/main/l", "", []string{"Graven-Consistency", "bounded=1m"}, 200, "1s"},
+		{"POST", "/sql/main", `{}`, nil, 200, "1s newest"},
+		{"POST", "/sql/main", `{}`, []string{"Graven-Consistency", "linearizable"}, 200, "1s newest"},
+		{"POST", "/sql/main", `{}`, []string{"Graven-Consistency", "bounded=1ms"}, 200, "1ms"},
 		{"POST", ledgerAPI + "ListVaults", `{}`, nil, 200, "any"},
 		{"POST", adminAPI + "CreateVault", `{"name":"new"}`, nil, 200, "create newest"},
 	} {

@@ -57,7 +57,7 @@ func demandOf(r *http.Request) (d demand, err error) {
 		d.age, writes = grantsWithin, true
 	}
 	switch text := r.Header.Get(routes.ConsistencyHeader); {
-	case text == "" || text == "linearizable":
+	case linearizable(text):
 	case text == "eventual":
 		d.age = -1
 	default:
@@ -78,6 +78,9 @@ func demandOf(r *http.Request) (d demand, err error) {
 	}
 	return d, nil
 }
+
+// linearizable reports whether the value of Graven-Consistency demands the default.
+func linearizable(header string) bool { return header == "" || header == "linearizable" }
 
 type demandKey struct{}
 

@@ -22,11 +22,11 @@ func (s *Server) newest(ctx context.Context, name string) (*graven.Vault, error)
 func (s *Server) Replicated() bool { return s.opts.Cluster != nil }
 
 // CatchUp waits until this node's replica of a vault shows everything that was acknowledged more than age ago. SQL
-// calls it before each statement. An HTTP request with the header Graven-Consistency gets what that demands instead.
+// calls it before each statement. An HTTP request whose header Graven-Consistency demands less gets that instead.
 // The only errors are [graven.ErrBusy] and those of ctx: whether the vault exists is for those who may know.
 func (s *Server) CatchUp(ctx context.Context, vault string, age time.Duration) error {
 	b, _ := ctx.Value(bodyKey{}).(*body)
-	if !s.Replicated() || b != nil && b.request.Header.Get(routes.ConsistencyHeader) != "" {
+	if !s.Replicated() || b != nil && !linearizable(b.request.Header.Get(routes.ConsistencyHeader)) {
 		return nil
 	}
 	_, err := s.find(context.WithValue(ctx, demandKey{}, demand{age: age}), vault)
