@@ -31,10 +31,12 @@ func IsCurrent(log Log, u Use) (bool, error) {
 	if !can || u.userKey() == "" {
 		return false, nil
 	}
+	newest := true
 	for v, err := range versions.Versions(u.Op.Key, log.Next()-1) {
-		if err != nil || v.Hidden == 0 {
+		if err != nil || v.Hidden == 0 || newest && v.Seq == u.Seq {
 			return v.Seq == u.Seq, err
 		}
+		newest = false
 	}
 	return false, nil
 }

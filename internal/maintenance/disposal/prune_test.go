@@ -102,7 +102,7 @@ func TestPruningWaitsForEveryRule(t *testing.T) {
 		if f.Vault.View().Size() != size {
 			t.Error("a dry run has written records")
 		}
-		if r := f.dispose(false); r.Current != 0 || r.Expired != 3 || dry.Expired != 3 || r.Freed != dry.Freed {
+		if r := f.dispose(false); r.Current != 1 || dry.Current != 1 || r.Expired != 3 || dry.Expired != 3 || r.Freed != dry.Freed {
 			t.Errorf("the report is %+v, and that of the dry run %+v", r, dry)
 		}
 		for key, seq := range first {

@@ -180,7 +180,8 @@ func (s *survey) addValue(u retain.Use) error {
 	}
 	if standing.Pruned && !standing.Shredded { // it needs no closed class
 		b.pruned, standing.Expired = true, false
-	} else if standing.Free() && !standing.Shredded {
+	}
+	if (standing.Pruned || standing.Free()) && !standing.Shredded { // a version that S3 has deleted can still be the newest
 		if current, err := retain.IsCurrent(s.view.Facts(), u); err != nil {
 			return err
 		} else if current {
