@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/events"
+	"graven/record/retention"
 )
 
 // checkEvents refuses a transaction that would change a stream, or file an event wrongly.
@@ -24,7 +25,7 @@ func (v *Vault) checkEvents(tx *Tx) error {
 	var stream, declared string // of the last op under the prefix of any stream
 	for i := range tx.ops {
 		op := &tx.ops[i]
-		if op.Space != record.SpaceUser || !op.Kind.WritesKey() {
+		if op.Space != record.SpaceUser && op.Space != record.SpaceHidden || !op.Kind.WritesKey() {
 			continue
 		}
 		name := events.StreamOf(op.Key)
@@ -41,11 +42,33 @@ func (v *Vault) checkEvents(tx *Tx) error {
 		if declared == "" {
 			continue
 		}
-		if err := v.checkBatch(tx, i, declared); err != nil {
+		check := v.checkBatch
+		if op.Space == record.SpaceHidden { // its key begins with that of the version
+			check = v.checkHiding
+		}
+		if err := check(tx, i, declared); err != nil {
 			return &base.OpError{Op: i, Err: err}
 		}
 	}
 	return nil
+}
+
+// checkHiding refuses to delete a batch the way S3 deletes a version, after which pruning would destroy it.
+func (v *Vault) checkHiding(tx *Tx, i int, _ string) error {
+	op := &tx.ops[i]
+	key, _ := retention.Scope{Kind: retention.OfVersion, Value: string(op.Key)}.VersionKey()
+	e, err := v.View().Get([]byte(key))
+	if errors.Is(err, base.ErrNotFound) {
+		return nil
+	}
+	if err == nil && op.Kind == record.OpPut && e.Live && retention.VersionScope(e.Key, e.N).Value == string(op.Key) {
+		return errEventsStay(e.Key)
+	}
+	return err
+}
+
+func errEventsStay(key []byte) error {
+	return fmt.Errorf("%w: key %s belongs to the event stream %q, whose events cannot be deleted", base.ErrDenied, base.KeyText(key), events.StreamOf(key))
 }
 
 func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
@@ -54,7 +77,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	b, err := events.ParseBatch(op.Key, op.Type)
 	switch _, once := v.View().Policy().WritesOnce(op.StoredKey()); {
 	case op.Kind == record.OpDelete:
-		return fmt.Errorf("%w: key %s belongs to the event stream %q, whose events cannot be deleted", base.ErrDenied, base.KeyText(op.Key), stream)
+		return errEventsStay(op.Key)
 	case err != nil:
 		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add"`, base.ErrDenied, base.KeyText(op.Key), stream)
 	case op.Type != declared || !once:

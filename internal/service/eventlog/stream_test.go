@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/internal/service/eventlog"
 	"graven/internal/testkit/retentiontest"
+	"graven/record"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -104,6 +105,12 @@ func TestAStreamTakesOnlyCorrectBatches(t *testing.T) {
 	}
 	if err := f.delete(stored[0].Key); !errors.Is(err, graven.ErrDenied) {
 		t.Errorf("a delete: %v", err)
+	}
+	hide := &graven.Tx{} // as S3 deletes a version, if the policy's write-once rule was lifted
+	hide.In(record.SpaceHidden)
+	hide.Put([]byte(retention.VersionScope(stored[0].Key, 1).Value), graven.Bytes(nil), graven.PutOptions{})
+	if _, err := f.Vault.CommitAsync(t.Context(), hide)(); !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), "cannot be deleted") {
+		t.Errorf("a delete of the version: %v", err)
 	}
 	f.stream.SubjectField = ""
 	if err := f.commit(f.file(event(1, "ann"))...); !errors.Is(err, graven.ErrConflict) {
