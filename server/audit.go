@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -325,7 +326,11 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 		if err != nil {
 			return e, false, err
 		}
-		e.Query = strings.Join(strings.Fields(string(text)), " ") // it has spaces at random
+		var compact bytes.Buffer
+		if err := json.Compact(&compact, text); err != nil { // it has spaces at random
+			return e, false, err
+		}
+		e.Query = compact.String()
 	}
 	return e, true, nil
 }

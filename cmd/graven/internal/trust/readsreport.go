@@ -128,10 +128,14 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 	}
 	l := a.Listing("key")
 	return l.End(withReads(ctx, a, func(w readView) error {
+		named, err := reads.NamedInProofs(w)
+		if err != nil {
+			return err
+		}
 		never := 0
 		for _, key := range keys {
 			_, err := w.Get(reads.Keys(key)[0])
-			if err == nil {
+			if err == nil || named[string(key)] {
 				continue
 			}
 			if !errors.Is(err, graven.ErrNotFound) {
