@@ -4,8 +4,6 @@ package main
 // names that earlier releases used keep working, without a warning.
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,7 +16,6 @@ import (
 var renamedFlags = []struct{ command, old, current string }{
 	// Where a command has a --vkey of its own, --log-key still sets the global flag and not that one.
 	{"", "log-key", "vkey"},
-	{"authority propose", "key", "vkey"},
 	{"fetch", "log-key", "vkey"},
 	{"fetch", "server-log-key", "server-vkey"},
 	{"events search", "from", "since"},
@@ -26,7 +23,6 @@ var renamedFlags = []struct{ command, old, current string }{
 	{"lane origin", "out", "prove"},
 	{"load", "data-subject-column", "subject-column"},
 	{"log", "number", "limit"},
-	{"reads", "by", "actor"},
 	{"reads", "proofs", "prove"},
 	{"vault close", "proof", "prove"},
 }
@@ -47,38 +43,8 @@ func addFlagAliases(root *cobra.Command) {
 		flags := flagsOf(r.command)
 		cli.AddAlias(flags, r.old, flags.Lookup(r.current), "older name of --"+r.current).Hidden = true
 	}
-	// These commands have a --vkey of their own, so the global flag needs the name that it has in fetch.
-	for _, command := range []string{"lane merge", "authority propose"} {
-		cli.AddAlias(flagsOf(command), "server-vkey", flagsOf("").Lookup("vkey"), cli.ServerKeyUsage)
-	}
-}
-
-// ignoreAuthorOfReads keeps a script that passes its --actor to every command from hiding the reads of others. The flag
-// selects reads only if it follows the command's name and nothing else selects them.
-func ignoreAuthorOfReads(a *cli.App, cmd *cobra.Command, words []string) error {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.AddFlagSet(cmd.Flags())
-	before, after := map[string]string{}, map[string]string{}
-	parse := func(words []string, typed map[string]string) error {
-		return flags.ParseAll(words, func(f *pflag.Flag, value string) error {
-			typed[f.Name] = value
-			return nil
-		})
-	}
-	flags.SetInterspersed(false)
-	if err := parse(words, before); err != nil {
-		return err
-	}
-	flags.SetInterspersed(true)
-	if err := parse(flags.Args(), after); err != nil {
-		return err
-	}
-	selected := cmd.Flags().NArg() > 0 || slices.ContainsFunc([]string{"by", "refused", "never", "receipt"}, cmd.Flags().Changed)
-	if before["actor"]+after["actor"] == "" || after["actor"] != "" && !selected {
-		return nil
-	}
-	a.Talk("note: --actor has no effect here; to list the reads by one actor, run: graven reads --actor ACTOR")
-	return flags.Lookup("actor").Value.Set(cmp.Or(after["by"], before["by"]))
+	// In lane merge, --vkey is the lane's key, so the global flag needs the name that it has in fetch.
+	cli.AddAlias(flagsOf("lane merge"), "server-vkey", flagsOf("").Lookup("vkey"), cli.ServerKeyUsage)
 }
 
 // subcommand returns the command of this name directly below parent, or nil.

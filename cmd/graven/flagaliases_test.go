@@ -14,7 +14,7 @@ func TestOldFlagNamesSetTheCurrentOnes(t *testing.T) {
 		if err == nil {
 			err = cmd.ParseFlags([]string{"--" + r.old, "7"})
 		}
-		if f := cmd.Flags().Lookup(r.current); err != nil || !f.Changed || strings.Trim(f.Value.String(), "[]") != "7" {
+		if f := cmd.Flags().Lookup(r.current); err != nil || !f.Changed || f.Value.String() != "7" {
 			t.Errorf("graven %s --%s 7 gives --%s %s: %v", r.command, r.old, r.current, f.Value, err)
 		}
 	}
@@ -25,18 +25,16 @@ func TestWhoseVerifierKey(t *testing.T) {
 	t.Parallel()
 	setEnv(t, "GRAVEN_LOG_KEY", "setting")
 	for line, want := range map[string][3]string{ // the setting, the command's --vkey, and the flag that messages name
-		"get":                                   {"setting", "", "--vkey"},
-		"get --vkey a":                          {"a", "a", "--vkey"},
-		"--log-key a get":                       {"a", "a", "--vkey"},
-		"get --log-key=":                        {"", "", "--vkey"},
-		"--log-key a verify --vkey b":           {"a", "b", "--vkey"},
-		"--vkey b restore":                      {"setting", "b", "--vkey"},
-		"fetch --vkey b":                        {"setting", "b", "--server-vkey"},
-		"--log-key b fetch":                     {"setting", "b", "--server-vkey"},
-		"--log-key a authority propose --key b": {"a", "[b]", "--server-vkey"},
-		"authority propose --server-vkey a --vkey b": {"a", "[b]", "--server-vkey"},
-		"lane merge --log-key a --vkey b":            {"a", "b", "--server-vkey"},
-		"lane merge --server-vkey a --vkey b":        {"a", "b", "--server-vkey"},
+		"get":                                 {"setting", "", "--vkey"},
+		"get --vkey a":                        {"a", "a", "--vkey"},
+		"--log-key a get":                     {"a", "a", "--vkey"},
+		"get --log-key=":                      {"", "", "--vkey"},
+		"--log-key a verify --vkey b":         {"a", "b", "--vkey"},
+		"--vkey b restore":                    {"setting", "b", "--vkey"},
+		"fetch --vkey b":                      {"setting", "b", "--server-vkey"},
+		"--log-key b fetch":                   {"setting", "b", "--server-vkey"},
+		"lane merge --log-key a --vkey b":     {"a", "b", "--server-vkey"},
+		"lane merge --server-vkey a --vkey b": {"a", "b", "--server-vkey"},
 	} {
 		conf := cli.Config{Env: envOf(t)}
 		cmd, rest, err := rootCommand(&cli.App{}).Find(strings.Fields(line))

@@ -59,9 +59,6 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 			a.Talk("note: --%s is empty; is a shell variable not set?", f.Name)
 		}
 	})
-	if err == nil && commandName(cmd) == "reads" {
-		err = ignoreAuthorOfReads(a, cmd, words)
-	}
 	if err == nil {
 		noteUnusedFlags(a, cmd)
 		noteUnusedVariables(a)

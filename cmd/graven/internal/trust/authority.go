@@ -151,7 +151,7 @@ func authorityProposeCommand(a *cli.App) *cobra.Command {
 	var out string
 	var keys []string
 	cmd := &cobra.Command{
-		Use:   "propose --out FILE [--new-keys | --vkey VKEY|@FILE…] [--add VKEY|@FILE]… [--remove KEY|log]… [--threshold N]",
+		Use:   "propose --out FILE [--new-keys | --key VKEY|@FILE…] [--add VKEY|@FILE]… [--remove KEY|log]… [--threshold N]",
 		Short: "Propose a change of the authority, to be signed and applied",
 		Long: "Write a proposed change of the authority to FILE. Nothing changes until the proposal is applied.\n\n" +
 			"--add makes a key an authority key, and --threshold sets how many authority keys must sign future\n" +
@@ -159,9 +159,8 @@ func authorityProposeCommand(a *cli.App) *cobra.Command {
 			"key, which still signs checkpoints.\n\n" +
 			"--new-keys creates new signing keys for the log and its cosigner. They are stored next to the old\n" +
 			"keys until the proposal is applied; a later proposal with --new-keys replaces them.\n\n" +
-			"--vkey names keys that were created elsewhere with \"graven keygen ORIGIN\". Use it for keys in the\n" +
-			"folder of a signer, and for a vault that has lost its keys; see \"graven adopt --authority\".\n" +
-			"With --server, the key that the log has now goes in --server-vkey.",
+			"--key names keys that were created elsewhere with \"graven keygen ORIGIN\". Use it for keys in the\n" +
+			"folder of a signer, and for a vault that has lost its keys; see \"graven adopt --authority\".",
 		Example: "  graven keygen safe --out safe.skey >safe.vkey\n" +
 			"  graven authority propose --add @safe.vkey --remove log --out next.proposal",
 		Args: cli.Args(cobra.NoArgs),
@@ -170,7 +169,7 @@ func authorityProposeCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--out FILE is missing: name the file to write the proposal to")
 			}
 			if c.NewKeys && len(keys) > 0 {
-				return cli.Usage("--new-keys and --vkey cannot be used together")
+				return cli.Usage("--new-keys and --key cannot be used together")
 			}
 			for _, key := range keys {
 				key, err := a.ReadVKey(cmd.Context(), key, proof.TypeEd25519, proof.TypeMLDSA44)
@@ -179,14 +178,14 @@ func authorityProposeCommand(a *cli.App) *cobra.Command {
 				}
 				k, err := proof.ParseVKey(key)
 				if err != nil {
-					return cli.Usage("--vkey: %w", err)
+					return cli.Usage("--key: %w", err)
 				}
 				role := &c.LogKey
 				if k.Type() == proof.TypeMLDSA44 {
 					role = &c.CosignerKey
 				}
 				if *role != "" && *role != key {
-					return cli.Usage("--vkey %s: an earlier --vkey has the same role; give one Ed25519 key for the log, and at most one ML-DSA-44 key", k.KeyName())
+					return cli.Usage("--key %s: an earlier --key has the same role; give one Ed25519 key for the log, and at most one ML-DSA-44 key", k.KeyName())
 				}
 				*role = key
 			}
@@ -217,7 +216,7 @@ func authorityProposeCommand(a *cli.App) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&out, "out", "", "write the proposal to this file")
 	f.BoolVar(&c.NewKeys, "new-keys", false, "create new signing keys for the log and its cosigner")
-	f.StringArrayVar(&keys, "vkey", nil, "verifier key, or @FILE, of a new key for the log (Ed25519) or its cosigner (ML-DSA-44)")
+	f.StringArrayVar(&keys, "key", nil, "verifier key, or @FILE, of a new key for the log (Ed25519) or its cosigner (ML-DSA-44)")
 	f.StringArrayVar(&c.Add, "add", nil, "verifier key, or @FILE, to add as an authority key")
 	f.StringArrayVar(&c.Remove, "remove", nil, "authority key to remove: NAME+HHHHHHHH, or log for the log's own key")
 	f.Uint64Var(&c.Threshold, "threshold", 0, "number of authority keys that must sign (0 keeps the current number)")

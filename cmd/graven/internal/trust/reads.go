@@ -34,7 +34,7 @@ type readsOptions struct {
 func readsCommand(a *cli.App) *cobra.Command {
 	var o readsOptions
 	cmd := &cobra.Command{
-		Use: "reads [KEY | --actor ACTOR | --refused] [--prove DIR] [--summary] [--prefix PREFIX] [--purpose TEXT] [--case TEXT] [--since TIME] [--until TIME] [--limit N]\n" +
+		Use: "reads [KEY | --by ACTOR | --refused] [--prove DIR] [--summary] [--prefix PREFIX] [--purpose TEXT] [--case TEXT] [--since TIME] [--until TIME] [--limit N]\n" +
 			"  graven reads --never [--prefix PREFIX]\n  graven reads --receipt FILE",
 		Short: "Show who has read what through a server",
 		Long: "List the reads of the vault that a server recorded, newest first. You can list the reads that\n" +
@@ -50,7 +50,7 @@ func readsCommand(a *cli.App) *cobra.Command {
 			"Reads are stored in the read ledger, a separate vault named VAULT.reads. Its proofs work like those\n" +
 			"of any vault. For example, graven --vault main.reads prove key/KEY proves the newest read of KEY, or\n" +
 			"that there is none.",
-		Example:     "  graven reads people/ada\n  graven reads --actor alice --since 2026-12-01\n  graven reads --summary\n  graven reads people/ada --prove ada",
+		Example:     "  graven reads people/ada\n  graven reads --by alice --since 2026-12-01\n  graven reads --summary\n  graven reads people/ada --prove ada",
 		Args:        cli.Args(cobra.MaximumNArgs(1)),
 		Annotations: cli.CSVAnnotation(),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -61,10 +61,10 @@ func readsCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			if n > 1 {
-				return cli.Usage("use only one of KEY, --actor, --refused, --never and --receipt")
+				return cli.Usage("use only one of KEY, --by, --refused, --never and --receipt")
 			}
 			if o.proofs != "" && (n == 0 || o.never || o.receipt != "") {
-				return cli.Usage("--prove requires KEY, --actor or --refused")
+				return cli.Usage("--prove requires KEY, --by or --refused")
 			}
 			if err := checkReadsFlags(a, cmd, o); err != nil {
 				return err
@@ -88,7 +88,7 @@ func readsCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.actor, "actor", "", "list the reads by this actor")
+	f.StringVar(&o.actor, "by", "", "list the reads by this actor")
 	f.BoolVar(&o.refused, "refused", false, "list the reads that were refused or found nothing")
 	f.BoolVar(&o.summary, "summary", false, "print totals for each actor")
 	f.BoolVar(&o.never, "never", false, "list the keys that nobody has requested")

@@ -157,7 +157,7 @@ func neverRead(ctx context.Context, a *cli.App, prefix string, limit int) error 
 // are all.
 func proveReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error {
 	if o.purpose+o.matter+o.since+o.until+o.prefix != "" || o.summary || o.limit != 0 {
-		return cli.Usage("--prove proves that no read was left out, so it accepts no other flags than --actor and --refused")
+		return cli.Usage("--prove proves that no read was left out, so it accepts no other flags than --by and --refused")
 	}
 	keys := [][]byte{[]byte("refused")}
 	switch {
