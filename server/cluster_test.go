@@ -85,7 +85,9 @@ func testConsistency(t *testing.T) {
 	defer store.Close()
 	n := &node{Store: store}
 	var h *server.Server
-	statement := func(ctx context.Context, _ *server.Guest, _ []byte) (any, error) { return "", h.CatchUp(ctx, "main", 0) }
+	statement := func(ctx context.Context, _ *server.Guest, _ []byte) (any, error) {
+		return "", h.CatchUp(ctx, "main", 0)
+	}
 	h, err = server.New(n, server.Options{Token: token, Cluster: n, SQL: statement})
 	if err != nil {
 		t.Fatal(err)
@@ -119,9 +121,6 @@ func testConsistency(t *testing.T) {
 		{"POST", ledgerAPI + "Commit", `{"vault":"main","ops":[{"delete":{"key":"k"}}]}`, nil, 200, "1s"},
 		{"POST", ledgerAPI + "Commit", `{"vault":"main","ops":[{"put":{"key":"l","text":"v"}}]}`, []string{"Graven-Consistency", "eventual"}, 200, "1s"},
 		{"DELETE", "/values/main/l", "", []string{"Graven-Consistency", "bounded=1m"}, 200, "1s"},
-		{"POST", "/sql/main", `{}`, nil, 200, "1s newest"},
-		{"POST", "/sql/main", `{}`, []string{"Graven-Consistency", "linearizable"}, 200, "1s newest"},
-		{"POST", "/sql/main", `{}`, []string{"Graven-Consistency", "bounded=1ms"}, 200, "1ms"},
 		{"POST", ledgerAPI + "ListVaults", `{}`, nil, 200, "any"},
 		{"POST", adminAPI + "CreateVault", `{"name":"new"}`, nil, 200, "create newest"},
 	} {
@@ -133,6 +132,14 @@ func testConsistency(t *testing.T) {
 			if at, err := strconv.Atoi(a.Header.Get("Graven-Position")); at < 4 || err != nil || a.Header.Get("Graven-Node") != "a" {
 				t.Errorf("%s %s: position %q of node %q", c.method, c.path, a.Header.Get("Graven-Position"), a.Header.Get("Graven-Node"))
 			}
+		}
+	}
+
+	// A statement waits for the newest, unless its request demands less.
+	for header, wants := range map[string]string{"": "newest", "linearizable": "newest", "eventual": ""} {
+		a, text := r.do(t, "POST", "/sql/main", strings.NewReader("{}"), "Graven-Consistency", header, "Content-Type", "application/json")
+		if got := n.heard(); a.StatusCode != http.StatusOK || got != wants {
+			t.Errorf("SQL with %q: %s, and wants %q; wanted %q: %s", header, a.Status, got, wants, text)
 		}
 	}
 
