@@ -1,6 +1,6 @@
 import { answers } from './lib/answers.js';
 import { listVaults } from './lib/api.js';
-import { alarm, button, every, ifAllowed, isLie, start } from './lib/page.js';
+import { Unverified, alarm, button, every, ifAllowed, isLie, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, short, size, time, word } from './lib/show.js';
 import { memory, origins } from './lib/trusted.js';
 import { openVault } from './lib/vault.js';
@@ -39,7 +39,7 @@ async function card(listed) {
       refresh(body, [...answers(listed, vault.showVerdict(h('p', {})), published, status), figures(published, status, rate)]);
       last = { ...now, published, status, asked: due ? now.at : last.asked };
     } catch (error) {
-      fill(body, h('p', { class: 'problem' }, foreign(error.message)));
+      fill(body, h('p', { class: 'problem' }, error instanceof Unverified && h('strong', {}, 'Not verified. '), foreign(error.message)));
       if (isLie(error)) alarm(Object.assign(error, { message: `${listed.name}: ${error.message}` }));
       return !isLie(error);
     }

@@ -1,13 +1,14 @@
-// The Verify page: evidence of any kind, verified without the server. Red is for evidence that fails a check. A missing or
-// unusable input is an ordinary error, which the page shows calmly.
+// The Verify page: evidence of any kind, verified without the server. Red is for evidence that fails a check. All else
+// that keeps it from being verified is amber; see verify/gaps.js.
 import { droppedFolder, pickedFolder } from '../../audit/pack/page/ui/folders.js';
 import { checkFile, checkFolder } from './verify/file.js';
-import { retract, takeKeyFile, unfold } from './verify/form.js';
+import { retract, takeKeyFile } from './verify/form.js';
+import { judge } from './verify/gaps.js';
 import { outcomeView } from './verify/result.js';
 import { action, alarm, button, isLie, latest, start } from './lib/page.js';
-import { $, fill, foreign, h } from './lib/show.js';
+import { $, fill, foreign } from './lib/show.js';
 
-let evidence; // a function that verifies it, given an AbortSignal
+let evidence; // a function that verifies it, given Gaps and an AbortSignal
 let running = new AbortController();
 
 /** Takes back the verdict, which belongs to the inputs as they were. */
@@ -22,16 +23,12 @@ const verify = latest(async () => {
   for (const remove of document.querySelectorAll('.remove')) remove.hidden = !remove.previousElementSibling.control.value;
   const { signal } = (running = new AbortController());
   try {
-    const outcome = await evidence?.(signal);
+    const outcome = evidence && (await judge((gaps) => evidence(gaps, signal)));
     if (outcome && !signal.aborted) fill($('result'), outcomeView(outcome));
   } catch (error) {
     if (signal.aborted) return;
     if (!isLie(error)) throw error;
     alarm(error); // and the form stays, for the next file
-    if (error.code === 'signature') {
-      unfold('handover');
-      $('alarm').append(h('p', {}, 'If the log has changed its key since you received yours, add its handover below. Until then, do not rely on this evidence.'));
-    }
   } finally {
     fill($('progress'));
   }
@@ -45,15 +42,15 @@ function choose(name, check, pasted = false) {
   fill($('chosen'), evidence && ['Evidence: ', foreign(name)]);
 }
 
-const chooseFile = (file, pasted) => choose(file?.name, file && ((signal) => checkFile(file, signal)), pasted);
-const chooseFolder = (name, folder) => choose(name, (signal) => checkFolder(folder, name, signal));
+const chooseFile = (file, pasted) => choose(file?.name, file && ((gaps, signal) => checkFile(file, gaps, signal)), pasted);
+const chooseFolder = (name, folder) => choose(name, (gaps, signal) => checkFolder(folder, name, gaps, signal));
 
 async function changed(field) {
   withdraw();
   if (field === $('file') && field.files.length > 0) chooseFile(field.files[0]);
   if (field === $('folder') && field.files.length > 0) chooseFolder(field.files[0].webkitRelativePath.split('/')[0], pickedFolder(field.files));
   if (field === $('file') || field === $('folder')) field.value = ''; // so that the same one can be chosen again after it has changed
-  await takeKeyFile(field);
+  await judge(() => takeKeyFile(field));
   return verify();
 }
 

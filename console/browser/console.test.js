@@ -35,7 +35,7 @@ const quantile = (list, q) => list.toSorted((a, b) => a - b)[Math.floor(q * (lis
 
 const tamper = tamperWith(server);
 
-story('logging in and out, by the keyboard', async ({ page, context, sees, calm, idle, press, red }) => {
+story('logging in and out, by the keyboard', async ({ page, context, sees, calm, idle, press }) => {
   await page.goto(`${server.site}/console/keys?vault=main`);
   await page.waitForURL(/login/);
   await idle();
@@ -63,7 +63,7 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
     await idle();
     await page.fill('#vkey', other);
     await press(submit);
-    await red('enter the key again');
+    await sees('#problem', /^Not verified.*enter the key again/);
   }
   await press('Forget');
   await sees('#logs', 'None.');
@@ -356,7 +356,7 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   await visit('trust');
   await page.fill('#vkey', sh('graven --store turning key').split('\n')[0]);
   await page.keyboard.press('Enter');
-  await sees('#alarm', 'If the key was rotated');
+  await sees('#problem', 'If the key was rotated');
   for (const [fail, why] of [[(route) => route.abort(), 'is not responding'], [(route) => route.fulfill({ status: 502 }), '502']]) {
     await page.route('**/handover', fail);
     await visit('key?vault=main&key=k', idle);
@@ -724,7 +724,7 @@ story('a cluster node that does not lead', async ({ page, login, visit, sees, te
   await Promise.all(nodes.map((node) => node.stop()));
 });
 
-story('a new origin is followed only with its key', async ({ page, resume, visit, idle, red, sees }) => {
+story('a new origin is followed only with its key', async ({ page, resume, visit, idle, sees }) => {
   sh('graven --store burned init --origin ledger.example/burned; graven --store burned backup burned-backup --with-keys');
   const first = await serve('burned');
   await resume(first);
@@ -734,7 +734,7 @@ story('a new origin is followed only with its key', async ({ page, resume, visit
   const { log } = JSON.parse(sh('graven --store continued adopt --new-origin --reason "a fire" --origin ledger.example/continued -o json'));
   const second = await serve('continued', first.port);
   await visit('overview', idle);
-  await red('a fire');
+  await sees('#vaults .problem', /^Not verified.*a fire.*A forger can say the same/);
   await visit('trust');
   await page.fill('#vkey', log);
   await page.locator('#form').evaluate((form) => form.requestSubmit());

@@ -1,6 +1,7 @@
 // Gives every kind of evidence, honest and forged, to graven verify and to the Verify page.
 import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -57,6 +58,12 @@ run(`graven init --origin ledger.example/lab > old.vkey; graven init --store imp
   graven put note other.txt; graven put note letter.txt; graven checkpoint > kept.checkpoint
   graven --store twin put note letter.txt; graven --store twin put note other.txt; graven --store twin checkpoint > twin.checkpoint
   graven --store impostor put note letter.txt; graven --store impostor prove note --out impostor.proof
+  graven prove note --out before.proof; cp -a graven-data quantum; graven keygen safe --type ml-dsa-44 --out safe.skey > safe.vkey
+  for change in '--add @safe.vkey --remove log' --new-keys; do
+    rm -f next.proposal; graven --store quantum authority propose $change --out next.proposal
+    graven authority sign next.proposal --sign safe.skey; graven --store quantum authority apply next.proposal
+  done
+  graven --store quantum key handover --out quantum.handover; graven --store quantum prove note --out quantum.proof
   graven key rotate; graven key > log.vkey; graven retention set people --encrypt
   graven put secret letter.txt --class people; graven get secret --value-key > secret.key
   graven put second letter.txt --class people --data-subject ann; graven get second --value-key > second.key
@@ -114,6 +121,16 @@ forgeLine('timed0.proof', 'forged-stamp.proof', 'stamp', (raw) => flipped(raw, -
 forgeLine('timed0.proof', 'forged-path.proof', 'path', (raw) => flipped(raw, 0));
 forgeLine('timed0.proof', 'forged-anchor.proof', 'anchor', (raw) => raw.replace(/(?<=^extra ).*/m, (entry) => btoa(atob(entry).replace('"time":"20', '"time":"19'))));
 forge('note.custody', 'grafted.custody', /^proof .*/m, `proof ${btoa(read('plain0.proof').concat('\xe2\x80\x94 x AAAAAAAA\n'))}`);
+forge('plain0.proof', 'forged-signature.proof', ...badSignature(92));
+forge('before.proof', 'forged-before.proof', ...badSignature(92));
+forge('quantum.handover', 'forged-quantum.handover', /(?<="sig":"[^"]{3000})[^"]/, (c) => (c === 'A' ? 'B' : 'A'));
+write('mailed.handover', readFileSync(at('handover.proof'), 'utf8').replaceAll('—', '-'));
+write('resigned.proof', read('impostor.proof') + /^\xe2\x80\x94 \S+ \S{92}\n/m.exec(read('plain0.proof'))[0]);
+write('longer.txt', 'a longer forged letter\n');
+const middle = atob(read('middle.pem').replace(/-.*-|\s/g, ''));
+forgeLine('timed0.proof', 'forged-certificate.proof', 'stamp', (raw) => raw.replace(middle, () => flipped(middle, -1)));
+const leaf = createHash('sha256').update('a genuine letter\n').digest('latin1');
+write('forged-tree.ers', read('note.ers').replace(leaf, () => flipped(leaf, 0)));
 write('backdated.ers', read('note.ers').replace(/20(?=\d{12}Z)/, '19'));
 write('forged.ers', flipped(read('note.ers'), -1));
 
@@ -123,69 +140,95 @@ const [origin, custody] = [`${vectors}/origin`, `${vectors}/custody`];
 /* Each case has the colour of the page, the exit code of the command, its arguments, and what the page must say. */
 const proofs = [
   ...subjects.map((_, i) => ['green', 0, `plain${i}.proof ${LOG}`]),
-  ['red', 1, `forged.proof ${LOG}`], ['red', 1, `forged-list.proof ${LOG}`], ['red', 1, `impostor.proof ${LOG}`],
+  ['red', 1, `forged.proof ${LOG}`], ['red', 1, `forged-list.proof ${LOG}`], ['amber', 1, `impostor.proof ${LOG}`, 'cannot tell that from a forgery'],
   ['green', 0, `plain0.proof ${LOG} --value letter.txt --subject note --min-size 5`, 'The document matches'],
   ['green', 0, `plain6.proof ${LOG} --value letter.txt`, 'The document matches'],
   ['green', 0, `plain2.proof ${LOG} --subject past:${kept - 1}:note`], ['green', 0, `plain4.proof ${LOG} --subject list:{"prefix":"by/"}`],
   ['red', 1, `plain0.proof ${LOG} --value other.txt`], ['red', 1, `plain1.proof ${LOG} --value letter.txt`],
-  ['red', 1, `plain0.proof ${LOG} --subject other`], ['red', 1, `plain0.proof ${LOG} --min-size 100000`],
-  ['calm', 2, `plain0.proof ${LOG} --subject record:x`], ['calm', 2, 'plain0.proof', 'Enter the verifier key'], ['calm', 2, 'plain0.proof --vkey @witness.vkey'],
-  ['calm', 1, 'plain0.proof --vkey @notary.vkey', 'your verifier key is for'], ['calm', 1, `letter.txt ${LOG}`, 'is not evidence'], ['calm', 1, `root.der ${LOG}`, 'is not evidence'],
-  ['calm', 1, `future.proof ${LOG}`, 'unknown version'],
+  ['amber', 1, `plain0.proof ${LOG} --subject other`, 'but you expect'], ['amber', 1, `plain0.proof ${LOG} --min-size 100000`, 'rolled back'],
+  ['amber', 2, `plain0.proof ${LOG} --subject record:x`], ['amber', 2, 'plain0.proof', 'Enter the verifier key'], ['amber', 2, 'plain0.proof --vkey @witness.vkey'],
+  ['amber', 1, 'plain0.proof --vkey @notary.vkey', 'your verifier key is for'], ['amber', 1, `letter.txt ${LOG}`, 'is not evidence'], ['amber', 1, `root.der ${LOG}`, 'is not evidence'],
+  ['amber', 1, `future.proof ${LOG}`, 'unknown version'],
 
-  ['calm', 2, `secret.proof ${LOG} --value letter.txt`, 'enter its value key'],
+  ['amber', 2, `secret.proof ${LOG} --value letter.txt`, 'enter its value key'],
   ['green', 0, `secret.proof ${LOG} --value letter.txt --value-key @secret.key`, 'The document matches'],
   ['red', 1, `secret.proof ${LOG} --value other.txt --value-key @secret.key`],
-  ['calm', 1, `secret.proof ${LOG} --value letter.txt --value-key @second.key`, 'belongs to another value'],
+  ['amber', 1, `secret.proof ${LOG} --value letter.txt --value-key @second.key`, 'belongs to another value'],
   ['green', 0, `plain.rows ${LOG}`, 'pears'], ['red', 1, `forged.rows ${LOG}`], ['green', 0, `hidden.rows ${LOG}`, 'Ada'], ['red', 1, `forged-hidden.rows ${LOG}`, 'row 1 does not match'],
 ];
 
 const keys = [
-  ['green', 0, `ann.proof ${LOG} --signer @ann.vkey`, 'was signed with'], ['green', 0, `bob.proof ${LOG} --signer @bob.vkey`, 'was signed with'], ['red', 1, `ann.proof ${LOG} --signer @bob.vkey`],
-  ['green', 0, 'handover.proof --vkey @old.vkey', 'key is now'], ['red', 1, 'forged-handover.proof --vkey @old.vkey'], ['red', 1, 'plain0.proof --vkey @old.vkey', 'add its handover'],
+  ['green', 0, `ann.proof ${LOG} --signer @ann.vkey`, 'was signed with'], ['green', 0, `bob.proof ${LOG} --signer @bob.vkey`, 'was signed with'], ['amber', 1, `ann.proof ${LOG} --signer @bob.vkey`, 'do not accept'],
+  ['green', 0, 'handover.proof --vkey @old.vkey', 'key is now'], ['red', 1, 'forged-handover.proof --vkey @old.vkey'], ['amber', 1, 'plain0.proof --vkey @old.vkey', 'add its handover'],
   ['green', 0, 'plain8.proof --vkey @old.vkey --handover handover.proof --old kept.checkpoint', 'are unchanged'],
   ['red', 1, 'plain8.proof --vkey @old.vkey --handover handover.proof --old twin.checkpoint', 'two histories'],
-  ['red', 1, 'plain0.proof --vkey @impostor.vkey --handover handover.proof'],
+  ['amber', 1, 'plain0.proof --vkey @impostor.vkey --handover handover.proof', 'has not signed the handover'],
+  ['green', 0, 'quantum.handover --vkey @old.vkey', 'key is now'], ['green', 0, 'quantum.proof --vkey @old.vkey --handover quantum.handover'],
+  ['red', 1, 'forged-quantum.handover --vkey @old.vkey', 'valid signatures'],
   ['green', 0, `${origin}/handover --vkey @${origin}/old.vkey --old ${origin}/recovered`, 'survived'], ['red', 1, `${origin}/handover --vkey @${origin}/old.vkey --old ${origin}/lost`, 'were lost'],
   ['red', 1, `${origin}/handover-wrong-root --vkey @${origin}/new.vkey`], ['green', 0, `${origin}/signed --vkey @${origin}/new.vkey`],
 
   ['green', 0, `cosigned.proof ${LOG} --cosigner @log.vkey`, 'ledger.example/lab cosigned'], ['red', 1, `forged-mldsa.proof ${LOG} --cosigner @log.vkey`],
-  ['red', 1, `plain0.proof ${LOG} --cosigner @log.vkey`], ['calm', 2, `cosigned.proof ${LOG} --cosigner @ann.vkey`],
-  ['green', 0, 'cosigned.proof --policy log.policy', 'meet the quorum'], ['red', 1, 'forged-witness.proof --policy log.policy'], ['red', 1, 'plain0.proof --policy log.policy', 'quorum'],
-  ['calm', 2, 'cosigned.proof --policy letter.txt', 'not a valid witness policy'],
+  ['amber', 1, `plain0.proof ${LOG} --cosigner @log.vkey`, 'no cosignature'], ['amber', 2, `cosigned.proof ${LOG} --cosigner @ann.vkey`],
+  ['green', 0, 'cosigned.proof --policy log.policy', 'meet the quorum'], ['red', 1, 'forged-witness.proof --policy log.policy'], ['amber', 1, 'plain0.proof --policy log.policy', 'quorum'],
+  ['amber', 2, 'cosigned.proof --policy letter.txt', 'not a valid witness policy'],
 ];
 
 const chains = [
   ['green', 0, `note.custody ${LOG}`, 'Not proven: link 2'], ['green', 0, `note.custody ${LOG} --holder @holder.vkey --value letter.txt --subject note`, 'each later vault'],
-  ['red', 1, `note.custody ${LOG} --holder @notary.vkey`], ['red', 1, `note.custody ${LOG} --value other.txt`], ['red', 1, `grafted.custody ${LOG}`, 'not the custody record'], ['red', 1, 'note.custody --vkey @impostor.vkey'],
-  ['calm', 1, `secret.custody ${LOG}`, 'Choose the document'], ['green', 0, 'secret.custody --vkey @old.vkey --value letter.txt'], ['calm', 1, `${custody}/version-2.custody --vkey @${custody}/origin.vkey`],
+  ['amber', 1, `note.custody ${LOG} --holder @notary.vkey`, 'No link after the first'], ['red', 1, `note.custody ${LOG} --value other.txt`], ['red', 1, `grafted.custody ${LOG}`, 'not the custody record'], ['amber', 1, 'note.custody --vkey @impostor.vkey', 'forgery'],
+  ['amber', 1, `secret.custody ${LOG}`, 'Choose the document'], ['green', 0, 'secret.custody --vkey @old.vkey --value letter.txt'], ['amber', 1, `${custody}/version-2.custody --vkey @${custody}/origin.vkey`],
   ...['copies', 'reference', 'encrypted'].map((name) => ['green', 0, `${custody}/${name}.custody --vkey @${custody}/origin.vkey --value ${custody}/value.txt`]),
 ];
 
 const times = [
   ...subjects.map((_, i) => ['green', 0, `timed${i}.proof ${LOG} --tsa-root root.pem`, `according to CN=${[1, 4, 5].includes(i) ? 'Second' : 'First'} authority,O=Example`]),
-  ['green', 0, `mail.txt ${LOG}`, 'its time was not checked'], ['red', 1, `timed0.proof ${LOG} --tsa-root impostor.pem`], ['calm', 2, `timed0.proof ${LOG} --tsa-root root.key`],
+  ['green', 0, `mail.txt ${LOG}`, 'its time was not checked'], ['amber', 1, `timed0.proof ${LOG} --tsa-root impostor.pem`, 'a root that you trust'], ['amber', 2, `timed0.proof ${LOG} --tsa-root root.key`],
   ['red', 1, `forged-stamp.proof ${LOG} --tsa-root root.pem`], ['red', 1, `forged-path.proof ${LOG}`], ['red', 1, `unsupported.proof ${LOG}`, 'the support'],
   ['green', 0, `timed0.proof ${LOG} --anchor-key @notary.vkey --anchor-clock`, 'according to the log ledger.example/notary'],
   ['green', 0, `timed0.proof ${LOG} --anchor-policy notary.policy`, 'quorum of your anchor policy: w1'],
-  ['red', 1, `timed0.proof ${LOG} --anchor-key @holder.vkey`], ['red', 1, `forged-anchor.proof ${LOG} --anchor-key @notary.vkey`],
+  ['amber', 1, `timed0.proof ${LOG} --anchor-key @holder.vkey`, 'forged anchor'], ['red', 1, `forged-anchor.proof ${LOG} --anchor-key @notary.vkey`],
   ['green', 0, `${vectors}/anchors/absent.proof --vkey @${vectors}/anchors/log.vkey --anchor-key @${vectors}/anchors/anchor.vkey`, 'proves no time'],
 
   ['green', 0, 'note.ers --value letter.txt --tsa-root root.der', '3, including renewals'], ['green', 0, 'secret.ers --value letter.txt --value-key @secret.key --tsa-root root.pem'],
-  ['calm', 2, 'note.ers --value letter.txt', 'choose the root certificate'], ['red', 1, 'note.ers --value other.txt --tsa-root root.pem'],
+  ['amber', 2, 'note.ers --value letter.txt', 'choose the root certificate'], ['amber', 1, 'note.ers --value other.txt --tsa-root root.pem', 'changed or forged'],
   ['red', 1, 'forged.ers --value letter.txt --tsa-root root.pem', 'signature is wrong'], ['red', 1, 'backdated.ers --value letter.txt --tsa-root root.pem', 'other content'],
 ];
 
 const packages = [
   ['green', 0, 'package --vkey @old.vkey --handover handover.proof --tsa-root root.pem --min-size 5', 'has stamped every value'], ['green', 0, `person ${LOG}`],
-  ['red', 1, `changed ${LOG}`], ['red', 1, `package ${LOG} --tsa-root impostor.pem`], ['red', 1, `package ${LOG} --min-size 100000`], ['red', 1, 'package --vkey @impostor.vkey'],
-  ['calm', 1, `unsigned ${LOG}`, 'accept it below'], ['green', 0, `unsigned ${LOG} --allow-unsigned`, 'is not signed'], ['calm', 2, `papers ${LOG}`, 'not an audit package'],
+  ['red', 1, `changed ${LOG}`], ['amber', 1, `package ${LOG} --tsa-root impostor.pem`, 'a root that you trust'], ['amber', 1, `package ${LOG} --min-size 100000`, 'rolled back'], ['amber', 1, 'package --vkey @impostor.vkey', 'forgery'],
+  ['amber', 1, `unsigned ${LOG}`, 'accept it below'], ['green', 0, `unsigned ${LOG} --allow-unsigned`, 'is not signed'], ['amber', 2, `papers ${LOG}`, 'not an audit package'],
   ['green', 0, `events ${LOG}`, 'matches.jsonl'], ['red', 1, `thinned ${LOG}`],
+];
+
+/* Honest evidence that lacks an input is amber. The same lack must not hide a forgery. */
+const OLD = '--vkey @old.vkey';
+const gaps = [
+  ...['plain6.proof', 'plain.rows', 'timed0.proof', 'ann.proof'].map((file) => ['amber', 1, `${file} ${OLD}`, 'add its handover']),
+  ...['forged.proof', 'forged-list.proof', 'forged.rows', 'forged-hidden.rows', 'forged-path.proof', 'grafted.custody', 'changed'].map((file) => ['red', 1, `${file} ${OLD}`]),
+  ['red', 1, `plain0.proof ${OLD} --value other.txt`, 'does not match'], ['red', 1, `forged-signature.proof ${LOG} --min-size 100000`, 'is wrong'], ['red', 1, `resigned.proof ${LOG}`, 'is wrong'],
+  ['amber', 1, `before.proof ${OLD} --handover handover.proof`, 'has replaced'], ['red', 1, `forged-before.proof ${OLD} --handover handover.proof`, 'is wrong'],
+  ['amber', 1, `plain0.proof ${OLD} --handover mailed.handover`, 'em dash'], ['red', 1, 'forged-handover.proof --vkey @impostor.vkey'],
+  ['amber', 1, `plain8.proof ${LOG} --old kept.checkpoint`, 'may be forged'], ['red', 1, `plain8.proof ${OLD} --old twin.checkpoint`, 'show different histories'],
+  ['red', 1, `forged-mldsa.proof ${OLD} --cosigner @log.vkey`, 'is wrong'],
+
+  ...[`${LOG} --subject other`, `${LOG} --min-size 100000`, `${LOG} --cosigner @log.vkey`, '--policy log.policy'].map((lack) => ['red', 1, `plain0.proof ${lack} --value other.txt`, 'does not match']),
+  ['amber', 1, `note.custody ${LOG} --subject other`, 'but you expect'], ['red', 1, `note.custody ${LOG} --holder @notary.vkey --value other.txt`, 'does not match'],
+  ['red', 1, `changed ${LOG} --min-size 100000`], ['red', 1, `changed ${LOG} --tsa-root impostor.pem`],
+
+  ['red', 1, `forged-stamp.proof ${LOG} --tsa-root impostor.pem`, 'signature is wrong'], ['red', 1, `forged-certificate.proof ${LOG} --tsa-root root.pem`, 'signature of the certificate'],
+  ['red', 1, `forged-anchor.proof ${LOG} --tsa-root impostor.pem --anchor-key @holder.vkey`],
+  ['amber', 1, 'note.ers --value letter.txt --tsa-root impostor.pem', 'a forger'], ['amber', 1, 'secret.ers --value letter.txt --tsa-root root.pem', 'value key'],
+  ['red', 1, 'note.ers --value other.txt --tsa-root impostor.pem --unencrypted', 'not about this document'],
+  ['red', 1, 'secret.ers --value other.txt --value-key @secret.key --tsa-root impostor.pem', 'not about this document'],
+  ['red', 1, 'forged-tree.ers --value letter.txt --tsa-root root.pem', 'do not lead'], ['red', 2, 'forged.ers', 'signature is wrong'],
+  ['red', 2, `secret.proof ${LOG} --value longer.txt`, 'another size'],
 ];
 
 const fields = { subject: 'expected', value: 'document', holder: 'holders', 'allow-unsigned': 'unsigned' };
 
-/** Gives the arguments of graven verify to the page, and returns its colour. A green page must have asked for all of them. */
+/** Gives the arguments of graven verify to the page, and returns its colour. A green page must have asked for all of them. Only the page has --unencrypted. */
 async function onPage({ page, idle, text }, line) {
   const [file, ...options] = line.split(' --');
   await page.evaluate(() => ['vkey', 'policy'].forEach((id) => (document.getElementById(id).value = '')));
@@ -206,7 +249,7 @@ async function onPage({ page, idle, text }, line) {
   }
   await idle();
   const [alarm, problem, result] = await Promise.all(['#alarm', '#problem', '#result'].map(text));
-  const colours = [alarm && 'red', problem && 'calm', result && (complete ? 'green' : 'green, without an input')];
+  const colours = [alarm && 'red', problem && (problem.startsWith('Not verified') && !problem.includes('✓') ? 'amber' : 'an error without a verdict'), result && (complete ? 'green' : 'green, without an input')];
   return { colour: colours.filter(Boolean).join(), said: alarm + problem + result };
 }
 
@@ -217,10 +260,11 @@ const open = async ({ page, idle }, site = notary.url.replace('127.0.0.1', 'loca
 
 async function compare(kit, cases) {
   await open(kit);
-  await kit.context.setOffline(!cases.includes(packages[0]));
-  const codes = run(cases.map(([, , line]) => `graven verify '${line.replaceAll(' ', "' '")}' >/dev/null 2>&1 && echo 0 || echo $?`).join('\n')).split('\n');
+  await kit.context.setOffline(!cases.includes(packages[0]) && cases !== gaps);
+  const codes = run(cases.map(([, , line]) => `graven verify '${line.replace(' --unencrypted', '').replaceAll(' ', "' '")}' >/dev/null 2>&1 && echo 0 || echo $?`).join('\n')).split('\n');
   const disagreements = [];
   for (const [i, [expected, code, line, words = '']] of cases.entries()) {
+    assert.equal(expected === 'green', code === 0, line);
     const { colour, said } = await onPage(kit, line);
     if (colour !== expected || Number(codes[i]) !== code || !said.includes(words)) disagreements.push(`${line}: exit ${codes[i]}, ${colour}: ${said.slice(0, 400)}`);
   }
@@ -231,6 +275,7 @@ story('the page agrees with the command: proofs, documents and rows', async (kit
 story('the page agrees with the command: signers, handovers and witnesses', async (kit) => compare(kit, keys));
 story('the page agrees with the command: time stamps, anchors and evidence records', async (kit) => compare(kit, times));
 story('the page agrees with the command: custody, packages and event proofs', async (kit) => compare(kit, [...chains, ...packages]));
+story('the page agrees with the command: a missing input hides no forgery', async (kit) => compare(kit, gaps));
 
 story('evidence in archives, without WebCrypto, and after its expiry', async (kit) => {
   const expect = async (colour, line, words) => {
@@ -242,14 +287,14 @@ story('evidence in archives, without WebCrypto, and after its expiry', async (ki
   await open(kit, notary.site);
   await expect('green', `package.zip ${LOG}`, 'the times of stamps are not proven here');
   await expect('red', `changed.zip ${LOG}`, 'the file was changed');
-  await expect('calm', 'cut.zip', 'it is incomplete');
-  await expect('calm', 'twice.zip', 'report.txt twice');
+  await expect('amber', 'cut.zip', 'it is incomplete');
+  await expect('amber', 'twice.zip', 'report.txt twice');
   for (const line of [`timed0.proof ${LOG} --tsa-root root.pem`, 'note.ers --value letter.txt --tsa-root root.pem', `secret.proof ${LOG} --value letter.txt --value-key @secret.key`, `hidden.rows ${LOG}`]) {
-    await expect('calm', line, 'only over HTTPS or on localhost');
+    await expect('amber', line, 'only over HTTPS or on localhost');
   }
   await open(kit);
   await kit.page.clock.setFixedTime(Date.now() + 500 * 86_400_000);
-  await expect('calm', 'note.ers --value letter.txt --tsa-root root.pem', 'expired');
+  await expect('amber', 'note.ers --value letter.txt --tsa-root root.pem', 'expired');
 });
 
 story('the Verify page asks only for what the evidence needs, accessibly', async (kit) => {
@@ -260,7 +305,7 @@ story('the Verify page asks only for what the evidence needs, accessibly', async
     ['encrypted', `secret.proof ${LOG} --value letter.txt`, ['vkey', 'document', 'value-key']],
     ['timed', `timed0.proof ${LOG} --value letter.txt --tsa-root root.pem --anchor-key @notary.vkey`, ['vkey', 'document', 'tsa-root', 'anchor-key', 'anchor-clock']],
     ['custody', `note.custody ${LOG}`, ['vkey', 'document', 'holders']],
-    ['record', 'note.ers --value other.txt --tsa-root root.pem', ['document', 'value-key', 'tsa-root']],
+    ['record', 'note.ers --value other.txt --tsa-root root.pem', ['document', 'value-key', 'unencrypted', 'tsa-root']],
     ['package', `package.zip ${LOG} --min-size 5`, ['vkey', 'tsa-root']],
   ]) {
     await onPage(kit, line);

@@ -49,7 +49,7 @@ export const newOrigins = {
     if (!r.sees("handover ")) return false;
     const file = base64(r.line("handover"));
     need(file.startsWith("graven-proof 1\nclaim handover\n"), "subject", "expected a handover");
-    const shown = verify(bytesOf(file), keys.map((key) => key.vkey), /** @type {any} */ ({ newOrigins }));
+    const shown = verify(bytesOf(file), keys.map((key) => key.vkey), /** @type {any} */ ({ newOrigins: this }));
     const same = /** @type {const} */ (["origin", "size", "root"]).every((name) => shown.checkpoint[name] === checkpoint[name]);
     need(same && shown.predecessors, "proof", "the handover does not lead to the proof's checkpoint");
     return true;

@@ -72,8 +72,7 @@ export function readSuccession(r, newOrigins) {
       need(record.number === reigns.length && record.seq > last.record.seq, "proof", `record ${record.seq} is out of order`);
       reign.message = `graven/authority/v1\n${vault}\n${last.record.seq} ${btoa(leafOf(last.record.line))}\n{"number":${record.number},"doc":"${record.doc}"}\n`;
       checkSuccessor(doc, reign.origin);
-      checkThreshold(last.doc, reign);
-      checkThreshold(doc, reign);
+      for (const by of [last.doc, doc]) (newOrigins?.checkThreshold ?? checkThreshold)(by, reign);
     }
     reigns.push(reign);
   } while (r.more);

@@ -22,6 +22,15 @@ export function remember(name, value) {
 /** Whether an error says that something is false, and not only that it could not be had. */
 export const isLie = (error) => error instanceof ProofError && error.code !== 'version';
 
+/** Something that must not be relied on, although nothing shows that it is false. It is amber, with a paragraph for each argument. */
+export class Unverified extends Error {
+  /** @param {string[]} paragraphs */
+  constructor(...paragraphs) {
+    super(paragraphs.join(' '));
+    this.paragraphs = paragraphs;
+  }
+}
+
 const headlines = {
   rollback: 'Possible rollback: the server shows fewer records than this log signed before',
   fork: 'This log has signed two histories that contradict each other',
@@ -73,6 +82,12 @@ export function alarm(error) {
     ]);
 }
 
+/** Shows an error in amber. */
+export function warn(error) {
+  markFailed();
+  fill($('problem'), error instanceof Unverified ? [h('h2', {}, 'Not verified'), error.paragraphs.map((text) => h('p', {}, foreign(text)))] : foreign(error.message));
+}
+
 const stopped = () => document.body.classList.contains('stopped');
 
 function fail(error) {
@@ -82,8 +97,7 @@ function fail(error) {
   } else if (error instanceof ApiError && error.code === 'unauthenticated' && !(session.open() && $('alarm').hasChildNodes())) { // no server leads away from an alarm
     location.replace(`login?${new URLSearchParams({ next: location.pathname.split('/').pop() + location.search + location.hash })}`);
   } else {
-    markFailed();
-    fill($('problem'), foreign(error.message));
+    warn(error);
   }
 }
 

@@ -4,6 +4,7 @@ import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
+import { Unverified } from './page.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, number, textOf, toBase64 } from './show.js';
 import { firstMessages } from './stream.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
@@ -99,7 +100,8 @@ class Vault {
   async #crossOrigin(handover, refusal) {
     const claim = claimedLoss(handover, this.origin);
     if (!claim) throw refusal;
-    if (!given.get(claim.origin)) throw new ProofError('origin', `The server says that the log continues under a new origin after a loss: ${describeLoss(claim.loss)}. To follow it, get the new verifier key from the log's operator, and enter it on the Trust page.`);
+    if (!given.get(claim.origin)) throw new Unverified(`The server says that the log continues under a new origin after a loss: ${describeLoss(claim.loss)}.`,
+      "A forger can say the same, so do not rely on this log yet. To follow it, get the new verifier key from the log's operator, and enter it on the Trust page.");
     const vkey = await memory.follow(handover, this.#grown, newOrigins);
     const old = this.#known.checkpoint;
     if (old?.size <= claim.loss.size) {

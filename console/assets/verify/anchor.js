@@ -7,6 +7,7 @@ import { readNote, signersOf } from './note.js';
 import { chosenPolicy } from './policy.js';
 import { moment } from './result.js';
 
+/** @import { Gaps } from './gaps.js' */
 /** @import { Signed } from './note.js' */
 /** @import { Policy } from './policy.js' */
 
@@ -39,17 +40,19 @@ function witnessed(signers, policy) {
  * names none.
  * @param {string} receipt
  * @param {string} note
+ * @param {Gaps} gaps
  */
-export async function checkAnchor(receipt, note) {
+export async function checkAnchor(receipt, note, gaps) {
   const [vkey, policy] = [form.key('anchor-key'), await chosenPolicy('anchor-policy')];
   if (!vkey && !policy) return null;
   if (vkey && policy) throw new Error('The anchor policy replaces the other log\'s verifier key. Clear the key, or remove the policy.');
   const [anchored, { entry, index, hashes, log }] = [readNote(note), readReceipt(receipt)];
   const logs = policy?.logs ?? [vkey];
   const signers = signersOf(log, [...logs, ...(policy?.witnesses ?? [])]);
-  need(signers.some((signer) => logs.includes(signer.vkey)), 'proof',
-    `The claim is valid, but its anchor in ${show(log.origin)} is not signed with the key that you entered. It must be the key that the other log had when it took the anchor.`);
-  policy?.require(signers);
+  if (!signers.some((signer) => logs.includes(signer.vkey))) {
+    gaps.add(`The anchor in ${show(log.origin)} is not signed with the key that you entered. This page cannot tell a wrong key from a forged anchor. Enter the key that the other log had when it took the anchor.`);
+  }
+  policy?.require(signers, gaps, 'The checkpoint of the other log');
   include({ size: log.size, root: log.root, hashes }, [{ seq: index, line: entry }]);
 
   const record = entry === note ? null : orNull(() => readRecord(entry, 'tx'));

@@ -5,7 +5,9 @@ import { subjects } from '../../verifier/index.js';
 import { LOG, parseKey } from '../../verifier/note.js';
 import { code, foreign, h, number, size, table } from '../lib/show.js';
 import * as form from './form.js';
+import { Gaps } from './gaps.js';
 import { Lines, sumLine } from './lines.js';
+import { readNote, signersOf } from './note.js';
 import { moment } from './result.js';
 import { Trust } from './trust.js';
 import { encOf, isValue, requireWebCrypto, storedForm } from './value.js';
@@ -77,13 +79,13 @@ function expectSigned({ vkey, handover, proof, record }, known) {
   const trust = handover && !known.logs.includes(vkey) ? known.follow(handover) : known;
   trust.open(proof);
   if (record) trust.open(record);
-  need(trust.logs.includes(vkey), 'signature', 'the link names a key that is not the log\'s');
+  need(trust.logs.includes(vkey) || trust.gaps.unknownKey, 'signature', 'the link names a key that is not the log\'s');
 }
 
 /** @type {(link: Link, known: Trust) => boolean} */
 function isSigned(link, known) {
   try {
-    expectSigned(link, known);
+    expectSigned(link, known.with({ gaps: new Gaps(true) }));
     return true;
   } catch (error) {
     if (error instanceof ProofError && error.code !== 'version') return false;
@@ -91,15 +93,15 @@ function isSigned(link, known) {
   }
 }
 
-/** @type {(holdings: Holding[], file: File | undefined) => Promise<void>} */
-async function checkValue(holdings, file) {
+/** @type {(holdings: Holding[], file: File | undefined, gaps: Gaps) => Promise<void>} */
+async function checkValue(holdings, file, gaps) {
   if (!file && holdings.some(({ reference, value }) => !reference && value !== holdings[0].value)) {
-    throw new Error('A vault in this chain encrypts the value, so its links can be compared only with the document itself. Choose the document below.');
+    gaps.add('A vault in this chain encrypts the value, so its links can be compared only with the document itself. Choose the document below.');
   }
   for (const [i, holding] of holdings.entries()) {
     if (!file || holding.reference) continue;
-    if (holding.enc && !holding.valueKey) throw new Error(`Link ${i + 1} is about an encrypted value, and the chain lacks its key, so the document cannot be compared.`);
-    need(await isValue(await storedForm(file, holding.valueKey), holding), 'proof', `The chain is valid, but the document does not match the value of link ${i + 1}.`);
+    if (holding.enc && !holding.valueKey) gaps.add(`Link ${i + 1} is about an encrypted value, and the chain lacks its key, so the document cannot be compared. Ask for a chain that has the key.`);
+    else need(await isValue(await storedForm(file, holding.valueKey), holding), 'proof', `The document does not match the value of link ${i + 1}.`);
   }
 }
 
@@ -118,13 +120,16 @@ export async function checkCustody(links, trust, subject) {
   const proven = links.map((link, i) => i === 0 || isSigned(link, trust));
   for (const vkey of holders) {
     const signed = links.map((link, i) => i > 0 && isSigned(link, new Trust([vkey])));
-    need(signed.includes(true), 'proof', `No link after the first is signed by the holder ${show(parseKey(vkey).label)}.`);
+    if (!signed.includes(true)) {
+      for (const { checkpoint } of holdings) signersOf(readNote(rawOf(checkpoint.note)), [vkey]); // none of its signatures may be wrong
+      trust.gaps.add(`No link after the first is signed by the holder ${show(parseKey(vkey).label)}. This page cannot tell a wrong key from a forged link. Check the key, or ask that vault for its own chain.`);
+    }
     signed.forEach((is, i) => (proven[i] ||= is));
   }
-  await checkValue(holdings, file);
+  await trust.gaps.attempt(() => checkValue(holdings, file, trust.gaps));
   const [first] = holdings;
   const about = subjects.key(first.key);
-  need(!subject || subject === about, 'subject', `the chain begins with the key ${show(about)}, expected ${show(String(subject))}`);
+  if (subject && subject !== about) trust.lackSubject(about, subject);
   await trust.compareWithMemory(first.checkpoint);
 
   const unproven = proven.flatMap((is, i) => (is ? [] : i + 1));

@@ -1,6 +1,6 @@
 // RFC 4998 evidence records, with the checks of package proof/evidence. The page of audit packages has their hash trees.
 import { HASHES, checkChains, readEvidence } from '../../../audit/pack/page/check/evidence.js';
-import { ProofError, hex, need } from '../../verifier/bytes.js';
+import { ProofError, hex, need, orNull } from '../../verifier/bytes.js';
 import { SHA384 } from '../../verifier/third_party/noble-extra.js';
 import { plainly } from '../lib/keyfile.js';
 import { foreign, number } from '../lib/show.js';
@@ -11,11 +11,13 @@ import { chosenValueKey, digest, requireWebCrypto, storedForm } from './value.js
 import { readCertificates } from './x509.js';
 
 /** @import { Chain } from '../../../audit/pack/page/check/evidence.js' */
+/** @import { Gaps } from './gaps.js' */
 /** @import { Outcome } from './result.js' */
 /** @import { Verified } from './token.js' */
 /** @import { Certificate } from './x509.js' */
 /** @typedef {Verified & { time: string, stamps: number, lapsed: string }} Stamped `lapsed` is when a stamp expired without a renewal, or '' */
 
+const NEVER = '~'; // sorts after every time
 const ALL_HASHES = { ...HASHES, '2.16.840.1.101.3.4.2.2': SHA384 };
 
 /** Reports whether a file begins like an evidence record: a long SEQUENCE, and then its version. @param {string} start */
@@ -37,9 +39,23 @@ export class Authorities {
   /** @type {Map<string, Verified>} */
   #verified = new Map();
 
-  /** @param {Certificate[]} roots */
-  constructor(roots) {
+  /**
+   * @param {Certificate[]} roots
+   * @param {Gaps} [gaps] absent if the roots are the evidence's own, which its tokens must then lead to
+   */
+  constructor(roots, gaps) {
     this.roots = roots;
+    this.gaps = gaps;
+  }
+
+  /** @type {(error: unknown, number: number) => Verified} */
+  #refuse(error, number) {
+    if (!(error instanceof ProofError)) throw error;
+    if (!this.gaps && error.code === 'version') throw error;
+    if (!this.gaps || !['version', 'untrusted'].includes(error.code)) throw new ProofError('proof', `Time stamp ${number} is not valid: ${error.message}.`);
+    this.gaps.add(error.code === 'version' ? error.message
+      : `A time stamp proves no time: ${error.message}. This page cannot tell an authority that you do not know from a forger, who can make certificates of their own. Get the root certificate from the authority itself, or ask for other evidence.`);
+    return { authority: '', expires: NEVER, accuracy: 0 }; // never shown, because of the gap
   }
 
   /** @type {(chains: Chain[]) => Promise<Stamped>} */
@@ -48,9 +64,7 @@ export class Authorities {
     const tokens = [];
     if (this.#verified.size > 4096) this.#verified.clear();
     for (const [i, stamp] of stamps.entries()) {
-      const token = this.#verified.get(stamp.der) ?? (await verifyToken(stamp, this.roots).catch((error) => {
-        throw error instanceof ProofError && error.code !== 'version' ? new ProofError('proof', `Time stamp ${i + 1} is not valid: ${error.message}.`) : error;
-      }));
+      const token = this.#verified.get(stamp.der) ?? (await verifyToken(stamp, this.roots).catch((error) => this.#refuse(error, i + 1)));
       this.#verified.set(stamp.der, token);
       tokens.push(token);
     }
@@ -59,26 +73,36 @@ export class Authorities {
   }
 }
 
-/** Expired evidence proves no time, but nobody has tampered with it. @param {Stamped} stamped */
-export function refuseLapsed({ lapsed, expires }) {
+/** Expired evidence proves no time, but nobody has tampered with it. @type {(stamped: Stamped, gaps: Gaps) => void} */
+export function refuseLapsed({ lapsed, expires }, gaps) {
   if (!lapsed) return;
   const advice = lapsed === expires ? 'Ask for evidence that was renewed before then.' : 'It was renewed only after that, which no later renewal can repair.';
-  throw new Error(`The time is not proven, because a certificate of the time stamp expired at ${moment(lapsed)}. ${advice}`);
+  gaps.add(`The time is not proven, because a certificate of the time stamp expired at ${moment(lapsed)}. ${advice}`);
 }
 
-/** Checks that a raw record proves when some data existed. @type {(raw: string, data: Blob, roots: Certificate[], mismatch?: string) => Promise<Stamped>} */
-export async function checkRecord(raw, data, roots, mismatch = 'The time stamp is not about the checkpoint in this proof.') {
+/** @returns {never} */
+function refuseCheckpoint() {
+  throw new ProofError('proof', 'The time stamp is not about the checkpoint in this proof.');
+}
+
+/**
+ * Checks that a raw record proves when some data existed. `mismatch` is called if it is about other data, and must
+ * throw or add a gap. Without matching data, the record is checked as far as it can be by itself.
+ * @type {(raw: string, data: Blob | undefined, roots: Certificate[], gaps: Gaps, mismatch?: () => void) => Promise<Stamped>}
+ */
+export async function checkRecord(raw, data, roots, gaps, mismatch = refuseCheckpoint) {
   const chains = readEvidence(raw, ALL_HASHES);
-  const stamped = await new Authorities(roots).verify(chains);
+  const stamped = await new Authorities(roots, gaps).verify(chains);
+  refuseLapsed(stamped, gaps);
+  const [first] = chains[0].stamps;
+  const named = first.lists[0] ?? [first.imprint];
+  need(orNull(() => checkChains([{ der: '', stamps: [first] }], () => named[0])), 'proof', 'The hashes of the evidence record do not lead to its time stamp.');
+  checkChains(chains.slice(0, 1), () => named[0]);
+  if (!data) return stamped;
   const digests = new Map();
   for (const { stamps: [{ Hash }] } of chains) if (!digests.has(Hash)) digests.set(Hash, await digest(data, Hash));
-  try {
-    checkChains([{ der: '', stamps: chains[0].stamps.slice(0, 1) }], (Hash) => digests.get(Hash));
-  } catch {
-    throw new ProofError('proof', mismatch);
-  }
-  checkChains(chains, (Hash) => digests.get(Hash));
-  refuseLapsed(stamped);
+  if (named.includes(digests.get(first.Hash))) checkChains(chains, (Hash) => digests.get(Hash));
+  else mismatch();
   return stamped;
 }
 
@@ -86,20 +110,24 @@ export async function checkRecord(raw, data, roots, mismatch = 'The time stamp i
 export const describeStamp = ({ time, authority, accuracy, expires }) =>
   `existed at ${moment(time)}, according to ${authority}${accuracy ? ` (accurate to ${accuracy} s)` : ''}. The evidence is valid until ${moment(expires)}.`;
 
-/** @type {(raw: string) => Promise<Outcome>} */
-export async function checkEvidenceRecord(raw) {
+/** @type {(raw: string, gaps: Gaps) => Promise<Outcome>} */
+export async function checkEvidenceRecord(raw, gaps) {
   const head = raw.charCodeAt(1) - 0x7e;
   need(raw[head + 2] === '\x01', 'version', 'The evidence record has an unknown version. Ask for one that follows RFC 4998.');
   if (parseInt(hex(raw.slice(2, head)), 16) > raw.length - head) throw new Error('The evidence record is truncated, so nothing was verified. Get the complete file.');
   form.offer('document', 'value-key', 'tsa-root');
   const [[file], valueKey, roots] = [form.files('document'), chosenValueKey(), await chosenRoots()];
   const missing = [!file && 'the document', roots.length === 0 && 'the root certificate of the time-stamp authority'].filter(Boolean);
-  if (missing.length > 0) throw new Error(`This is an evidence record, which proves when a document existed. To verify it, choose ${missing.join(' and ')} below.`);
-  const hint = valueKey ? 'Either the document was changed, or the value key belongs to another value.' : 'Either one of them was changed, or the document was stored encrypted and you must enter its value key.';
-  const stamped = await checkRecord(raw, await storedForm(file, valueKey), roots, `The evidence record is not about this document. ${hint}`);
+  if (missing.length > 0) gaps.add(`This is an evidence record, which proves when a document existed. To verify it, choose ${missing.join(' and ')} below.`);
+  requireWebCrypto('a time stamp');
+  const stamped = await checkRecord(raw, file && (await storedForm(file, valueKey)), roots, gaps, () => {
+    need(!valueKey, 'proof', 'The evidence record is not about this document. Either the document was changed, or the value key belongs to another value.');
+    need(!form.checked('unencrypted'), 'proof', 'The evidence record is not about this document. One of them was changed, or they do not belong together.');
+    gaps.add('The evidence record does not match this document as it is. Either the document was changed or forged, or it was stored encrypted. An evidence record does not say which, so this page cannot tell. Enter the document\'s value key below, or select that it was stored without encryption.');
+  });
   return {
     basis: 'the root certificate that you chose', claim: `The document ${describeStamp(stamped)}`,
-    facts: { Document: foreign(file.name), 'Time stamps': `${number(stamped.stamps)}, including renewals` },
+    facts: { Document: file && foreign(file.name), 'Time stamps': `${number(stamped.stamps)}, including renewals` },
     checked: valueKey ? ['The document is the plaintext of the ciphertext that was stamped.'] : [],
     limits: ['That no certificate was revoked.', 'Who stored the document, or under which key.'],
   };

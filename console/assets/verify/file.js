@@ -2,18 +2,20 @@
 import { ProofError, bytesOf, rawOf } from '../../verifier/bytes.js';
 import { originOf } from '../../verifier/index.js';
 import { parseKey } from '../../verifier/note.js';
-import { readProof } from '../../verifier/saved.js';
 import { checkCustody, readChain } from './custody.js';
 import { checkEvidenceRecord, isEvidenceRecord } from './evidence.js';
 import * as form from './form.js';
+import { HANDOVER } from './handover.js';
 import { checkProof } from './proof.js';
 import { openRows } from './rows.js';
+import { readSaved } from './saved.js';
 import { chosenSubject } from './subject.js';
 import { openTimed, readTimed } from './timed.js';
-import { HANDOVER, chosenTrust } from './trust.js';
+import { chosenTrust } from './trust.js';
 import { zipFolder } from './zip.js';
 
 /** @import { Folder } from '../../../audit/pack/page/check/types.js' */
+/** @import { Gaps } from './gaps.js' */
 /** @import { Outcome } from './result.js' */
 /** @import { Trust } from './trust.js' */
 /**
@@ -53,54 +55,33 @@ const KINDS = [
 /** @param {string} name */
 const notEvidence = (name) => new Error(`${name} is not evidence that Graven can verify. Choose a proof, a chain of custody, an evidence record or an audit package. To check a document, choose its proof first.`);
 
-/**
- * Runs `use` on the exact text of a saved file. A file that a mail program or an editor has damaged is no alarm.
- * @template T
- * @param {Uint8Array} bytes
- * @param {string} name
- * @param {(raw: string, kind: Kind) => T} use
- */
-function readSaved(bytes, name, use) {
-  let recognised = false;
-  try {
-    return readProof(bytes, (exact) => {
-      const raw = rawOf(exact);
-      const kind = KINDS.find(({ header }) => header.test(raw));
-      if (!kind) throw new ProofError('format', 'it does not begin with the first line of a proof; get the original file');
-      recognised = true;
-      return use(raw, kind);
-    });
-  } catch (error) {
-    if (!(error instanceof ProofError) || error.code !== 'format') throw error;
-    const inTransit = 'line' in error && !error.cause && !error.message.includes('does not follow the format');
-    throw inTransit || !recognised ? new Error(`Nothing was verified. ${name}: ${error.message}.`) : new ProofError('format', `${name}: ${error.message}`);
-  }
-}
+/** @param {string} raw */
+const kindOf = (raw) => KINDS.find(({ header }) => header.test(raw));
 
 /**
  * The verifier of packages is a quarter of the page's weight, so it is loaded with the first package.
- * @type {(folder: Folder, name: string, signal: AbortSignal) => Promise<Outcome>}
+ * @type {(folder: Folder, name: string, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>}
  */
-export async function checkFolder(folder, name, signal) {
+export async function checkFolder(folder, name, gaps, signal) {
   const { checkPackage } = await import('./package.js').catch((cause) => {
     throw new Error('The code that verifies packages could not be loaded from the server. Connect to the network, and reload this page.', { cause });
   });
-  return checkPackage(folder, name, signal);
+  return checkPackage(folder, name, gaps, signal);
 }
 
-/** @type {(file: File, signal: AbortSignal) => Promise<Outcome>} */
-export async function checkFile(file, signal) {
+/** @type {(file: File, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>} */
+export async function checkFile(file, gaps, signal) {
   const start = rawOf(await form.content(new File([file.slice(0, 8)], file.name)));
-  if (start.startsWith('PK\x03\x04') && !/\.(docx|xlsx|pptx|od[tsp])$/i.test(file.name)) return checkFolder(await zipFolder(file), file.name, signal);
+  if (start.startsWith('PK\x03\x04') && !/\.(docx|xlsx|pptx|od[tsp])$/i.test(file.name)) return checkFolder(await zipFolder(file), file.name, gaps, signal);
   if (/\.(tar|tgz|gz|7z|zst|xz)$/i.test(file.name)) throw new Error(`${file.name} is an archive that this page cannot open. Unpack it, and choose the proof or the folder of the audit package.`);
   const bytes = await form.content(file, MAX_PROOF);
-  if (isEvidenceRecord(start)) return checkEvidenceRecord(rawOf(bytes));
+  if (isEvidenceRecord(start)) return checkEvidenceRecord(rawOf(bytes), gaps);
   if (!/graven[-\s>=\xc2\xa0]*(proof|rows|time-proof|custody)|tlog-proof/i.test(rawOf(bytes).replaceAll('\0', ''))) throw notEvidence(file.name);
 
   form.offer('vkey');
-  const { origin, applies, isHandover } = readSaved(bytes, file.name, (raw, kind) => ({ origin: kind.origin(raw), applies: kind.applies, isHandover: raw.startsWith(HANDOVER) }));
+  const { origin, applies, isHandover } = readSaved(bytes, file.name, kindOf, (raw, kind) => ({ origin: kind.origin(raw), applies: kind.applies, isHandover: raw.startsWith(HANDOVER) }));
   const subject = applies?.subject === false ? undefined : chosenSubject();
-  const trust = await chosenTrust(origin, applies);
+  const trust = await chosenTrust(origin, gaps, applies);
   if (!isHandover) trust.expect(origin);
-  return readSaved(bytes, file.name, (raw, kind) => kind.open(raw, trust, subject))();
+  return readSaved(bytes, file.name, kindOf, (raw, kind) => kind.open(raw, trust, subject))();
 }

@@ -4,9 +4,10 @@ import { describeLoss } from '../../verifier/origin.js';
 import { openCheckpoint, readProof } from '../../verifier/saved.js';
 import { number } from '../lib/show.js';
 import { content } from './form.js';
-import { readNote } from './note.js';
+import { readNote, signersOf } from './note.js';
 
 /** @import { Result } from '../../verifier/index.js' */
+/** @import { Gaps } from './gaps.js' */
 /** @import { Trust } from './trust.js' */
 
 /** The note at the end of a raw checkpoint or proof. @param {string} raw */
@@ -30,19 +31,30 @@ async function heldCheckpoint(file) {
   return { ...held, size: Number(held.size) };
 }
 
-/** @type {(name: string, size: number) => ProofError} */
-const twoHistories = (name, size) => new ProofError('fork',
-  `The proof is valid, but the log has signed another history of the first ${number(size)} records in ${name}. Keep both files: they are evidence for anyone who has the log's verifier key.`);
+/**
+ * Checks the signatures of a kept checkpoint. It is a gap if none is by one of the log's keys.
+ * @type {(held: Awaited<ReturnType<typeof heldCheckpoint>>, name: string, logs: string[], witnesses: string[], gaps: Gaps) => void}
+ */
+function checkHeld(held, name, logs, witnesses, gaps) {
+  const signers = signersOf({ ...held, size: BigInt(held.size) }, [...logs, ...witnesses]);
+  if (signers.some(({ vkey }) => logs.includes(vkey))) openCheckpoint(held.note, [...logs, ...witnesses]);
+  else gaps.addUnknownKey(`${name} is not signed with a verifier key that you trust, so it may be forged. If the log has changed its key since then, add its handover below.`);
+}
+
+/** @type {(name: string, size: number, gaps: Gaps) => ProofError} */
+const twoHistories = (name, size, { unknownKey }) => (unknownKey
+  ? new ProofError('proof', `The proof and ${name} show different histories of the first ${number(size)} records.`)
+  : new ProofError('fork', `The proof is valid, but the log has signed another history of the first ${number(size)} records in ${name}. Keep both files: they are evidence for anyone who has the log's verifier key.`));
 
 /** @type {(result: Extract<Result, { kind: 'consistency' }>, file: File, trust: Trust) => Promise<string>} */
 export async function checkOlder({ size, root, checkpoint }, file, trust) {
   const held = await heldCheckpoint(file);
   const loss = trust.predecessors.find(({ origin }) => origin === held.origin);
   if (!loss && held.origin !== checkpoint.origin) throw new Error(`${file.name} is for the log ${show(held.origin)}, but the proof is for ${show(checkpoint.origin)}. Choose a checkpoint of that log, or add the handover.`);
-  openCheckpoint(held.note, [...trust.logs, ...trust.former, ...trust.witnesses]);
+  checkHeld(held, file.name, [...trust.logs, ...trust.former], trust.witnesses, trust.gaps);
   if (loss) need(held.size <= loss.size, 'proof', `${file.name} covers records that were lost: ${describeLoss(loss)}.`);
   if (held.size !== size) throw new Error(`${file.name} covers ${number(held.size)} records, but the proof is about the first ${number(size)}. Ask for the proof from graven prove --consistency ${held.size}.`);
-  if (held.root !== root) throw twoHistories(file.name, size);
+  if (held.root !== root) throw twoHistories(file.name, size, trust.gaps);
   return `The records covered by the older checkpoint in ${file.name} are unchanged.`;
 }
 
@@ -51,9 +63,9 @@ export async function checkSurvival(file, followed) {
   const held = await heldCheckpoint(file);
   const loss = followed.predecessors.find(({ origin }) => origin === held.origin);
   if (!loss) throw new Error(`${file.name} is for the log ${show(held.origin)}, which is not an earlier origin of this log. Choose a file from before the loss.`);
-  need(held.size <= loss.size, 'proof', `The handover is valid, but records ${loss.size} to ${held.size - 1} of ${file.name} were lost. Keep both files as evidence.`);
-  openCheckpoint(held.note, followed.former);
+  need(held.size <= loss.size, 'proof', `By the handover, records ${loss.size} to ${held.size - 1} of ${file.name} were lost. Keep both files as evidence.`);
+  checkHeld(held, file.name, followed.former, [], followed.gaps);
   if (held.size < loss.size) return `By the log's statement, all ${number(held.size)} records of ${file.name} survived. To prove it, ask for the proof from graven prove --consistency ${held.size}.`;
-  if (held.root !== loss.root) throw twoHistories(file.name, held.size);
+  if (held.root !== loss.root) throw twoHistories(file.name, held.size, followed.gaps);
   return `All ${number(held.size)} records of ${file.name} survived: the log continues from exactly that checkpoint.`;
 }

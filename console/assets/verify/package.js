@@ -13,6 +13,7 @@ import { readCertificates } from './x509.js';
 
 /** @import { Folder, Options } from '../../../audit/pack/page/check/types.js' */
 /** @import { Checkpoint } from '../../verifier/index.js' */
+/** @import { Gaps } from './gaps.js' */
 /** @import { Outcome } from './result.js' */
 /** @import { Certificate } from './x509.js' */
 
@@ -23,17 +24,21 @@ class Stamps {
   #span = { first: '~', last: '', expires: '~' };
   #lapsed = 0;
 
-  /** @param {Certificate[]} roots */
-  constructor(roots) {
+  /**
+   * @param {Certificate[]} roots
+   * @param {Gaps} gaps
+   */
+  constructor(roots, gaps) {
+    this.gaps = gaps;
     this.trusted = roots.length > 0;
-    if (this.trusted) this.#authorities = new Authorities(roots);
+    if (this.trusted) this.#authorities = new Authorities(roots, gaps);
   }
 
   /** @type {NonNullable<Options['checkTokens']>} */
   check = async (name, chains, own) => {
     this.#authorities ??= new Authorities(own ? readCertificates(bytesOf(own)) : []);
     const stamped = await this.#authorities.verify(chains).catch((error) => Promise.reject(Object.assign(error, { message: `${name}: ${error.message}` })));
-    if (this.trusted) refuseLapsed(stamped);
+    if (this.trusted) refuseLapsed(stamped, this.gaps);
     if (stamped.lapsed) this.#lapsed++;
     const { first, last, expires } = this.#span;
     this.#span = { first: [first, stamped.time].sort()[0], last: [last, stamped.time].sort()[1], expires: [expires, stamped.expires].sort()[0] };
@@ -60,21 +65,24 @@ async function claimedReport(folder, name) {
   throw new Error(`${name} is not an audit package, because it has no report.txt. Choose the folder or the ZIP archive that has that file.`);
 }
 
-/** @type {(folder: Folder, name: string, signal: AbortSignal) => Promise<Outcome>} */
-export async function checkPackage(folder, name, signal) {
+/** @type {(folder: Folder, name: string, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>} */
+export async function checkPackage(folder, name, gaps, signal) {
   const claimed = await claimedReport(folder, name);
   if (!claimed.includes('graven/audit-package/') && !(await folder.file('SHA256SUMS'))) throw new Error(`${name} is not an audit package. Its report.txt was not written by Graven.`);
   const origin = /^origin (.+)$/m.exec(claimed)?.[1];
   if (!origin) throw new ProofError('format', 'report.txt: it does not name a log');
   const [unsigned, hasStamps] = [!claimed.includes('\n\n'), /^stamped [1-9]/m.test(claimed)];
-  const trust = await chosenTrust(origin);
+  const trust = await chosenTrust(origin, gaps);
   trust.expect(origin);
-  if (unsigned && !form.checked('unsigned')) throw new Error('The report of this package is not signed, as happens with a package from a mirror or a backup. If you expect that, accept it below. All proofs are still verified.');
-  const stamps = new Stamps(hasStamps ? await chosenRoots() : []);
+  const key = /^key (.+)$/m.exec(claimed)?.[1];
+  const isUnknown = key && !trust.logs.includes(key);
+  if (isUnknown) trust.lackKey(trust.former.includes(key));
+  if (unsigned && !form.checked('unsigned')) gaps.add('The report of this package is not signed, as happens with a package from a mirror or a backup. Anyone can also remove a signature. If you expect that, accept it below. All proofs are still verified.');
+  const stamps = new Stamps((hasStamps && (await gaps.attempt(chosenRoots))) || [], gaps);
 
   /** @type {Checkpoint | undefined} */
   let checkpoint;
-  const { report, signed, proven, unchecked } = await verifyPackage(folder, trust.logs, {
+  const { report, signed, proven, unchecked } = await verifyPackage(folder, isUnknown ? [key] : trust.logs, {
     allowUnsigned: unsigned,
     checkCheckpoint: (listed) => {
       trust.admit(listed);
@@ -89,7 +97,7 @@ export async function checkPackage(folder, name, signal) {
   if (!checkpoint) throw new ProofError('proof', 'the package has no proof of a list');
   const { counts } = report;
   if (stamps.trusted && counts.stamped < counts.values) {
-    throw new Error(`Only ${number(counts.stamped)} of ${number(counts.values)} values have a time stamp. Ask for a package that was written after the next stamp, or remove the root certificate to verify all else.`);
+    gaps.add(`Only ${number(counts.stamped)} of ${number(counts.values)} values have a time stamp. Ask for a package that was written after the next stamp, or remove the root certificate to verify all else.`);
   }
   /** @type {Required<Outcome>} */
   const outcome = {

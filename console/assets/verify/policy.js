@@ -5,6 +5,7 @@ import { readText } from '../../verifier/saved.js';
 import { plainly } from '../lib/keyfile.js';
 import { content, files } from './form.js';
 
+/** @import { Gaps } from './gaps.js' */
 /** A witness has `vkey`. A group has `members`, of which `need` must have signed. */
 /** @typedef {{ name: string, vkey?: string, need?: number, members?: Member[], grouped?: boolean }} Member */
 
@@ -109,10 +110,10 @@ export class Policy {
     return !this.quorum || isMet(this.quorum, signers.map(({ vkey }) => vkey));
   }
 
-  /** @param {{ vkey: string }[]} signers */
-  require(signers) {
+  /** @type {(signers: { vkey: string }[], gaps: Gaps, which?: string) => void} */
+  require(signers, gaps, which = 'The checkpoint') {
     const names = signers.flatMap(({ vkey }) => this.nameOf(vkey) || []).join(', ') || 'none of its witnesses';
-    need(this.isMetBy(signers), 'proof', `The checkpoint does not meet the quorum of your witness policy. It is cosigned by ${names}.`);
+    if (!this.isMetBy(signers)) gaps.add(`${which} does not meet the quorum of your witness policy. It is cosigned by ${names}. Ask for evidence that enough witnesses have cosigned.`);
   }
 }
 

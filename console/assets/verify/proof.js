@@ -1,5 +1,6 @@
 // Ordinary proofs (§10), with the checks that the viewer adds: a document, a signer, an older checkpoint.
 import { ProofError, base64, need } from '../../verifier/bytes.js';
+import { OVERHEAD } from '../../verifier/encrypted.js';
 import { parseKey } from '../../verifier/note.js';
 import { describeLoss } from '../../verifier/origin.js';
 import { merklePath, statePath } from '../lib/draw.js';
@@ -12,6 +13,7 @@ import { moment } from './result.js';
 import { chosenValueKey, encOf, isValue, storedForm } from './value.js';
 
 /** @import { Result, Version } from '../../verifier/index.js' */
+/** @import { Gaps } from './gaps.js' */
 /** @import { Outcome } from './result.js' */
 /** @import { Trust } from './trust.js' */
 
@@ -54,19 +56,21 @@ async function checkDocument(r) {
   if (proven === undefined) return false;
   const [[file], valueKey] = [form.files('document'), proven?.enc ? chosenValueKey() : ''];
   if (!file) return false;
-  if (!proven) throw new ProofError('proof', 'The proof is valid, but it shows that the key has no value. It does not prove the document.');
+  if (!proven) throw new ProofError('proof', 'The proof shows that the key has no value. It does not prove the document.');
+  const mismatch = 'The document does not match the proven value.';
+  if (String(proven.enc).startsWith('ctr1.')) need([file.size, file.size + OVERHEAD].includes(Number(proven.size)), 'proof', `${mismatch} It has another size.`);
   if (valueKey && encOf(valueKey) !== proven.enc) throw new Error('This value key belongs to another value, so the document was not compared. Ask for the value key of the version in this proof.');
   if (await isValue(await storedForm(file, valueKey), proven)) return true;
-  if (proven.enc && !valueKey) throw new Error('The proof is valid, but the value is stored encrypted. To compare the document, enter its value key below. Whoever made the proof gets it from graven get --value-key.');
-  throw new ProofError('proof', `The proof is valid, but the document does not match the proven value.${valueKey ? ' Either the document was changed, or the value key belongs to another value.' : ''}`);
+  if (proven.enc && !valueKey) throw new Error('The value is stored encrypted, so this page cannot tell yet whether the document is genuine. To compare it, enter its value key below. Whoever made the proof gets it from graven get --value-key.');
+  throw new ProofError('proof', `${mismatch}${valueKey ? ' Either the document was changed, or the value key belongs to another value.' : ''}`);
 }
 
-/** @type {(r: Extract<Result, { kind: 'signed' }>, raw: string, vkey: string) => string} */
-function checkSigner({ record, seq }, raw, vkey) {
+/** @type {(r: Extract<Result, { kind: 'signed' }>, raw: string, vkey: string, gaps: Gaps) => string} */
+function checkSigner({ record, seq }, raw, vkey, gaps) {
   const { sig, req } = /** @type {any} */ (record);
   const { vault } = JSON.parse(raw.split('\n', 4)[3].slice('genesis '.length));
-  const signed = sig.key === parseKey(vkey).label && isSignature(vkey, `graven/req/v1\n${vault}\n${req}\n`, base64(sig.sig));
-  need(signed, 'proof', `The proof is valid, but record ${seq} was not signed with the signer's key that you entered. If the actor had that key at the time, do not accept the transaction as theirs.`);
+  if (sig.key === parseKey(vkey).label) need(isSignature(vkey, `graven/req/v1\n${vault}\n${req}\n`, base64(sig.sig)), 'proof', `The signer's signature in record ${seq} is wrong.`);
+  else gaps.add(`Record ${seq} was not signed with the signer's key that you entered. This page cannot tell another key of the signer from a forger's. Enter the key that the signer had then. If this is that key, do not accept the transaction as theirs.`);
   return 'The transaction was signed with the signer\'s key that you entered.';
 }
 
@@ -95,20 +99,22 @@ export async function describe(r, trust) {
 /** @type {(r: Result, raw: string, trust: Trust) => Promise<Required<Outcome>>} */
 export async function checkProof(r, raw, trust) {
   const outcome = await describe(r, trust);
-  if (await checkDocument(r)) outcome.claim += ' The document matches the proven value.';
-  if (r.kind === 'signed') {
-    const signer = form.key('signer');
-    if (signer) outcome.checked.push(checkSigner(r, raw, signer));
-    else outcome.open.push('Who signed the transaction was not checked. To check it, enter the signer\'s verifier key.');
-  }
-  if (r.kind === 'consistency') {
-    const [older] = form.files('old');
-    if (older) outcome.checked.push(await checkOlder(r, older, trust));
-    else outcome.open.push('To check that nothing was changed since an earlier time, choose the checkpoint that you kept then.');
-  }
-  if (r.kind === 'handover' && r.predecessors) {
-    const [older] = form.files('old');
-    if (older) outcome.checked.push(await checkSurvival(older, trust.with({ logs: [r.logKey] }).follow(raw)));
-  }
+  if (await trust.gaps.attempt(() => checkDocument(r))) outcome.claim += ' The document matches the proven value.';
+  await trust.gaps.attempt(async () => {
+    if (r.kind === 'signed') {
+      const signer = form.key('signer');
+      if (signer) outcome.checked.push(checkSigner(r, raw, signer, trust.gaps));
+      else outcome.open.push('Who signed the transaction was not checked. To check it, enter the signer\'s verifier key.');
+    }
+    if (r.kind === 'consistency') {
+      const [older] = form.files('old');
+      if (older) outcome.checked.push(await checkOlder(r, older, trust));
+      else outcome.open.push('To check that nothing was changed since an earlier time, choose the checkpoint that you kept then.');
+    }
+    if (r.kind === 'handover' && r.predecessors) {
+      const [older] = form.files('old');
+      if (older) outcome.checked.push(await checkSurvival(older, trust.with({ logs: [r.logKey] }).follow(raw)));
+    }
+  });
   return outcome;
 }

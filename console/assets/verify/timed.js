@@ -123,15 +123,18 @@ export function openTimed(raw, trust, subject) {
   return async () => {
     form.offer(...(stamp ? ['tsa-root'] : []), ...(anchor ? ['anchor-key', 'anchor-policy'] : []));
     const outcome = await checkProof(r, proof, trust);
-    const roots = stamp ? await chosenRoots() : [];
-    if (stamp && roots.length > 0) {
-      const proven = await checkRecord(stamp.evidence, new Blob([bytesOf(stamp.checkpoint)]), roots);
+    const { gaps } = trust;
+    const proven = stamp && (await gaps.attempt(async () => {
+      const roots = await chosenRoots();
+      return roots.length > 0 && checkRecord(stamp.evidence, new Blob([bytesOf(stamp.checkpoint)]), roots, gaps);
+    }));
+    if (proven) {
       outcome.checked.push(`Time stamp: ${stamped} ${describeStamp(proven)}`);
       outcome.limits.push('That no certificate of the time-stamp authority was revoked.');
     } else if (stamp) {
       outcome.open.push('The proof has a time stamp, but its time was not checked. To check it, choose the authority\'s root certificate.');
     }
-    const anchoring = anchor && (await checkAnchor(anchor.evidence, anchor.checkpoint));
+    const anchoring = anchor && (await checkAnchor(anchor.evidence, anchor.checkpoint, gaps));
     if (anchoring) {
       outcome.checked.push(`Anchor: ${anchored} ${anchoring.place}`, ...anchoring.times);
       if (anchoring.times.length === 0) outcome.open.push(anchoring.advice);

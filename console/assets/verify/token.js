@@ -23,7 +23,7 @@ function readAccuracy(details) {
   const [seconds, millis, micros] = [INTEGER, 0x80, 0x81].map((tag) => integerOf(stated.optional(tag) ?? { body: '\0' }));
   need(Math.min(seconds, millis, micros) >= 0 && seconds <= 1 << 30 && Math.max(millis, micros) <= 1000, 'proof', 'its accuracy is out of range');
   for (const tag of [BOOLEAN, INTEGER, field(0)]) fields.optional(tag);
-  for (const [id, { critical }] of readExtensions(new Fields(fields.optional(field(1))?.body ?? ''))) need(!critical, 'proof', `it has the unknown critical extension ${id}`);
+  for (const [id, { critical }] of readExtensions(new Fields(fields.optional(field(1))?.body ?? ''))) need(!critical, 'untrusted', `it has the unknown critical extension ${id}`);
   return (seconds * 1e6 + millis * 1e3 + micros) / 1e6;
 }
 
@@ -35,7 +35,7 @@ function readSigner(raw) {
   const named = keyID === undefined ? fields.enter() : null;
   const [issuer, serial] = [named?.next(SEQUENCE).der, named?.next(INTEGER).body];
   const hash = HASH_NAMES[dotted(fields.enter().next(OID))];
-  if (!hash) throw invalid('its signature does not use SHA-256, SHA-384 or SHA-512');
+  if (!hash) throw new ProofError('untrusted', 'its signature does not use SHA-256, SHA-384 or SHA-512');
   const attributes = fields.enter(field(0)).all(SEQUENCE);
   const algorithm = fields.enter();
   return {
@@ -85,18 +85,21 @@ const expiryOf = (chain) => chain.map(({ notAfter }) => notAfter).sort()[0];
  * @type {(token: Token, roots: Certificate[]) => Promise<Verified>}
  */
 export async function verifyToken(token, roots) {
-  const [accuracy, signer] = [readAccuracy(token.details), readSigner(token.signer)];
+  const signer = readSigner(token.signer);
   /** @type {Certificate[]} */
   const certificates = token.certificates.flatMap(({ der }) => orNull(() => readCertificate(der)) ?? []);
-  const certificate = await signingCertificate(signer, certificates);
   const [type, digest] = [signer.attribute(CONTENT_TYPE)?.next(OID), signer.attribute(MESSAGE_DIGEST)?.next(OCTETS).body];
   need(type && dotted(type) === TST_INFO && digest === (await digestOf(signer.hash, token.content)), 'proof', 'its signature is for other content');
+  need(token.certificates.length > 0, 'untrusted', 'it includes no certificates');
+  const certificate = await signingCertificate(signer, certificates);
   const algorithm = algorithmOf(signer, certificate);
+  need(algorithm, 'untrusted', 'its signature uses an unknown algorithm');
   need(algorithm && (await hasSigned(certificate, algorithm, signer.signed, signer.signature)), 'proof', 'its signature is wrong');
 
+  const accuracy = readAccuracy(token.details);
   const { name, purposes, purposesCritical, usage } = certificate;
-  need(purposesCritical && purposes.join() === TIME_STAMPING, 'proof', `the certificate "${name}" must have time stamping as its only extended key usage, marked as critical`);
-  need(!usage || usage & SIGNATURES, 'proof', `the key usage of the certificate "${name}" does not allow signatures`);
+  need(purposesCritical && purposes.join() === TIME_STAMPING, 'untrusted', `the certificate "${name}" must have time stamping as its only extended key usage, marked as critical`);
+  need(!usage || usage & SIGNATURES, 'untrusted', `the key usage of the certificate "${name}" does not allow signatures`);
   const chains = await chainsOf(certificate, certificates, roots, token.time);
   const stated = signer.attribute(CERTIFICATE_V2) && signer.algorithmID !== PSS && signer.attribute(SIGNING_TIME);
   const signedAt = stated && timeOf(stated.rest[0]);

@@ -1,33 +1,25 @@
 // What the viewer trusts and demands of a checkpoint. It corresponds to proof.Verifier.
-import { ProofError, Reader, base64, bytesOf, need, rawOf, show } from '../../verifier/bytes.js';
+import { ProofError, base64, bytesOf, need, rawOf, show } from '../../verifier/bytes.js';
 import { verify } from '../../verifier/index.js';
 import { LOG, parseKey } from '../../verifier/note.js';
-import { newOrigins } from '../../verifier/origin.js';
-import { readProof } from '../../verifier/saved.js';
-import { readSuccession } from '../../verifier/signed.js';
 import { number } from '../lib/show.js';
 import { evidence, given, memory, witnesses } from '../lib/trusted.js';
 import * as form from './form.js';
-import { isSignature, readNote, signersOf } from './note.js';
+import { Gaps } from './gaps.js';
+import { HANDOVER, handsOver, newOrigins, reignsOf } from './handover.js';
+import { readNote, signersOf } from './note.js';
 import { chosenPolicy } from './policy.js';
 import { moment } from './result.js';
+import { readSaved } from './saved.js';
+import { standIn } from './standin.js';
 
 /** @import { Checkpoint, Predecessor, Result } from '../../verifier/index.js' */
 /** @import { Policy } from './policy.js' */
 
-export const HANDOVER = 'graven-proof 1\nclaim handover\n';
+const LIKE_FORGERY = 'This page cannot tell that from a forgery, because a forger can sign with a key of their own.';
 
 /** @param {string} vkey */
 const nameOf = (vkey) => parseKey(vkey).name;
-
-/** The authorities of a handover, with the log's key under each. Their chain of signatures is valid, but nothing ties them to a known key yet. @param {string} raw */
-function reignsOf(raw) {
-  const start = raw.indexOf('\n', HANDOVER.length) + 1;
-  const reigns = /** @type {any[]} */ (readSuccession(new Reader(raw.slice(start, raw.indexOf('\nsum ') + 1)), newOrigins));
-  /** @type {(holder: { roles: string[] }) => boolean} */
-  const isLog = ({ roles }) => roles.includes('log');
-  return reigns.map((reign) => ({ ...reign, logKey: /** @type {string} */ (reign.doc.keys.find(isLog)?.vkey) }));
-}
 
 export class Trust {
   /** @type {string[]} keys that the log had before a handover */
@@ -42,10 +34,12 @@ export class Trust {
   minSize = 0;
   basis = 'the verifier key that you entered';
   doubtful = false;
+  gaps = new Gaps(true);
 
   /** @param {string[]} logs */
   constructor(logs) {
     this.logs = logs;
+    this.entered = logs; // a handover does not replace these
   }
 
   /** @param {Partial<Trust>} changes */
@@ -57,14 +51,17 @@ export class Trust {
   expect(origin) {
     if (this.logs.some((vkey) => nameOf(vkey) === origin)) return;
     const names = this.logs.map((vkey) => show(nameOf(vkey))).join(', ');
-    throw new Error(`Nothing was verified: the evidence names the log ${show(origin)}, but your verifier key is for ${names}. If that is the log you expect, enter its key.`);
+    throw new Error(`The evidence names the log ${show(origin)}, but your verifier key is for ${names}. If that is the log you expect, enter its key.`);
   }
 
   /** Checks the cosignatures and the size of a checkpoint that the log has signed, and marks the cosignatures as checked. @param {Checkpoint} checkpoint */
   admit(checkpoint) {
     const signers = this.#signers(checkpoint);
-    this.policy?.require(signers);
-    need(checkpoint.size >= this.minSize, 'proof', `The checkpoint covers ${number(checkpoint.size)} records, but you require at least ${number(this.minSize)}. The evidence may show an outdated state.`);
+    if (this.gaps.unknownKey) signersOf(readNote(rawOf(checkpoint.note)), this.entered); // none of them may be wrong
+    this.policy?.require(signers, this.gaps);
+    if (checkpoint.size < this.minSize) {
+      this.gaps.add(`The checkpoint covers ${number(checkpoint.size)} records, but you require at least ${number(this.minSize)}. The evidence is outdated, or the log was rolled back. Ask for newer evidence.`);
+    }
     for (const signature of checkpoint.signatures) signature.checked ||= signers.some(({ vkey }) => parseKey(vkey).label === `${signature.name}+${signature.id}`);
   }
 
@@ -76,33 +73,77 @@ export class Trust {
   /** Requires the viewer's cosigner, and says who has cosigned. @type {(checkpoint: Checkpoint) => string[]} */
   cosigned(checkpoint) {
     const signers = this.#signers(checkpoint);
-    need(!this.cosigner || signers.some(({ vkey }) => vkey === this.cosigner), 'proof', 'The checkpoint has no cosignature by the cosigner that you require. Ask for a proof from graven prove --cosigned.');
+    if (this.cosigner && !signers.some(({ vkey }) => vkey === this.cosigner)) this.gaps.add('The checkpoint has no cosignature by the cosigner that you require. Ask for a proof from graven prove --cosigned.');
     const quorum = this.policy && (this.policy.quorum ? 'Enough witnesses have cosigned the checkpoint to meet the quorum of your witness policy.' : 'Your witness policy requires no witness.');
     return [...(quorum ? [quorum] : []), ...signers.map(({ vkey, seconds }) => `${nameOf(vkey)} cosigned the checkpoint at ${moment(seconds * 1000)}, by its own clock.`)];
   }
 
-  /** Verifies a raw proof. @type {(raw: string, subject?: string) => Result} */
+  /** Records that the evidence is under a key of the log that the viewer does not trust. @param {boolean} isFormer */
+  lackKey(isFormer) {
+    form.unfold('handover');
+    this.gaps.addUnknownKey(isFormer
+      ? 'The evidence is signed with a key that the log has replaced, according to the handover. Ask for new evidence, or remove the handover if you still trust the earlier key.'
+      : `The evidence is not signed with a verifier key that you trust. The log may have changed its key. ${LIKE_FORGERY} If the log has changed its key since you received yours, add its handover below. For older evidence, enter the key that the log had then.`);
+  }
+
+  #lackHandover() {
+    this.gaps.addUnknownKey(`Your verifier key has not signed the handover. The key may have been lost, or be newer than the handover. ${LIKE_FORGERY} Get the log's current key from a source that you trust.`);
+  }
+
+  /** Verifies a raw proof. If no trusted key has signed it, that is a gap, and all else is still checked. @type {(raw: string, subject?: string) => Result} */
+  #verify(raw, subject) {
+    /** @type {(text: string, vkeys: string[]) => Result} */
+    const under = (text, vkeys) => verify(bytesOf(text), vkeys, { subject, newOrigins });
+    try {
+      return under(raw, this.logs);
+    } catch (error) {
+      if (this.gaps.strict || !(error instanceof ProofError) || error.code !== 'signature') throw error;
+      const note = readNote(raw.split('\n\n').slice(-2).join('\n\n'));
+      const signers = signersOf(note, [...this.logs, ...this.entered, ...this.former]);
+      if (signers.some(({ vkey }) => this.logs.includes(vkey) && nameOf(vkey) === note.origin) && !raw.startsWith(HANDOVER)) throw error;
+      if (raw.startsWith(HANDOVER) || signers.some(({ vkey }) => !this.former.includes(vkey))) this.#lackHandover();
+      else this.lackKey(signers.length > 0);
+      // After a new origin, the proof of a signed transaction includes a handover, which names the key.
+      const handover = raw.startsWith(HANDOVER) ? raw : base64(/^graven-proof 1\nclaim signed\n(?:[^\n]+\n){3}handover (.+)/.exec(raw)?.[1] ?? '');
+      if (!handover) {
+        const { vkey, line } = standIn(note);
+        return under(raw + line, [vkey]);
+      }
+      const reigns = reignsOf(handover);
+      for (const vkey of this.logs) handsOver(reigns, vkey); // none of their signatures may be wrong
+      return under(raw, [reigns[reigns.length - 1].logKey]);
+    }
+  }
+
+  /** Verifies a raw proof, and checks the viewer's demands. @type {(raw: string, subject?: string) => Result} */
   open(raw, subject) {
-    const result = verify(bytesOf(raw), this.logs, { subject, newOrigins });
+    let result;
+    try {
+      result = this.#verify(raw, subject);
+    } catch (error) {
+      if (subject === undefined || !(error instanceof ProofError) || error.code !== 'subject') throw error;
+      result = this.#verify(raw);
+      this.lackSubject(result.subject, subject);
+    }
     this.admit(result.checkpoint);
     return result;
+  }
+
+  /** @type {(found: string, expected: string) => void} */
+  lackSubject(found, expected) {
+    this.gaps.add(`The evidence is about ${show(found)}, but you expect ${show(expected)}, about which it proves nothing. Ask for evidence about that subject, or correct the expected subject.`);
   }
 
   /** Verifies a handover. It may lead from a known key to a new origin. @type {(raw: string, subject?: string) => Result} */
   openHandover(raw, subject) {
     const reigns = reignsOf(raw);
-    const { logKey, origin } = reigns.at(-1);
+    const { logKey, origin } = reigns[reigns.length - 1];
     const earlier = this.logs.filter((vkey) => reigns.some((reign) => reign.origin === nameOf(vkey)));
     if (earlier.length === 0 || earlier.some((vkey) => nameOf(vkey) === origin)) {
       this.expect(origin);
       return this.open(raw, subject);
     }
-    const leads = (/** @type {string} */ vkey) => {
-      const last = reigns.findLastIndex((reign) => reign.logKey === vkey);
-      const next = last >= 0 && reigns[last + 1];
-      return next && next.record.sigs.some((/** @type {{ key: string, sig: string }} */ s) => s.key === parseKey(vkey).label && isSignature(vkey, next.message, base64(s.sig)));
-    };
-    need(earlier.some(leads), 'signature', 'The handover leads to a new origin, but your verifier key has not signed it. Get the new key from a source that you trust.');
+    if (!earlier.some((vkey) => handsOver(reigns, vkey))) this.#lackHandover();
     return this.with({ logs: [logKey] }).open(raw, subject);
   }
 
@@ -124,7 +165,8 @@ export class Trust {
     if (known && !this.logs.includes(known.vkey)) return `This browser has a different verifier key for this log: ${known.vkey}`;
     try {
       if (known?.alarm) throw new ProofError(known.alarm.code, known.alarm.message);
-      if (known?.checkpoint?.size === checkpoint.size && known.checkpoint.root !== checkpoint.root) await memory.accept(checkpoint, { prove: async () => [] });
+      const differs = known?.checkpoint?.size === checkpoint.size && known.checkpoint.root !== checkpoint.root;
+      if (differs && signersOf(readNote(rawOf(checkpoint.note)), [known.vkey]).length > 0) await memory.accept(checkpoint, { prove: async () => [] });
     } catch (error) {
       throw Object.assign(/** @type {Error} */ (error), { evidence: evidence(/** @type {any} */ (memory.known(checkpoint.origin)), undefined) });
     }
@@ -136,9 +178,12 @@ export class Trust {
 
 /** @type {(trust: Trust, file: File) => Promise<Trust>} */
 async function followChosen(trust, file) {
-  return readProof(await form.content(file), (bytes) => {
-    const raw = rawOf(bytes);
+  /** @param {string} raw */
+  const recognise = (raw) => {
     if (!raw.startsWith(HANDOVER)) throw new Error(`${file.name} is not a handover. Choose the file from graven key handover, or remove it.`);
+    return true;
+  };
+  return readSaved(await form.content(file), file.name, recognise, (raw) => {
     const { checkpoint } = trust.openHandover(raw);
     if (!trust.logs.some((vkey) => nameOf(vkey) === checkpoint.origin)) throw new Error(`${file.name} leads to a new origin after a loss. Verify that file itself to see the loss and the new key, and then enter the new key.`);
     return trust.follow(raw);
@@ -148,9 +193,10 @@ async function followChosen(trust, file) {
 /**
  * Reads the viewer's keys and demands from the form.
  * @param {string} origin the log that the evidence names
+ * @param {Gaps} gaps
  * @param {{ cosigner?: boolean, policy?: boolean }} applies
  */
-export async function chosenTrust(origin, { cosigner = true, policy: withPolicy = true } = {}) {
+export async function chosenTrust(origin, gaps, { cosigner = true, policy: withPolicy = true } = {}) {
   form.offer('handover', 'min-size', ...(cosigner ? ['cosigner'] : []), ...(withPolicy ? ['policy'] : []));
   const typed = form.key('vkey');
   const policy = withPolicy ? await chosenPolicy('policy') : undefined;
@@ -160,10 +206,10 @@ export async function chosenTrust(origin, { cosigner = true, policy: withPolicy 
   const minSize = form.text('min-size').trim();
   if (!/^\d{0,15}$/.test(minSize)) throw new Error('The least number of records must be a whole number, such as 1700.');
 
-  let trust = new Trust(policy?.logs ?? [String(vkey)]).with({ policy, cosigner: cosigner ? form.key('cosigner') : '' });
+  let trust = new Trust(policy?.logs ?? [String(vkey)]).with({ gaps, policy, cosigner: cosigner ? form.key('cosigner') : '' });
   trust.witnesses = [trust.cosigner, ...(policy?.witnesses ?? witnesses.keys())].filter(Boolean);
   if (policy) trust.basis = 'your witness policy';
   else if (!typed && !given.get(origin)) trust = trust.with({ basis: 'the verifier key that the server supplied on your first visit', doubtful: true });
   const [handover] = form.files('handover');
-  return (handover ? await followChosen(trust, handover) : trust).with({ minSize: Number(minSize) });
+  return ((handover && (await gaps.attempt(() => followChosen(trust, handover)))) || trust).with({ minSize: Number(minSize) });
 }

@@ -1,5 +1,6 @@
 // X.509 certificates and their chains (RFC 5280), checked as Go's crypto/x509 checks them for a time-stamp authority.
 // WebCrypto verifies the signatures. What this module cannot judge is an error with the code "version".
+// What it must refuse without a sign of tampering is an error with the code "untrusted".
 import { BITS, BOOLEAN, Fields, INTEGER, OCTETS, OID, SEQUENCE, SET, dotted, field, only, split, timeOf } from '../../../audit/pack/page/check/der.js';
 import { ProofError, base64, bytesOf, hex, need, orNull, rawOf, textOf } from '../../verifier/bytes.js';
 import { signs } from '../../verifier/note.js';
@@ -22,7 +23,7 @@ export const ALGORITHMS = Object.fromEntries(['SHA-256', 'SHA-384', 'SHA-512'].f
 const CURVES = { '1.2.840.10045.3.1.7': ['P-256', 32], '1.3.132.0.34': ['P-384', 48], '1.3.132.0.35': ['P-521', 66] };
 /** @type {Record<string, string | undefined>} */
 const ATTRIBUTES = { '2.5.4.3': 'CN', '2.5.4.5': 'SERIALNUMBER', '2.5.4.6': 'C', '2.5.4.7': 'L', '2.5.4.8': 'ST', '2.5.4.10': 'O', '2.5.4.11': 'OU' };
-const [KEY_ID, KEY_USAGE, ALT_NAMES, BASIC, NAME_CONSTRAINTS, MAPPINGS, POLICY_CONSTRAINTS, PURPOSES] = [14, 15, 17, 19, 30, 33, 36, 37].map((n) => `2.5.29.${n}`);
+const [KEY_ID, KEY_USAGE, ALT_NAMES, BASIC, NAME_CONSTRAINTS, MAPPINGS, ISSUER_KEY_ID, POLICY_CONSTRAINTS, PURPOSES] = [14, 15, 17, 19, 30, 33, 35, 36, 37].map((n) => `2.5.29.${n}`);
 const MAY_BE_CRITICAL = [KEY_USAGE, ALT_NAMES, BASIC, NAME_CONSTRAINTS, MAPPINGS, POLICY_CONSTRAINTS, PURPOSES, '2.5.29.31', '2.5.29.32', '2.5.29.54'];
 const CERT_SIGN = 0x0400; // of the first two bytes of the key usage
 const MAX_SIGNATURE_CHECKS = 100;
@@ -100,6 +101,7 @@ export function readCertificate(der) {
     der, signed: signed.der, signature, algorithm: certificateAlgorithm(new Fields(algorithm.body)), serial, notBefore, notAfter, extensions, isCA,
     issuer: issuer.der, subject: subject.der, name: nameOf(subject.der),
     keyType: dotted(keyAlgorithm.next(OID)), curve: keyAlgorithm.optional(OID), key: wholeBytes(key.next(BITS)), keyID: extension(KEY_ID)?.next(OCTETS).body,
+    issuerKeyID: orNull(() => extension(ISSUER_KEY_ID)?.enter().optional(0x80)?.body),
     maySign: isCA || (!basic && version < 3), pathLength: pathLength ? integerOf(pathLength) : Infinity,
     usage: parseInt(hex((extension(KEY_USAGE)?.next(BITS).body ?? '').slice(1, 3).padEnd(2, '\0')), 16) & 0xff80,
     purposes: extension(PURPOSES)?.enter().all(OID).map(dotted) ?? [], purposesCritical: Boolean(extensions.get(PURPOSES)?.critical),
@@ -160,8 +162,9 @@ const isConstrained = (chain) => chain.some(({ extensions }, i) => (extensions.h
  * @type {(leaf: Certificate, intermediates: Certificate[], roots: Certificate[], time: string) => Promise<Certificate[][]>}
  */
 export async function chainsOf(leaf, intermediates, roots, time) {
-  let [why, checks] = [flawOf(leaf, time), 0];
-  need(!why, 'proof', why);
+  let [why, forged, checks] = [flawOf(leaf, time), '', 0];
+  need(leaf.notBefore <= time && time <= leaf.notAfter, 'proof', why); // the token contradicts itself
+  need(!why, 'untrusted', why);
   if (roots.some(({ der }) => der === leaf.der)) return [[leaf]];
   /** @type {Certificate[][]} */
   const chains = [];
@@ -172,14 +175,18 @@ export async function chainsOf(leaf, intermediates, roots, time) {
       if (parent.subject !== child.issuer || chain.some(({ subject, key }) => subject === parent.subject && key === parent.key)) continue;
       need(++checks <= MAX_SIGNATURE_CHECKS, 'proof', 'it has too many certificates');
       const mayIssue = parent.maySign && (i < roots.length || parent.isCA) && (!parent.usage || parent.usage & CERT_SIGN) && chain.length - 1 <= parent.pathLength;
-      if (!mayIssue || !child.algorithm || !(await hasSigned(parent, child.algorithm, child.signed, child.signature))) continue;
-      if (flawOf(parent, time)) why = flawOf(parent, time);
+      if (!mayIssue || !child.algorithm) continue;
+      if (!(await hasSigned(parent, child.algorithm, child.signed, child.signature))) {
+        // Two authorities can have one name, so only the key's identifier says that this key was meant.
+        if (parent.keyID && parent.keyID === child.issuerKeyID) forged = child.name;
+      } else if (flawOf(parent, time)) why = flawOf(parent, time);
       else if (i < roots.length) chains.push([...chain, parent]);
       else await climb([...chain, parent]);
     }
   };
   await climb([leaf]);
-  need(chains.length > 0, 'proof', why || `its certificate does not lead to a root that you trust. It needs the root certificate of "${nameOf(top.issuer)}"`);
+  need(chains.length > 0 || !forged, 'proof', `the signature of the certificate "${forged}" is wrong`);
+  need(chains.length > 0, 'untrusted', why || `its certificate does not lead to a root that you trust. It needs the root certificate of "${nameOf(top.issuer)}"`);
   if (chains.every(isConstrained)) throw unsupported('certificates with name or policy constraints');
   return chains.filter((chain) => !isConstrained(chain));
 }
