@@ -78,6 +78,9 @@ func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
 		}
 		if s.logShred(v, report.Shred); len(report.Disposed) > 0 {
 			s.opts.Logger.Info("disposed of blocks", "vault", v.Name(), "blocks", len(report.Disposed), "freed", report.Freed, "kept", len(report.Kept))
+			if warnings := report.Shred.Warnings; len(warnings) > 0 {
+				s.opts.Logger.Warn("the disposal has warnings", "vault", v.Name(), "warnings", strings.Join(warnings, "; "))
+			}
 		}
 		if err == nil && len(report.Pending) > 0 {
 			return fmt.Errorf("%d disposed files are still on the disk; %s: %s", len(report.Pending), report.Pending[0].File, report.Pending[0].Text)

@@ -41,9 +41,6 @@ func (c *committer) refuseDisposed(g *group) {
 	}
 }
 
-// Replicated reports whether the vault's write-ahead log is that of a cluster.
-func (v *Vault) Replicated() bool { return v.replica.shared != nil }
-
 // Dispose calls commit, which records disposals, and then removes the files of all disposed blocks, and their copies in
 // the write-ahead log. It returns the files that stay. Writes may have to wait for the publisher, so this goroutine removes the files, and lets it run between two blocks.
 func (v *Vault) Dispose(commit func()) (pending map[string]error, err error) {

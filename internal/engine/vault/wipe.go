@@ -2,7 +2,11 @@ package vault
 
 import (
 	"errors"
+	"slices"
+	"strings"
 
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
 	"graven/internal/wal"
 )
 
@@ -34,9 +38,31 @@ func (c *committer) wipeDisposed(again bool) error {
 
 var errUnpublished = errors.New("its newest records are not published yet")
 
-// tryWipe is wipeDisposed where nobody waits for the result. What fails is tried again at the next call.
+// tryWipe is wipeDisposed where nobody gets a report, as on a mirror. What fails is tried again at the next call.
 func (c *committer) tryWipe() {
+	before, log := c.wiped.Load(), c.ledger.Options.Logger
 	if err := c.wipeDisposed(false); err != nil && !errors.Is(err, errUnpublished) {
-		c.ledger.Options.Logger.Warn("disposed values may still be in the write-ahead log", "vault", c.ledger.Name, "err", err)
+		log.Warn("disposed values may still be in the write-ahead log", "vault", c.ledger.Name, "err", err)
 	}
+	if c.wiped.Load() > before {
+		for _, text := range c.vault.Remains() {
+			log.Warn(text, "vault", c.ledger.Name)
+		}
+	}
+}
+
+// Remains names the places that may still have the bytes of disposed values, and that a disposal must not overwrite.
+func (v *Vault) Remains() (warnings []string) {
+	if v.replica.shared != nil {
+		warnings = append(warnings, "disposed values that are not encrypted can stay in each node's Raft log until its files are reused, and in "+
+			"copies that a node has set aside; use an encrypted class for what must be erased at once")
+	}
+	saved, _ := v.ledger.Dir.ReadDir(vaultdir.CutFolder) // most vaults have no such folder
+	if slices.ContainsFunc(saved, func(e fsx.Entry) bool {
+		return strings.HasPrefix(e.Name, "wal-") || strings.HasPrefix(e.Name, "block-") || strings.Contains(e.Name, ".blk-")
+	}) {
+		warnings = append(warnings, "bytes that were set aside after a crash or a repair are in "+vaultdir.CutFolder+
+			", and can include disposed values that are not encrypted; delete those files when you no longer need them")
+	}
+	return warnings
 }

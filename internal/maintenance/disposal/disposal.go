@@ -19,13 +19,10 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
-	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
-	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/record"
 	"graven/record/encryption"
@@ -170,22 +167,6 @@ func (d *run) finish(pending map[string]error) {
 		}
 	}
 	if d.clear {
-		d.report.Shred.Warnings = append(d.report.Shred.Warnings, d.remains()...)
+		d.report.Shred.Warnings = append(d.report.Shred.Warnings, d.vault.Remains()...)
 	}
-}
-
-// remains names the places that may still have the bytes of disposed values, and that a disposal must not overwrite.
-func (d *run) remains() (warnings []string) {
-	if d.vault.Replicated() {
-		warnings = append(warnings, "values that are not encrypted can stay in each node's Raft log until its files are reused, and in replicas under aside/; "+
-			"use an encrypted class for what must be erased at once")
-	}
-	saved, _ := d.vault.Ledger().Dir.ReadDir(vaultdir.CutFolder) // most vaults have no such folder
-	if slices.ContainsFunc(saved, func(e fsx.Entry) bool {
-		return strings.HasPrefix(e.Name, "wal-") || strings.HasPrefix(e.Name, "block-") || strings.Contains(e.Name, ".blk-")
-	}) {
-		warnings = append(warnings, "bytes that were set aside after a crash or a repair are in "+vaultdir.CutFolder+
-			", and can include values that are not encrypted; delete those files when you no longer need them")
-	}
-	return warnings
 }

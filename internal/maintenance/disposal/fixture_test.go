@@ -55,7 +55,7 @@ func (f *fixture) host() base.Host {
 // options has a small write-ahead log, which the public ones do not allow. It has no snapshots by age, for
 // the reason that [retentiontest.New] gives.
 func (f *fixture) options() base.Options {
-	return base.Options{WALBytes: 4096, SnapshotEvery: -1, ReadOnly: f.Options.ReadOnly}
+	return base.Options{WALBytes: 4096, SnapshotEvery: -1, ReadOnly: f.Options.ReadOnly, Logger: f.Options.Logger}
 }
 
 func (f *fixture) Reopen() {

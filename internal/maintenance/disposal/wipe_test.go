@@ -1,7 +1,10 @@
 package disposal_test
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -51,5 +54,20 @@ func TestReportNamesBytesThatWereSetAside(t *testing.T) {
 	}
 	if kept := f.files(vaultdir.CutFolder); len(kept) != 1 || len(retentiontest.Files(t, f.Disk)[kept[0]]) != 700 {
 		t.Errorf("the files that were set aside are now %q", kept)
+	}
+}
+
+// A mirror has no report, so it logs the warning, once for each disposal.
+func TestMirrorWarnsOfBytesThatWereSetAside(t *testing.T) {
+	f := expired(t)
+	m := f.on(fsx.NewMem())
+	var logged bytes.Buffer
+	m.Options.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+	f.Must(f.syncTo(m))
+	f.Must(vaultdir.SetAside(fsx.NewDir(m.Disk, fsx.Rules{{Pattern: folder + vaultdir.CutFolder + "/*", Verbs: fsx.Publish}}).Sub("vaults/main"), "wal", text("gone/p0", 700)))
+	f.dispose(false)
+	f.Must(errors.Join(f.syncTo(m), f.syncTo(m), m.Store.Close()))
+	if n := strings.Count(logged.String(), vaultdir.CutFolder); n != 1 {
+		t.Errorf("the mirror warns %d times: %s", n, &logged)
 	}
 }
