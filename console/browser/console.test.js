@@ -345,6 +345,7 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   await login(turning, key);
   await visit('trust');
   await turning.put('k', 'pay 100');
+  sh(`graven --server ${turning.url} --log-key ${key} prove k --out replaced.proof`);
   let rotations = 0;
   await page.route('**/ProveConsistency', (route) => {
     if (rotations++ === 0) rotate();
@@ -352,6 +353,13 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   });
   await visit('key?vault=main&key=k');
   assert.ok(rotations > 0);
+  await visit('verify'); // whoever has the replaced key could have signed this
+  await page.setInputFiles('#file', 'replaced.proof');
+  await sees('#problem', 'not signed with a verifier key that you trust');
+  await page.fill('#vkey', key);
+  await page.keyboard.press('Enter');
+  await sees('#result > p.doubt', 'knows the log by another key');
+  assert.equal(await page.locator('#result .good').count(), 0);
   rotate();
   await visit('trust');
   await page.fill('#vkey', sh('graven --store turning key').split('\n')[0]);

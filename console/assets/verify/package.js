@@ -99,6 +99,7 @@ export async function checkPackage(folder, name, gaps, signal) {
   if (stamps.trusted && counts.stamped < counts.values) {
     gaps.add(`Only ${number(counts.stamped)} of ${number(counts.values)} values have a time stamp. Ask for a package that was written after the next stamp, or remove the root certificate to verify all else.`);
   }
+  const seen = await trust.compareWithMemory(checkpoint);
   /** @type {Required<Outcome>} */
   const outcome = {
     basis: trust.basis, doubtful: trust.doubtful || !signed || !report.complete, claim: proven[0], details: [],
@@ -106,7 +107,7 @@ export async function checkPackage(folder, name, gaps, signal) {
     facts: {
       Package: foreign(name), Selection: foreign(describe(report.selection)), Log: foreign(report.origin),
       Position: `record ${number(report.position)}, committed at ${moment(report.time)} by the log's own clock`,
-      Checkpoint: [`${number(report.size)} records. `, foreign(await trust.compareWithMemory(checkpoint))],
+      Checkpoint: [`${number(report.size)} records. `, foreign(seen)],
       Contents: /** @type {const} */ (['entries', 'keys', 'values', 'erased', 'tables', 'rows']).filter((what) => counts[what] > 0).map((what) => `${what}: ${number(counts[what])}`).join(', ') || 'no entries',
       Predecessor: report.notes.filter((note) => note.startsWith('NEW ORIGIN ')).reduce((/** @type {unknown} */ earlier, note) => [earlier, foreign(note)], null),
     },

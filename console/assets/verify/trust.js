@@ -157,12 +157,19 @@ export class Trust {
 
   /**
    * Compares a verified checkpoint with the one that this browser keeps, and says how they relate. It fails if the log
-   * was caught before, or if this checkpoint shows a second history, which is then remembered.
+   * was caught before, or if this checkpoint shows a second history, which is then remembered. If the browser
+   * knows the log by a key that no chosen handover leads from, the verdict becomes doubtful.
    * @param {Checkpoint} checkpoint
    */
   async compareWithMemory(checkpoint) {
     const known = memory.known(checkpoint.origin);
-    if (known && !this.logs.includes(known.vkey)) return `This browser has a different verifier key for this log: ${known.vkey}`;
+    if (known && !this.logs.includes(known.vkey)) {
+      if (![...this.entered, ...this.former].includes(known.vkey)) {
+        this.doubtful = true;
+        this.basis += ', but this browser knows the log by another key. If yours was replaced, anyone who still has it can sign a false history, so prefer evidence under the current key';
+      }
+      return `This browser has a different verifier key for this log: ${known.vkey}`;
+    }
     try {
       if (known?.alarm) throw new ProofError(known.alarm.code, known.alarm.message);
       const differs = known?.checkpoint?.size === checkpoint.size && known.checkpoint.root !== checkpoint.root;
