@@ -1,7 +1,7 @@
 package admin
 
-// This file lets a check finish on a vault whose signing key other users can read, as is common in a copy. Such a vault
-// is not damaged, but it cannot be opened for writing.
+// This file lets a check finish on a vault whose signing key is missing or readable by other users, as is common in a
+// copy. Such a vault is not damaged, but it cannot be opened for writing.
 
 import (
 	"context"
@@ -32,7 +32,7 @@ func notRebuilt(r *graven.Report) error {
 	return nil
 }
 
-// checkedStore opens a vault with such a key read-only, so that its time stamps and its read ledger are checked too.
+// checkedStore opens such a vault read-only, so that its time stamps and its read ledger are checked too.
 type checkedStore struct {
 	*graven.Store
 	open   func(readOnly bool) (*graven.Store, error)
@@ -41,7 +41,7 @@ type checkedStore struct {
 
 func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
 	v, err := s.Store.Vault(ctx, name)
-	if err == nil || !refusesExposedKey(err.Error()) {
+	if err == nil || !errors.Is(err, graven.ErrReadOnly) && !refusesExposedKey(err.Error()) {
 		return v, err
 	}
 	if s.reader == nil {

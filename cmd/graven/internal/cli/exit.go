@@ -227,7 +227,8 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, proof.ErrQuorum):
 		return "The log has signed this checkpoint, but too few of your witnesses have. Ask for a proof under a checkpoint that they have cosigned."
 	case errors.Is(err, proof.ErrSignature):
-		return "If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE."
+		return "If the log's key has changed, ask its operator for the proof from graven key handover, and pass it to verify with --handover FILE. " +
+			"Evidence from before the change needs the earlier key and no handover."
 	case errors.Is(err, proof.ErrOrigin):
 		return "The proof and the verifier key or checkpoint belong to different logs. Each vault has its own verifier key, which graven key --vault NAME prints."
 	case errors.Is(err, proof.ErrTooOld):
