@@ -20,6 +20,7 @@ PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # At the size of test-release, these need the machine to themselves.
 LARGE_TESTS = ^(TestClusterFourTimesItsDisks|TestPushes)$$
+ALONE = $(if $(GRAVEN_RELEASE),|$(LARGE_TESTS))
 DEPLOYMENTS = cluster tenant
 # The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
@@ -89,14 +90,13 @@ test-budgets: ## the sweeps for crashes, damage and planted bugs, with each of B
 	  GOFLAGS="$$GOFLAGS -tags=testbudget" GRAVEN_TEST_MEMORY=$$bytes GOGC=400 $(GO) test $(TESTFLAGS) -run "$$sweeps" -timeout 120m \
 	  ./faults ./internal/engine/... ./internal/maintenance/...; done
 
+RELEASE_TESTS ?= test-packages test-windows test-chart test-cgo interop test-deployments test-faults test-large test-budgets test-arm
 .PHONY: test-release
-test-release: ## before a release: packages, the Helm chart, old S3 clients, all deployments, ARM, Windows and the largest sweeps; needs what .ci/run installs
-	.ci/install-helm
-	.ci/install-kubernetes
-	.ci/install-qemu
-	.ci/install-wine
-	$(MAKE) test-packages test-windows test-chart test-cgo interop test-deployments test-arm test-budgets test-faults ALONE='|$(LARGE_TESTS)' \
-	  GRAVEN_RELEASE=1 GRAVEN_CLIENTS=required GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
+test-release: ## before a release: packages, the Helm chart, old S3 clients, all deployments, ARM, Windows and the largest sweeps; RELEASE_TESTS selects some
+	.ci/release $(RELEASE_TESTS)
+
+.PHONY: test-large
+test-large: ## the cluster tests that need the machine to themselves; part of make test-release
 	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 60m -parallel 1 -run '$(LARGE_TESTS)' ./faults/matrix
 
 SOAK ?= 30m
