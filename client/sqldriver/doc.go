@@ -49,5 +49,5 @@
 // numbers of sequences are the server's word: a query that asks for them asks for nothing else.
 //
 // Proofs cost: a row by its key takes a few of them the first time, and a table that is read as a whole comes over
-// the line. docs/reference/performance.md has figures.
+// the line.
 package sqldriver
