@@ -25,6 +25,9 @@ type Options struct {
 	Ledger bool
 	// CatchUp returns when a replica has everything that was committed. It is nil for vaults that are not replicas.
 	CatchUp func(*graven.Vault) error
+	// ReadOnly opens a vault that Store refuses with [graven.ErrReadOnly], such as a copy without its signing key.
+	// If it is nil, only the files of such a vault are checked.
+	ReadOnly func(ctx context.Context, name string) (*graven.Vault, error)
 	// Begin is called before the files of a vault are read.
 	Begin func(vault string)
 	// Stamps receives the number of records whose time stamps are checked.
@@ -67,32 +70,59 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 	}
 	if _, isLedger := reads.Of(name); intact && !isLedger {
 		r := &results[0]
-		if r.Err = compareWithLedger(ctx, s, r.Report, o); r.Err == nil && !o.Rebuild {
-			r.Err = checkStamps(ctx, s, r.Report, o)
+		c := contents{Options: o, store: s, report: r.Report}
+		r.Err = c.step(ctx, "the vault was not checked against its read ledger", c.compareWithLedger)
+		if r.Err == nil && !o.Rebuild {
+			r.Err = c.step(ctx, StampsPrefix+"they were not checked", c.checkStamps)
 		}
 	}
 	return results
 }
 
-// compareWithLedger checks a vault against its read ledger, if it has one, and adds the results to r.
-func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options) (err error) {
-	of, err := s.Vault(ctx, r.Vault)
+// contents checks what the records of an intact vault say, and adds the results to its report.
+type contents struct {
+	Options
+	store  Store
+	report *graven.Report
+	copied bool // the vault cannot be written
+}
+
+func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error) {
+	v, err := c.store.Vault(ctx, name)
 	if errors.Is(err, graven.ErrReadOnly) {
-		r.Notes = append(r.Notes, fmt.Sprintf("the vault was not checked against its read ledger: %v", err))
-		return nil
+		c.copied = c.copied || name == c.report.Vault
+		if c.ReadOnly != nil {
+			return c.ReadOnly(ctx, name)
+		}
 	}
-	if err != nil {
+	return v, err
+}
+
+// step runs one check. A copy may lack what the check needs, so there an error other than damage becomes a note.
+func (c *contents) step(ctx context.Context, skipped string, check func(context.Context, *graven.Vault) error) error {
+	v, err := c.open(ctx, c.report.Vault)
+	if err == nil {
+		err = check(ctx, v)
+	}
+	if err == nil || !c.copied || errors.Is(err, graven.ErrDamaged) || ctx.Err() != nil {
 		return err
 	}
+	c.report.Notes = append(c.report.Notes, fmt.Sprintf("%s: %v", skipped, err))
+	return nil
+}
+
+// compareWithLedger checks a vault against its read ledger, if it has one.
+func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err error) {
+	r, o := c.report, c.Options
 	end := of.ExtendCheck("read ledger", r)
 	defer func() { end(err == nil && !o.Quick) }()
 	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
-	own, err := s.Vault(ctx, r.Vault+reads.Suffix)
+	own, err := c.open(ctx, r.Vault+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {
 		st := of.Status()
 		switch gone := LedgerMissing(r.Vault); {
 		case !known:
-		case st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
+		case c.copied || st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
 			r.Notes = append(r.Notes, gone)
 		default:
 			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: gone})
@@ -115,16 +145,9 @@ func compareWithLedger(ctx context.Context, s Store, r *graven.Report, o Options
 	return err
 }
 
-// checkStamps verifies the time stamps of a vault whose files are intact, and adds the results to r.
-func checkStamps(ctx context.Context, s Store, r *graven.Report, o Options) error {
-	v, err := s.Vault(ctx, r.Vault)
-	if errors.Is(err, graven.ErrReadOnly) {
-		r.Notes = append(r.Notes, fmt.Sprintf("%sthey were not checked: %v", StampsPrefix, err))
-		return nil
-	}
-	if err != nil {
-		return err
-	}
+// checkStamps verifies the time stamps of a vault.
+func (c *contents) checkStamps(ctx context.Context, v *graven.Vault) error {
+	r, o := c.report, c.Options
 	end := v.ExtendCheck("time stamps", r)
 	report, err := timestamps.Check(ctx, v.View(), timestamps.CheckOptions{Quick: o.Quick, Progress: o.Stamps})
 	if err == nil && report.Stamps > 0 && len(report.Findings) == 0 {

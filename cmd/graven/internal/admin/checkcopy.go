@@ -41,9 +41,13 @@ type checkedStore struct {
 
 func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
 	v, err := s.Store.Vault(ctx, name)
-	if err == nil || !errors.Is(err, graven.ErrReadOnly) && !refusesExposedKey(err.Error()) {
+	if err == nil || !refusesExposedKey(err.Error()) {
 		return v, err
 	}
+	return s.readOnly(ctx, name)
+}
+
+func (s *checkedStore) readOnly(ctx context.Context, name string) (_ *graven.Vault, err error) {
 	if s.reader == nil {
 		if s.reader, err = s.open(true); err != nil {
 			return nil, err

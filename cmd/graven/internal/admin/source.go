@@ -67,6 +67,7 @@ func (l *storeSource) check(ctx context.Context, name string, o inspect.Options,
 		return nil, err
 	}
 	checked := &checkedStore{Store: s, open: l.open}
+	o.ReadOnly = checked.readOnly
 	results := inspect.Run(ctx, checked, name, o)
 	results[0].Err = errors.Join(results[0].Err, checked.Close())
 	return results, nil
