@@ -33,15 +33,18 @@ const (
 // fixture is a vault with small blocks, and what each of its keys must give.
 type fixture struct {
 	*retentiontest.Fixture
-	values map[string][]byte
+	values   map[string][]byte
+	walBytes int64
 }
 
 func small(g *record.Genesis) {
 	g.BlockBytes, g.ValueLimit, g.ChunkSize, g.RunRecords = 2048, 1024, 1024, 16
 }
 
-func newFixture(t testing.TB) *fixture {
-	f := &fixture{&retentiontest.Fixture{T: t, Disk: fsx.NewMem(), Clock: retentiontest.NewClock()}, map[string][]byte{}}
+func newFixture(t testing.TB) *fixture { return fixtureWithWAL(t, 4096) }
+
+func fixtureWithWAL(t testing.TB, walBytes int64) *fixture {
+	f := &fixture{&retentiontest.Fixture{T: t, Disk: fsx.NewMem(), Clock: retentiontest.NewClock()}, map[string][]byte{}, walBytes}
 	s, err := store.Create(ctx, f.host(), base.CreateOptions{Genesis: small}, f.options(), scrub.New)
 	f.Must(err)
 	f.use((*graven.Store)(s))
@@ -55,7 +58,7 @@ func (f *fixture) host() base.Host {
 // options has a small write-ahead log, which the public ones do not allow. It has no snapshots by age, for
 // the reason that [retentiontest.New] gives.
 func (f *fixture) options() base.Options {
-	return base.Options{WALBytes: 4096, SnapshotEvery: -1, ReadOnly: f.Options.ReadOnly, Logger: f.Options.Logger}
+	return base.Options{WALBytes: f.walBytes, SnapshotEvery: -1, ReadOnly: f.Options.ReadOnly, Logger: f.Options.Logger}
 }
 
 func (f *fixture) Reopen() {
@@ -74,7 +77,7 @@ func (f *fixture) use(s *graven.Store) {
 
 // on returns a fixture that expects the same values of another disk. Its store is not open.
 func (f *fixture) on(disk fsx.Disk) *fixture {
-	return &fixture{&retentiontest.Fixture{T: f.T, Disk: disk, Clock: f.Clock}, f.values}
+	return &fixture{&retentiontest.Fixture{T: f.T, Disk: disk, Clock: f.Clock}, f.values, f.walBytes}
 }
 
 func (f *fixture) open() *fixture {
@@ -132,8 +135,9 @@ func (f *fixture) dispose(dryRun bool) *retention.DisposeReport {
 }
 
 // expired returns a vault in which the keys under gone/ are due: plain ones in a closed class, and encrypted ones.
-func expired(t testing.TB) *fixture {
-	f := newFixture(t)
+func expired(t testing.TB) *fixture { return newFixture(t).expire() }
+
+func (f *fixture) expire() *fixture {
 	f.Class("plain", "1d", retention.Compliance, false)
 	f.Class("secret", "1d", retention.Compliance, true)
 	f.Class("long", "6y", retention.Compliance, false)

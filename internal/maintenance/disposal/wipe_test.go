@@ -22,7 +22,7 @@ func warns(r *retention.DisposeReport, of string) bool {
 
 // Neither the vault nor its mirror keeps a disposed value in its write-ahead log, while both stay open and others write.
 func TestNoCopyStaysInTheWriteAheadLog(t *testing.T) {
-	f := expired(t)
+	f := fixtureWithWAL(t, 1<<20).expire() // the writer would reuse smaller files, and hide a missing wipe
 	m := f.on(fsx.NewMem())
 	f.Must(f.syncTo(m))
 	var writers sync.WaitGroup
