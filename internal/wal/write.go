@@ -70,7 +70,7 @@ func (w *WAL) Reset() error {
 }
 
 // Clear removes what Reset leaves to be read, the newest file's groups, and what would
-// be the newest then. Call it before the first group, or not at all.
+// be the newest then. Call it only while every file is marked.
 //
 // What a crash leaves: the groups, the first of them, or none.
 func (w *WAL) Clear() error {

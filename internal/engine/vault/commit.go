@@ -40,7 +40,7 @@ type committer struct {
 
 	filing sync.Mutex // held by whoever writes to the log files
 
-	persisting sync.Mutex    // held by whoever uses wal; it is taken before the publisher's settling
+	persisting sync.Mutex    // held by whoever appends to wal or wipes it; it is taken before the publisher's settling
 	wiped      atomic.Uint64 // wal holds no value that a record up to this one disposes of
 }
 

@@ -42,7 +42,8 @@ func (c *committer) refuseDisposed(g *group) {
 }
 
 // Dispose calls commit, which records disposals, and then removes the files of all disposed blocks, and their copies in
-// the write-ahead log. It returns the files that stay. Writes may have to wait for the publisher, so this goroutine removes the files, and lets it run between two blocks.
+// the write-ahead log. It returns the files that stay. Writes may have to wait for the publisher, so this goroutine removes
+// the files, and lets it run between two blocks.
 func (v *Vault) Dispose(commit func()) (pending map[string]error, err error) {
 	v.publisher.disposing.Add(1)
 	defer v.publisher.wake() // it may have skipped the disposal of another replica
