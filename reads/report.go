@@ -188,6 +188,15 @@ func Check(of, own *graven.Vault) (found, notes []string, err error) {
 // CheckReplicas is [Check] for two replicas that a running cluster node holds, each of which may lag behind the other.
 // catchUp returns when a replica has everything that was committed before the call.
 func CheckReplicas(of, own *graven.Vault, catchUp func(*graven.Vault) error) (found, notes []string, err error) {
+	var beyond []string
+	found, notes, err = Compare(of, own, catchUp, func(what string) { beyond = append(beyond, what) })
+	return found, append(notes, beyond...), err
+}
+
+// Compare is [CheckReplicas] for a caller that knows whether the vaults are being written. A read-only vault may lag
+// behind its writer, which looks like a rollback. So if either is read-only, each reference beyond the end of a log
+// goes to undecided instead of into the results.
+func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided func(what string)) (found, notes []string, err error) {
 	var views [3]*graven.View // each knows no more of another one than that has
 	for i, v := range []*graven.Vault{of, own, of} {
 		if err := catchUp(v); err != nil {
@@ -204,6 +213,13 @@ func CheckReplicas(of, own *graven.Vault, catchUp func(*graven.Vault) error) (fo
 			notes = append(notes, text)
 		} else {
 			found = append(found, text)
+		}
+	}
+	mismatch := func(beyond bool, format string, args ...any) {
+		if beyond && beside && !restored {
+			undecided(fmt.Sprintf(format, args...))
+		} else {
+			say(restored, format, args...)
 		}
 	}
 	system := before.In(record.SpaceSystem)
@@ -223,7 +239,7 @@ func CheckReplicas(of, own *graven.Vault, catchUp func(*graven.Vault) error) (fo
 			return found, notes, fmt.Errorf("record %d: %w", e.Seq, err)
 		}
 		if why := contradicts(w, c.Size, c.Root); why != "" {
-			say(restored || beside && c.Size > w.Size(), "record %d refers to a read ledger of %d records: %s", e.Seq, c.Size, why)
+			mismatch(c.Size > w.Size(), "record %d refers to a read ledger of %d records: %s", e.Seq, c.Size, why)
 		}
 	}
 	gaps, err := Gaps(View(w))
@@ -254,7 +270,7 @@ func CheckReplicas(of, own *graven.Vault, catchUp func(*graven.Vault) error) (fo
 			read = w
 		}
 		if why := contradicts(read, r.Size, r.Root); why != "" {
-			say(restored || beside && r.Size > read.Size(), "event %d refers to a log of %d records: %s", r.Seq, r.Size, why)
+			mismatch(r.Size > read.Size(), "event %d refers to a log of %d records: %s", r.Seq, r.Size, why)
 			continue
 		}
 		then, err := read.At(r.Size - 1)

@@ -28,6 +28,9 @@ type Options struct {
 	// ReadOnly opens a vault that Store refuses with [graven.ErrReadOnly], such as a copy without its signing key.
 	// If it is nil, only the files of such a vault are checked.
 	ReadOnly func(ctx context.Context, name string) (*graven.Vault, error)
+	// Files is the store's directory, whose marks tell a closed vault from a live one and from a copy. A server, which
+	// knows its vaults to be live, leaves it nil.
+	Files graven.Disk
 	// Begin is called before the files of a vault are read.
 	Begin func(vault string)
 	// Stamps receives the number of records whose time stamps are checked.
@@ -43,11 +46,6 @@ type Result struct {
 
 // StampsPrefix begins the findings and notes about time stamps.
 const StampsPrefix = "time stamps: "
-
-// LedgerMissing is the finding about a vault that has lost its read ledger.
-func LedgerMissing(vault string) string {
-	return "the read ledger " + vault + reads.Suffix + " is missing from this store"
-}
 
 // Run checks the files of a vault and of its read ledger. If both are intact, it compares them with each other and
 // verifies the vault's time stamps.
@@ -82,15 +80,15 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 // contents checks what the records of an intact vault say, and adds the results to its report.
 type contents struct {
 	Options
-	store  Store
-	report *graven.Report
-	copied bool // the vault cannot be written
+	store      Store
+	report     *graven.Report
+	unwritable bool // Store refuses to open the vault for writing
 }
 
 func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error) {
 	v, err := c.store.Vault(ctx, name)
 	if errors.Is(err, graven.ErrReadOnly) {
-		c.copied = c.copied || name == c.report.Vault
+		c.unwritable = c.unwritable || name == c.report.Vault
 		if c.ReadOnly != nil {
 			return c.ReadOnly(ctx, name)
 		}
@@ -104,45 +102,11 @@ func (c *contents) step(ctx context.Context, skipped string, check func(context.
 	if err == nil {
 		err = check(ctx, v)
 	}
-	if err == nil || !c.copied || errors.Is(err, graven.ErrDamaged) || ctx.Err() != nil {
+	if err == nil || !c.unwritable || errors.Is(err, graven.ErrDamaged) || ctx.Err() != nil {
 		return err
 	}
 	c.report.Notes = append(c.report.Notes, fmt.Sprintf("%s: %v", skipped, err))
 	return nil
-}
-
-// compareWithLedger checks a vault against its read ledger, if it has one.
-func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err error) {
-	r, o := c.report, c.Options
-	end := of.ExtendCheck("read ledger", r)
-	defer func() { end(err == nil && !o.Quick) }()
-	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
-	own, err := c.open(ctx, r.Vault+reads.Suffix)
-	if errors.Is(err, graven.ErrNoVault) {
-		st := of.Status()
-		switch gone := LedgerMissing(r.Vault); {
-		case !known:
-		case c.copied || st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
-			r.Notes = append(r.Notes, gone)
-		default:
-			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: gone})
-		}
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if o.CatchUp == nil {
-		o.CatchUp = func(*graven.Vault) error { return nil }
-	}
-	found, notes, err := reads.CheckReplicas(of, own, o.CatchUp)
-	for _, what := range notes {
-		r.Notes = append(r.Notes, "read ledger: "+what)
-	}
-	for _, what := range found {
-		r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: "read ledger: " + what})
-	}
-	return err
 }
 
 // checkStamps verifies the time stamps of a vault.

@@ -68,7 +68,7 @@ func (a *assessment) backup() *ledgerpb.Lack {
 		lack.Text += "; a node knows only of the backups that were taken from it"
 	}
 	if len(a.vault.Status().Damage) > 0 {
-		lack.Text += "; repair the damage first, because a backup refuses it"
+		lack.Text += "; repair the damage first, because a backup refuses damaged files"
 	}
 	return lack
 }

@@ -242,6 +242,9 @@ func (c *checkRun) report(r *graven.Report) error {
 			advice = stampsAdvice
 		}
 		// Only an otherwise intact vault is compared with its read ledger.
+		if slices.ContainsFunc(r.Findings, isAboutLedger) {
+			advice = onServer(c.a, ledgerAdvice)
+		}
 		if slices.ContainsFunc(r.Findings, func(f graven.Finding) bool { return f.What == inspect.LedgerMissing(r.Vault) }) {
 			advice = c.a.RestoreLedgerAdvice(r.Vault)
 		}
@@ -254,6 +257,11 @@ const stampsAdvice = "The files are intact, but the ledger has time stamps that 
 	`Find their author with "graven log", and do not rely on them.`
 
 func isAboutStamps(f graven.Finding) bool { return strings.HasPrefix(f.What, inspect.StampsPrefix) }
+
+const ledgerAdvice = "The files are intact, but the vault and its read ledger disagree, which a repair cannot change.\n" +
+	"If one was replaced by an older copy, move its folder out of the store, and run: graven restore BACKUP --vault NAME"
+
+func isAboutLedger(f graven.Finding) bool { return strings.HasPrefix(f.What, inspect.LedgerPrefix) }
 
 // checkAdvice says what to do about findings: log and blocks come back from a copy only,
 // most else is made again. What is said of wal/ and of keys has its own advice in it.

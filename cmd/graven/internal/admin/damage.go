@@ -61,8 +61,13 @@ func damageJSON(list []graven.Damage) (items []damageItem) {
 	return items
 }
 
-// noteOtherDamage names the other vaults of a local store that have known damage. It opens none of them.
+// noteOtherDamage names the other vaults of a local store that have known damage.
 func noteOtherDamage(a *cli.App) {
+	warnOfDamage(a, func(name string) bool { return name != a.Conf.Vault })
+}
+
+// warnOfDamage names the selected vaults of a local store that have known damage. It opens none of them.
+func warnOfDamage(a *cli.App, selected func(name string) bool) {
 	if a.Conf.Server != "" {
 		return
 	}
@@ -71,9 +76,9 @@ func noteOtherDamage(a *cli.App) {
 		return
 	}
 	defer disk.Close()
-	vaults, _ := disk.ReadDir(".") // the status is about one vault, which has opened
+	vaults, _ := disk.ReadDir(".") // the command itself has succeeded
 	for _, v := range vaults {
-		if v.Name != a.Conf.Vault && graven.CheckName(v.Name) == nil && graven.HasKnownDamage(fsx.Under(disk, v.Name)) {
+		if selected(v.Name) && graven.CheckName(v.Name) == nil && graven.HasKnownDamage(fsx.Under(disk, v.Name)) {
 			a.Talk("warning: vault %q has known damage; see it with: graven status --vault %[1]s", v.Name)
 		}
 	}

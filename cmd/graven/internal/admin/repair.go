@@ -29,7 +29,7 @@ func repairCommand(a *cli.App) *cobra.Command {
 		Long: "Replace a vault's damaged log files, sealed blocks and open blocks with data from another copy.\n" +
 			"BACKUP is a backup directory, any other copy of the vault's directory, or a store that contains a\n" +
 			"copy, such as a store of mirrors.\n\n" +
-			"The exit code is 0 if nothing was damaged or everything was repaired, and 1 if damage remains. After\n" +
+			"The exit code is 0 if no file was damaged or all were repaired, and 1 if one is still damaged. After\n" +
 			"a repair, run \"graven check\"." +
 			cli.Details +
 			"Without --vault, every vault that BACKUP has a copy of is repaired, and the others are named. A URL\n" +
@@ -255,5 +255,6 @@ func reportRepair(a *cli.App, r *graven.RepairReport, err error, several bool) e
 	if len(r.Files) > 0 {
 		a.Talk("Confirm that the vault is intact with: graven check")
 	}
+	warnOfDamage(a, func(name string) bool { return name == r.Vault })
 	return nil
 }

@@ -1,0 +1,97 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path"
+	"slices"
+
+	"graven"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
+	"graven/reads"
+)
+
+// LedgerPrefix begins the findings and notes of the comparison with a read ledger.
+const LedgerPrefix = "read ledger: "
+
+// LedgerMissing is the finding about a vault that has lost its read ledger.
+func LedgerMissing(vault string) string {
+	return "the read ledger " + vault + reads.Suffix + " is missing from this store"
+}
+
+// compareWithLedger checks a vault against its read ledger, if it has one.
+func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err error) {
+	r, st, complete := c.report, of.Status(), !c.Quick
+	end := of.ExtendCheck("read ledger", r)
+	defer func() { end(err == nil && complete) }()
+	// A discrepancy that may be innocent does not overrule an earlier check that knew better.
+	judge := func(what string, mayBeInnocent bool) {
+		if mayBeInnocent && !slices.ContainsFunc(st.Damage, func(d graven.Damage) bool { return d.What == what }) {
+			r.Notes, complete = append(r.Notes, what), false
+		} else {
+			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: what})
+		}
+	}
+	known := reads.Known(of.View()) // first, because a server may create the ledger at any moment
+	own, err := c.open(ctx, r.Vault+reads.Suffix)
+	if errors.Is(err, graven.ErrNoVault) {
+		switch gone := LedgerMissing(r.Vault); {
+		case !known:
+		case st.Mirror != "" || st.Epoch > 0: // only one of the two was copied
+			r.Notes = append(r.Notes, gone)
+		default:
+			judge(gone, c.mayBeCopy(of))
+		}
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	catchUp := c.CatchUp
+	if catchUp == nil {
+		catchUp = func(*graven.Vault) error { return nil }
+	}
+	mayLag := !c.atRest(of) || !c.atRest(own)
+	found, notes, err := reads.Compare(of, own, catchUp, func(what string) { judge(LedgerPrefix+what, mayLag) })
+	for _, what := range notes {
+		r.Notes = append(r.Notes, LedgerPrefix+what)
+	}
+	for _, what := range found {
+		judge(LedgerPrefix+what, false)
+	}
+	return err
+}
+
+func (c *contents) folder(v *graven.Vault) graven.Disk {
+	return fsx.Under(c.Files, path.Join(vaultdir.VaultsName, v.Name()))
+}
+
+// mayBeCopy reports whether a vault may have been copied here by itself. A locked key does not make it a copy.
+func (c *contents) mayBeCopy(v *graven.Vault) bool {
+	if c.Files == nil {
+		return c.unwritable
+	}
+	info := graven.DescribeVault(c.folder(v))
+	if c.unwritable {
+		return !info.Keys || info.Restored
+	}
+	// A store that was opened for reading has not asked any signer. But whatever writes a vault leaves this mark.
+	_, err := c.folder(v).Stat(vaultdir.CleanFile)
+	return !info.Keys && !v.Status().Writable && errors.Is(err, fs.ErrNotExist)
+}
+
+// atRest reports whether a vault was written in this store and closed at the size of its view. A writer replaces the mark
+// before it adds a record, so no view that was opened before this call can honestly refer to a later one.
+func (c *contents) atRest(v *graven.Vault) bool {
+	if c.Files == nil {
+		return false
+	}
+	if _, err := c.Files.Stat(vaultdir.ClusterName); !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	info := graven.DescribeVault(c.folder(v))
+	size, clean := vaultdir.ReadClean(fsx.NewDir(c.folder(v), nil))
+	return clean && size == v.View().Size() && !info.Mirror && !info.Restored
+}
