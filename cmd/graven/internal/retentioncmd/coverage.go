@@ -22,6 +22,8 @@ type coverage struct {
 	known bool // false for a class, and if the caller may not look
 	empty bool
 	text  string
+	// deleted counts the deleted keys under a prefix, which empty and text leave out.
+	deleted string
 	// noTable is set for the name of a table that does not exist.
 	noTable bool
 }
@@ -126,7 +128,34 @@ func prefixCoverage(w target.View, prefix string) coverage {
 	if len(keys) > 3 {
 		keys = []string{keys[0], keys[1], "…", keys[len(keys)-1]}
 	}
-	return coverage{known: true, empty: len(keys) == 0, text: text + ": " + strings.Join(keys, ", ")}
+	return coverage{known: true, empty: len(keys) == 0, text: text + ": " + strings.Join(keys, ", "), deleted: deletedUnder(w, prefix)}
+}
+
+// deletedUnder describes the deleted keys under a prefix, whose earlier values the scope selects too. It returns "" if
+// it finds none.
+func deletedUnder(w target.View, prefix string) string {
+	listed, deleted := 0, 0
+	for e, err := range w.List(graven.Query{Prefix: []byte(prefix), Limit: maxCounted, Deleted: true}) {
+		if err != nil {
+			return ""
+		}
+		if listed++; !e.Live {
+			deleted++
+		}
+	}
+	switch {
+	case deleted == 0:
+		return ""
+	case listed == maxCounted:
+		return "at least " + cli.CountOf(deleted, "deleted key")
+	}
+	return cli.CountOf(deleted, "deleted key")
+}
+
+func (c coverage) sayDeleted(a *cli.App) {
+	if c.deleted != "" {
+		a.Talk("The selection includes the earlier values of %s.", c.deleted)
+	}
 }
 
 // say tells the user what a scope selects.
@@ -138,6 +167,7 @@ func (c coverage) say(a *cli.App, s retention.Scope) {
 	default:
 		a.Talk("At present that is %s.", c.text)
 	}
+	c.sayDeleted(a)
 }
 
 // changeScope is [change] for a command that selects values, and then says what they are.
@@ -172,6 +202,7 @@ func previewScope(ctx context.Context, a *cli.App, s retention.Scope) error {
 		case c.empty:
 			c.text = "no current value"
 		}
+		c.sayDeleted(a)
 		return a.Print(map[string]any{"dry_run": true, "scope": s, "selects": c.text}, func(w io.Writer) {
 			fmt.Fprintf(w, "dry run: %s selects %s\n", cli.OneLine(s.String()), c.text)
 		})
