@@ -226,6 +226,20 @@ const gaps = [
   ['red', 2, `secret.proof ${LOG} --value longer.txt`, 'another size'],
 ];
 
+/* Damage in transit is amber for every kind of text file. Changed content is red, even in wrapped lines. */
+const wrap = (raw) => raw.replace(/.{72}(?=.)/g, '$&\n');
+const alter = (raw) => flipped(raw, raw.indexOf('\nproof ') + 200);
+const transit = [
+  ['amber', wrap, 'was wrapped'], ['amber', (raw) => raw.replace(/ (?=\S{72})/g, '\n')], ['amber', (raw) => raw.replaceAll('\n', ' \n'), 'white space'],
+  ['amber', (raw) => raw.replaceAll('\n', '\n\n'), 'blank lines'], ['amber', (raw) => `${raw}Regards, Ann\n`, 'other text follows'],
+  ['amber', (raw) => raw.replaceAll('=', '=3D').replace(/.{71,73}[^=\n]{2}(?=.)/g, '$&=\n'), 'quoted-printable'],
+  ['amber', (raw) => raw.slice(0, 300), 'truncated'], ['amber', (raw) => raw.slice(0, -6), 'truncated'],
+  ['red', alter, 'checksum'], ['red', (raw) => wrap(alter(raw)), 'checksum'], ['red', (raw) => raw.replace(/^proof .*\n/m, ''), 'checksum'],
+].flatMap(([colour, change, words], i) => ['timed0.proof', 'note.custody', ...(colour === 'amber' ? ['plain0.proof'] : [])].map((file) => {
+  write(`transit${i}-${file}`, change(read(file)));
+  return [colour, 1, `transit${i}-${file} ${LOG}`, words];
+}));
+
 const fields = { subject: 'expected', value: 'document', holder: 'holders', 'allow-unsigned': 'unsigned' };
 
 /** Gives the arguments of graven verify to the page, and returns its colour. A green page must have asked for all of them. Only the page has --unencrypted. */
@@ -276,6 +290,7 @@ story('the page agrees with the command: signers, handovers and witnesses', asyn
 story('the page agrees with the command: time stamps, anchors and evidence records', async (kit) => compare(kit, times));
 story('the page agrees with the command: custody, packages and event proofs', async (kit) => compare(kit, [...chains, ...packages]));
 story('the page agrees with the command: a missing input hides no forgery', async (kit) => compare(kit, gaps));
+story('the page agrees with the command: damage in transit is no alarm', async (kit) => compare(kit, transit));
 
 story('evidence in archives, without WebCrypto, and after its expiry', async (kit) => {
   const expect = async (colour, line, words) => {

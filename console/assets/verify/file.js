@@ -42,7 +42,7 @@ const KINDS = [
   {
     header: /^(graven-proof |c2sp\.org\/tlog-proof@v)\d/,
     origin(raw) {
-      if (!/^\S+[ v]1\r?\n/.test(raw)) throw new ProofError('version', 'The proof has an unknown version. Use a newer version of Graven.');
+      if (!/^\S+[ v]1[ \t]*\r?\n/.test(raw)) throw new ProofError('version', 'The proof has an unknown version. Use a newer version of Graven.');
       return originIn(raw);
     },
     open(raw, trust, subject) {
