@@ -50,14 +50,14 @@ async function tableName(vault, typed) {
 }
 
 /**
- * Says what a scope lacks if it covers nothing yet, because its name may be misspelled.
+ * Says what a scope lacks if nothing current matches it, because its name may be misspelled.
  * @param {Vault} vault
  * @param {{ kind: string, value: string }} scope
  */
 async function lackOf(vault, { kind, value }) {
   switch (kind) {
     case 'key': return !(await vault.key(utf8(value))).version && 'No document has this name.';
-    case 'prefix': return value !== '' && (await vault.count(utf8(value))).count === 0 && 'No current document has this prefix.';
+    case 'prefix': return value !== '' && (await vault.count(utf8(value))).count === 0 && 'It covers all deleted and future documents with this prefix, although no current document has it.';
     case 'table': return !(await tableNames(vault)).includes(value) && 'No current table has this name.';
     case 'data-subject': {
       const report = await retain(vault, 'Shred', { dataSubject: value, dryRun: true, partial: true }).catch((error) => (error.code === 'not_found' ? {} : Promise.reject(error)));
@@ -109,7 +109,7 @@ start(async () => {
     const lack = await lackOf(vault, scope);
     if (lack) {
       placed.className = 'doubt';
-      placed.append(' ', h('strong', {}, lack), ' If the name is misspelled, place another hold, and release this one.');
+      placed.append(' ', h('strong', {}, lack), ' If you meant another name, place another hold, and release this one.');
     }
     await refresh();
   });
