@@ -53,7 +53,7 @@ func TestWhoGetsWhat(t *testing.T) {
 func TestPagesAreWhole(t *testing.T) {
 	for _, p := range pages {
 		html := get("http://localhost/console/" + p.Name + "?vault=main").Body.String()
-		ids := regexp.MustCompile(`\$\('(\w+)'\)`).FindAllStringSubmatch(get("http://localhost/console/assets/"+p.Name+".js").Body.String(), -1)
+		ids := regexp.MustCompile(`(?:\$|\bfield)\('(\w+)'\)`).FindAllStringSubmatch(get("http://localhost/console/assets/"+p.Name+".js").Body.String(), -1)
 		if len(ids) == 0 || !strings.Contains(html, "</html>") {
 			t.Errorf("%s: its module names %d elements of %s", p.Name, len(ids), html)
 		}

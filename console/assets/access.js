@@ -3,7 +3,7 @@ import { ask } from './lib/api.js';
 import { cut } from './lib/facts.js';
 import { rightsIn } from './lib/manage.js';
 import { growing, ifAllowed, start } from './lib/page.js';
-import { $, facts, fill, foreign, h, quiet, recordLink, time } from './lib/show.js';
+import { $, facts, fill, foreign, h, quiet, recordLink, roundUp, time } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 /** @typedef {{ actor: string, roles?: string[], prefix?: string, expires?: string, tables?: { table: string, actions: string[] }[] }} Rights */
@@ -16,7 +16,7 @@ const credentials = new Map([['token', 'access token'], ['cert', 'certificate'],
 function expiry({ expires }) {
   if (!expires) return 'never';
   const left = Date.parse(expires) - Date.now();
-  return [time(expires), left < soon && [' ', h('mark', {}, left <= 0 ? 'expired' : 'soon')]];
+  return [time(roundUp(expires)), left < soon && [' ', h('mark', {}, left <= 0 ? 'expired' : 'soon')]];
 }
 
 /** @param {Rights} grant */

@@ -7,7 +7,7 @@ import { cut, factPrefix } from './lib/facts.js';
 import { field, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
 import { button, growing, query, start } from './lib/page.js';
 import { actionIn, explain, summary } from './lib/requests.js';
-import { $, fill, foreign, time, utf8 } from './lib/show.js';
+import { $, fill, foreign, roundUp, time, utf8 } from './lib/show.js';
 import { reportView } from './lib/shredreport.js';
 import { openVault } from './lib/vault.js';
 
@@ -24,6 +24,7 @@ const factOf = ({ kind, target, to = '' }) => `${factPrefix}approval/${kind}/${i
  * @param {{ until: string, reason: string } | { withdraw: true }} terms
  */
 async function decide(vault, action, terms) {
+  fill($('done')); // Withdraw is a button outside any form
   const { seq } = await change('PUT', `/retention/${vault.name}/approvals`, asciiJSON({ ...action, ...terms }));
   const given = 'until' in terms;
   tell(await receipt(vault, seq, given ? 'put' : 'delete', (key) => key === factOf(action), [given ? 'Approved: ' : 'Withdrawn: ', foreign(summary(action)), '.']));
@@ -36,7 +37,7 @@ async function showApprovals(vault, approver) {
     for await (const { seq, note } of listed(vault, 'approval', await vault.facts(`${factPrefix}approval/`))) {
       const { action, until = '', reason = '' } = /** @type {{ action?: Action, until?: string, reason?: string }} */ (note);
       if (!action || Date.parse(until) < Date.now()) continue;
-      yield [foreign(summary(action)), time(until), foreign(reason), ...(await authorCells(vault, seq)), ...(approver ? [button('Withdraw', () => decide(vault, action, { withdraw: true }))] : [])];
+      yield [foreign(summary(action)), time(roundUp(until)), foreign(reason), ...(await authorCells(vault, seq)), ...(approver ? [button('Withdraw', () => decide(vault, action, { withdraw: true }))] : [])];
     }
   }
   await growing($('approvals'), 'Approvals', ['Allows', 'Until', 'Reason', 'Approved by', 'Time', 'Record', ...(approver ? ['Action'] : [])], rows(), 25);

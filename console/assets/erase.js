@@ -54,7 +54,6 @@ start(async () => {
   field('person').oninput = () => show(null);
   offer('find', rights.manage, 'Erasing a person requires the admin role.', async () => {
     const dataSubject = field('person').value;
-    fill($('done'));
     const report = await dryRun(dataSubject);
     if (field('person').value === dataSubject) show({ dataSubject, report });
   });

@@ -1,7 +1,7 @@
 // The values whose retention has ended, or ends soon.
 import { ask } from './lib/api.js';
 import { growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, link, number, utc } from './lib/show.js';
+import { $, fill, foreign, link, number, roundUp, utc } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 /** @typedef {{ kind: string, name: string, class: string, ended: boolean, values: number, held: number, first: string, last: string }} Group */
@@ -14,7 +14,7 @@ function place({ kind, name }) {
 }
 
 /** @param {Group} group */
-const cells = (group) => [place(group), foreign(group.class), number(group.values), number(group.held), utc(group.first), utc(group.last)];
+const cells = (group) => [place(group), foreign(group.class), number(group.values), number(group.held), utc(roundUp(group.first)), utc(roundUp(group.last))];
 
 start(async () => {
   const vault = await openVault();

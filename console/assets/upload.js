@@ -3,7 +3,7 @@ import { ProofError, idOf } from '../verifier/index.js';
 import { change, headerValue } from './lib/api.js';
 import { field, offer, rightsIn, tell } from './lib/manage.js';
 import { ifAllowed, isLie, query, start } from './lib/page.js';
-import { $, fill, foreign, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
+import { foreign, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 const maxBytes = 256e6; // the page hashes the file in memory
@@ -73,7 +73,6 @@ start(async () => {
     suggested = field('name').value = folder + (field('file').files?.[0]?.name.normalize('NFC') ?? '');
   };
   offer('form', rights.write, 'Uploading requires the append or admin role.', async () => {
-    fill($('done'));
     const [file] = field('file').files ?? [];
     if (file.size > maxBytes) throw new Error(`${file.name} is ${size(file.size)}, and this page takes at most ${size(maxBytes)}. Use the command graven put.`);
     if (field('name').value.endsWith('/')) throw new Error('The name ends with a slash. Add the name of the file.');

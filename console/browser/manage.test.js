@@ -128,7 +128,7 @@ story('a document is found, held and packaged, and its hold is released only aft
   await page.fill('#matter', 'misspelled');
   await page.fill('#reason', 'a slip');
   await press('Place the hold');
-  assert.match(await text('#done .doubt'), /No current document has this prefix/);
+  assert.match(await text('#done .doubt'), /covers all deleted and future documents with this prefix, although no current/);
   for (const [kind, name, expected] of [['data-subject', 'C-2', /no data of this person/], ['data-subject', 'c-2', /proves it.$/], ['table', 'order', /No current table/], ['table', 'public.Orders', /proves it.$/]]) {
     await page.selectOption('#kind', kind);
     await page.fill('#name', name);
@@ -140,6 +140,35 @@ story('a document is found, held and packaged, and its hold is released only aft
   await page.goto(`${url}/console/tables?vault=main&table=orders`);
   await calm();
   assert.match(await text('#rows'), /infinity/);
+});
+
+story('a refused form removes the previous success', async ({ page, press, text, login, visit }) => {
+  remote('put withdrawn token');
+  remote('delete withdrawn');
+  await login(server, vkey, token);
+  await visit('holds?vault=main&key=withdrawn');
+  await page.fill('#reason', 'a dispute');
+  for (const [i, [refused, byBrowser]] of [['24/7', true], ['x'.repeat(129), false]].entries()) {
+    await page.fill('#matter', `ok-${i}`);
+    await press('Place the hold');
+    assert.match(await text('#done'), /is in force.*proves it.$/);
+    await page.fill('#matter', refused);
+    await press('Place the hold');
+    assert.deepEqual([await text('#done'), await page.isVisible('#matter:invalid'), await text('#problem') === ''], ['', byBrowser, byBrowser]);
+  }
+});
+
+story('the end of a period is never shown too early', async ({ page, text, login, visit }) => {
+  await login(server, vkey, token);
+  await visit('key?vault=main&key=invoices/17.txt');
+  const end = /until (\S+)T(\S+)Z/.exec(await text('#kept')).slice(1).join(' ');
+  assert.match(await text('#kept'), new RegExp(`Kept until ${end}`));
+  await visit('expiry?vault=main');
+  assert.match(await text('#soon'), new RegExp(`${end}.*${end}`));
+  assert.deepEqual(await page.evaluate(async () => {
+    const { roundUp, utc } = await import(new URL('lib/show.js', document.querySelector('script[type=module]').src));
+    return ['', '.000', '.000000001'].map((fraction) => utc(roundUp(`2030-12-31T23:59:59${fraction}Z`)));
+  }), ['2030-12-31 23:59:59 UTC', '2030-12-31 23:59:59 UTC', '2031-01-01 00:00:00 UTC']);
 });
 
 story('a person is erased after a preview and an approval', async (kit) => {

@@ -40,6 +40,8 @@ async function downloadOrExplain(name, parameters) {
   }
 }
 
+const clearSaved = () => fill($('saved'));
+
 /** Sets what the button "Download audit package" is about, or hides it. @param {Offer | undefined} offer */
 export function offerPackage(offer) {
   const [opener, form] = [element('package-open', HTMLButtonElement), element('package', HTMLFormElement)];
@@ -55,7 +57,9 @@ export function offerPackage(offer) {
     if (form.hidden) fill($('package-contents'), await offer.contents());
     show(Boolean(form.hidden));
   });
+  form.addEventListener('invalid', clearSaved, { capture: true });
   form.onsubmit = action(async () => {
+    clearSaved();
     const [first, last] = ['package-first', 'package-last'].map((id) => element(id, HTMLInputElement).value);
     // Windows extracts into a folder of this name, and limits the length of a path.
     const name = `${[Array.from(offer.name).slice(0, 40).join(''), 'audit-package', first && `from-${first}`, last && `to-${last}`].filter(Boolean).join('-')}.zip`;

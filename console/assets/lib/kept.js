@@ -1,5 +1,5 @@
 // The part of the Key page that says how long a value is kept, and why.
-import { facts, foreign, h, link, recordLink, time, word } from './show.js';
+import { facts, foreign, h, link, recordLink, roundUp, time, word } from './show.js';
 
 /** @typedef {{ kind: string, seq: string, text: string }} Rule */
 /** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, lost?: { seq: string }, rules?: Rule[] }} Kept */
@@ -12,9 +12,9 @@ function status(said, holds, periods) {
   if (said.erased) return 'Erased';
   if (!said.kept) return 'Not kept: no rule forbids erasing it';
   if (periods.length > 0 && !said.until) return 'Kept, with no end date yet';
-  const until = said.until && Date.parse(said.until) > Date.now() && time(said.until);
+  const until = said.until && Date.parse(said.until) > Date.now() && time(roundUp(said.until));
   if (holds.length > 0) return ['Kept until its holds are released', until && [', and at least until ', until]];
-  return ['Kept until ', time(said.until)];
+  return ['Kept until ', time(roundUp(said.until))];
 }
 
 /**

@@ -17,7 +17,7 @@ export const rightsIn = async (vault) => (await ask('Your rights', null, `/acces
 
 /**
  * Shows a form and lets it work, or says in its place what the viewer lacks. It does not take a second submission while
- * one is in progress.
+ * one is in progress. Each attempt removes the previous outcome, even if the browser itself refuses a field.
  * @param {string} id
  * @param {boolean} allowed
  * @param {string} lacking
@@ -27,10 +27,12 @@ export function offer(id, allowed, lacking, work) {
   const form = /** @type {HTMLFormElement} */ ($(id));
   if (!allowed) form.after(h('p', { class: 'quiet' }, lacking));
   form.hidden = !allowed;
+  form.addEventListener('invalid', () => fill($('done')), { capture: true });
   let busy = false;
   form.onsubmit = action(async () => {
     if (busy) return;
     busy = true;
+    fill($('done'));
     try {
       await work();
     } catch (error) {

@@ -96,6 +96,15 @@ export function time(when) {
   return Number.isNaN(+date) ? foreign(when) : h('time', { datetime: date.toISOString(), title: when }, utc(date), date.getTimezoneOffset() !== 0 && quiet(' · ', local.format(date)));
 }
 
+/**
+ * The end of a period, rounded up to the second so that it is never shown too early. A Date would drop nanoseconds.
+ * @param {string} [when] in RFC 3339
+ */
+export function roundUp(when = '') {
+  const next = new Date(Date.parse(when.replace(/\.\d+/, '')) + 1000);
+  return /\.0*[1-9]/.test(when) && next.getUTCFullYear() <= 9999 ? next.toISOString() : when;
+}
+
 /** A time of a form, taken as UTC, as records write it. */
 export const recordTime = (text) => new Date(`${text}Z`).toISOString().replace('Z', '000000Z');
 
