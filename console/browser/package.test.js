@@ -88,6 +88,19 @@ story('a package lists its records as text, and as not verified', async (kit) =>
   await assertAccessible(page);
 });
 
+story('a package fits a phone', async (kit) => {
+  const { page, text, picture } = kit;
+  await page.setViewportSize({ width: 390, height: 900 });
+  await (await open(kit, 'whole')).listed('Entries 1 to 100');
+  assert.match(await text('#report'), /Positionrecord \d+, committed at \S+ by the log's own clock/);
+  assert.deepEqual(await page.locator('html, .scroll').evaluateAll((all) => all.map((e) => e.scrollWidth - e.clientWidth)), [0, 0]);
+  const labels = await page.locator('#entries tr:first-child td').evaluateAll((all) => all.map((td) => ['::before', '::after'].map((part) => getComputedStyle(td, part).content.replace(/^none$|"/g, '')).join('')));
+  assert.deepEqual(labels, await page.locator('#records th').allTextContents());
+  await assertAccessible(page);
+  await page.locator('#entries tr').nth(3).evaluate((row) => row.scrollIntoView());
+  if (!process.env.GRAVEN_SCREENSHOTS) await picture('package-phone');
+});
+
 story('a package verifies, also on the page of another package', async (kit) => {
   const { page, text } = kit;
   const { listed, marks, search, drop, verdict } = await open(kit, 'trades');

@@ -16,12 +16,12 @@ export function showReport(source, result) {
   list.replaceChildren();
   if (!source) return;
   const add = (/** @type {string} */ name, /** @type {(Node | string)[]} */ ...value) => list.append(element("dt", name), element("dd", ...value));
-  const { origin, key, selection, position, commit, time, size, root, created, complete, counts } = source.report;
+  const { origin, key, selection, position, time, size, root, created, complete, counts } = source.report;
   add("Log", foreign(origin));
   for (const note of source.report.notes.filter((text) => text.startsWith("NEW ORIGIN "))) add("Predecessor", foreign(note));
   add("Key", foreign(key), result ? "" : element("small", "This is the package's own claim. Do not verify with a key that you copied from here."));
   add("Selection", foreign(describe(selection)), selection.log ? ", with the whole log" : "", complete ? "" : " (not proven complete)");
-  add("Position", `record ${position}; commit ${commit} has the time ${time}`);
+  add("Position", `record ${position}, committed at ${time} by the log's own clock`);
   add("Checkpoint", `${grouped(size)} records, root ${root}`);
   add("Created", `${created}, by the writer's clock`);
   add("Counts", /** @type {const} */ (["entries", "keys", "values", "erased", "stamped", "tables", "rows"]).map((name) => `${name}: ${grouped(counts[name])}`).join(", "));
