@@ -86,6 +86,12 @@ func TestStrayFiles(t *testing.T) {
 		_, err := f.verify(m, verify.Options{})
 		refused(t, name, err, strings.SplitN(name, "/", 2)[0])
 	}
+	for _, name := range []string{".~lock.trail.csv#", "files/000001/~$0-a.docx"} {
+		m := maps.Clone(good)
+		m.set(name, "x")
+		_, err := f.verify(m, verify.Options{})
+		refused(t, name, err, "while a document is open")
+	}
 	litter := []string{".DS_Store", "._index.html", "files/000001/Thumbs.db", "files/desktop.ini"}
 	for _, name := range litter {
 		good.set(name, "x")

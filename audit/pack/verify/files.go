@@ -303,7 +303,11 @@ func (f *files) strays() (litter []string, err error) {
 }
 
 func stray(name string) error {
-	return wrong(fmt.Sprintf("%q", name), "it is not part of the package")
+	advice := ""
+	if base := path.Base(name); strings.HasPrefix(base, "~$") || strings.HasPrefix(base, ".~lock.") {
+		advice = "; office programs add such a file while a document is open, so close it and verify again"
+	}
+	return wrong(fmt.Sprintf("%q", name), "it is not part of the package%s", advice)
 }
 
 // findStray returns the error for a folder that has a file which SHA256SUMS does not list.

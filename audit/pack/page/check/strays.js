@@ -7,7 +7,10 @@ import { SUMS, folderOf } from "./files.js";
 const LITTER = /^(\.ds_store|thumbs\.db|desktop\.ini|\.directory)$/i;
 
 /** @param {string} name */
-const stray = (name) => wrong(excerpt(name), "it is not part of the package");
+function stray(name) {
+  const advice = /(^|\/)(~\$|\.~lock\.)[^/]*$/.test(name) ? "; office programs add such a file while a document is open, so close it and verify again" : "";
+  return wrong(excerpt(name), `it is not part of the package${advice}`);
+}
 
 /**
  * Returns the names in one folder, without those that an operating system adds.
