@@ -89,6 +89,25 @@ type VaultInfo struct {
 // cannot read. For an unknown name it returns the zero value.
 func (s *Store) Describe(name string) VaultInfo { return VaultInfo(s.engine().Describe(name)) }
 
+// Shutdown is what a store's files say about how a vault's last writer ended. Nothing in it is verified.
+type Shutdown struct {
+	Marked  bool   // a writer has left its mark, which a copy without meta/host lacks
+	Clean   bool   // the writer ended cleanly, and none has added a record since
+	Size    uint64 // the number of records at a clean end
+	Replica bool   // the store is a cluster node's, so other nodes may have more records
+}
+
+// LastShutdown reads a vault's mark without opening the vault. For an invalid name it returns the zero value.
+func (s *Store) LastShutdown(name string) Shutdown {
+	if !base.VaultName.MatchString(name) {
+		return Shutdown{}
+	}
+	dir := s.engine().VaultDir(name)
+	exists, err := dir.Exists(vaultdir.CleanFile)
+	size, clean := vaultdir.ReadClean(dir)
+	return Shutdown{Marked: exists || err != nil, Clean: clean, Size: size, Replica: s.engine().InCluster()}
+}
+
 // DescribeVault is [Store.Describe] for any copy of a vault's folder, such as a backup.
 func DescribeVault(disk Disk) VaultInfo { return VaultInfo(vaultdir.DescribeVault(disk)) }
 

@@ -28,9 +28,9 @@ type Options struct {
 	// ReadOnly opens a vault that Store refuses with [graven.ErrReadOnly], such as a copy without its signing key.
 	// If it is nil, only the files of such a vault are checked.
 	ReadOnly func(ctx context.Context, name string) (*graven.Vault, error)
-	// Files is the store's directory, whose marks tell a closed vault from a live one and from a copy. A server, which
+	// Files is the local store, whose marks tell a vault at rest from a live one and from a copy. A server, which
 	// knows its vaults to be live, leaves it nil.
-	Files graven.Disk
+	Files *graven.Store
 	// Begin is called before the files of a vault are read.
 	Begin func(vault string)
 	// Stamps receives the number of records whose time stamps are checked.

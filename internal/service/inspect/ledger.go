@@ -3,13 +3,9 @@ package inspect
 import (
 	"context"
 	"errors"
-	"io/fs"
-	"path"
 	"slices"
 
 	"graven"
-	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
 	"graven/reads"
 )
 
@@ -64,22 +60,17 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 	return err
 }
 
-func (c *contents) folder(v *graven.Vault) graven.Disk {
-	return fsx.Under(c.Files, path.Join(vaultdir.VaultsName, v.Name()))
-}
-
 // mayBeCopy reports whether a vault may have been copied here by itself. A locked key does not make it a copy.
 func (c *contents) mayBeCopy(v *graven.Vault) bool {
 	if c.Files == nil {
 		return c.unwritable
 	}
-	info := graven.DescribeVault(c.folder(v))
+	info := c.Files.Describe(v.Name())
 	if c.unwritable {
 		return !info.Keys || info.Restored
 	}
 	// A store that was opened for reading has not asked any signer. But whatever writes a vault leaves this mark.
-	_, err := c.folder(v).Stat(vaultdir.CleanFile)
-	return !info.Keys && !v.Status().Writable && errors.Is(err, fs.ErrNotExist)
+	return !info.Keys && !v.Status().Writable && !c.Files.LastShutdown(v.Name()).Marked
 }
 
 // atRest reports whether a vault was written in this store and closed at the size of its view. A writer replaces the mark
@@ -88,10 +79,6 @@ func (c *contents) atRest(v *graven.Vault) bool {
 	if c.Files == nil {
 		return false
 	}
-	if _, err := c.Files.Stat(vaultdir.ClusterName); !errors.Is(err, fs.ErrNotExist) {
-		return false
-	}
-	info := graven.DescribeVault(c.folder(v))
-	size, clean := vaultdir.ReadClean(fsx.NewDir(c.folder(v), nil))
-	return clean && size == v.View().Size() && !info.Mirror && !info.Restored
+	info, last := c.Files.Describe(v.Name()), c.Files.LastShutdown(v.Name())
+	return last.Clean && last.Size == v.View().Size() && !last.Replica && !info.Mirror && !info.Restored
 }

@@ -8,7 +8,6 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/fsx/osfs"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
@@ -67,13 +66,8 @@ func (l *storeSource) check(ctx context.Context, name string, o inspect.Options,
 	if err != nil {
 		return nil, err
 	}
-	files, err := osfs.Open(l.a.Conf.Store)
-	if err != nil {
-		return nil, errors.Join(err, s.Close())
-	}
-	defer files.Close()
 	checked := &checkedStore{Store: s, open: l.open}
-	o.ReadOnly, o.Files = checked.readOnly, files
+	o.ReadOnly, o.Files = checked.readOnly, s
 	results := inspect.Run(ctx, checked, name, o)
 	results[0].Err = errors.Join(results[0].Err, checked.Close())
 	return results, nil
