@@ -26,7 +26,7 @@ func (s *storeSession) rollBack(vault string) {
 	s.must(exec.Command("cp", "-Rp", "s/vaults/"+vault, "earlier").Run())
 	s.put("finance", "k", "later")
 	s.recordRead("s")
-	s.do(0, "backup b --with-keys")
+	s.do(0, "backup b")
 	s.must(os.RemoveAll("s/vaults/" + vault))
 	s.must(os.Rename("earlier", "s/vaults/"+vault))
 }
@@ -101,6 +101,47 @@ func TestVaultThatIsBeingWrittenMayLag(t *testing.T) {
 	s.must(os.WriteFile("s/vaults/finance/meta/host/clean", []byte("open\n"), 0o644))
 	s.do(0, "check --lock-wait 1ms")
 	s.matches(s.err, `^note: .*refers to a log of`)
+	s.matches(s.err, `^note: .*cannot tell a vault that lags from one that was rolled back`)
+}
+
+func TestCopyWithTheMarkOfAShutdownMayLag(t *testing.T) {
+	for _, vault := range []string{"finance", "finance.reads"} {
+		t.Run(vault, func(t *testing.T) {
+			s := newStoreSession(t)
+			s.rollBack(vault)
+			s.must(os.RemoveAll(financeKeys))
+			s.must(os.RemoveAll("s/vaults/finance.reads/meta/keys/priv"))
+			s.do(0, "check")
+			s.matches(s.err, `^note: .*refers to a`)
+		})
+	}
+}
+
+func TestRestoredVaultMayLag(t *testing.T) {
+	s := newStoreSession(t)
+	s.do(0, "backup early --vault finance --with-keys")
+	s.rollBack("finance")
+	s.must(os.RemoveAll("s/vaults/finance"))
+	s.do(0, "restore early --vault finance")
+	s.do(0, "check")
+	s.matches(s.err, `^note: .*refers to a log of`)
+}
+
+func TestKnownRollbackOutlastsLaterWrites(t *testing.T) {
+	s := newStoreSession(t)
+	s.must(exec.Command("cp", "-Rp", "s/vaults/finance", "earlier").Run())
+	for range 3 {
+		s.put("finance", "k", "lost")
+	}
+	s.recordRead("s")
+	s.must(os.RemoveAll("s/vaults/finance"))
+	s.must(os.Rename("earlier", "s/vaults/finance"))
+	s.do(1, "check")
+
+	s.put("finance", "k", "after the rollback")
+	s.must(os.RemoveAll(financeKeys))
+	s.do(1, "check")
+	s.matches(s.out, `refers to a log of \d+ records: the log has`)
 }
 
 func TestAdviceAfterARollbackWorks(t *testing.T) {
@@ -110,6 +151,7 @@ func TestAdviceAfterARollbackWorks(t *testing.T) {
 			s.rollBack(vault)
 			s.do(1, "check")
 			s.matches(s.err, `move its folder out of the store, and run: graven restore BACKUP --vault NAME`)
+			s.matches(s.err, `Keep the moved folder.*\n.*graven adopt`)
 			s.do(0, "repair --from b")
 			s.matches(s.err, `^warning: vault "finance" has known damage`)
 
@@ -118,6 +160,20 @@ func TestAdviceAfterARollbackWorks(t *testing.T) {
 			s.do(0, "check")
 			s.do(0, "get k --vault finance")
 			s.matches(s.out, `\Alater\z`)
+
+			s.do(0, "adopt --nothing-newer --key aside/meta/keys/priv/log.skey --key aside/meta/keys/priv/cosigner.skey --vault "+vault)
+			s.put("finance", "k", "after the adoption")
+			s.recordRead("s")
+			s.do(0, "check")
 		})
 	}
+}
+
+func TestReplicaMayLag(t *testing.T) {
+	s := newStoreSession(t)
+	s.rollBack("finance")
+	s.must(os.Mkdir("s/cluster", 0o700))
+	s.must(os.WriteFile("s/cluster/node.json", []byte("{}"), 0o600)) // marks the store of a node
+	s.do(0, "check")
+	s.matches(s.err, `^note: .*refers to a log of`)
 }

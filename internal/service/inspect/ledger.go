@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/reads"
@@ -11,6 +12,9 @@ import (
 
 // LedgerPrefix begins the findings and notes of the comparison with a read ledger.
 const LedgerPrefix = "read ledger: "
+
+const undecided = "this check cannot tell a vault that lags from one that was rolled back; " +
+	"check through the server that writes it, or check the original store with its keys while nothing writes it"
 
 // LedgerMissing is the finding about a vault that has lost its read ledger.
 func LedgerMissing(vault string) string {
@@ -24,7 +28,7 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 	defer func() { end(err == nil && complete) }()
 	// A discrepancy that may be innocent does not overrule an earlier check that knew better.
 	judge := func(what string, mayBeInnocent bool) {
-		if mayBeInnocent && !slices.ContainsFunc(st.Damage, func(d graven.Damage) bool { return d.What == what }) {
+		if mayBeInnocent && !slices.ContainsFunc(st.Damage, func(d graven.Damage) bool { return subject(d.What) == subject(what) }) {
 			r.Notes, complete = append(r.Notes, what), false
 		} else {
 			r.Findings = append(r.Findings, graven.Finding{Offset: -1, What: what})
@@ -50,7 +54,11 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 		catchUp = func(*graven.Vault) error { return nil }
 	}
 	mayLag := !c.atRest(of) || !c.atRest(own)
+	noted := len(r.Notes)
 	found, notes, err := reads.Compare(of, own, catchUp, func(what string) { judge(LedgerPrefix+what, mayLag) })
+	if len(r.Notes) > noted {
+		notes = append(notes, undecided)
+	}
 	for _, what := range notes {
 		r.Notes = append(r.Notes, LedgerPrefix+what)
 	}
@@ -58,6 +66,14 @@ func (c *contents) compareWithLedger(ctx context.Context, of *graven.Vault) (err
 		judge(LedgerPrefix+what, false)
 	}
 	return err
+}
+
+// subject is a finding without the detail after its last colon, which changes as a log grows.
+func subject(finding string) string {
+	if end := strings.LastIndex(finding, ": "); end >= len(LedgerPrefix) {
+		return finding[:end]
+	}
+	return finding
 }
 
 // mayBeCopy reports whether a vault may have been copied here by itself. A locked key does not make it a copy.
@@ -74,11 +90,13 @@ func (c *contents) mayBeCopy(v *graven.Vault) bool {
 }
 
 // atRest reports whether a vault was written in this store and closed at the size of its view. A writer replaces the mark
-// before it adds a record, so no view that was opened before this call can honestly refer to a later one.
+// before it adds a record, so no view that was opened before this call can honestly refer to a later one. Without its
+// keys the folder may be a copy that includes the mark.
 func (c *contents) atRest(v *graven.Vault) bool {
 	if c.Files == nil {
 		return false
 	}
 	info, last := c.Files.Describe(v.Name()), c.Files.LastShutdown(v.Name())
-	return last.Clean && last.Size == v.View().Size() && !last.Replica && !info.Mirror && !info.Restored
+	writtenHere := (info.Keys || v.Status().Writable) && !last.Replica && !info.Mirror && !info.Restored
+	return writtenHere && last.Clean && last.Size == v.View().Size()
 }
