@@ -109,7 +109,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
-		return cli.Usage("%w; usage: %s", flagError(err), cmd.UseLine())
+		return cli.Usage("%w; usage: %s", flagError(err), cli.Synopsis(cmd))
 	})
 	root.SetHelpCommand(helpCommand())
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveDefault)

@@ -38,11 +38,14 @@ type App struct {
 func Args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if err := check(cmd, args); err != nil {
-			return Usage("%w; usage: %s", err, cmd.UseLine())
+			return Usage("%w; usage: %s", err, Synopsis(cmd))
 		}
 		return nil
 	}
 }
+
+// Synopsis returns the forms of a command on one line, for an error message.
+func Synopsis(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.UseLine(), "\n  ", ", or ") }
 
 // Buffered runs fn with a buffer before standard output.
 func (a *App) Buffered(fn func() error) error {

@@ -90,7 +90,7 @@ type names struct {
 func (o *options) names(cmd *cobra.Command, argv []string) (n names, err error) {
 	n.isPrefix = cmd.Flags().Changed("prefix")
 	if n.isPrefix == (len(argv) == 2) {
-		return n, cli.Usage("expected either KEY or --prefix P after the URL; usage: %s", cmd.UseLine())
+		return n, cli.Usage("expected either KEY or --prefix P after the URL; usage: %s", cli.Synopsis(cmd))
 	}
 	parse, from := cli.ParsePrefix, o.prefix
 	if !n.isPrefix {

@@ -83,7 +83,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.pruning && !c.timestamps {
-				return cli.Usage("no change was given; usage: %s", cmd.UseLine())
+				return cli.Usage("no change was given; usage: %s", cli.Synopsis(cmd))
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
 				return err
