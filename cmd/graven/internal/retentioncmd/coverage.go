@@ -162,6 +162,8 @@ func (c coverage) sayDeleted(a *cli.App) {
 func (c coverage) say(a *cli.App, s retention.Scope) {
 	switch {
 	case !c.known:
+	case c.empty && c.deleted != "":
+		a.Talk("warning: %s selects no current value", cli.OneLine(s.String()))
 	case c.empty:
 		a.Talk("warning: %s selects no current value; check its spelling", cli.OneLine(s.String()))
 	default:
