@@ -23,7 +23,7 @@ const jsonLines = "application/jsonl"
 // be opened, so that no check or backup leaves one out in silence.
 func (s *Server) listVaults(r *http.Request) (any, error) {
 	ctx := context.WithValue(r.Context(), demandKey{}, demand{age: -1})
-	names, err := s.store.Vaults(ctx)
+	names, err := s.currentVaults(ctx)
 	if err != nil {
 		return nil, err
 	}

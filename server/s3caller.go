@@ -98,11 +98,11 @@ func (c *s3Caller) Reserve(bytes int64) error { return reserve(c.context(), byte
 
 func (c *s3Caller) Buckets() (list []*graven.Vault, err error) {
 	s := c.gate.s
-	names, err := s.store.Vaults(c.context())
+	names, err := s.currentVaults(c.context())
 	if err != nil {
 		return nil, err
 	}
-	// One vault without a leader must not hold up the list.
+	// The list has waited once, and does not wait again for each vault.
 	ctx := context.WithValue(c.context(), demandKey{}, demand{age: -1})
 	for _, name := range slices.Sorted(slices.Values(names)) {
 		if _, ledger := reads.Of(name); ledger {

@@ -8,10 +8,28 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/internal/service/errkind"
 )
+
+// listWithin is how long a list of vaults waits for the node to catch up.
+const listWithin = 3 * time.Second
+
+// currentVaults lists this node's vaults, including one that was just created through another node. A node that cannot
+// catch up in time lists what it has, so that one shard without a leader does not hide the others.
+func (s *Server) currentVaults(ctx context.Context) ([]string, error) {
+	if s.region != nil {
+		within, cancel := context.WithTimeout(ctx, listWithin)
+		defer cancel()
+		_, err := s.region.CatchUpAll(within)
+		for ; err == nil && s.region.Incomplete(); err = within.Err() { // a new replica opens a moment later
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	return s.store.Vaults(ctx)
+}
 
 // completeList prepares a list of vaults from which nothing is missing in silence, if the request asks for one. A node
 // first catches up, so that it knows every vault and grant of its region. The response names the other regions in which
