@@ -1,6 +1,7 @@
 // The Verify page: evidence of any kind, verified without the server. Red is for evidence that fails a check. All else
 // that keeps it from being verified is amber; see verify/gaps.js.
-import { droppedFolder, pickedFolder } from '../../audit/pack/page/ui/folders.js';
+import { pickedFolder } from '../../audit/pack/page/ui/folders.js';
+import { droppedFolder } from './verify/dropped.js';
 import { checkFile, checkFolder } from './verify/file.js';
 import { retract, takeKeyFile } from './verify/form.js';
 import { judge } from './verify/gaps.js';
@@ -58,11 +59,9 @@ async function dropped({ dataTransfer, target }) {
   withdraw();
   const field = target.closest?.('fieldset')?.querySelector('[type=file]') ?? $('file');
   if (dataTransfer.files.length > 1 && !field.multiple) throw new Error(`You dropped ${dataTransfer.files.length} files. Drop one at a time.`);
-  const [item] = dataTransfer.items;
-  if (item?.webkitGetAsEntry()?.isDirectory) {
-    const handle = await item.getAsFileSystemHandle?.();
-    if (!handle) throw new Error('This browser cannot read a dropped folder here. Choose it with the button for folders.');
-    chooseFolder(handle.name, droppedFolder(handle));
+  const entry = dataTransfer.items[0]?.webkitGetAsEntry();
+  if (entry?.isDirectory) {
+    chooseFolder(entry.name, droppedFolder(entry));
     return verify();
   }
   if (field === $('file')) {

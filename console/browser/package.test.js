@@ -5,7 +5,7 @@ import { appendFileSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import axe from 'axe-core';
-import { sh, story } from './kit.js';
+import { dropOn, sh, story } from './kit.js';
 
 const otherKey = sh('graven key | head -n 1');
 process.chdir('packages');
@@ -26,7 +26,7 @@ async function open({ page, context, text }, dir) {
     await page.locator('#records[aria-busy=false]').waitFor({ state: 'attached' });
   };
   const verdict = async () => {
-    await page.locator('body:is([data-state=verified], [data-state=partial], [data-state=failed])').waitFor({ timeout: 120_000 });
+    await page.locator('body:is([data-state=verified], [data-state=partial], [data-state=inconclusive], [data-state=failed])').waitFor({ timeout: 120_000 });
     return `${await text('#headline')}: ${await text('#detail')}`;
   };
   // The page withdraws its verdict as soon as it is given a folder.
@@ -35,15 +35,12 @@ async function open({ page, context, text }, dir) {
     await give(resolve(folder));
     return verdict();
   };
-  const devtools = await context.newCDPSession(page);
   return {
     base, listed, verdict,
     marks: async () => [...new Set(await page.locator('.mark').allTextContents())],
     keys: () => page.locator('#entries td:nth-child(5) > bdi').allTextContents(),
     pick: giving((path) => page.setInputFiles('#folder', path)),
-    drop: giving(async (path) => {
-      for (const type of ['dragEnter', 'dragOver', 'drop']) await devtools.send('Input.dispatchDragEvent', { type, x: 600, y: 30, data: { items: [], files: [path], dragOperationsMask: 1 } });
-    }),
+    drop: giving((path) => dropOn(page, path)),
     search: async (words, shown) => {
       await page.fill('#words', words);
       await page.keyboard.press('Enter');
@@ -132,7 +129,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   await page.keyboard.press('Tab');
   await page.keyboard.press('Enter');
   await (await chooser).setFiles(resolve('trades'));
-  assert.match(await verdict(), /^Verification failed: .*report.txt: .* not the one that you entered/);
+  assert.match(await verdict(), /^The package could not be verified: .* not the one that you entered/);
   await page.fill('#key', vkey);
   await page.keyboard.press('Enter');
   assert.match(await verdict(), /^Verified: The folder "trades" holds the keys that begin with "trades\/" of \S+ up to record \d+\. The report/);
@@ -199,7 +196,7 @@ story('a package with a removed, added or changed record fails', async (kit) => 
   const { marks, pick, drop } = await open(kit, 'trades');
   await page.fill('#key', vkey);
   reseal(copy('trades', 'unsigned'), false);
-  assert.match(await pick('unsigned'), /^Verification failed: .*the report is not signed/);
+  assert.match(await pick('unsigned'), /^The package could not be verified: .*The report is not signed/);
   await page.check('#unsigned');
   assert.match(await pick('unsigned'), /^Verified, but the report is not signed/);
 
@@ -222,6 +219,43 @@ story('a package with a removed, added or changed record fails', async (kit) => 
   }
   rmSync(`files/${last.file}`);
   for (const give of [pick, drop]) assert.match(await give('files'), /^Verification failed: .*trades_2.txt: the file is missing/);
+});
+
+story('the page of a package is red only for tampering, and nothing hides that', async (kit) => {
+  const { page } = kit;
+  const { marks, pick, drop } = await open(kit, 'trades');
+  const expect = async (state, dir, words) => {
+    const said = await pick(dir);
+    assert.ok(said.includes(words), `${dir}: ${said}`);
+    assert.deepEqual([await page.getAttribute('body', 'data-state'), await marks()], [state, ['not verified']], said);
+  };
+  const texts = [...read('trades/SHA256SUMS').match(/(?<= {2})(?!files|evidence).*/g), 'SHA256SUMS'];
+  const convert = (names) => (dir) => names.forEach((name) => edit(`${dir}/${name}`, (text) => text.replaceAll('\n', '\r\n')));
+  const gaps = [
+    [() => page.fill('#key', otherKey), 'cannot tell that from a forgery'],
+    [(dir) => reseal(dir, false), 'is not signed'],
+    ...['.~lock.trail.csv#', 'files/000001/~$0-a.docx'].map((name) => [(dir) => writeFileSync(`${dir}/${name}`, 'Ann'), 'while a document is open']),
+    ...texts.map((name) => [convert([name]), `Line endings were converted, first in ${name}`]),
+    [convert(texts), 'Line endings were converted'],
+  ];
+  for (const [i, [cause, words]] of gaps.entries()) {
+    const dir = copy('trades', `gap${i}`);
+    await page.fill('#key', vkey);
+    await cause(dir);
+    await expect('inconclusive', dir, words);
+    writeFileSync(`${dir}/files/000001/~added.txt`, '');
+    await expect('failed', dir, '~added.txt: it is not part of the package');
+    writeFileSync(`${dir}/${last.file}`, 'sell 99');
+    await expect('failed', dir, `${last.file}: the file was changed`);
+  }
+  writeFileSync(`${copy('trades', 'disguised')}/~$letter.docx`, 'x'.repeat(1025));
+  await expect('failed', 'disguised', 'it is not part of the package');
+  rmSync('disguised/report.txt');
+  await expect('failed', 'disguised', 'report.txt: the file is missing');
+  await expect('inconclusive', 'trades/proofs', 'not an audit package');
+  await assertAccessible(page);
+  assert.match(await drop('trades'), /^Verified: .* hides some added files/);
+  assert.match(await pick('trades'), /^Verified: .* from that folder\.$/);
 });
 
 story('the scripts of a package cannot change its page', async (kit) => {

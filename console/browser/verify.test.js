@@ -8,7 +8,7 @@ import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import axe from 'axe-core';
-import { edited, serve, sh, start, story, tamperWith } from './kit.js';
+import { dropOn, edited, serve, sh, start, story, tamperWith } from './kit.js';
 
 const vectors = new URL('../../testdata/format', import.meta.url).pathname;
 mkdirSync('evidence');
@@ -108,6 +108,16 @@ run(`graven prove note --cosigned --out cosigned.proof
   cp -a package changed; cp other.txt "$(ls changed/files/*/* | tail -n 1)"; cp -a events thinned; : > thinned/matches.jsonl
   zip -qr package.zip package; (cd changed; zip -qr -fz -0 ../changed.zip .); mkdir papers; cp letter.txt papers`);
 
+// In CRLF form, each document has a CR at the end of its first MiB, where the page splits it.
+for (const [name, ending] of [['unix', '\n'], ['windows', '\r\n']]) write(`${name}.txt`, `${'x'.repeat((1 << 20) - 1)}${ending}last${ending}`);
+run(`graven init --store office --origin ledger.example/office > office.vkey; graven --store office retention set people --encrypt
+  graven --store office put unix.txt unix.txt --class people; graven --store office put windows.txt windows.txt
+  graven --store office sql "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)"
+  graven --store office export texts --audit-package; zip -qr -ll lf.zip texts; unzip -q lf.zip -d lf
+  checkout() { git init -q $1.git; git -C $1.git --work-tree=../$1 -c core.autocrlf=false add .; git -C $1.git -c core.autocrlf=true checkout-index -a --prefix=../crlf-$1/; }
+  for name in texts package changed events; do checkout $name; done
+  for name in package changed; do cp -a $name open-$name; echo Ann > "open-$name/.~lock.trail.csv#"; done`);
+
 forge('plain0.proof', 'forged.proof', '"size":17', '"size":18');
 forge('plain0.proof', 'future.proof', 'graven-proof 1', 'graven-proof 9');
 forge('plain4.proof', 'forged-list.proof', 'by/ann', 'by/amy');
@@ -200,6 +210,9 @@ const packages = [
   ['red', 1, `changed ${LOG}`], ['amber', 1, `package ${LOG} --tsa-root impostor.pem`, 'a root that you trust'], ['amber', 1, `package ${LOG} --min-size 100000`, 'rolled back'], ['amber', 1, 'package --vkey @impostor.vkey', 'forgery'],
   ['amber', 1, `unsigned ${LOG}`, 'accept it below'], ['green', 0, `unsigned ${LOG} --allow-unsigned`, 'is not signed'], ['amber', 2, `papers ${LOG}`, 'not an audit package'],
   ['green', 0, `events ${LOG}`, 'matches.jsonl'], ['red', 1, `thinned ${LOG}`],
+  ['amber', 1, `open-package ${LOG}`, 'while a document is open'], ['red', 1, `open-changed ${LOG}`, 'the file was changed'],
+  ...['crlf-texts --vkey @office.vkey', 'lf/texts --vkey @office.vkey', `crlf-package ${LOG} --tsa-root root.pem`, `crlf-events ${LOG}`].map((line) => ['amber', 1, line, 'Line endings were converted']),
+  ['red', 1, `crlf-changed ${LOG}`, 'the file was changed'],
 ];
 
 /* Honest evidence that lacks an input is amber. The same lack must not hide a forgery. */
@@ -310,6 +323,24 @@ story('evidence in archives, without WebCrypto, and after its expiry', async (ki
   await open(kit);
   await kit.page.clock.setFixedTime(Date.now() + 500 * 86_400_000);
   await expect('amber', 'note.ers --value letter.txt --tsa-root root.pem', 'expired');
+});
+
+story('a dropped package hides no added file, also over plain HTTP', async (kit) => {
+  run(`mkdir letters; for i in $(seq 120); do echo $i > letters/$i.txt; done # a browser lists a hundred files at a time
+    graven --store office import letters --prefix letters/; graven --store office export many --audit-package --prefix letters/
+    for name in tilde shortcut locked missing; do cp -a many $name; done
+    touch 'tilde/files/000001/~letter.pdf' shortcut/letter.lnk 'locked/~$trail.csv'; rm missing/checkpoint`);
+  for (const [dir, where, words] of [
+    ['many', '#result', 'Verified'], ['tilde', '#alarm', '~letter.pdf'], ['shortcut', '#alarm', 'letter.lnk'],
+    ['locked', '#problem', 'while a document is open'], ['missing', '#alarm', 'checkpoint: the file is missing'],
+  ]) {
+    await open(kit, notary.site);
+    await dropOn(kit.page, `${process.cwd()}/${at(dir)}`);
+    await kit.sees('#chosen', dir);
+    await kit.idle();
+    await kit.page.setInputFiles('#vkey-file', at('office.vkey'));
+    await kit.sees(where, words);
+  }
 });
 
 story('the Verify page asks only for what the evidence needs, accessibly', async (kit) => {

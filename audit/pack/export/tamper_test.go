@@ -91,6 +91,14 @@ func TestStrayFiles(t *testing.T) {
 		m.set(name, "x")
 		_, err := f.verify(m, verify.Options{})
 		refused(t, name, err, "while a document is open")
+		m.set("files/000001/~added.txt", "x")
+		_, err = f.verify(m, verify.Options{})
+		refused(t, name+" and another file", err, "~added.txt")
+		delete(m, "files/000001/~added.txt")
+		m.set(name, strings.Repeat("x", 1025))
+		if _, err = f.verify(m, verify.Options{}); err == nil || strings.Contains(err.Error(), "office") {
+			t.Errorf("a document with the name %s gives %v", name, err)
+		}
 	}
 	litter := []string{".DS_Store", "._index.html", "files/000001/Thumbs.db", "files/desktop.ini"}
 	for _, name := range litter {
@@ -99,6 +107,17 @@ func TestStrayFiles(t *testing.T) {
 	if r, err := f.verify(good, verify.Options{}); err != nil || !slices.Equal(r.Ignored, litter) {
 		t.Errorf("with litter: %+v, %v", r, err)
 	}
+}
+
+func TestConvertedLineEndings(t *testing.T) {
+	f := newFixture(t)
+	f.put("a", "b")
+	m, _ := f.export(pack.Selection{}, 0)
+	for name := range m {
+		m.set(name, strings.ReplaceAll(m.text(name), "\n", "\r\n"))
+	}
+	_, err := f.verify(m, verify.Options{})
+	refused(t, "CRLF", err, "line endings were converted")
 }
 
 // replace edits a cell in the CSV file, in the JSON Lines and in the page alike.

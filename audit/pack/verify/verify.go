@@ -130,6 +130,9 @@ func (c *checker) readReport() error {
 	if c.report, err = pack.ParseReport(text); err == nil {
 		err = c.checkSignature(note, signed)
 	}
+	if err != nil && bytes.HasSuffix(file, []byte("\r\n")) {
+		err = fmt.Errorf("%w; its line endings were converted, as Git and transfers in text mode do, so nothing was verified; get the package again in a ZIP archive, and unpack it without converting text", err)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", pack.ReportFile, err)
 	}

@@ -1,8 +1,8 @@
 // Audit packages and event proofs (§31). The package's own page has the verifier. This module adds what that page leaves
 // to graven verify: handovers, cosignatures, a least size, and the signatures of time stamps.
 import { describe } from '../../../audit/pack/page/check/findings.js';
-import { verifyPackage } from '../../../audit/pack/page/check/package.js';
-import { ProofError, bytesOf, need } from '../../verifier/bytes.js';
+import { isPackage, verifyPackage } from '../../../audit/pack/page/check/package.js';
+import { ProofError, bytesOf } from '../../verifier/bytes.js';
 import { hasWebCrypto } from '../../verifier/encrypted.js';
 import { $, fill, foreign, number, size } from '../lib/show.js';
 import { Authorities, chosenRoots, refuseLapsed } from './evidence.js';
@@ -59,16 +59,15 @@ class Stamps {
 
 /** The report as it claims to be, to choose the inputs by. @type {(folder: Folder, name: string) => Promise<string>} */
 async function claimedReport(folder, name) {
+  if (!(await isPackage(folder))) throw new Error(`${name} is not an audit package, because it has no report.txt that Graven wrote. Choose the folder or the ZIP archive that has that file.`);
   const report = await folder.file('report.txt');
-  if (report) return report.slice(0, 512 << 10).text();
-  need(!(await folder.file('trail.jsonl')) && !(await folder.file('proofs/basis.txt')), 'proof', 'report.txt: the file is missing');
-  throw new Error(`${name} is not an audit package, because it has no report.txt. Choose the folder or the ZIP archive that has that file.`);
+  if (!report) throw new ProofError('proof', 'report.txt: the file is missing');
+  return (await report.slice(0, 512 << 10).text()).replaceAll('\r\n', '\n');
 }
 
 /** @type {(folder: Folder, name: string, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>} */
 export async function checkPackage(folder, name, gaps, signal) {
   const claimed = await claimedReport(folder, name);
-  if (!claimed.includes('graven/audit-package/') && !(await folder.file('SHA256SUMS'))) throw new Error(`${name} is not an audit package. Its report.txt was not written by Graven.`);
   const origin = /^origin (.+)$/m.exec(claimed)?.[1];
   if (!origin) throw new ProofError('format', 'report.txt: it does not name a log');
   const [unsigned, hasStamps] = [!claimed.includes('\n\n'), /^stamped [1-9]/m.test(claimed)];
@@ -84,6 +83,7 @@ export async function checkPackage(folder, name, gaps, signal) {
   let checkpoint;
   const { report, signed, proven, unchecked } = await verifyPackage(folder, isUnknown ? [key] : trust.logs, {
     allowUnsigned: unsigned,
+    gap: (sentence) => gaps.add(sentence),
     checkCheckpoint: (listed) => {
       trust.admit(listed);
       checkpoint ??= listed;

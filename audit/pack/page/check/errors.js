@@ -1,11 +1,29 @@
 // Errors that name a file of the package. In all modules of the page, § refers to docs/format.md.
 import { ProofError } from "../../../../console/verifier/bytes.js";
 
+export class FileError extends ProofError {
+  /**
+   * @param {string} code
+   * @param {string} file
+   * @param {string} message
+   */
+  constructor(code, file, message) {
+    super(code, `${file}: ${message}`);
+    this.file = file;
+  }
+}
+
 /**
  * @param {string} name
  * @param {string} message
  */
-export const wrong = (name, message) => new ProofError("proof", `${name}: ${message}`);
+export const wrong = (name, message) => new FileError("proof", name, message);
+
+/**
+ * Reports whether an error shows that a package was changed. Any other error only keeps it from being verified.
+ * @param {unknown} error
+ */
+export const showsTampering = (error) => error instanceof ProofError && !["version", "unverified"].includes(error.code);
 
 /**
  * Runs a check of a file, and adds the file's name to its error.
@@ -17,7 +35,7 @@ export function within(name, check) {
   try {
     return check();
   } catch (error) {
-    throw error instanceof ProofError ? new ProofError(error.code, `${name}: ${error.message}`) : error;
+    throw error instanceof ProofError ? new FileError(error.code, name, error.message) : error;
   }
 }
 

@@ -1,11 +1,12 @@
 // Verifies an audit package by the rules of §31. It is a second implementation next to graven/audit/pack/verify, and
 // reads the files in the same order, one part at a time. It needs no DOM.
-import { rawOf } from "../../../../console/verifier/bytes.js";
+import { need, rawOf } from "../../../../console/verifier/bytes.js";
 import { quote } from "../../../../console/verifier/json.js";
 import { openNote, parseKey } from "../../../../console/verifier/note.js";
-import { within, wrong } from "./errors.js";
-import { Files } from "./files.js";
+import { FileError, within, wrong } from "./errors.js";
+import { Files, SUMS } from "./files.js";
 import { proven, unchecked } from "./findings.js";
+import { withOriginalLineEndings } from "./lineendings.js";
 import { readBasis, readNamed } from "./part.js";
 import { Plan } from "./plan.js";
 import { COUNTS, openReport } from "./report.js";
@@ -16,7 +17,7 @@ import { Tally } from "./tally.js";
 import { BASIS, readTrail } from "./trail.js";
 import { Versions } from "./versions.js";
 
-/** @import { Counts, Folder, Options, Report, Result } from "./types.js" */
+/** @import { Counts, Folder, Gap, Options, Report, Result } from "./types.js" */
 
 const REPORT = "report.txt";
 const NAMED = "proofs/keys.txt";
@@ -26,12 +27,12 @@ const MAX_NOTE = 512 << 10;
  * @param {Files} files
  * @param {string[]} vkeys
  * @param {boolean} allowUnsigned
+ * @param {Gap} gap
  */
-async function readReport(files, vkeys, allowUnsigned) {
-  if (!(await files.folder.file(REPORT))) throw wrong(REPORT, "the file is missing. Choose the folder that has index.html and report.txt");
+async function readReport(files, vkeys, allowUnsigned, gap) {
   const stream = await files.open(REPORT, MAX_NOTE);
   const raw = await stream.line(MAX_NOTE);
-  const opened = within(REPORT, () => openReport(raw, vkeys, allowUnsigned));
+  const opened = within(REPORT, () => openReport(raw, vkeys, allowUnsigned, gap));
   await files.start(opened.sums, await stream.sum());
   return opened;
 }
@@ -46,17 +47,10 @@ async function readCheckpoint(files, { key, size, root }) {
   if (checkpoint.size !== size || checkpoint.root !== root) throw wrong("checkpoint", "it is not the checkpoint of the report");
 }
 
-/**
- * Verifies the package in a folder. If it is not valid, the error is a ProofError that names the first file that is
- * wrong. Errors from reading the folder are passed on.
- * @param {Folder} folder
- * @param {string[]} vkeys the trusted keys of the log
- * @param {Options} options
- * @returns {Promise<Result>}
- */
-export async function verifyPackage(folder, vkeys, { allowUnsigned = false, progress, checkCheckpoint, checkTokens } = {}) {
+/** @type {(folder: Folder, vkeys: string[], options: Options & { gap: Gap }) => Promise<Result>} */
+async function checkFiles(folder, vkeys, { allowUnsigned = false, gap, progress, checkCheckpoint, checkTokens }) {
   const files = new Files(folder, progress);
-  const { report, sums, signed } = await readReport(files, vkeys, allowUnsigned);
+  const { report, sums, signed } = await readReport(files, vkeys, allowUnsigned, gap);
   await readCheckpoint(files, report);
 
   const rawBasis = await files.read(BASIS);
@@ -83,7 +77,46 @@ export async function verifyPackage(folder, vkeys, { allowUnsigned = false, prog
   await files.expect("pages/index.js", rawOf(`gravenIndex(${quote(report.summary)},[${pages.map(({ entries }) => entries)}]);\n`));
   for (const name of ["index.html", "README.txt"]) await files.finish(await files.open(name));
   await files.end();
-  await refuseStrays(files);
+  await refuseStrays(files, gap);
   const found = { signed, undecodedRows, tokensChecked: Boolean(checkTokens), hosted: Boolean(checkCheckpoint) };
   return { report, signed, pages, tables, proven: proven(report, selector, signed), unchecked: unchecked(report, selector, found) };
+}
+
+/**
+ * Tells a package, even a damaged one, from a folder that was chosen by mistake.
+ * @param {Folder} folder
+ */
+export async function isPackage(folder) {
+  const report = await folder.file(REPORT);
+  if ((await report?.slice(0, MAX_NOTE).text())?.includes("graven/audit-package/")) return true;
+  return Boolean((report && (await folder.file(SUMS))) ?? (await folder.file(BASIS)) ?? (await folder.file("trail.jsonl")));
+}
+
+/**
+ * Verifies the package in a folder. If it was changed, the error is a ProofError that names the first file that is
+ * wrong, whatever the gaps. Gaps alone give a ProofError with the code "unverified". Errors from reading the folder are
+ * passed on.
+ * @param {Folder} folder
+ * @param {string[]} vkeys the trusted keys of the log
+ * @param {Options} options
+ * @returns {Promise<Result>}
+ */
+export async function verifyPackage(folder, vkeys, options = {}) {
+  need(await isPackage(folder), "unverified", "This is not an audit package. Choose the folder that has index.html and report.txt.");
+  /** @type {Set<string>} */
+  const gaps = new Set();
+  /** @type {Gap} */
+  const gap = options.gap ?? ((sentence) => gaps.add(sentence));
+  let done = { files: 0, bytes: 0, share: 0 };
+  const progress = (now = done) => options.progress?.((done = now));
+  const check = (/** @type {Folder} */ view) => checkFiles(view, vkeys, { ...options, gap, progress });
+  const result = await check(folder).catch(async (error) => {
+    // A file that cannot be read again must not withdraw a failure.
+    const original = error instanceof FileError && (await withOriginalLineEndings(folder, error.file, () => progress()).catch(() => null));
+    if (!original) throw error;
+    gap(`Line endings were converted, first in ${error.file}, as Git and transfers in text mode do. Get the package again in a ZIP archive, and unpack it without converting text.`);
+    return check(original);
+  });
+  need(gaps.size === 0, "unverified", [...gaps].join(" "));
+  return result;
 }

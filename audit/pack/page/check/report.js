@@ -1,9 +1,9 @@
 // The report (§31.2).
-import { ProofError, Reader, base64, hash64, hex, need, rawOf, textOf } from "../../../../console/verifier/bytes.js";
+import { Reader, base64, hash64, hex, need, rawOf, textOf } from "../../../../console/verifier/bytes.js";
 import { array, id, integer, key, matching, object, parse, sized, sorted, time, yes } from "../../../../console/verifier/json.js";
 import { LOG, parseKey, signs } from "../../../../console/verifier/note.js";
 
-/** @import { Counts, Report } from "./types.js" */
+/** @import { Counts, Gap, Report } from "./types.js" */
 
 /** @type {(keyof Counts)[]} */
 export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted", "lost"];
@@ -55,21 +55,23 @@ export function readKeys(text) {
 }
 
 /**
- * Reads report.txt, and requires that it names one of the trusted keys and has that key's signature.
+ * Reads report.txt, and checks its signature under the key that it names. An unknown key or no signature is a gap.
  * @param {string} raw
  * @param {string[]} vkeys
  * @param {boolean} allowUnsigned
+ * @param {Gap} gap
  * @returns {{ report: Report, sums: string, signed: boolean }} sums is in hex
  */
-export function openReport(raw, vkeys, allowUnsigned) {
+export function openReport(raw, vkeys, allowUnsigned, gap) {
   const r = new Reader(raw);
   const report = readSummary(r);
   const sums = parse(id, `"${r.line("sums")}"`).slice("sha256:".length);
   const [text, signed, signer] = [raw.slice(0, r.at), r.more, parseKey(report.key)];
-  if (!vkeys.includes(report.key) || signer.name !== report.origin) {
-    throw new ProofError("signature", `the package is from the key ${signer.label}, which is not the one that you entered`);
+  need(signer.type === LOG && signer.name === report.origin, "signature", `the key ${signer.label} is not a key of the log that the report names`);
+  if (!vkeys.includes(report.key)) {
+    gap(`The package is from the key ${signer.label}, which is not the one that you entered. This page cannot tell that from a forgery. Ask for the log's current key through a channel that you trust.`);
   }
-  need(signed || allowUnsigned, "signature", 'the report is not signed. If you expect that, select "Accept an unsigned report"');
+  if (!signed && !allowUnsigned) gap('The report is not signed, and anyone can remove a signature. If you expect a package from a mirror or a backup, select "Accept an unsigned report".');
   if (signed) {
     r.expect(r.skip(rawOf(`\n— ${signer.name} `)), "the signature of the log");
     const signature = base64(r.until("\n"));

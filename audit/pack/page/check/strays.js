@@ -3,14 +3,17 @@ import { excerpt, wrong } from "./errors.js";
 import { SUMS, folderOf } from "./files.js";
 
 /** @import { Files } from "./files.js" */
+/** @import { Gap } from "./types.js" */
 
 const LITTER = /^(\.ds_store|thumbs\.db|desktop\.ini|\.directory)$/i;
+const LOCK = /(^|\/)(~\$[^/]+|\.~lock\.[^/]+#)$/; // of Microsoft Office and LibreOffice
+const MAX_LOCK = 1024; // bytes; it says only who has the document open
 
 /** @param {string} name */
-function stray(name) {
-  const advice = /(^|\/)(~\$|\.~lock\.)[^/]*$/.test(name) ? "; office programs add such a file while a document is open, so close it and verify again" : "";
-  return wrong(excerpt(name), `it is not part of the package${advice}`);
-}
+const stray = (name) => wrong(excerpt(name), "it is not part of the package");
+
+/** @type {(files: Files, name: string) => Promise<boolean>} */
+const isLock = async (files, name) => LOCK.test(name) && ((await files.folder.file(name))?.size ?? 0) <= MAX_LOCK;
 
 /**
  * Returns the names in one folder, without those that an operating system adds.
@@ -40,8 +43,10 @@ async function findStray(files, names) {
  * Requires that the package has no file and no folder but those that were checked. It compares the number of files in
  * each folder, so it needs no list of all names.
  * @param {Files} files
+ * @param {Gap} gap receives the first lock file
  */
-export async function refuseStrays(files) {
+export async function refuseStrays(files, gap) {
+  let lock = "";
   const folders = new Set([""]);
   for (let folder of files.counts.keys()) {
     for (; !folders.has(folder); folder = folderOf(folder)) folders.add(folder);
@@ -50,7 +55,12 @@ export async function refuseStrays(files) {
     const found = await list(files, folder);
     const unknown = found.find(({ name, isFolder }) => isFolder && !folders.has(name));
     if (unknown) throw stray(unknown.name);
-    const names = found.filter(({ isFolder }) => !isFolder).map(({ name }) => name);
+    const names = [];
+    for (const { name } of found.filter(({ isFolder }) => !isFolder)) {
+      if (await isLock(files, name)) lock ||= name;
+      else names.push(name);
+    }
     if (names.length !== (files.counts.get(folder) ?? 0)) throw await findStray(files, names);
   }
+  if (lock) gap(`${excerpt(lock)} is not part of the package. Office programs add such a file while a document is open. Close the document without saving it, delete that file if it stays, and choose the folder again.`);
 }

@@ -5,12 +5,19 @@ import type { Chain } from "./evidence.js";
 
 /** A folder that the reader has chosen. Names are relative to it and use "/"; its own name is "". */
 export interface Folder {
+  /** Whether `list` omits some names, none of which a package can have. */
+  hidesFiles?: boolean;
   /** Resolves to null if there is no such file. */
   file(name: string): Promise<Blob | null>;
   list(folder: string): AsyncIterable<{ name: string; isFolder: boolean }>;
 }
 
+/** Records what keeps a package from being verified without showing tampering. The checks continue. */
+export type Gap = (sentence: string) => void;
+
 export interface Options {
+  /** Receives the gaps, which otherwise cause an error. After a gap, the caller must not show the result as verified. */
+  gap?: Gap;
   /** Accept a report without a signature. */
   allowUnsigned?: boolean;
   /** Called as files are read, with the share of SHA256SUMS that is done. It may throw to stop the verification. */

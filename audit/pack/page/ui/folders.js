@@ -29,7 +29,8 @@ export function pickedFolder(files) {
 }
 
 /**
- * A dropped folder. Files are opened one by one, so its size does not matter.
+ * A dropped folder. Files are opened one by one, so its size does not matter. Chromium omits the names that it
+ * considers unsafe, and the API that lists them all does not work from a file: URL.
  * @param {FileSystemDirectoryHandle} top
  * @returns {Folder}
  */
@@ -46,6 +47,7 @@ export function droppedFolder(top) {
     return handle;
   };
   return {
+    hidesFiles: true,
     async file(path) {
       const names = path.split("/");
       const name = String(names.pop());

@@ -1,6 +1,6 @@
 // The page of an audit package. It lists what the folder next to it claims, until a chosen folder is verified. From
 // then on it shows only that folder. A change of the key, the folder or the options withdraws the verdict.
-import { ProofError } from "../../../../console/verifier/bytes.js";
+import { showsTampering } from "../check/errors.js";
 import { describe } from "../check/findings.js";
 import { verifyPackage } from "../check/package.js";
 import { readKeys } from "../check/report.js";
@@ -14,6 +14,8 @@ import { claimedSource, verifiedSource } from "./sources.js";
 /** @import { Folder, Options, Result, Source } from "../check/types.js" */
 
 const CLAIMS = "Everything below is only what the folder of this page claims.";
+const HIDDEN = " Trust only the files that are listed below: in a dropped folder, the browser hides some added files, such as shortcuts " +
+  "and names that begin with ~. To check for those too, choose the folder with the button.";
 const [keyInput, folderInput, unsignedInput] = ["key", "folder", "unsigned"].map((id) => find(id, HTMLInputElement));
 const [chooseButton, startButton, stopButton] = ["choose", "start", "stop"].map((id) => find(id, HTMLButtonElement));
 const records = new Records();
@@ -27,7 +29,7 @@ let running;
 let showsVerified = false;
 
 /**
- * @param {"unverified" | "running" | "failed" | "verified" | "partial"} state
+ * @param {"unverified" | "running" | "inconclusive" | "failed" | "verified" | "partial"} state
  * @param {string} headline
  * @param {string} detail
  */
@@ -69,7 +71,7 @@ function showResult({ name, folder }, result) {
   const limits = [!signed && "the report is not signed", !report.complete && "not proven complete"].filter(Boolean).join(", and ");
   const other = claimed.source?.report.summary === report.summary ? "" : " This is not the package next to this page.";
   const detail = `The folder ${JSON.stringify(name)} holds ${describe(report.selection)} of ${report.origin}, up to record ${report.position}.`;
-  announce(limits ? "partial" : "verified", limits ? `Verified, but ${limits}` : "Verified", `${detail}${other} The report and the records below are from that folder.`);
+  announce(limits ? "partial" : "verified", limits ? `Verified, but ${limits}` : "Verified", `${detail}${other} The report and the records below are from that folder.${folder.hidesFiles ? HIDDEN : ""}`);
 }
 
 /**
@@ -107,8 +109,10 @@ async function verify() {
     const result = await verifyPackage(target.folder, keys, { allowUnsigned: unsignedInput.checked, progress: progressUntil(signal) });
     if (!signal.aborted) showResult(target, result);
   } catch (error) {
-    const headline = error instanceof ProofError && error.code !== "version" ? "Verification failed" : "The package could not be verified";
-    if (!signal.aborted) announce("failed", headline, `In the folder ${JSON.stringify(target.name)}: ${messageOf(error).replace(/\.$/, "")}. ${CLAIMS}`);
+    if (signal.aborted) return;
+    const detail = `In the folder ${JSON.stringify(target.name)}: ${messageOf(error).replace(/\.$/, "")}.`;
+    if (showsTampering(error)) announce("failed", "Verification failed", `${detail} ${CLAIMS}`);
+    else announce("inconclusive", "The package could not be verified", `${detail} Do not rely on it until this page has verified it. ${CLAIMS}`);
   }
   if (!signal.aborted) find("verdict", HTMLElement).scrollIntoView({ block: "nearest" });
 }
