@@ -36,15 +36,21 @@ func (c *Client) Maintenance() *Maintenance { return &Maintenance{c.line} }
 
 // Vaults lists, by name, the vaults in which the caller has the role audit or admin. A cluster node lists those of its region.
 func (m *Maintenance) Vaults(ctx context.Context) ([]maintenance.Vault, error) {
+	list, err := m.VaultList(ctx)
+	return list.Vaults, err
+}
+
+// VaultList is like [Maintenance.Vaults], and also says whether the list may lack a vault.
+func (m *Maintenance) VaultList(ctx context.Context) (maintenance.VaultList, error) {
+	var said maintenance.VaultList
 	text, err := m.line.get(ctx, "/vaults", proof.MaxFile)
 	if err != nil {
-		return nil, err
+		return said, err
 	}
-	var said struct{ Vaults []maintenance.Vault }
 	if err := json.Unmarshal(text, &said); err != nil {
-		return nil, lie(fmt.Errorf("the list of vaults: %w", err))
+		return maintenance.VaultList{}, lie(fmt.Errorf("the list of vaults: %w", err))
 	}
-	return said.Vaults, nil
+	return said, nil
 }
 
 // CheckOptions say how a server checks a vault.

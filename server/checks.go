@@ -23,7 +23,7 @@ const jsonLines = "application/jsonl"
 // be opened, so that no check or backup leaves one out in silence.
 func (s *Server) listVaults(r *http.Request) (any, error) {
 	ctx := context.WithValue(r.Context(), demandKey{}, demand{age: -1})
-	names, err := s.currentVaults(ctx)
+	names, partial, err := s.currentVaults(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +50,7 @@ func (s *Server) listVaults(r *http.Request) (any, error) {
 			list = append(list, maintenance.Vault{Name: name})
 		}
 	}
-	return object{"vaults": list}, errors.Join(ctx.Err(), leaseOf(ctx).check())
+	return maintenance.VaultList{Vaults: list, Partial: partial}, errors.Join(ctx.Err(), leaseOf(ctx).check())
 }
 
 // flagsOf reads query parameters that are true or false.

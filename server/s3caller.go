@@ -98,7 +98,7 @@ func (c *s3Caller) Reserve(bytes int64) error { return reserve(c.context(), byte
 
 func (c *s3Caller) Buckets() (list []*graven.Vault, err error) {
 	s := c.gate.s
-	names, err := s.currentVaults(c.context())
+	names, _, err := s.currentVaults(c.context()) // S3 cannot mark a list as partial
 	if err != nil {
 		return nil, err
 	}

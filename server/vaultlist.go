@@ -18,8 +18,9 @@ import (
 const listWithin = 3 * time.Second
 
 // currentVaults lists this node's vaults, including one that was just created through another node. A node that cannot
-// catch up in time lists what it has, so that one shard without a leader does not hide the others.
-func (s *Server) currentVaults(ctx context.Context) ([]string, error) {
+// catch up in time lists what it has, so that one shard without a leader does not hide the others. The list is then
+// partial: it may lack a vault.
+func (s *Server) currentVaults(ctx context.Context) (names []string, partial bool, err error) {
 	if s.region != nil {
 		within, cancel := context.WithTimeout(ctx, listWithin)
 		defer cancel()
@@ -27,8 +28,10 @@ func (s *Server) currentVaults(ctx context.Context) ([]string, error) {
 		for ; err == nil && s.region.Incomplete(); err = within.Err() { // a new replica opens a moment later
 			time.Sleep(10 * time.Millisecond)
 		}
+		partial = err != nil
 	}
-	return s.store.Vaults(ctx)
+	names, err = s.store.Vaults(ctx)
+	return names, partial, err
 }
 
 // completeList prepares a list of vaults from which nothing is missing in silence, if the request asks for one. A node

@@ -70,6 +70,9 @@ func TestNodeCatchesUpBeforeItListsVaults(t *testing.T) {
 					if !strings.Contains(got, "main") || strings.Contains(got, "fresh") != c.listed {
 						t.Errorf("expected main, and fresh only if %v: %s", c.listed, got)
 					}
+					if way == "HTTP" && strings.Contains(got, `"partial":true`) == c.listed {
+						t.Errorf("expected the list to be partial exactly if it lacks fresh: %s", got)
+					}
 					if waited := time.Since(f.began).Round(time.Second); waited != c.waits {
 						t.Errorf("the list took %v, expected %v", waited, c.waits)
 					}

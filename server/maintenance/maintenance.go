@@ -17,6 +17,13 @@ type Vault struct {
 	BlockBytes int64  `json:"blockBytes"`
 }
 
+// VaultList is the answer to GET /vaults.
+type VaultList struct {
+	Vaults []Vault `json:"vaults"`
+	// Partial is set by a cluster node that has not caught up, and so may not know every vault of its region.
+	Partial bool `json:"partial,omitempty"`
+}
+
 // Event is one line of a stream.
 type Event struct {
 	// Begin names the vault that is checked from now on.

@@ -264,7 +264,7 @@ func (b *backupRun) noteOmissions() {
 		}
 		b.a.Talk("The signing keys%s are not in this backup, and a restored vault cannot be written without them. "+
 			"Keep a copy of each vault's meta/keys/priv elsewhere, or back up with --with-keys%s. "+
-			"A key backup under a recovery key also has the signing keys in that folder (see: graven manual key-backup). "+
+			"A key backup under a recovery key also has the keys in meta/keys/priv (see: graven manual key-backup). "+
 			"If a signer or an envelope holds the keys, copy them from its folder.", which(b.keyless, b.keyed), where)
 	}
 	if ledger, found := ledgerOf(b.names[0], b.all); found && b.a.Conf.VaultGiven && len(b.items) > 0 {

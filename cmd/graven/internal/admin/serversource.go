@@ -36,11 +36,14 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 	if s.server, err = client.NewMaintenance(o); err != nil {
 		return nil, c, cli.Usage("%w", err)
 	}
-	list, err := s.server.Vaults(ctx)
+	list, err := s.server.VaultList(ctx)
 	if err != nil {
 		return nil, c, target.Answered(err)
 	}
-	for _, v := range list {
+	if list.Partial && !a.Conf.VaultGiven {
+		a.Talk("warning: this node has not caught up with its cluster, so a vault may be left out; run the command again later, or against another node")
+	}
+	for _, v := range list.Vaults {
 		if err := graven.CheckName(v.Name); err != nil { // it becomes the name of a folder
 			return nil, c, fmt.Errorf("%w: its list of vaults: %w", client.ErrLie, err)
 		}

@@ -1,0 +1,37 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"strings"
+	"testing"
+)
+
+func TestPartialListOfVaultsGivesAWarning(t *testing.T) {
+	const warning = "a vault may be left out"
+	l := newTreeLab(t)
+	l.serve()
+	current := l.global[1]
+	address, err := url.Parse(current)
+	l.check(err)
+	routes := http.NewServeMux()
+	routes.Handle("/", httputil.NewSingleHostReverseProxy(address))
+	routes.HandleFunc("/vaults", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, `{"vaults":[{"name":"main"}],"partial":true}`)
+	})
+	lagging := httptest.NewServer(routes)
+	defer lagging.Close()
+
+	l.global = nil
+	for flags, expected := range map[string]bool{current: false, lagging.URL: true, lagging.URL + " --vault main": false} {
+		for _, command := range []string{"check", "backup " + t.TempDir()} {
+			line := command + " --server " + flags
+			if said := l.ok(line).talked; strings.Contains(said, warning) != expected {
+				t.Errorf("graven %s: expected the warning only if %v: %s", line, expected, said)
+			}
+		}
+	}
+}
