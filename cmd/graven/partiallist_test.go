@@ -8,10 +8,12 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"graven/cmd/graven/internal/cli"
 )
 
 func TestPartialListOfVaultsGivesAWarning(t *testing.T) {
-	const warning = "a vault may be left out"
+	const warning = "may not know every vault"
 	l := newTreeLab(t)
 	l.serve()
 	current := l.global[1]
@@ -28,10 +30,11 @@ func TestPartialListOfVaultsGivesAWarning(t *testing.T) {
 	l.global = nil
 	for flags, expected := range map[string]bool{current: false, lagging.URL: true, lagging.URL + " --vault main": false} {
 		for _, command := range []string{"check", "backup " + t.TempDir()} {
-			line := command + " --server " + flags
-			if said := l.ok(line).talked; strings.Contains(said, warning) != expected {
-				t.Errorf("graven %s: expected the warning only if %v: %s", line, expected, said)
+			line := command + " -o json --server " + flags
+			if said := l.ok(line); strings.Contains(said.talked, warning) != expected || strings.Contains(said.out, warning) != expected {
+				t.Errorf("graven %s: expected the warning only if %v: %+v", line, expected, said)
 			}
 		}
 	}
+	l.exits(cli.ExitNotFound, "check --vault late --server "+lagging.URL, warning)
 }

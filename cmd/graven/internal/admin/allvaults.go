@@ -25,6 +25,16 @@ type coverage struct {
 	all   []string // of the store
 	names []string // to work on: the default vault first, the others by name, copies for lanes last
 	info  map[string]graven.VaultInfo
+
+	warning string // why a vault may be missing from all
+}
+
+// withWarning returns a vault's warnings for the JSON output, with that about the list of vaults.
+func (c *coverage) withWarning(warnings []string) []string {
+	if c.warning == "" {
+		return warnings
+	}
+	return append(slices.Clone(warnings), c.warning)
 }
 
 // cover looks at the store's vaults without opening any.
@@ -195,8 +205,8 @@ func endsCommand(ctx context.Context, err error) bool {
 
 // vaultNote prints a note about one vault, with its name if there are several.
 func (o *outcomes) vaultNote(name, text string) {
-	if o.several {
-		text = fmt.Sprintf("vault %q: %s", name, text)
+	if prefix := fmt.Sprintf("vault %q: ", name); o.several && !strings.HasPrefix(text, prefix) {
+		text = prefix + text
 	}
 	o.a.Talk("note: %s", cli.OneLine(text))
 }

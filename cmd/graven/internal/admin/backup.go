@@ -218,8 +218,8 @@ func (b *backupRun) vault(name string, copyTo copyFunc) (*graven.BackupReport, e
 		"vault": r.Vault, "id": r.ID, "origin": r.Origin, "size": r.Size, "root": r.Root.String(), "time": cli.FormatTime(r.Time),
 		"before": r.Before, "files": r.Files, "bytes": r.Bytes, "written": r.Written, "keys": r.Keys,
 	}
-	if len(r.Warnings) > 0 {
-		item["warnings"] = r.Warnings
+	if warnings := b.withWarning(r.Warnings); len(warnings) > 0 {
+		item["warnings"] = warnings
 	}
 	b.add(item, text)
 	if noKeys && !r.Keys && !b.info[name].Mirror { // a mirror never has keys

@@ -209,7 +209,7 @@ func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
 
 // report prints the notes and findings of a vault, and keeps its verdict for the end.
 func (c *checkRun) report(r *graven.Report) error {
-	warnings := c.printNotes(r)
+	warnings := c.withWarning(c.printNotes(r))
 	if err := c.printFindings(r.Vault, r.Findings[min(c.printed[r.Vault], len(r.Findings)):]); err != nil {
 		return err
 	}

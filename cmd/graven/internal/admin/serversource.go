@@ -40,14 +40,15 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 	if err != nil {
 		return nil, c, target.Answered(err)
 	}
-	if list.Partial && !a.Conf.VaultGiven {
-		a.Talk("warning: this node has not caught up with its cluster, so a vault may be left out; run the command again later, or against another node")
-	}
 	for _, v := range list.Vaults {
 		if err := graven.CheckName(v.Name); err != nil { // it becomes the name of a folder
 			return nil, c, fmt.Errorf("%w: its list of vaults: %w", client.ErrLie, err)
 		}
 		s.vaults[v.Name], c.all = v, append(c.all, v.Name)
+	}
+	if list.Partial && (!a.Conf.VaultGiven || !slices.Contains(c.all, a.Conf.Vault)) {
+		c.warning = "this node has not caught up with its cluster, so it may not know every vault; run the command again later, or against another node"
+		a.Talk("warning: %s", c.warning)
 	}
 	c.choose(a, s.Describe)
 	return s, c, nil
