@@ -1,5 +1,6 @@
 // The legal holds in force, and the forms that place and release one.
 import { withApproval } from './lib/approvers.js';
+import { downloadPackage } from './lib/auditpackage.js';
 import { readCatalog } from './lib/catalog.js';
 import { authorCells, listed } from './lib/factlist.js';
 import { cut, factPrefix, scopeText } from './lib/facts.js';
@@ -26,10 +27,11 @@ async function showHolds(vault, release) {
   async function* rows() {
     for await (const { seq, name, note } of listed(vault, 'hold', page)) {
       const [matter, scope] = cut(name, '/');
-      yield [foreign(matter), foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), ...(release ? [button('Release', () => release(name))] : [])];
+      const download = button('Download zip', () => downloadPackage(matter, { hold: matter }));
+      yield [foreign(matter), foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq)), download, ...(release ? [button('Release', () => release(name))] : [])];
     }
   }
-  await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', ...(release ? ['Action'] : [])], rows(), 25);
+  await growing($('holds'), 'Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record', 'Audit package', ...(release ? ['Action'] : [])], rows(), 25);
 }
 
 /** @param {Vault} vault */

@@ -92,10 +92,10 @@ story('a document is found, held and packaged, and its hold is released only aft
   assert.match(remote('hold list'), /case 17.*contracts\/lease.txt.*olga/);
   await accessible(kit, 'holds');
 
-  await leave(() => page.goBack());
-  await press('Download audit package…');
   const [download] = await Promise.all([page.waitForEvent('download'), press('Download zip')]);
   sh(`python3 -m zipfile -e '${await download.path()}' office-package`);
+  assert.equal(download.suggestedFilename(), 'case 17-audit-package.zip');
+  assert.match(sh('cat office-package/report.txt office-package/trail.csv'), /selection \{"hold":"case 17"\}.*,contracts\/lease.txt,/s);
   const offline = await kit.context.newPage();
   await kit.context.setOffline(true);
   await offline.goto(`${pathToFileURL('office-package')}/index.html`);
@@ -294,7 +294,7 @@ story('an auditor sees who has access and what expires, and is offered no change
   assert.equal(await text('#soon'), 'None.');
   for (const name of ['holds', 'erase', 'upload', 'approvals']) {
     await visit(`${name}?vault=main`);
-    assert.equal(await page.locator('main form:visible, td button').count(), 0);
+    assert.equal(await page.locator('main form:visible, td button').filter({ hasNotText: /^Download zip$/ }).count(), 0);
   }
   await login(server, vkey, reader);
   await visit('access?vault=main');

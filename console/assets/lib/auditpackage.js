@@ -21,7 +21,7 @@ async function download(name, parameters) {
     throw new ApiError('unavailable', 'The transfer of the package was broken off. Try again. If it fails again, a value may be damaged or lack its data key: graven export --audit-package gives the cause.');
   });
   save(name, [archive]);
-  fill($('saved'), 'Saved ', foreign(name), `, ${size(archive.size)}. To verify it, extract all its files into a new folder, open `, code('index.html'), ' there, enter the verifier key, and choose that folder. That needs no network.');
+  fill($('saved'), 'Saved ', foreign(name), `, ${size(archive.size)}. To verify it, extract all its files into an empty folder that does not hold the zip file itself, open `, code('index.html'), ' there, enter the verifier key, and choose that folder. That needs no network.');
 }
 
 /** @param {string} name @param {import('./parameters.js').Query} parameters */
@@ -38,6 +38,16 @@ async function downloadOrExplain(name, parameters) {
         button('Download it unsigned', () => downloadOrExplain(name, { ...parameters, unsigned: true }))));
     } else throw error;
   }
+}
+
+/**
+ * Saves the package of a selection, and reports in the element "saved". The days are optional, and in UTC.
+ * @param {string} title @param {import('./parameters.js').Query} selection
+ */
+export function downloadPackage(title, selection, first = '', last = '') {
+  // Windows extracts into a folder of this name, and limits the length of a path.
+  const name = `${[Array.from(title).slice(0, 40).join(''), 'audit-package', first && `from-${first}`, last && `to-${last}`].filter(Boolean).join('-')}.zip`;
+  return downloadOrExplain(name, { ...selection, ...dayRange(first, last) });
 }
 
 const clearSaved = () => fill($('saved'));
@@ -61,12 +71,10 @@ export function offerPackage(offer) {
   form.onsubmit = action(async () => {
     clearSaved();
     const [first, last] = ['package-first', 'package-last'].map((id) => element(id, HTMLInputElement).value);
-    // Windows extracts into a folder of this name, and limits the length of a path.
-    const name = `${[Array.from(offer.name).slice(0, 40).join(''), 'audit-package', first && `from-${first}`, last && `to-${last}`].filter(Boolean).join('-')}.zip`;
     const submit = element('package-save', HTMLButtonElement);
     submit.disabled = true;
     try {
-      await downloadOrExplain(name, { ...offer.selection, ...dayRange(first, last) });
+      await downloadPackage(offer.name, offer.selection, first, last);
     } finally {
       submit.disabled = false;
     }
