@@ -103,7 +103,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   const { listed, marks, search, drop, verdict } = await open(kit, 'trades');
   await listed('of 3.');
   await page.fill('#key', `\ufeff ${vkey} `);
-  assert.match(await drop('whole'), /^Verified: The folder "whole" holds the whole vault .* This is not the package next to this page/);
+  assert.match(await drop('whole'), /^Verified, but hidden files were not checked: The folder "whole" holds the whole vault .* This is not the package next to this page/);
   await listed('Entries 1 to 100 of 1,016.');
   assert.deepEqual(await marks(), ['verified']);
   assert.match(await text('#unchecked'), /certificate chains.*1000 of 1014.*Cosignatures.*This page itself/);
@@ -212,7 +212,7 @@ story('a package with a removed, added or changed record fails', async (kit) => 
 
   writeFileSync(`${copy('trades', 'files')}/files/.DS_Store`, '');
   for (const give of [pick, drop]) {
-    assert.match(await give('files'), /^Verified:/);
+    assert.match(await give('files'), give === pick ? /^Verified:/ : /^Verified, but hidden files were not checked:/);
     writeFileSync('files/files/000001/extra.txt', '');
     assert.match(await give('files'), /^Verification failed: .*files\/000001\/extra.txt: it is not part of the package/);
     rmSync('files/files/000001/extra.txt');
@@ -254,7 +254,7 @@ story('the page of a package is red only for tampering, and nothing hides that',
   await expect('failed', 'disguised', 'report.txt: the file is missing');
   await expect('inconclusive', 'trades/proofs', 'not an audit package');
   await assertAccessible(page);
-  assert.match(await drop('trades'), /^Verified: .* hides some added files/);
+  assert.match(await drop('trades'), /^Verified, but hidden files were not checked: .* hides some added files/);
   assert.match(await pick('trades'), /^Verified: .* from that folder\.$/);
 });
 

@@ -112,8 +112,10 @@ run(`graven prove note --cosigned --out cosigned.proof
 for (const [name, ending] of [['unix', '\n'], ['windows', '\r\n']]) write(`${name}.txt`, `${'x'.repeat((1 << 20) - 1)}${ending}last${ending}`);
 run(`graven init --store office --origin ledger.example/office > office.vkey; graven --store office retention set people --encrypt
   graven --store office put unix.txt unix.txt --class people; graven --store office put windows.txt windows.txt
+  printf '\\357\\273\\277a,b\\r\\n' > sheet.csv; graven --store office put sheet.csv sheet.csv
   graven --store office sql "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)"
   graven --store office export texts --audit-package; zip -qr -ll lf.zip texts; unzip -q lf.zip -d lf
+  echo a,b > "$(ls lf/texts/files/*/*sheet*)" # as dos2unix leaves it
   checkout() { git init -q $1.git; git -C $1.git --work-tree=../$1 -c core.autocrlf=false add .; git -C $1.git -c core.autocrlf=true checkout-index -a --prefix=../crlf-$1/; }
   for name in texts package changed events; do checkout $name; done
   for name in package changed; do cp -a $name open-$name; echo Ann > "open-$name/.~lock.trail.csv#"; done`);

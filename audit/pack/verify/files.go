@@ -110,7 +110,7 @@ func (f *files) listed(name string, id record.ID, size int64) error {
 	switch got := string(line); {
 	case got == sumLine(name, id):
 	case len(got) > 64 && got[64:] == "  "+name+"\n":
-		return wrong(name, "the file was changed: its SHA-256 is %s, but %s has %.64q", id.Hex(), layout.Sums, got)
+		return wrong(name, "the file was changed: its SHA-256 is %s, but %s has %.64q; if a program may have saved it again or converted its line endings, unpack the original into an empty folder and verify that", id.Hex(), layout.Sums, got)
 	default:
 		return wrong(layout.Sums, "expected the line of %s, found %.200q", name, got)
 	}

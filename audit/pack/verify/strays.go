@@ -81,13 +81,13 @@ func (f *files) strays() (litter []string, err error) {
 		}
 	}
 	if lock != "" {
-		return nil, fmt.Errorf("%w; office programs add such a file while a document is open, so close the document without saving it, delete that file if it stays, and verify again", stray(lock))
+		return nil, wrong(fmt.Sprintf("%q", lock), "it is not part of the package; office programs add such a file while a document is open, so close the document without saving it, delete that file if it stays, and verify again")
 	}
 	return litter, nil
 }
 
 func stray(name string) error {
-	return wrong(fmt.Sprintf("%q", name), "it is not part of the package")
+	return wrong(fmt.Sprintf("%q", name), "it is not part of the package; if you or one of your programs put it there, move it out and verify again")
 }
 
 // findStray returns the error for a folder that has a file which SHA256SUMS does not list.

@@ -150,7 +150,7 @@ func (c *checker) checkSignature(note proof.Note, signed bool) error {
 		return err
 	}
 	if !slices.Contains(c.verifier.LogKeys(), c.report.Key) || key.Name() != c.report.Checkpoint.Origin {
-		return fmt.Errorf("%w: the package is from the key %s, which is not one that you gave; if the log's key has changed, use a handover proof, or the new key if the log has a new origin", proof.ErrSignature, key.KeyName())
+		return fmt.Errorf("%w: the package is from the key %s, which is not one that you gave; check that your key is for this log; if the log's key has changed, use a handover proof, or the new key if the log has a new origin", proof.ErrSignature, key.KeyName())
 	}
 	if !signed && c.options.AllowUnsigned {
 		return nil

@@ -38,10 +38,11 @@ async function converted(stream, ending) {
  */
 async function original(open, name, blob, sum) {
   if (!blob || !sum || (await blob.slice(0, BINARY_WITHIN).text()).includes("\0") || (await open(name, blob).sum()) === sum) return null;
-  for (const ending of ["\n", "\r\n"]) {
+  const marked = new Blob(["\ufeff", blob]); // dos2unix also removes a byte order mark
+  for (const [text, ending] of /** @type {const} */ ([[blob, "\n"], [blob, "\r\n"], [marked, "\r\n"], [marked, "\n"]])) {
     const hash = new SHA256();
-    await convert(open(name, blob), ending, (chunk) => hash.update(chunk));
-    if (hex(rawOf(hash.digest())) === sum) return converted(open(name, blob), ending);
+    await convert(open(name, text), ending, (chunk) => hash.update(chunk));
+    if (hex(rawOf(hash.digest())) === sum) return converted(open(name, text), ending);
   }
   return null;
 }

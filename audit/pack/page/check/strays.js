@@ -10,7 +10,7 @@ const LOCK = /(^|\/)(~\$[^/]+|\.~lock\.[^/]+#)$/; // of Microsoft Office and Lib
 const MAX_LOCK = 1024; // bytes; it says only who has the document open
 
 /** @param {string} name */
-const stray = (name) => wrong(excerpt(name), "it is not part of the package");
+const stray = (name) => wrong(excerpt(name), "it is not part of the package, so nothing vouches for it. If you or one of your programs put it there, move it out and choose the folder again");
 
 /** @type {(files: Files, name: string) => Promise<boolean>} */
 const isLock = async (files, name) => LOCK.test(name) && ((await files.folder.file(name))?.size ?? 0) <= MAX_LOCK;

@@ -13,7 +13,7 @@ import { claimedSource, verifiedSource } from "./sources.js";
 
 /** @import { Folder, Options, Result, Source } from "../check/types.js" */
 
-const CLAIMS = "Everything below is only what the folder of this page claims.";
+const CLAIMS = "The report and the records below are not verified.";
 const HIDDEN = " Trust only the files that are listed below: in a dropped folder, the browser hides some added files, such as shortcuts " +
   "and names that begin with ~. To check for those too, choose the folder with the button.";
 const [keyInput, folderInput, unsignedInput] = ["key", "folder", "unsigned"].map((id) => find(id, HTMLInputElement));
@@ -68,7 +68,7 @@ function showResult({ name, folder }, result) {
   for (const list of /** @type {const} */ (["proven", "unchecked"])) {
     find(list, HTMLElement).replaceChildren(...result[list].map((sentence) => element("li", visible(sentence))));
   }
-  const limits = [!signed && "the report is not signed", !report.complete && "not proven complete"].filter(Boolean).join(", and ");
+  const limits = [!signed && "the report is not signed", !report.complete && "not proven complete", folder.hidesFiles && "hidden files were not checked"].filter(Boolean).join(", and ");
   const other = claimed.source?.report.summary === report.summary ? "" : " This is not the package next to this page.";
   const detail = `The folder ${JSON.stringify(name)} holds ${describe(report.selection)} of ${report.origin}, up to record ${report.position}.`;
   announce(limits ? "partial" : "verified", limits ? `Verified, but ${limits}` : "Verified", `${detail}${other} The report and the records below are from that folder.${folder.hidesFiles ? HIDDEN : ""}`);
@@ -96,7 +96,7 @@ async function verify() {
     keys = readKeys(keyInput.value);
   } catch (error) {
     keyInput.focus();
-    return reset(keyInput.value ? `The key cannot be used: ${messageOf(error)}.` : "Enter the log's verifier key, and press Verify.");
+    return reset(keyInput.value ? `The key cannot be used: ${messageOf(error)}. Copy the whole line again.` : "Enter the log's verifier key, and press Verify.");
   }
   if (!target) {
     chooseButton.focus();

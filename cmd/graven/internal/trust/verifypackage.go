@@ -44,7 +44,11 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 		return cli.Usage("%s is an archive; unpack it, and give the proof or the folder of the audit package", name)
 	}
 	if !isFolder(name) {
-		return verify(cmd.Context(), a, name, o)
+		err = verify(cmd.Context(), a, name, o)
+		if dir := filepath.Dir(name); err != nil && slices.Contains([]string{"index.html", pack.ReportFile, "SHA256SUMS"}, filepath.Base(name)) && isFolder(filepath.Join(dir, "proofs")) {
+			err = cli.WithHint(err, "This file is part of an audit package. Give the package's folder instead: "+cli.Quote(cli.OneLine(dir)))
+		}
+		return err
 	}
 	if !looksLikePackage(name) {
 		return cli.WithHint(cli.Usage("%s is a directory, but not an audit package: it has no %s", name, pack.ReportFile),
