@@ -1,6 +1,6 @@
 // Package consumer_test builds and runs the programs of docs/build/go.md as a user would: in a module
-// outside the checkout that depends on this one through a replace directive. With -short it uses a
-// workspace instead, which shares the build cache of the checkout.
+// outside the checkout that depends on this one through a replace directive. With -short it builds them
+// with the checkout's go.mod instead, which shares the checkout's build cache.
 package consumer_test
 
 import (
@@ -79,29 +79,29 @@ func block(t *testing.T, section, language string) string {
 	return blocks[0][1]
 }
 
-// build compiles a program in a new module and returns the module's folder.
+// build compiles a program in a new folder outside the checkout, and returns the folder.
 //
-// The page runs "go mod tidy", which also downloads what the tests of dependencies import. To stay
-// offline, the module starts with this module's checksums and lets "go build" add the requirements.
+// The page runs "go mod tidy", which downloads the whole module graph. This test stays offline, and can count only on
+// the modules that it was compiled with. So the new module starts with this module's requirements and checksums.
 func build(t *testing.T, program string) string {
 	t.Helper()
 	checkout, err := filepath.Abs(repository)
 	must(t, err)
-	sums, err := os.ReadFile(filepath.Join(checkout, "go.sum"))
-	must(t, err)
 	dir := t.TempDir()
-	must(t, os.WriteFile(filepath.Join(dir, "go.sum"), sums, 0o600))
-	must(t, os.WriteFile(filepath.Join(dir, "main.go"), []byte(program), 0o600))
+	source := filepath.Join(dir, "main.go")
+	must(t, os.WriteFile(source, []byte(program), 0o600))
 	offline := []string{"GOPROXY=off", "GONOPROXY=none", "GOSUMDB=off", "GOWORK=off"}
-	run(t, dir, offline, "go", "mod", "init", "example.com/ledger")
 	if testing.Short() {
-		workspace := append(offline, "GOWORK="+filepath.Join(dir, "go.work"))
-		run(t, dir, workspace, "go", "work", "init", ".", checkout)
-		run(t, dir, workspace, "go", "build", "-mod=readonly", "-ldflags=-s -w")
+		run(t, checkout, offline, "go", "build", "-ldflags=-s -w", "-o", filepath.Join(dir, "ledger"), source)
 		return dir
 	}
-	run(t, dir, offline, "go", "mod", "edit", "-replace", "graven="+checkout)
-	run(t, dir, offline, "go", "build", "-mod=mod")
+	for _, name := range []string{"go.mod", "go.sum"} {
+		text, err := os.ReadFile(filepath.Join(checkout, name))
+		must(t, err)
+		must(t, os.WriteFile(filepath.Join(dir, name), text, 0o600))
+	}
+	run(t, dir, offline, "go", "mod", "edit", "-module", "example.com/ledger", "-require", "graven@v0.0.0", "-replace", "graven="+checkout)
+	run(t, dir, offline, "go", "build", "-ldflags=-s -w")
 	return dir
 }
 
