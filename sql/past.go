@@ -33,7 +33,7 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 		if r.Watched {
 			r.Read(span.From, span.To)
 		}
-		lines, rows := map[uint64]*record.Record{}, l.Numbered(r.View, span, s.tick)
+		lines, rows := map[uint64]*record.Record{}, l.History(r.View, span, s.tick)
 		if written != nil {
 			rows = l.Written(r.View, span, written[0], written[1], s.tick)
 		}

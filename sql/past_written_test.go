@@ -205,10 +205,10 @@ func TestHistoryOfFirstRelease(t *testing.T) {
 		k.wants(strings.Join(r.Rows, "\n"), "SELECT * FROM pay AS OF SYSTEM TIME "+at[i]+" ORDER BY id")
 	}
 	k.wants(strings.Join([]string{
-		"100.49|Pear_Farm_Offshore|\\N|insert", "100.00|Pear_Farm|\\N|update", "100|Pear_Farm|\\N|update", "100|Pear_Farm|t|delete",
+		"100.49|Pear_Farm_Offshore|\\N|insert", "100.00|Pear_Farm|\\N|update", "100|Pear_Farm|\\N|update", "100|Pear_Farm|t|update", "100|Pear_Farm|t|delete",
 		"100|Pear_Farm|t|insert", "100|Pear_Farm|t|delete", "5|Fig|t|insert", "5|Fig|t|delete",
 	}, "\n"), "SELECT amount, payee, paid, operation FROM pay_history WHERE id = 1 ORDER BY seq, operation")
-	// That release counted no version for the default. A period has one, and the later numbers stay.
+	// That release counted no version for the default. It repeats a number, and the later numbers stay.
 	k.wants("1|\\N\n2|\\N\n3|\\N\n3|t", "SELECT graven_version, paid FROM pay FOR SYSTEM_TIME ALL WHERE id = 1 ORDER BY graven_seq LIMIT 4")
 	k.wants("4", "SELECT version FROM pay_history WHERE id = 1 AND operation = 'delete' ORDER BY seq LIMIT 1")
 	k.wants("-|1|100.49|Pear_Farm_Offshore\n-|2|7.00|\\N\n+|1|100|Pear_Farm\n+|2|7|\\N", "SELECT change, id, amount, payee FROM pay_diff("+at[1]+", "+at[5]+") ORDER BY change DESC, id")

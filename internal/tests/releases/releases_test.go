@@ -25,6 +25,7 @@ func TestReleasedFormats(t *testing.T) {
 			t.Parallel()
 			original := t.TempDir()
 			unpack(t, archive, original)
+			applyCorrections(t, archive, original)
 			for name, scenario := range map[string]func(*testing.T, fixture){
 				"answers": testAnswers,
 				"proofs":  testNewProofs,

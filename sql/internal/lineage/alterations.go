@@ -22,7 +22,7 @@ func alterations(eras []era) (list []Alteration, err error) {
 		was, now := eras[i-1], eras[i]
 		what := describe(was.table, now.table)
 		if now.unnumbered {
-			what = append(what, "and so gave the existing rows a default; FOR SYSTEM_TIME ALL shows those versions")
+			what = append(what, "and so gave the existing rows a default; those versions repeat the previous version number, so order by graven_seq")
 		}
 		if name := now.table.Name; name != was.table.Name {
 			key := tables.DocKey(tables.TablePrefix, name)

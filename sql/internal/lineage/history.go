@@ -47,9 +47,8 @@ func (l *Lineage) History(w tables.View, s tables.Span, tick func() error) iter.
 
 // origin is how the current version of a row came about.
 type origin struct {
-	n, seq     uint64
-	inserted   bool
-	unnumbered bool // n is that of the previous version
+	n, seq   uint64
+	inserted bool
 	// values is the row as it was stored when the version began. In a bag it is nil, unless a result can show a
 	// column that the later copy lacks.
 	values *storedRow
@@ -193,7 +192,7 @@ func (h *walker) reread(end uint64) error {
 		differs, _, err := h.differs(new(h.current(e.since)), h.under(e.table))
 		if err = errors.Join(err, h.tick()); err == nil && differs {
 			err = h.write(h.stage, h.entry, e.since)
-			if h.unnumbered = e.unnumbered; e.unnumbered {
+			if e.unnumbered {
 				h.n--
 			}
 		}
@@ -269,7 +268,7 @@ func (h *walker) under(t *tables.Table) *Version {
 // current returns the current version of the row, which record end ends. end is 0 if none does.
 func (h *walker) current(end uint64) Version {
 	return Version{
-		Operation: h.operation(), N: h.n, Seq: h.seq, Until: end, Entry: h.values.entry, unnumbered: h.unnumbered,
+		Operation: h.operation(), N: h.n, Seq: h.seq, Until: end, Entry: h.values.entry,
 		view: h.view, table: h.values.table, of: h.Lineage, began: h.seq, first: h.eras[eraAt(h.eras, h.seq)].table,
 	}
 }

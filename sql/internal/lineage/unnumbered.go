@@ -1,10 +1,9 @@
 package lineage
 
-// Releases 0.1.0 and 0.2.0 counted no version for the default of a new column, and programs have the rows and the numbers
-// of those histories. So a default that such a release added begins a version that has no number of its own.
+// Releases 0.1.0 and 0.2.0 counted no version for the default of a new column, and programs have the version numbers
+// of those histories. So a default that such a release added begins a version with the number of its predecessor.
 
 import (
-	"iter"
 	"slices"
 
 	"graven/sql/internal/tables"
@@ -32,16 +31,4 @@ func (l *Lineage) findUnnumbered() error {
 		e.unnumbered = !then.NumberedDefaults
 	}
 	return nil
-}
-
-// Numbered is [Lineage.History] without the versions that share the number of their predecessor. [Lineage.Alterations]
-// names their records.
-func (l *Lineage) Numbered(w tables.View, s tables.Span, tick func() error) iter.Seq2[*Version, error] {
-	return func(yield func(*Version, error) bool) {
-		for v, err := range l.History(w, s, tick) {
-			if (err != nil || !v.unnumbered || v.Operation == Delete) && !yield(v, err) {
-				return
-			}
-		}
-	}
 }

@@ -26,7 +26,7 @@ const (
 // A Version is one state of a row.
 type Version struct {
 	Operation Operation
-	// N counts the versions of the row from 1. It is 0 in a difference.
+	// N counts the versions of the row from 1, but see [Lineage.findUnnumbered]. It is 0 in a difference.
 	N uint64
 	// Seq is the record that made the version visible.
 	Seq uint64
@@ -47,8 +47,6 @@ type Version struct {
 	of    *Lineage
 	began uint64
 	first *tables.Table
-
-	unnumbered bool // see [Lineage.Numbered]
 }
 
 // source returns the number of the column that holds the value for a result column, or 0 for NULL.

@@ -8,7 +8,7 @@ import (
 	"graven/sql/internal/tables"
 )
 
-// Written is [Lineage.Numbered] for at least the versions that the records from first to last made visible. Unless one
+// Written is [Lineage.History] for at least the versions that the records from first to last made visible. Unless one
 // of these records changed the table's definition, it follows only the rows that they wrote. l must be Keyed.
 func (l *Lineage) Written(w tables.View, s tables.Span, first, last uint64, tick func() error) iter.Seq2[*Version, error] {
 	if first > last {
@@ -16,7 +16,7 @@ func (l *Lineage) Written(w tables.View, s tables.Span, first, last uint64, tick
 	}
 	t := l.DefinitionAt(first)
 	if t == nil || slices.ContainsFunc(l.eras, func(e era) bool { return e.since >= first && e.since <= last }) {
-		return l.Numbered(w, s, tick)
+		return l.History(w, s, tick)
 	}
 	return func(yield func(*Version, error) bool) {
 		before, err := w.At(first - 1)
@@ -38,7 +38,7 @@ func (l *Lineage) Written(w tables.View, s tables.Span, first, last uint64, tick
 			if e.Seq != 0 && e.Seq < first { // a proven list has all keys
 				continue
 			}
-			for v, err := range l.Numbered(w, tables.Span{From: e.Key, To: append(slices.Clone(e.Key), 0)}, tick) {
+			for v, err := range l.History(w, tables.Span{From: e.Key, To: append(slices.Clone(e.Key), 0)}, tick) {
 				if !yield(v, err) || err != nil {
 					return
 				}
