@@ -116,7 +116,7 @@ func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 		return nil, err
 	}
 	earlier, err := f.fetchedBefore(ctx, it, local)
-	switch erased := errors.Is(err, graven.ErrErased); {
+	switch erased := errors.Is(err, graven.ErrErased) || errors.Is(err, client.ErrUnproven); {
 	case erased && !f.Overwrite: // a fetch must not bring it back unasked
 		return nil, fmt.Errorf("your copy: %w", err)
 	case err != nil && !erased:

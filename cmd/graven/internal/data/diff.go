@@ -81,6 +81,9 @@ func diffCommand(a *cli.App) *cobra.Command {
 				if err == nil && len(prefix) == 0 {
 					err = p.tables(cmd.Context(), before, after, table)
 				}
+				if err == nil && p.unproven > 0 {
+					err = unprovenErasures(p.unproven)
+				}
 				return err
 			}))
 		},
@@ -99,6 +102,7 @@ type diffPrinter struct {
 	out          *cli.Listing
 	values, text bool
 	omitSQL      bool // say that there are changes made in SQL, instead of printing them
+	unproven     int  // how many differences were skipped for an erasure without a proof
 }
 
 // difference is one changed key, row or definition.
@@ -109,6 +113,7 @@ type difference struct {
 	item     map[string]any  // the JSON members that only this kind of difference has
 	// With --text, one of these is set: the unified diff, or why there is none.
 	unified, skipped string
+	unproven         bool // it is skipped for an erasure without a proof
 }
 
 func (p *diffPrinter) keys(ctx context.Context, before, after target.View, prefix []byte) error {
@@ -121,6 +126,9 @@ func (p *diffPrinter) keys(ctx context.Context, before, after target.View, prefi
 			if err := d.compareValues(after); err != nil {
 				return fmt.Errorf("key %s: %w", d.key, err)
 			}
+		}
+		if d.unproven {
+			p.unproven++
 		}
 		if err := p.print(&d); err != nil {
 			return err
@@ -212,6 +220,7 @@ func (d *difference) compareValues(w target.View) error {
 			_, err = v.WriteTo(&texts[i])
 		}
 		if unreadable(err) {
+			d.unproven = unproven(err)
 			d.skipped = fmt.Sprintf("the version of record %d cannot be compared: %s", e.Seq, cli.OneLine(err.Error()))
 			return nil
 		}

@@ -8,9 +8,12 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 
 	"graven"
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/filing"
 	"graven/record"
@@ -27,9 +30,19 @@ func plainID(v target.Value, err error) (record.ID, error) {
 	return record.ID(h.Sum(nil)), err
 }
 
-// unreadable reports whether a value is intact, but erased or without its data key.
+// unreadable reports whether a value is intact, but erased, said to be erased, or without its data key.
 func unreadable(err error) bool {
-	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey)
+	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey) || unproven(err)
+}
+
+// unproven reports whether a server calls a value erased, and that is neither verified nor trusted.
+func unproven(err error) bool {
+	return errors.Is(err, client.ErrUnproven) && !errors.Is(err, graven.ErrErased)
+}
+
+// unprovenErasures is the final error of a command that has named n such values and continued.
+func unprovenErasures(n int) error {
+	return target.Answered(fmt.Errorf("left out %s that the server calls erased; %w", cli.CountOf(n, "value"), client.ErrUnproven))
 }
 
 // filingCheck tells an import whether a key's version has the class and the data subject that it was given, or

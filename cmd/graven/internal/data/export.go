@@ -36,8 +36,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"same name would be both a file and a folder, if the disk refuses its name or does not distinguish it\n" +
 			"from another one, or if its path leads through a symbolic link or into a store or backup. Damaged\n" +
 			"values are listed and not written, and the exit code is 1. A value whose data key is missing gives\n" +
-			"exit code 4. Erased and lost values are listed and counted, but are no error. All other keys are\n" +
-			"still exported.\n\n" +
+			"exit code 4, and so does an erasure that the server cannot prove. Erased and lost values are listed\n" +
+			"and counted, but are no error. All other keys are still exported.\n\n" +
 			"Notes say what else the vault has, such as appended values and tables. --until exports the state at\n" +
 			"that time, and --since leaves out the keys whose value is older.\n\n" +
 			"--tlog writes the log's checkpoint, tiles and entries in the C2SP tlog-tiles layout, so that any\n" +
@@ -146,6 +146,9 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 	if r.Erased > 0 {
 		out["erased"], links = r.Erased, links+fmt.Sprintf(" erased=%d", r.Erased)
 	}
+	if r.Unproven > 0 {
+		out["unproven"], links = r.Unproven, links+fmt.Sprintf(" unproven=%d", r.Unproven)
+	}
 	if err := a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "files=%d bytes=%d skipped=%d damaged=%d seq=%d%s\n", r.Files, r.Bytes, r.Skipped, r.Damaged, seq, links)
 	}); err != nil {
@@ -156,6 +159,8 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 		return fmt.Errorf("%w: %s could not be written; see above", cli.ErrDamage, cli.CountOf(r.Damaged, "value"))
 	case r.Keyless > 0:
 		return cli.WithHint(fmt.Errorf("%w: %s could not be exported; see above", graven.ErrNoKey, cli.CountOf(r.Skipped, "key")), "See: graven keyring --help")
+	case r.Unproven > 0:
+		return unprovenErasures(r.Unproven)
 	case r.Denied > 0:
 		return fmt.Errorf("%w: %s could not be exported; see above", fs.ErrPermission, cli.CountOf(r.Skipped, "key"))
 	case r.Skipped > r.Erased+r.Lost:

@@ -69,7 +69,7 @@ func noteHidden(a *cli.App, from datedSource, prefix []byte) error {
 			return err
 		}
 		if seq, is := hidden[retention.VersionScope(e.Key, e.N).Value]; is {
-			if _, err := from.Value(e); !errors.Is(err, graven.ErrErased) { // the export has already named a pruned version
+			if _, err := from.Value(e); !errors.Is(err, graven.ErrErased) && !unproven(err) { // the export has already named a pruned version
 				a.Talk("note %s: record %d deleted this version through S3; the ledger keeps it, so export and get still return it", cli.FormatKey(e.Key), seq)
 			}
 			delete(hidden, retention.VersionScope(e.Key, e.N).Value)

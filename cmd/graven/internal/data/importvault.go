@@ -77,6 +77,10 @@ func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
 		gone := map[bool]string{false: " was erased", true: " is lost"}[errors.Is(err, graven.ErrWrittenOff)]
 		t.a.Warn("the value of " + cli.FormatKey(e.Key) + gone + ", but its file is still there, so an import stores it again")
 	}
+	if unproven(err) {
+		t.a.Warn("the server calls " + cli.FormatKey(e.Key) + " erased, without a proof, so an import may store it again")
+		return errors.Join(err, graven.ErrErased) // a false claim can only cause a write of what the folder has
+	}
 	return err
 }
 

@@ -116,6 +116,8 @@ func (s *summary) finish(origin string, at uint64) error {
 
 func skipAdvice(err error) error {
 	switch {
+	case errors.Is(err, client.ErrUnproven):
+		return target.Answered(err)
 	case errors.Is(err, federation.ErrExists):
 		return cli.WithHint(err, "Choose another name with --as, or replace the value with --overwrite; its history is kept.")
 	case errors.Is(err, federation.ErrEncrypted):

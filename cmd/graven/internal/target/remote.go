@@ -290,6 +290,9 @@ func CreateRemote(ctx context.Context, a *cli.App, name, origin string) (Made, e
 	return Made{name, st.Msg.Id, v.Msg.Vault.GetOrigin(), v.Msg.Vault.GetVkeys()}, nil
 }
 
+// errUnproven is the kind of an erasure without a proof. It concerns one value, so a reader of many continues.
+var errUnproven = errors.Join(graven.ErrDenied, client.ErrUnproven)
+
 // AnsweredError is an error of a server as the store would have it.
 type AnsweredError struct {
 	Text string
@@ -319,7 +322,7 @@ func Answered(err error) error {
 	case errors.Is(err, client.ErrMirrorRemoved):
 		return cli.WithHint(&AnsweredError{err.Error(), errMirrorRemoved}, "A mirror has no record of its removal. To accept the server's claim, pass --trust-erasures.")
 	case errors.Is(err, client.ErrUnproven) && !errors.Is(err, graven.ErrErased):
-		return cli.WithHint(&AnsweredError{err.Error(), graven.ErrDenied}, "Use a grant that may read the entire vault, or accept the server's claim with --trust-erasures.")
+		return cli.WithHint(&AnsweredError{err.Error(), errUnproven}, "Use a grant that may read the entire vault, or accept the server's claim with --trust-erasures.")
 	case errors.Is(err, client.ErrNotFound):
 		return &AnsweredError{err.Error(), graven.ErrNotFound}
 	case errors.As(err, &stranger) && errors.As(err, new(x509.HostnameError)):

@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"graven"
+	"graven/client"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/util/filename"
 	"graven/internal/util/oserr"
@@ -49,6 +50,7 @@ type ExportResult struct {
 	Denied           int // those of Skipped that could not be written for lack of permission
 	Erased, Keyless  int // those of Skipped that were erased, or whose data key is missing
 	Lost             int // those of Skipped whose data key is written off
+	Unproven         int // those of Skipped that a server calls erased, without a proof
 }
 
 // exporter is one export in progress.
@@ -200,7 +202,7 @@ func (ex *exporter) file(f *folder, name string, e graven.Entry) error {
 	case errors.Is(readErr, graven.ErrDamaged):
 		ex.damaged(key, readErr)
 		return nil
-	case errors.Is(readErr, graven.ErrErased), errors.Is(readErr, graven.ErrNoKey):
+	case errors.Is(readErr, graven.ErrErased), errors.Is(readErr, graven.ErrNoKey), errors.Is(readErr, client.ErrUnproven):
 		ex.skip(key, readErr)
 		return nil
 	case readErr != nil:
@@ -268,6 +270,8 @@ func (ex *exporter) skip(key string, why error) {
 		ex.result.Erased++
 	} else if errors.Is(why, graven.ErrNoKey) {
 		ex.result.Keyless++
+	} else if errors.Is(why, client.ErrUnproven) {
+		ex.result.Unproven++
 	}
 	ex.report(Skipped, key, why.Error())
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/client"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/internal/fsx/private"
 	"graven/internal/util/platform"
@@ -77,7 +78,7 @@ func (ex *exporter) load(f *folder) error {
 	for _, part := range ex.parts[folderOf(f.stem)] {
 		key := string(part.Key)
 		entries, err := readPart(ex.source, part)
-		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, graven.ErrNoKey) {
+		if _, bad := errors.AsType[*partError](err); bad || errors.Is(err, graven.ErrNoKey) || errors.Is(err, client.ErrUnproven) {
 			ex.skip(key, err)
 		} else if errors.Is(err, graven.ErrDamaged) {
 			ex.damaged(key, err)
