@@ -273,7 +273,8 @@ type Receipt struct {
 	Replayed   bool        // the transaction was a retry, and this is its first receipt again
 
 	// Warnings name values without a binding that have less protection than the previous version of their key, or than
-	// the default class gives. The transaction is committed all the same. There are at most six.
+	// the default class gives, and say if the default retention could not lock the values. The transaction is committed
+	// all the same. There are at most seven.
 	Warnings []string
 
 	view *View

@@ -137,7 +137,7 @@ type Receipt struct {
 	// Proof is the file that shows it to others.
 	Proof []byte
 	// Warnings name values that have less protection than the previous version of their key, or than the default class
-	// gives. They are the server's claim, and are not verified.
+	// or the default retention gives. They are the server's claim, and are not verified.
 	Warnings []string
 }
 

@@ -250,7 +250,7 @@ func (c *committer) reply(g *group, view *ledger.View) {
 		}
 		receipt := &Receipt{
 			Seq: w.seq, Size: view.Head().Size, Root: view.Head().Root, Time: w.time,
-			Commit: view.CommitText(), Checkpoint: view.Note(), Replayed: w.replayed, view: view,
+			Commit: view.CommitText(), Checkpoint: view.Note(), Replayed: w.replayed, view: view, hasLocks: w.hasLocks,
 		}
 		var err error
 		if w.replayed && w.seq < g.before.Next {

@@ -1,7 +1,6 @@
 package retentiontest
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,7 +10,6 @@ import (
 
 	"graven"
 	"graven/internal/format/retain"
-	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -110,24 +108,6 @@ func TestPutIsRefusedIfItCannotBeLocked(t *testing.T) {
 	if _, err := f.Vault.Commit(t.Context(), putTx("a")); !errors.Is(err, graven.ErrUnsupported) {
 		t.Errorf("with a default of a later version: %v", err)
 	}
-	f.mustCommit(defaultTx(lockForADay))
-	pair, err := proof.GenerateKey("officer", proof.TypeEd25519, rand.Reader)
-	f.Must(err)
-	signer, err := proof.NewMessageSigner(pair.SKey)
-	f.Must(err)
-	signed := putTx("a")
-	signed.Actor, signed.Sign = "officer", signer.SignRequest
-	for _, want := range []error{graven.ErrDenied, nil} {
-		policy, number := f.Vault.Policy()
-		policy.Actors, policy.Refuse = []record.PolicyActor{{Actor: "officer", Keys: []string{pair.VKey}}}, want != nil
-		_, err = f.Vault.SetPolicy(t.Context(), policy, number)
-		f.Must(err)
-		if _, err := f.Vault.Commit(t.Context(), signed); !errors.Is(err, want) {
-			t.Errorf("a signed put, others refused %v: %v", policy.Refuse, err)
-		}
-	}
-	f.requireLock("a", 24*time.Hour)
-	f.check()
 }
 
 func TestRefusedBookkeepingIsLogged(t *testing.T) {

@@ -1,0 +1,45 @@
+package cluster
+
+import (
+	"crypto/rand"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"graven"
+	"graven/internal/format/retain"
+	"graven/proof"
+	"graven/record"
+)
+
+func TestEveryNodeWarnsOfAMissingDefaultLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 83, oneShard, "", "", "")
+		leader := l.replica(l.leader())
+		setting := &graven.Tx{}
+		setting.In(record.SpaceSystem)
+		setting.Put([]byte(retain.DefaultKey), graven.Bytes([]byte(`{"v":1,"mode":"governance","days":1}`)), graven.PutOptions{})
+		_, err := leader.Commit(t.Context(), setting)
+		l.must(err)
+		pair, err := proof.GenerateKey("ann", proof.TypeEd25519, rand.Reader)
+		l.must(err)
+		signer, err := proof.NewMessageSigner(pair.SKey)
+		l.must(err)
+		for _, refuse := range []bool{true, false} {
+			policy, number := leader.Policy()
+			policy.Actors, policy.Refuse = []record.PolicyActor{{Actor: "ann", Keys: []string{pair.VKey}}}, refuse
+			_, err = leader.SetPolicy(t.Context(), policy, number)
+			l.must(err)
+			for i, m := range l.machines {
+				tx := &graven.Tx{Actor: "ann", ID: rand.Text(), Sign: signer.SignRequest}
+				tx.Put([]byte("a"), graven.Bytes(nil), graven.PutOptions{})
+				r, err := l.replica(m).Commit(t.Context(), tx)
+				l.must(err)
+				if strings.Contains(strings.Join(r.Warnings, ""), "NOT locked") != refuse {
+					t.Errorf("node %d, others refused %v: the warnings are %q", i, refuse, r.Warnings)
+				}
+			}
+		}
+		l.stop()
+	})
+}

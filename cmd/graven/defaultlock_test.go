@@ -1,0 +1,47 @@
+package main
+
+import (
+	"errors"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/local"
+	"graven/record/retention"
+	"graven/server/s3/object"
+)
+
+func TestSignedWritesWarnOfTheDefaultLock(t *testing.T) {
+	t.Parallel()
+	v := newSigningVault(t)
+	v.must("policy set --others allow")
+	store, err := local.Open(t.Context(), v.dir, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	vault, err := store.Vault(t.Context(), "main")
+	if err == nil {
+		tx := &graven.Tx{}
+		object.SetDefault(tx, object.Default{Mode: retention.Compliance, Days: 1})
+		_, err = vault.Commit(t.Context(), tx)
+	}
+	if err := errors.Join(err, store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	v.must("policy set --others refuse")
+	v.vars["TREE"] = filepath.Dir(v.vars["FILE"])
+	for _, way := range []string{"store", "server"} {
+		if way == "server" {
+			v.serve()
+		}
+		v.vars["WAY"] = way
+		for _, line := range []string{"put $WAY $FILE", "import $TREE --prefix $WAY/"} {
+			code, _, stderr := v.try(line + asOfficer)
+			if code != cli.ExitOK || strings.Count(stderr, "NOT locked") != 1 {
+				t.Errorf("%s, on the %s: exit code %d, expected one warning: %s", line, way, code, stderr)
+			}
+		}
+	}
+}
