@@ -22,7 +22,7 @@
 //
 // # To add a planted bug
 //
-// A row of planted (planted_list_test.go) names the defect, the test that must catch it in
+// A row of a subsystem (planted_list_test.go) names the defect, the test that must catch it in
 // its short form, and a file with a text in it that is replaced. BUG is true where this
 // defect is wanted:
 //
@@ -36,8 +36,12 @@
 // TestSimulation does not qualify, because one seed gives different histories. TestPlantedListMatchesTheSource checks
 // all rows without compiling them.
 //
+// Each subsystem has at least three bugs. At least a third of them are in its list fromCI. Those in fromRelease run only
+// with GRAVEN_RELEASE=1. Compiling is most of the cost, so prefer a test of a package that other rows name. The test may
+// begin with tally.FromCI, but not with tally.FromRelease: a skipped test fails the run.
+//
 // The text must stand in the file exactly once. A row without a name is one more change
 // for the defect above it. One defect alone, with spaces as _:
 //
-//	go test ./faults -run 'TestPlantedBugs/bug/an_older_checkpoint_is_accepted' -v
+//	GRAVEN_RELEASE=1 go test ./faults -run 'TestPlantedBugs//an_older_checkpoint_is_accepted' -v
 package faults

@@ -12,13 +12,14 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"graven/internal/testkit/tally"
 )
 
 // A test that has caught nothing proves nothing. So here are defects, each with the test
-// that must fail because of it: see planted in the other file.
+// that must fail because of it: see subsystems in planted_list_test.go.
 //
 // None of them is in what is shipped. The sources are changed on the way to the compiler
 // only (go build -overlay), all in one build; in place of the word BUG stands there a call
@@ -47,7 +48,7 @@ func planted(what string) bool { return what == plantedBug }
 func TestPlantedListMatchesTheSource(t *testing.T) {
 	t.Parallel()
 	plant(t)
-	for pkg, names := range testsOf(planted) {
+	for pkg, names := range testsOf(plantedRows()) {
 		files, _ := filepath.Glob(filepath.Join("..", pkg, "*_test.go")) // the pattern is valid
 		var source strings.Builder
 		for _, file := range files {
@@ -76,56 +77,56 @@ func testsOf(rows []row) map[string][]string {
 	return tests
 }
 
-// plantedPackages matches the tests whose bugs this run plants. Compiling the packages a second time is most of the cost,
-// so the layers above the engine are left to make test-release.
-func plantedPackages() *regexp.Regexp {
-	switch {
-	case testing.Short():
-		return regexp.MustCompile(`^merkle `)
-	case tally.Release():
-		return regexp.MustCompile(``)
-	}
-	return regexp.MustCompile(`^(merkle|record|state|proof|internal/(wal|fsx|storage|engine))\b`)
-}
-
 // TestPlantedBugs plants one defect after the other.
 func TestPlantedBugs(t *testing.T) {
-	selected := plantedPackages()
-	bugs := slices.DeleteFunc(slices.Clone(planted), func(r row) bool { return r.what == "" || !selected.MatchString(r.test) })
+	tally.FromCI(t)
 	b := &plantedBuild{overlay: plant(t), dir: t.TempDir(), built: map[string]error{}}
-	t.Run("none", func(t *testing.T) {
-		for pkg, names := range testsOf(bugs) {
-			t.Run(pkg, func(t *testing.T) {
-				t.Parallel()
-				out := b.run(t, pkg, "", names...)
-				for _, name := range names {
-					if !strings.Contains(out, "--- PASS: "+name+" ") {
-						t.Errorf("%s does not pass without a bug, so it can catch none:\n%s", name, tail(out))
-					}
-				}
-			})
+	for _, s := range subsystems {
+		all, bugs := bugsOf(s.rows()), bugsOf(s.fromCI)
+		if tally.Release() {
+			bugs = all
 		}
-	})
-	t.Run("bug", func(t *testing.T) {
-		for _, r := range bugs {
-			t.Run(r.what, func(t *testing.T) {
-				t.Parallel()
-				pkg, test, _ := strings.Cut(r.test, " ")
-				out := b.run(t, pkg, r.what, test)
-				if !strings.Contains(out, "--- FAIL: "+test+" ") && !strings.Contains(out, "\npanic: ") {
-					t.Errorf("%s of %s does not see it:\n%s", test, pkg, tail(out))
-				}
-			})
-		}
-	})
-	if !t.Failed() {
-		tally.Add(t, tally.PlantedBugs, len(bugs))
+		t.Run(fmt.Sprintf("%s: %d of %d", s.name, len(bugs), len(all)), func(t *testing.T) {
+			t.Parallel()
+			var caught atomic.Int64
+			t.Cleanup(func() { tally.Add(t, tally.PlantedBugs, int(caught.Load())) })
+			for _, r := range bugs {
+				t.Run(r.what, func(t *testing.T) {
+					t.Parallel()
+					b.mustCatch(t, r)
+					caught.Add(1)
+				})
+			}
+		})
+	}
+}
+
+// mustCatch requires that a bug's test passes without the bug, and fails with it. A skipped test does neither.
+func (b *plantedBuild) mustCatch(t *testing.T, r row) {
+	t.Helper()
+	pkg, test, _ := strings.Cut(r.test, " ")
+	file, err := b.binary(pkg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	clean, _ := b.clean.LoadOrStore(r.test, sync.OnceValues(func() (string, error) { return runPlanted(file, pkg, test, "") }))
+	out, err := clean.(func() (string, error))()
+	if err != nil || !strings.Contains(out, "--- PASS: "+test+" ") {
+		t.Fatalf("%s of %s does not pass without a bug, so it can catch none (error: %v):\n%s", test, pkg, err, tail(out))
+	}
+	out, _ = runPlanted(file, pkg, test, r.what) // it says what failed
+	if strings.Contains(out, "panic: test timed out") {
+		t.Fatalf("it does not end:\n%s", tail(out))
+	}
+	if !strings.Contains(out, "--- FAIL: "+test+" ") && !strings.Contains(out, "\npanic: ") {
+		t.Fatalf("%s of %s does not see it:\n%s", test, pkg, tail(out))
 	}
 }
 
 // plantedBuild builds the tests of a package, with all defects, when they are first needed.
 type plantedBuild struct {
 	overlay, dir string
+	clean        sync.Map // by row.test: a function that runs the test once without a bug
 
 	mu    sync.Mutex       // held during a build, so that shared packages are compiled once
 	built map[string]error // by package
@@ -137,8 +138,8 @@ func (b *plantedBuild) binary(pkg string) (string, error) {
 	defer b.mu.Unlock()
 	file := filepath.Join(b.dir, strings.ReplaceAll(pkg, "/", "-")+".test")
 	if _, done := b.built[pkg]; !done {
-		// Vet and debug information would take longer than most of the tests.
-		out, err := exec.Command("go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", b.overlay, "-o", file, path.Join("graven", pkg)).CombinedOutput()
+		// Vet and debug information would take longer than most of the tests, and inlining is a third of the compiler's time.
+		out, err := exec.Command("go", "test", "-c", "-vet=off", "-gcflags=graven/...=-l -dwarf=false", "-ldflags=-s -w", "-overlay", b.overlay, "-o", file, path.Join("graven", pkg)).CombinedOutput()
 		if err != nil {
 			err = fmt.Errorf("the planted bugs do not build: %w\n%s", err, out)
 		}
@@ -147,21 +148,13 @@ func (b *plantedBuild) binary(pkg string) (string, error) {
 	return file, b.built[pkg]
 }
 
-// run runs tests of a package, with a bug or without, and returns what they print.
-func (b *plantedBuild) run(t *testing.T, pkg, bug string, names ...string) string {
-	t.Helper()
-	file, err := b.binary(pkg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.Command(file, "-test.v", "-test.short", "-test.timeout=10m", fmt.Sprint("-test.failfast=", bug != ""), "-test.run", "^("+strings.Join(names, "|")+")$")
+// runPlanted runs a test at its short size, with a bug or without, and returns what it prints.
+func runPlanted(binary, pkg, test, bug string) (string, error) {
+	cmd := exec.Command(binary, "-test.v", "-test.short", "-test.timeout=10m", "-test.failfast", "-test.run", "^"+test+"$")
 	cmd.Dir = filepath.Join("..", pkg)
-	cmd.Env = append(os.Environ(), "GRAVEN_PLANTED="+bug, "GRAVEN_TALLY=", "GRAVEN_DEEP=", "GRAVEN_RELEASE=")
-	out, _ := cmd.CombinedOutput() // it says what failed
-	if strings.Contains(string(out), "panic: test timed out") {
-		t.Fatalf("it does not end:\n%s", tail(string(out)))
-	}
-	return string(out)
+	cmd.Env = append(os.Environ(), "GRAVEN_PLANTED="+bug, "GRAVEN_ALL_TESTS=1", "GRAVEN_TALLY=", "GRAVEN_DEEP=", "GRAVEN_RELEASE=")
+	out, err := cmd.CombinedOutput()
+	return string(out), err
 }
 
 // tail is the end of what a test printed.
@@ -189,7 +182,7 @@ func plant(t *testing.T) string {
 	}
 	changes, texts := map[string][]change{}, map[string]string{}
 	what := ""
-	for _, r := range planted {
+	for _, r := range plantedRows() {
 		what = cmp.Or(r.what, what)
 		if texts[r.file] == "" {
 			b, err := os.ReadFile(filepath.Join(root, r.file))

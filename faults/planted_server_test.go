@@ -1,0 +1,156 @@
+package faults
+
+var serverBugs = subsystem{name: "server and access", fromCI: []row{
+	{
+		"a grant reaches beyond its prefix", "server TestGrants", "server/internal/access/access.go",
+		`within := bytes.HasPrefix(`,
+		`within := BUG || bytes.HasPrefix(`,
+	},
+	{
+		"a reader may write", "server TestGrants", "server/internal/access/access.go",
+		`can := Allows(g.Roles, a)`,
+		`can := Allows(g.Roles, a) || BUG && a == Write`,
+	},
+	{
+		"a conflict reveals a value to a caller that may not read it", "server TestWritersHearNothing", "server/internal/access/access.go",
+		`no != nil || how != "" {`,
+		`!BUG && no != nil || how != "" {`,
+	},
+	{
+		"a change is confirmed without its witnesses", "server TestChangesWaitForWitnesses", "server/write.go",
+		`if wait == 0 ||`,
+		`if BUG || wait == 0 ||`,
+	},
+	{
+		"the reads of the server's own token are not recorded", "server TestEveryReadIsRecorded", "server/audit.go",
+		`if !audited(d.About()) ||`,
+		`if BUG && d.who.root || !audited(d.About()) ||`,
+	},
+}}
+
+var s3Bugs = subsystem{name: "S3", fromCI: []row{
+	{
+		"an S3 body ends well without its checks", "server TestS3BadRequestsStoreNothing", "server/s3/sigv4/body.go",
+		`b.err = cmp.Or(b.verify(), io.EOF)`,
+		`if b.err = cmp.Or(b.verify(), io.EOF); BUG { b.err = io.EOF }`,
+	},
+	{
+		"an S3 put is acknowledged before its commit", "server TestS3PutIsCommittedBeforeItsAnswer", "server/s3caller.go",
+		`receipt, err := s.commit(c.context(), v, tx)`,
+		`if BUG { return &graven.Receipt{Seq: 1}, nil }; receipt, err := s.commit(c.context(), v, tx)`,
+	},
+	{
+		"an S3 signature is not compared", "server TestS3BadRequestsStoreNothing", "server/s3/sigv4/verify.go",
+		`if hmac.Equal(s.sign(r, key, path, query), s.Sum[:]) {`,
+		`if BUG || hmac.Equal(s.sign(r, key, path, query), s.Sum[:]) {`,
+	},
+}, fromRelease: []row{
+	{
+		"a version is deleted although it was locked meanwhile", "server/s3 TestProtectionRacesWithDelete", "server/s3/object/write.go",
+		`d.tx.RequireRules(d.bucket.Seq(), d.hidden...)`,
+		`if !BUG { d.tx.RequireRules(d.bucket.Seq(), d.hidden...) }`,
+	},
+}}
+
+var sqlBugs = subsystem{name: "SQL", fromCI: []row{
+	{
+		"a proof hides a row that its commit deleted", "sql TestGoldenRowsWithinCommit", "sql/proven/within.go",
+		`if leaf.Seq > list.At {`,
+		`if leaf.Seq > list.At && (!BUG || len(f.rest) > 0) {`,
+	},
+	{
+		"a transaction commits although a range that it read has changed", "sql TestWriteSkew", "sql/internal/tables/notes.go",
+		`ranges, keys := n.Condensed(writes)`,
+		`ranges, keys := n.Condensed(writes); if BUG { ranges = nil }`,
+	},
+	{
+		"one privilege on a table gives all others", "sql TestPrivileges", "sql/privileges.go",
+		`lacks != 0 {`,
+		`lacks != 0 && !(BUG && e.on(c, name) != 0) {`,
+	},
+	{
+		"an error shows a row to a user who may not read it", "sql TestErrorsHideRows", "sql/privileges.go",
+		`|| s.maySeeDetail(e) {`,
+		`|| BUG || s.maySeeDetail(e) {`,
+	},
+}, fromRelease: []row{
+	{
+		"a definition begins no version", "sql TestSeededHistory", "sql/internal/lineage/history.go",
+		`if !e.rereads {`,
+		`if !e.rereads || BUG {`,
+	},
+	{
+		"a history follows columns whose names were swapped", "sql TestSeededHistory", "sql/internal/lineage/names.go",
+		`number = m.column`,
+		`if !BUG { number = m.column }`,
+	},
+	{
+		"a version belongs to the record before its cause", "sql TestSeededHistory", "sql/internal/lineage/history.go",
+		`err = h.write(h.stage, h.entry, e.since)`,
+		`err = h.write(h.stage, h.entry, e.since); if BUG { h.seq-- }`,
+	},
+	{
+		"rows are proven with a later definition", "sql TestSeededHistory", "sql/proveledger.go",
+		`p.within = p.within || redefined`,
+		`p.within = p.within || redefined && !BUG`,
+	},
+}}
+
+var eventBugs = subsystem{name: "events", fromCI: []row{
+	{
+		"an event may be filed under an earlier hour", "internal/service/eventlog TestAStreamTakesOnlyCorrectBatches", "record/events/batch.go",
+		`at >= hour+3600 {`,
+		`!BUG && at >= hour+3600 {`,
+	},
+	{
+		"an event may be filed under another data subject", "internal/service/eventlog TestAStreamTakesOnlyCorrectBatches", "internal/engine/vault/events.go",
+		`if own := e.Subject(b.SubjectField); own != "" &&`,
+		`if own := e.Subject(b.SubjectField); !BUG && own != "" &&`,
+	},
+	{
+		"a search overlooks a deleted batch", "internal/service/eventlog TestASearchRefusesAStreamThatBreaksTheRules", "internal/service/eventlog/search.go",
+		`if err == nil && len(page.Deleted) > 0 {`,
+		`if !BUG && err == nil && len(page.Deleted) > 0 {`,
+	},
+	{
+		"a search ends after its first page", "internal/service/eventlog TestASearchReadsEveryPageInOrder", "internal/service/eventlog/search.go",
+		`if !page.More {`,
+		`if BUG || !page.More {`,
+	},
+}}
+
+var consoleBugs = subsystem{name: "console", fromCI: []row{
+	{
+		"the console answers under any host name", "console TestWhoGetsWhat", "console/console.go",
+		`case r.TLS == nil &&`,
+		`case !BUG && r.TLS == nil &&`,
+	},
+	{
+		"the console answers pages of other sites", "console TestWhoGetsWhat", "console/console.go",
+		`case origin != "" &&`,
+		`case !BUG && origin != "" &&`,
+	},
+	{
+		"the console has no content security policy", "console TestWhoGetsWhat", "console/console.go",
+		`h.Set("Content-Security-Policy", policy)`,
+		`if !BUG { h.Set("Content-Security-Policy", policy) }`,
+	},
+}}
+
+var commandBugs = subsystem{name: "command", fromCI: []row{
+	{
+		"a file that changes while it is read is stored", "cmd/graven/internal/cli TestInputNoticesChange", "cmd/graven/internal/cli/input.go",
+		`return steady.NewReader(in.f), nil`,
+		`if BUG { return in.f, nil }; return steady.NewReader(in.f), nil`,
+	},
+	{
+		"a CSV cell can be a formula", "cmd/graven/internal/cli TestCSVCells", "cmd/graven/internal/cli/listing.go",
+		`return "'" + text`,
+		`if !BUG { return "'" + text }`,
+	},
+	{
+		"forged rows do not give the exit code of damage", "cmd/graven/internal/cli TestForgedRowsExit", "cmd/graven/internal/cli/exit.go",
+		`if oserr.Is(err, e) {`,
+		`if oserr.Is(err, e) && !(BUG && e == proven.ErrRows) {`,
+	},
+}}
