@@ -70,6 +70,8 @@ func (r *Report) Damaged() bool {
 //
 // If no other process owns the store, it first recovers the vault, and rebuilds damaged tiles and copies of documents.
 // A file that this process may not read is not damage: the error then matches [io/fs.ErrPermission].
+// Nor is data of a newer release. If there is no damage, the error then matches [ErrUnsupported] and says what was left
+// out, and the report covers the rest.
 func (s *Store) Check(ctx context.Context, name string, o CheckOptions) (*Report, error) {
 	return reportOf(check.Run(ctx, s.engine(), name, check.Options(o)))
 }

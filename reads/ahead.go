@@ -257,7 +257,7 @@ func Gaps(w Log) (list []Gap, err error) {
 		}
 		g, err := parseGap(doc)
 		if err != nil {
-			return nil, fmt.Errorf("%w: record %d is not a valid gap marker: %w", graven.ErrDamaged, e.Seq, err)
+			return nil, unreadable(e.Seq, doc, 2, "is not a valid gap marker", err)
 		}
 		g.Seq = e.Seq
 		list = append(list, g)

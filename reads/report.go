@@ -105,7 +105,8 @@ func All(w Log) iter.Seq2[Read, error] {
 	return func(yield func(Read, error) bool) {
 		for n := range w.Seq() + 1 {
 			r, is, err := at(w, w.Seq()-n)
-			if (err != nil || is) && !yield(r, err) || err != nil && !errors.Is(err, graven.ErrDamaged) {
+			ends := err != nil && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrUnsupported)
+			if (err != nil || is) && !yield(r, err) || ends {
 				return
 			}
 		}
@@ -161,7 +162,7 @@ func at(w Log, seq uint64) (r Read, is bool, err error) {
 	}
 	r = Read{Seq: seq, Time: rec.Time, Actor: tx.Actor}
 	if r.Event, err = parse(doc); err != nil {
-		return r, false, fmt.Errorf("%w: record %d is not a valid event: %w", graven.ErrDamaged, seq, err)
+		return r, false, unreadable(seq, doc, 1, "is not a valid event", err)
 	}
 	keys := r.keys(tx.Actor)
 	if len(ops) == len(keys)+1 {
@@ -243,17 +244,24 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 		}
 	}
 	gaps, err := Gaps(View(w))
-	if err != nil && !errors.Is(err, graven.ErrDamaged) {
-		return found, notes, err
-	}
-	if err != nil {
+	var newer error // the first record of a newer release; the others are still compared
+	switch {
+	case errors.Is(err, graven.ErrUnsupported):
+		newer = err
+	case errors.Is(err, graven.ErrDamaged):
 		say(false, "%v", err)
+	case err != nil:
+		return found, notes, err
 	}
 	for _, g := range gaps {
 		say(true, "%s", g)
 	}
 	var last *Event
 	for r, err := range All(View(w)) {
+		if errors.Is(err, graven.ErrUnsupported) {
+			newer = cmp.Or(newer, err)
+			continue
+		}
 		if errors.Is(err, graven.ErrDamaged) {
 			say(false, "%v", err)
 			continue
@@ -283,7 +291,7 @@ func Compare(of, own *graven.Vault, catchUp func(*graven.Vault) error, undecided
 			say(true, "event %d is dated %s, but read a record dated %s: a clock went backwards, or the event was backdated", r.Seq, r.Time.Format(time.RFC3339Nano), t.Format(time.RFC3339Nano))
 		}
 	}
-	return found, notes, nil
+	return found, notes, newer
 }
 
 // Kept finds the event that a receipt names: the number of its record, and a checkpoint that covers it. The error wraps

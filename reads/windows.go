@@ -80,7 +80,7 @@ func windowsOf(w Log, seq uint64, ops []record.Op) (_ windows, err error) {
 	}
 	ws, err := parseWindows(doc)
 	if err != nil {
-		return nil, fmt.Errorf("%w: record %d has no valid list of windows: %w", graven.ErrDamaged, seq, err)
+		return nil, unreadable(seq, doc, 2, "has no valid list of windows", err)
 	}
 	return ws, nil
 }

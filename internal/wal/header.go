@@ -74,6 +74,8 @@ var (
 	// ErrUnknownVersion says that a frame was written by a program with
 	// another format. It is not damage: open the vault with that program.
 	ErrUnknownVersion = errors.New("unknown version of the write-ahead log")
+	// ErrChangedVersion comes with ErrUnknownVersion if the frame is damaged, and not a newer program's.
+	ErrChangedVersion = errors.New("the frame's checksum is that of a known version, so the number was changed")
 )
 
 // appendKey appends what all frames of one generation begin with.

@@ -159,6 +159,18 @@ func (w *WAL) frameAt(s *source, off int64) (frame, error) {
 	if len(bytes.Trim(head[:min(endBytes, len(head))], "\x00")) == 0 {
 		return frame{status: end}, nil
 	}
+	fr, err := w.frameWith(head, s, off)
+	for known := byte(1); fr.err != nil && known <= version; known++ {
+		head[len(magic)] = '0' + known
+		if other, _ := w.frameWith(head, s, off); other.status == whole {
+			fr.err = fmt.Errorf("%w; %w", fr.err, ErrChangedVersion)
+		}
+	}
+	return fr, err
+}
+
+// frameWith is frameAt for a frame that begins with head.
+func (w *WAL) frameWith(head []byte, s *source, off int64) (frame, error) {
 	h, n, err := parseHeader(head)
 	switch {
 	case errors.Is(err, ErrUnknownVersion):

@@ -60,6 +60,12 @@ func WrapDamage(err error) error {
 	if errors.Is(err, block.ErrUnavailable) && !errors.Is(err, ErrUnavailable) {
 		err = outage{err}
 	}
+	if errors.Is(err, ErrUnsupported) {
+		return err
+	}
+	if errors.Is(err, wal.ErrChangedVersion) {
+		return fmt.Errorf("%w: %w", ErrDamaged, err)
+	}
 	if errors.Is(err, block.ErrUnknownVersion) || errors.Is(err, wal.ErrUnknownVersion) || errors.Is(err, record.ErrUnknownVersion) {
 		return fmt.Errorf("%w: %w", ErrUnsupported, err)
 	}

@@ -30,7 +30,11 @@ func readMasters(dir fsx.Dir, name string, vault record.VaultID, o *base.Options
 	if err != nil {
 		return nil, err
 	}
-	all := lines([]byte(text))
+	return parseVersioned(name, "graven-master-key", []byte(text), func(text []byte) ([]secret, error) { return parseMasters(name, text, vault, o) })
+}
+
+func parseMasters(name string, text []byte, vault record.VaultID, o *base.Options) (_ []secret, err error) {
+	all := lines(text)
 	if all[0] != masterHeader+vault.String() || len(all) < 2 {
 		return nil, fmt.Errorf("%w: %w: the keyring's file %s is not a master key of version 1 for vault %v", base.ErrDamaged, retention.ErrNoKey, name, vault)
 	}

@@ -148,6 +148,10 @@ func (r *Ring) read(dir fsx.Dir, id BatchID) (*batch, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parseVersioned(id.file(), "graven-keyring", text, func(text []byte) (*batch, error) { return r.parse(id, text) })
+}
+
+func (r *Ring) parse(id BatchID, text []byte) (*batch, error) {
 	b, err := parseBatch(r.Vault, id, text)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w: the keyring's file %s: %v; restore the keyring from its backup", base.ErrDamaged, retention.ErrNoKey, id.file(), err)

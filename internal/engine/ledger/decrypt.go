@@ -14,6 +14,9 @@ import (
 
 // Value opens the value of an entry, and decrypts it if it is encrypted.
 func (w *View) Value(e Entry) (*Value, error) {
+	if err := w.knowsEncryption(func() (*record.Op, error) { return w.opOf(e) }); err != nil {
+		return nil, err
+	}
 	v, err := w.StoredValue(e)
 	if err != nil || !w.mayEncrypt() {
 		return v, w.shreddedFirst(err, func() (*record.Op, error) { return w.opOf(e) })
@@ -26,6 +29,9 @@ func (w *View) Value(e Entry) (*Value, error) {
 
 // ValueOf opens the value of a put or an append, and decrypts it if it is encrypted.
 func (w *View) ValueOf(op *record.Op) (*Value, error) {
+	if err := w.knowsEncryption(func() (*record.Op, error) { return op, nil }); err != nil {
+		return nil, err
+	}
 	v, err := w.StoredValueOf(op)
 	if err != nil || op.Enc == "" || !w.mayEncrypt() {
 		return v, w.shreddedFirst(err, func() (*record.Op, error) { return op, nil })

@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/features"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -37,8 +38,9 @@ func (d *documents) readAuthority(id record.ID, a *rules.Authority) (*rules.Auth
 	a.Text = text
 	doc, err := record.ParseAuthority(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
-		a.Lacks = "the vault's authority has a version that this program does not support"
-		d.ledger.lack(a.Lacks)
+		version := unknownVersion(record.KindAuthority, text)
+		a.Lacks = "a newer release wrote the vault's authority as " + version
+		d.ledger.Lack(version)
 		if a.Before != nil {
 			a.Vkeys = a.Before.Vkeys
 		}
@@ -180,7 +182,8 @@ func (d *documents) readPolicy(id record.ID, p *rules.Policy) (*rules.Policy, er
 	doc, err := record.ParsePolicy(text)
 	if errors.Is(err, record.ErrUnknownVersion) {
 		p.Lacks = "the vault policy has a version that this program does not support"
-		d.ledger.lack(p.Lacks)
+		p.Newer = true
+		d.ledger.Lack(unknownVersion(record.KindPolicy, text))
 		return p, nil
 	}
 	if err != nil {
@@ -188,19 +191,10 @@ func (d *documents) readPolicy(id record.ID, p *rules.Policy) (*rules.Policy, er
 	}
 	p.Policy = *doc
 	_ = p.ParseKeys() // who has a key that is none cannot sign with it
-	for _, f := range doc.Features {
-		if !rules.KnowsFeature(f) {
-			d.ledger.lack(fmt.Sprintf("the vault's ledger uses %s, which this program does not support", f))
-		}
-	}
+	unknown := features.Unknown(doc.Features)
+	p.Newer = len(unknown) > 0
+	d.ledger.Lack(unknown...)
 	return p, nil
-}
-
-// lack makes the vault read-only, unless it is so for another reason already.
-func (l *Ledger) lack(why string) {
-	if l.ReadOnly == "" {
-		l.ReadOnly = why + "; open the vault with a newer version"
-	}
 }
 
 // replayPolicy applies the record of a policy.
@@ -267,7 +261,7 @@ func (docs *documents) readWitnesses(seq uint64, line []byte, d *record.Document
 		return fmt.Errorf("witnesses: %w", err)
 	}
 	if err := s.Parse(text); errors.Is(err, record.ErrUnknownVersion) || errors.Is(err, proof.ErrUnknownVersion) {
-		docs.ledger.lack("the vault's list of witnesses has a version that this program does not support")
+		docs.ledger.Lack(unknownVersion(record.KindWitness, text))
 	} else if err != nil {
 		return fmt.Errorf("%w: record %d: witnesses %v: %w", base.ErrDamaged, seq, d.Doc, err)
 	}

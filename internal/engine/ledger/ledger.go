@@ -33,6 +33,7 @@ type Ledger struct {
 	Dir      fsx.Dir         // fixed
 	Genesis  *record.Genesis // fixed
 	ReadOnly string          // fixed: why nothing can be written; empty if something can
+	lacks    []string        // what a newer release wrote; see Lack
 	owner    Owner           // fixed
 	Audit    *Audit          // fixed: what a check wants of a replay; nil: the first missing artifact ends it
 	Docs     documents

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strings"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
@@ -162,9 +161,7 @@ func (l *Ledger) LoadOrStartOver(s *logscan.Scanner, mend bool, r Recovery) (*lo
 
 // load fills blocks, index and state from a scanned log.
 func (l *Ledger) load(s *logscan.Scanner, mend bool, r Recovery) error {
-	if len(s.Lacks) > 0 {
-		l.ReadOnly = "the vault's ledger uses " + strings.Join(s.Lacks, ", ") + ", which this program does not support; open the vault with a newer version"
-	}
+	l.Lack(s.Lacks...)
 	if s.Size < l.Startup.indexed || l.Startup.base != nil && s.Size < l.Startup.base.Position {
 		// The log is shorter than index or pages: they are of what was lost.
 		if err := l.choose(s.Size); err != nil {

@@ -33,6 +33,8 @@ type Replayer struct {
 	RootBefore func(seq uint64) merkle.Hash
 
 	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
+
+	unapplied *record.Record // the first record that only a newer release can apply; see Blame
 }
 
 // entering lets artifacts enter the blocks in the order of the log: a
@@ -54,10 +56,10 @@ type arriving interface {
 // and state may begin later than the start; what they have is passed over. With mend
 // it makes the segments and pages that are due on the way, so memory does not grow
 // with the log.
-func (l *Ledger) replay(s *logscan.Scanner, mend bool, finish func(*block.Order) error) error {
+func (l *Ledger) replay(s *logscan.Scanner, mend bool, finish func(*block.Order) error) (err error) {
 	size, want := s.Size, s.State
 	r := &Replayer{Ledger: l, Mend: mend, late: mend, RootBefore: func(seq uint64) merkle.Hash { return s.Roots[seq] }}
-	var err error
+	defer func() { err = r.Blame(err) }()
 	if r.base, r.based, err = l.baseState(); err != nil {
 		return err
 	}
@@ -207,6 +209,8 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 		}
 	case *record.Segment:
 		l.segmentRecorded(b)
+	case *record.Unknown:
+		r.passOver(rec)
 	}
 	if !covered {
 		l.Recent.Other(seq, rec.Kind, rec.V)
@@ -439,6 +443,11 @@ func (r *Replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 		// Of a sealed block that is lost the open has said so already; its
 		// values are missed when they are read.
 		err := r.Order.Mention(class, op.Value)
+		if err != nil && r.unapplied != nil {
+			if _, stored, _ := l.Blocks.Lookup(class, op.Value); stored { // after the values of that record
+				return r.Unapplied()
+			}
+		}
 		if err != nil && l.Audit == nil && l.Startup.lost == nil {
 			return fmt.Errorf("%w: record %d op %d: %w", base.ErrDamaged, seq, i, err)
 		}

@@ -166,6 +166,8 @@ func ReadRetention(log retain.Log, known *Retention) (*Retention, error) {
 // Retention returns the facts at the view's position. They are empty if the vault does not have the feature.
 func (w *View) Retention() (*Retention, error) {
 	switch {
+	case w.policy.Newer:
+		return nil, fmt.Errorf("policy %d may change the retention rules: %w", w.policy.Number, w.ledger.Newer())
 	case !w.policy.Retains():
 		return &Retention{}, nil
 	case w.newest && w.retention != nil:
@@ -235,7 +237,7 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 	} else if refusal != nil && p.Lacks == "" {
 		return nil, fmt.Errorf("%w: record %d was committed although %v", base.ErrDamaged, seq, refusal)
 	}
-	if !p.Retains() {
+	if !p.Retains() || p.Newer { // an unknown feature may change what any fact means
 		return nil, nil
 	}
 	if known != nil && known.unknown {

@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/features"
 	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
@@ -114,7 +115,7 @@ func (s *Scanner) meaning(f record.Frame, line []byte, leaf merkle.Hash, at jour
 }
 
 // KnownFeatures are the kinds whose meaning this program applies.
-var KnownFeatures = []string{"authority/1", "block/1", "commit/1", "genesis/1", "policy/1", "tx/1"}
+var KnownFeatures = features.Kinds
 
 // checkFeature notes a record whose meaning is a feature that this program does
 // not apply.

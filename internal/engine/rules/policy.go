@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
-	"graven/internal/engine/logscan"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/ending"
+	"graven/internal/format/features"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/merkle"
@@ -25,6 +25,7 @@ type Policy struct {
 	Seq    uint64                // its record; it is in force for the records behind it
 	Leaf   merkle.Hash           // leaf hash of that record
 	Lacks  string                // why this program cannot apply it; empty if it can
+	Newer  bool                  // its version or one of its features is unknown here
 }
 
 // MaxPolicy bounds a document in bytes: some two thousand actors with a key of each
@@ -71,6 +72,8 @@ func (p *Policy) Allows(vault record.VaultID, actor, class string, req record.ID
 		return nil
 	case actor == "" && sig == nil && (stampkeys.OnlyBookkeeping(ops) || retain.OnlyConfirmsClock(ops)) && slices.Contains(p.Features, stampkeys.Feature):
 		return nil
+	case actor == "" && sig == nil && p.Newer && onlySystem(ops):
+		return nil // the unknown feature may have bookkeeping of its own
 	case !known && p.Refuse:
 		return fmt.Errorf("%w: the vault policy does not allow actor %q to write; allowed actors: %s", base.ErrDenied, actor, p.names())
 	case !known && sig != nil:
@@ -106,6 +109,10 @@ var notices = []string{"reads", "apart"}
 
 func isNotice(ops []record.Op) bool {
 	return len(ops) == 1 && ops[0].Kind == record.OpPut && ops[0].Space == record.SpaceSystem && slices.Contains(notices, string(ops[0].Key))
+}
+
+func onlySystem(ops []record.Op) bool {
+	return !slices.ContainsFunc(ops, func(op record.Op) bool { return op.Kind == record.OpAppend || op.Space != record.SpaceSystem })
 }
 
 // AllowsOnce says whether the policy lets ops write their keys: what begins with one of
@@ -160,12 +167,10 @@ func KeyNames(keys []string) string {
 //
 // The vault adds the feature together with its first append-only table, if its own key is enough to sign a
 // policy. Otherwise add it to [record.Policy.Features] with [vault.Vault.ProposePolicy] first.
-const FeatureAppendOnly = "append-only/1"
+const FeatureAppendOnly = features.AppendOnly
 
 // KnowsFeature reports whether this program applies a feature that a policy lists.
-func KnowsFeature(f string) bool {
-	return f == FeatureAppendOnly || f == record.FeatureClosed || len(retain.FeaturesUpTo(f)) > 0 || f == stampkeys.Feature || slices.Contains(logscan.KnownFeatures, f)
-}
+func KnowsFeature(f string) bool { return features.Known(f) }
 
 // With returns the document with a feature and some classes added, and whether it lacked any of them.
 func (p *Policy) With(feature string, classes []string) (doc record.Policy, changed bool) {

@@ -1,6 +1,7 @@
 package vault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 )
@@ -58,6 +60,9 @@ func (noTask) Report(*Status) {}
 func Open(c Config) (*Vault, error) {
 	v := newVault(c)
 	if err := v.open(c.Alone); err != nil {
+		if errors.Is(err, base.ErrDamaged) {
+			err = cmp.Or(logscan.NewerCommits(c.Dir), err)
+		}
 		return nil, errors.Join(v.ledger.Damaged(err), v.closeRooms())
 	}
 	v.rememberAbsentBlocks()

@@ -249,6 +249,9 @@ func (f *follower) records(g *group, e *arrivals, in *logscan.Group) error {
 		if err := r.Line(in.First+uint64(i), in.Line(i)); err != nil {
 			return err
 		}
+		if err := v.ledger.Newer(); err != nil { // before the next record is judged by old rules
+			return err
+		}
 	}
 	if v.following && e.lacks != nil {
 		return e.lacks
@@ -272,7 +275,7 @@ func (f *follower) records(g *group, e *arrivals, in *logscan.Group) error {
 	v.ledger.Tip.Run.Records++ // the commit line
 	g.ended = v.ledger.EndRun(v.ledger.Tip.Next, v.ledger.Tip.Prev)
 	g.after, g.edit = v.ledger.Tip, v.ledger.Tip.State.Edit()
-	if err := v.Writable(); err != nil { // it may have met what this program does not know
+	if err := v.Writable(); err != nil {
 		return err
 	}
 	for _, class := range g.classes {

@@ -821,11 +821,11 @@ func TestManyShards(t *testing.T) {
 	if _, err := v.View().Record(0); err != nil {
 		t.Error(err)
 	}
+	if r, err := check.Run(ctx, store, "main", check.Options{}); !errors.Is(err, base.ErrUnsupported) || r.Damaged() {
+		t.Errorf("a check gives %+v, %v", r, err)
+	}
 	if err := store.Close(); err != nil {
 		t.Error(err)
-	}
-	if r := vaulttest.CheckAll(t, mem, false); r.Damaged() {
-		t.Errorf("a check finds %v", r.Findings)
 	}
 	if made := vaulttest.FilesBelow(t, mem, "vaults/main/index"); len(made) > 0 {
 		t.Errorf("%d files of the index were made", len(made))

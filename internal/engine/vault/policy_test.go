@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
 	"graven/internal/testkit/vaulttest"
 	"graven/proof"
@@ -312,7 +313,7 @@ func document(s *vaulttest.Script, number uint64, text string, sign bool) {
 // this program does not know.
 func TestPolicyOfTheFuture(t *testing.T) {
 	for name, doc := range map[string]string{
-		"version":  `{"v":5,"kind":"policy","anything":[]}`,
+		"policy/5": `{"v":5,"kind":"policy","anything":[]}`,
 		"zoning/3": `{"v":1,"kind":"policy","features":["authority/1","block/1","commit/1","genesis/1","policy/1","tx/1","zoning/3"],"classes":["main"]}`,
 	} {
 		mem := fsx.NewMem()
@@ -327,10 +328,10 @@ func TestPolicyOfTheFuture(t *testing.T) {
 		if _, err := s.Vault.View().Get([]byte("a")); err != nil {
 			t.Error(err)
 		}
-		s.Close()
-		if r := vaulttest.CheckAll(t, mem, false); len(r.Findings) > 0 {
-			t.Errorf("%s: check finds %v", name, r.Findings)
+		if r, err := check.Run(t.Context(), s.Store, "main", check.Options{}); !errors.Is(err, base.ErrUnsupported) || len(r.Findings) > 0 {
+			t.Errorf("%s: check gives %+v, %v", name, r, err)
 		}
+		s.Close()
 	}
 }
 

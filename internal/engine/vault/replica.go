@@ -2,6 +2,7 @@ package vault
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,13 +170,14 @@ func (v *Vault) SweepWaiting() error { return v.ledger.Blocks.SweepUploads(nil) 
 //
 // [base.ErrDiverged]: the group does not follow what this replica holds, or gives other bytes
 // here: nothing of it was written, and the replica must be made again from another one.
+// [base.ErrUnsupported]: a newer release wrote it. The replica is intact, and can apply it after an upgrade.
 func (v *Vault) Apply(g *wal.Group) error {
 	return v.committer.asCommitter(func() error { return v.replica.apply(g) })
 }
 
 // apply is the committer's part of Apply.
 func (r *replication) apply(g *wal.Group) error {
-	if err := r.vault.Writable(); err != nil {
+	if err := cmp.Or(r.ledger.Newer(), r.vault.Writable()); err != nil {
 		return err
 	}
 	t := &r.ledger.Tip

@@ -44,6 +44,20 @@ func FileFirstGroup(dir fsx.Dir, g *record.Genesis, lines, authority, policy []b
 	return log.Sync()
 }
 
+// isCommitted reports whether the first line of a log is followed by a commit line that has its hash, or that has an
+// unknown version too.
+func isCommitted(log io.ReaderAt, first []byte) bool {
+	rest := make([]byte, record.MaxLine+1)
+	n, _ := log.ReadAt(rest, int64(len(first)))
+	line, _, _ := bytes.Cut(rest[:n], []byte{'\n'})
+	rec, err := record.Parse(line)
+	if err != nil || rec.Kind != record.KindCommit {
+		return false
+	}
+	commit, known := rec.Body.(*record.Commit)
+	return !known || commit.Lines == record.IDOf(first)
+}
+
 // ReadGenesis reads the first line of the log.
 func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 	name := LogName(0)
@@ -69,11 +83,15 @@ func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 		return nil, fmt.Errorf("%w: %s: the first line is incomplete", base.ErrDamaged, name)
 	}
 	rec, err := record.Parse(line)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %s, line 1: %w", base.ErrDamaged, name, err)
+	if err == nil {
+		err = record.Unsupported(rec)
 	}
-	if err := record.Unsupported(rec); err != nil {
-		return nil, fmt.Errorf("%w: %s, line 1: %w", base.ErrUnsupported, name, err)
+	unknown := errors.Is(err, record.ErrUnknownVersion) || errors.Is(err, record.ErrUnsupported)
+	if unknown && isCommitted(f, head[:len(line)+1]) {
+		return nil, base.Newer("%s, line 1 (%w)", name, err)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s, line 1: %v", base.ErrDamaged, name, err)
 	}
 	g, ok := rec.Body.(*record.Genesis)
 	if !ok {

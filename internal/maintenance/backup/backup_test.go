@@ -213,7 +213,7 @@ func TestOtherVersionsOfManifests(t *testing.T) {
 	}{"1": {"only pre-release builds wrote", base.ErrInvalid}, "3": {"supports only version 2", base.ErrUnsupported}} {
 		target := fsx.NewMem()
 		s.Backup(target, backup.Options{})
-		text := "# graven-backup " + version + "\n" + strings.TrimPrefix(string(vaulttest.ReadAll(target, backup.ManifestFile)), backup.ManifestHead)
+		text := rehashed("# graven-backup " + version + "\n" + strings.TrimPrefix(string(vaulttest.ReadAll(target, backup.ManifestFile)), backup.ManifestHead))
 		vaulttest.RewriteFile(t, target, backup.ManifestFile, []byte(text))
 		_, restoring := vaulttest.Restored(backup.In(target), false)
 		_, backing := backup.Run(context.Background(), s.Store, "main", target, backup.Options{})

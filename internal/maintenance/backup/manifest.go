@@ -214,7 +214,7 @@ func readManifest(from io.Reader) (*Manifest, error) {
 		case ok && version == "1":
 			return nil, fmt.Errorf("%w: %s has version 1, which only pre-release builds wrote; restore it with the build that wrote it, or create a new backup in another directory", base.ErrInvalid, ManifestFile)
 		case ok:
-			return nil, fmt.Errorf("%w: %s has version %q, but this program supports only version 2, version 4 and version 5", base.ErrUnsupported, ManifestFile, version)
+			return nil, r.otherVersion(version)
 		}
 		return nil, manifestError("the file does not begin with %q", strings.TrimSpace(manifestHead))
 	}
@@ -265,6 +265,20 @@ func (r *manifestReader) line() (string, error) {
 
 func (r *manifestReader) wrong(format string, args ...any) error {
 	return manifestError("line %d: %s", r.number, fmt.Sprintf(format, args...))
+}
+
+// otherVersion returns the error for a manifest of an unknown version. If its last line has a hash as in the known
+// versions, that tells a newer release from a changed number.
+func (r *manifestReader) otherVersion(version string) error {
+	if _, err := strconv.ParseUint(version, 10, 63); err != nil {
+		return r.wrong("the version %.20q is not a number", version)
+	}
+	for line, err := r.line(); err == nil && r.number < 3*maxBackupFiles; line, err = r.line() {
+		if strings.HasPrefix(line, "# end ") && !strings.HasSuffix(line, " "+record.ID(r.sum.Sum(nil)).Hex()) {
+			return manifestError("the file was edited or is damaged: it says version %s, and its lines do not match the hash in its last line", version)
+		}
+	}
+	return base.Newer("%s in version %s, and this program supports only version 2, version 4 and version 5", ManifestFile, version)
 }
 
 // head reads what stands before the files, and the line behind it.

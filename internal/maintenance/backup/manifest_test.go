@@ -32,7 +32,7 @@ func TestManifestVectors(t *testing.T) {
 		{"backup.txt", text, nil},
 		{"unfinished.txt", backup.Unfinished, base.ErrDamaged},
 		{"version-1.txt", version("1"), base.ErrInvalid},
-		{"version-3.txt", version("3"), base.ErrUnsupported},
+		{"version-3.txt", rehashed(version("3")), base.ErrUnsupported},
 	} {
 		name := filepath.Join("..", "..", "..", "testdata", "format", "backup", v.name)
 		if *vaulttest.Update {

@@ -79,6 +79,9 @@ func planBackup(ctx context.Context, v Vault, o Options, held *Held, earlier *ea
 	if w.CosignedNote() != nil {
 		p.note = w.CosignedNote()
 	}
+	if err := v.Ledger().Newer(); err != nil {
+		return p, fmt.Errorf("a backup could miss files or values: %w", err)
+	}
 	// First of all, before their owner seals them.
 	walks, err := p.openBlocks()
 	if err != nil {

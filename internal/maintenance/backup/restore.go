@@ -464,7 +464,7 @@ func (r *restorer) verify(d fsx.Disk) error {
 		return err
 	}
 	w := v.View()
-	err = errors.Join(r.isWhat(v, w), r.nothingElse(v))
+	err = errors.Join(v.Ledger().Newer(), r.isWhat(v, w), r.nothingElse(v))
 	if err == nil {
 		err = dir.Replace(vaultdir.PolicyFile, append(bytes.Clone(w.Policy().Text), '\n'))
 	}

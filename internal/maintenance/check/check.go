@@ -10,8 +10,10 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
 	"graven/merkle"
@@ -55,7 +57,7 @@ func (r *Report) Damaged() bool {
 // store and the vault opens, it recovers first and mends tiles and the copies of
 // documents, which are derived. What that made again is among the findings, mended.
 // Files that this process may not read are no findings: the error matches
-// [fs.ErrPermission].
+// [fs.ErrPermission]. Nor is data of a newer release: the error then matches [base.ErrUnsupported].
 func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) {
 	end, err := s.Claim(name)
 	if err != nil {
@@ -91,7 +93,7 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 	}
 	if err == nil {
 		c.meter.Finish()
-		err = errors.Join(ctx.Err(), c.incomplete())
+		err = errors.Join(ctx.Err(), c.incomplete(), c.leftOut())
 	}
 	if s.IsClosed() {
 		return nil, base.ErrClosed // what it found may only be that
@@ -203,6 +205,9 @@ func (c *checker) openFirst(s Store, name string) bool {
 			c.limit = v.View().Size() // nobody writes: all that the open found whole
 		}
 		c.report.Notes = append(append(c.report.Notes, v.Ledger().Notes.Recovered...), v.Ledger().Notes.Found...)
+	} else if errors.Is(err, base.ErrUnsupported) && !errors.Is(err, block.ErrUnknownVersion) { // a block's record has its version
+		c.leaveOut("the recovery at startup", err)
+		return false
 	} else if !errors.Is(err, base.ErrDamaged) && base.CannotWrite(err) {
 		c.note("%v", err)
 		return false
@@ -263,11 +268,13 @@ type checker struct {
 	blocks    []record.Block         // of all block records
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
 	meter     checkMeter
+	newer     error    // about the first data of a newer release
+	omitted   []string // what was not checked because of such data
 
 	// For the register of damage, which needs the affected values:
 	chunked      []base.Finding // damaged chunks, with the value that they belong to
 	unreachable  []base.Finding // values after a frame that cannot be read
-	inconclusive bool           // the vault did not open for another reason than damage, such as a newer format
+	inconclusive bool           // the vault did not open for another reason than damage
 
 	formerIndex []string // the files below index/ and state/, as they were then after a clean end; nil: nobody has looked
 	formerTiles []string // the files below tile/, as they were then; nil: nobody has looked
@@ -343,6 +350,13 @@ func (c *checker) read(n int64) error {
 func (c *checker) run() error {
 	c.broken = base.NoLimit
 	g, err := vaultdir.ReadGenesis(c.dir)
+	if err == nil {
+		err = logscan.NewerCommits(c.dir)
+	}
+	if errors.Is(err, base.ErrUnsupported) {
+		c.leaveOut("the records, values and state", err)
+		return nil
+	}
 	if err != nil {
 		c.find(vaultdir.LogName(0), 0, "%v", err)
 		return nil // without genesis nothing says what the rest should be

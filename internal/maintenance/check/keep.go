@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -17,7 +18,8 @@ import (
 func CopyAndIndex(ctx context.Context, dir fsx.Dir, name string, o Options, store base.Options) (*Report, error) {
 	c := &checker{ctx: ctx, opts: o, dir: dir, report: &Report{Vault: name}, limit: base.NoLimit, options: store, keeps: true}
 	c.lookOnly(true)
-	return c.report, c.run()
+	err := c.run()
+	return c.report, cmp.Or(err, c.leftOut())
 }
 
 // openKept gives the replay the vault's own folders for its index and state pages.

@@ -34,10 +34,14 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 	unwrap, err := ring.VerifyMaster()
 	if errors.Is(err, base.ErrDamaged) {
 		c.find(datakeys.Folder+"/master", -1, "%v", err)
+	} else if errors.Is(err, base.ErrUnsupported) {
+		c.leaveOut("the keyring", err)
+		return nil
 	} else if !unwrap {
 		c.note("the keyring's master key could not be opened, so only the form of its files was checked")
 	}
 	lagging := 0
+	var newer error
 	for _, id := range needed {
 		switch err := ring.Verify(id, unwrap); {
 		case errors.Is(err, fs.ErrNotExist) && mayLag:
@@ -46,12 +50,17 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR", or "graven keyring write-off" if no backup has it`)
 		case errors.Is(err, base.ErrDamaged):
 			c.find(id.Path(), -1, "%v", err)
+		case errors.Is(err, base.ErrUnsupported):
+			newer = err
 		case err != nil:
 			c.note("%s was not checked: %v", id.Path(), err)
 		}
 		if err := c.ctx.Err(); err != nil {
 			return err
 		}
+	}
+	if newer != nil {
+		c.leaveOut("some data keys", newer)
 	}
 	if lagging > 0 {
 		c.note("the keyring of this copy lacks %d of %d files, so some encrypted values cannot be read here", lagging, len(needed))

@@ -49,7 +49,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	err := c.run()
 	if err = errors.Join(err, c.endRun(errors.Join(err, c.archive.why))); err == nil {
 		c.meter.Finish()
-		err = errors.Join(ctx.Err(), c.incomplete())
+		err = errors.Join(ctx.Err(), c.incomplete(), c.leftOut())
 	}
 	if v.Closed() {
 		return nil, base.OfVault(l.Name, base.ErrClosed) // the findings may only be a result of that

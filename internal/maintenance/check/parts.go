@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 
 	"graven/internal/engine/base"
@@ -13,7 +14,8 @@ import (
 func Copy(ctx context.Context, dir fsx.Dir, name string, o Options) (*Report, error) {
 	c := &checker{ctx: ctx, opts: o, dir: dir, report: &Report{Vault: name}, limit: base.NoLimit}
 	c.lookOnly(true)
-	return c.report, c.run()
+	err := c.run()
+	return c.report, cmp.Or(err, c.leftOut())
 }
 
 // LiveKeys compares the key files and the copies of the authority in an open vault's folder with the authority

@@ -319,6 +319,10 @@ func (c *checker) checkDocuments(v *ledger.Ledger, whole bool) {
 // checkKeys compares the keys in meta, and the copies of what names them, with the
 // authority in force. While that changes they are left alone.
 func (c *checker) checkKeys(a *rules.Authority) {
+	if a.Lacks != "" && a.Text != nil {
+		c.note("the keys in meta/ were not checked, because %s", a.Lacks)
+		return
+	}
 	if c.live != nil {
 		announced, resume := c.live.PausePublishing()
 		defer resume()

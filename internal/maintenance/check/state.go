@@ -55,7 +55,13 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if s.x != nil {
 		s.inPlay, s.saved = s.x.Ends(), ledger.ReadSavedRun(c.dir, c.genesis.Vault)
 	}
+	var genesis logscan.Scanner
+	genesis.LackOf(c.genesis)
+	v.Lack(genesis.Lacks...)
 	whole, err := s.replay()
+	if why := v.Newer(); why != nil {
+		c.leaveOut(fmt.Sprintf("the rules that a new format may change, such as retention, from record %d on", s.known), why)
+	}
 	if err != nil || !whole {
 		return err
 	}
@@ -70,7 +76,9 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 		s.compareEnds()
 		c.checkPages(s.x, s.pages)
 	}
-	if err := order.Finish(); err != nil {
+	if why := s.r.Unapplied(); why != nil {
+		c.leaveOut("whether a record names each value", why)
+	} else if err := order.Finish(); err != nil {
 		c.find("blocks", -1, "%v", err)
 	}
 	c.checkValueIndex(v, size)
@@ -91,6 +99,10 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 		c.checkOrigin(v.OriginAt(v.Tip.Authority, c.head.Size))
 	}
 	c.checkDocuments(v, size == c.report.Size)
+	if v.Tip.Policy.Newer {
+		c.note("the keyring was not checked, because the retention rules say which keys it needs")
+		return nil
+	}
 	if !v.Tip.Policy.Retains() {
 		return nil
 	}
@@ -167,6 +179,7 @@ type stateChecker struct {
 	held   []byte         // the line before, which is replayed when the journal knows its place
 	files  []string
 	listed bool
+	known  uint64 // the records before the first that needs a newer release
 }
 
 // replay reads the log once: each line is held against frame, time, chain and roots,
@@ -210,7 +223,9 @@ func (s *stateChecker) replay() (whole bool, err error) {
 	if errors.As(stop, &out) {
 		return false, out.error
 	}
-	if stop != nil && !errors.Is(stop, logscan.ErrEnough) {
+	if stop = s.r.Blame(stop); errors.Is(stop, base.ErrUnsupported) {
+		s.leaveOut("the later transactions, the index and the state", stop)
+	} else if stop != nil && !errors.Is(stop, logscan.ErrEnough) {
 		s.find("", -1, "%v", stop)
 	}
 	return stop == nil, nil
@@ -238,6 +253,9 @@ func (s *stateChecker) line(seq uint64) error {
 		}
 		return fmt.Errorf("%w; the state after record %d was not checked", err, seq)
 	}
+	if s.known == seq && s.ledger.Newer() == nil {
+		s.known++
+	}
 	f, err := record.ParseFrame(s.held)
 	if err != nil || f.Kind != record.KindCommit {
 		return err
@@ -251,6 +269,9 @@ func (s *stateChecker) line(seq uint64) error {
 		return nil
 	}
 	if got := s.r.State().Root(); got != c.State {
+		if err := s.r.Unapplied(); err != nil {
+			return err
+		}
 		at := journal.Pos{}
 		if p, err := s.ledger.Journal.Position(seq); err == nil {
 			at = p

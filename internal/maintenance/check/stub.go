@@ -5,6 +5,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
 	"graven/internal/storage/block"
 	"graven/record"
 )
@@ -22,6 +23,7 @@ func StubFinding(id record.ID, err error) base.Finding {
 func (c *checker) checkStubs(v *ledger.Ledger, size uint64, whole bool) {
 	for _, id := range v.Blocks.Stubs() {
 		st, err := v.VerifyStub(v.FactsBefore(size), id)
+		unreadable := errors.Is(err, block.ErrUnknownVersion) || errors.As(err, new(*retain.Breach))
 		switch {
 		case err == nil && !v.Tip.Policy.Retains() && v.Tip.Policy.Lacks == "":
 			err = ledger.Unrecorded(id)
@@ -29,6 +31,9 @@ func (c *checker) checkStubs(v *ledger.Ledger, size uint64, whole bool) {
 			if there, _ := c.dir.Exists(block.SealedFile(id)); there {
 				c.note("record %d disposed of %s, but the file is still there; graven dispose removes it", st.Seq, block.SealedFile(id))
 			}
+			continue
+		case v.Tip.Policy.Newer && unreadable:
+			c.note("%s was not checked, because a newer release wrote it or its record", block.StubFile(id))
 			continue
 		case st == nil || st.Seq < size:
 		case !whole:

@@ -87,7 +87,9 @@ func (d *demander) file(in logscan.LineReader) error {
 		if err != nil {
 			return err
 		}
-		if err := d.line(line[:len(line)-1]); err != nil {
+		if err := d.line(line[:len(line)-1]); errors.Is(err, base.ErrUnsupported) {
+			return fmt.Errorf("stubs and open blocks were not checked: %w", err)
+		} else if err != nil {
 			return fmt.Errorf("%w: record %d: %w", base.ErrDamaged, d.next, err)
 		}
 		if d.next++; d.next%4096 == 0 && d.r.ctx.Err() != nil {
@@ -99,6 +101,9 @@ func (d *demander) file(in logscan.LineReader) error {
 func (d *demander) line(line []byte) error {
 	rec, err := record.Parse(line)
 	if err != nil {
+		return err
+	}
+	if err := d.r.knowsPolicy(rec); err != nil {
 		return err
 	}
 	for m := range logscan.Mentions(rec.Body) {

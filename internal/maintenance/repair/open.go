@@ -18,8 +18,7 @@ import (
 // stand there, and say what the other classes hold.
 func (r *repairer) openBlocks(l *wholeLog) error {
 	if len(l.scan.Lacks) > 0 {
-		r.fail("blocks/open", "the directory was not checked", fmt.Errorf("%w: the ledger uses %s, which this program does not support; repair the vault with a newer version", base.ErrUnsupported, strings.Join(l.scan.Lacks, ", ")))
-		return nil
+		return fmt.Errorf("open blocks were not checked: %w", base.Newer("this ledger, which uses %s", strings.Join(l.scan.Lacks, ", ")))
 	}
 	defer r.closeBlocks()
 	d, err := r.demands(l)

@@ -2,6 +2,7 @@ package repair
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -258,6 +259,9 @@ func (r *repairer) identify() error {
 		return fmt.Errorf("the copy: %w", err)
 	}
 	r.genesis, err = vaultdir.ReadGenesis(r.dir)
+	if newer := cmp.Or(err, logscan.NewerCommits(r.dir)); errors.Is(newer, base.ErrUnsupported) {
+		return newer
+	}
 	r.ownGenesis = err == nil && !r.copiedGenesis()
 	if !r.ownGenesis {
 		r.genesis = theirs

@@ -85,6 +85,9 @@ func (a *Admin) Holds(_ context.Context, at uint64) (holds []retention.Hold, err
 			return nil, err
 		}
 	}
+	if w.Policy().Newer { // it may have holds of another kind
+		return nil, a.vault.Ledger().Newer()
+	}
 	holds = []retention.Hold{}
 	for f, err := range (&state{view: w}).list(retain.HoldPrefix) {
 		if err != nil {

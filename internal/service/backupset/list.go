@@ -64,8 +64,8 @@ func ReadList(r io.Reader) (List, error) {
 	rest, ok := strings.CutPrefix(string(text), listHead)
 	if !ok {
 		first, _, _ := strings.Cut(rest, "\n")
-		if version, ok := strings.CutPrefix(first, listPrefix); ok {
-			return nil, fmt.Errorf("%w: %s has version %.20q, but this program supports only version 1", graven.ErrUnsupported, ListFile, version)
+		if version, ok := strings.CutPrefix(first, listPrefix); ok && endsWithItsHash(text) {
+			return nil, fmt.Errorf("%w: a newer release wrote %s in version %.20q, and this program supports only version 1; upgrade Graven", graven.ErrUnsupported, ListFile, version)
 		}
 		return nil, damaged("the file does not begin with %q", strings.TrimSpace(listHead))
 	}
@@ -84,6 +84,12 @@ func ReadList(r io.Reader) (List, error) {
 		list = append(list, name)
 	}
 	return nil, damaged("the file is truncated: its last line is not # end")
+}
+
+// endsWithItsHash reports whether the last line has the hash of those before it, as it has in every version.
+func endsWithItsHash(text []byte) bool {
+	last := bytes.LastIndex(text, []byte("\n# end ")) + 1
+	return last > 0 && bytes.HasSuffix(text, fmt.Appendf(nil, " %x\n", sha256.Sum256(text[:last])))
 }
 
 func damaged(format string, args ...any) error {

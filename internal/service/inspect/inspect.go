@@ -58,24 +58,28 @@ func Run(ctx context.Context, s Store, name string, o Options) []Result {
 	for i := range results {
 		r := &results[i]
 		o.Begin(r.Vault)
-		if r.Report, r.Err = s.Check(ctx, r.Vault, o.CheckOptions); r.Err != nil {
+		if r.Report, r.Err = s.Check(ctx, r.Vault, o.CheckOptions); !goesOn(r.Err) {
 			r.Report = nil
 			if ctx.Err() != nil {
 				return results[:i+1]
 			}
 		}
-		intact = intact && r.Err == nil && !r.Report.Damaged()
+		intact = intact && r.Report != nil && !r.Report.Damaged()
 	}
 	if _, isLedger := reads.Of(name); intact && !isLedger {
 		r := &results[0]
-		c := contents{Options: o, store: s, report: r.Report}
-		r.Err = c.step(ctx, "the vault was not checked against its read ledger", c.compareWithLedger)
-		if r.Err == nil && !o.Rebuild {
-			r.Err = c.step(ctx, StampsPrefix+"they were not checked", c.checkStamps)
+		c := contents{Options: o, store: s, report: r.Report, incomplete: r.Err != nil}
+		err := c.step(ctx, "the vault was not checked against its read ledger", c.compareWithLedger)
+		if goesOn(err) && !o.Rebuild {
+			err = errors.Join(err, c.step(ctx, StampsPrefix+"they were not checked", c.checkStamps))
 		}
+		r.Err = errors.Join(r.Err, err)
 	}
 	return results
 }
+
+// goesOn reports whether a part of a check has finished, apart from what a newer release wrote.
+func goesOn(err error) bool { return err == nil || errors.Is(err, graven.ErrUnsupported) }
 
 // contents checks what the records of an intact vault say, and adds the results to its report.
 type contents struct {
@@ -83,6 +87,7 @@ type contents struct {
 	store      Store
 	report     *graven.Report
 	unwritable bool // Store refuses to open the vault for writing
+	incomplete bool // the check of its files has reported data of a newer release
 }
 
 func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error) {
@@ -99,8 +104,15 @@ func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error)
 // step runs one check. A copy may lack what the check needs, so there an error other than damage becomes a note.
 func (c *contents) step(ctx context.Context, skipped string, check func(context.Context, *graven.Vault) error) error {
 	v, err := c.open(ctx, c.report.Vault)
+	if errors.Is(err, graven.ErrUnsupported) && c.incomplete {
+		c.report.Notes = append(c.report.Notes, skipped)
+		return nil
+	}
 	if err == nil {
 		err = check(ctx, v)
+	}
+	if errors.Is(err, graven.ErrUnsupported) {
+		return fmt.Errorf("%s in full: %w", skipped, err)
 	}
 	if err == nil || !c.unwritable || errors.Is(err, graven.ErrDamaged) || ctx.Err() != nil {
 		return err

@@ -79,21 +79,24 @@ func read(t testing.TB, name string) []byte {
 
 // history is what the next group of a log builds on.
 type history struct {
-	tree     merkle.Tree
-	edit     *state.Edit
-	last     *record.Record      // the newest commit
-	leaf     merkle.Hash         // its leaf hash
-	versions map[string][]uint64 // the records that wrote each stored key
+	store, vault string
+	records      []*record.Record
+	leaves       []merkle.Hash
+	tree         merkle.Tree
+	edit         *state.Edit
+	last         *record.Record      // the newest commit
+	leaf         merkle.Hash         // its leaf hash
+	versions     map[string][]uint64 // the records that wrote each stored key
 }
 
-func readHistory(t testing.TB, store string) *history {
+func readHistory(t testing.TB, store, vault string) *history {
 	t.Helper()
 	s, err := local.Open(t.Context(), store, graven.Options{ReadOnly: true})
 	check(t, err)
 	defer s.Close()
-	v, err := s.Vault(t.Context(), "main")
+	v, err := s.Vault(t.Context(), vault)
 	check(t, err)
-	h := &history{edit: state.Map{}.Edit(), versions: map[string][]uint64{}}
+	h := &history{store: store, vault: vault, edit: state.Map{}.Edit(), versions: map[string][]uint64{}}
 	for seq := range v.View().Size() {
 		line, err := v.View().Record(seq)
 		check(t, err)
@@ -101,6 +104,7 @@ func readHistory(t testing.TB, store string) *history {
 		check(t, err)
 		h.leaf = merkle.LeafHash(line)
 		h.tree.Append(h.leaf)
+		h.records, h.leaves = append(h.records, h.last), append(h.leaves, h.leaf)
 		if h.last.Kind == record.KindTx {
 			ops, err := v.View().Ops(seq)
 			check(t, err)
@@ -138,12 +142,16 @@ type Forgery struct {
 	Class  string // empty for the default; another class must have a value already
 	Enc    string // of all values, which are stored as they are given
 	Writes []Write
+	// Edit, if not nil, changes the lines of the transaction and its commit before they are hashed.
+	Edit  func(line []byte) []byte
+	Vault string // empty for main
 }
 
 // ForgeIn is [Forge] for any key space and class.
 func ForgeIn(t testing.TB, store string, f Forgery) uint64 {
 	t.Helper()
-	h, dir := readHistory(t, store), filepath.Join(store, "vaults", "main")
+	h := readHistory(t, store, cmp.Or(f.Vault, "main"))
+	dir := h.dir()
 	seq, tx := h.tree.Size(), &record.Tx{Class: f.Class}
 	for _, w := range f.Writes {
 		op := record.Op{Kind: record.OpDelete, Space: f.Space, Key: []byte(w.Key)}
@@ -166,15 +174,52 @@ func ForgeIn(t testing.TB, store string, f Forgery) uint64 {
 	if all := append(bytes.Join(lines, []byte("\n")), '\n'); uint64(len(all)) > record.DefaultGenesis().OpLines {
 		tx.Ops, tx.Wide = nil, &record.Wide{Lines: addArtifact(t, dir, record.ClassLog, all), Size: uint64(len(all)), Count: uint64(len(lines)), Root: merkle.RootOf(digests)}
 	}
+	return h.commit(t, tx, f.Edit)
+}
+
+// Document appends the record of a policy, an authority or a list of witnesses with any text, signed by the log's key.
+func Document(t testing.TB, store, kind, text string) uint64 {
+	t.Helper()
+	h := readHistory(t, store, "main")
+	d := &record.Document{Kind: kind, Number: 1, Doc: addArtifact(t, h.dir(), record.ClassLog, []byte(text))}
+	var before uint64
+	for _, rec := range h.records {
+		if rec.Kind == kind {
+			before, d.Number = rec.Seq, d.Number+1
+		}
+	}
+	sig, err := Signer(t, store).Sign(d.SignedMessage(h.records[0].Body.(*record.Genesis).Vault, before, h.leaves[before]))
+	check(t, err)
+	d.Sigs = []record.Sig{sig}
+	return h.commit(t, d, nil)
+}
+
+// Signer signs any message with the log's key of the vault main.
+func Signer(t testing.TB, store string) *proof.MessageSigner {
+	t.Helper()
+	signer, err := proof.NewMessageSigner(strings.TrimSpace(string(read(t, filepath.Join(store, "vaults/main/meta/keys/priv/log.skey")))))
+	check(t, err)
+	return signer
+}
+
+func (h *history) dir() string { return filepath.Join(h.store, "vaults", h.vault) }
+
+// commit appends a group of one record, signs the checkpoint, and returns the record's number.
+func (h *history) commit(t testing.TB, body record.Body, edit func([]byte) []byte) uint64 {
+	t.Helper()
+	seq, dir := h.tree.Size(), h.dir()
 	add := func(body record.Body) []byte {
 		line, err := record.New(h.tree.Size(), h.last.Time, body).Append(nil)
 		check(t, err)
+		if edit != nil {
+			line = edit(line)
+		}
 		h.tree.Append(merkle.LeafHash(line))
 		line = append(line, '\n')
 		appendTo(t, filepath.Join(dir, "log", "log-0000000000000000.jsonl"), line)
 		return line
 	}
-	group := add(tx)
+	group := add(body)
 	add(&record.Commit{Height: h.last.Body.(*record.Commit).Height + 1, Prev: &h.leaf, Lines: record.IDOf(group), Root: h.tree.Root(), State: h.edit.Map().Root()})
 
 	signer, err := proof.NewSigner(strings.TrimSpace(string(read(t, filepath.Join(dir, "meta/keys/priv/log.skey")))))
@@ -184,10 +229,13 @@ func ForgeIn(t testing.TB, store string, f Forgery) uint64 {
 	check(t, os.WriteFile(filepath.Join(dir, "checkpoint"), note, 0o600))
 	clean := filepath.Join(dir, "meta/host/clean") // it holds the size at which the vault was closed
 	check(t, os.WriteFile(clean, bytes.Replace(read(t, clean), fmt.Append(nil, seq), fmt.Append(nil, h.tree.Size()), 1), 0o600))
+	if edit != nil {
+		return seq // the vault may not open
+	}
 	// Opening the vault for writing brings the derived files up to date.
-	s, err := local.Open(t.Context(), store, graven.Options{})
+	s, err := local.Open(t.Context(), h.store, graven.Options{})
 	check(t, err)
-	_, err = s.Vault(t.Context(), "main")
+	_, err = s.Vault(t.Context(), h.vault)
 	check(t, err)
 	check(t, s.Close())
 	return seq

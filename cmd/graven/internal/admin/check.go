@@ -160,8 +160,9 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
 		if r.Err == nil && c.options.Rebuild {
 			r.Err = notRebuilt(r.Report)
 		}
-		if r.Report != nil && (r.Err == nil || c.several) {
-			if err := c.report(r.Report); err != nil {
+		newer := errors.Is(r.Err, graven.ErrUnsupported)
+		if r.Report != nil && (r.Err == nil || c.several || newer) {
+			if err := c.report(r.Report, newer); err != nil {
 				return err
 			}
 		}
@@ -207,8 +208,9 @@ func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
 	return warnings
 }
 
-// report prints the notes and findings of a vault, and keeps its verdict for the end.
-func (c *checkRun) report(r *graven.Report) error {
+// report prints the notes and findings of a vault, and keeps its verdict for the end. newer says that the check left out
+// data of a newer release.
+func (c *checkRun) report(r *graven.Report, newer bool) error {
 	warnings := c.withWarning(c.printNotes(r))
 	if err := c.printFindings(r.Vault, r.Findings[min(c.printed[r.Vault], len(r.Findings)):]); err != nil {
 		return err
@@ -220,7 +222,7 @@ func (c *checkRun) report(r *graven.Report) error {
 	}
 	out := map[string]any{
 		"vault": r.Vault, "size": r.Size, "records": r.Records, "blocks": r.Blocks,
-		"artifacts": r.Artifacts, "tiles": r.Tiles, "bytes": r.Bytes, "findings": found, "ok": !r.Damaged(),
+		"artifacts": r.Artifacts, "tiles": r.Tiles, "bytes": r.Bytes, "findings": found, "ok": !r.Damaged() && !newer,
 	}
 	if len(warnings) > 0 {
 		out["warnings"] = warnings
@@ -233,6 +235,8 @@ func (c *checkRun) report(r *graven.Report) error {
 	verdict := "ok"
 	if r.Damaged() {
 		verdict = "DAMAGED"
+	} else if newer {
+		verdict, out["incomplete"] = "INCOMPLETE", true
 	}
 	c.add(out, fmt.Sprintf("%s: %d records, %d artifacts in %d blocks, %d tiles, %s read; %s%s",
 		verdict, r.Size, r.Artifacts, r.Blocks, r.Tiles, cli.FormatBytes(r.Bytes), root, c.suffix(r.Vault)))
