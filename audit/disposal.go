@@ -36,6 +36,9 @@ func (r *round) erasedValue(ctx context.Context, seq uint64, tx *record.Tx, op *
 		return found(Lost, "the value of record %d, key %q: %v, but a shred does not remove the stored bytes", seq, op.Key, claim)
 	case claim.Seq >= r.Size:
 		return fmt.Errorf("%w: the value of record %d was disposed of by record %d, which the next round will check", ErrAway, seq, claim.Seq)
+	case w.newer != nil && claim.Seq >= w.size:
+		r.Withheld++
+		return nil
 	}
 	log, err := r.wholeLog(ctx)
 	if err != nil {

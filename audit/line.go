@@ -109,6 +109,8 @@ func unfinished(err error) error {
 		return fmt.Errorf("%w: %v", ErrDenied, err)
 	case code == connect.CodeInvalidArgument: // a proof that is too long, a read without a purpose: waiting does not help
 		return fmt.Errorf("the server refused a request: %v", err)
+	case isTooOld(err):
+		return fmt.Errorf("the server needs an upgrade: %v", err)
 	case errors.Is(err, ErrAway) && !errors.Is(err, client.ErrLie):
 		return err
 	case unanswered(err) || lacks(err):

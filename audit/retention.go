@@ -7,9 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/features"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/proof"
@@ -44,7 +46,7 @@ func (s *savedRetention) fits(size uint64) bool {
 // retentionWatch applies the rule of package [retain] to the records of a vault.
 //
 // No transaction can breach the rule before one has written a fact or an encrypted value. So until then the watch only
-// notes where the policies are, and asks the server for nothing. At that record it reads them. If any has the feature,
+// notes where the policies are, and looks for unknown features. At that record it requires them. If any has the feature,
 // the rule applies for good, whatever later policies say. Whatever the server then withholds ends the round. If the vault
 // had time stamps before, the watch goes back once to collect their keys.
 type retentionWatch struct {
@@ -54,12 +56,17 @@ type retentionWatch struct {
 	// classes are those after size records. They are read from the facts when a round first needs them.
 	classes *retain.Classes
 	past    lookBack
+	// newer is why the watch has stopped for this round; see unlessNewer.
+	newer error
 }
 
 // watchRetention applies the rule to the next record.
 func (r *round) watchRetention(ctx context.Context, g proof.GroupRecord) error {
 	w := &r.retention
 	seq := w.size
+	if err := r.knowsPolicy(ctx, g); err != nil {
+		return err
+	}
 	if w.Since == 0 {
 		begins, err := r.beginsRetention(ctx, g)
 		if err != nil {
@@ -134,30 +141,37 @@ func (r *round) beginsRetention(ctx context.Context, g proof.GroupRecord) (bool,
 
 // readPolicies reports whether one of the unread policies has the feature.
 func (r *round) readPolicies(ctx context.Context) (bool, error) {
-	for w := &r.retention; len(w.Unread) > 0; w.Unread = w.Unread[1:] {
-		line, err := r.earlierLine(w.Unread[0])
+	w, begins := &r.retention, false
+	for _, seq := range w.Unread { // all of them, because a later one may have an unknown feature
+		line, err := r.earlierLine(seq)
 		if err != nil {
 			return false, err
 		}
 		rec, err := record.Parse(line)
 		if err != nil {
-			return false, found(Unsound, "record %d: %v", w.Unread[0], err)
+			return false, found(Unsound, "record %d: %v", seq, err)
 		}
-		if retains, err := r.retains(ctx, rec); retains || err != nil {
-			return retains, err
+		retains, err := r.retains(ctx, rec)
+		if err != nil {
+			return false, err
 		}
+		begins = begins || retains
 	}
-	return false, nil
+	w.Unread = nil
+	return begins, nil
 }
 
 // retains reports whether the policy of a record has the feature.
 func (r *round) retains(ctx context.Context, rec *record.Record) (bool, error) {
 	policy, err := r.client.Policy(ctx, rec)
 	switch {
+	case err == nil && len(features.Unknown(policy.Features)) > 0:
+		return false, fmt.Errorf("%w: a newer release wrote the policy of record %d, which uses %s; upgrade Graven",
+			proof.ErrUnknownVersion, rec.Seq, strings.Join(features.Unknown(policy.Features), ", "))
 	case err == nil:
 		return slices.Contains(policy.Features, retain.Feature), nil
 	case errors.Is(err, record.ErrUnknownVersion), errors.Is(err, record.ErrUnsupported):
-		return false, fmt.Errorf("the policy of record %d: %w: %v", rec.Seq, proof.ErrUnknownVersion, err)
+		return false, fmt.Errorf("%w: a newer release wrote the policy of record %d (%v); upgrade Graven", proof.ErrUnknownVersion, rec.Seq, err)
 	case errors.Is(err, record.ErrSyntax), errors.Is(err, record.ErrInvalid):
 		return false, found(Unsound, "the policy of record %d: %v", rec.Seq, err)
 	case connect.CodeOf(err) == connect.CodeInvalidArgument:

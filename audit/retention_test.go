@@ -294,7 +294,7 @@ func TestWithheldRetention(t *testing.T) {
 	finds(t, o, audit.Unsound, "is not encrypted")
 }
 
-// Without the feature nothing is asked for and nothing is stored, and keys under retention/ and enc mean nothing.
+// Without the feature only policies are asked for and nothing is stored, and keys under retention/ and enc mean nothing.
 func TestWithoutRetention(t *testing.T) {
 	l := newLedger(t)
 	policy, number := l.vault.Policy()
@@ -310,8 +310,8 @@ func TestWithoutRetention(t *testing.T) {
 	}
 	s := newSite(t, counting())
 	o := s.options(t, l.vkey, audit.Replay)
-	if passes(t, o); asked.Load() != 0 {
-		t.Errorf("%d requests for policies and values, expected none", asked.Load())
+	if passes(t, o); asked.Swap(0) != 1 {
+		t.Error("expected one request, for the features of the new policy")
 	}
 	l.forgeIn(facts(forgetest.Write{Key: retain.ShredPrefix + "nonsense", Value: new("anything")}))
 	l.forgeIn(value("", "something"))

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -108,7 +109,7 @@ func (r *round) check(ctx context.Context) (err error) {
 	if err == nil {
 		err = r.quorum()
 	}
-	return err
+	return cmp.Or(err, r.retention.newer)
 }
 
 // pin keeps the key of a log whose first checkpoint is durable.

@@ -101,7 +101,10 @@ func (r *round) closeWatches() error {
 // and in a folder that an older auditor has used.
 func (r *round) catchUp(ctx context.Context, size uint64) error {
 	for {
-		seq := r.retention.size
+		seq := size
+		if r.retention.newer == nil {
+			seq = r.retention.size
+		}
 		if !r.tables.withheld {
 			seq = min(seq, r.tables.size)
 		}
@@ -139,8 +142,8 @@ func (r *round) watch(ctx context.Context, seq uint64, g proof.GroupRecord) erro
 			return err
 		}
 	}
-	if seq == r.retention.size {
-		if err := r.watchRetention(ctx, g); err != nil {
+	if seq == r.retention.size && r.retention.newer == nil {
+		if err := r.unlessNewer(r.watchRetention(ctx, g)); err != nil {
 			return err
 		}
 	}
