@@ -63,7 +63,7 @@ var (
 	// ErrNotFound: it is proven that the key has no value, or had none then.
 	ErrNotFound = errors.New("not found")
 	// ErrLie: the server's answer does not show what it has to. It wraps an error that says
-	// what is wrong.
+	// what is wrong. If that is [proof.ErrUnknownVersion], the answer may be right, and a newer client can tell.
 	ErrLie = errors.New("client: the server's answer failed verification")
 )
 
@@ -345,7 +345,21 @@ type refusal struct {
 func (r *refusal) Error() string { return r.err.Error() }
 func (r *refusal) Unwrap() error { return r.err }
 
-func lie(err error) error { return fmt.Errorf("%w: %w", ErrLie, err) }
+func lie(err error) error {
+	if errors.Is(err, proof.ErrUnknownVersion) {
+		return newerError{err}
+	}
+	return fmt.Errorf("%w: %w", ErrLie, err)
+}
+
+// newerError is an answer in an unknown format. It matches [ErrLie] too, because any server can claim a new version.
+type newerError struct{ err error }
+
+func (e newerError) Error() string {
+	return fmt.Sprintf("client: the server's answer has the format of a newer release, and was not used; upgrade this client: %v", e.err)
+}
+
+func (e newerError) Unwrap() []error { return []error{ErrLie, e.err} }
 
 // denied makes a lie of "not found" where it is proven that something is there. Who believes it
 // would take it for an absent key.

@@ -61,7 +61,7 @@ func (c *Client) readFact(ctx context.Context, it Item) (f fact, err error) {
 		}
 	}
 	if f.note, err = retain.ParseNote(it.Content); err != nil {
-		return f, fmt.Errorf("client: the fact %q: %w", it.Key, err)
+		return f, unreadableFact(string(it.Key), err)
 	}
 	return f, nil
 }
@@ -93,4 +93,9 @@ func (c *Client) factsOf(ctx context.Context, seq uint64) ([]record.Op, error) {
 		confirms := op.Space == record.SpaceSystem && strings.HasPrefix(string(op.Key), retain.ConfirmedPrefix)
 		return !retain.IsFact(&op) && !confirms
 	}), err
+}
+
+// unreadableFact is the error for a fact that is proven to be in the log, so that the server has not lied.
+func unreadableFact(key string, err error) error {
+	return fmt.Errorf("client: the fact %q: %w; if a newer release wrote it, upgrade this client", key, err)
 }

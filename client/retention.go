@@ -106,7 +106,7 @@ func (r *Retention) Holds(ctx context.Context, at uint64) ([]retention.Hold, err
 		}
 		h := retention.Hold{Reason: f.note.Reason, Actor: f.tx.Actor, Seq: f.seq, Time: f.time}
 		if h.Matter, h.Scope, err = retain.ParseHoldKey(f.key); err != nil {
-			return nil, lie(fmt.Errorf("the fact %q: %w", f.key, err))
+			return nil, unreadableFact(f.key, err)
 		}
 		holds = append(holds, h)
 	}

@@ -2,6 +2,7 @@ package timestamps
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -54,7 +55,7 @@ func Check(ctx context.Context, w *graven.View, o CheckOptions) (*CheckReport, e
 	if errors.Is(err, errEnough) {
 		err = nil
 	}
-	return &c.report, err
+	return &c.report, cmp.Or(err, c.newer)
 }
 
 type checker struct {
@@ -68,6 +69,7 @@ type checker struct {
 	goodCRLs map[string]bool   // by the hashes of a CRL and a certificate
 	newest   *seal             // of the initial stamps so far
 	late     int               // initial stamps whose evidence was renewed too late
+	newer    error             // about the first token with an unknown algorithm; the others are still checked
 }
 
 // settingsVersion is one version of the settings. A deleted one has no authorities.
@@ -77,8 +79,12 @@ type settingsVersion struct {
 	roots       [][]*x509.Certificate // of each authority
 }
 
-// found turns a fault into a finding, and returns any other error.
+// found turns a fault into a finding, passes over an unknown algorithm, and returns any other error.
 func (c *checker) found(err error) error {
+	if errors.Is(err, errAlgorithm) {
+		c.newer = cmp.Or(c.newer, err)
+		return nil
+	}
 	if !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrInvalid) && !errors.Is(err, graven.ErrFuture) {
 		return err
 	}

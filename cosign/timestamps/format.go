@@ -52,8 +52,14 @@ func (s *seal) pageKey(from uint64) string {
 	return fmt.Sprintf("%s%s/%s/%s/%016x", stampkeys.PagePrefix, strings.TrimPrefix(s.key, stampkeys.RenewalPrefix), s.Kind, s.Hash, from)
 }
 
-// malformed is the error for a stored value that this program cannot have written.
+var errAlgorithm = fmt.Errorf("%w: unknown algorithm", graven.ErrUnsupported)
+
+// malformed is the error for a stored value that this program cannot have written. That is damage, unless it has a
+// token with an unknown algorithm.
 func malformed(key string, why any) error {
+	if err, is := why.(error); is && errors.Is(err, errors.ErrUnsupported) {
+		return fmt.Errorf("%w: the key %q of the system space: %v", errAlgorithm, key, err)
+	}
 	return fmt.Errorf("%w: the key %q of the system space: %v", graven.ErrDamaged, key, why)
 }
 
@@ -64,7 +70,7 @@ func unknownVersion(key string, v int) error {
 func parseSettings(text []byte) (stamping.Settings, error) {
 	var s storedSettings
 	switch err := json.Unmarshal(text, &s); {
-	case err != nil:
+	case err != nil && s.V <= version: // a later version may give a member another type
 		return s.Settings, malformed(stampkeys.Settings, err)
 	case s.V != version:
 		return s.Settings, unknownVersion(stampkeys.Settings, s.V)
@@ -75,7 +81,7 @@ func parseSettings(text []byte) (stamping.Settings, error) {
 func parseSeal(key string, seq uint64, text []byte) (*seal, error) {
 	s := &seal{key: key}
 	switch err := json.Unmarshal(text, s); {
-	case err != nil:
+	case err != nil && s.V <= version:
 		return nil, malformed(key, err)
 	case s.V != version:
 		return nil, unknownVersion(key, s.V)

@@ -35,8 +35,17 @@ import (
 var ErrEvidence = errors.New("invalid evidence record")
 
 func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %w", ErrEvidence, fmt.Errorf(format, args...))
+	err := fmt.Errorf(format, args...)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return unverified{err}
+	}
+	return fmt.Errorf("%w: %w", ErrEvidence, err)
 }
+
+// unverified matches [ErrEvidence], but does not call a record invalid that has a token with an unknown algorithm.
+type unverified struct{ error }
+
+func (u unverified) Unwrap() []error { return []error{ErrEvidence, u.error} }
 
 // Record is an EvidenceRecord.
 type Record struct {

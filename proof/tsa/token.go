@@ -24,7 +24,8 @@ import (
 	"github.com/notaryproject/tspclient-go"
 )
 
-// ErrToken means that a token is malformed, is not the one that was requested, or does not verify.
+// ErrToken means that a token is malformed, is not the one that was requested, or does not verify. The error also
+// matches [errors.ErrUnsupported] if the token uses an algorithm that a newer release may know.
 var ErrToken = errors.New("invalid time-stamp token")
 
 func invalid(format string, args ...any) error {
@@ -102,6 +103,9 @@ func Parse(der []byte) (*Token, error) {
 		return nil, invalid("its accuracy is out of range")
 	}
 	t.Accuracy = time.Duration(a.Seconds)*time.Second + time.Duration(a.Milliseconds)*time.Millisecond + time.Duration(a.Microseconds)*time.Microsecond
+	if id := info.MessageImprint.HashAlgorithm.Algorithm; isLaterHash(id) {
+		return nil, algorithmError(fmt.Sprintf("the hash algorithm %v", id))
+	}
 	if t.Hash, err = HashOf(info.MessageImprint.HashAlgorithm.Algorithm); err != nil {
 		return nil, invalid("%w", err)
 	}
@@ -148,6 +152,8 @@ func (t *Token) Verify(roots []*x509.Certificate, at time.Time) (Chain, error) {
 		err = t.checkPSSKeys(chain)
 	}
 	switch {
+	case err != nil && t.unknownAlgorithm() != nil:
+		return nil, t.unknownAlgorithm()
 	case err != nil && t.unread != nil:
 		return nil, invalid("%w; one of its certificates cannot be read: %w", err, t.unread)
 	case errors.As(err, new(x509.UnknownAuthorityError)) && slices.ContainsFunc(t.signed.Certificates, hasUnusualPSS):

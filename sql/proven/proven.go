@@ -137,6 +137,10 @@ func (f *file) atCommit() (schema []proof.Present, list proof.Listed, commit pro
 // Verify checks a file. Errors wrap ErrRows or are those of package proof.
 func Verify(v *proof.Verifier, text []byte) (*Rows, error) {
 	if !IsRows(text) {
+		var version uint
+		if _, err := fmt.Fscanf(bytes.NewReader(text), "graven-rows %d\n", &version); err == nil && version > 3 {
+			return nil, fmt.Errorf("%w: %w: the file is graven-rows %d; use a newer release", ErrRows, proof.ErrUnknownVersion, version)
+		}
 		return nil, wrong("the file does not begin with %q, %q or %q", Magic, MagicEncrypted, MagicWithin)
 	}
 	magic, f := string(text[:len(Magic)]), &file{verifier: v, rest: text[len(Magic):]}

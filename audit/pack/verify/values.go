@@ -113,7 +113,7 @@ func (t *trail) readEvidence(e *layout.Entry, stored string) error {
 	}
 	ers, err := evidence.Parse(der)
 	if err != nil {
-		return fmt.Errorf("%s: %w: %w", name, proof.ErrProof, err)
+		return refusedEvidence(name, err)
 	}
 	data, err := t.files.stream(stored)
 	if err != nil {
@@ -122,7 +122,7 @@ func (t *trail) readEvidence(e *layout.Entry, stored string) error {
 	defer data.file.Close()
 	proven, err := t.evidence.Verify(ers, data)
 	if errors.Is(err, evidence.ErrEvidence) {
-		return fmt.Errorf("%s: %w: %w", name, proof.ErrProof, err)
+		return refusedEvidence(name, err)
 	}
 	if err != nil {
 		return err
@@ -145,4 +145,12 @@ func (t *trail) readEvidence(e *layout.Entry, stored string) error {
 		r.Expires = proven.Expires
 	}
 	return nil
+}
+
+// refusedEvidence returns the error for an evidence record that does not verify.
+func refusedEvidence(name string, err error) error {
+	if errors.Is(err, errors.ErrUnsupported) {
+		return fmt.Errorf("%s: %w: %w", name, proof.ErrUnknownVersion, err)
+	}
+	return fmt.Errorf("%s: %w: %w", name, proof.ErrProof, err)
 }

@@ -13,8 +13,10 @@ package verify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -129,6 +131,8 @@ func (c *checker) readReport() error {
 	}
 	if c.report, err = pack.ParseReport(text); err == nil {
 		err = c.checkSignature(note, signed)
+	} else if signed && errors.Is(err, proof.ErrUnknownVersion) {
+		err = cmp.Or(c.checkAnyVersion(note), err)
 	}
 	if err != nil && bytes.HasSuffix(file, []byte("\r\n")) {
 		err = fmt.Errorf("%w; its line endings were converted, as Git and transfers in text mode do, so nothing was verified; get the package again in a ZIP archive, and unpack it without converting text", err)
@@ -162,6 +166,22 @@ func (c *checker) checkSignature(note proof.Note, signed bool) error {
 		return fmt.Errorf("%w: expected one signature, by %s", proof.ErrSignature, key.KeyName())
 	}
 	return key.VerifyMessage(note.Text, record.Sig{Key: key.KeyName(), Sig: note.Sigs[0].Sig})
+}
+
+// checkAnyVersion tells a report of a newer release from one whose version was changed: a trusted key must have signed it.
+func (c *checker) checkAnyVersion(note proof.Note) error {
+	for _, text := range c.verifier.LogKeys() {
+		key, err := proof.ParseVKey(text)
+		if err != nil {
+			return err
+		}
+		for _, s := range note.Sigs {
+			if key.VerifyMessage(note.Text, record.Sig{Key: key.KeyName(), Sig: s.Sig}) == nil {
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("%w: the report claims another version of the format, but no key that you gave has signed it", proof.ErrSignature)
 }
 
 func (c *checker) readCheckpoint() error {

@@ -225,7 +225,7 @@ func (t *Table) NumbersOf(names []string) (numbers []int, err error) {
 // Known refuses to change a table, or its rows, where that might break a rule.
 func (t *Table) Known() error {
 	if t.newer {
-		return sqlstate.New(sqlstate.FeatureNotSupported, "table %q has rules that this version of graven does not know, so it is read-only", t.Name)
+		return sqlstate.New(sqlstate.FeatureNotSupported, "table %q has rules that this version of graven does not know, so it is read-only; a newer release wrote them, so upgrade Graven", t.Name)
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (c *Catalog) read(key string, text []byte, seq uint64, taken map[any]bool) 
 	}
 	if key == CatalogKey {
 		if err = json.Unmarshal(text, &c.Counters); err == nil && (c.V < 1 || c.V > Format) {
-			err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports versions 1 to %d", c.V, Format)
+			err = sqlstate.New(sqlstate.FeatureNotSupported, "the tables have format version %d, but this version of graven supports versions 1 to %d; a newer release wrote them, so upgrade Graven", c.V, Format)
 		}
 		return err
 	}

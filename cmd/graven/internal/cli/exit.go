@@ -177,7 +177,7 @@ func (a *App) Hint(err error) string {
 		return "Nothing was written. Check the current vault policy with graven policy before you try again."
 	case errors.As(err, &fork):
 		return "The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server."
-	case errors.Is(err, client.ErrLie):
+	case errors.Is(err, client.ErrLie) && !errors.Is(err, proof.ErrUnknownVersion):
 		return "The server's answer failed verification and was not used. Either the server is faulty or dishonest, or " + a.Conf.KeyFlag() + " belongs to another log."
 	case errors.Is(err, graven.ErrFork):
 		return "The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence."

@@ -157,7 +157,7 @@ func verify(ctx context.Context, a *cli.App, name string, o verifyOptions) error
 		if bytes.HasPrefix(file, []byte("graven-proof 1\nclaim handover\n")) && o.minSize == 0 {
 			return orStatement(timed.Verify(v, file))
 		}
-		if !proven.IsRows(file) {
+		if !bytes.HasPrefix(file, []byte("graven-rows ")) {
 			return timed.Verify(v, file)
 		}
 		_, err := proven.Verify(v, file)
