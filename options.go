@@ -71,6 +71,10 @@ type Options struct {
 	// signer. If it is nil, the keyring's master key is protected like a signing key: by SealKey, or only by its file's
 	// permissions. An existing keyring changes its protection with [Keyring.Rotate].
 	MasterKey func(vault record.VaultID) ([32]byte, error)
+
+	// Raised, if it is set, is called when a vault is closed that needs a later release than when it was opened. The
+	// notice is a sentence for the operator. Calls may be concurrent.
+	Raised func(notice string)
 }
 
 func (o *Options) engine() *base.Options {
@@ -82,7 +86,7 @@ func (o *Options) engine() *base.Options {
 		BatchOps: o.BatchOps, BatchBytes: o.BatchBytes, Queue: o.Queue, CacheBytes: o.CacheBytes, Memory: o.Memory,
 		SnapshotCommits: o.SnapshotCommits, SnapshotEvery: o.SnapshotEvery, SnapshotKeep: o.SnapshotKeep,
 		ScrubPeriod: o.ScrubPeriod, ScrubRate: o.ScrubRate,
-		OpenKey: o.OpenKey, SealKey: o.SealKey, MasterKey: o.MasterKey, Signer: o.Signer, Logger: o.Logger,
+		OpenKey: o.OpenKey, SealKey: o.SealKey, MasterKey: o.MasterKey, Signer: o.Signer, Logger: o.Logger, Raised: o.Raised,
 	}
 }
 

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -28,7 +27,7 @@ const comparisonLasts = 10 * time.Second
 type peerClock struct {
 	Now     time.Time `json:"now"`
 	Vouched time.Time `json:"vouched,omitzero"` // the time by its anchor, if its clock is steady
-	// Protection says that it knows [graven.FeatureProtection], which release 0.2.0 does not.
+	// Protection tells a peer of release 0.3.0 that this node knows [graven.FeatureProtection].
 	Protection bool `json:"protection,omitempty"`
 
 	node groups.NodeID
@@ -65,11 +64,9 @@ func (e *elder) followClock(v *graven.Vault) error {
 
 // comparison is this node's clock, and those of the other voters that answered.
 type comparison struct {
-	own     time.Time
-	peers   []peerClock
-	voters  int
-	old     []groups.NodeID // run a release without retention
-	unbound []groups.NodeID // run release 0.2.0, which has retention but no bindings
+	own    time.Time
+	peers  []peerClock
+	voters int
 }
 
 func (r *replica) compareClocks(own time.Time) (*comparison, error) {
@@ -88,12 +85,7 @@ func (r *replica) compareClocks(own time.Time) (*comparison, error) {
 	asked.Wait()
 	c := &comparison{own: own, voters: len(members.Voters)}
 	for i, peer := range all {
-		if errs[i] == nil && clocks[i].node != 0 && !clocks[i].Protection {
-			c.unbound = append(c.unbound, peer)
-		}
-		if errors.Is(errs[i], errOldRelease) {
-			c.old = append(c.old, peer)
-		} else if errs[i] == nil && clocks[i].node != 0 && slices.Contains(members.Voters, peer) {
+		if errs[i] == nil && clocks[i].node != 0 && slices.Contains(members.Voters, peer) {
 			c.peers = append(c.peers, clocks[i])
 		}
 	}
@@ -135,9 +127,6 @@ func (r *replica) CompareClock(w *clockwatch.Watch, now clockwatch.Reading, deci
 	}
 	if p := c.better(now.Steady()); p != nil {
 		return r.yieldTo(p, now.Now)
-	}
-	if decisive && len(c.old) > 0 {
-		return r.shard.node.needsUpgrade(c.old...)
 	}
 	if decisive && !c.backs(c.own) {
 		return fmt.Errorf("%w: %w: the leader's clock shows %s, and no majority of the nodes agrees with it within %v; correct the clocks, or start the nodes that are down",

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/internal/layout"
+	"graven/internal/format/formatgate"
 	"graven/record"
 )
 
@@ -31,8 +32,10 @@ type plan struct {
 	PerRegion int `json:"perRegion"`
 	// Signed is the authority's signature of Nodes and Gone. Once there is one, only the next one changes them.
 	Signed *SignedMembership `json:"signed,omitempty"`
-	// Endings are the nodes that have said that they can close and remove vaults. See end.go.
+	// Endings are the nodes that have told a node of release 0.3.0 that they can close and remove vaults.
 	Endings []groups.NodeID `json:"endings,omitempty"`
+	// Releases has the release that each member ran when it last answered. See releases.go.
+	Releases map[groups.NodeID]formatgate.Release `json:"releases,omitempty"`
 }
 
 // clone returns a copy that apply can change.
@@ -62,6 +65,8 @@ type directoryCommand struct {
 	Former string `json:"former,omitempty"`
 	// Endings are added to those of the plan. An earlier release ignores the command, and so only knows less.
 	Endings []groups.NodeID `json:"endings,omitempty"`
+	// Releases replace those of the same nodes in the plan. Releases before 0.4.0 ignore the command.
+	Releases map[groups.NodeID]formatgate.Release `json:"releases,omitempty"`
 }
 
 // began is the log that a node begins with.
@@ -143,6 +148,8 @@ func (p *plan) apply(c directoryCommand) {
 	case c.Endings != nil:
 		all := slices.DeleteFunc(slices.Concat(p.Endings, c.Endings), func(id groups.NodeID) bool { return !hasMember(p.Nodes, id) })
 		p.Endings = slices.Compact(slices.Sorted(slices.Values(all)))
+	case c.Releases != nil:
+		p.Releases = p.withReleases(c.Releases)
 	case c.Move != nil:
 		p.Move(c.Move.Name, c.Move.To)
 	case c.Left != nil:

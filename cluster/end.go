@@ -24,7 +24,7 @@ import (
 	"sync"
 
 	"graven"
-	"graven/cluster/groups"
+	"graven/internal/format/formatgate"
 	"graven/internal/maintenance/removal"
 	"graven/record"
 	"graven/record/retention"
@@ -65,11 +65,7 @@ func (n *Node) RemoveVault(ctx context.Context, name string, r retention.RemoveR
 func (n *Node) recordRemoval(ctx context.Context, v *graven.Vault, r retention.RemoveRequest) (*retention.RemovalReport, error) {
 	mirror := engine(v).Mirror() != ""
 	if engine(v).View().Policy().Closed() && (mirror || !v.Removed()) {
-		probed := v.Name()
-		if r.DryRun {
-			probed = ""
-		}
-		if err := n.allKnowEndings(ctx, probed); err != nil {
+		if err := n.mayRemove(ctx, v.Name(), r.DryRun); err != nil {
 			return nil, err
 		}
 	}
@@ -102,52 +98,32 @@ func (n *Node) isRemoved(name string) bool {
 	return n.departedForGood(name) != nil || storeEngine(n.store).IsRemoved(name)
 }
 
-// mayClose refuses a policy that would close a vault, unless every node of the region can follow it.
-func (r *replica) mayClose(features []string) error {
-	if v := r.vault.Load(); !slices.Contains(features, graven.FeatureClosed) || v != nil && engine(v).View().Policy().Closed() {
-		return nil
+// mayRemove returns an error unless every node of the region can remove vaults. Unless it is a dry run, those that
+// answer must also be able to delete this one.
+func (n *Node) mayRemove(ctx context.Context, name string, dryRun bool) error {
+	nodes := n.regionMembers()
+	if err := n.admit(ctx, nodes, formatgate.Closed); err != nil || dryRun {
+		return err
 	}
-	return r.shard.node.allKnowEndings(r.shard.node.ctx, "")
-}
-
-// allKnowEndings returns an error unless every node of the region is known to close and remove vaults. A node that does
-// not answer is known to if it has answered before. Those that answer must be able to delete the vault probed, if it is set.
-func (n *Node) allKnowEndings(ctx context.Context, probed string) error {
-	p, _, _ := n.directory.snapshot()
-	region := n.region(&p)
-	nodes := slices.DeleteFunc(p.Nodes, func(m Member) bool { return m.Region != region })
 	limited, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	errs := make([]error, len(nodes))
 	var asked sync.WaitGroup
 	for i, m := range nodes {
 		if m.ID != n.opts.Self.ID {
-			asked.Go(func() { errs[i] = n.getJSON(limited, m.ID, "/ending", url.Values{"vault": {probed}}, new(bool)) })
+			asked.Go(func() { errs[i] = n.getJSON(limited, m.ID, "/ending", url.Values{"vault": {name}}, new(bool)) })
 		}
 	}
 	asked.Wait()
-	var news []groups.NodeID
 	for i, m := range nodes {
-		switch known := slices.Contains(p.Endings, m.ID); {
-		case errors.Is(errs[i], errOldRelease):
-			return n.needsUpgrade(m.ID)
-		case errors.Is(errs[i], graven.ErrDenied):
+		if errors.Is(errs[i], graven.ErrDenied) {
 			return fmt.Errorf("on node %q: %w", m.Name, errs[i])
-		case errs[i] != nil && !known:
-			return fmt.Errorf("%w: node %q does not answer, and may run a release that cannot close or remove vaults; start it, or remove it from the cluster", graven.ErrReadOnly, m.Name)
-		case !known:
-			news = append(news, m.ID)
 		}
-	}
-	if len(news) > 0 {
-		limited, cancel := context.WithTimeout(ctx, answerWithin)
-		defer cancel()
-		_ = n.tell(limited, directoryCommand{Endings: news}) // without it they only have to answer again
 	}
 	return nil
 }
 
-// serveEnding answers allKnowEndings.
+// serveEnding answers mayRemove. A peer of release 0.3.0 also asks without a vault, before it closes one.
 func (n *Node) serveEnding(w http.ResponseWriter, r *http.Request) error {
 	if name := r.URL.Query().Get("vault"); name != "" {
 		store := storeEngine(n.store)

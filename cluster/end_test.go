@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"graven"
-	"graven/cluster/groups"
 	"graven/record/retention"
 )
 
@@ -179,37 +177,5 @@ func TestUnrecordedRemovalKeepsTheReplicas(t *testing.T) {
 		if kept := l.machines[1].filesWith("a value to keep"); !slices.ContainsFunc(kept, func(name string) bool { return strings.HasPrefix(name, "aside/main-") }) {
 			t.Errorf("the value is only in %q", kept)
 		}
-	})
-}
-
-// withoutEndings is a network on which node 3 cannot close vaults.
-type withoutEndings struct{ Network }
-
-func (o withoutEndings) Client(to groups.NodeID) *http.Client {
-	next := o.Network.Client(to).Transport
-	return &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
-		if to == 3 && r.URL.Path == "/ending" {
-			r = r.Clone(r.Context())
-			r.URL.Path = "/unknown"
-		}
-		return next.RoundTrip(r)
-	})}
-}
-
-func TestOldOrUnknownNodePreventsClosing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 83, func(o *Options, _ *graven.Options) { o.Shards, o.Network = 1, withoutEndings{o.Network} }, "", "", "")
-		l.give(1, 1)
-		refuses := func(why string) {
-			t.Helper()
-			if _, err := l.replica(l.machines[1]).ClosePermanently(t.Context(), ""); !errors.Is(err, graven.ErrReadOnly) || !strings.Contains(err.Error(), why) {
-				t.Errorf("expected a refusal with %q, got %v", why, err)
-			}
-		}
-		refuses(`["node3"] run a release`)
-		l.stop(l.machines[2])
-		refuses(`"node3" does not answer`)
-		l.put(l.node(0), "main", "still open", "v")
-		l.stop()
 	})
 }

@@ -12,10 +12,11 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/store"
 )
 
 // membershipFile holds the newest signed membership, so that it counts from the first moment of a restart.
-const membershipFile = "membership.json"
+const membershipFile = store.MembershipFile
 
 // authority is a Network that knows the cluster's id and the keys of its authority. Without one, a
 // node can verify no signed membership.

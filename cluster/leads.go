@@ -1,5 +1,7 @@
 package cluster
 
+import "graven/internal/format/formatgate"
+
 // Leads reports whether this node leads a vault now. It suits periodic work that one node should do. For a moment after
 // a partition, two nodes may both say so.
 func (n *Node) Leads(vault string) bool {
@@ -10,12 +12,11 @@ func (n *Node) Leads(vault string) bool {
 	return err == nil && r.shard.leads.Load() != 0
 }
 
-// Upgraded returns an error if a node that holds a vault answers as release 0.1.0. It cannot know the release of a
-// node that is down.
+// Upgraded returns an error if a node that holds a vault runs release 0.1.0, or is down and may run it.
 func (n *Node) Upgraded(vault string) error {
 	r, err := n.named(vault)
 	if err != nil {
 		return err
 	}
-	return r.Upgraded()
+	return r.Admit(formatgate.ReadWindows)
 }

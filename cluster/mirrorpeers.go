@@ -18,7 +18,7 @@ import (
 
 // What the nodes of a region ask each other about mirrors. Each request is a POST of a mirrorRequest:
 //
-//	/mirrors/supported   nothing; release 0.2.0 does not know the route
+//	/mirrors/supported   nothing; a peer of release 0.3.0 asks before a region's first mirror
 //	/mirrors/intact      an error unless the peer's copy covers the head, without known damage
 //	/mirrors/delta       a delta from the position to the head, or further
 //	/mirrors/hold        from the leader: answers when the peer has copied the head from it
@@ -180,7 +180,7 @@ func (m *mirrorCopy) hold(ctx context.Context, leader groups.NodeID, head mirror
 func (m *mirrorCopy) offer(ctx context.Context, head mirrorHead) error {
 	n := m.node
 	if _, placed := n.directory.place(m.name); !placed {
-		if err := n.supportsMirrors(ctx); err != nil {
+		if err := n.admitMirrors(ctx); err != nil {
 			return err
 		}
 		if err := n.tell(ctx, directoryCommand{Place: &placement{Name: m.name, Region: n.regionNow()}}); err != nil {

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/internal/cosigner"
+	"graven/internal/format/formatgate"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -95,6 +96,7 @@ type Node struct {
 	directory *directory
 	watchdog  *watchdog
 	spreader  spreader
+	releases  *releaseWatch
 	guard     *guard
 	marks     *logWatch
 	cosigning *cosigning
@@ -159,6 +161,7 @@ func Open(ctx context.Context, host graven.Host, store graven.Options, o Options
 	n.ctx, n.stop = context.WithCancel(context.WithoutCancel(ctx))
 	n.watchdog = newWatchdog(n)
 	n.spreader.node = n
+	n.releases = &releaseWatch{node: n, news: map[groups.NodeID]formatgate.Release{}}
 	n.cosigning = &cosigning{node: n, wake: make(chan struct{}, 1), urgent: map[record.VaultID]bool{}}
 	host.Disk = n.host.Disk
 	n.dir = fsx.NewDir(fsx.Under(host.Disk, "cluster"), rules())
@@ -251,6 +254,7 @@ func (n *Node) start(ctx context.Context) error {
 	n.work.Go(n.loop.run)
 	n.work.Go(n.watchdog.run)
 	n.work.Go(n.spreader.run)
+	n.work.Go(n.releases.run)
 	n.work.Go(n.marks.run)
 	n.work.Go(n.settle)
 	n.work.Go(n.cosigning.notarize)

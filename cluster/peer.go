@@ -27,6 +27,7 @@ import (
 //
 //	GET  /began?log=                            whether a node that has no log yet ever had one, see began.go
 //	GET  /nodes                                 the members that the peer knows
+//	GET  /release?own=                          the peer's release; see releases.go
 //	POST /health                                report: the sender's, and the peer's in return; see watchdog.go
 //	GET  /membership                            memberReport
 //	POST /membership                            a SignedMembership, which the peer only verifies
@@ -34,7 +35,7 @@ import (
 //	POST /groups/{group}/held                   holding: answers when the peer has as much of a group
 //	POST /groups/{group}/leader                 hand the group over to who asks
 //	POST /vaults/{vault}/commit                 a transaction, to the leader; its record
-//	POST /vaults/{vault}/commit-facts           the same, for one that changes retention
+//	POST /vaults/{vault}/commit-facts           the same, for a document; release 0.1.0 lacks this route
 //	POST /shards/{shard}/vaults                 graven.CreateOptions: found a vault, as the leader
 //	POST /shards/{shard}/taken                  takenText: take a vault in, as the leader
 //	GET  /ending?vault=                         an error unless the peer can remove that vault, or any; see end.go

@@ -177,58 +177,7 @@ func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
 	if p.Moves > 0 || s.carries(name) {
 		return nil, errNoMirror(name)
 	}
-	return s, n.supportsMirrors(ctx)
-}
-
-// supportsMirrors returns an error unless every node of the region is known to follow mirrors. They were all asked
-// before the region's first mirror was decided.
-func (n *Node) supportsMirrors(ctx context.Context) error {
-	for _, id := range n.shardIDs() {
-		if s := n.shard(id); s != nil && s.hasMirrors() {
-			return nil
-		}
-	}
-	p, _, _ := n.directory.snapshot()
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
-	defer cancel()
-	said := make([]error, len(p.Nodes))
-	var asked sync.WaitGroup
-	for i, m := range p.Nodes {
-		if m.ID != n.ID() && m.Region == n.region(&p) {
-			asked.Go(func() { said[i] = n.askMirror(ctx, m.ID, "supported", mirrorRequest{}) })
-		}
-	}
-	asked.Wait()
-	var old []groups.NodeID
-	var silent []string
-	for i, m := range p.Nodes {
-		if errors.Is(said[i], errOldRelease) {
-			old = append(old, m.ID)
-		} else if said[i] != nil {
-			silent = append(silent, m.Name)
-		}
-	}
-	if len(old) > 0 {
-		return n.needsUpgrade(old...)
-	} else if len(silent) > 0 {
-		return fmt.Errorf("%w: the first mirror of a region requires all of its nodes, and %q do not answer", graven.ErrBusy, silent)
-	}
-	return nil
-}
-
-// followsMirrors reports whether a new member copies the mirrors of a group, if it has any. An earlier release ignores
-// them, and so says that it has everything.
-func (n *Node) followsMirrors(g groups.GroupID, peer groups.NodeID) bool {
-	if s := n.shard(g); s == nil || !s.hasMirrors() {
-		return true
-	}
-	ctx, cancel := context.WithTimeout(n.ctx, answerWithin)
-	defer cancel()
-	err := n.askMirror(ctx, peer, "supported", mirrorRequest{})
-	if errors.Is(err, errOldRelease) {
-		n.complain("a new node cannot vote", n.needsUpgrade(peer))
-	}
-	return err == nil
+	return s, n.admitMirrors(ctx)
 }
 
 func (s *shard) hasMirrors() bool {

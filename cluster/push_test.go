@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -533,61 +532,4 @@ func TestMirrorEntryVector(t *testing.T) {
 			t.Errorf("%s, expected %s: %v", got, want, err)
 		}
 	}
-}
-
-func TestFirstMirrorNeedsEveryNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 207, func(o *Options, _ *graven.Options) {
-			o.Shards, o.Network = 1, altered{o.Network, func(from groups.NodeID, path string, resp *http.Response) {
-				if from == 3 && strings.HasPrefix(path, "/mirrors/") {
-					resp.StatusCode = http.StatusNotFound
-				}
-			}}
-		}, "", "", "")
-		l.give(1, 1)
-		e := l.newEdge()
-		if _, err := graven.Sync(t.Context(), e.Vault, e.target(l.machines[0])); !errors.Is(err, graven.ErrReadOnly) || !strings.Contains(err.Error(), `["node3"] run a release`) {
-			t.Errorf("with an old node: %v", err)
-		}
-		l.stop(l.machines[2])
-		if _, err := graven.Sync(t.Context(), e.Vault, e.target(l.machines[0])); !errors.Is(err, graven.ErrBusy) || !strings.Contains(err.Error(), `["node3"] do not answer`) {
-			t.Errorf("with a node that is down: %v", err)
-		}
-		if l.node(0).storesMirror(edgeName) {
-			t.Error("something was stored")
-		}
-		l.stop()
-	})
-}
-
-func TestOldNodeGetsNoVoteOverMirrors(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var old atomic.Bool
-		l := begin(t, 208, func(o *Options, _ *graven.Options) {
-			o.Shards, o.Network = 1, altered{o.Network, func(_ groups.NodeID, path string, resp *http.Response) {
-				if old.Load() && path == "/mirrors/supported" {
-					resp.StatusCode = http.StatusNotFound
-				}
-			}}
-		}, "")
-		l.newEdge().push()
-		old.Store(true)
-		var late *machine
-		l.until("adding a node", func(ctx context.Context) error {
-			self, all, err := l.node(0).Add(ctx, Member{Name: "late", Address: "lab of late"})
-			if err == nil {
-				late = l.add(self, nil, all)
-			}
-			return err
-		})
-		l.start(late)
-		l.shows(late, "absent", "")
-		time.Sleep(20 * time.Second)
-		if members, err := l.node(0).shard(1).members(); err != nil || len(members.Voters) != 1 {
-			t.Fatalf("the members are %+v: %v", members, err)
-		}
-		old.Store(false)
-		l.votersAre(late, 1, late.member.ID)
-		l.stop()
-	})
 }

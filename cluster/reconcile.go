@@ -89,7 +89,7 @@ func (n *Node) nextVoter(g groups.GroupID, now groups.Status, learns []groups.Pe
 	has := func(ctx context.Context, peer groups.NodeID) error { return n.caughtUp(ctx, g, peer, all) }
 	enough := n.majorityOf(n.ctx, now.Members, has)
 	for _, p := range learns {
-		if enough == nil && n.caughtUp(n.ctx, g, p.Node, withKeys) == nil && n.followsMirrors(g, p.Node) {
+		if enough == nil && n.caughtUp(n.ctx, g, p.Node, withKeys) == nil && n.mayVote(g, p.Node) {
 			return groups.Change{Voters: []groups.NodeID{p.Node}}, nil
 		}
 	}

@@ -213,6 +213,7 @@ func (n *Node) Survey(ctx context.Context) map[groups.NodeID]*Readiness {
 		asked sync.WaitGroup
 	)
 	all := map[groups.NodeID]*Readiness{}
+	asked.Go(func() { n.releases.refresh(ctx, p.Nodes) })
 	for _, m := range p.Nodes {
 		if m.ID == n.opts.Self.ID {
 			continue

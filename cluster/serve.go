@@ -51,6 +51,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	}
 	handle("GET "+beganPath, func(w http.ResponseWriter, r *http.Request) error { return n.serveBegan(who(r), w, r) })
 	handle("GET /nodes", n.serveNodes)
+	handle("GET "+releasePath, func(w http.ResponseWriter, r *http.Request) error { return n.releases.serve(who(r), w, r) })
 	n.memberRoutes(handle)
 	handle("POST /health", func(w http.ResponseWriter, r *http.Request) error { return n.watchdog.serveHealth(who(r), w, r) })
 	handle("POST /groups/{group}/held", n.serveHeld)

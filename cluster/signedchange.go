@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/format/formatgate"
 )
 
 // maxMembership bounds a signed membership in JSON, in bytes. A node takes about 150.
@@ -93,6 +94,9 @@ func (n *Node) allVerify(ctx context.Context, p *plan, signed *SignedMembership)
 	if leaving := n.stillCounted(p); len(leaving) > 0 {
 		return fmt.Errorf("%w: node %q is still being removed; try again when graven cluster status no longer lists it", graven.ErrBusy, leaving[0].Name)
 	}
+	if err := n.admit(ctx, p.Nodes, formatgate.SignedMembership); err != nil && !errors.Is(err, errUnknownRelease) {
+		return err
+	}
 	errs := n.askEach(ctx, p.Nodes, func(ctx context.Context, _ int, m Member) error {
 		if m.ID == n.opts.Self.ID {
 			return nil
@@ -105,12 +109,10 @@ func (n *Node) allVerify(ctx context.Context, p *plan, signed *SignedMembership)
 	})
 	for i, err := range errs {
 		switch name := p.Nodes[i].Name; {
-		case errors.Is(err, errOldRelease):
-			return fmt.Errorf("%w: node %q runs a release that cannot verify signed changes; upgrade it first", graven.ErrReadOnly, name)
 		case errors.Is(err, graven.ErrDenied):
 			return fmt.Errorf("node %q has another authority in its ticket: %w", name, err)
 		case err != nil:
-			return fmt.Errorf("%w: node %q does not answer, so its release is not known (%s); start it or remove it first", graven.ErrInvalid, name, err.Error())
+			return fmt.Errorf("%w: node %q does not answer, so it cannot verify the change (%s); start it or remove it first", graven.ErrInvalid, name, err.Error())
 		}
 	}
 	return nil

@@ -31,6 +31,8 @@ type Status struct {
 	Warnings []string `json:"warnings,omitempty"`
 	// Faults says of each fault of a disk or a signer, by name, whether this node has it.
 	Faults map[string]bool `json:"faults,omitempty"`
+	// Releases has the release that each node ran when it last answered, by name. It lacks nodes that never have.
+	Releases map[string]string `json:"releases,omitempty"`
 }
 
 // GroupStatus is a group as one of its members sees it.
@@ -103,7 +105,7 @@ func (n *Node) Status() (st Status, err error) {
 		err = fmt.Errorf("this node has stopped participating in the cluster until it is restarted: %w", now.dead)
 	}
 	p, applied, _ := n.directory.snapshot()
-	st = Status{Self: n.opts.Self, Nodes: p.Nodes, Removed: n.removed(&p)}
+	st = Status{Self: n.opts.Self, Nodes: p.Nodes, Removed: n.removed(&p), Releases: n.releases.byName(p.Nodes)}
 	if err != nil {
 		st.Problems = []string{err.Error()}
 		return st, err
@@ -245,6 +247,9 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 	if st.Loose = listed.names; len(st.Loose) > 0 {
 		st.problem("%d vaults in this node's store are being imported into the cluster", len(st.Loose))
 	}
+	if listed.newer > 0 {
+		st.problem("%d vaults have SQL tables or rules of a newer release; upgrade this node", listed.newer)
+	}
 	if listed.err != nil {
 		st.problem("the vaults in this node's store cannot be listed")
 	}
@@ -254,6 +259,7 @@ func (n *Node) describeVaults(st *Status, p *plan) {
 type listing struct {
 	names []string
 	err   error
+	newer int // see [Node.newerVaults], which reads the disk too
 }
 
 // looseVaults lists the store again, or returns the last listing if the disk does not answer soon.
@@ -262,7 +268,7 @@ func (w *watchdog) looseVaults() listing {
 	w.listing.Forget()
 	done := w.listing.Start(&w.work, look, func() {
 		names, err := n.looseVaults(n.ctx)
-		w.loose.Store(&listing{names, err})
+		w.loose.Store(&listing{names, err, n.newerVaults()})
 	})
 	if w.listing.Age(look) <= 2 {
 		select {

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/vault"
 	"graven/proof"
 )
 
@@ -89,7 +90,12 @@ func (n *Node) offer(ctx context.Context, name string) error {
 	if d, left := s.departure(name); left && d.Moves == p.Moves {
 		return fmt.Errorf("vault %q is being moved to group %d: %w", name, p.To, graven.ErrBusy)
 	}
-	f, size, err := storeEngine(n.store).Founded(ctx, name)
+	f, size, err := storeEngine(n.store).FoundedIf(ctx, name, func(v *vault.Vault) error {
+		if p.Moves > 0 { // the members have it already
+			return nil
+		}
+		return n.admitVault(ctx, v)
+	})
 	if err != nil {
 		return err
 	}

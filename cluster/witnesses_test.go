@@ -245,7 +245,7 @@ func TestWitnessesAtEveryNode(t *testing.T) {
 
 func TestOldNodePreventsWitnesses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 92, func(o *Options, _ *graven.Options) { o.Shards, o.Network = 1, oldRelease{o.Network} }, "", "", "")
+		l := begin(t, 92, disguise(3, "0.1.0").options, "", "", "")
 		l.give(1, 1)
 		if err := newOutsider(l).set(l.machines[1]); !errors.Is(err, graven.ErrReadOnly) || !strings.Contains(err.Error(), `["node3"] run a release`) {
 			t.Errorf("the error is %v", err)

@@ -142,6 +142,14 @@ func (s *Server) getStatus(w http.ResponseWriter, r *http.Request) {
 	}
 	if callerOf(r.Context()).root { // it is about all vaults
 		said["writes"] = map[string]any{"count": s.metrics.writes.Load(), "seconds": float64(s.metrics.writing.Load()) / 1e6}
+		if store, can := s.store.(releaseSurveyor); can && r.URL.Query().Get(withRelease) == "true" {
+			oldest, err := store.OldestRelease(r.Context())
+			if err != nil {
+				fail(w, err)
+				return
+			}
+			said["oldestRelease"] = oldest
+		}
 		if found := s.knownDamage(); len(found) > 0 {
 			said["damage"] = found
 		}

@@ -93,7 +93,7 @@ func (s *Server) surveyVaults() (h Health) {
 	if err != nil {
 		return Health{Problems: []string{"the vaults cannot be listed"}}
 	}
-	failed, poisoned := map[string]time.Time{}, 0
+	failed, poisoned, newer := map[string]time.Time{}, 0, 0
 	for _, name := range names {
 		if at, known := s.ready.failed[name]; known && time.Since(at) < reopenEvery {
 			failed[name] = at
@@ -104,6 +104,8 @@ func (s *Server) surveyVaults() (h Health) {
 		case errors.Is(err, graven.ErrUnfinished), errors.Is(err, graven.ErrNoVault): // a mirror in the making
 		case err != nil:
 			failed[name] = time.Now()
+		case errors.Is(v.View().Supported(), graven.ErrUnsupported) && v.Status().Mirror == "":
+			newer++
 		default: // an empty value is not written anywhere, but a poisoned vault refuses it
 			if _, err := v.Stage(ctx, http.NoBody); errors.Is(err, graven.ErrPoisoned) {
 				poisoned++
@@ -116,6 +118,14 @@ func (s *Server) surveyVaults() (h Health) {
 		h.Problems = []string{"none of the vaults can be opened; see the server's log"}
 	default:
 		h.Warnings = []string{fmt.Sprintf("%d of %d vaults cannot be opened; see the server's log", len(failed), len(names))}
+	}
+	if newer > 0 {
+		why := fmt.Sprintf("%d of %d vaults have SQL tables or rules of a newer release; upgrade this server", newer, len(names))
+		if newer+len(failed) == len(names) {
+			h.Problems = append(h.Problems, why)
+		} else {
+			h.Warnings = append(h.Warnings, why)
+		}
 	}
 	if poisoned > 0 {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("%d of %d vaults are poisoned by a failed write, and are read-only until the server is restarted", poisoned, len(names)))

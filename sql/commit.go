@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/fence"
+	"graven/internal/format/formatgate"
 	"graven/record"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
@@ -95,7 +96,7 @@ func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.T
 		return err
 	}
 	tx.Actor = s.actor
-	receipt, err := s.db.ledger.Commit(ctx, tx)
+	receipt, err := s.db.ledger.Commit(formatgate.Listen(ctx, s.tellRaise), tx)
 	if err == nil {
 		s.written = receipt.Seq
 		s.warnings.add(receipt)

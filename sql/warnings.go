@@ -51,6 +51,11 @@ func (s *Session) tellWarnings(r *tables.Reader) {
 	}
 }
 
+// tellRaise passes on a server's notice that a commit has raised the oldest release of the vault.
+func (s *Session) tellRaise(notice string) {
+	s.tell("NOTICE", sqlstate.New(sqlstate.Success, "%s", notice))
+}
+
 // tellExposed warns if a statement that reads encrypted tables has inserted rows into one that is not.
 func (p *Prepared) tellExposed(into *tables.Table) {
 	if len(p.decrypts) == 0 || into.Encrypted() || into.Temporary() {

@@ -94,6 +94,10 @@ type Options struct {
 	// MasterKey returns the external key that protects a vault's keyring. It may be nil.
 	MasterKey func(vault record.VaultID) ([32]byte, error)
 
+	// Raised, if it is set, is called when a vault is closed that needs a later release than when it was opened. The
+	// notice is a sentence for the operator. Calls may be concurrent.
+	Raised func(notice string)
+
 	// WALBytes is the size of a write-ahead log file: 8 MiB, less in tests. It
 	// may not grow while a vault lives.
 	WALBytes int64

@@ -7,21 +7,10 @@ type Peers interface {
 	// CompareClock returns an error if a reading must not date records, because other replicas know better. It may
 	// anchor the watch with [Watch.Follow]. A decisive reading is about to be taken as right, and needs a majority.
 	CompareClock(w *Watch, now Reading, decisive bool) error
-	// Upgraded returns an error if a replica runs a release that would stop following a vault with a new feature.
-	// features are those that the policy will list, if it changes.
-	Upgraded(features ...string) error
 }
 
 // SetPeers makes [Watch.Consult] ask other replicas. Call it before the watch is used.
 func (w *Watch) SetPeers(p Peers) { w.peers = p }
-
-// PeersUpgraded is [Peers.Upgraded]. Outside a cluster it returns nil.
-func (w *Watch) PeersUpgraded(features ...string) error {
-	if w.peers == nil {
-		return nil
-	}
-	return w.peers.Upgraded(features...)
-}
 
 // Agree reports whether two clocks show the same time, within [Tolerance].
 func Agree(a, b time.Time) bool { return a.Sub(b).Abs() <= Tolerance }

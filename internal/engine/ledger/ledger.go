@@ -71,7 +71,8 @@ type Ledger struct {
 	disposals     disposals
 	lastRetention atomic.Pointer[retentionAt] // see View.Retention
 
-	rescueUpdated atomic.Bool // see UpdateRescueFiles
+	rescueUpdated atomic.Bool   // see UpdateRescueFiles
+	lastMarked    atomic.Uint64 // see noteMarks
 
 	Condemned condemned // derived files that were found damaged
 	Mending   mending   // for those of the index

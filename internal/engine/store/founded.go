@@ -16,6 +16,11 @@ import (
 // it has: for a cluster that is to take over what one machine had alone. The vault must not be
 // open; it is recovered on the way if it was not closed cleanly.
 func (s *Store) Founded(ctx context.Context, name string) (f *vault.Founding, size uint64, err error) {
+	return s.FoundedIf(ctx, name, func(*vault.Vault) error { return nil })
+}
+
+// FoundedIf is [Store.Founded], unless accept refuses the open vault.
+func (s *Store) FoundedIf(ctx context.Context, name string, accept func(*vault.Vault) error) (f *vault.Founding, size uint64, err error) {
 	end, err := s.Claim(name)
 	if err != nil {
 		return nil, 0, err
@@ -40,6 +45,9 @@ func (s *Store) Founded(ctx context.Context, name string) (f *vault.Founding, si
 	}
 	defer func() { err = errors.Join(err, v.Close()) }()
 	if err := v.Writable(); err != nil { // restored and not adopted, perhaps
+		return nil, 0, err
+	}
+	if err := accept(v); err != nil {
 		return nil, 0, err
 	}
 	f, err = v.Founding()

@@ -100,6 +100,9 @@ func (v *Vault) CommitAsync(ctx context.Context, tx *Tx) (wait func() (*Receipt,
 // prepare does the part of a commit that needs no order.
 func (v *Vault) prepare(tx *Tx) (*Request, error) {
 	r, err := v.Encode(tx)
+	if err == nil {
+		err = v.replica.admitRequest(r)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
@@ -32,6 +31,8 @@ func (rep *replication) enact(ctx context.Context, p *proof.Proposal) (*Receipt,
 		} else if !errors.Is(err, base.ErrNotLeader) {
 			return receipt, err
 		}
+	} else if err := rep.admitProposal(p); err != nil {
+		return nil, err
 	}
 	for {
 		seq, err := rep.shared.Forward(ctx, append([]byte(attempt), p.Encode()...), nil, nil)
@@ -70,15 +71,8 @@ func (rep *replication) enactAsLeader(ctx context.Context, p *proof.Proposal) (*
 	if err != nil {
 		return nil, err
 	}
-	had := rep.ledger.View().Policy().Features
-	var features []string
-	if r.policy != nil {
-		features = r.policy.Features
-	}
-	if r.authority != nil || slices.ContainsFunc(features, func(f string) bool { return !slices.Contains(had, f) }) {
-		if err := rep.vault.ClockWatch().PeersUpgraded(features...); err != nil {
-			return nil, err
-		}
+	if err := rep.admitProposal(p); err != nil {
+		return nil, err
 	}
 	if r.handover.Files != nil { // the members may have changed since the proposal was made
 		if err := rep.keyPeers().SpreadSigningKeys(ctx, p.Number, r.handover.Keys); err != nil {

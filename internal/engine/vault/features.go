@@ -15,7 +15,7 @@ func (c *committer) extendPolicy(g *group, feature, flag string, classes ...stri
 	if !changed {
 		return nil
 	}
-	if err := c.clock.watch.PeersUpgraded(doc.Features...); err != nil {
+	if err := c.vault.replica.admitPolicy(doc.Features...); err != nil {
 		return err
 	}
 	r, err := c.vault.EncodePolicy(doc, now.Number)

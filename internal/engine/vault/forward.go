@@ -124,10 +124,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, fmt.Errorf("a transaction from another replica: %w: %w", base.ErrInvalid, err)
 	}
-	r, err := v.Encode(tx)
-	if err == nil {
-		err = v.Heal(r)
-	}
+	r, err := v.prepare(tx)
 	if err != nil {
 		return 0, err
 	}

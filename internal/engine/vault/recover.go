@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/formatgate"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
 	"graven/internal/wal"
@@ -96,6 +97,7 @@ func (r *recovery) openWAL() error {
 		if peers, ok := log.(clockwatch.Peers); ok {
 			r.vault.ClockWatch().SetPeers(peers)
 		}
+		r.vault.replica.peers, _ = log.(formatgate.Peers)
 		r.vault.replica.shared = &sharedLog{Shared: log}
 		r.vault.committer.wal = r.vault.replica.shared
 		return r.vault.replica.shared.Filed(r.vault.replica.traced)

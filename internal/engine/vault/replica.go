@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/formatgate"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
@@ -39,8 +40,9 @@ import (
 // replication is the vault's part in a cluster. It is idle in a vault that decides alone.
 type replication struct {
 	component
-	shared  *sharedLog  // fixed: the log of the cluster that decides its groups; nil: it decides alone
-	leading atomic.Bool // this replica may write; stored by Lead
+	shared  *sharedLog       // fixed: the log of the cluster that decides its groups; nil: it decides alone
+	peers   formatgate.Peers // fixed: nil outside a cluster
+	leading atomic.Bool      // this replica may write; stored by Lead
 }
 
 // chore is work for the committer, which does it between two groups.

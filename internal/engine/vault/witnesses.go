@@ -55,11 +55,6 @@ func (c *committer) sequenceWitnesses(g *group, r *Request) (err error) {
 	if next.Number != now.Number+1 {
 		return conflicting(record.KindWitness, next.Number, now.Number, now.Seq)
 	}
-	if next.Any() { // a node of release 0.1.0 would neither contact them nor pass their cosignatures on
-		if err := c.clock.watch.PeersUpgraded(); err != nil {
-			return err
-		}
-	}
 	doc := &record.Document{Kind: record.KindWitness, Number: next.Number, Doc: record.IDOf(next.Text())}
 	seq, leaf, err := c.sequenceDocument(g, r, doc, next.Text(), doc.SignedMessage(c.ledger.Genesis.Vault, now.Seq, now.Leaf()))
 	if err != nil {

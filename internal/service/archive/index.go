@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -165,16 +164,12 @@ func (x *index) hasFloors() bool {
 }
 
 func (x *index) text() ([]byte, error) {
-	public, version := *x, 1
+	version, _ := x.format()
+	public := *x
 	public.Files = slices.Clone(x.Files)
-	switch {
-	case len(x.Layers) > 0:
-		version, public.Manifest, public.Keeps = 4, bareManifest(x.Manifest), nil
+	if len(x.Layers) > 0 {
+		public.Manifest, public.Keeps = bareManifest(x.Manifest), nil
 		public.Files = slices.DeleteFunc(public.Files, func(f file) bool { return f.Name != manifestFile })
-	case len(x.Missing)+len(x.Spare) > 0, slices.ContainsFunc(slices.AppendSeq(slices.Clone(x.Release), maps.Keys(x.objects())), needsVersion4):
-		version = 4
-	case x.hasFloors():
-		version = 2
 	}
 	for i := range public.Files {
 		public.Files[i].dropTail()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"graven/internal/format/formatgate"
 	"graven/record"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -161,7 +162,7 @@ type Counters struct {
 }
 
 // Format is the newest version of the format of the SQL key space. A vault stays at version 1 until a definition or a value needs more.
-const Format = specialVersion
+const Format = formatgate.SQLVersion
 
 // Catalog is all that the ledger says of tables at one position. It is never changed.
 type Catalog struct {

@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/formatgate"
 	"graven/internal/service/keybackup/recovery"
 	"graven/record"
 	"graven/record/stamping"
@@ -26,13 +27,15 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
 			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +
 			"have no backup, and of time stamps that are late or about to expire.\n\n" +
+			"The line \"release\" names the oldest release that can still use the whole store, and the reasons. Read it\n" +
+			"before a rollback. A server tells it only to a caller with its own token.\n\n" +
 			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
 			"The last lines say what a vault in production still lacks: a backup, a key backup, or an outside\n" +
 			"witness, time stamp or anchor. Each comes with the commands that supply it; replace the words in\n" +
 			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
+			return target.WithOldestRelease(cmd.Context(), a, func(v target.Ledger, oldest *graven.OldestRelease) error {
 				st, err := v.Status()
 				if err != nil {
 					return err
@@ -42,6 +45,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				s.oldest = oldest
 				noteOtherDamage(a)
 				return a.Print(s.json(), s.print)
 			})
@@ -59,6 +63,7 @@ type vaultStatus struct {
 	stamp    *stamping.Stamp
 	earlier  []record.Predecessor
 	lacks    []target.Lack
+	oldest   *graven.OldestRelease // nil if a server does not say
 }
 
 func gatherStatus(ctx context.Context, v target.Ledger, st graven.Status) (s *vaultStatus, err error) {
@@ -116,6 +121,9 @@ func (s *vaultStatus) json() map[string]any {
 	if why := notWritable(s.Status); why != "" {
 		out["not_writable"] = why
 	}
+	if s.oldest != nil {
+		out["oldest_release"] = s.oldest
+	}
 	if s.lacks != nil {
 		out["lacks"] = s.lacks
 	}
@@ -124,6 +132,7 @@ func (s *vaultStatus) json() map[string]any {
 
 func (s *vaultStatus) print(w io.Writer) {
 	s.printContents(w)
+	printOldestRelease(w, s.oldest)
 	s.printHealth(w)
 	printLacks(w, s.lacks)
 }
@@ -181,6 +190,26 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		if s.point.HeldBack != "" {
 			fmt.Fprintf(w, "held back  %s\n", cli.OneLine(s.point.HeldBack))
 		}
+	}
+}
+
+func printOldestRelease(w io.Writer, o *graven.OldestRelease) {
+	switch {
+	case o == nil:
+		fmt.Fprintln(w, "release    not known; use the server's own token, or run graven status on its store")
+		return
+	case !formatgate.Release(o.Release).Valid():
+		fmt.Fprintf(w, "release    only a release %s can use this store; upgrade the program\n", cli.OneLine(o.Release))
+	case len(o.Unchecked) > 0:
+		fmt.Fprintf(w, "release    %s is the oldest that can use this store, except for what was not checked\n", o.Release)
+	default:
+		fmt.Fprintf(w, "release    %s is the oldest that can use this store\n", o.Release)
+	}
+	for _, feature := range o.Because {
+		fmt.Fprintf(w, "  because  of %s\n", cli.OneLine(feature))
+	}
+	for _, what := range o.Unchecked {
+		fmt.Fprintf(w, "  unchecked  %s\n", cli.OneLine(what))
 	}
 }
 

@@ -217,7 +217,7 @@ func runSync(ctx context.Context, a *cli.App, from, to *syncEnd, o syncOptions) 
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
 		defer func() { undo(err) }()
-		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait})); errors.Is(err, graven.ErrLocked) {
+		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait, Raised: a.NoteRaise})); errors.Is(err, graven.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {
 			return err

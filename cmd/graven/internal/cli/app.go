@@ -30,6 +30,7 @@ type App struct {
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
 	Exposed  sync.Once            // says that a token is sent without TLS
 	warnings warnings
+	raises   raises
 
 	unverified string // the last such note, which is not repeated for each vault
 }

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -77,6 +78,7 @@ func clusterStatusText(a *cli.App, st clusterHealth) error {
 		for _, m := range st.Leaving {
 			fmt.Fprintf(w, "        %s was removed, but some groups still depend on it: keep it running\n", m.Name)
 		}
+		st.printReleases(w)
 		st.Membership.Print(w)
 		for _, g := range st.Groups {
 			what, leader := "directory", "nobody"
@@ -105,6 +107,21 @@ func clusterStatusText(a *cli.App, st clusterHealth) error {
 			fmt.Fprintf(w, "vault   %s, in %s, group %d: %s\n", v.Name, regionName(v.Region), v.Shard, v.State)
 		}
 	})
+}
+
+// printReleases has lines of its own, because scripts parse those of the nodes. A node before 0.4.0 reports no releases.
+func (st *clusterHealth) printReleases(w io.Writer) {
+	for _, m := range st.Nodes {
+		switch release := cli.OneLine(st.Releases[m.Name]); {
+		case st.Releases == nil:
+		case release == "":
+			fmt.Fprintf(w, "release %s, not known\n", m.Name)
+		case st.silent(m):
+			fmt.Fprintf(w, "release %s, %s when it last answered\n", m.Name, release)
+		default:
+			fmt.Fprintf(w, "release %s, %s\n", m.Name, release)
+		}
+	}
 }
 
 func (st *clusterHealth) silent(m cluster.Member) bool {
@@ -161,6 +178,11 @@ func clusterStatusCSV(a *cli.App, st clusterHealth) error {
 	}
 	for _, v := range st.Vaults {
 		rows = append(rows, []any{"vault", v.Name, v.Region, v.Shard, v.State})
+	}
+	for _, m := range st.Nodes {
+		if st.Releases != nil {
+			rows = append(rows, []any{"release", m.Name, m.Region, nil, cmp.Or(st.Releases[m.Name], "not known")})
+		}
 	}
 	own := withReason(st.own())
 	if st.Removed {

@@ -38,6 +38,7 @@ func OpenWith(ctx context.Context, a *cli.App, o graven.Options) (*graven.Store,
 	if err := OfNoCluster(a.Conf.Store); err != nil && !o.ReadOnly {
 		return nil, err
 	}
+	o.Raised = a.NoteRaise
 	return local.OpenWithArchive(ctx, a.Conf.Store, ArchiveReader(ctx), o)
 }
 
@@ -73,13 +74,17 @@ func withOptions(ctx context.Context, a *cli.App, o graven.Options, fn func(*gra
 
 // WithVault runs fn with the chosen vault and closes the store.
 func WithVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vault) error) error {
-	return WithVaultInStore(ctx, a, readOnly, func(_ *graven.Store, v *graven.Vault) error {
+	return withVaultAndStore(ctx, a, readOnly, func(_ *graven.Store, v *graven.Vault) error { return fn(v) })
+}
+
+func withVaultAndStore(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Store, *graven.Vault) error) error {
+	return WithVaultInStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
 		if lanes.IsLane(v) {
 			if err := limitToOwnLog(a, v, readOnly); err != nil {
 				return err
 			}
 		}
-		return fn(v)
+		return fn(s, v)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"net/http"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/formatgate"
 )
 
 // roundTripper sends all requests of a command. It says with each how new the answer must be, and what it is for, and
@@ -33,6 +34,9 @@ func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 		})
 	}
 	answer, err := t.RoundTripper.RoundTrip(r)
+	if err == nil {
+		t.a.NoteRaise(answer.Header.Get(formatgate.RaisedHeader))
+	}
 	if e, is := errors.AsType[tls.RecordHeaderError](err); is && string(e.RecordHeader[:]) == "HTTP/" {
 		return nil, fmt.Errorf("%s does not speak TLS: give the server a certificate, or use http://", r.URL.Host)
 	}

@@ -1,0 +1,21 @@
+package formatgate
+
+import "context"
+
+// RaisedHeader is in the response to a request that has raised the oldest release of a vault. Its value says so.
+const RaisedHeader = "Graven-Release-Raised"
+
+type listenerKey struct{}
+
+// Listen returns a context for a commit. If that raises the oldest release of its vault, a server gives tell the notice,
+// in the goroutine of the commit. It is for protocols that have no headers.
+func Listen(ctx context.Context, tell func(notice string)) context.Context {
+	return context.WithValue(ctx, listenerKey{}, tell)
+}
+
+// Tell gives a notice to the listener of ctx, if it has one.
+func Tell(ctx context.Context, notice string) {
+	if tell, ok := ctx.Value(listenerKey{}).(func(string)); ok {
+		tell(notice)
+	}
+}
