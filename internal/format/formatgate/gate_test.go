@@ -1,0 +1,62 @@
+package formatgate
+
+import (
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"graven/record"
+)
+
+func TestReleasesAreOrderedByNumber(t *testing.T) {
+	order := []Release{"", "0.1.0", "0.2.0", "0.2.1", "0.10.0", "1.0.0", Later}
+	for i, a := range order {
+		for j, b := range order {
+			if a.Before(b) != (i < j) {
+				t.Errorf("%q before %q: %v", a, b, a.Before(b))
+			}
+		}
+	}
+	for _, r := range []Release{"", "1", "0.4", "0.4.0-dev", "0.4.0\n", "-1.0.0", "00.4.0", Later} {
+		if r.Valid() {
+			t.Errorf("%q is valid", r)
+		}
+	}
+}
+
+func TestTableMatchesTheCompatibilityPage(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/reference/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	documented, row := map[string]bool{}, regexp.MustCompile("`([a-z0-9-]+/[0-9]+)` (stops|limits|ignored|outside)")
+	for _, section := range strings.Split(string(page), "#### Added in ")[1:] {
+		release, rest, _ := strings.Cut(section, "\n")
+		for _, m := range row.FindAllStringSubmatch(rest, -1) {
+			documented[m[1]+" "+release+" "+m[2]] = true
+		}
+	}
+	effects := map[Effect]string{Stops: "stops", Limits: "limits", Ignored: "ignored", Outside: "outside"}
+	for _, f := range Table {
+		line := f.Name + " " + string(f.Since) + " " + effects[f.Effect]
+		if f.Since != V010 && !documented[line] {
+			t.Errorf("the page lacks %s, or the table has it twice", line)
+		}
+		delete(documented, line)
+	}
+	if len(documented) > 0 {
+		t.Errorf("the table lacks %q", slices.Sorted(maps.Keys(documented)))
+	}
+}
+
+// Watches has a shortcut for keys that no mark is about today.
+func TestEveryMarkIsWatched(t *testing.T) {
+	for _, f := range Marked {
+		if !Watches(&record.Op{Kind: record.OpPut, Space: f.Mark.Space, Key: []byte(f.Mark.Prefix)}) {
+			t.Errorf("a put of %s is not watched", f.Name)
+		}
+	}
+}
