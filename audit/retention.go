@@ -11,7 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
-	"graven/internal/format/features"
+	"graven/internal/format/formatgate"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/proof"
@@ -165,9 +165,9 @@ func (r *round) readPolicies(ctx context.Context) (bool, error) {
 func (r *round) retains(ctx context.Context, rec *record.Record) (bool, error) {
 	policy, err := r.client.Policy(ctx, rec)
 	switch {
-	case err == nil && len(features.Unknown(policy.Features)) > 0:
+	case err == nil && len(formatgate.Unknown(policy.Features)) > 0:
 		return false, fmt.Errorf("%w: a newer release wrote the policy of record %d, which uses %s; upgrade Graven",
-			proof.ErrUnknownVersion, rec.Seq, strings.Join(features.Unknown(policy.Features), ", "))
+			proof.ErrUnknownVersion, rec.Seq, strings.Join(formatgate.Unknown(policy.Features), ", "))
 	case err == nil:
 		return slices.Contains(policy.Features, retain.Feature), nil
 	case errors.Is(err, record.ErrUnknownVersion), errors.Is(err, record.ErrUnsupported):

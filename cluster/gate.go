@@ -123,6 +123,20 @@ func (n *Node) mayVote(g groups.GroupID, peer groups.NodeID) bool {
 	return err == nil
 }
 
+// isOutdated reports whether the replica has met a record that only a newer release can apply.
+func (r *replica) isOutdated() bool {
+	v := r.vault.Load()
+	return v != nil && engine(v).Ledger().Newer() != nil
+}
+
+// awaitUpgrade stops the shard until the node ends. The replica is intact, and the entry stays in the log for the next
+// release. The node goes on storing entries and voting.
+func (s *shard) awaitUpgrade(r *replica, why error) {
+	s.node.opts.Logger.Error("this node applies no more records of a group until it is upgraded", "shard", s.id, "vault", r.name, "err", why)
+	s.stepDown()
+	<-s.node.ctx.Done()
+}
+
 // newerVaults counts the vaults whose policy or SQL tables need a later release than this node's. A mirror counts only
 // if another node is newer, because otherwise one upgraded device could leave a balancer without any node.
 func (n *Node) newerVaults() (count int) {

@@ -16,6 +16,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/stampkeys"
 	"graven/internal/fsx"
@@ -333,6 +334,46 @@ func TestGateRefusesTablesThatNoNodeKnows(t *testing.T) {
 		l := begin(t, 79, new(disguises).options, "")
 		err := putIn(t.Context(), l.replica(l.machines[0]), record.SpaceSQL, "/catalog", `{"v":99,"last":1}`)
 		expectRefusal(t, err, graven.ErrReadOnly, "a later version of SQL tables")
+		l.stop()
+	})
+}
+
+// The table has one more feature while the nodes play the next release. It changes only while they are stopped.
+func TestReplicaWaitsForAnUpgrade(t *testing.T) {
+	this := formatgate.Table
+	next := append(slices.Clone(this), &formatgate.Feature{Name: "zones/1", Since: formatgate.V010, InPolicy: true})
+	formatgate.Table = next
+	defer func() { formatgate.Table = this }()
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 80, new(disguises).options, "", "", "")
+		l.give(1, 1)
+		l.put(l.node(2), "main", "before", "v")
+		l.stop(l.machines[2])
+		v := l.replica(l.machines[0])
+		policy, number := v.Policy()
+		policy.Features = append(policy.Features, "zones/1")
+		if _, err := v.SetPolicy(t.Context(), policy, number); err != nil {
+			t.Error(err)
+		}
+		l.stop(l.machines[0], l.machines[1])
+
+		formatgate.Table = this
+		l.start()
+		time.Sleep(20 * time.Second)
+		for i, m := range l.machines {
+			st, err := l.node(i).Status()
+			if problems := strings.Join(st.Problems, "; "); err != nil || !strings.Contains(problems, "upgrade this node") || strings.Contains(problems, "damage") {
+				t.Errorf("node %d has the problems %q: %v", i+1, problems, err)
+			}
+			if _, err := m.disk.Stat(vaultdir.AsideName); err == nil {
+				t.Errorf("node %d has set its replica aside", i+1)
+			}
+		}
+		l.stop()
+
+		formatgate.Table = next
+		l.start()
+		l.put(l.node(2), "main", "after", "v")
 		l.stop()
 	})
 }

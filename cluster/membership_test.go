@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -151,23 +150,12 @@ func TestSignedChanges(t *testing.T) {
 	})
 }
 
-// withoutMembership answers like release 0.1.0.
-type withoutMembership struct{ Network }
-
-func (o withoutMembership) Client(to groups.NodeID) *http.Client {
-	next := o.Network.Client(to).Transport
-	return &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
-		if to == 3 && r.URL.Path == membershipPath {
-			r.URL.Path = "/unknown"
-		}
-		return next.RoundTrip(r)
-	})}
-}
-
 // TestSigningNeedsEveryNode refuses the switch while a node is old, or down and so perhaps old.
 func TestSigningNeedsEveryNode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := begin(t, 72, func(o *Options, _ *graven.Options) { o.Network = trusting{withoutMembership{o.Network}} }, "", "", "")
+		l := begin(t, 72, func(o *Options, _ *graven.Options) {
+			o.Network = trusting{disguisedNetwork{o.Network, disguise(3, "0.1.0"), o.Self.ID}}
+		}, "", "", "")
 		s := signedBy(t, labAuthority, l.nextMembership())
 		if err := l.node(0).ChangeMembership(t.Context(), s); err == nil || !strings.Contains(err.Error(), "upgrade") {
 			t.Errorf("with an old node: %v", err)

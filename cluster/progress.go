@@ -131,6 +131,8 @@ func (w *watchdog) judgeProgress() {
 		for _, r := range s.replicas() {
 			if r.inRepair() {
 				impaired = new(repairing)
+			} else if r.isOutdated() {
+				impaired = new("a vault needs a newer release")
 			}
 		}
 	}

@@ -250,6 +250,9 @@ func (s *shard) handle(it item) {
 			continue // an install brought it
 		}
 		s.apply(e, it.own[e.Index])
+		if s.node.ctx.Err() != nil { // the entry may not have been applied, so no reader may be told that it was
+			return
+		}
 		s.applied.Store(e.Index)
 		s.bytes += len(e.Data)
 	}
@@ -294,6 +297,9 @@ func (s *shard) apply(e groups.Entry, own bool) {
 			err := r.apply(r.vault.Load(), e)
 			if waitsForArchive(err) || errors.Is(err, graven.ErrFull) || errors.Is(err, graven.ErrNoSigner) && !errors.Is(err, graven.ErrPoisoned) {
 				return err
+			}
+			if r.isOutdated() {
+				s.awaitUpgrade(r, err)
 			}
 			if err != nil && s.node.ctx.Err() == nil {
 				r.broken = err

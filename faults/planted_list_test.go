@@ -10,7 +10,7 @@ var subsystems = []subsystem{
 	storageBugs,
 	engineBugs, maintenanceBugs,
 	proofBugs, clientBugs, witnessBugs, timestampBugs, auditPackageBugs,
-	clusterBugs,
+	clusterBugs, gateBugs,
 	retentionBugs, disposalBugs, archiveBugs,
 	serverBugs, s3Bugs, sqlBugs, eventBugs, consoleBugs, commandBugs,
 	ingestBugs, laneBugs,

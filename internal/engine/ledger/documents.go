@@ -9,7 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/features"
+	"graven/internal/format/formatgate"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -191,7 +191,7 @@ func (d *documents) readPolicy(id record.ID, p *rules.Policy) (*rules.Policy, er
 	}
 	p.Policy = *doc
 	_ = p.ParseKeys() // who has a key that is none cannot sign with it
-	unknown := features.Unknown(doc.Features)
+	unknown := formatgate.Unknown(doc.Features)
 	p.Newer = len(unknown) > 0
 	d.ledger.Lack(unknown...)
 	return p, nil

@@ -74,15 +74,14 @@ func (w *View) anyShows(m *formatgate.Mark, entries iter.Seq2[Entry, error]) (bo
 	return false, nil
 }
 
-// Supported returns [base.ErrUnsupported] if a newer release has written the vault's policy or its SQL tables.
+// Supported returns [base.ErrUnsupported] if a newer release has written the vault's rules or its SQL tables.
 func (w *View) Supported() error {
-	features := w.DocumentFeatures(false)
+	if err := w.ledger.Newer(); err != nil {
+		return err
+	}
 	later, err := w.HasMark(formatgate.LaterSQL.Mark)
 	if later {
-		features = append(features, formatgate.LaterSQL)
-	}
-	if release, because := formatgate.Needs(features); release == formatgate.Later {
-		return fmt.Errorf("vault %q: %w: a newer release wrote %s; upgrade this program", w.ledger.Name, base.ErrUnsupported, formatgate.Describe(because))
+		return base.Newer("the SQL tables")
 	}
 	return err
 }

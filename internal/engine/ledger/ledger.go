@@ -33,7 +33,6 @@ type Ledger struct {
 	Dir      fsx.Dir         // fixed
 	Genesis  *record.Genesis // fixed
 	ReadOnly string          // fixed: why nothing can be written; empty if something can
-	lacks    []string        // what a newer release wrote; see Lack
 	owner    Owner           // fixed
 	Audit    *Audit          // fixed: what a check wants of a replay; nil: the first missing artifact ends it
 	Docs     documents
@@ -59,6 +58,9 @@ type Ledger struct {
 	Current  atomic.Pointer[View] // newest durable position; stored by the writer
 
 	partial partialState
+
+	lacksMu sync.Mutex // held to change lacks, and to read it outside a replay
+	lacks   []string   // what a newer release wrote; see Lack
 
 	runsMu    sync.Mutex  // guards runsEnded
 	runsEnded []*EndedRun // runs whose segments are not made yet

@@ -14,6 +14,8 @@ import (
 // Lack notes features or versions of documents, as kind/version, that this program does not know. It makes the vault
 // read-only, unless it is so for another reason already.
 func (l *Ledger) Lack(features ...string) {
+	l.lacksMu.Lock()
+	defer l.lacksMu.Unlock()
 	for _, f := range features {
 		if !slices.Contains(l.lacks, f) {
 			l.lacks = append(l.lacks, f)
@@ -26,6 +28,8 @@ func (l *Ledger) Lack(features ...string) {
 
 // Newer returns an error that matches [base.ErrUnsupported] if the records so far need a newer release, or nil.
 func (l *Ledger) Newer() error {
+	l.lacksMu.Lock()
+	defer l.lacksMu.Unlock()
 	if len(l.lacks) == 0 {
 		return nil
 	}

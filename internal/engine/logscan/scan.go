@@ -8,7 +8,6 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/format/features"
 	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
@@ -115,7 +114,7 @@ func (s *Scanner) meaning(f record.Frame, line []byte, leaf merkle.Hash, at jour
 }
 
 // KnownFeatures are the kinds whose meaning this program applies.
-var KnownFeatures = features.Kinds
+var KnownFeatures = []string{"authority/1", "block/1", "commit/1", "genesis/1", "policy/1", "tx/1"}
 
 // checkFeature notes a record whose meaning is a feature that this program does
 // not apply.

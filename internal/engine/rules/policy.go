@@ -8,7 +8,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/ending"
-	"graven/internal/format/features"
+	"graven/internal/format/formatgate"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/merkle"
@@ -167,10 +167,10 @@ func KeyNames(keys []string) string {
 //
 // The vault adds the feature together with its first append-only table, if its own key is enough to sign a
 // policy. Otherwise add it to [record.Policy.Features] with [vault.Vault.ProposePolicy] first.
-const FeatureAppendOnly = features.AppendOnly
+const FeatureAppendOnly = "append-only/1"
 
 // KnowsFeature reports whether this program applies a feature that a policy lists.
-func KnowsFeature(f string) bool { return features.Known(f) }
+func KnowsFeature(f string) bool { return formatgate.Known(f) }
 
 // With returns the document with a feature and some classes added, and whether it lacked any of them.
 func (p *Policy) With(feature string, classes []string) (doc record.Policy, changed bool) {

@@ -99,6 +99,7 @@ func (rep *replication) admitNew(features []*formatgate.Feature) (err error) {
 // With an error, the lists have what could be read.
 func (v *Vault) Features(inCluster bool) (has, unsure []*formatgate.Feature, err error) {
 	has, err = v.unmarkedFeatures(inCluster)
+	err = errors.Join(err, v.ledger.Newer())
 	if v.ledger.Blocks.HasLost() {
 		has = append(has, formatgate.LostValues)
 	}

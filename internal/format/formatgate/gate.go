@@ -129,3 +129,10 @@ func OfPolicy(name string) *Feature {
 	}
 	return &Feature{Name: name, Since: Later, Effect: Stops, What: "the feature " + name, InPolicy: true}
 }
+
+// Known reports whether this program applies a feature that a policy lists. A release announces new rules and new kinds
+// of records with such a feature, so that older readers know what they cannot judge.
+func Known(name string) bool { return OfPolicy(name).Since != Later }
+
+// Unknown returns those features of a policy that this program does not apply.
+func Unknown(names []string) []string { return slices.DeleteFunc(slices.Clone(names), Known) }

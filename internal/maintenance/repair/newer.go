@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
-	"graven/internal/format/features"
+	"graven/internal/format/formatgate"
 	"graven/record"
 )
 
@@ -27,7 +27,7 @@ func (r *repairer) knowsPolicy(rec *record.Record) error {
 	if err != nil {
 		return nil // no copy can change that
 	}
-	if lacks := features.Unknown(policy.Features); len(lacks) > 0 {
+	if lacks := formatgate.Unknown(policy.Features); len(lacks) > 0 {
 		return base.Newer("the policy of record %d, which uses %s", rec.Seq, strings.Join(lacks, ", "))
 	}
 	return nil
