@@ -14,7 +14,6 @@ import (
 	"net/http/httputil"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -28,9 +27,6 @@ import (
 	"graven/proof"
 	"graven/record"
 )
-
-// firstRelease is the commit of version 0.1.0.
-const firstRelease = "70446cf167b30cbabd17385f98722b0dfb5f5c48"
 
 // TestUpgradeFromFirstRelease replaces the nodes of a cluster of release 0.1.0 one at a time, while
 // clients write. In each mixed phase, an old node and a new node take turns as leader.
@@ -144,18 +140,14 @@ func buildFirstRelease(t *testing.T) string {
 	if program := os.Getenv("OLD_GRAVEN"); program != "" {
 		return program
 	}
-	dir := t.TempDir()
-	if out, err := exec.Command("git", "-C", "..", "archive", "-o", filepath.Join(dir, "source.tar"), firstRelease).CombinedOutput(); err != nil {
-		tally.Skip(t, tally.Histories, 1, fmt.Sprintf("release 0.1.0 needs git and the repository's history, or OLD_GRAVEN: %v: %s", err, out))
+	program, err := proctest.BuildRelease(t.TempDir(), "0.1.0")
+	if errors.Is(err, proctest.ErrNoHistory) {
+		tally.Skip(t, tally.Histories, 1, fmt.Sprintf("OLD_GRAVEN is not set: %v", err))
 	}
-	for _, args := range [][]string{{"tar", "-xf", "source.tar"}, {"go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", "old-graven", "./cmd/graven"}} {
-		cmd := exec.Command(args[0], args[1:]...)
-		cmd.Dir = dir
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("%q: %v\n%s", args, err, out)
-		}
+	if err != nil {
+		t.Fatal(err)
 	}
-	return filepath.Join(dir, "old-graven")
+	return program
 }
 
 // try runs a command against a node, and returns all that it printed. The command may fail.

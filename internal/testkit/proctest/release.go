@@ -1,0 +1,47 @@
+//go:build unix
+
+package proctest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+)
+
+// releaseCommits has the commit of each released version.
+var releaseCommits = map[string]string{
+	"0.1.0": "70446cf167b30cbabd17385f98722b0dfb5f5c48",
+	"0.2.0": "046d5e4d18ecfe1267b4a39b3399b6c76e3f2079",
+	"0.3.0": "2f9acc6b078179d330624956afe65545dcfcbbf8",
+}
+
+// ErrNoHistory is the error of [BuildRelease] in a source archive or a shallow clone. A test should skip.
+var ErrNoHistory = errors.New("building a release requires git and the repository's history")
+
+// BuildRelease puts graven of a released version, such as "0.1.0", into dir and returns its path.
+func BuildRelease(dir, version string) (string, error) {
+	commit, ok := releaseCommits[version]
+	if !ok {
+		return "", fmt.Errorf("the commit of release %q is not known; add it to releaseCommits", version)
+	}
+	root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", "graven")
+	if err != nil {
+		return "", err
+	}
+	source, err := os.MkdirTemp(dir, "source")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
+	archive, program := filepath.Join(source, "source.tar"), filepath.Join(dir, "graven-"+version)
+	if out, err := exec.Command("git", "-C", root, "archive", "-o", archive, commit).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%s: %w: %v: %s", version, ErrNoHistory, err, out)
+	}
+	if out, err := exec.Command("tar", "-C", source, "-xf", archive).CombinedOutput(); err != nil {
+		return "", fmt.Errorf("unpack release %s: %w: %s", version, err, out)
+	}
+	_, err = goCommand(source, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/graven")
+	return program, err
+}

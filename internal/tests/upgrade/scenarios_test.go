@@ -1,0 +1,281 @@
+package upgrade_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"graven/internal/format/formatgate"
+)
+
+// scenario stores and uses one feature. Its scripts are for a [shell], and start with the vault of [newStore].
+type scenario struct {
+	prepare string // stores no feature but the one that needs names
+	needs   string // a row of the table without which the feature cannot be stored
+	store   string
+	use     string // fails in older releases, unless they ignore the feature
+	// trace is in the name or the content of a file once the feature is stored. It is for features that neither use nor
+	// graven status can show.
+	trace string
+	// everyday replaces [reading] and [writing], for a store in which no release can do all of that.
+	everyday string
+	// imported says that the scripts need a store's files. The vault reaches a cluster afterwards.
+	imported bool
+	// onlyNewInCluster says that all releases have the feature in a single store, and needsCluster that none has.
+	onlyNewInCluster, needsCluster bool
+	// These are the reasons why the scenario does not run at all, or not in a cluster.
+	untested, noCluster string
+}
+
+const (
+	s3Key        = "grant uploader --role admin --s3 >s3.env"
+	people       = "retention set people --encrypt"
+	recoveryKey  = "keygen --type recovery --out recovery.key >recovery.pub"
+	verifyFile   = "verify file --vkey @vkey"
+	fromArchive  = "--store restored restore $ARCHIVE --vkey @vkey\n--store restored get plain prints='first value'"
+	archiveNote  = "prints='the oldest release that can read this archive is now 0.3.0'"
+	needsASource = "it needs a PostgreSQL server as the source"
+)
+
+var scenarios = map[string]scenario{
+	"authority/1": {store: "authority show", use: "authority show prints=log"}, // every vault begins with one
+	"block/1":     {store: "put a large", use: "get a prints='large value'"},
+	"commit/1":    {store: "put a two\nprove a --out file", use: verifyFile},
+	"genesis/1":   {store: "vault create second >second.vkey", use: "--vault second --log-key @second.vkey show 0 prints=genesis"},
+	"policy/1":    {store: "policy set --once once/\nput once/a one", use: "put once/a two exit=4"},
+	"tx/1":        {store: "put a two\ndelete a", use: "get a exit=3"},
+
+	"append-only/1": {
+		store: "sql 'CREATE TABLE t (id int PRIMARY KEY) WITH (append_only = on); INSERT INTO t VALUES (1)'",
+		use:   "sql 'DELETE FROM t' exit=4 prints=42501",
+	},
+	"retention/1": {store: people + "\nput a two --class people --data-subject ann", use: "get a prints='second value'"},
+	"locks/1": {
+		prepare: s3Key, needs: "s3-keys/1",
+		store: "s3 PUT /a text x-amz-object-lock-mode:COMPLIANCE x-amz-object-lock-retain-until-date:2120-01-01T00:00:00Z",
+		use:   "put b one\nretention show a prints=2120",
+	},
+	"timestamps/1": {
+		store: "timestamp set --tsa $TSA --tsa-root $SERVICES/root.der\ntimestamp now",
+		use:   "put a one\nevidence plain --out file\nverify file --tsa-root $SERVICES/root.der --value one",
+	},
+	"sql/2": {
+		store: `sql "CREATE TYPE mood AS ENUM ('glad'); CREATE TABLE t (m mood PRIMARY KEY); INSERT INTO t VALUES ('glad')"`,
+		use:   "sql 'SELECT * FROM t' prints=glad",
+	},
+	"sql-options/1": {
+		store: "sql 'CREATE TABLE t (id int PRIMARY KEY, n int) WITH (fillfactor = 90); CREATE INDEX ON t (n DESC)'",
+		use:   "sql 'INSERT INTO t VALUES (1, 1)'",
+	},
+	"sql-arrays/1": {
+		store: `sql "CREATE TABLE t (id int PRIMARY KEY, grid int[]); INSERT INTO t VALUES (1, '{{1,2},{3,4}}')"`,
+		use:   "sql 'SELECT grid FROM t' prints={{1,2},{3,4}}",
+	},
+	"grants/2": {
+		store: "grant clerk --role read --role governance >clerk.token",
+		use:   "served get plain --token-file clerk.token prints='first value'",
+	},
+	"s3-keys/1": {store: s3Key, use: "s3 GET /plain '' prints='first value'"},
+	"default-retention/1": {
+		prepare: s3Key, needs: "s3-keys/1",
+		store: "s3 PUT ?object-lock '<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>" +
+			"<Mode>GOVERNANCE</Mode><Years>50</Years></DefaultRetention></Rule></ObjectLockConfiguration>'",
+		use: "s3 GET ?object-lock '' prints=GOVERNANCE",
+	},
+	"lanes/1": {
+		prepare: "rm store", store: "lane init --home $OTHER --token-file token --vkey @$SERVICES/vkey",
+		use: "get result prints='first value'", everyday: "put later two\nget later prints='second value'\ncheck",
+		noCluster: "a lane is the store of one device, and a server takes no writes for it",
+	},
+	"evicted/1": {
+		prepare: "put a large", store: "evict $ARCHIVE --above 0 --unlocked", use: "get a prints='large value'",
+		imported: true,
+	},
+	"cluster-authority/1": {store: "key rotate", use: "put a one\nkey handover --out file\n" + verifyFile, onlyNewInCluster: true},
+	"cluster-witnesses/1": {
+		prepare: "start-witness policy", store: "witnesses set policy --wait", use: "served put a one\nwitnesses prints='cosigned by w'",
+		onlyNewInCluster: true,
+	},
+	"signed-membership/1": {
+		store: "cluster sign-changes --authority $TICKETS/authority", use: "cluster status prints='changes are signed'",
+		needsCluster: true,
+	},
+	"reads/2":         {store: "policy set --reads bounded\nserved get plain", use: "served get plain\npolicy show prints=bounded", onlyNewInCluster: true},
+	"file-metadata/1": {store: "import tree --prefix tree/ --metadata", use: "export out --prefix tree/", trace: ".graven-meta"},
+	"custody/1": {
+		store: "fetch $OTHER result --as a --vkey @$SERVICES/vkey --source-token-file token",
+		use:   "prove a --custody --out file\nverify file --vkey @$SERVICES/vkey --holder @vkey --subject result --value one",
+	},
+	"s3-objects/1": {
+		prepare: s3Key, needs: "s3-keys/1", store: "s3 PUT /a text x-amz-meta-desk:north x-amz-tagging:kind=trade",
+		use: "s3 GET /a?tagging '' prints=trade",
+	},
+	"ingest/1": {untested: needsASource},
+	"derived-files/1": {
+		store: "sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 1100)'",
+		use:   "sql 'SELECT count(*) FROM t' prints=1100", trace: "meta/host/run",
+	},
+	"store-backup/1": {
+		prepare: "vault create another", store: "backup - --vault '' >file",
+		use: "--store restored restore file\n--store restored get plain prints='first value'", imported: true,
+	},
+	"armor/1": {store: "prove plain --armor --out file", use: verifyFile},
+	"rows/2": {
+		prepare: people + `
+			sql "CREATE TABLE t (id int PRIMARY KEY, who text) WITH (class = people, data_subject = who); INSERT INTO t VALUES (1, 'ann')"`,
+		needs: "retention/1", store: `sql "SELECT graven_prove('SELECT * FROM t')" >file`, use: verifyFile,
+	},
+	"package/1":  {store: "export file --audit-package", use: verifyFile},
+	"envelope/1": {untested: "only graven-envelope uses it, and that program has no clusters"},
+	"archive/1":  {store: "backup $ARCHIVE", use: fromArchive},
+
+	"protection/1": {
+		prepare: people, needs: "retention/1", store: "retention bind people --prefix person/ --subject-segment 2",
+		use: "put person/ann two\nretention show person/ann prints=people",
+	},
+	"write-off/1": {
+		prepare: people + "\n" + recoveryKey + `
+			keyring backup keys --recovery-key recovery.pub
+			put a two --class people --data-subject ann
+			backup backup
+			checkpoint >newest
+			rm store
+			restore backup --key-backup keys --recovery-key recovery.key --vkey @vkey exit=1
+			adopt --newest newest`,
+		needs: "retention/1", store: "keyring write-off --reason fire", use: "get a exit=3", imported: true,
+	},
+	"prune/1":  {store: "retention set main --prune-after 30d", use: "put a one\nretention list prints='after 30 days'"},
+	"closed/1": {store: "vault close $VAULT", use: "put a one exit=4 prints='is closed'", everyday: reading},
+	"sql/3": {
+		store: `sql "CREATE TABLE t (ends date PRIMARY KEY)"
+			sql "INSERT INTO t VALUES ('infinity')"`,
+		use: "sql 'SELECT * FROM t' prints=infinity",
+	},
+	"sql-regexps/1": {
+		prepare: `sql "CREATE TABLE t (name text PRIMARY KEY)"`,
+		store:   `sql "CREATE UNIQUE INDEX ON t (regexp_replace(name, '\s+|-', '', 'g'))"`,
+		use:     `sql "INSERT INTO t VALUES ('a b'), ('a-b')" exit=7 prints=23505`,
+	},
+	"events/1": {store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'"},
+	"ingest/2": {untested: needsASource},
+	"pss-stamps/1": {
+		needs: "timestamps/1", store: "timestamp set --tsa $PSS_TSA --tsa-root $SERVICES/pss.der\ntimestamp now",
+		use: "check\nevidence plain --out file\nverify file --tsa-root $SERVICES/pss.der --value one",
+	},
+	"authority/2": {
+		prepare: `
+			backup backup --with-keys
+			put lost two
+			checkpoint >newest
+			rm store
+			restore backup`,
+		store: "adopt --new-origin --reason fire --newest newest", use: "put a one", imported: true,
+	},
+	"lost-values/1": {
+		prepare: `
+			put a large
+			backup backup --with-keys
+			checkpoint >newest
+			damage backup/blocks 'large value'
+			rm store`,
+		store: "restore backup --salvage exit=1\nadopt --newest newest", use: "backup again",
+		noCluster: "a cluster takes no vault with lost values",
+		everyday:  strings.ReplaceAll(reading+writing, "check", "check exit=1 prints='1 finding'"),
+	},
+	"cluster-mirrors/1": {
+		prepare: "--store device --vault sensor init >sensor.vkey\n--store device --vault sensor put a two",
+		store:   "sync device $TARGET --vault sensor", use: "--vault sensor --log-key @sensor.vkey get a prints='second value'",
+		onlyNewInCluster: true,
+	},
+	"host-notes/1": {store: "backup backup", use: "status prints=backup", trace: "meta/host/last-backup"},
+	"sql-replaced-rows/1": {
+		prepare: "sql 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 1)'",
+		store:   "sql 'TRUNCATE t; INSERT INTO t VALUES (1, 77)'", use: "sql 'SELECT n FROM t' prints=77", trace: `"n",""]`,
+	},
+	"sql-view-sources/1": {store: "sql 'CREATE VIEW v AS SELECT * FROM notes'", use: "sql 'SELECT * FROM v' prints=early", trace: `"sources":`},
+	"sql-numbered-defaults/1": {
+		store: "sql 'ALTER TABLE notes ADD n int DEFAULT 77'", use: "sql 'SELECT n FROM notes' prints=77", trace: `"numberedDefaults":`,
+	},
+	"reasons/1": {store: "put a two --reason 'by phone'", use: "history a prints='by phone'"},
+	"confirmed-holds/1": {
+		prepare: `
+			backup backup --with-keys
+			rm store
+			restore backup
+			adopt --nothing-newer`,
+		store: "hold confirm --reason compared", use: "hold list", trace: "holds-confirmed/1", imported: true,
+	},
+	"s3-settings/1": {
+		prepare: s3Key, needs: "s3-keys/1",
+		store: "s3 PUT ?tagging '<Tagging><TagSet><Tag><Key>owner</Key><Value>records</Value></Tag></TagSet></Tagging>'",
+		use:   "s3 GET ?tagging '' prints=records",
+	},
+	"s3-uploads/1": {prepare: s3Key, needs: "s3-keys/1", store: "s3 POST /unfinished?uploads ''", use: "s3 GET ?uploads '' prints=unfinished"},
+	"package/2":    {store: "export file --audit-package --since 2001-01-01", use: verifyFile},
+	"rows/3":       {untested: "it needs two changes of a row in one group, which no command can bring about"},
+	"key-backup/1": {
+		prepare: recoveryKey + "\nbackup backup", store: "keyring backup keys --recovery-key recovery.pub",
+		use: "--store restored restore backup --key-backup keys --recovery-key recovery.key --vkey @vkey", imported: true,
+	},
+	"key-references/1": {
+		store: "keygen ann --from ssh-agent:$AGENT --out ann.keyref >ann.vkey\npolicy set --key ann=@ann.vkey",
+		use:   "put a one --actor ann --sign ann.keyref",
+	},
+	"listing/2": {untested: "it is never stored, and goes only to a node that asks for it"},
+	"archive/2": {
+		prepare: `
+			retention set long --keep 90y --mode governance
+			put a two --class long
+			backup $ARCHIVE
+			retention set short --keep 1y --mode compliance
+			put b large --class short`,
+		needs: "retention/1", store: "backup $ARCHIVE " + archiveNote, use: fromArchive,
+	},
+	"archive/4": {prepare: "many-files many\nimport many", store: "backup $ARCHIVE " + archiveNote, use: fromArchive},
+
+	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
+}
+
+func TestEveryFeatureHasAScenario(t *testing.T) {
+	for _, f := range formatgate.Table {
+		sc := scenarios[f.Name]
+		runs := sc.store != "" && sc.use != ""
+		if !runs && sc.untested == "" {
+			t.Errorf("%s needs a scenario that stores and uses it", f.Name)
+		}
+		if f.Effect == formatgate.Stops && sc.untested+sc.noCluster != "" {
+			t.Errorf("%s stops older nodes, so its scenario must run in a cluster", f.Name)
+		}
+		if builds[f.Since] == nil {
+			t.Errorf("%s: add %s to the released versions", f.Name, f.Since)
+		}
+	}
+	for name := range scenarios {
+		row(t, name)
+	}
+}
+
+// eachScenario runs a subtest for each row of the table.
+func eachScenario(t *testing.T, test func(*testing.T, *formatgate.Feature, scenario)) {
+	for _, f := range formatgate.Table {
+		t.Run(nameOf(f), func(t *testing.T) {
+			sc := scenarios[f.Name]
+			if sc.untested != "" {
+				t.Skip(sc.untested)
+			}
+			test(t, f, sc)
+		})
+	}
+}
+
+// nameOf returns a name for a feature's subtest and vault.
+func nameOf(f *formatgate.Feature) string { return strings.ReplaceAll(f.Name, "/", "-") }
+
+func row(t *testing.T, name string) *formatgate.Feature {
+	t.Helper()
+	i := slices.IndexFunc(formatgate.Table, func(f *formatgate.Feature) bool { return f.Name == name })
+	if i < 0 {
+		t.Fatalf("the table has no row %q", name)
+	}
+	return formatgate.Table[i]
+}
