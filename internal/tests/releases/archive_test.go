@@ -41,7 +41,8 @@ func unpackFolder(t *testing.T, archive, folder, dir string) {
 		must(t, err)
 		_, name, _ := strings.Cut(header.Name, "/")
 		name, inside := strings.CutPrefix(name, folder)
-		if !inside || name == "" || strings.HasPrefix(name, additions) {
+		added := strings.HasPrefix(name, additions) || strings.HasPrefix(name, additionsOf030)
+		if !inside || name == "" || added {
 			continue
 		}
 		supported := []byte{tar.TypeDir, tar.TypeReg, tar.TypeGNUSparse}
