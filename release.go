@@ -15,12 +15,12 @@ type OldestRelease struct {
 
 // OldestRelease opens every vault, and reads its policy, grants and SQL definitions.
 func (s *Store) OldestRelease(ctx context.Context) (OldestRelease, error) {
-	o, err := s.engine().OldestRelease(ctx)
+	o, err := s.engine().OldestRelease(ctx, false)
 	return OldestRelease(o), err
 }
 
 // Raised returns a sentence for the operator if the vault needs a later release in this view than in an earlier one.
-// Otherwise it returns "". Both views must come from [Vault.View].
+// Otherwise it returns "". Both views must come from [Vault.View]; earlier is nil if the vault did not exist.
 func (w *View) Raised(earlier *View) string { return w.engine().Raised(earlier.engine()) }
 
 // Supported returns [ErrUnsupported] if a newer release has given the vault a policy or SQL tables that this program

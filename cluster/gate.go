@@ -156,7 +156,8 @@ func (n *Node) newerVaults() (count int) {
 
 // OldestRelease is [graven.Store.OldestRelease] for the store of this node.
 func (n *Node) OldestRelease(ctx context.Context) (graven.OldestRelease, error) {
-	return n.store.OldestRelease(ctx)
+	o, err := storeEngine(n.store).OldestRelease(ctx, n.guard.Enforced())
+	return graven.OldestRelease(o), err
 }
 
 // needsUpgrade returns the refusal for a request that a peer does not know.

@@ -3,7 +3,6 @@ package ledger
 // This file finds the features of package formatgate in a vault.
 
 import (
-	"fmt"
 	"iter"
 	"slices"
 
@@ -86,13 +85,17 @@ func (w *View) Supported() error {
 	return err
 }
 
-// Raised returns a notice if the vault needs a later release in this view than in an earlier one.
+// Raised returns a notice if the vault needs a later release in this view than in an earlier one, which is nil
+// for a new vault.
 func (w *View) Raised(earlier *View) string {
+	inCluster := w.ledger.Host.Share != nil
+	if earlier == nil {
+		return w.RaisedSince(0, nil, w.DocumentFeatures(inCluster))
+	}
 	sameDocuments := w.policy == earlier.policy && w.authority == earlier.authority && w.witnesses == earlier.witnesses
 	if sameDocuments && w.ledger.lastMarked.Load() <= earlier.pos {
 		return ""
 	}
-	inCluster := w.ledger.Host.Share != nil
 	return w.RaisedSince(earlier.pos, earlier.DocumentFeatures(inCluster), w.DocumentFeatures(inCluster))
 }
 
@@ -126,5 +129,5 @@ func (w *View) RaisedSince(seq uint64, had, has []*formatgate.Feature) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("the oldest release that can use vault %q is now %s, because of %s", w.ledger.Name, now, formatgate.Describe(because))
+	return formatgate.VaultNotice(w.ledger.Name, because...)
 }

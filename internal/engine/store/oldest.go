@@ -25,13 +25,14 @@ type use struct {
 	place string
 }
 
-// OldestRelease looks at every vault. One that cannot be read is reported as unchecked.
-func (s *Store) OldestRelease(ctx context.Context) (o OldestRelease, err error) {
+// OldestRelease looks at every vault. One that cannot be read is reported as unchecked. signed says that a
+// running node has a signed membership, which it saves only after a moment.
+func (s *Store) OldestRelease(ctx context.Context, signed bool) (o OldestRelease, err error) {
 	names, err := s.Vaults(ctx)
 	if err != nil {
 		return o, err
 	}
-	uses, err := s.ownFeatures()
+	uses, err := s.ownFeatures(signed)
 	if err != nil {
 		return o, err
 	}
@@ -89,7 +90,7 @@ func placesOf(f *formatgate.Feature, uses []use) string {
 }
 
 // ownFeatures returns what the store has outside its vaults.
-func (s *Store) ownFeatures() (uses []use, err error) {
+func (s *Store) ownFeatures(signed bool) (uses []use, err error) {
 	removed, err := s.dir.ReadDir(removedName)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -97,8 +98,8 @@ func (s *Store) ownFeatures() (uses []use, err error) {
 	for _, e := range removed {
 		uses = append(uses, use{formatgate.Closed, fmt.Sprintf("the tombstone of %q", e.Name)})
 	}
-	signed, err := s.dir.Exists(vaultdir.ClusterName + "/" + MembershipFile)
-	if signed {
+	saved, err := s.dir.Exists(vaultdir.ClusterName + "/" + MembershipFile)
+	if signed || saved {
 		uses = append(uses, use{formatgate.SignedMembership, "this node"})
 	}
 	return uses, err

@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/formatgate"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -68,6 +69,9 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 	}
 	v.start()
 	w := v.View()
+	if w.Authority().Predecessor.Origin == v.ledger.Genesis.Origin {
+		v.reportRaise = v.watchRelease(formatgate.NewOrigin)
+	}
 	report.Head, report.Epoch, report.Witnessed = w.Head(), w.Epoch(), w.Witnesses() != nil && w.Witnesses().Any()
 	report.VKeys, report.Loss = slices.Clone(w.Authority().Vkeys), *w.Authority().Predecessor
 	if err := errors.Join(v.publisher.Settle(), v.Close()); err != nil {

@@ -1,6 +1,20 @@
 package formatgate
 
-import "context"
+import (
+	"context"
+	"fmt"
+)
+
+// Notice says that something, such as "this archive", needs a later release now that it has some features. They are all
+// of that release.
+func Notice(what string, because ...*Feature) string {
+	return fmt.Sprintf("the oldest release that can use %s is now %s, because of %s", what, because[0].Since, Describe(because))
+}
+
+// VaultNotice is [Notice] for a vault.
+func VaultNotice(name string, because ...*Feature) string {
+	return Notice(fmt.Sprintf("vault %q", name), because...)
+}
 
 // RaisedHeader is in the response to a request that has raised the oldest release of a vault. Its value says so.
 const RaisedHeader = "Graven-Release-Raised"

@@ -44,7 +44,7 @@ var Table = []*Feature{
 	marked("sql-arrays/1", V020, Limits, "SQL arrays of several dimensions", &Mark{Space: record.SpaceSQL, Prefix: "/table ", Test: hasArrayColumn, Unsure: true}),
 	marked("grants/2", V020, Limits, "grants with tables or the role governance", &Mark{Space: record.SpaceSystem, Prefix: "grant/", Test: isGrantOfVersion2}),
 	marked("s3-keys/1", V020, Limits, "S3 access keys", systemKeys("grant/s3:")),
-	marked("default-retention/1", V020, Limits, "a bucket's default retention", systemKey("s3/default-retention")),
+	marked("default-retention/1", V020, Stops, "a bucket's default retention", systemKey("s3/default-retention")),
 	marked("lanes/1", V020, Limits, "a lane", systemKey("lane")),
 	Evicted,
 	ClusterAuthority,

@@ -4,7 +4,6 @@ package archive
 // release refuses an index with an unknown field. So the archive is recognised by its join.sh, which the index names.
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -63,6 +62,6 @@ func (p *pass) noteRaise() {
 		_, before = p.last.format()
 	}
 	if _, now := p.next.format(); before.Since.Before(now.Since) {
-		p.report.Notes = append(p.report.Notes, fmt.Sprintf("the oldest release that can read this archive is now %s, because of %s", now.Since, now.What))
+		p.report.Notes = append(p.report.Notes, formatgate.Notice("this archive", now))
 	}
 }

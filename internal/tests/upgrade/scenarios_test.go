@@ -33,7 +33,7 @@ const (
 	recoveryKey  = "keygen --type recovery --out recovery.key >recovery.pub"
 	verifyFile   = "verify file --vkey @vkey"
 	fromArchive  = "--store restored restore $ARCHIVE --vkey @vkey\n--store restored get plain prints='first value'"
-	archiveNote  = "prints='the oldest release that can read this archive is now 0.3.0'"
+	archiveNote  = "prints='the oldest release that can use this archive is now 0.3.0'"
 	needsASource = "it needs a PostgreSQL server as the source"
 )
 

@@ -54,7 +54,7 @@ func (s shell) runWatched(script string) oldestRelease {
 			continue // the script is about to replace it
 		}
 		now = s.oldest()
-		raised, noted := before.Before(now.Release), strings.Contains(output, raisedNote)
+		raised, noted := before.Before(now.Release), strings.Contains(output, raisedNote) && !strings.Contains(output, raisedNote+" this archive")
 		wrongRelease := noted && !strings.Contains(output, "is now "+string(now.Release))
 		if raised != noted || wrongRelease {
 			s.t.Errorf("%s: the oldest release was %s and is %s, but the command printed:\n%.1000s", line, before, now.Release, output)
@@ -150,5 +150,15 @@ func requireNamed(t *testing.T, f *formatgate.Feature, reasons []string) {
 	t.Helper()
 	if !strings.Contains(strings.Join(reasons, "\n"), f.What) {
 		t.Errorf("status gives the reasons %q, expected %q", reasons, f.What)
+	}
+}
+
+// An SQL session has no headers, and carries the notice itself.
+func TestServerPassesOnARaise(t *testing.T) {
+	tally.FromCI(t)
+	s := newShell(t, "main")
+	s.run(newStore + "\nsql 'CREATE TABLE offers (ends date)'")
+	if oldest := s.runWatched(`served sql "INSERT INTO offers VALUES ('infinity')"`); oldest.Release != formatgate.V030 {
+		t.Errorf("status says %+v", oldest)
 	}
 }

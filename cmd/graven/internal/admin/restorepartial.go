@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/formatgate"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/storage/block"
 	"graven/proof"
@@ -119,6 +120,9 @@ func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
 	}
 	if len(p.lost) > 0 {
 		item["lostValues"], losses = p.lost, append(losses, cli.CountOf(len(p.lost), "value"))
+	}
+	if len(p.lost) > 0 && r.drill == nil {
+		r.a.NoteRaise(formatgate.VaultNotice(v.Vault, formatgate.LostValues))
 	}
 	for _, l := range p.lost {
 		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("  lost: record %d, %s %s", l.Seq, l.Kind, l.Key), " "))
