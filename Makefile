@@ -2,7 +2,8 @@
 GO ?= go
 export CGO_ENABLED = 0
 # With -trimpath, tests, `make install` and other clones share one build cache.
-export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath
+# Debug information takes a fifth of the compiler's time, and the linker drops it from tests and from the command.
+export GOFLAGS := $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath -gcflags=all=-dwarf=false
 # SQLite's sqllogictest (a .tar.xz), if it is next to this repository.
 export GRAVEN_LOGICTEST ?= $(wildcard $(CURDIR)/../shared/sqllogictest.tar.xz)
 FUZZTIME ?= 5s
@@ -11,23 +12,31 @@ FUZZED ?= ./...
 # go test, with a report that counts every skip. `make lint` runs go vet.
 # Collecting garbage less often, and returning memory lazily, saves about a quarter of the time.
 # Tests that bound memory go back to the defaults.
-TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run ./internal/testkit/tally/run
+RUNNER = ./internal/testkit/tally/run
+TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run $(RUNNER)
 TESTFLAGS = -vet=off -count=1
+# With this, -short gives the sizes of make test, but leaves no test to .ci/run.
+ALL_TESTS = GRAVEN_ALL_TESTS=1
+# PART=2/3 runs the second third of the tests of test-sweeps, test-budgets or test-arm.
+PART = 1/1
 # Many tests wait for disks and child processes, so more packages run at once than two cores suggest.
 # The slowest come first.
-PACKAGES = -p 4 ./cmd/graven ./sql ./internal/engine/vault ./faults ./...
-# test-clients runs these in full, so test-faults leaves them out.
+PACKAGES = -p 4 ./faults/matrix ./faults ./cmd/graven ./internal/engine/vault ./internal/maintenance/scrub ./sql ./cluster ./...
+# test-clients runs these in full, so test-sweeps leaves them out.
 CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # At the size of test-release, these need the machine to themselves.
 LARGE_TESTS = ^(TestClusterFourTimesItsDisks|TestPushes)$$
-ALONE = $(if $(GRAVEN_RELEASE),|$(LARGE_TESTS))
+PLANTED_TESTS = ^TestPlantedBugs$$
+UPGRADE = ./internal/tests/upgrade
+# In a release, these three have parts of their own.
+NOT_SWEPT = $(if $(GRAVEN_RELEASE),-without $(UPGRADE) -skip '$(CLIENT_TESTS)|$(LARGE_TESTS)|$(PLANTED_TESTS)',-skip '$(CLIENT_TESTS)')
 DEPLOYMENTS = cluster tenant
 # The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
 ARM_PACKAGES = ./internal/engine/...
 CONCURRENT = ./sql ./server ./sql/wire ./server/s3
 # SQLite is translated C with its own heap, which the race detector cannot see. Instrumenting it only takes minutes.
-RACE = -race -gcflags='modernc.org/...=-race=false'
+RACE = -race -gcflags='modernc.org/...=-race=false -dwarf=false'
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
 TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
 TABLE = $(GO) run ./internal/testkit/tally/table
@@ -51,49 +60,48 @@ lint: ## go vet, then linters and type checkers on new files; .ci/install-linter
 	$(GO) vet ./...
 	.ci/lint
 
-.PHONY: quick
-quick: ## before every commit: make test without the tests in .ci/slow-tests
-	$(TEST) $(TESTFLAGS) -short -skip "^($$(grep ^Test .ci/slow-tests | paste -sd '|' -))\$$" $(PACKAGES)
-
-# SWEEPS=later leaves the sweeps out, for a run in which make test-faults follows.
 .PHONY: test
-test: ## every functional test and a seeded sample of each fault sweep; needs only Go
-ifeq ($(SWEEPS),later)
-	@sweeps=$$($(GO) run ./internal/testkit/tally/sweeps) && $(TEST) $(TESTFLAGS) -short -skip "$$sweeps" -timeout 30m $(PACKAGES)
-else
-	@$(TALLY) $(TEST) $(TESTFLAGS) -short -timeout 30m $(PACKAGES) && $(TABLE) -sample "$$GRAVEN_TALLY"
-endif
+test: ## before every commit: the functional tests and a sample of faults; needs only Go, and repeats only what changed
+	@$(TALLY) $(TEST) -select shallow -vet=off -short -timeout 30m $(PACKAGES) && $(TABLE) -sample "$$GRAVEN_TALLY"
 
-# BROWSER_TALLY names the GRAVEN_TALLY of a make browser that has already run, which is then not repeated.
+.PHONY: test-sweeps
+test-sweeps: ## the fault sweeps, and the tests that make test leaves to .ci/run
+	$(TEST) -select deeper -part $(PART) $(NOT_SWEPT) $(TESTFLAGS) -timeout 120m $(PACKAGES)
+
+.PHONY: test-planted
+test-planted: ## the planted bugs of test-sweeps alone; with GRAVEN_RELEASE=1, all of them
+	$(TEST) $(TESTFLAGS) -run '$(PLANTED_TESTS)' -timeout 60m ./faults
+
 .PHONY: test-faults
-test-faults: ## the fault sweeps with their minimum counts, the browser tests and a short fuzzing run
-	@sweeps=$$($(GO) run ./internal/testkit/tally/sweeps) && $(TALLY) $(TEST) $(TESTFLAGS) -run "$$sweeps" -skip '$(CLIENT_TESTS)$(ALONE)' -timeout 120m $(PACKAGES) && \
-	  $(if $(BROWSER_TALLY),cat "$(BROWSER_TALLY)" >> "$$GRAVEN_TALLY",$(MAKE) browser) && $(TABLE) "$$GRAVEN_TALLY"
-	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
+test-faults: ## test-sweeps, browser and fuzz-sample, with the minimum counts of faults
+	@$(TALLY) $(MAKE) test-sweeps $(if $(GRAVEN_RELEASE),test-planted) browser fuzz-sample && $(TABLE) "$$GRAVEN_TALLY"
 
 .PHONY: test-cgo
 test-cgo: ## process confinement in a build with cgo, and with GRAVEN_RELEASE=1 the tenants; needs a C compiler
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./internal/util/confine
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short ./internal/util/confine
 ifdef GRAVEN_RELEASE
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short ./tenants
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short ./tenants
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -short -run Tenant ./cmd/graven
 endif
 
 .PHONY: test-concurrent
 test-concurrent: ## the concurrent tests of the server and SQL under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 20m -run "$$($(GO) run ./internal/testkit/tally/sweeps -concurrent $(CONCURRENT))" $(CONCURRENT)
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) -select concurrent $(TESTFLAGS) $(RACE) -short -timeout 20m $(CONCURRENT)
 
 BUDGETS ?= 33554432 2000000000
 .PHONY: test-budgets
 test-budgets: ## the sweeps for crashes, damage and planted bugs, with each of BUDGETS as the memory of every store
-	@set -e; sweeps=$$($(GO) run ./internal/testkit/tally/sweeps); for bytes in $(BUDGETS); do echo "== $$bytes bytes"; \
-	  GOFLAGS="$$GOFLAGS -tags=testbudget" GRAVEN_TEST_MEMORY=$$bytes GOGC=400 $(GO) test $(TESTFLAGS) -run "$$sweeps" -timeout 120m \
+	@set -e; for bytes in $(BUDGETS); do echo "== $$bytes bytes"; \
+	  GOFLAGS="$$GOFLAGS -tags=testbudget" GRAVEN_TEST_MEMORY=$$bytes $(ALL_TESTS) $(TEST) -select sweeps -part $(PART) $(TESTFLAGS) -timeout 120m \
 	  ./faults ./internal/engine/... ./internal/maintenance/...; done
 
-RELEASE_TESTS ?= test-packages test-windows test-chart test-cgo interop test-deployments test-faults test-large test-budgets test-arm
 .PHONY: test-release
-test-release: ## before a release: packages, the Helm chart, old S3 clients, all deployments, ARM, Windows and the largest sweeps; RELEASE_TESTS selects some
+test-release: ## before a release: upgrades, packages, other platforms and the sweeps in full; it resumes, and RELEASE_TESTS selects parts
 	.ci/release $(RELEASE_TESTS)
+
+.PHONY: test-upgrade
+test-upgrade: ## upgrade a cluster of the previous release, and roll it back; needs the Git history
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m $(UPGRADE)
 
 .PHONY: test-large
 test-large: ## the cluster tests that need the machine to themselves; part of make test-release
@@ -112,19 +120,21 @@ test-deployments: ## the suites for SQL, isolation, S3, Python and TypeScript ag
 	  $(TEST) $(TESTFLAGS) -timeout 30m -run '^TestClients$$' ./clients/conformance; \
 	done
 
-# The report's own program must run on this machine, so go test runs without it.
-.PHONY: test-arm
-test-arm: ## the short tests of ARM_PACKAGES for arm64 and 32-bit ARM, emulated; needs .ci/install-qemu
-	GRAVEN_EMULATOR=qemu-aarch64 GOARCH=arm64 $(GO) test $(TESTFLAGS) -short -timeout 240m -exec qemu-aarch64 $(ARM_PACKAGES)
-	GRAVEN_EMULATOR=qemu-arm GOARCH=arm GOARM=7 $(GO) test $(TESTFLAGS) -short -timeout 240m -exec qemu-arm $(ARM_PACKAGES)
+# The runner itself is built for this machine, so it gets GOARCH only when it starts.
+.PHONY: test-arm test-arm-64 test-arm-32
+test-arm: test-arm-64 test-arm-32 ## the short tests of ARM_PACKAGES for arm64 and 32-bit ARM, emulated; needs .ci/install-qemu
+test-arm-64: EMULATED = GRAVEN_EMULATOR=qemu-aarch64 GOARCH=arm64
+test-arm-32: EMULATED = GRAVEN_EMULATOR=qemu-arm GOARCH=arm GOARM=7
+test-arm-64 test-arm-32:
+	$(ALL_TESTS) $(GO) run -exec 'env $(EMULATED)' $(RUNNER) -select all -part $(PART) $(TESTFLAGS) -short -timeout 240m $(ARM_PACKAGES)
 
 .PHONY: test-windows
 test-windows: ## graven.exe under Wine, against a Linux server; needs .ci/install-wine
 	$(TEST) $(TESTFLAGS) -tags wine -timeout 30m ./internal/tests/windows
 
 .PHONY: test-race
-test-race: ## the tests of make test under the race detector; needs a C compiler
-	CGO_ENABLED=1 $(TEST) $(TESTFLAGS) -race -short -skip 'TestScale$$' -timeout 120m ./...
+test-race: ## all tests, at the sizes of make test, under the race detector; needs a C compiler
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -race -short -skip 'TestScale$$' -timeout 120m ./...
 
 .PHONY: test-deep
 test-deep: test-race ## before a release, about ten hours: test-race, larger sweeps and more fuzzing
@@ -153,6 +163,10 @@ fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be
 	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$target"; $(GO) test -vet=off -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 2s $$pkg; \
 	  done; done
+
+.PHONY: fuzz-sample
+fuzz-sample: ## a short fuzzing run of the verifier packages
+	$(MAKE) fuzz FUZZED="./record ./state ./proof ./proof/tsa ./proof/evidence" FUZZTIME=5000x
 
 .PHONY: test-immudb
 test-immudb: ## graven ingest against a real immudb, whose modules it fetches

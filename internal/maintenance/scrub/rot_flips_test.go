@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -124,6 +125,7 @@ func (f *flipper) live(x flip) (string, error) {
 }
 
 // TestFlippedBits flips the bits: of each byte all or one, in make test-deep always all.
+// Below the depth of a release, each of the hashedBytes gets one seeded flip.
 func TestFlippedBits(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // lives leave much behind and hold little
 	larger := func(t testing.TB, seed byte, killed bool) (*fsx.Mem, vaulttest.Written) {
@@ -151,9 +153,10 @@ func TestFlippedBits(t *testing.T) {
 			mem, want := vault.story(t, 1, vault.killed)
 			f := newFlipper(t, mem, want)
 			bits, step := tally.Cases(vault.bits, vault.bits, 8), tally.Cases(211, 1, 1)
-			if vault.bits == 1 { // the first vault gets every flip for every change
+			if vault.bits == 1 { // the first vault gets a flip in every byte for every change
 				step = tally.RareCases(211, 23, 1, 1)
 			}
+			thinned, random := step == 1 && !tally.Release(), rand.NewChaCha8([32]byte{})
 			size, n := 0, 0
 			flips := make(chan flip, 64)
 			sums := map[string]int{}
@@ -176,12 +179,17 @@ func TestFlippedBits(t *testing.T) {
 				if slices.Contains(vault.but, name) || vault.files != nil && !slices.Contains(vault.files, name) {
 					continue
 				}
-				length := len(vaulttest.ReadAll(mem, file))
+				content := vaulttest.ReadAll(mem, file)
+				length, hashed, seeded := len(content), hashedBytes(file, content), make([]byte, len(content))
+				_, _ = random.Read(seeded)
 				size += length
 				for i := 0; i < length*bits; i += step {
 					off, bit := i/bits, i%bits
 					if bits == 1 {
 						bit = off % 8
+					}
+					if thinned && hashed[off] && bit != int(seeded[off]%8) {
+						continue
 					}
 					flips <- flip{file, off, bit, vault.killed || (off/8+bit)%8 == 0}
 					n++

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 )
@@ -74,19 +75,22 @@ func Variant(t testing.TB, edits ...Edit) string {
 // openSource returns the repository's root, also for a test in a nested module.
 //
 // The go command reuses a cached test result until something that the test process opened
-// changes. Opening the source folders makes a change to the command run the test again.
-func openSource() (root string, err error) {
+// changes. Opening the source folders and embedded files makes a change to the command run the test again.
+var openSource = sync.OnceValues(func() (root string, err error) {
 	if root, err = goCommand("", "list", "-m", "-f", "{{.Dir}}", "graven"); err != nil {
 		return "", err
 	}
-	dirs, err := goCommand(root, "list", "-deps", "-f", "{{if not .Standard}}{{.Dir}}{{end}}", "./cmd/graven")
-	for dir := range strings.Lines(dirs) {
-		if _, err := os.ReadDir(strings.TrimSuffix(dir, "\n")); err != nil {
+	const sources = `{{if not .Standard}}{{.Dir}}{{range .EmbedFiles}}{{printf "\n%s/%s" $.Dir .}}{{end}}{{end}}`
+	names, err := goCommand(root, "list", "-deps", "-f", sources, "./cmd/graven")
+	for name := range strings.Lines(names) {
+		f, err := os.Open(strings.TrimSuffix(name, "\n"))
+		if err != nil {
 			return "", err
 		}
+		f.Close()
 	}
 	return root, err
-}
+})
 
 func goCommand(dir string, args ...string) (string, error) {
 	var stderr strings.Builder

@@ -2,9 +2,9 @@
 // one run of `make test` or `make test-faults`. A test that was skipped, or that had too few cases to mean
 // anything, looks like one that passed; here it is seen.
 //
-// Each note is one line of JSON, appended to the file that GRAVEN_TALLY names. The command
-// in the folder table adds them up, and fails if there are too few. Without that variable
-// a note is only a line in the log of its test.
+// Each note is an attribute of its test, so Go's test cache keeps it. The command in the folder run
+// appends the notes to the file that GRAVEN_TALLY names. The command in the folder table adds them
+// up, and fails if there are too few.
 //
 //	tally.Add(t, tally.Kills, 12)
 //	tally.Skip(t, tally.PowerCuts, 20, "mounting a file system needs root")
@@ -33,6 +33,9 @@ const (
 	Visits      Kind = "browser visits"  // a story that a real browser goes through in the console
 	PlantedBugs Kind = "planted bugs"    // a defect that a test must catch
 )
+
+// NoteAttr is the attribute whose value is a [Note] in JSON.
+const NoteAttr = "tally"
 
 // Note is what one test did.
 type Note struct {
@@ -71,20 +74,9 @@ func Skip(t testing.TB, kind Kind, n int, why string) {
 
 func write(t testing.TB, n Note) {
 	t.Helper()
-	name := os.Getenv("GRAVEN_TALLY")
-	if name == "" {
-		return
-	}
 	line, err := json.Marshal(n)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.Write(append(line, '\n')); err != nil {
-		t.Fatal(err)
-	}
+	t.Attr(NoteAttr, string(line))
 }

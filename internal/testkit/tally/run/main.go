@@ -1,11 +1,25 @@
 // Command run runs go test and reports what a plain run hides: every skipped
-// test with its reason, and the slowest tests.
+// test with its reason, the tests that are left to a deeper run, and the slowest tests.
 //
-//	go run ./internal/testkit/tally/run [-C DIR] [flags and packages of go test]
+//	go run ./internal/testkit/tally/run [OPTION VALUE]... [flags of go test] [./PACKAGE...]
 //
-// It prints a line for each package with its CPU time, the output of each test that
-// failed, and a last line with the numbers of tests and subtests that passed, failed
-// and were skipped. It fails if go test fails, or if no test ran or was skipped.
+// The options come first:
+//
+//	-C DIR              run in this folder
+//	-select shallow     compile no package whose tests all begin with tally.FromCI or tally.FromRelease
+//	-select sweeps      only the tests that count faults, or do more without -short
+//	-select deeper      the sweeps, and the tests that make test leaves to a deeper run
+//	-select concurrent  only the tests that start goroutines in a loop
+//	-select all         all tests
+//	-part I/N           of the selected tests, every Nth, starting with the Ith
+//	-without ./PACKAGE  leave a package out of the selection
+//
+// It prints a line for each package, the output of each test that failed, and a last line with the numbers of tests
+// and subtests by outcome. It fails if go test fails, or if there was no test. It appends the tests' counts of faults
+// to the file that GRAVEN_TALLY names, and their outcomes to GRAVEN_OUTCOMES, which .ci/steps.sh reads.
+//
+// Only "-select shallow" can use Go's test cache. All other runs start each test binary through a shell, which gives
+// it its own selection and reports its CPU time. GRAVEN_EMULATOR names a program that runs the binary.
 package main
 
 import (
@@ -14,26 +28,77 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
+	"strings"
 )
 
 func main() {
-	if err := run(os.Stdout, os.Args[1:]); err != nil {
+	r := newReport(os.Stdout)
+	err := run(r, os.Args[1:])
+	err = errors.Join(err, appendTo(os.Getenv("GRAVEN_TALLY"), r.notes), appendTo(os.Getenv("GRAVEN_OUTCOMES"), r.outcomes))
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "tests:", err)
 		os.Exit(1)
 	}
 }
 
-// timed runs a test binary, and then prints the CPU time that it and its children used.
-const timed = `sh -c '"$@"; code=$?; times; exit $code' sh`
+// options is the command line.
+type options struct {
+	dir, selection, part, without string
+	rest                          []string // for go test
+}
 
-// run runs go test with args and writes the report to w.
-func run(w io.Writer, args []string) error {
-	dir := ""
-	if len(args) > 1 && args[0] == "-C" {
-		dir, args = args[1], args[2:]
+func parse(args []string) options {
+	o := options{dir: ".", part: "1/1"}
+	values := map[string]*string{"-C": &o.dir, "-select": &o.selection, "-part": &o.part, "-without": &o.without}
+	for len(args) > 1 && values[args[0]] != nil {
+		*values[args[0]], args = args[1], args[2:]
 	}
-	cmd := exec.Command("go", append([]string{"test", "-json", "-exec", timed}, args...)...)
+	o.rest = args
+	return o
+}
+
+// timed returns the flag that runs each test binary with more arguments, and then prints the CPU time that it and
+// its children used.
+func timed(arguments string) string {
+	return `-exec=sh -c '$GRAVEN_EMULATOR "$@" ` + arguments + `; code=$?; times; exit $code' sh`
+}
+
+// run runs go test, and reports to r.
+func run(r *report, args []string) error {
+	o := parse(args)
+	if o.selection == "" {
+		return goTest(r, o.dir, nil, append([]string{timed("")}, o.rest...))
+	}
+	first := slices.IndexFunc(o.rest, func(arg string) bool { return strings.HasPrefix(arg, ".") })
+	if first < 0 {
+		return errors.New("-select requires packages, such as ./..., as the last arguments")
+	}
+	flags := o.rest[:first]
+	packages, err := list(o, o.rest[first:])
+	if err != nil {
+		return err
+	}
+	if o.selection == "shallow" {
+		return goTest(r, o.dir, nil, slices.Concat(flags, shallow(r, packages)))
+	}
+	patterns, err := os.MkdirTemp("", "graven-tests")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(patterns)
+	selected, err := writePatterns(patterns, o, packages)
+	if err != nil {
+		return err
+	}
+	ownPattern := timed(`"-test.run=$(cat "$GRAVEN_PATTERNS$PWD/` + patternFile + `")"`)
+	return goTest(r, o.dir, []string{"GRAVEN_PATTERNS=" + patterns}, slices.Concat([]string{ownPattern}, flags, selected))
+}
+
+func goTest(r *report, dir string, env, args []string) error {
+	cmd := exec.Command("go", append([]string{"test", "-json"}, args...)...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
+	cmd.Env = append(cmd.Environ(), env...)
 	events, err := cmd.StdoutPipe()
 	if err != nil {
 		return err
@@ -41,7 +106,19 @@ func run(w io.Writer, args []string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	r := newReport(w)
 	err = errors.Join(r.read(events), cmd.Wait())
 	return errors.Join(err, r.finish(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()))
+}
+
+// appendTo appends lines to a file, unless its name is empty.
+func appendTo(name string, lines []string) error {
+	if name == "" || len(lines) == 0 {
+		return nil
+	}
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(f, strings.Join(lines, "\n")+"\n")
+	return errors.Join(err, f.Close())
 }

@@ -45,7 +45,7 @@ func TestExit(t *testing.T) { t.Log("last words"); os.Exit(3) }
 		{"-run Pass ./...", false, []string{"undefined: missing", "[build failed]"}},
 	} {
 		var out strings.Builder
-		err := run(&out, append([]string{"-C", dir, "-vet=off"}, strings.Fields(c.args)...))
+		err := run(newReport(&out), append([]string{"-C", dir, "-vet=off"}, strings.Fields(c.args)...))
 		if (err == nil) != c.ok || strings.Contains(out.String(), "chatter") {
 			t.Errorf("%s: error %v, output:\n%s", c.args, err, &out)
 		}

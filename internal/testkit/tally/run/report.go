@@ -12,15 +12,18 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"graven/internal/testkit/tally"
 )
 
 // event is one line of go test -json; see go doc cmd/test2json.
 type event struct {
-	Action  string
-	Package string
-	Test    string
-	Output  string
-	Elapsed float64 // seconds
+	Action     string
+	Package    string
+	Test       string
+	Output     string
+	Elapsed    float64 // seconds
+	Key, Value string  // of an attribute
 }
 
 // testID names a test. An empty name stands for the output of the package itself.
@@ -32,14 +35,18 @@ type report struct {
 	output         map[testID][]string // of tests that have not ended
 	passed, failed int
 	skips          []string
+	leftTo         map[testID]string // the command that runs a test which this run left out
+	notes          []string          // for GRAVEN_TALLY
+	outcomes       []string          // for GRAVEN_OUTCOMES
 	slow           []event
-	cpu            time.Duration // of the packages that have ended
 }
 
 // slowSeconds is how long a test must take to be listed, and slowListed how many are listed.
 const slowSeconds, slowListed = 10, 10
 
-func newReport(w io.Writer) *report { return &report{w: w, output: map[testID][]string{}} }
+func newReport(w io.Writer) *report {
+	return &report{w: w, output: map[testID][]string{}, leftTo: map[testID]string{}}
+}
 
 // read consumes events until the stream ends. Lines that are not events are copied.
 func (r *report) read(events io.Reader) error {
@@ -66,6 +73,8 @@ func (r *report) add(e event) {
 		fmt.Fprint(r.w, e.Output)
 	case "output":
 		r.output[id] = append(r.output[id], e.Output)
+	case "attr":
+		r.attribute(id, e.Key, e.Value)
 	case "pass", "fail", "skip":
 		if e.Test == "" {
 			r.endPackage(e)
@@ -76,15 +85,45 @@ func (r *report) add(e event) {
 	}
 }
 
+func (r *report) attribute(id testID, key, value string) {
+	switch key {
+	case tally.NoteAttr:
+		r.notes = append(r.notes, value)
+	case tally.DepthAttr:
+		r.leave(id, value)
+	case tally.SkippedAttr:
+		r.skip(testID{id.pkg, id.name + " (one check)"}, value)
+	}
+}
+
+func (r *report) leave(id testID, command string) {
+	r.leftTo[id] = command
+	r.record("left", id, command)
+}
+
+func (r *report) skip(id testID, reason string) {
+	r.skips = append(r.skips, fmt.Sprintf("%s %s: %s", id.pkg, id.name, reason))
+	r.record("skipped", id, reason)
+}
+
+func (r *report) record(outcome string, id testID, detail string) {
+	r.outcomes = append(r.outcomes, fmt.Sprintf("%s\t%s %s\t%s", outcome, id.pkg, id.name, detail))
+}
+
 func (r *report) endTest(e event, output []string) {
+	id := testID{e.Package, e.Test}
 	switch e.Action {
 	case "pass":
 		r.passed++
+		r.record("passed", id, "")
 	case "fail":
 		r.failed++
+		r.record("failed", id, "")
 		fmt.Fprint(r.w, strings.Join(output, ""))
 	case "skip":
-		r.skips = append(r.skips, fmt.Sprintf("%s %s: %s", e.Package, e.Test, skipReason(output)))
+		if r.leftTo[id] == "" {
+			r.skip(id, skipReason(output))
+		}
 	}
 	if e.Elapsed >= slowSeconds && !strings.Contains(e.Test, "/") {
 		r.slow = append(r.slow, e)
@@ -92,9 +131,10 @@ func (r *report) endTest(e event, output []string) {
 }
 
 func (r *report) endPackage(e event) {
-	own, cpu := cutTimes(r.output[testID{pkg: e.Package}])
-	if last := len(own) - 1; last >= 0 && !strings.Contains(own[last], "(cached)") {
-		r.cpu += cpu
+	output := r.output[testID{pkg: e.Package}]
+	own, cpu := cutTimes(output)
+	wasTimed := len(own) < len(output)
+	if last := len(own) - 1; last >= 0 && wasTimed {
 		own[last] = fmt.Sprintf("%s\t%.1fs CPU\n", strings.TrimSuffix(own[last], "\n"), cpu.Seconds())
 	}
 	switch {
@@ -141,7 +181,7 @@ func skipReason(output []string) string {
 
 // finish prints the summary, and returns an error if the run was not a success.
 func (r *report) finish(total time.Duration) error {
-	fmt.Fprintf(r.w, "CPU: %.0f s in tests, %.0f s with compiling and linking\n", r.cpu.Seconds(), total.Seconds())
+	fmt.Fprintf(r.w, "CPU: %.0f s with compiling and linking\n", total.Seconds())
 	slices.SortFunc(r.slow, func(a, b event) int { return cmp.Compare(b.Elapsed, a.Elapsed) })
 	for _, e := range r.slow[:min(slowListed, len(r.slow))] {
 		fmt.Fprintf(r.w, "slow: %s %s: %.0f s\n", e.Package, e.Test, e.Elapsed)
@@ -150,7 +190,15 @@ func (r *report) finish(total time.Duration) error {
 	for _, s := range r.skips {
 		fmt.Fprintf(r.w, "skipped: %s\n", s)
 	}
-	fmt.Fprintf(r.w, "%d passed, %d failed, %d skipped\n", r.passed, r.failed, len(r.skips))
+	fmt.Fprintf(r.w, "%d passed, %d failed, %d skipped", r.passed, r.failed, len(r.skips))
+	left := map[string]int{}
+	for _, command := range r.leftTo {
+		left[command]++
+	}
+	for _, command := range slices.Sorted(maps.Keys(left)) {
+		fmt.Fprintf(r.w, ", %d left to %s", left[command], command)
+	}
+	fmt.Fprintln(r.w)
 	switch {
 	case r.failed > 0:
 		return fmt.Errorf("%d failed", r.failed)

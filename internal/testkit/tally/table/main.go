@@ -26,7 +26,7 @@ var least = []struct {
 	{tally.CrashStates, 20_000, 100_000},
 	{tally.FailedCalls, 2_000, 2_000},
 	{tally.FullDisks, 20, 20},
-	{tally.Flips, 130_000, 500_000},
+	{tally.Flips, 50_000, 500_000},
 	{tally.Exchanges, 500, 500},
 	{tally.Forgeries, 200_000, 1_000_000},
 	{tally.Kills, 50, 1_000},
@@ -36,18 +36,25 @@ var least = []struct {
 	{tally.Visits, 33, 33},
 }
 
+// releaseFlips is the least for flipped bits in `make test-release`, which flips all eight bits under a hash too.
+const releaseFlips = 130_000
+
+// sampledKinds are the faults of `make test`. The others need root, a browser or a second build.
+var sampledKinds = []tally.Kind{tally.CrashStates, tally.FailedCalls, tally.Flips, tally.Exchanges, tally.Forgeries, tally.Kills, tally.Histories}
+
 // depth is how much a run must have tried.
 type depth int
 
 const (
 	sampled depth = iota // make test
 	full                 // make test-faults
+	release              // make test-release
 	deepest              // make test-deep
 )
 
 func main() {
 	deep := flag.Bool("deep", false, "hold the run against what a deep one must have")
-	sample := flag.Bool("sample", false, "require one case of each kind but browser visits, as make test does")
+	sample := flag.Bool("sample", false, "require one case of each kind that needs only Go, as make test does")
 	flag.Parse()
 	if flag.NArg() != 1 || *deep && *sample {
 		fmt.Fprintln(os.Stderr, "usage: table [-sample | -deep] FILE")
@@ -61,6 +68,8 @@ func main() {
 			depth = deepest
 		} else if *sample {
 			depth = sampled
+		} else if tally.Release() {
+			depth = release
 		}
 		err = table(os.Stdout, f, depth)
 	}
@@ -99,8 +108,10 @@ func table(w io.Writer, notes io.Reader, d depth) error {
 		switch {
 		case d == deepest:
 			want = l.deep
-		case d == sampled && l.kind == tally.Visits:
-			continue // make test needs no browser
+		case d == release && l.kind == tally.Flips:
+			want = releaseFlips
+		case d == sampled && !slices.Contains(sampledKinds, l.kind):
+			continue
 		case d == sampled:
 			want = 1
 		}

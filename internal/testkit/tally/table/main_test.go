@@ -3,31 +3,32 @@ package main
 import (
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"graven/internal/testkit/tally"
 )
 
+// recorder keeps a test's notes out of the tally of the real run.
+type recorder struct {
+	testing.TB
+	notes string
+}
+
+func (r *recorder) Attr(_, value string) { r.notes += value }
+func (*recorder) Skipf(string, ...any)   {}
+
 // TestTable adds up notes of two tests, and misses what was not tried.
 func TestTable(t *testing.T) {
-	file := filepath.Join(t.TempDir(), "tally")
-	t.Setenv("GRAVEN_TALLY", file)
+	r := &recorder{TB: t}
 	for _, l := range least {
-		tally.Add(t, l.kind, l.test-2)
+		tally.Add(r, l.kind, l.test-2)
 	}
-	t.Run("skipped", func(t *testing.T) { tally.Skip(t, tally.PowerCuts, 2, "no root") })
-	t.Run("skipped", func(t *testing.T) { tally.Skip(t, tally.Kills, 1, "no root") })
+	tally.Skip(r, tally.PowerCuts, 2, "no root")
+	tally.Skip(r, tally.Kills, 1, "no root")
 	sum := func() (string, error) {
-		f, err := os.Open(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer f.Close()
 		var out strings.Builder
-		err = table(&out, f, full)
+		err := table(&out, strings.NewReader(r.notes), full)
 		return out.String(), err
 	}
 	_, err := sum()
@@ -35,19 +36,22 @@ func TestTable(t *testing.T) {
 		t.Errorf("two cases short of each kind, of which two power cuts and one kill are skipped: %v", err)
 	}
 	for _, l := range least {
-		tally.Add(t, l.kind, 2)
+		tally.Add(r, l.kind, 2)
 	}
 	out, err := sum()
 	if err != nil || !strings.Contains(out, "skipped: TestTable, 2 power cuts: no root\nskipped: TestTable, 1 kills: no root\n2 fault tests skipped\n") {
 		t.Errorf("%v\n%s", err, out)
 	}
+	if table(io.Discard, strings.NewReader(r.notes), release) == nil {
+		t.Error("the flipped bits of CI were enough for a release")
+	}
 }
 
-// TestSampledTable: a sample needs one case of each kind, and no browser.
+// TestSampledTable: a sample needs one case of each of sampledKinds.
 func TestSampledTable(t *testing.T) {
 	var notes strings.Builder
 	for _, l := range least {
-		if l.kind != tally.Visits && l.kind != tally.Flips {
+		if l.kind != tally.Visits && l.kind != tally.PlantedBugs && l.kind != tally.Flips {
 			fmt.Fprintf(&notes, `{"kind":%q,"test":"T","n":1}`, l.kind)
 		}
 	}

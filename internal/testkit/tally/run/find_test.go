@@ -22,11 +22,11 @@ func size() int    { return tally.Cases(1, 2, 3) }
 func plain()       {}`)},
 		"other/b_test.go":    {Data: []byte("package b\nfunc TestOtherFolder(t *testing.T) { size() }\nfunc size() {}")},
 		"testdata/c_test.go": {Data: []byte("not Go")},
-	}, marker)
-	if want := []string{"TestCounts", "TestHelper", "TestShort", "TestTable"}; err != nil || !slices.Equal(got, want) {
+	}, sweep)
+	if want := []string{"TestCounts", "TestHelper", "TestShort", "TestTable"}; err != nil || !slices.Equal(got["."], want) || len(got["other"]) > 0 {
 		t.Errorf("found %v, %v; expected %v", got, err, want)
 	}
-	if _, err := find(fstest.MapFS{"a_test.go": {Data: []byte("not Go")}}, marker); err == nil {
+	if _, err := find(fstest.MapFS{"a_test.go": {Data: []byte("not Go")}}, sweep); err == nil {
 		t.Error("a file that does not parse was ignored")
 	}
 }
@@ -39,8 +39,8 @@ func TestHelper(t *testing.T) { crowd() }
 func TestServer(t *testing.T) { go serve() }
 func crowd()                  { for i := 0; i < 8; i++ { go f() } }`)},
 		"b/b_test.go": {Data: []byte("package b\nfunc TestOtherFolder(t *testing.T) { for { go f() } }")},
-	}, goroutines, "./a")
-	if want := []string{"TestGroup", "TestHelper"}; err != nil || !slices.Equal(got, want) {
+	}, goroutines)
+	if want := []string{"TestGroup", "TestHelper"}; err != nil || !slices.Equal(got["a"], want) {
 		t.Errorf("found %v, %v; expected %v", got, err, want)
 	}
 }

@@ -1,66 +1,32 @@
-// Command sweeps prints a pattern for go test -run that selects the tests which
-// make test-faults must run: those that do more without -short, and those that
-// count faults.
-//
-//	go test -run "$(go run ./internal/testkit/tally/sweeps)" ./...
-//
-// It reads the test files below the current folder, so there is no list to keep
-// up to date. A test is selected if it mentions testing.Short or package tally,
-// directly or through other declarations in the test files of its folder, or in
-// a package of test helpers that they import. Names are
-// matched without type information, which can select too many tests but not
-// too few.
-//
-// With -concurrent FOLDER..., it selects the tests of those folders that start
-// goroutines in a loop, for make test-concurrent.
 package main
 
 import (
-	"errors"
-	"flag"
-	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
 )
 
-func main() {
-	concurrent := flag.Bool("concurrent", false, "select the concurrent tests of the folders")
-	flag.Parse()
-	wanted := marker
-	if *concurrent {
-		wanted = goroutines
-	}
-	names, err := find(os.DirFS("."), wanted, flag.Args()...)
-	if err == nil && len(names) == 0 {
-		err = errors.New("found no sweeps; run this in the top folder of the source")
-	}
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "sweeps:", err)
-		os.Exit(1)
-	}
-	fmt.Printf("^(%s)$\n", strings.Join(names, "|"))
-}
-
 // users maps a name to the top-level declarations of one folder that mention it.
 type users map[string][]string
 
-// marker stands in users for a mention of testing.Short or package tally. It is not an identifier.
-const marker = "a sweep"
+// Markers stand in users for what a declaration does. They are not identifiers.
+const (
+	deeper     = "a depth"         // it mentions one of depthMarks
+	sweep      = "a sweep"         // it mentions testing.Short, or the sizes or counts of package tally
+	goroutines = "many goroutines" // it has a loop that starts goroutines
+)
 
-// goroutines stands likewise for a loop that starts goroutines.
-const goroutines = "many goroutines"
+var testName = regexp.MustCompile(`^(Test|Fuzz|Example)`)
 
-var testName = regexp.MustCompile(`^(Test|Fuzz)`)
-
-// find returns the sorted names of the tests that reach a marker, in some folders of source or in all.
-func find(source fs.FS, marker string, only ...string) ([]string, error) {
+// find returns, for each folder of source, the sorted names of the tests that reach one of the markers: directly,
+// through other declarations in the folder's test files, or through a package of test helpers that they import.
+// Names are matched without type information, which can select too many tests but not too few.
+func find(source fs.FS, markers ...string) (map[string][]string, error) {
 	folders, fixtures, imports := map[string]users{}, map[string][]*ast.File{}, map[string][]string{}
 	err := fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
@@ -92,11 +58,8 @@ func find(source fs.FS, marker string, only ...string) ([]string, error) {
 		folders[path.Dir(name)].addFile(file)
 		return nil
 	})
-	var names []string
+	names := map[string][]string{}
 	for folder, u := range folders {
-		if len(only) > 0 && !slices.Contains(only, "./"+folder) {
-			continue
-		}
 		for fixture, files := range fixtures {
 			if !slices.Contains(imports[folder], fixture) {
 				continue
@@ -105,10 +68,9 @@ func find(source fs.FS, marker string, only ...string) ([]string, error) {
 				u.addFile(file)
 			}
 		}
-		names = append(names, u.tests(marker)...)
+		names[folder] = u.tests(markers)
 	}
-	slices.Sort(names)
-	return slices.Compact(names), err
+	return names, err
 }
 
 // isFixture reports whether a file belongs to a package of test helpers, such as internal/testkit/vaulttest.
@@ -144,12 +106,26 @@ func (u users) add(user string, decl ast.Node) {
 				u[goroutines] = append(u[goroutines], user)
 			}
 		case *ast.SelectorExpr:
-			if pkg, ok := n.X.(*ast.Ident); ok && (pkg.Name == "tally" || pkg.Name == "testing" && n.Sel.Name == "Short") {
-				u[marker] = append(u[marker], user)
+			switch name := qualifiedName(n); {
+			case name == "tally.SkipCheck": // it is the same at every depth
+			case depthMarks[name] != "":
+				u[deeper] = append(u[deeper], user)
+			case name == "testing.Short", strings.HasPrefix(name, "tally."):
+				u[sweep] = append(u[sweep], user)
 			}
 		}
 		return true
 	})
+}
+
+// qualifiedName returns the text of an expression of the form pkg.Name, or "".
+func qualifiedName(e ast.Expr) string {
+	if selector, ok := e.(*ast.SelectorExpr); ok {
+		if pkg, ok := selector.X.(*ast.Ident); ok {
+			return pkg.Name + "." + selector.Sel.Name
+		}
+	}
+	return ""
 }
 
 func startsGoroutine(loop ast.Node) bool {
@@ -162,11 +138,11 @@ func startsGoroutine(loop ast.Node) bool {
 	return false
 }
 
-// tests returns the tests from which the marker can be reached.
-func (u users) tests(marker string) []string {
+// tests returns the tests from which a marker can be reached.
+func (u users) tests(markers []string) []string {
 	var tests []string
 	seen := map[string]bool{}
-	for queue := []string{marker}; len(queue) > 0; queue = queue[1:] {
+	for queue := slices.Clone(markers); len(queue) > 0; queue = queue[1:] {
 		for _, user := range u[queue[0]] {
 			if seen[user] {
 				continue
@@ -177,5 +153,6 @@ func (u users) tests(marker string) []string {
 			}
 		}
 	}
+	slices.Sort(tests)
 	return tests
 }
