@@ -39,7 +39,7 @@ func docsPlay(t *testing.T, page string, least int) *docsSession {
 	for _, c := range commands {
 		var err error
 		if missing := docsMissing(c.text); missing != "" {
-			t.Run(fmt.Sprintf("line %d", c.line), func(t *testing.T) { t.Skipf("%s is not installed", missing) })
+			t.Skipf("line %d needs %s, and later lines may build on it", c.line, missing)
 		} else if c.text == "graven serve" || strings.HasPrefix(c.text, "graven serve --sql-listen "+docsSQLAddress) {
 			err = s.serve(t, c)
 		} else {

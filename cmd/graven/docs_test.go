@@ -13,7 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/inputs"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // The commands of the documentation are run as they stand there, so that a
@@ -159,6 +161,7 @@ func docsRoot(t testing.TB) string {
 	if err != nil {
 		t.Fatal(err)
 	}
+	inputs.Tree(t, filepath.Join(root, "docs")) // the pages run scripts from there
 	return root
 }
 
@@ -174,59 +177,47 @@ func docsPage(t testing.TB, name string) string {
 	return string(text)
 }
 
-// docsMakes matches a file that a block writes.
-var docsMakes = regexp.MustCompile(`>>? *([A-Za-z0-9-]+(?:\.[a-z]+)?)\b`)
-
-// docsRun runs blocks in order, each as a subtest, and tells how many it had to leave out.
+// docsRun runs blocks in order, each as a subtest. They build on each other, so a missing tool skips them all.
 func docsRun(t *testing.T, dir string, blocks []docsBlock, env []string) {
 	t.Helper()
-	skipped := 0
-	var lost []string // files that blocks which were left out would have made
 	for _, b := range blocks {
-		missing := docsMissing(b.text)
-		for _, name := range lost {
-			if missing == "" && strings.Contains(b.text, name) {
-				missing = name + " of a block before it"
-			}
+		if missing := docsMissing(b.text); missing != "" {
+			t.Skipf("line %d needs %s, which is not there", b.line, missing)
 		}
+	}
+	for _, b := range blocks {
 		ok := t.Run(fmt.Sprintf("line %d", b.line), func(t *testing.T) {
-			if missing != "" {
-				t.Skipf("it needs %s, which is not there", missing)
-			}
 			if err := docsShell(t, dir, b, env); err != nil {
 				t.Fatal(err)
 			}
 		})
-		if missing != "" {
-			skipped++
-			for _, made := range docsMakes.FindAllStringSubmatch(b.text, -1) {
-				lost = append(lost, made[1])
-			}
-		}
 		if !ok {
 			t.Fatalf("the blocks behind line %d build on it", b.line)
 		}
 	}
-	t.Logf("%d of %d blocks were run, %d skipped", len(blocks)-skipped, len(blocks), skipped)
 }
 
 func TestDocsProofs(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/proofs.md")
 }
 
 func TestDocsServer(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/operate/server.md", 15)
 }
 
 func TestDocsSQL(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/build/sql.md", 12)
 }
 
 // TestDocsCluster gives the nodes addresses that are free.
 func TestDocsCluster(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	var free []string
 	for _, port := range []string{"7421", "7422", "7423", "7431", "7432", "7433"} {
@@ -241,6 +232,7 @@ func TestDocsCompliance(t *testing.T) {
 }
 
 func TestDocsCosigning(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/cosigning.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7420", freeAddress(t))
 }
@@ -251,11 +243,13 @@ func TestDocsTenants(t *testing.T) {
 }
 
 func TestDocsMirror(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/mirror.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7430", freeAddress(t))
 }
 
 func TestDocsSync(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/operate/sync.md")
 }
@@ -266,11 +260,13 @@ func TestDocsWitness(t *testing.T) {
 }
 
 func TestDocsReads(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/reads.md", "127.0.0.1:7410", freeAddress(t))
 }
 
 func TestDocsRetention(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/retention.md")
 }

@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -24,6 +25,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 
@@ -35,15 +37,30 @@ func TestMain(m *testing.M) {
 
 // TestScripts runs the scripts in testdata/script: what a user types, and what
 // comes back.
-func TestScripts(t *testing.T) {
+func TestScripts(t *testing.T) { runScripts(t, false) }
+
+// TestSlowScripts runs the scripts that begin with slowScript.
+func TestSlowScripts(t *testing.T) {
+	tally.FromCI(t)
+	runScripts(t, true)
+}
+
+const slowScript = "# Left to .ci/run.\n"
+
+func runScripts(t *testing.T, slow bool) {
 	t.Parallel()
 	scripts, err := filepath.Glob("testdata/script/*.txt")
+	scripts = slices.DeleteFunc(scripts, func(name string) bool { return bytes.HasPrefix(readFile(t, name), []byte(slowScript)) != slow })
 	if err != nil || len(scripts) == 0 {
 		t.Fatal("no scripts", err)
+	}
+	if !hasCoreutils() {
+		tally.SkipCheck(t, "the lines marked [coreutils] need GNU coreutils")
 	}
 	testscript.Run(t, testscript.Params{
 		Dir: scriptsForWorkers(t, scripts),
 		Setup: func(e *testscript.Env) error {
+			e.Setenv("HOME", filepath.Join(e.Getenv("TMPDIR"), "home")) // clients remember servers there
 			e.Setenv("NO_COLOR", "1")
 			e.Setenv("GOGC", os.Getenv("GOGC"))
 			return startWorker(e)
