@@ -13,7 +13,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+
+	"graven/internal/testkit/inputs"
+	"graven/internal/testkit/tally"
 )
 
 // layers lists the layers from the bottom up. A package imports only from its own layer and from earlier ones.
@@ -106,9 +110,12 @@ type room struct {
 	GoFiles    []string
 }
 
+var listPackages = sync.OnceValues(exec.Command("go", "list", "-json=ImportPath,Dir,Doc,Imports,Deps,GoFiles", "./...").Output)
+
 func rooms(t *testing.T) []room {
 	t.Helper()
-	out, err := exec.Command("go", "list", "-json=ImportPath,Dir,Doc,Imports,Deps,GoFiles", "./...").Output()
+	inputs.Tree(t, ".")
+	out, err := listPackages()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
@@ -245,12 +252,10 @@ func TestBuildsElsewhere(t *testing.T) {
 			if b.deep && os.Getenv("GRAVEN_DEEP") == "" {
 				t.Skip("a cross build takes minutes; make test-deep runs this one")
 			}
-			if b.os != "wasip1" && os.Getenv("GRAVEN_RELEASE")+os.Getenv("GRAVEN_DEEP") == "" {
-				t.Skip("a cross build takes minutes; make test-release runs this one")
+			if b.os != "wasip1" {
+				tally.FromRelease(t)
 			}
-			if testing.Short() {
-				t.Skip("a cross build takes minutes; make test-faults runs this one")
-			}
+			tally.FromCI(t)
 			args := []string{"build"}
 			if len(b.what) == 1 {
 				args = append(args, "-o", os.DevNull)

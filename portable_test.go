@@ -13,15 +13,21 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestTypeChecksElsewhere checks the command for other systems in seconds, where a build takes minutes. It
 // generates no code, and skips the function bodies of dependencies. TestBuildsElsewhere has the real builds.
 func TestTypeChecksElsewhere(t *testing.T) {
+	tally.FromCI(t)
 	for _, goos := range []string{"windows", "darwin", "freebsd"} {
-		if goos == "windows" || os.Getenv("GRAVEN_RELEASE") != "" && !testing.Short() {
-			t.Run(goos, func(t *testing.T) { typeCheck(t, goos, "graven/cmd/graven") })
-		}
+		t.Run(goos, func(t *testing.T) {
+			if goos != "windows" {
+				tally.FromRelease(t)
+			}
+			typeCheck(t, goos, "graven/cmd/graven")
+		})
 	}
 }
 

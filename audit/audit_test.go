@@ -18,6 +18,7 @@ import (
 
 	"graven"
 	"graven/audit"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/proof"
 	"graven/server"
@@ -82,6 +83,7 @@ func TestHonest(t *testing.T) {
 // TestFollow: a vault is written and changes its keys during the rounds; another one appears, and
 // vanishes from the list and from the server.
 func TestFollow(t *testing.T) {
+	tally.FromCI(t)
 	for _, depth := range depths {
 		t.Run(string(depth), func(t *testing.T) {
 			t.Parallel()
@@ -120,6 +122,7 @@ func TestFollow(t *testing.T) {
 // TestKeyAfterKey: a handover is out of date as soon as it is sent, many times in a row. That accuses
 // nobody; one that stays out of date does.
 func TestKeyAfterKey(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	l := newLedger(t)
 	s := newSite(t, l)

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/format/retain"
 	"graven/internal/testkit/forgetest"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -14,6 +15,7 @@ import (
 
 // TestForgedBindings is [TestForgedRetention] for records that break a binding.
 func TestForgedBindings(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	l, ctx := newLedger(t), t.Context()
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))

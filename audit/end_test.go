@@ -6,12 +6,14 @@ import (
 	"graven/internal/format/ending"
 	"graven/internal/format/retain"
 	"graven/internal/testkit/forgetest"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 	"graven/server"
 )
 
 // TestForgedEnd is TestForgedRetention for the closing and the removal of a vault.
 func TestForgedEnd(t *testing.T) {
+	tally.FromCI(t)
 	const misplaced = "only for the closing of a vault, and then its removal"
 	removal := func(closed uint64) forgetest.Forgery { return facts(noted(ending.RemovedKey(closed), retain.Note{})) }
 	k := keeping{ledger: newLedger(t)}

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/audit"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -179,6 +180,7 @@ func (l *ledger) rot(folder, text string) {
 
 // TestOneBit: of an old record or value, which the auditor has seen good.
 func TestOneBit(t *testing.T) {
+	tally.FromCI(t)
 	sent := func(path, text string) func(*ledger) http.Handler {
 		return func(l *ledger) http.Handler { return editing(l, path, func(b []byte) { flip(b, text) }) }
 	}

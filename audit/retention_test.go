@@ -17,6 +17,7 @@ import (
 	"graven/audit"
 	"graven/internal/format/retain"
 	"graven/internal/testkit/forgetest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/record"
 	"graven/record/encryption"
@@ -120,6 +121,7 @@ func copyOf(t *testing.T, o audit.Options) audit.Options {
 // TestForgedRetention: each breach, forged with the real key, is found by the audit, by check and by a mirror. What the
 // rule allows passes them all, which shows that the history is honest and the forgeries are sound.
 func TestForgedRetention(t *testing.T) {
+	tally.FromCI(t)
 	k := newKeeping(t)
 	shorter := retention.Class{Name: "trades", Keep: must(retention.ParsePeriod("1d")), Mode: retention.Compliance, Encrypt: true}
 	hold := forgetest.Write{Key: retain.HoldKey("case-17", retention.Scope{Kind: retention.OfPrefix, Value: "held/"})}

@@ -11,6 +11,7 @@ import (
 	"graven/audit"
 	"graven/cosign/timestamps"
 	"graven/internal/format/retain"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/proof/tsa/tsatest"
 	"graven/record/encryption"
@@ -53,6 +54,7 @@ func (l *stamped) putPerson(name string) {
 
 // By the host's clock every value here is free after a second, so only the stamps can forbid a shred.
 func TestStampsAsTheClock(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for _, authorityFirst := range []bool{true, false} {
 		t.Run(fmt.Sprint("authority first: ", authorityFirst), func(t *testing.T) {

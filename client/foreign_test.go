@@ -13,6 +13,7 @@ import (
 
 	"graven/client"
 	"graven/clients/conformance"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -21,6 +22,7 @@ import (
 // TestForeignClients takes the Python and TypeScript clients through the scenarios, and tells them every
 // lie of TestLies. Under -short it runs only the quick scenarios in Python; make test-clients runs all.
 func TestForeignClients(t *testing.T) {
+	tally.FromCI(t)
 	t.Run("python", func(t *testing.T) {
 		t.Parallel()
 		l := language{interpreter: conformance.Python(t), script: "../clients/python/tests/driver.py", variable: "PYTHONDONTWRITEBYTECODE=1"}

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/proof"
 	"graven/record"
@@ -42,6 +43,7 @@ func hosted(t *testing.T, dir string) (*graven.Vault, string) {
 // TestRotationUnderLoad changes the log's keys three times while clients that know it by the
 // first one write and read. None of them loses a request or gets an answer that it has to refuse.
 func TestRotationUnderLoad(t *testing.T) {
+	tally.FromCI(t)
 	dir := filepath.Join(t.TempDir(), "store")
 	create(t, dir)
 	v, url := hosted(t, dir)

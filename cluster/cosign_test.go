@@ -16,6 +16,7 @@ import (
 	"graven/cluster/groups"
 	"graven/cluster/internal/cosigner"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 )
 
@@ -83,6 +84,7 @@ func published(n *Node) (served, file []byte, err error) {
 // TestCosign: a client whose policy wants a majority of the nodes accepts what each of them
 // publishes, while they are written to and later, and nothing that one machine makes up.
 func TestCosign(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 21, nil, "", "", "")
 		l.put(l.node(0), "main", "key", "one")

@@ -34,6 +34,7 @@ func TestCheckReportsDamage(t *testing.T) {
 // TestRebuildIsRetried damages two replicas while the only intact copy is away. They must be rebuilt when it
 // returns, without a second report. After a restart, the scrubber must report the damage that it already knows.
 func TestRebuildIsRetried(t *testing.T) {
+	tally.FromCI(t)
 	for name, scrub := range map[string]time.Duration{"without a report": -1, "after a restart": scrubPeriod} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"graven"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -258,6 +259,7 @@ func TestDamagedArchiveRebuildsNoReplica(t *testing.T) {
 
 // A node returns after its peers have evicted more than its disk holds. It follows the cluster's log, or that is cut.
 func TestLateNodeEvictsWhileItCatchesUp(t *testing.T) {
+	tally.FromCI(t)
 	for _, cut := range []uint64{200, 3} {
 		t.Run(fmt.Sprint("cut ", cut), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

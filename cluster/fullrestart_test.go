@@ -10,11 +10,13 @@ import (
 	"graven"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // TestRestartOnFullDisks kills all nodes before they have published their last write, and starts them on full disks.
 // They serve eventual reads, survive another crash, and publish by themselves when there is space.
 func TestRestartOnFullDisks(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newWard(t, 73, 100*time.Millisecond)
 		tune := w.tune

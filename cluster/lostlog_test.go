@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 func (m *machine) replaceDisk(disk *fsx.Mem) {
@@ -47,6 +48,7 @@ func (l *lab) keptOut(m *machine) {
 
 // TestDamagedLogIsKeptOut loses parts of a node's log in many ways.
 func TestDamagedLogIsKeptOut(t *testing.T) {
+	tally.FromCI(t)
 	logFiles := func(l *lab, disk *fsx.Mem) (names []string) {
 		list, err := disk.ReadDir("cluster/log")
 		l.must(err)

@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/testkit/tally"
 )
 
 // move gives the vault main another group, and returns when all nodes have it there alone.
@@ -29,6 +30,7 @@ func (l *lab) move(to groups.GroupID) {
 
 // TestMoveVault gives a vault another group while it is written to, restarts nodes, and moves it back.
 func TestMoveVault(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 6, func(o *Options, _ *graven.Options) { o.Tick = 20 * time.Millisecond }, "", "", "")
 		from, _ := l.node(0).directory.place("main")
@@ -66,6 +68,7 @@ func TestMoveVault(t *testing.T) {
 // TestMovedBlackout kills all nodes, or takes their power, right behind a move: the log of the old
 // group must not speak of the vault any more, for what the new one has decided is not settled.
 func TestMovedBlackout(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 16, nil, "", "", "")
 		at, _ := l.node(0).directory.place("main")

@@ -287,6 +287,7 @@ func TestPushFailover(t *testing.T) {
 // TestPushesAmidCrashes cuts the power of nodes at any moment of a push. No read may show less than one before it, or
 // than was acknowledged.
 func TestPushesAmidCrashes(t *testing.T) {
+	tally.FromCI(t)
 	seeds := uint64(1)
 	if tally.Release() {
 		seeds = 20

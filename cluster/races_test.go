@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/testkit/tally"
 )
 
 func leads(n *Node, g groups.GroupID) bool { return n.shard(g).leads.Load() != 0 }
@@ -87,6 +88,7 @@ func (l *lab) wants(i int, key string) {
 // TestPowerCutBehindMoves lets a vault go to another group and back while two nodes are slow, and takes the power
 // from all: no log may claim the vault that has let it go. One disk is lost besides.
 func TestPowerCutBehindMoves(t *testing.T) {
+	tally.FromCI(t)
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -361,6 +363,7 @@ func TestMoveOfAName(t *testing.T) {
 
 // TestMoveWithoutADirectory lets a vault wait for the directory for five minutes.
 func TestMoveWithoutADirectory(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 39, nil, "", "", "", "b", "b", "b", "b")
 		at, _ := l.node(0).directory.place("main")

@@ -137,6 +137,7 @@ func TestRecoverBeforeTheBeginning(t *testing.T) {
 // TestRecoverWhileMoving kills all nodes at some moment of a move between groups, and goes on with one of
 // them: what it had may be in the logs of two groups then, and all of it counts.
 func TestRecoverWhileMoving(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		for after := time.Duration(0); after < 2500*time.Millisecond; after += time.Duration(tally.Cases(400, 100, 100)) * time.Millisecond {
 			l := begin(t, 47, nil, "", "", "")

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/testkit/tally"
 )
 
 // begin lets a lab with a machine for each region found a vault in the first one.
@@ -138,6 +139,7 @@ func TestTwoInstalls(t *testing.T) {
 // TestBlackout takes the power from all nodes at once, again and again while there are writes:
 // nothing that was acknowledged is lost.
 func TestBlackout(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 4, nil, "", "", "")
 		random := rand.New(rand.NewPCG(4, 4))
@@ -187,6 +189,7 @@ func TestBlackout(t *testing.T) {
 // TestRottenReplicas flips a bit of one value on one, two and all replicas. Nobody ever reads it
 // wrong. As long as one replica has it whole all others get it back, and everything else stays.
 func TestRottenReplicas(t *testing.T) {
+	tally.FromCI(t)
 	const secret = "what was written once"
 	for rotten := 1; rotten <= 3; rotten++ {
 		for _, scrub := range []bool{false, true} {

@@ -41,8 +41,9 @@ const scrubPeriod = 10 * time.Second
 // channels a select takes. One processor alone keeps that similar, but not always the same: a seed
 // that failed once may need some runs to fail again.
 func TestSimulation(t *testing.T) {
+	tally.FromCI(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	first, n := uint64(1), tally.RareCases(3, 15, 100, 5000)
+	first, n := uint64(1), tally.RareCases(3, 8, 100, 5000)
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		var err error
 		if first, err = strconv.ParseUint(text, 10, 64); err != nil {

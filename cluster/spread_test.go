@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/testkit/tally"
 )
 
 // lopsided returns three nodes with three vaults, in which node 1 leads all nine groups.
@@ -62,6 +63,7 @@ func (l *lab) spreads(what string, expected func(all, busy [3]int) bool) {
 }
 
 func TestLeadersSpread(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := lopsided(t, 71)
 		time.Sleep(10 * time.Second)

@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/cosign"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/witness"
 )
@@ -188,6 +189,7 @@ func (o *outsider) publish(policy *proof.Verifier, machines ...*machine) {
 
 // Receipts, proofs and published checkpoints have the witnesses' quorum at every node, whatever happens to the cluster.
 func TestWitnessesAtEveryNode(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := begin(t, 91, nil, "", "", "")
 		o := newOutsider(l)

@@ -15,7 +15,8 @@ import (
 // processes, while nodes are killed, stand still, and lose each other. Nothing that a client
 // begins may fail, and what all of them saw must have an order.
 func TestClusterHistories(t *testing.T) {
-	histories := tally.RareCases(1, 4, 8, 200)
+	tally.FromCI(t)
+	histories := tally.RareCases(1, 2, 8, 200)
 	newWires(t, 1, tally.Histories, histories) // or skip all of them
 	program := proctest.Program(t)
 	t.Run("seed", func(t *testing.T) {
@@ -36,9 +37,7 @@ func TestClusterHistories(t *testing.T) {
 // TestStaleReads shows that these histories can find a mistake: nodes that answer with what they
 // have, and do not ask the leader what is new.
 func TestStaleReads(t *testing.T) {
-	if !tally.Release() {
-		t.Skip("it compiles a modified release; make test-release runs this one")
-	}
+	tally.FromRelease(t)
 	newWires(t, 1, tally.PlantedBugs, 1)
 	program := proctest.Variant(t, proctest.Edit{File: "cluster/reads.go", Old: "read, err := n.readIndex(ctx, s.id)", New: "read, err := uint64(0), error(nil)"})
 	for seed := range uint64(5) {

@@ -36,9 +36,7 @@ import (
 // rotates the key, kills the leader, and fills the disk of the next leader. Every receipt must verify under the log's
 // first key and the witness policy. SQL at the followers must see every acknowledged write meanwhile.
 func TestWitnessedClusterUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("make test-faults runs this; package cluster tests witnesses in virtual time")
-	}
+	tally.FromCI(t)
 	c := newTrio(t)
 	firstKey := strings.TrimSpace(c.ask(0, "vault", "create", "main"))
 	panel := newWitnessPanel(t, firstKey)

@@ -17,6 +17,7 @@ import (
 // The store must stop with an error that says why, or when the disk is full, and after a
 // power cut all that it has acknowledged must be there.
 func TestDiskErrors(t *testing.T) {
+	tally.FromCI(t)
 	if os.Getenv(lifeEnv) != "" {
 		err := writeOn(mounted(t))
 		for _, why := range []error{syscall.EIO, syscall.EROFS, graven.ErrFull} {
@@ -27,7 +28,7 @@ func TestDiskErrors(t *testing.T) {
 		t.Fatal(err)
 	}
 	r := rand.New(rand.NewPCG(5, 5))
-	lives, receipts := tally.Cases(2, 12, 100), 0
+	lives, receipts := tally.RareCases(2, 6, 12, 100), 0
 	for n := range lives {
 		d := emptyDisk(t, tally.FailedCalls, lives)
 		at, dead := 1+r.IntN(2000), n%2 == 1

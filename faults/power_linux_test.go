@@ -23,6 +23,7 @@ import (
 // been told until then. The next life begins on one of them, so that cuts also meet a
 // recovery.
 func TestPowerCuts(t *testing.T) {
+	tally.FromCI(t)
 	if os.Getenv(lifeEnv) != "" {
 		dir := mounted(t)
 		endSuddenly()
@@ -31,7 +32,7 @@ func TestPowerCuts(t *testing.T) {
 	const lives, cutsOfALife = 4, 5 // of one disk
 	r := rand.New(rand.NewPCG(3, 3))
 	cuts, receipts, writes := 0, 0, 0
-	for want := tally.Cases(2, 20, 200); cuts < want; {
+	for want := tally.RareCases(2, 12, 20, 200); cuts < want; {
 		d := emptyDisk(t, tally.PowerCuts, want)
 		var before []receipt
 		for n := 0; n < lives && cuts < want; n++ {
@@ -88,6 +89,7 @@ func endSuddenly() {
 // TestDiskThatLies shows that these power cuts can find a loss. A disk that says that it
 // has flushed and has not must lose what was acknowledged.
 func TestDiskThatLies(t *testing.T) {
+	tally.FromCI(t)
 	if os.Getenv(lifeEnv) != "" {
 		t.Fatal(writeOn(mounted(t)))
 	}

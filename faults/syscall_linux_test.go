@@ -20,6 +20,7 @@ import (
 // TestKillAtEveryCall kills a process before or behind each system call by which it
 // changes a file, in the short life of a store.
 func TestKillAtEveryCall(t *testing.T) {
+	tally.FromCI(t)
 	if dir := os.Getenv(lifeEnv); dir != "" {
 		// A signal that says nothing shows the tracer where to begin.
 		if err := errors.Join(syscall.Kill(os.Getpid(), 0), shortLife(dir, say)); err != nil {

@@ -16,6 +16,7 @@ import (
 	"graven/audit"
 	"graven/client"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/mirror"
 	"graven/proof"
@@ -142,6 +143,7 @@ func (o *operator) watchers() []func() error {
 // TestWhoSeesWhat is the table of that name in docs/reference/threat-model.md. Each fraud is shown to watchers
 // who knew the honest log and to new ones; a cell is a part of what one says, or empty if he is content.
 func TestWhoSeesWhat(t *testing.T) {
+	tally.FromCI(t)
 	type cells [5]string
 	for name, c := range map[string]struct {
 		fraud         func(o *operator, yesterday *fsx.Mem)

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/tally"
 )
 
 // An s3Generation is a set of installed clients.
@@ -50,8 +52,8 @@ func inBothGenerations(t *testing.T, name string, test func(t *testing.T, c s3Ge
 	t.Parallel()
 	for _, c := range []s3Generation{oldClients, currentClients} {
 		t.Run(c.name, func(t *testing.T) {
-			if c.name == oldClients.name && os.Getenv("GRAVEN_RELEASE") == "" {
-				t.Skip("make test-release runs the old version of each client")
+			if c.name == oldClients.name {
+				tally.FromRelease(t)
 			}
 			t.Parallel()
 			test(t, c, c.find(t, name))

@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,6 +13,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/tally"
 )
 
 // The source of the backups has so many files of 1 MiB, and each round rewrites some of them.
@@ -38,9 +39,7 @@ func TestS3ResticPruned(t *testing.T) {
 		pruneWithRestic(t, path, false)
 	})
 	t.Run("encrypted", func(t *testing.T) {
-		if os.Getenv("GRAVEN_RELEASE") == "" {
-			t.Skip("make test-release runs the rounds in an encrypted class")
-		}
+		tally.FromRelease(t)
 		t.Parallel()
 		pruneWithRestic(t, path, true)
 	})

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // startWithNumbers starts a shipper that reads the numbers of its events from standard input.
@@ -145,9 +146,7 @@ rules: [{level: Metadata, users: [ann]}]
 
 // Each event is a request for a secret that does not exist.
 func TestShipperKubernetes(t *testing.T) {
-	if os.Getenv("GRAVEN_RELEASE") == "" {
-		t.Skip("make test-release runs this test")
-	}
+	tally.FromRelease(t)
 	t.Parallel()
 	installed := s3Generation{bin: "../tools/.kubernetes/bin", installer: ".ci/install-kubernetes"}
 	etcd, apiserver := installed.find(t, "etcd"), installed.find(t, "kube-apiserver")

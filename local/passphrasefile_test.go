@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/testkit/savedtest"
+	"graven/internal/testkit/tally"
 	"graven/textfile"
 )
 
@@ -48,6 +49,7 @@ func TestPassphraseFileReadings(t *testing.T) {
 }
 
 func TestPassphraseFileKeepsToTheOldReading(t *testing.T) {
+	tally.FromCI(t)
 	file := "\ufeffsecret\r\n"
 	sealed, err := oldReading(file).SealKey([]byte("key"))
 	if err != nil {

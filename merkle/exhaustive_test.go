@@ -117,6 +117,7 @@ func (c *claim) judge(t *testing.T) (refused int) {
 // TestEveryProofUpTo256 makes all proofs of trees of up to 256 leaves with three
 // programs, which must agree, and has each of them checked by all three.
 func TestEveryProofUpTo256(t *testing.T) {
+	tally.FromCI(t)
 	const limit = 256
 	forged := func(n uint64) bool { return n <= 48 || n&(n-1) == 0 || n&(n+1) == 0 || (n-1)&(n-2) == 0 }
 	if os.Getenv("GRAVEN_DEEP") != "" {
@@ -198,6 +199,7 @@ func TestEveryProofUpTo256(t *testing.T) {
 // TestForgeriesInSizesNobodyCanBuild has the same changes around the powers of two up to
 // the end of numbers.
 func TestForgeriesInSizesNobodyCanBuild(t *testing.T) {
+	tally.FromCI(t)
 	refused := 0
 	for k, n := range edgeSizes() {
 		if testing.Short() && k%4 > 0 {

@@ -32,6 +32,7 @@ func naiveMulti(wanted []bool, d []Hash) []Hash {
 // TestMulti proves random sets of leaves of every small tree, and sets in large
 // ones, and changes each proof.
 func TestMulti(t *testing.T) {
+	tally.FromCI(t)
 	rng := rand.New(rand.NewPCG(5, 5))
 	leaves := testLeaves(300)
 	refused := 0
@@ -108,6 +109,7 @@ func TestMulti(t *testing.T) {
 
 // TestTreeBefore goes on behind what a multiproof says of the leaves on its left.
 func TestTreeBefore(t *testing.T) {
+	tally.FromCI(t)
 	leaves := testLeaves(70)
 	for size := 1; size <= len(leaves); size++ {
 		for first := range size {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 const exhaustive = 70
@@ -45,6 +47,7 @@ func TestInclusionAgainstDefinition(t *testing.T) {
 }
 
 func TestConsistencyAgainstDefinition(t *testing.T) {
+	tally.FromCI(t)
 	leaves := testLeaves(exhaustive)
 	roots := make([]Hash, exhaustive+1)
 	for size := range roots {

@@ -7,11 +7,14 @@ import (
 
 	"filippo.io/torchwood"
 	"golang.org/x/mod/sumdb/tlog"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestEverySubtreeUpTo64 makes the proofs of all subtrees of small trees with this package and with
 // torchwood, which must agree; each takes the other's, and neither a forgery.
 func TestEverySubtreeUpTo64(t *testing.T) {
+	tally.FromCI(t)
 	const limit = 64
 	leaves := testLeaves(limit)
 	proofs, refused := 0, 0

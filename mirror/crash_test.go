@@ -42,6 +42,7 @@ func cutEverywhere(t *testing.T, mem *fsx.Mem, h *history, o fsx.CrashOptions) (
 
 // TestCrash cuts the power at every point of a mirror's life.
 func TestCrash(t *testing.T) {
+	tally.FromCI(t)
 	mem, h := fsx.NewMem(), newHistory(origin, 800, 0, "")
 	mem.Record()
 	m := open(t, mem)
@@ -58,6 +59,7 @@ func TestCrash(t *testing.T) {
 // TestFailedCalls lets each call on the disk fail, alone or with all behind it, as when the process is
 // killed. What the next process then signs or shows outlasts a power cut.
 func TestFailedCalls(t *testing.T) {
+	tally.FromCI(t)
 	h, before, calls := newHistory(origin, 800, 0, ""), fsx.NewMem(), 0
 	m := open(t, before)
 	check(t, errors.Join(m.bring(h, 200), m.Close()))

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -41,6 +42,7 @@ type history struct {
 	signer  *proof.Signer
 	entries [][]byte
 	leaves  []merkle.Hash
+	tiles   sync.Map // by path; the upper levels take long to compute
 }
 
 // newHistory makes one whose entries end with a text from an index on.
@@ -63,10 +65,14 @@ func (h *history) file(path string) ([]byte, error) {
 	if entries {
 		return tlog.Bundle(h.entries[first:][:width]), err
 	}
+	if tile, ok := h.tiles.Load(path); ok {
+		return bytes.Clone(tile.([]byte)), err
+	}
 	var hashes []merkle.Hash
 	for i := range width {
 		hashes = append(hashes, merkle.RootOf(h.leaves[(first+i)*span:][:span]))
 	}
+	h.tiles.Store(path, merkle.TileBytes(hashes))
 	return merkle.TileBytes(hashes), err
 }
 

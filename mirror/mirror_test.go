@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/proof"
 	"graven/tlog"
@@ -19,6 +20,7 @@ import (
 
 // TestSizes: a log is served as it is at each size around the borders of tiles, also behind a restart.
 func TestSizes(t *testing.T) {
+	tally.FromCI(t)
 	h, mem := newHistory(origin, 70_000, 0, ""), fsx.NewMem()
 	h.entries[3], h.entries[300] = nil, make([]byte, 65535)
 	h.leaves = leavesOf(h.entries)

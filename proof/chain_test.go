@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -249,6 +250,7 @@ func TestLongHistory(t *testing.T) {
 // TestChainProofsCannotLie changes every bit and line of such proofs, as
 // TestRangeProofsCannotLie does.
 func TestChainProofsCannotLie(t *testing.T) {
+	tally.FromCI(t)
 	v := longVault(t, 12)
 	ver := v.verifier()
 	tail := v.size()

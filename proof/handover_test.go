@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/record"
 )
@@ -296,7 +297,10 @@ func TestInventedGenesis(t *testing.T) {
 
 // TestAuthorityOfManyKeys is a document that anybody can send. To refuse it takes about ten times as long as to read its
 // keys; to compare each with each would take hundreds.
-func TestAuthorityOfManyKeys(t *testing.T) { refuseManyKeys(t) }
+func TestAuthorityOfManyKeys(t *testing.T) {
+	tally.FromCI(t)
+	refuseManyKeys(t)
+}
 
 func BenchmarkAuthorityOfManyKeys(b *testing.B) { speed.Run(b, refuseManyKeys) }
 

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
 // TestListDoesNotSwell writes a file whose op lines, a few bytes each, unfold to many
 // times its length: it is refused before it takes much memory.
 func TestListDoesNotSwell(t *testing.T) {
+	tally.FromCI(t)
 	v := newVault(t, "example.com/log", "sample")
 	v.tx(put('k', "a", "1"))
 	v.commit()

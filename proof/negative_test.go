@@ -135,6 +135,7 @@ func edit(file []byte, at, cut int, put string) []byte {
 // What verifies is true of another subject, and no number decides how much memory
 // a verification takes.
 func TestEveryNumber(t *testing.T) {
+	tally.FromCI(t)
 	tried, others := 0, 0
 	for _, k := range settledAndNew(t) {
 		ver := k.v.verifier()
@@ -221,6 +222,7 @@ const hashLine = 45
 // in the place of those of another file: of another size of the same log, of another
 // vault, of another origin, of another kind.
 func TestPartsOfOthers(t *testing.T) {
+	tally.FromCI(t)
 	kinds := settledAndNew(t)
 	older := sampleVault(t) // the same log, before rangeVault went on
 	other := newVault(t, "example.com/log", "another vault under the same name")

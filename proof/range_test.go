@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"
@@ -188,6 +189,7 @@ func randomSubject(rng *rand.Rand, size uint64) (s record.RangeSubject, counting
 }
 
 func TestRangeProofs(t *testing.T) {
+	tally.FromCI(t)
 	vaults := []*vault{rangeVault(t), slowRangeVault(t, 2), slowRangeVault(t, 3)}
 	rng := rand.New(rand.NewPCG(6, 6))
 	entries, past, timed, compact := 0, 0, 0, 0
@@ -270,6 +272,7 @@ func rangeSamples(t testing.TB, v *vault) map[string][]byte {
 // with the sum as it was and made right again. With the old sum nothing passes;
 // with a new one what passes is true, and about another subject.
 func TestRangeProofsCannotLie(t *testing.T) {
+	tally.FromCI(t)
 	v := rangeVault(t)
 	ver := v.verifier()
 	for name, file := range rangeSamples(t, v) {
@@ -335,6 +338,7 @@ func TestRangeProofsOfAnotherTime(t *testing.T) {
 // 20,000 bytes of text. With fewer keys (-keys) what the missing levels would
 // take at both ends is added.
 func TestListSize(t *testing.T) {
+	tally.FromCI(t)
 	keys := *keysFlag
 	v := newBigVault(t, bulkLoad, keys, 1)
 	ver, err := NewVerifier(v.keys.Log.VKey)

@@ -256,6 +256,7 @@ func TestForgedSigned(t *testing.T) {
 }
 
 func TestMessages(t *testing.T) {
+	tally.FromCI(t)
 	if _, err := NewMessageSigner("no key"); !errors.Is(err, ErrFormat) {
 		t.Errorf("a signer without a key: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"
@@ -130,6 +131,7 @@ func (v *bigVault) proof(t testing.TB, key []byte) []byte {
 // need 9. Fewer keys are measured by default, and the levels that are missing are
 // added, which is up to one level too little for the longest.
 func TestProofSize(t *testing.T) {
+	tally.FromCI(t)
 	for _, tc := range []struct {
 		shape
 		most, longest int // of 99 of 100 proofs, and of all

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 	"golang.org/x/mod/sumdb/tlog"
 
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 
@@ -299,6 +300,7 @@ func TestPolicyDefectsAgainstReference(t *testing.T) {
 // a bad cosignature of a witness that does not count. Torchwood does not know that
 // one; we do, and refuse the note.
 func TestPoliciesAgainstReference(t *testing.T) {
+	tally.FromCI(t)
 	k := newPolicyKeys(t)
 	rnd := rand.New(rand.NewPCG(8, 15))
 	c := sampleCheckpoint()

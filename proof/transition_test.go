@@ -164,6 +164,7 @@ func TestFollowGroups(t *testing.T) {
 // TestNoBitOfTransitionIsFree changes the files in every place. None of them verifies, and
 // none says that an honest log is damaged.
 func TestNoBitOfTransitionIsFree(t *testing.T) {
+	tally.FromCI(t)
 	v := groupVault(t)
 	ver := v.verifier()
 	for i, file := range v.transitionProofs() {

@@ -178,6 +178,7 @@ func TestSizes(t *testing.T) {
 
 // TestOlderCheckpoint: the log is ahead of the checkpoint, as it is while a process writes or after a crash.
 func TestOlderCheckpoint(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	v := sample(t)
 	v.write(10, false)
@@ -235,6 +236,7 @@ func TestBlockBehindLog(t *testing.T) {
 }
 
 func TestDamage(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	edit := func(old, new string) func([]byte) []byte {
 		return func(b []byte) []byte {
@@ -385,6 +387,7 @@ func target(t *testing.T, v *vault, pattern string) string {
 
 // TestEveryByte flips bytes all over log and blocks: each is noticed.
 func TestEveryByte(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	random := rand.New(rand.NewSource(2))
 	v := sample(t)
@@ -416,6 +419,7 @@ func TestEveryByte(t *testing.T) {
 
 // TestMany holds the number of processes down: thousands of artifacts and records are a matter of seconds.
 func TestMany(t *testing.T) {
+	tally.FromCI(t)
 	v := newVault(t, 80)
 	for i := range 100 {
 		var ops []string
@@ -436,6 +440,7 @@ func TestMany(t *testing.T) {
 
 // TestOtherShells: bash reads the script as well as the system's sh does.
 func TestOtherShells(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	v := sample(t)
 	v.write(len(v.lines), true)

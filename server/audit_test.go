@@ -330,6 +330,7 @@ func TestForgedReads(t *testing.T) {
 // TestNoLedgerNoAnswer fails every call to the disk in its turn, while somebody reads: what he has got is in the read
 // ledger after a restart, or if the policy allows that, the ledger says that it may not be.
 func TestNoLedgerNoAnswer(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for _, how := range record.ReadModes {
 		for _, onwards := range []bool{false, true} {

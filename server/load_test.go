@@ -20,6 +20,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/server"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -158,7 +159,10 @@ type zeros struct{}
 func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
 
 // TestMemory: many large requests at once take what they may, and no more.
-func TestMemory(t *testing.T) { inFakeTime(t, testMemory) }
+func TestMemory(t *testing.T) {
+	tally.FromCI(t)
+	inFakeTime(t, testMemory)
+}
 
 func testMemory(t *testing.T) {
 	const most = 32 << 20
@@ -240,7 +244,10 @@ func testMemory(t *testing.T) {
 }
 
 // TestSlowReader: who reads slowly, and without a pause, has all of a long answer.
-func TestSlowReader(t *testing.T) { inFakeTime(t, testSlowReader) }
+func TestSlowReader(t *testing.T) {
+	tally.FromCI(t)
+	inFakeTime(t, testSlowReader)
+}
 
 func testSlowReader(t *testing.T) {
 	r := startInMemory(t, server.Options{})
@@ -335,6 +342,7 @@ func allocated() int64 {
 
 // TestEndlessBody: what never ends is refused when it is longer than any request.
 func TestEndlessBody(t *testing.T) {
+	tally.FromCI(t)
 	leavesNothing(t)
 	r := start(t, server.Options{})
 	for _, c := range []*http.Client{http.DefaultClient, h2} {

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
 // TestMemoryOfStatement: what functions and aggregates make is counted, and given back.
 func TestMemoryOfStatement(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	many := func(n int, text, between string) string {
 		var list []string
@@ -50,7 +52,10 @@ func TestMemoryOfStatement(t *testing.T) {
 }
 
 // TestEndOfLongSteps: what compares everything with everything else ends when its statement is to.
-func TestEndOfLongSteps(t *testing.T) { cancelLongSteps(t) }
+func TestEndOfLongSteps(t *testing.T) {
+	tally.FromCI(t)
+	cancelLongSteps(t)
+}
 
 func BenchmarkEndOfLongSteps(b *testing.B) { speed.Run(b, cancelLongSteps) }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/sql"
 )
 
@@ -65,9 +66,7 @@ func script(t *testing.T, name string) string {
 
 // TestCatalogs creates every kind of object in Graven and in PostgreSQL, and compares what psql and pg_dump show.
 func TestCatalogs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts PostgreSQL")
-	}
+	tally.FromCI(t)
 	cluster := "host=" + sql.StartPostgres(t) + " user=postgres dbname="
 	psql(t, cluster+"postgres", "CREATE ROLE admin SUPERUSER LOGIN; CREATE DATABASE main OWNER admin; CREATE DATABASE restored")
 	ours, theirs := served(t), cluster+"main user=admin"

@@ -106,6 +106,7 @@ func copyFailure(code, message, where string) string {
 }
 
 func TestCopyOptionsAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	p := newCopyPair(t, `CREATE TABLE t (a int PRIMARY KEY, b text DEFAULT 'x' CHECK (b <> 'bad'), g int GENERATED ALWAYS AS (a * 2) STORED);
 		CREATE VIEW v AS SELECT * FROM t; INSERT INTO t VALUES (-5, 'é,"'), (-4, NULL);
 		CREATE TABLE child (id int GENERATED ALWAYS AS IDENTITY, a int NOT NULL REFERENCES t, v varchar(2))`)

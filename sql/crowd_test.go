@@ -95,6 +95,7 @@ func (k *kit) many() {
 // TestUniqueWhileMade takes the second of two equal rows away while a unique index is made: the first keeps its entry.
 // Then it reads all rows by the index to write one, which makes a small record.
 func TestUniqueWhileMade(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.many()
 	deleted := false
@@ -147,6 +148,7 @@ func TestIndexBrokenOff(t *testing.T) {
 
 // TestIndexOfBusyTable makes an index of 20,000 rows while one client inserts a row every 20 ms.
 func TestIndexOfBusyTable(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY, n int); INSERT INTO a SELECT g, g % 100 FROM generate_series(1, 20000) AS x(g)")
 	s := k.session("bob")
@@ -167,6 +169,7 @@ func TestIndexOfBusyTable(t *testing.T) {
 
 // TestSessionForgets looks at what a session keeps of old definitions, of what it has read, and of savepoints.
 func TestSessionForgets(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY, x text); CREATE INDEX ON a (x); INSERT INTO a VALUES (1, '')")
 	for range 300 {

@@ -12,6 +12,7 @@ import (
 
 // TestDirect asks simple queries without the engine and with it, which must say the same.
 func TestDirect(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must(`CREATE TABLE a (id int PRIMARY KEY, n int, b bigint, s varchar(9), p numeric(6,2), d date, r real, x text NOT NULL);
 		CREATE INDEX ON a (n, s); CREATE INDEX ON a (s); CREATE UNIQUE INDEX ON a (b, id); CREATE INDEX ON a (p); CREATE INDEX ON a (x, d)`)

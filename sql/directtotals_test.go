@@ -105,6 +105,7 @@ func TestTotalsAgainstEngine(t *testing.T) {
 }
 
 func TestTotalsAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	o, k := newOracle(t), newKit(t)
 	k.db.memo.Columns.ChunkRows = 2
 	for _, text := range []string{

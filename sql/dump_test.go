@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/sql"
 	"graven/sql/wire"
 )
@@ -55,6 +56,7 @@ func served(t *testing.T) string {
 // TestDump moves a database of PostgreSQL here, as one does: pg_dump | psql. Then it goes back, and on to another one of
 // ours.
 func TestDump(t *testing.T) {
+	tally.FromCI(t)
 	socket := "host=" + sql.StartPostgres(t) + " user=postgres dbname="
 	there, back, here, other := socket+"postgres", socket+"back", served(t), served(t)
 

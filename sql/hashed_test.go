@@ -1,6 +1,10 @@
 package sql
 
-import "testing"
+import (
+	"testing"
+
+	"graven/internal/testkit/tally"
+)
 
 // TestHashed joins tables without an index, which takes no longer than reading each of them twice, and sees what the
 // transaction has changed meanwhile.
@@ -27,6 +31,7 @@ func TestHashed(t *testing.T) {
 
 // TestBuild makes indexes of a table that has more rows than a transaction may change, while others write.
 func TestBuild(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must(`CREATE TABLE a (id int PRIMARY KEY, n int, u int)`)
 	const rows = 110_000

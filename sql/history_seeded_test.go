@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/testkit/migrations"
+	"graven/internal/testkit/tally"
 	"graven/sql/proven"
 )
 
@@ -54,6 +55,7 @@ func sameRows(a, b map[string]namedRow, t, other migrations.Table) bool {
 // TestSeededHistory lets several actors change rows and definitions at random, and puts their transactions into shared
 // commits. What SELECT showed after each transaction is the reference for AS OF, the history and the proofs.
 func TestSeededHistory(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

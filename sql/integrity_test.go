@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -127,6 +128,7 @@ func TestTooMuch(t *testing.T) {
 
 // TestReadableAgain: what is stored can be read.
 func TestReadableAgain(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must("CREATE TABLE a (id int PRIMARY KEY, d date, t timestamp)")
 	for _, text := range []string{"INSERT INTO a (id, d) VALUES (1, '5874897-12-31'::date + 1)", "INSERT INTO a (id, t) VALUES (1, '294276-12-31 23:00'::timestamp + interval '2 hours')"} {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/types"
 )
@@ -32,6 +33,7 @@ func statements(t *testing.T, name string) (list []string) {
 // TestIntrospection runs what Grafana, Metabase and others send, in both. Here nothing may be refused, and the columns
 // must have the same names and types too.
 func TestIntrospection(t *testing.T) {
+	tally.FromCI(t)
 	k, o := newKit(t), newOracle(t)
 	var err error
 	// The database and who asks have the names that they have in PostgreSQL.

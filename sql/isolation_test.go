@@ -18,6 +18,7 @@ import (
 	"graven"
 	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/sql/sqlstate"
 )
@@ -128,9 +129,7 @@ func TestIsolation(t *testing.T) {
 		t.Run("deployed", func(t *testing.T) { each(t, deployedStages(t)) })
 	}
 	t.Run("postgres", func(t *testing.T) {
-		if testing.Short() {
-			t.Skip("skipped: -short")
-		}
+		tally.FromCI(t)
 		if os.Getenv("GRAVEN_POSTGRES") == "" {
 			t.Setenv("GRAVEN_POSTGRES", startPostgres(t))
 		}

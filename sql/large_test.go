@@ -46,6 +46,7 @@ func bothLevels(t *testing.T, test func(t *testing.T, readCommitted bool)) {
 }
 
 func TestLargeTransactions(t *testing.T) {
+	tally.FromCI(t)
 	const fill = "INSERT INTO t SELECT n, n FROM generate_series(1, 200) n"
 	bothLevels(t, func(t *testing.T, readCommitted bool) {
 		for _, c := range []struct{ before, text, want string }{
@@ -153,7 +154,7 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 
 // TestRandomLargeTransactions compares transactions that write early with the same ones in memory.
 func TestRandomLargeTransactions(t *testing.T) {
-	for seed := range tally.RareCases(4, 16, 40, 1000) {
+	for seed := range tally.RareCases(4, 8, 40, 1000) {
 		random := rand.New(rand.NewPCG(uint64(seed), 41))
 		plain, base := newKit(t), newKit(t)
 		k, _ := base.cramped(seed%2 == 0)

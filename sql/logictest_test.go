@@ -186,6 +186,7 @@ func (l *logicTest) sorted(rows [][]string, how string) (out []string) {
 
 // TestLogic runs a part of sqllogictest, whose archive GRAVEN_LOGICTEST names; deep runs take all of it.
 func TestLogic(t *testing.T) {
+	tally.FromCI(t)
 	file := os.Getenv("GRAVEN_LOGICTEST")
 	if file == "" {
 		t.Skip("skipped: GRAVEN_LOGICTEST names no archive of sqllogictest (a .tar.xz)")

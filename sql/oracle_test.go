@@ -17,6 +17,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -214,6 +215,7 @@ func show(rows []string, err error) string {
 
 // TestOracle runs statements of many kinds in both.
 func TestOracle(t *testing.T) {
+	tally.FromCI(t)
 	files, err := filepath.Glob("testdata/oracle*.sql")
 	if err != nil {
 		t.Fatal(err)

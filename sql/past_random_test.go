@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // life is what a table was at one moment.
@@ -16,6 +18,7 @@ type life struct {
 // TestRandomPast changes tables and their rows at random, and then wants each moment again: by AS OF, as the last versions
 // of the history, and as the difference to another moment.
 func TestRandomPast(t *testing.T) {
+	tally.FromCI(t)
 	for seed := range uint64(6) {
 		r := rand.New(rand.NewPCG(seed, 7))
 		k := newKit(t)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/tally"
 )
 
 func TestPlansInExplain(t *testing.T) {
@@ -41,6 +43,7 @@ func TestPlansInExplain(t *testing.T) {
 
 // TestJoinOrder requires that a join of many tables does not look up each of them for every row of the largest.
 func TestJoinOrder(t *testing.T) {
+	tally.FromCI(t)
 	const rows = 20_000
 	k, list := loadReports(t, rows)
 	for _, r := range list {
@@ -96,6 +99,7 @@ func TestTimeoutOfAScan(t *testing.T) {
 
 // TestJoinsSpill gives hash tables so little memory that nearly all rows go to a file.
 func TestJoinsSpill(t *testing.T) {
+	tally.FromCI(t)
 	k, list := loadReports(t, 1000)
 	for _, r := range list {
 		k.joinSpace.Bytes = k.db.joinBytes
@@ -194,6 +198,7 @@ func TestLotsGrowWithUse(t *testing.T) {
 
 // TestScansInChunks reads a table that is large enough for chunks, cold and kept, after changes and in the past.
 func TestScansInChunks(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	const rows = rowsBeforeNewChunks + 1000
 	k.db.memo.Columns.ChunkRows = 700

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/bind"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -72,6 +73,7 @@ func TestLongLists(t *testing.T) {
 
 // TestMemoryOfParsingAndPlanning: trees and plans count for as long as they are kept, and no longer.
 func TestMemoryOfParsingAndPlanning(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	memory := &k.db.engine.Memory
 	var taken []int64

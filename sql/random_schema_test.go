@@ -242,7 +242,8 @@ func (k *kit) entries() string {
 // TestRandomSchemas makes random tables and changes them, here and in PostgreSQL, and then asks for the past of
 // each. GRAVEN_SEED says which series is the first one.
 func TestRandomSchemas(t *testing.T) {
-	first, n := uint64(1), tally.Cases(5, 40, 1000)
+	tally.FromCI(t)
+	first, n := uint64(1), tally.RareCases(5, 20, 40, 1000)
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		first, _ = strconv.ParseUint(text, 10, 64)
 	}

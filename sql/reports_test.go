@@ -67,6 +67,7 @@ func (k *kit) measure(text string) (rows []string, cost work) {
 // TestReports runs each report at two sizes. Its answers must be PostgreSQL's, and the work must grow no faster than
 // n log n, or for a lookup hardly at all.
 func TestReports(t *testing.T) {
+	tally.FromCI(t)
 	small, factor := tally.RareCases(1000, 1000, 20_000, 20_000), tally.RareCases(5, 5, 10, 10)
 	var before []work
 	for _, size := range []int{small, factor * small} {

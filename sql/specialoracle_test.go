@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/builtin"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -140,6 +141,7 @@ func (s *specialOracle) apply(name, expr string, parameters ...types.Type) {
 // Every registered function, operator and aggregate, and every cast, gets NaN, infinities and extreme years. Infinite
 // intervals are compared only if GRAVEN_POSTGRES names a server of version 17 or later.
 func TestSpecialValuesAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := &specialOracle{kit: newKit(t), oracle: newOracle(t)}
 	_, err := s.oracle.run("SELECT interval 'infinity'")

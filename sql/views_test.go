@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"graven/internal/testkit/migrations"
+	"graven/internal/testkit/tally"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -38,6 +39,7 @@ var viewShapes = []string{
 // TestRandomViews creates views between random changes. Each must give PostgreSQL's rows after every step, also AS OF
 // that step later on, and so must its pg_get_viewdef.
 func TestRandomViews(t *testing.T) {
+	tally.FromCI(t)
 	k, o := newKit(t), newOracle(t)
 	both := func(text string) {
 		t.Helper()

@@ -8,10 +8,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestPageCodec takes every page, every cut of it and every flipped bit.
 func TestPageCodec(t *testing.T) {
+	tally.FromCI(t)
 	all := pagesOf(t)
 	accepted := 0
 	for i, data := range all {
@@ -108,6 +111,7 @@ func FuzzPage(f *testing.F) {
 // TestFlippedBitsInPages: who reads past a page that is not the one that was written
 // hears of it, whatever its checksum says.
 func TestFlippedBitsInPages(t *testing.T) {
+	tally.FromCI(t)
 	keys := keysOf("random", 60)
 	files := &shelf{}
 	good := slices.Collect(leavesIn(t, files.write(t, fill(t, keys, 20), 0, nil)))
@@ -166,6 +170,7 @@ func TestForeignPage(t *testing.T) {
 
 // TestVerifyPagesSeesDamage flips bits of every kind in pages, past the checksum.
 func TestVerifyPagesSeesDamage(t *testing.T) {
+	tally.FromCI(t)
 	keys := keysOf("random", 600)
 	files := &shelf{}
 	m := files.write(t, fill(t, keys, 100), 0, NewCache(0))

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"graven/internal/testkit/tally"
 )
 
 // shelf is files of pages in memory. It is a Source, and a PageWriter into its
@@ -181,6 +183,7 @@ func sameAnswers(t fatal, a, b Map, key, to []byte) {
 
 // TestManyPages does the same with trees of several bands, kept in few bytes.
 func TestManyPages(t *testing.T) {
+	tally.FromCI(t)
 	for _, kind := range []string{"sorted", "shuffled", "random"} {
 		t.Run(kind, func(t *testing.T) {
 			const n = 4000

@@ -42,6 +42,7 @@ func partialMap(rng *rand.Rand, most, ops int) (m Map, leaves []Leaf, keys [][]b
 // TestPartial puts many groups into many maps, and into what a Partial holds of them: it says
 // the same of every key, and comes to the same root. What it does not hold it refuses.
 func TestPartial(t *testing.T) {
+	tally.FromCI(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	groups, refused := 0, 0
 	for i := range 4000 {
@@ -97,6 +98,7 @@ func TestPartial(t *testing.T) {
 // TestPartialIsTheOnlyOne changes every bit of a Partial, cuts it anywhere, adds to it, and
 // opens it for other keys and another root.
 func TestPartialIsTheOnlyOne(t *testing.T) {
+	tally.FromCI(t)
 	rng := rand.New(rand.NewPCG(2, 2))
 	tried := 0
 	for range 60 {

@@ -93,6 +93,7 @@ func stripped(p RangeProof, r Range, aim Aim) RangeProof {
 
 // TestRanges holds proofs of many ranges of many maps against a naive reading.
 func TestRanges(t *testing.T) {
+	tally.FromCI(t)
 	rng := rand.New(rand.NewPCG(1, 1))
 	opened := map[Aim]int{}
 	for i := range 3000 {

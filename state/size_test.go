@@ -3,6 +3,8 @@ package state
 import (
 	"math"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // A path for one of a million keys of 32 bytes is to stay below pathLimit. A
@@ -16,6 +18,7 @@ const (
 )
 
 func TestPathSize(t *testing.T) {
+	tally.FromCI(t)
 	const n = million / 10
 	limit := pathLimit - stepLimit*int(math.Ceil(1.4405*math.Log2(million/n)))
 	for _, kind := range []string{"sorted", "random"} {

@@ -23,6 +23,7 @@ var plain = &syscall.Credential{Uid: 23001, Gid: 23001}
 
 // TestAttack lets somebody take over a worker and do what he can.
 func TestAttack(t *testing.T) {
+	tally.FromCI(t)
 	each := perWriter
 	if testing.Short() {
 		each = enough
@@ -47,6 +48,7 @@ func TestAttack(t *testing.T) {
 
 // TestTwin lets the same attacks succeed where workers are not confined, and all have one user.
 func TestTwin(t *testing.T) {
+	tally.FromCI(t)
 	user := plain
 	if os.Getuid() != 0 {
 		user = nil
@@ -71,7 +73,7 @@ func TestTwin(t *testing.T) {
 		if s.read(t) != "" {
 			t.Error("nobody has read a file of another tenant")
 		} else {
-			t.Log("this file system does not note when a file is read")
+			tally.SkipCheck(t, "this file system does not note when a file is read")
 		}
 	}
 	tally.Add(t, tally.PlantedBugs, done)

@@ -58,6 +58,7 @@ func TestCutAtEveryOffset(t *testing.T) {
 
 // TestWithinFivePercent counts every byte on a line that breaks all the time, in large values too.
 func TestWithinFivePercent(t *testing.T) {
+	tally.FromCI(t)
 	const readings, small, large = 3000, 40, 3 << 20
 	for _, way := range []string{"push", "pull"} {
 		edge, centre := newEdge(t, fsx.NewMem()), siteOn(t, fsx.NewMem())

@@ -89,6 +89,7 @@ func holds(t *testing.T, disk fsx.Disk, events []any, desc string) {
 // TestCrash: after a power cut at any point of its life a witness has the keys that it told of and
 // cosigns neither a second root for a size nor an older one.
 func TestCrash(t *testing.T) {
+	tally.FromCI(t)
 	mem, states := fsx.NewMem(), 0
 	mem.Record()
 	lives(t, mem, func(s said) { mem.Mark(s) })

@@ -23,6 +23,7 @@ import (
 	"graven/client"
 	_ "graven/client/sqldriver" // database/sql gets to know "graven"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/server"
 	"graven/server/ledgerpb"
@@ -202,6 +203,7 @@ func fill(t testing.TB, db *databasesql.DB) {
 
 // TestQueries asks all kinds of things, and gets what the server's own SQL says.
 func TestQueries(t *testing.T) {
+	tally.FromCI(t)
 	s := newScene(t)
 	db := s.open()
 	fill(t, db)

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // run runs a command in dir with additional variables, and returns its output.
@@ -84,9 +85,7 @@ func (c checkout) serve(t *testing.T) []string {
 
 // TestClients runs everything that needs the graven program.
 func TestClients(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the suites and packages of the clients take about a minute; make test-clients runs them")
-	}
+	tally.FromCI(t)
 	c := newCheckout(t)
 	for name, test := range map[string]func(*testing.T){
 		"python suite":     c.pythonSuite,

@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // checkSummary fails unless a suite's output says that tests ran, and reports skipped ones as missing.
@@ -16,7 +18,7 @@ func checkSummary(t *testing.T, output, ran, skipped string) {
 	}
 	t.Log(count)
 	for _, skip := range regexp.MustCompile(skipped).FindAllString(output, -1) {
-		t.Log(skip)
+		tally.SkipCheck(t, skip)
 		// Public test files are not part of the repository, so nothing can install them.
 		if !strings.Contains(skip, "not beside the repository") {
 			Missing(t, "something that the suite needs")

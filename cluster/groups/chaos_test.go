@@ -17,8 +17,9 @@ var (
 // TestChaos lets clusters live through crashes, cut networks, changes of members, cut logs and
 // nodes that fall behind. The judge says what must hold.
 func TestChaos(t *testing.T) {
+	tally.FromCI(t)
 	if *seeds == 0 {
-		*seeds = tally.Cases(6, 24, 500)
+		*seeds = tally.RareCases(6, 12, 24, 500)
 	}
 	for _, nodes := range []int{3, 5} {
 		var total counts

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/wal"
 )
 
@@ -225,6 +226,7 @@ func TestDead(t *testing.T) {
 // TestLogStaysSmall writes into one group among quiet ones, and restarts again and again: old files
 // are held by the quiet ones, whose entries must move.
 func TestLogStaysSmall(t *testing.T) {
+	tally.FromCI(t)
 	c := newTrio(t, 1)
 	const quiet = 40
 	for g := range GroupID(quiet + 1) {

@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/envelope"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // bin is a temporary folder for the programs, the guest and its cache. The tests share them.
@@ -60,9 +61,7 @@ func cache() string {
 // needGuest builds graven, graven-envelope and the guest, once.
 func needGuest(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("building and compiling the guest takes half a minute; make test-faults runs this one")
-	}
+	tally.FromCI(t)
 	if failure := build(); failure != "" {
 		t.Fatal(failure)
 	}

@@ -12,6 +12,7 @@ import (
 // TestKillAdopt: kill -9 while a restored vault is adopted. Either nothing was adopted or
 // all of it was; the next adopt ends what was begun, with one new epoch.
 func TestKillAdopt(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	store, backup := filepath.Join(dir, "store"), filepath.Join(dir, "backup")

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 
@@ -17,6 +18,7 @@ func (s *storeSession) lacks(text, part string) {
 }
 
 func TestVaultSettingNamesTheVaultsLeftOut(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "backup b")
 	s.must(os.WriteFile("s/graven.toml", []byte("vault = 'hr'\n"), 0o644))

@@ -15,6 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/reads"
 )
@@ -157,6 +158,7 @@ func TestCheckAndRepairCoverEveryVault(t *testing.T) {
 }
 
 func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	for _, name := range []string{"lost+found", "System Volume Information", "$RECYCLE.BIN", ".Spotlight-V100"} {
 		s.must(os.MkdirAll(filepath.Join("b", name), 0o755))
@@ -216,6 +218,7 @@ func TestBackupAndRestoreCoverEveryVault(t *testing.T) {
 }
 
 func TestStreamCoversEveryVault(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "snapshot make --vault finance") // damage in a sealed block is found in mid-copy
 	s.do(0, "backup - -o json")

@@ -17,6 +17,7 @@ import (
 	"graven/cosign/timestamps"
 	"graven/internal/testkit/anchortest"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 )
@@ -55,6 +56,7 @@ func expectRun(t *testing.T, code int, text string, words ...string) string {
 }
 
 func TestDocsAnchoring(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	authority := newStampAuthority(t)
 	docsTest(t, "docs/prove/anchoring.md", "127.0.0.1:7411", freeAddress(t), "https://tsa.example.com/tsr", authority.url, "TEST_ROOT", authority.root)

@@ -24,6 +24,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/merkle"
 	"graven/proof"
@@ -34,6 +35,7 @@ import (
 )
 
 func TestDocsAudit(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/audit.md")
 }
@@ -47,6 +49,7 @@ type audited struct {
 // TestAuditKilled: an auditor that is killed at any time accuses nobody, and replays nothing again of
 // which it has told.
 func TestAuditKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	store, err := local.Create(t.Context(), t.TempDir(), graven.CreateOptions{}, graven.Options{})
 	if err != nil {

@@ -52,6 +52,7 @@ func files(t *testing.T, dir string, but ...string) (names []string) {
 // TestKillBackup: kill -9 while a backup, a restore and a repair are under way.
 // The next one goes well, and nothing is left over.
 func TestKillBackup(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	store, target, twin := filepath.Join(dir, "store"), filepath.Join(dir, "copy"), filepath.Join(dir, "twin")

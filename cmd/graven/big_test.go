@@ -21,6 +21,7 @@ import (
 // tree. It takes a part of the Go distribution, with GRAVEN_RELEASE all of it, with GRAVEN_DEEP
 // all of /usr, or the tree that GRAVEN_BIG names.
 func TestBigRoundTrip(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: a child's peak memory includes that of this process.
 	source := os.Getenv("GRAVEN_BIG")
 	switch {

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 	"graven/internal/util/spool"
 )
 
@@ -60,6 +61,7 @@ func locallyAndServed(t *testing.T, test func(s laneScene, remote bool)) {
 }
 
 func TestBoundWrites(t *testing.T) {
+	tally.FromCI(t)
 	locallyAndServed(t, func(s laneScene, remote bool) {
 		s.do("early", "put charts/bob/early", 0, "")
 		s.bindAll()
@@ -95,6 +97,7 @@ func TestBoundWrites(t *testing.T) {
 }
 
 func TestWarningsAndReasonsOfWrites(t *testing.T) {
+	tally.FromCI(t)
 	locallyAndServed(t, func(s laneScene, remote bool) {
 		s.do("", "retention set people --encrypt", 0, "")
 		h, _ := s.atHome(remote)
@@ -134,6 +137,7 @@ func TestWarningsAreBounded(t *testing.T) {
 }
 
 func TestBoundLaneWrites(t *testing.T) {
+	tally.FromCI(t)
 	locallyAndServed(t, func(s laneScene, remote bool) {
 		s.do("", "L lane init --home $D/store", 0, "")
 		s.do(boundSecret, "L put charts/ann/1 --reason visit", 0, "")

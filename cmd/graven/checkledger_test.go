@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 
@@ -32,6 +33,7 @@ func (s *storeSession) rollBack(vault string) {
 }
 
 func TestLostRecordsAreDamageHoweverTheStoreOpens(t *testing.T) {
+	tally.FromCI(t)
 	ways := map[string]func(*storeSession){
 		"writable":    func(*storeSession) {},
 		"held":        func(s *storeSession) { s.holdStore("s") },
@@ -105,6 +107,7 @@ func TestVaultThatIsBeingWrittenMayLag(t *testing.T) {
 }
 
 func TestCopyWithTheMarkOfAShutdownMayLag(t *testing.T) {
+	tally.FromCI(t)
 	for _, vault := range []string{"finance", "finance.reads"} {
 		t.Run(vault, func(t *testing.T) {
 			s := newStoreSession(t)
@@ -145,6 +148,7 @@ func TestKnownRollbackOutlastsLaterWrites(t *testing.T) {
 }
 
 func TestAdviceAfterARollbackWorks(t *testing.T) {
+	tally.FromCI(t)
 	for _, vault := range []string{"finance", "finance.reads"} {
 		t.Run(vault, func(t *testing.T) {
 			s := newStoreSession(t)

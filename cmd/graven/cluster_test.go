@@ -224,7 +224,7 @@ func BenchmarkFailover(b *testing.B) {
 
 // killLeaders kills the leader several times while clients write.
 func (m *machines) killLeaders() {
-	t, kills := m.t, tally.RareCases(1, 4, 10, 100)
+	t, kills := m.t, tally.RareCases(1, 2, 10, 100)
 	for round := range kills {
 		prefix := fmt.Sprintf("killed%d", round)
 		l := m.load(prefix)

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // TestSignedMembers switches three processes to signed changes, mistypes an address, renews
 // certificates, and replaces a node under its old name.
 func TestSignedMembers(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	authority := "--authority=" + m.path("tickets/authority")

@@ -13,6 +13,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // at runs a command against a node, and returns its exit code and all that it printed.
@@ -66,6 +67,7 @@ func (m *machines) filesMatching(match func(content []byte) bool) (names []strin
 
 // TestClusterRetention runs the commands of retention against three processes, of which one is down for the shred.
 func TestClusterRetention(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	const plain = "a plaintext to search for"

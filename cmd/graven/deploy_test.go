@@ -30,6 +30,7 @@ import (
 	"graven/cosign/anchors"
 	"graven/internal/service/ingest/postgres"
 	"graven/internal/testkit/anchortest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/mirror"
 	"graven/proof"
@@ -183,6 +184,7 @@ func TestDockerfile(t *testing.T) {
 
 // TestUnit: systemd understands the units, and gives the server the time to end that it takes.
 func TestUnit(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	if patience, err := time.ParseDuration(unit(t, "TimeoutStopSec")[0] + "s"); err != nil || patience < 2*serve.EndWithin {
 		t.Errorf("systemd waits %v for a server that may take %v, and then closes its store: %v", patience, serve.EndWithin, err)
@@ -280,6 +282,7 @@ func metricsOf(expr string) (names []string) {
 
 // TestWatching: alerts and dashboard ask for metrics that there are.
 func TestWatching(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	var alerts struct {
 		Groups []struct {

@@ -1,8 +1,13 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"graven/internal/testkit/tally"
+)
 
 func TestDocsAccess(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/operate/access.md", 9)
 }

@@ -1,8 +1,13 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"graven/internal/testkit/tally"
+)
 
 func TestDocsAuditPackage(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/audit-package.md")
 }

@@ -8,10 +8,13 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestDocsRecipes runs each page of docs/recipes in an empty directory of its own.
 func TestDocsRecipes(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	recipes := map[string]struct {
 		least int // commands

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // eventStore is a new store in a folder of its own.
@@ -76,6 +77,7 @@ func (s *eventStore) await(p *proctest.Process, expected string) {
 }
 
 func TestDocsEvents(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/build/events.md")
 }
@@ -83,6 +85,7 @@ func TestDocsEvents(t *testing.T) {
 func sortedLines(text string) string { return strings.Join(slices.Sorted(strings.Lines(text)), "") }
 
 func TestEventSearchesEqualJQ(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	if _, err := exec.LookPath("jq"); err != nil {
 		t.Skip("it needs jq")
@@ -215,6 +218,7 @@ func TestEventsOfAnOpenPipeAreCommittedAndFollowed(t *testing.T) {
 }
 
 func TestFollowedFileSurvivesRotationsAndKills(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	var all string
@@ -310,6 +314,7 @@ func TestFollowedFileSurvivesRotationsAndKills(t *testing.T) {
 }
 
 func TestFollowerTellsRotatedFilesFromOthers(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	var all string
@@ -376,6 +381,7 @@ func TestFollowerTellsRotatedFilesFromOthers(t *testing.T) {
 }
 
 func TestEventsTakeTheClassOfEachBinding(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for _, remote := range []bool{false, true} {
 		s := newEventStore(t)

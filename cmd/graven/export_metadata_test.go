@@ -10,11 +10,13 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/internal/testkit/tally"
 )
 
 // TestTreeComesBack: a tree with links, empty folders, executables and paths that changed their type
 // is equal after import and export, in a new folder and over an earlier export.
 func TestTreeComesBack(t *testing.T) {
+	tally.FromCI(t)
 	for _, flags := range []string{"--metadata", "--metadata --delete"} {
 		t.Run(flags, func(t *testing.T) { localAndRemote(t, func(l *treeLab) { treeComesBack(l, flags) }) })
 	}

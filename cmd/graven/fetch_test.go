@@ -16,10 +16,12 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/savedtest"
+	"graven/internal/testkit/tally"
 	"graven/proof/custody"
 )
 
 func TestDocsFederation(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/build/federation.md", "127.0.0.1:7410", freeAddress(t), "127.0.0.1:7411", freeAddress(t))
 }

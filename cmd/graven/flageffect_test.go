@@ -133,6 +133,7 @@ var unseenFlags = map[string]string{
 // change, so this also finds a row of flagUses that claims too much, and with it a flag that the help
 // lists in vain.
 func TestEveryFlagHasAnEffect(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: the signer sets the process's umask.
 	fixture := newFlagFixture(t)
 	cli.Must(os.WriteFile(filepath.Join(string(fixture), "rows.csv"), []byte("id,name\n1, a\n2,a\n"), 0o600))

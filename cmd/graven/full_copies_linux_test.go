@@ -125,6 +125,7 @@ func mustCheck(t *testing.T, store string, args ...string) {
 // TestDiskFullOfCopies: backup, restore and sync meet a disk that becomes full half-way,
 // where there is nothing yet, and where something older or other is.
 func TestDiskFullOfCopies(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: a child of another test could keep the disk busy.
 	disk := smallDisk(t)
 	dir := t.TempDir()

@@ -14,6 +14,7 @@ import (
 // TestDiskFull: a full disk refuses a write with a code of its own and harms
 // nothing, and the refusal ends by itself when there is room.
 func TestDiskFull(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: a child of another test could keep the disk busy.
 	mount := t.TempDir()
 	if err := syscall.Mount("graven-test", mount, "tmpfs", 0, "size=24m"); err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // imageUser is the user and the group of deploy/Dockerfile.
@@ -55,6 +57,7 @@ func imageRoot(t *testing.T) string {
 // TestImageTemporaryFiles runs commands that need temporary files with only the
 // environment and the directories of the container image.
 func TestImageTemporaryFiles(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: a child of another test could keep the copied program open for writing.
 	root := imageRoot(t)
 	env := dockerfile(t, "ENV")

@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/data"
 	"graven/cmd/graven/internal/sqlcmd/sqlscript"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -65,6 +66,7 @@ func inputForms(text string) map[string]string {
 }
 
 func TestInputForms(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: apply sets the process's memory limit.
 	s := newScratchStore(t)
 	s.ok("", "put", "a")
@@ -145,6 +147,7 @@ func (e *endlessInput) Read(p []byte) (n int, err error) {
 }
 
 func TestEndlessInput(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: apply sets the process's memory limit.
 	same := func(text string) func(int) []byte {
 		b := []byte(text)

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestLaneBackupAndRestore(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newLaneScene(t)
 	const home, device = "--store $D/home2 ", "--store $D/laptop2 "

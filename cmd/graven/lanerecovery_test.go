@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 
@@ -30,6 +31,7 @@ func (s laneScene) change(pattern string, edit func([]byte) []byte) string {
 }
 
 func TestLaneImportOfRefusedCopy(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newLaneScene(t)
 	for _, key := range []string{"changed", "deleted", "disputed", "dropped"} {
@@ -97,6 +99,7 @@ func TestLaneImportFailsIfItSkips(t *testing.T) {
 }
 
 func TestLaneDamagedFolder(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newLaneScene(t)
 	cli.Must(os.Mkdir(filepath.Join(s.dir, "usb"), 0o700))

@@ -8,9 +8,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestDocsLanes(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/build/lanes.md", 38)
 }
@@ -55,6 +57,7 @@ func (s laneScene) do(in, line string, code int, text string) string {
 }
 
 func TestLaneWritesAndRefusals(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newLaneScene(t)
 	s.do("", "retention set people --encrypt", 0, "")
@@ -110,6 +113,7 @@ func TestLaneWritesAndRefusals(t *testing.T) {
 
 // TestLaneThroughServer carries a folder to a home that is being served, and merges with limited rights.
 func TestLaneThroughServer(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newLaneScene(t)
 	s.save("merger", s.do("", "grant merger --role read --role append --role audit", 0, ""))

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 const loadSample = "id,name,zip,price,born\n1,Müller,01234,12.50,2021-03-04\n2,\"plum, dried\",20095,-1234.56,2020-12-31\n3,\"a \"\"b\"\"\",80331,,1999-01-15\n"
@@ -39,6 +40,7 @@ func TestLoadForms(t *testing.T) {
 }
 
 func TestLoadQuestions(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (id int, day date, at timestamptz, n numeric, tags text[], note text DEFAULT 'none')")
@@ -118,6 +120,7 @@ func TestLoadQuestions(t *testing.T) {
 
 // TestLoadReportsGuesses also follows the advice of each note or error, which must then be gone.
 func TestLoadReportsGuesses(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE old (a numeric, b text); CREATE TABLE coarse (cents numeric(6,2), whole numeric(6), at timestamp(0))")
@@ -226,9 +229,7 @@ func TestLoadRecognizesRows(t *testing.T) {
 // TestLoadKilled kills a load as soon as it has committed more rows, until it completes.
 func TestLoadKilled(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("it starts several processes")
-	}
+	tally.FromCI(t)
 	const rows = 3000
 	s := newScratchStore(t)
 	text := "n\n"

@@ -10,11 +10,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 // TestMan: each command has a page with what it says of itself, the same at each run, and man
 // has nothing against it.
 func TestMan(t *testing.T) {
+	tally.FromCI(t)
 	first, second := filepath.Join(t.TempDir(), "man"), t.TempDir()
 	mustRun(t, "", "man", first)
 	t.Setenv("SOURCE_DATE_EPOCH", "1") // another day

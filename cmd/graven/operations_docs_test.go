@@ -1,9 +1,14 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"graven/internal/testkit/tally"
+)
 
 // TestDocsOperationPages runs the transcripts of the short pages on operating a store.
 func TestDocsOperationPages(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for page, least := range map[string]int{
 		"operate/rotation": 20, "operate/snapshots": 6, "operate/rescue": 6, "operate/service": 2,
@@ -15,6 +20,7 @@ func TestDocsOperationPages(t *testing.T) {
 
 // TestDocsKeys runs shell blocks, because the signer has to run in the background.
 func TestDocsKeys(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/operate/keys.md")
 }

@@ -11,11 +11,13 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // TestPassphraseAtTerminal: who writes is asked, and what he types is not shown. New keys are
 // encrypted with it, too.
 func TestPassphraseAtTerminal(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	store, pass := filepath.Join(dir, "store"), filepath.Join(dir, "pass")

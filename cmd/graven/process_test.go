@@ -105,6 +105,7 @@ func holds(t *testing.T, store string, receipts []receipt) {
 // TestKill: kill -9 at several moments of an import. The store opens, checks,
 // and holds what every receipt said; the next import goes on.
 func TestKill(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := sourceTree(t, 3000)
 	store := filepath.Join(t.TempDir(), "store")
@@ -155,6 +156,7 @@ func sameExport(t *testing.T, store, dir, prefix string, more ...string) {
 // TestInterrupt: a first signal ends an import between two transactions; what
 // was acknowledged is there, nothing is torn, and the next import goes on.
 func TestInterrupt(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := sourceTree(t, 1200)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
@@ -237,6 +239,7 @@ func TestBrokenPipe(t *testing.T) {
 
 // TestDenied: another user may not write, and is told so; what may be read, is.
 func TestDenied(t *testing.T) {
+	tally.FromCI(t)
 	// Not parallel: a child of another test could keep the copied program open for writing.
 	if os.Getuid() != 0 {
 		t.Skip("only root can run a command as another user")

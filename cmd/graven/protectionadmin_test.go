@@ -9,6 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/retain"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 
@@ -55,6 +56,7 @@ func (v adminVault) as(actor string, code int, line string, texts ...string) str
 }
 
 func TestAdminBindingsAndCoverage(t *testing.T) {
+	tally.FromCI(t)
 	setup := []string{
 		"put charts/ann/old $FILE", "append $FILE", "retention set plain", "retention set kept --keep 1y --encrypt",
 		"sql CREATE TABLE gone (id int PRIMARY KEY); INSERT INTO gone VALUES (1); CREATE TABLE early (id int PRIMARY KEY); INSERT INTO early VALUES (1), (2)",
@@ -107,6 +109,7 @@ func TestAdminBindingsAndCoverage(t *testing.T) {
 }
 
 func TestAdminErasureNamesWhatRemains(t *testing.T) {
+	tally.FromCI(t)
 	setup := []string{
 		"put c/east/ann/old $FILE", "put c/west/ann $FILE", "put c/west/ann-marie/old $FILE", "put c/top $FILE",
 		"retention bind people --prefix c/ --subject-segment 3", "put c/east/ann/new $FILE",
@@ -129,6 +132,7 @@ func TestAdminErasureNamesWhatRemains(t *testing.T) {
 }
 
 func TestAdminApprovals(t *testing.T) {
+	tally.FromCI(t)
 	setup := []string{"put a $FILE --class people --data-subject ann", "retention set trades --keep 2y", "hold place m --key b --reason subpoena"}
 	inStoreAndServer(t, setup, func(v adminVault, served bool) {
 		if served {

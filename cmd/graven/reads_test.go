@@ -22,6 +22,7 @@ import (
 // TestReadsKilled: a server is killed while many read. Whatever they have got is in the read ledger, and under the number that
 // their receipts say.
 func TestReadsKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	readsKilled(t, "strict")
 }
@@ -29,6 +30,7 @@ func TestReadsKilled(t *testing.T) {
 // TestBoundedReadsKilled: the same, where answers may leave ahead. What the ledger lacks it knows of: how much of each life of
 // the server at most, and when.
 func TestBoundedReadsKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	readsKilled(t, "bounded")
 }

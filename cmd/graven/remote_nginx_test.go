@@ -21,6 +21,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 	"graven/server/ledgerpb"
@@ -114,6 +115,7 @@ func (s *nginxSite) graven(args ...string) string {
 }
 
 func TestNginx(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := startNginxSite(t)
 	setEnv(t, "GRAVEN_TOKEN", s.token+"\r") // as $(cat token) leaves a file with CRLF

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 // archivingSetup starts a bucket and makes a recovery key. run uses a store in dir, and requires an exit code and some output.
@@ -40,6 +41,7 @@ func archivingSetup(t *testing.T) (dir, public string, run func(store string, co
 
 // TestKeyBackupMissesRotations follows the messages of a restore until the vault is written and archived again.
 func TestKeyBackupMissesRotations(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	_, public, run := archivingSetup(t)
 	const archive, restore = "backup s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"
@@ -66,6 +68,7 @@ func TestKeyBackupMissesRotations(t *testing.T) {
 }
 
 func TestEarlierBackupGetsLaterShreds(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir, public, run := archivingSetup(t)
 	const archive, restore = "backup s3://main/first", "restore s3://main/first --key-backup keys --recovery-key private"

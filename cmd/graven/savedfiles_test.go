@@ -14,6 +14,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/savedtest"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 )
 
@@ -97,6 +98,7 @@ func (d savedDesk) command(line string) func() (string, error) {
 }
 
 func TestSavedFiles(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	d := newSavedDesk(t)
 	d.save("old.vkey", d.load("log.vkey"))
@@ -144,6 +146,7 @@ func TestSavedFiles(t *testing.T) {
 }
 
 func TestArmoredProofs(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	d := newSavedDesk(t)
 	d.must("policy set --key alice=@./alice.vkey")
@@ -176,11 +179,13 @@ func TestWitnessesAsCSV(t *testing.T) {
 }
 
 func TestDocsProofsByHand(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/spec/proofs-by-hand.md")
 }
 
 func TestDocsLogWithJQ(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/spec/log-with-jq.md")
 }

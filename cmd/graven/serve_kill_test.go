@@ -29,6 +29,7 @@ func TestServeKilled(t *testing.T) {
 
 // TestSignerKilled: the same, and the process that has the keys is killed while the server writes on.
 func TestSignerKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	serveKilled(t, true)
 }

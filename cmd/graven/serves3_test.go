@@ -74,6 +74,7 @@ func serveS3(t *testing.T, store string) (*proctest.Process, serving) {
 // TestS3Killed kills a server while clients put objects. Every acknowledged object is there afterwards,
 // and any other is whole or absent. The access key outlasts the server and its token.
 func TestS3Killed(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	const writers = 4
 	rounds := tally.Cases(1, 4, 50)
@@ -149,6 +150,7 @@ func TestS3Killed(t *testing.T) {
 }
 
 func TestS3InCluster(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	at := func(node string) string { return m.nodes[node].s3 + "/main/" }

@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/internal/testkit/tally"
 	"graven/proof/tsa/tsatest"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -100,6 +101,7 @@ func allStamped(out string) bool {
 
 // TestClusterTimestamps lets the schedule outlive a leader, and asks a follower for everything else.
 func TestClusterTimestamps(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := newMachines(t, "a", "b", "c")
 	url, root := loopbackAuthority(t)

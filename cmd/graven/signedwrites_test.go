@@ -14,6 +14,7 @@ import (
 	"testing/iotest"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -176,6 +177,7 @@ func (v *signingVault) prepare() {
 }
 
 func TestEveryWriteCanBeSigned(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for _, way := range []string{"store", "server"} {
 		t.Run(way, func(t *testing.T) {

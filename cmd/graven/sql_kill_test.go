@@ -34,6 +34,7 @@ func serveSQL(t *testing.T, store string) (address string, kill func()) {
 // TestSQLKilled kills a server again and again while clients move money between accounts with SQL. Of what was
 // committed nothing is missing, and nothing is half there: what each account has follows from the list of moves.
 func TestSQLKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	const writers, accounts, each = 6, 8, 100
 	rounds := tally.Cases(2, 5, 60)

@@ -1,13 +1,19 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"graven/internal/testkit/tally"
+)
 
 func TestDocsSQLHistory(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/build/sql-history.md", 20)
 }
 
 func TestDocsSQLTransactions(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/reference/sql-transactions.md", 3)
 }

@@ -9,6 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/testkit/tally"
 )
 
 // adviceFollower runs the commands that a status advises, as they are printed.
@@ -73,6 +74,7 @@ func (f *adviceFollower) followAll(kinds ...string) {
 }
 
 func TestStatusAdviceWorks(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "vault", "create", "second")

@@ -23,6 +23,7 @@ import (
 // TestKillSync: kill -9 at several moments of syncs. The next sync goes on, nothing
 // is lost or left over, and in the end the mirror has its source's bytes.
 func TestKillSync(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := sourceTree(t, 1500)
 	from, to := filepath.Join(t.TempDir(), "from"), filepath.Join(t.TempDir(), "to")
@@ -85,6 +86,7 @@ func TestKillSync(t *testing.T) {
 
 // TestMistakesWithCopies: a slip is named with advice that can be followed, and makes no store.
 func TestMistakesWithCopies(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	edge := filepath.Join(dir, "edge")

@@ -10,10 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestTenantBackups loses a tenant whose only backup of a value is the one at its worker's stop, and serves it again.
 func TestTenantBackups(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }

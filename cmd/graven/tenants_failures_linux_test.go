@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // TestTenantConnections lets a confined worker reach a time-stamp authority only once the operator allows it.
@@ -45,6 +46,7 @@ func TestTenantConnections(t *testing.T) {
 
 // TestTenantHangs stops a worker. A request that waits for it is answered by the next one.
 func TestTenantHangs(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := startTenants(t, []string{"acme"}, nil, "--worker-timeout", "1s")
 	m.await(t, "/t/acme/readyz", http.StatusOK)

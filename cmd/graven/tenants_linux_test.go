@@ -405,6 +405,7 @@ func TestDeployedTenants(t *testing.T) {
 
 // TestTenantFull fills the disk of one tenant. The others write on, and so does he when there is room.
 func TestTenantFull(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := startTenants(t, []string{"acme"}, nil)
 	folder := filepath.Join(m.folder, "full")

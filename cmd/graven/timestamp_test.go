@@ -23,6 +23,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/proof/evidence"
 	"graven/proof/tsa"
@@ -78,6 +79,7 @@ func wantNoFile(t *testing.T, name string) {
 }
 
 func TestDocsEvidence(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	first, second := newStampAuthority(t), newStampAuthority(t)
 	docsTest(t, "docs/prove/evidence.md",

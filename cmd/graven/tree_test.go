@@ -13,6 +13,7 @@ import (
 // again: identical, now and as it was before a change; a second import writes
 // nothing.
 func TestGoTree(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	src, least := filepath.Join(goroot(t), "src"), 10_000
 	if !tally.Release() {

@@ -7,10 +7,12 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 // TestCopiesOfAnUnrecoveredVault copies a vault that has crashed, and whose signing key is elsewhere.
 func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.must(os.Rename("s/vaults/main/meta/keys/priv", "keys"))
 	copies := func(when string, want bool) {

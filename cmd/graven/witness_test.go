@@ -180,12 +180,14 @@ func (l *watched) submitAll(t *testing.T, p *tlog.Peer, way int) {
 // TestWitnessKilled: a witness is killed again and again while two logs, each with two histories, want
 // signatures. No size ever gets two roots, none is cosigned behind a greater one, and all are of one history.
 func TestWitnessKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	watcherKilled(t, "witness")
 }
 
 // TestMirrorKilled is the same for a mirror, which behind each kill also has all entries that it signed for.
 func TestMirrorKilled(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	watcherKilled(t, "mirror")
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/sql/proven"
@@ -228,6 +229,7 @@ func attacks(t *testing.T) []vector {
 }
 
 func TestAttacks(t *testing.T) {
+	tally.FromCI(t)
 	needNode(t, 0)
 	runNode(t, "differential.js", attacks(t)...)
 }

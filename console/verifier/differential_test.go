@@ -208,6 +208,7 @@ func recordVectors(t *testing.T, n int) (all []vector) {
 
 // TestAgreesWithGo wants the same verdict of both verifiers, and of what they accept the same content.
 func TestAgreesWithGo(t *testing.T) {
+	tally.FromCI(t)
 	needNode(t, tally.RareCases(500, 2_000, 8_000, 48_000))
 	rounds := tally.RareCases(1, 4, usualRounds, 6*usualRounds)
 	all := append(proofVectors(t, rounds), recordVectors(t, 300*rounds)...)
@@ -230,6 +231,7 @@ func TestAgreesWithGo(t *testing.T) {
 
 // TestDeletedChecks measures what the vectors of a usual run are worth: see testdata/deleted.js.
 func TestDeletedChecks(t *testing.T) {
+	tally.FromCI(t)
 	if tally.Cases(0, 0, 1) == 0 {
 		t.Skip("only with GRAVEN_DEEP=1")
 	}

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/encryption"
 )
 
 // TestEncryptedValues has JavaScript verify what Go has encrypted, and refuse other plaintexts and keys.
 func TestEncryptedValues(t *testing.T) {
+	tally.FromCI(t)
 	needNode(t, 0)
 	data := encryption.DataKey{ID: encryption.KeyID{1, 2, 0xfe}, Secret: [32]byte{3, 0x80}}
 	var inputs []object

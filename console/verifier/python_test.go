@@ -14,6 +14,7 @@ import (
 
 // TestPythonAgreesWithGo gives the verifier of the Python client the files that the JavaScript verifier gets.
 func TestPythonAgreesWithGo(t *testing.T) {
+	tally.FromCI(t)
 	const client = "../../clients/python"
 	pythons := []string{"/usr/bin/python3", "python3"}
 	usable := slices.IndexFunc(pythons, func(python string) bool {

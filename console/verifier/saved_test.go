@@ -96,6 +96,7 @@ func (l *ledger) forgery(t *testing.T, file string) vector {
 
 // TestSavedForms tries every kind of proof, a checkpoint and a key in every form, in Go and in JavaScript.
 func TestSavedForms(t *testing.T) {
+	tally.FromCI(t)
 	c := &savedCases{t: t}
 	for seed := range uint64(tally.Cases(1, 4, 20)) {
 		l := newLedger(seed, "")

@@ -52,12 +52,14 @@ func runNode[T any](t *testing.T, script string, inputs ...T) {
 }
 
 func TestFormatSamples(t *testing.T) {
+	tally.FromCI(t)
 	needNode(t, 0)
 	runNode[any](t, "golden.js")
 }
 
 // TestEd25519EdgeCases holds keys and signatures on which libraries differ against package proof.
 func TestEd25519EdgeCases(t *testing.T) {
+	tally.FromCI(t)
 	needNode(t, 0)
 	raw, err := os.ReadFile("../../../shared/vectors/ed25519vectors.json")
 	if errors.Is(err, fs.ErrNotExist) {
@@ -80,6 +82,7 @@ func TestEd25519EdgeCases(t *testing.T) {
 
 // TestAPI gives testdata/api.js two histories that one key has signed and handed over.
 func TestAPI(t *testing.T) {
+	tally.FromCI(t)
 	needNode(t, 0)
 	var logs []object
 	for seed := uint64(0); len(logs) < 2; seed++ {

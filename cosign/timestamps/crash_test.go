@@ -87,6 +87,7 @@ func closedWithValues(t *testing.T) (*fixture, *fsx.Mem) {
 
 // TestCrashesWhileStamping cuts the power after every disk operation of a stamp and of both kinds of renewal.
 func TestCrashesWhileStamping(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	f, mem := closedWithValues(t)
 	mem.Record()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/internal/testkit/tally"
 	"graven/record/stamping"
 )
 
@@ -20,6 +21,7 @@ type expected struct {
 
 // TestEveryValueThroughRandomRenewals compares the evidence of all values with a model, after each of some random steps.
 func TestEveryValueThroughRandomRenewals(t *testing.T) {
+	tally.FromCI(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			f, random := newFixture(t), rand.New(rand.NewPCG(seed, 37))

@@ -22,6 +22,7 @@ import (
 
 // TestBalancer sends each request to another node than the one before. The last row stops a node.
 func TestBalancer(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program := proctest.Program(t)
 	for _, d := range deployments {

@@ -10,15 +10,14 @@ import (
 	"testing"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/signer/device/devicetest"
 )
 
 // TestKeyDevices has sites of its own, because every node needs a signer.
 func TestKeyDevices(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts many processes")
-	}
+	tally.FromCI(t)
 	program := proctest.Program(t)
 	for _, d := range deployments {
 		if d.tenant != d.replicated { // interop covers a single server

@@ -20,6 +20,7 @@ import (
 
 // TestTotalLoss runs every command of docs/operate/disaster-recovery.md as it is printed there.
 func TestTotalLoss(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program := proctest.Program(t)
 	page, err := os.ReadFile("../../docs/operate/disaster-recovery.md")

@@ -24,6 +24,7 @@ const relpVault, relpStream = "expiry", "relp"
 
 // TestEvents checks what only event streams promise. TestRules and TestProtection have the rest.
 func TestEvents(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program := proctest.Program(t)
 	for _, d := range deployments[:tally.RareCases(1, 3, 4, 4)] {

@@ -36,6 +36,7 @@ var smallEviction = evictionSize{values: 6, each: 1 << 20, above: 3 << 19}
 // TestClusterFourTimesItsDisks lets three nodes evict, and replaces one. Devices push before and after that. With
 // GRAVEN_RELEASE=1 the disks are small file systems, the vault is four times as large as one, and there are 100 devices.
 func TestClusterFourTimesItsDisks(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	size := smallEviction
 	size.devices = 2
@@ -56,6 +57,7 @@ func TestClusterFourTimesItsDisks(t *testing.T) {
 }
 
 func TestTenantsEvict(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for _, d := range deployments {
 		if !d.tenant || d.replicated && !tally.Release() {

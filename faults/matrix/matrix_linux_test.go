@@ -12,6 +12,7 @@ import (
 
 	"graven/client"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -55,6 +56,7 @@ var features = []struct {
 // TestFeatures uses every feature in every kind of deployment, while the servers run. In a cluster it
 // sends commands to a follower, and looks for their effect on every node.
 func TestFeatures(t *testing.T) {
+	tally.FromCI(t)
 	program := proctest.Program(t)
 	for _, d := range deployments {
 		t.Run(d.name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // pgbenchTables are those of pgbench --initialize, with few accounts.
@@ -111,9 +112,7 @@ func (c *cell) terms() (sum uint64) {
 // TestPgbenchThroughAllNodes runs at READ COMMITTED. Half of the transactions compute the branch's balance in the
 // client, so that only LOCK TABLE keeps the totals equal.
 func TestPgbenchThroughAllNodes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("skipped: -short")
-	}
+	tally.FromCI(t)
 	if _, err := exec.LookPath("pgbench"); err != nil {
 		t.Skip("skipped: pgbench is not here; apt-get install postgresql-15")
 	}

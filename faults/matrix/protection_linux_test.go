@@ -44,6 +44,7 @@ type trial struct {
 //
 // A second vault has a class without encryption, for the ways that refuse an encrypted one and a sample of the others.
 func TestProtection(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program, others := proctest.Program(t), &programs{owner: t}
 	for i, d := range deployments[:tally.Cases(1, 3, len(deployments))] {

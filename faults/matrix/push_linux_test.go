@@ -25,6 +25,7 @@ import (
 
 // TestPushes lets devices push to a tenant and to a cluster, over connections that break and that reach any node.
 func TestPushes(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program, count := proctest.Program(t), 3
 	if tally.Release() {

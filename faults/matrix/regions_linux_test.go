@@ -11,10 +11,12 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // TestOtherRegion asks a node for a vault of another region, in every protocol.
 func TestOtherRegion(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	there := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		t.Errorf("a client followed the address: %s %s", r.Method, r.URL)

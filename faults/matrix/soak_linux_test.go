@@ -19,12 +19,14 @@ import (
 
 	"graven/client"
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 	"graven/proof/tsa/tsatest"
 )
 
 // TestSoak runs a cluster with every feature on, under load and with a fault in each cycle, for the time in GRAVEN_SOAK.
 // Node a is paused but never restarted, so that a leak adds up there.
 func TestSoak(t *testing.T) {
+	tally.FromCI(t)
 	if os.Getenv("GRAVEN_SOAK") == "" {
 		t.Skip("skipped: make test-soak runs it")
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // notWaysIn are the listeners and the writers that take no data from a server's clients, with the reason.
@@ -28,6 +30,7 @@ var notWaysIn = map[string]string{
 // server, it finds each such file. All of them must be covered by a row of ways, or be listed in notWaysIn.
 // Each row of ways in turn needs one in boundWays.
 func TestEveryWayInHasARow(t *testing.T) {
+	tally.FromCI(t)
 	found, source := map[string]bool{}, os.DirFS("../..")
 	must(t, fs.WalkDir(source, ".", func(name string, e fs.DirEntry, err error) error {
 		switch {

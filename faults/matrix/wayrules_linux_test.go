@@ -41,6 +41,7 @@ var rules = []struct {
 // TestRules checks every rule against every way in. Without -short it does so in a tenant and a cluster too, and
 // before a release in a replicated tenant.
 func TestRules(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program := proctest.Program(t)
 	for _, d := range deployments[:tally.RareCases(1, 3, 4, 4)] {

@@ -14,6 +14,7 @@ import (
 
 	"graven"
 	"graven/internal/envelope/wire"
+	"graven/internal/testkit/tally"
 )
 
 func TestMain(m *testing.M) {
@@ -56,6 +57,7 @@ func mockGuest(wasi, onCommit string) []byte {
 const send = "\x41\x00\x41\x0e\x10\x02"
 
 func TestFailingGuestIsRestarted(t *testing.T) {
+	tally.FromCI(t)
 	for _, c := range []struct {
 		name, onCommit, want string
 		timeout              time.Duration

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // What a Dir promises when a verb returns nil holds in every state that a power
@@ -231,6 +233,7 @@ func TestDirKeepsItsPromises(t *testing.T) {
 // A process is killed before each call in turn; the next one finds names and
 // bytes that are in the page cache only, and builds upon them.
 func TestDirAfterKill(t *testing.T) {
+	tally.FromCI(t)
 	for _, trusting := range []bool{false, true} {
 		total, failed := 0, map[string]int{}
 		for n := 0; ; n++ {

@@ -174,6 +174,7 @@ func flip(t *testing.T, d fsx.Disk, name string, data []byte, i int, mask byte) 
 // TestEveryTruncation cuts every file at every length. One length only tells
 // nothing: 0, for the file made last. A file is empty while it is being made.
 func TestEveryTruncation(t *testing.T) {
+	tally.FromCI(t)
 	for _, f := range fixtures(t) {
 		t.Run(f.name, func(t *testing.T) {
 			list := names(t, f.disk)

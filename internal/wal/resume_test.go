@@ -124,6 +124,7 @@ func (s *resumed) judge(d fsx.Disk, events []any, opts Options) error {
 // TestResumeCrash cuts the power at every moment of lives that follow each other, and goes on
 // from what is left.
 func TestResumeCrash(t *testing.T) {
+	tally.FromCI(t)
 	opts := options(4096)
 	for name, s := range map[string]*resumed{
 		"keep all": {lives: []int{3, 1, 0, 5, 2}, keep: 100, sizes: []int{700, 1800, 50}},

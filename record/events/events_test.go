@@ -13,6 +13,8 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
+
+	"graven/internal/testkit/tally"
 )
 
 type vector struct {
@@ -100,6 +102,7 @@ func TestAgainstEncodingJSON(t *testing.T) {
 }
 
 func TestJavaScriptAgrees(t *testing.T) {
+	tally.FromCI(t)
 	if _, err := exec.LookPath("node"); err != nil {
 		t.Skip("the JavaScript verifier needs node")
 	}

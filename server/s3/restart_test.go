@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 	"graven/server/s3/multipart"
 )
@@ -71,6 +72,7 @@ func TestUploadSurvivesAPowerCut(t *testing.T) {
 
 // The parts are staged while they arrive, and that must not show if the client changes its mind.
 func TestCompletionNamesOtherPartsThanThoseThatArrived(t *testing.T) {
+	tally.FromCI(t)
 	part := func(letter string) string { return strings.Repeat(letter, minPart) }
 	for name, change := range map[string]func(c *client, id string, parts []string) (list, body string){
 		"none":      func(_ *client, _ string, p []string) (string, string) { return p[0] + p[1], part("a") + part("b") },

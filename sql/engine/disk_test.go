@@ -4,10 +4,13 @@ import (
 	"database/sql/driver"
 	"errors"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestTemporaryFiles: whatever a statement does with many rows, their files have a bound, and give it back.
 func TestTemporaryFiles(t *testing.T) {
+	tally.FromCI(t)
 	e, err := New(Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -259,6 +260,7 @@ func TestBadGreetings(t *testing.T) {
 
 // TestBadMessages sends messages that make no sense, or not there, behind a login.
 func TestBadMessages(t *testing.T) {
+	tally.FromCI(t)
 	g := newGround(t)
 	for _, x := range badMessages() {
 		if testing.Short() && len(x.sent) > 1<<20 {
@@ -292,7 +294,10 @@ func TestBadMessages(t *testing.T) {
 }
 
 // TestBadStatements asks for what is wrong, or too much.
-func TestBadStatements(t *testing.T) { sendBadStatements(t) }
+func TestBadStatements(t *testing.T) {
+	tally.FromCI(t)
+	sendBadStatements(t)
+}
 
 func BenchmarkBadStatements(b *testing.B) { speed.Run(b, sendBadStatements) }
 

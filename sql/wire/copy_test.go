@@ -12,6 +12,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -149,6 +150,7 @@ func TestCopyFormats(t *testing.T) {
 
 // TestCopyInParts brings more rows than a transaction can take, and a tree whose leaves come first.
 func TestCopyInParts(t *testing.T) {
+	tally.FromCI(t)
 	c := connect(t, listen(t), "admin", secret)
 	if _, err := c.Exec(t.Context(), "CREATE TABLE a (id int PRIMARY KEY, n text); CREATE TABLE tree (id int PRIMARY KEY, up int REFERENCES tree)"); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -36,9 +37,7 @@ func (s stalled) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, er
 
 // TestCopyBackPressure has a client that sends far more than the server may hold while a commit is stuck.
 func TestCopyBackPressure(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the server looks at a connection only after a second")
-	}
+	tally.FromCI(t)
 	for _, ending := range []string{"resumes", "is cancelled", "vanishes"} {
 		t.Run(ending, func(t *testing.T) {
 			t.Parallel()

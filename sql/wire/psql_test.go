@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // shows runs text in psql, and gives what it shows; psql's errors stand there too.
@@ -39,6 +41,7 @@ func TestSays(t *testing.T) {
 
 // TestBackslash runs all commands by which psql describes things.
 func TestBackslash(t *testing.T) {
+	tally.FromCI(t)
 	address := listen(t)
 	if out := shows(t, address, "CREATE TABLE pears (id serial PRIMARY KEY, name text DEFAULT 'x' UNIQUE); CREATE VIEW ripe AS SELECT * FROM pears;"); out != "" {
 		t.Fatal(out)

@@ -22,6 +22,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/sql"
 	"graven/sql/sqlstate"
 )
@@ -329,6 +330,7 @@ func TestGarbage(t *testing.T) {
 
 // TestPsql runs psql itself: its own questions of the catalogue, COPY both ways, errors with their place.
 func TestPsql(t *testing.T) {
+	tally.FromCI(t)
 	if _, err := exec.LookPath("psql"); err != nil {
 		t.Skip("skipped: psql is not here; apt-get install postgresql-client")
 	}

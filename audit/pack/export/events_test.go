@@ -10,6 +10,7 @@ import (
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/verify"
+	"graven/internal/testkit/tally"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -59,6 +60,7 @@ func TestASearchIsProven(t *testing.T) {
 }
 
 func TestNoEventCanBeRemovedAddedOrChanged(t *testing.T) {
+	tally.FromCI(t)
 	f, selection := withEvents(t)
 	good, _ := f.export(selection, 0)
 	files := []string{layout.Matches, good.trail()[0]["file"], good.trail()[2]["file"]} // the last is encrypted
@@ -99,6 +101,7 @@ func TestNoEventCanBeRemovedAddedOrChanged(t *testing.T) {
 }
 
 func TestAStreamThatBreaksTheRulesHasNoProof(t *testing.T) {
+	tally.FromCI(t)
 	for words, breach := range map[string]func(*fixture){
 		"":                    func(*fixture) {},
 		"belongs to the hour": func(f *fixture) { f.putBatch(1, "X", "", eventAt(2, "eve")) },

@@ -31,7 +31,7 @@ func newPageCheck(t testing.TB) *pageCheck {
 		}
 		node, err := exec.LookPath("node")
 		if err != nil {
-			t.Log("the page's verifier needs node, so only the Go verifier has run")
+			tally.SkipCheck(t, "the page's verifier needs node, so only the Go verifier has run")
 			return
 		}
 		cmd := exec.Command(node, "../page/testdata/verify.js")
@@ -72,6 +72,7 @@ func (p *pageCheck) add(m memory, key string, o verify.Options, verdict error) {
 }
 
 func TestPageReadsTheVectors(t *testing.T) {
+	tally.FromCI(t)
 	if _, err := exec.LookPath("node"); err != nil {
 		tally.Skip(t, tally.Forgeries, 1, "the verifier of an audit package's page needs node")
 	}

@@ -23,7 +23,8 @@ import (
 // and what a power cut there would leave. Every acknowledged record below the published
 // checkpoint is there, with its values.
 func TestReaderAfterAnyOperation(t *testing.T) {
-	mem, every := callers(t), tally.Cases(7, 1, 1)
+	tally.FromCI(t)
+	mem, every := callers(t), tally.RareCases(7, 3, 1, 1)
 	vaulttest.EachCut(t, vaulttest.Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: 2, Seed: 3}), func(state *fsx.CrashState) bool {
 		return slices.Contains(state.Events, any(vaulttest.Created{}))
 	}), func(state *fsx.CrashState, _ int) error {
@@ -116,6 +117,7 @@ func callers(t testing.TB) *fsx.Mem {
 
 // TestCrashesBesideCallers cuts the power while several callers commit.
 func TestCrashesBesideCallers(t *testing.T) {
+	tally.FromCI(t)
 	mem, o := callers(t), fsx.CrashOptions{MaxPerPrefix: 4, Seed: 1}
 	every := max(1, mem.CountCrashStates(o).States/tally.Cases(300, 1_000, 10_000))
 	vaulttest.EachCut(t, vaulttest.Some(every, mem.CrashStates(o), func(*fsx.CrashState) bool { return true }), func(state *fsx.CrashState, n int) error {

@@ -36,6 +36,7 @@ const killAtEnv = "GRAVEN_KILL_AT" // the pattern of the file at whose sync the 
 // pages, snapshots, tiles. What was acknowledged is there, all is whole, and nothing
 // gathers.
 func TestKillWhileKeeping(t *testing.T) {
+	tally.FromCI(t)
 	if dir := os.Getenv(killEnv); dir != "" {
 		writeUntilKilled(t, dir)
 		return

@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/storage/index"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -21,6 +22,7 @@ import (
 // time: every answer is what it was, and the file is what it was when one was needed
 // from the damaged page.
 func TestReadThroughDamage(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	_, v := vaulttest.OpenMain(t, mem.Clone(), base.Options{ReadOnly: true})

@@ -7,12 +7,14 @@ import (
 
 	"graven/internal/engine/snapshot"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
 
 // A hash outlives its file, and goes when its segment is merged.
 func TestRememberIDs(t *testing.T) {
+	tally.FromCI(t) // it compiles the engine a second time
 	mem := fsx.NewMem()
 	s := vaulttest.BackedUpVault(t, mem)
 	defer s.Close()

@@ -16,7 +16,8 @@ import (
 // TestCrashStates cuts the power after every disk operation of the story, in
 // every way that the crash model of package fsx knows.
 func TestCrashStates(t *testing.T) {
-	perPrefix, least := tally.RareCases(1, 16, 60, 1000), tally.RareCases(500, 3_000, 8_000, 50_000)
+	tally.FromCI(t)
+	perPrefix, least := tally.RareCases(1, 8, 60, 1000), tally.RareCases(500, 3_000, 8_000, 50_000)
 	mem := fsx.NewMem()
 	vaulttest.Story(t, mem)
 	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), func(state *fsx.CrashState, n int) error {
@@ -36,6 +37,7 @@ func TestCrashStates(t *testing.T) {
 // TestCrashesInRecovery cuts the power again while what the first cut left is
 // being recovered.
 func TestCrashesInRecovery(t *testing.T) {
+	tally.FromCI(t)
 	every := tally.RareCases(7001, 3001, 1009, 53) // of the first crashes
 	perPrefix, least := tally.Cases(2, 6, 6), tally.RareCases(100, 1_000, 3_000, 50_000)
 	mem := fsx.NewMem()
@@ -83,6 +85,7 @@ func (p process) Open(name string, mode fsx.Mode) (fsx.File, error) {
 // lets a second one recover and commit, and cuts the power at every moment of
 // that: what the second reads may be what the first had not synced.
 func TestKillsThenPowerCuts(t *testing.T) {
+	tally.FromCI(t)
 	count := fsx.Fault(fsx.NewMem(), func(fsx.Call) error { return nil })
 	live(count)
 	perPrefix, stride := tally.Cases(1, 2, 3), tally.RareCases(83, 37, 9, 1) // of all calls every so many

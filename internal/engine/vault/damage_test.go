@@ -57,10 +57,8 @@ func neverWrong(d fsx.Disk, want map[string]string) (readable int, err error) {
 // TestFlippedBitsInTruth flips bits all over log and blocks: check finds each,
 // in the file where it is, and no read returns a wrong byte.
 func TestFlippedBitsInTruth(t *testing.T) {
-	step := 11
-	if testing.Short() {
-		step = 197
-	}
+	tally.FromCI(t)
+	step := tally.RareCases(197, 31, 11, 11)
 	mem, want := vaulttest.Settled(t, 12)
 	if r := vaulttest.CheckAll(t, mem.Clone(), false); len(r.Findings) > 0 {
 		t.Fatalf("check of a whole vault finds %v", r.Findings)
@@ -128,6 +126,7 @@ func TestEveryDamageIsListed(t *testing.T) {
 // TestFlippedBitsInTiles flips bits in tiles: found, mended, and never in the
 // way of a reader.
 func TestFlippedBitsInTiles(t *testing.T) {
+	tally.FromCI(t)
 	mem, want := vaulttest.Settled(t, 150)
 	tiles := vaulttest.Walk(t, mem, "vaults/main/tile")
 	if len(tiles) == 0 {
@@ -165,6 +164,7 @@ func TestFlippedBitsInTiles(t *testing.T) {
 // TestLostFiles removes each file of a vault: derived ones are made again,
 // truth is missed, and nothing is ever answered wrongly.
 func TestLostFiles(t *testing.T) {
+	tally.FromCI(t)
 	mem, want := vaulttest.Settled(t, 150)
 	derived := func(name string) bool {
 		for _, p := range []string{"tile/", "checkpoint", "log/current", "wal/", "README.txt", "rescue.sh", "meta/authority/", "meta/policy/"} {

@@ -65,6 +65,7 @@ func TestOpenFromABorder(t *testing.T) {
 // together: the vault opens, and a rebuild gives the same bytes, of the state the same
 // root.
 func TestDerivedFilesLost(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	whole := vaulttest.ContentOf(t, mem)
@@ -457,6 +458,7 @@ func TestIndexOfAnotherHistory(t *testing.T) {
 // TestFolderRemovedInUse: somebody removes a folder of derived files under a running store. It
 // is made again: nothing is refused, and memory does not grow.
 func TestFolderRemovedInUse(t *testing.T) {
+	tally.FromCI(t)
 	for _, folder := range []string{"tile", "index", "state"} {
 		t.Run(folder, func(t *testing.T) {
 			s := vaulttest.NewScript(t, fsx.NewMem(), vaulttest.Small)

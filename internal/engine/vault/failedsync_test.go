@@ -68,6 +68,7 @@ func (f toldFile) Sync() error {
 // which syncs it too. One of the two is told that lines are lost: nothing may be published on
 // them, nor the write-ahead log forget them, nor a next file begin.
 func TestFailedSyncBesideAnother(t *testing.T) {
+	tally.FromCI(t)
 	for name, settleIsTold := range map[string]bool{"the commit is told": false, "settle is told": true} {
 		t.Run(name, func(t *testing.T) {
 			mem := fsx.NewMem()
@@ -110,7 +111,7 @@ func TestFailedSyncBesideAnother(t *testing.T) {
 				_ = commit(vaulttest.Put("c", strings.Repeat("y", 3000*(i+1))))
 			}
 			states := 0
-			for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 12, 24), Seed: 1}) {
+			for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.RareCases(2, 6, 12, 24), Seed: 1}) {
 				if err := vaulttest.Examine(state, false); err != nil {
 					t.Fatal(err)
 				}
@@ -157,6 +158,7 @@ func (f busyFile) Sync() error {
 // TestWrittenDuringSync: of what is written beside a sync of the log, or of a block, nobody
 // knows whether that sync covers it. The next one has to, before the write-ahead log forgets it.
 func TestWrittenDuringSync(t *testing.T) {
+	tally.FromCI(t)
 	for _, part := range []string{"/log/log-", "/blocks/open/"} {
 		mem := fsx.NewMem()
 		mem.Record()

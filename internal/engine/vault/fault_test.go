@@ -121,6 +121,7 @@ func TestEveryCallFails(t *testing.T) {
 // TestEveryCallOfARecoveryFails lets each call of the open after a kill fail, in a vault
 // whose last group only the WAL holds. The next open has it, also if the power fails first.
 func TestEveryCallOfARecoveryFails(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	acks, _ := live(mem)
 	s := &vaulttest.Script{T: t, Host: vaulttest.ScriptHost(mem, 5)}

@@ -16,6 +16,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/proof"
@@ -510,6 +511,7 @@ func TestOldCheckpointIsNoticed(t *testing.T) {
 // TestDamagedLogDoesNotMendTiles flips bits in a log that has tiles, commit
 // lines among them: the line is named, and the tile, which knows better, stays.
 func TestDamagedLogDoesNotMendTiles(t *testing.T) {
+	tally.FromCI(t)
 	mem, _ := vaulttest.Settled(t, 150)
 	const tile = "vaults/main/tile/0/000"
 	witness := vaulttest.ReadAll(mem, tile)

@@ -11,6 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -160,6 +161,7 @@ func testKeeperDoesNotSpin(t *testing.T) {
 // not fall apart into ever more segments because no process lasts, and no group may be
 // written for the sake of merges.
 func TestShortLivesMerge(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.NewScript(t, mem, vaulttest.Small).Close()
 	const lives = 120
@@ -231,6 +233,7 @@ func TestEndWaitsForMerges(t *testing.T) {
 // the newest pages and merges. An open after a crash begins before them, and finds pages
 // and segments there, also at the first group behind a clean end.
 func TestNoCrashLeadsBackToTheBeginning(t *testing.T) {
+	tally.FromCI(t)
 	o := vaulttest.ScriptOptions()
 	o.WALBytes = 48 << 10 // as many groups as several merges need
 	mem := fsx.NewMem()

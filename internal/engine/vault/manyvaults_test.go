@@ -19,6 +19,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -66,6 +67,7 @@ func withVaults(t *testing.T, b *budget.Budget, n int, genesis func(*record.Gene
 
 // An idle vault keeps no buffer of the size of its last group.
 func TestIdleVaultsAreSmall(t *testing.T) {
+	tally.FromCI(t)
 	vaults, _ := withVaults(t, budget.New(budget.Least), 8, nil)
 	before := liveBytes()
 	for _, v := range vaults {
@@ -122,6 +124,7 @@ func TestOpenedVaultIsSmall(t *testing.T) {
 
 // Beside many others that fill the room, vaults spill while they are written and read, and while their runs and blocks end.
 func TestManyVaultsSpill(t *testing.T) {
+	tally.FromCI(t)
 	const groups, keys = 30, 200
 	b := budget.New(budget.Least)
 	for range 300 {

@@ -332,6 +332,7 @@ func sameIndex(a, b fsx.Disk) error {
 // TestMendCrashStates cuts the power after every disk operation of a life in which
 // segments of the index rot and are made again.
 func TestMendCrashStates(t *testing.T) {
+	tally.FromCI(t)
 	perPrefix, least := tally.Cases(1, 3, 100), tally.Cases(50, 250, 10_000)
 	every, each := tally.Cases(20, 12, 1), tally.Cases(6, 2, 1) // every so many, of those in the index each so many
 	mem := fsx.NewMem()

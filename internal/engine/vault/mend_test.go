@@ -14,12 +14,14 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/prove"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
 // TestScrubMendsTheIndex lets a scrubber find each damaged file of the index, two at a
 // time: both have their bytes again.
 func TestScrubMendsTheIndex(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	files := vaulttest.FilesBelow(t, mem, "vaults/main/index")
@@ -95,6 +97,7 @@ func TestMendUnderWrites(t *testing.T) {
 // TestOpenThroughDamage opens a vault, one file of whose index or state is damaged: it
 // says what it said, and readers say the same or that derived data is damaged.
 func TestOpenThroughDamage(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	_, v := vaulttest.OpenMain(t, mem.Clone(), base.Options{ReadOnly: true})
@@ -291,6 +294,7 @@ func (d noMerges) Link(from, to string) error {
 // TestStartOverOnce damages the index so that an open has to start over, by a process that
 // comes to no merge: the next open must not meet the same damage.
 func TestStartOverOnce(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	overs := 0

@@ -20,6 +20,7 @@ import (
 // makes it again. All answers are the same. The logs are not, for they also tell when a
 // block was sealed; but who follows one of them gets the same bytes.
 func TestOptionsChangeNothing(t *testing.T) {
+	tally.FromCI(t)
 	seeds := tally.RareCases(1, 2, 6, 100)
 	sets := []struct {
 		name string

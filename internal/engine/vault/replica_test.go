@@ -65,7 +65,8 @@ func (e elder) Block(_ context.Context, b record.Block) (fsx.File, error) { retu
 // TestReplicasHaveEqualBytes lets the leader change, lose groups, and not know what became
 // of them, replicas fall behind and lose power: in the end all have the same files.
 func TestReplicasHaveEqualBytes(t *testing.T) {
-	for seed := range uint64(tally.Cases(3, 12, 200)) {
+	tally.FromCI(t)
+	for seed := range uint64(tally.RareCases(3, 6, 12, 200)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			all := vaulttest.Replicas(t, 3)

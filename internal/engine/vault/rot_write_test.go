@@ -102,7 +102,8 @@ var beside = regexp.MustCompile(`\.new-\d+-`) // what a file is called before it
 
 // TestFlippedWrites flips a bit of each write.
 func TestFlippedWrites(t *testing.T) {
-	bits, step := tally.Cases(4, 4, 64), tally.Cases(23, 1, 1) // of each write
+	tally.FromCI(t)
+	bits, step := tally.Cases(4, 4, 64), tally.RareCases(23, 5, 1, 1) // of each write
 	cases, sums := 0, map[string]int{}
 	for _, killed := range []bool{false, true} {
 		mem := fsx.NewMem()

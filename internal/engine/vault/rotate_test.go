@@ -428,6 +428,7 @@ type rotated uint64
 // vault opens, for reading beside a process that stands still and for writing, with the keys that
 // its log names, whoever knows the first key is led to them, and the next rotation works.
 func TestRotationCrashStates(t *testing.T) {
+	tally.FromCI(t)
 	perPrefix, least := tally.Cases(2, 12, 1500), tally.Cases(100, 700, 10_000)
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, &vaulttest.Watched{Disk: mem, Mem: mem}, vaulttest.Small)

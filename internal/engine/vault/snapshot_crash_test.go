@@ -190,6 +190,7 @@ func explained(v *vault.Vault, d fsx.Disk, newest vault.SnapshotInfo) error {
 // TestSnapshotCrashStates cuts the power after every disk operation of a life with
 // snapshots.
 func TestSnapshotCrashStates(t *testing.T) {
+	tally.FromCI(t)
 	perPrefix, least := tally.RareCases(1, 2, 8, 1500), tally.RareCases(100, 300, 1_200, 15_000)
 	every := tally.Cases(3, 1, 1)
 	mem := fsx.NewMem()

@@ -172,6 +172,7 @@ func TestSnapshotDuringAMerge(t *testing.T) {
 // The error has a kind, and on a sound disk the vault has all that was acknowledged
 // and makes the next snapshot.
 func TestSnapshotEveryCallFails(t *testing.T) {
+	tally.FromCI(t)
 	life := func(d fsx.Disk) (acks []any, err error) {
 		acks, errs := live(d)
 		if errors.Join(errs...) != nil {

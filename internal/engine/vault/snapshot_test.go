@@ -21,6 +21,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/index"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/state"
@@ -432,6 +433,7 @@ func listsOf(t testing.TB, v *vault.Vault) (all []string) {
 // beside, has the same states from 0 and from every snapshot, with derived files
 // there, absent, and rebuilt, and the same files.
 func TestDeterministicReplay(t *testing.T) {
+	tally.FromCI(t)
 	pairs := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		mem := fsx.NewMem()

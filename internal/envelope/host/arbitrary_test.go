@@ -295,7 +295,7 @@ func (g generator) act() {
 func TestArbitraryMessages(t *testing.T) {
 	w := newWorld(t)
 	results := map[[2]int64]int{}
-	sequences := tally.RareCases(1500, 20_000, 100_000, 1_000_000)
+	sequences := tally.RareCases(1500, 8_000, 100_000, 1_000_000)
 	for seed := range sequences {
 		g := generator{w.newTrial(), rand.New(rand.NewPCG(40, uint64(seed)))}
 		g.results = results

@@ -97,6 +97,7 @@ func verify(t *testing.T, s *graven.Store, n int) {
 }
 
 func TestEnginePowerCuts(t *testing.T) {
+	tally.FromCI(t)
 	type cut struct {
 		dev   *simdevice.Device
 		acked int // -1 until the store exists

@@ -245,6 +245,7 @@ func checkVersions(data []byte, versions [][]byte) error {
 }
 
 func TestModel(t *testing.T) {
+	tally.FromCI(t)
 	seeds, checked := tally.Cases(6, 60, 3000), 0
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/testkit/fsxtest"
+	"graven/internal/testkit/tally"
 )
 
 // What is not a regular file is refused, at once, whatever it is.
@@ -36,7 +37,7 @@ func TestNotRegular(t *testing.T) {
 	if err := syscall.Mknod(in("zero"), syscall.S_IFCHR|0o666, 1<<8|5); err == nil {
 		names = append(names, "zero")
 	} else {
-		t.Logf("without a device: %v", err)
+		tally.SkipCheck(t, "no device file can be made: "+err.Error())
 	}
 	vault := fsx.NewDir(d, fsx.Rules{{Pattern: "**", Verbs: fsx.Append | fsx.Publish | fsx.Source}})
 	for _, name := range names {

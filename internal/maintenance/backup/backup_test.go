@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -173,6 +174,7 @@ func TestBackupStream(t *testing.T) {
 
 // TestManifest: what parses is written again as the same bytes; any flipped byte is refused.
 func TestManifest(t *testing.T) {
+	tally.FromCI(t)
 	target := fsx.NewMem()
 	s := vaulttest.BackedUpVault(t, fsx.NewMem())
 	s.Backup(target, backup.Options{})

@@ -18,7 +18,10 @@ import (
 
 // TestCrashOfABackup: whatever a cut in an incremental backup leaves, the
 // newest that ended can be restored, and the next goes on.
-func TestCrashOfABackup(t *testing.T) { crashOfABackup(t, backup.Run) }
+func TestCrashOfABackup(t *testing.T) {
+	tally.FromCI(t)
+	crashOfABackup(t, backup.Run)
+}
 
 func crashOfABackup(t *testing.T, run runner) {
 	mem := fsx.NewMem()
@@ -70,6 +73,7 @@ func crashOfABackup(t *testing.T, run runner) {
 // TestCrashOfARestore: a restored vault is there whole and marked, or not at all;
 // an adopted one has one epoch more, and never takes a write before.
 func TestCrashOfARestore(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.Folders(t, mem, "s", "b", "r")
 	s := vaulttest.BackedUpVault(t, fsx.Under(mem, "s"))
@@ -194,6 +198,7 @@ func TestEveryCallOfABackupFails(t *testing.T) {
 
 // TestEveryCallOfARestoreFails: nothing is there, or all of it; the next goes well.
 func TestEveryCallOfARestoreFails(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.Folders(t, mem, "s", "b", "r")
 	s := vaulttest.BackedUpVault(t, fsx.Under(mem, "s"))

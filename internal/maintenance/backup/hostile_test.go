@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -208,6 +209,7 @@ func TestBackupOverADamagedManifest(t *testing.T) {
 // not taken as there by the next one, which can be restored. Signing keys that are not
 // in the vault's backup any more are not listed, and what stands there is not touched.
 func TestBackupLooksAtWhatIsThere(t *testing.T) {
+	tally.FromCI(t)
 	s := vaulttest.BackedUpVault(t, fsx.NewMem())
 	sound := fsx.NewMem()
 	s.Backup(sound, backup.Options{WithKeys: true})

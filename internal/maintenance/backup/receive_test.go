@@ -14,6 +14,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -110,6 +111,7 @@ func TestWhatAReceivedBackupRepairs(t *testing.T) {
 
 // A response that is cut off or changed leaves the earlier backup, and the next one completes it.
 func TestABrokenTransferLosesNothing(t *testing.T) {
+	tally.FromCI(t)
 	var honest wire
 	s, earlier := vaulttest.BackedUpVault(t, fsx.NewMem()), fsx.NewMem()
 	before := honest.must(s, earlier, backup.Options{})

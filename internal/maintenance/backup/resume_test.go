@@ -15,6 +15,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -31,7 +32,10 @@ func (run runner) must(s *vaulttest.Script, to fsx.Disk, o backup.Options) *back
 	return r
 }
 
-func TestCrashOfAResumedBackup(t *testing.T) { crashOfABackup(t, resuming) }
+func TestCrashOfAResumedBackup(t *testing.T) {
+	tally.FromCI(t)
+	crashOfABackup(t, resuming)
+}
 
 // readLog counts the bytes that are read from the files of log and blocks.
 type readLog struct {

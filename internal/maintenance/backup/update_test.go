@@ -6,11 +6,13 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
 // TestCrashOfAnUpdate cuts the power while a newer backup replaces an earlier restore.
 func TestCrashOfAnUpdate(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	mem := fsx.NewMem()
 	vaulttest.Folders(t, mem, "s", "older", "newer", "r")

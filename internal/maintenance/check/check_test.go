@@ -104,6 +104,7 @@ func TestLogFilesEndWhereTheyMust(t *testing.T) {
 // TestCheckBesideAWriter checks at every crash state of a vault's life without
 // the right to write, and beside its writer: honest states are no damage.
 func TestCheckBesideAWriter(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.Story(t, mem)
 	perPrefix, of := tally.Cases(1, 2, 2), tally.Cases(4, 1, 1)

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 	"graven/record"
@@ -214,6 +215,7 @@ func TestCheckGivenUp(t *testing.T) {
 // TestEverythingAtOnce lets writers, signers, policies, readers, checks and rebuilds
 // meet in one vault, and closes it under them.
 func TestEverythingAtOnce(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	host := vaulttest.ScriptHost(mem, 1)
 	var clock sync.Mutex

@@ -17,6 +17,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -24,6 +25,7 @@ import (
 // TestCheckResume cancels a check at each of its looks in turn, and lets it go on: no
 // sealed block is read twice, and what is damaged is found all the same.
 func TestCheckResume(t *testing.T) {
+	tally.FromCI(t)
 	mem, _ := vaulttest.Settled(t, 40)
 	ctx := context.Background()
 	step := 3
@@ -139,6 +141,7 @@ func (noSync) Sync() error { return nil }
 // TestCheckMemory checks a vault of many keys: what lives in memory while the log is
 // replayed does not grow with them, as it does where nothing may be written.
 func TestCheckMemory(t *testing.T) {
+	tally.FromCI(t)
 	if !ownProcess(t) { // in this one, earlier tests have memory that goes in between
 		return
 	}

@@ -29,6 +29,7 @@ func syncStory(t testing.TB, fresh bool) (from, to *fsx.Mem, old uint64) {
 // way that the crash model knows: readers keep what was published, and the next sync
 // ends with the source's bytes.
 func TestSyncCrashStates(t *testing.T) {
+	tally.FromCI(t)
 	perPrefix := tally.Cases(1, 2, 200)
 	for _, fresh := range []bool{true, false} {
 		from, to, old := syncStory(t, fresh)
@@ -52,6 +53,7 @@ func TestSyncCrashStates(t *testing.T) {
 // TestEveryCallOfASyncFails lets each call of the target's disk fail, then each of the
 // source's: the error is typed, readers keep what they had, and the next sync ends it.
 func TestEveryCallOfASyncFails(t *testing.T) {
+	tally.FromCI(t)
 	from, to, old := syncStory(t, false)
 	want := vaulttest.LedgerOf(t, from)
 	for _, side := range []string{"target", "source"} {

@@ -68,6 +68,7 @@ func end(m *delta.Mirror, t testing.TB) {
 // TestDeltaCutAtEveryByte syncs over a line that breaks behind each byte, from a source that grows
 // meanwhile to a mirror that is killed now and then. No byte goes over it twice.
 func TestDeltaCutAtEveryByte(t *testing.T) {
+	tally.FromCI(t)
 	from, to := fsx.NewMem(), fsx.NewMem()
 	vaulttest.SourceStory(t, from)[0]()
 	s := &vaulttest.Script{T: t, Host: vaulttest.ScriptHost(from, 2)}
@@ -115,6 +116,7 @@ func TestDeltaCutAtEveryByte(t *testing.T) {
 // TestDeltaDamaged changes one bit of a delta, or of what the mirror has kept of it. Whatever the
 // mirror says to that, a good delta then brings it to the source's bytes.
 func TestDeltaDamaged(t *testing.T) {
+	tally.FromCI(t)
 	for _, fresh := range []bool{true, false} {
 		from, to, old := syncStory(t, fresh)
 		want := vaulttest.LedgerOf(t, from)

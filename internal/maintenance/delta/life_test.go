@@ -55,6 +55,7 @@ func liveOn(s *vaulttest.Script, random *rand.Rand) {
 // TestLifeOfAMirror fills one by deltas that break off, while it is read, checked, backed up, killed,
 // and the source of a second one.
 func TestLifeOfAMirror(t *testing.T) {
+	tally.FromCI(t)
 	for seed := range uint64(tally.Cases(1, 3, 100)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			from, to, third, random := fsx.NewMem(), fsx.NewMem(), fsx.NewMem(), rand.New(rand.NewPCG(seed, 0))

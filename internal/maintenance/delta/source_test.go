@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/delta"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 )
@@ -20,6 +21,7 @@ import (
 // sync from it fails with a typed error, or moves what is true all the same; readers
 // of the mirror see the one or the other, and a good source brings it to its end.
 func TestBadSource(t *testing.T) {
+	tally.FromCI(t)
 	from, to := fsx.NewMem(), fsx.NewMem()
 	parts := vaulttest.SourceStory(t, from)
 	parts[0]()
@@ -145,6 +147,7 @@ func TestCheckpointOfAnotherKey(t *testing.T) {
 // TestFullDiskOfAMirror: no room, found at any moment, is said as such, and with room
 // the next sync ends it.
 func TestFullDiskOfAMirror(t *testing.T) {
+	tally.FromCI(t)
 	from, to, old := syncStory(t, false)
 	want := vaulttest.LedgerOf(t, from)
 	needs := []string{"reserve", "write", "create", "mkdir", "link"}

@@ -16,6 +16,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/maintenance/delta"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -402,6 +403,7 @@ func TestSyncRefuses(t *testing.T) {
 // TestMirrorMendsWhatAMergeNeeds cuts a sync off in a merge, and one of the segments
 // that were to be merged rots: the next sync makes it again.
 func TestMirrorMendsWhatAMergeNeeds(t *testing.T) {
+	tally.FromCI(t)
 	source, mem := fsx.NewMem(), fsx.NewMem()
 	s := vaulttest.NewScript(t, source, vaulttest.Small)
 	for i := range 29 {
@@ -463,6 +465,7 @@ func TestMirrorMakesDerivedFilesAgain(t *testing.T) {
 // TestMirrorMendsItsTexts: copies of documents come again in a mirror as in its source, and
 // with a rebuild what is written into each vault.
 func TestMirrorMendsItsTexts(t *testing.T) {
+	tally.FromCI(t)
 	from, to := sourceAlone(t), fsx.NewMem()
 	vaulttest.MustSync(t, from, to)
 	for _, name := range []string{vaultdir.AuthorityFile, vaultdir.PolicyFile, "README.txt", "rescue.sh"} {

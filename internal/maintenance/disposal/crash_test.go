@@ -30,7 +30,7 @@ func due(t *testing.T) *fixture {
 // eachCrash examines what a power cut may leave of a recorded disk; under -short, a sample of it.
 func eachCrash(t *testing.T, f *fixture, short int, examine func(g *fixture, acknowledged bool) error) {
 	mem, options := f.Disk.(*fsx.Mem), fsx.CrashOptions{MaxPerPrefix: tally.Cases(4, 12, 128)}
-	every := max(1, mem.CountCrashStates(options).States/tally.Cases(short, 1500, 1<<30))
+	every := max(1, mem.CountCrashStates(options).States/tally.RareCases(short, 600, 1500, 1<<30))
 	n, tried := 0, 0
 	for state := range mem.CrashStates(options) {
 		if n++; n%every != 0 {
@@ -57,6 +57,7 @@ func (f *fixture) unsound() error {
 
 // After a crash, either the record is there and the startup has finished the disposal, or every value is intact.
 func TestCrashDuringDisposal(t *testing.T) {
+	tally.FromCI(t)
 	f := due(t)
 	f.Disk.(*fsx.Mem).Record()
 	f.open().dispose(false)

@@ -16,6 +16,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/record/retention"
@@ -243,6 +244,7 @@ func rewritten(t *testing.T) *fixture {
 }
 
 func TestPrunedBytesCanBeWrittenAgain(t *testing.T) {
+	tally.FromCI(t)
 	f := rewritten(t)
 	f.sound()
 	for _, key := range []string{"small", "large"} {

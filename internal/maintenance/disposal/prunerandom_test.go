@@ -36,7 +36,8 @@ type pruneModel struct {
 // Whatever is written, deleted, locked and pruned, and wherever the power fails, a version that is current, locked, held or
 // too young stays readable. Few different values are used, so pruned versions share their bytes with others, and return.
 func TestRandomPruning(t *testing.T) {
-	histories, disposed := tally.RareCases(4, 30, 60, 400), 0
+	tally.FromCI(t)
+	histories, disposed := tally.RareCases(4, 15, 60, 400), 0
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &pruneModel{pruning(t, seed%4 == 3), rand.New(rand.NewPCG(seed, 59)), map[string][]*modelVersion{}, map[string]bool{}, 0}

@@ -7,12 +7,14 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
 // A segment of the index names only the first chunk block with an artifact. Whichever segments the blocks fall into, and
 // after those are merged, a current value stays readable when a pruned one had some or all of its bytes.
 func TestPruningKeepsValuesThatShareChunks(t *testing.T) {
+	tally.FromCI(t)
 	var g record.Genesis
 	small(&g)
 	chunk := int(g.ChunkSize)

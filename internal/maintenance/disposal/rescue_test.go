@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -46,6 +47,7 @@ func expect(t *testing.T, code int, text, program string, args ...string) {
 }
 
 func TestRescueWithoutTheProgram(t *testing.T) {
+	tally.FromCI(t)
 	need(t, "sh", "basenc", "openssl")
 	f := due(t).open()
 	f.Class("secret", "none", retention.Governance, true)
@@ -98,6 +100,7 @@ func TestRescueWithoutTheProgram(t *testing.T) {
 }
 
 func TestIndependentReader(t *testing.T) {
+	tally.FromCI(t)
 	need(t, "python3")
 	f := due(t).open()
 	seq := f.dispose(false).Disposed[0].Seq

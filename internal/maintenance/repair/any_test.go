@@ -21,7 +21,8 @@ import (
 // between. If a repair says that nothing is left to do, the vault opens, is whole, and can
 // be written.
 func TestRepairOfAnyDamage(t *testing.T) {
-	cases := tally.Cases(40, 400, 10_000)
+	tally.FromCI(t)
+	cases := tally.RareCases(40, 150, 400, 10_000)
 	closed := fsx.NewMem()
 	s := vaulttest.BackedUpVault(t, closed)
 	killed := closed.Clone() // the write-ahead log holds groups that log and blocks have too

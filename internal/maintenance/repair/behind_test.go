@@ -8,12 +8,14 @@ import (
 
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
 // TestRepairOfLostBlocksBehindTheCheckpoint: a killed vault has sealed blocks and begun new
 // ones since it published a checkpoint. Each file of truth is lost once, and the copy has it.
 func TestRepairOfLostBlocksBehindTheCheckpoint(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
 	s.Grow(1)

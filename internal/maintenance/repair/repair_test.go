@@ -12,6 +12,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/repair"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -151,6 +152,7 @@ func TestRepairTakesNobodysWord(t *testing.T) {
 // TestCrashOfARepair: the damaged file or the sound one, never less, and the repair
 // can be made again.
 func TestCrashOfARepair(t *testing.T) {
+	tally.FromCI(t)
 	mem := vaulttest.Repairable(t)
 	vault := fsx.Under(mem, "s/vaults/main")
 	names := []string{vaultdir.LogName(0), strings.TrimPrefix(vaulttest.FilesUnder(t, mem, "b/blocks/sealed")[0], "b/")}

@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -32,6 +33,7 @@ func killedVault(t *testing.T) (killed, older *fsx.Mem) {
 // TestRepairBesideAWAL: rot in log and blocks is found and mended, also where the
 // write-ahead log holds the same groups, and whether the checkpoint is lost or not.
 func TestRepairBesideAWAL(t *testing.T) {
+	tally.FromCI(t)
 	killed, _ := killedVault(t)
 	want := truths(t, killed)
 	for _, lost := range []bool{false, true} {
@@ -59,6 +61,7 @@ func TestRepairBesideAWAL(t *testing.T) {
 // What the next open writes again by itself needs no repair; a line that rotted into another
 // record does, since that open would refuse it.
 func TestRepairFromTheWAL(t *testing.T) {
+	tally.FromCI(t)
 	killed, older := killedVault(t)
 	want := truths(t, killed)
 	name := vaulttest.MainVault + "/" + vaulttest.LastLog(t, killed)
@@ -137,6 +140,7 @@ func TestRepairOfALogThatIsNotOfTheWAL(t *testing.T) {
 // TestRepairFromACopyThatWentOn: the copy was opened and written since, and the vault's
 // checkpoint is lost. What was damaged comes back, and no more than the vault had.
 func TestRepairFromACopyThatWentOn(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	s := vaulttest.BackedUpVault(t, mem)
 	s.Settle()

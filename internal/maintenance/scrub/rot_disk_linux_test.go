@@ -54,8 +54,9 @@ func spread(t testing.TB, mem fsx.Disk, folder string) {
 // disk. It ends as in TestRot, and it ends: whoever waits for a pipe or reads a
 // device to its end is named.
 func TestNotTheFile(t *testing.T) {
+	tally.FromCI(t)
 	const limit = time.Minute
-	step := tally.Cases(29, 1, 1)
+	step := tally.RareCases(29, 3, 1, 1)
 	tried, cases, sums := 0, 0, map[string]int{}
 	for _, killed := range []bool{false, true} {
 		mem, want := smallStory(t, 1, killed)
@@ -71,7 +72,8 @@ func TestNotTheFile(t *testing.T) {
 					t.Fatal(err)
 				}
 				if err := s.put(path, aside); errors.Is(err, fs.ErrPermission) && strings.Contains(s.what, "device") {
-					continue // they are root's to make
+					tally.SkipCheck(t, "only root can make a device file")
+					continue
 				} else if err != nil {
 					t.Fatal(err)
 				}

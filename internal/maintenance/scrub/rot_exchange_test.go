@@ -10,7 +10,7 @@ import (
 // TestEveryExchange exchanges each file of a small vault with each other one, and puts
 // every file of another vault into the place of each. It ends as in TestRot.
 func TestEveryExchange(t *testing.T) {
-	step := tally.Cases(31, 1, 1)
+	step := tally.RareCases(31, 3, 1, 1)
 	cases, sums := 0, map[string]int{}
 	for _, killed := range []bool{false, true} {
 		mem, want := smallStory(t, 1, killed)

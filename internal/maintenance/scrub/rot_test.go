@@ -202,7 +202,8 @@ func kindOf(file string) string {
 
 // TestRot harms each file of a vault that was closed, and of one that was killed.
 func TestRot(t *testing.T) {
-	of := tally.Cases(12, 1, 1) // two of so many cases, if it is more than one
+	tally.FromCI(t)
+	of := tally.RareCases(12, 4, 1, 1) // two of so many cases, if it is more than one
 	other, _ := rotStory(t, 2, false, 250)
 	whole, cases := harms(t, other), 0
 	for _, state := range []string{"closed", "killed"} {

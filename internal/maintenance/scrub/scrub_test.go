@@ -35,7 +35,8 @@ func scrubbed(name string) (truth, looked bool) {
 // TestScrubFindsEveryFlippedByte flips bytes of every file of an open vault: the next
 // pass names the file, leaves truth as it is, and mends what is derived or condemns it.
 func TestScrubFindsEveryFlippedByte(t *testing.T) {
-	step := tally.Cases(3001, 331, 331)
+	tally.FromCI(t)
+	step := tally.RareCases(3001, 997, 331, 331)
 	tiled, _ := vaulttest.Settled(t, 150)
 	paged := fsx.NewMem()
 	vaulttest.DerivedStory(t, paged)
@@ -94,6 +95,7 @@ func TestScrubFindsEveryFlippedByte(t *testing.T) {
 
 // TestScrubMissingFiles takes files away from under an open vault.
 func TestScrubMissingFiles(t *testing.T) {
+	tally.FromCI(t)
 	mem, _ := vaulttest.Settled(t, 150)
 	for _, file := range vaulttest.Walk(t, mem, "vaults/main") {
 		name := strings.TrimPrefix(file, "vaults/main/")

@@ -16,6 +16,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/service/archive"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 	"graven/record/retention"
@@ -78,6 +79,7 @@ func (f *fixture) expectProgress(backup func() error, text string, kinds ...erro
 }
 
 func TestRefusalsKeepNoRecordOut(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	now, denied := retentiontest.NewClock().Now(), graven.ErrDenied
 	keyed := func(part string, err error) func(string, archive.Lock) error {

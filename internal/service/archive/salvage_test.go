@@ -40,6 +40,7 @@ func (f *fixture) putRandom(key string, size int, random *rand.ChaCha8) {
 // TestSalvageOfEachObject removes, changes or shortens each object in turn. A value must be lost exactly if no object
 // has its bytes, and records only if the log was hit, back to the last backup before that object.
 func TestSalvageOfEachObject(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	source := rand.NewChaCha8([32]byte{56})
 	f, random := newFixtureWith(t, 20), rand.New(source)

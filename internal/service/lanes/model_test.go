@@ -61,8 +61,9 @@ var errCrash = errors.New("crash")
 
 // TestModel checks that every write is applied once or is a conflict, and that all devices converge.
 func TestModel(t *testing.T) {
+	tally.FromCI(t)
 	seen := map[string]int{}
-	seeds := tally.Cases(2, 15, 1000)
+	seeds := tally.RareCases(2, 8, 15, 1000)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{

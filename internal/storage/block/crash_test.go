@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -455,6 +456,7 @@ func killAndCut(t *testing.T, script func(*ledger) error, again recovery, bug fu
 }
 
 func TestEveryKillThenPowerCut(t *testing.T) {
+	tally.FromCI(t)
 	opts := fsx.CrashOptions{MaxPerPrefix: 6, Seed: 3}
 	if testing.Short() {
 		opts.MaxPerPrefix = 2

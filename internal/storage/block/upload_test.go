@@ -16,6 +16,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -379,6 +380,7 @@ func (c *checking) Write(b []byte) (int, error) {
 // A large value goes to a real disk and back through the memory of a few
 // chunks at most.
 func TestLargeValueInBoundedMemory(t *testing.T) {
+	tally.FromCI(t)
 	const size, chunk = 100 << 20, 8 << 20
 	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the bound is for the runtime's default
 	disk, err := osfs.Open(t.TempDir())

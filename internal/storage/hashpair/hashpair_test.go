@@ -7,6 +7,8 @@ import (
 	"hash"
 	"math/rand/v2"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 func randomBytes(n int) []byte {
@@ -33,8 +35,15 @@ func compare(t *testing.T, newA, newB func() hash.Hash, startA, startB []byte, p
 	}
 }
 
+// noteMissingAssembly counts a skip if the test reaches only the portable code.
+func noteMissingAssembly(t *testing.T) {
+	if !accelerated {
+		tally.SkipCheck(t, "the SHA-256 assembly needs amd64 with the SHA extensions, without purego or FIPS 140 mode")
+	}
+}
+
 func TestEveryAlignment(t *testing.T) {
-	t.Log("accelerated:", accelerated)
+	noteMissingAssembly(t)
 	data := randomBytes(2 * minSize)
 	for i := range sha256.BlockSize + 1 {
 		for j := range sha256.BlockSize + 1 {
@@ -44,6 +53,7 @@ func TestEveryAlignment(t *testing.T) {
 }
 
 func TestSeededPieces(t *testing.T) {
+	noteMissingAssembly(t)
 	data, random := randomBytes(4*maxStep), rand.New(rand.NewPCG(1, 2))
 	piece := func() []byte {
 		n := random.IntN(3 * maxStep >> random.IntN(12))

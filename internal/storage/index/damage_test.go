@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // put makes a file of the index hold these bytes.
@@ -33,6 +34,7 @@ func askEverything(t *testing.T, h *history, x *Index) error {
 // the segment, or answers are errors that name the file, or they are right. The
 // next seals make all as it was.
 func TestEveryByte(t *testing.T) {
+	tally.FromCI(t)
 	h := makeHistory(18, 6, 10)
 	disk := fsx.NewMem()
 	must(t, h.sealed(t, disk).Close())
@@ -358,6 +360,7 @@ func TestCrashAfterKill(t *testing.T) {
 
 // Whatever call fails, nothing changes for readers, and the same again succeeds.
 func TestWriteErrors(t *testing.T) {
+	tally.FromCI(t)
 	h := makeHistory(17, 4, 10)
 	disk, x := prepared(t, h, same)
 	must(t, life(h, x, func(string) {}))

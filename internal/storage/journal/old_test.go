@@ -13,6 +13,7 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // long are limits for logs of many bundles: files that end within bundles, at
@@ -188,6 +189,7 @@ func TestBeforeTheStart(t *testing.T) {
 // TestOldLines compares every line and many ranges with those of a full scan,
 // through grids of all kinds, with a cold and a warm cache.
 func TestOldLines(t *testing.T) {
+	tally.FromCI(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	for _, opts := range long {
 		groups := makeGroups(opts, 1000)

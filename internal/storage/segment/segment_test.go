@@ -482,6 +482,7 @@ func TestCacheBound(t *testing.T) {
 // TestFiltersKept: Readers keep pages of filters up to a quarter of the cache's bound, and
 // give all of it back when they are released. What is not kept is found as well.
 func TestFiltersKept(t *testing.T) {
+	tally.FromCI(t)
 	rows := randomRows(60_000, 20, 5)
 	data := made(t, testHeader, rows, 0)
 	const bound = 96 << 10

@@ -83,6 +83,7 @@ func TestAgainstModel(t *testing.T) {
 // TestLongLife: old maps stay readable while sets come and go, and what is on
 // disk stays in proportion.
 func TestLongLife(t *testing.T) {
+	tally.FromCI(t)
 	const keys, sets = 20_000, 50
 	disk := fsx.NewMem()
 	s := mustOpen(t, disk)
@@ -280,6 +281,7 @@ func TestKeepAndReset(t *testing.T) {
 // TestWeightIsBounded: a large map that is updated at random takes as much
 // memory as its writes let it.
 func TestWeightIsBounded(t *testing.T) {
+	tally.FromCI(t)
 	const keys, limit = 300_000, 4 << 20
 	disk := fsx.NewMem()
 	s := mustOpen(t, disk)

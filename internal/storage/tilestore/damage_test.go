@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 
@@ -332,6 +333,7 @@ func TestCheckSaysWhatItCouldNotMend(t *testing.T) {
 // A crash at any moment of Flush leaves a folder that is completed by the next
 // open, and after Flush returned all tiles are there.
 func TestCrashWhileFlushing(t *testing.T) {
+	tally.FromCI(t)
 	tr := newTruth(66_000, 32)
 	for _, tt := range []struct{ before, after, states int }{{0, 1100, 128}, {65_400, 65_800, 3}} {
 		disk := fsx.NewMem()
@@ -454,6 +456,7 @@ func TestFilesThatWereNeverSynced(t *testing.T) {
 // Long random histories against the truth: growth, flushes, losses, damage,
 // mending and reopening, with readers kept over all of it.
 func TestHistories(t *testing.T) {
+	tally.FromCI(t)
 	const size = 140_000
 	tr := newTruth(size, 34)
 	for run := range uint64(4) {

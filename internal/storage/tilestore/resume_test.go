@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 
@@ -39,6 +40,7 @@ func resumeSizes(maximum int) []int {
 }
 
 func TestResumeIsAppendFromTheStart(t *testing.T) {
+	tally.FromCI(t)
 	const total = 70_000
 	tr := newTruth(total, 31)
 	disk, _ := filled(t, tr)
@@ -122,6 +124,7 @@ func rootsOf(tr *truth) []merkle.Hash {
 // TestResumeThenFlush resumes at what is on disk, appends, and writes the files
 // that appending from the start writes.
 func TestResumeThenFlush(t *testing.T) {
+	tally.FromCI(t)
 	const total = 66_100
 	tr := newTruth(total, 32)
 	roots := rootsOf(tr)
@@ -154,6 +157,7 @@ func TestResumeThenFlush(t *testing.T) {
 // TestResumeFindsDamage loses and spoils each tile that is needed, and says
 // that only these are read.
 func TestResumeFindsDamage(t *testing.T) {
+	tally.FromCI(t)
 	const size = 256*256 + 3*256 + 40
 	tr := newTruth(size, 33)
 	root := merkle.RootOf(tr.leaves())

@@ -12,10 +12,12 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/merkle"
 )
 
 func TestTilesOfManySizes(t *testing.T) {
+	tally.FromCI(t)
 	tr := newTruth(70_000, 1)
 	rng := rand.New(rand.NewPCG(1, 1))
 	for _, size := range []int{0, 1, 255, 256, 257, 511, 512, 65_535, 65_536, 65_537, 70_000} {

@@ -63,6 +63,7 @@ type agedHistory struct {
 }
 
 func TestRestoreWithBackupsOfAnyTwoAges(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for seed := range uint64(tally.Cases(1, 1, 30)) {
 		for _, encrypted := range []bool{false, true} {

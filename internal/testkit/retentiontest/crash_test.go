@@ -148,6 +148,7 @@ func emptyStore(t *testing.T) *fsx.Mem {
 
 // TestCrashesWithKeys cuts the power after every disk operation of making keys, shredding and rotating.
 func TestCrashesWithKeys(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	mem := emptyStore(t)
 	mem.Record()
@@ -162,6 +163,7 @@ func TestCrashesWithKeys(t *testing.T) {
 
 // TestFailedCallsWithKeys lets each call on the keyring fail. The story may stop, but what it has acknowledged holds.
 func TestFailedCallsWithKeys(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	empty, failed := emptyStore(t), 0
 	for n := 0; ; n += tally.Cases(3, 1, 1) {

@@ -248,6 +248,7 @@ func TestAMirrorIsJudgedByItsOwnRecords(t *testing.T) {
 
 // After a power cut at any point the vault is either intact, or removed with nothing left.
 func TestCrashesOfARemoval(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	f, ctx := New(t, graven.Options{}), t.Context()
 	f.Class("main", "none", retention.Governance, true)

@@ -265,6 +265,7 @@ func (m *model) expireAll() {
 // TestRandomCommandsAndClocks runs random commands under a clock that jumps. Nothing under retention or a hold may be
 // destroyed by the true time, and the dates of compliance mode may only grow.
 func TestRandomCommandsAndClocks(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	histories, early := tally.RareCases(15, 30, 60, 2000), 0
 	for seed := range histories {

@@ -13,10 +13,12 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/testkit/inputs"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 
-	// Only the programs use the client. The import makes a change to it invalidate cached results.
+	// Only the programs use the client. The import downloads its modules.
 	_ "graven/client"
 )
 
@@ -54,6 +56,7 @@ func TestClientProgram(t *testing.T) {
 }
 
 func TestOwnDisk(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program, err := os.ReadFile(filepath.Join("testdata", "disk.go"))
 	must(t, err)
@@ -87,6 +90,7 @@ func build(t *testing.T, program string) string {
 	t.Helper()
 	checkout, err := filepath.Abs(repository)
 	must(t, err)
+	inputs.Tree(t, checkout)
 	dir := t.TempDir()
 	source := filepath.Join(dir, "main.go")
 	must(t, os.WriteFile(source, []byte(program), 0o600))

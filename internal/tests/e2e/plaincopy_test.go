@@ -17,6 +17,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/internal/storage/journal"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/record"
@@ -227,6 +228,7 @@ func openCopy(t testing.TB, d fsx.Disk, roots map[uint64]merkle.Hash, least uint
 // It is refused only where a block was sealed in the short second part, which
 // limits as in life make rare.
 func TestPlainCopyOfALiveVault(t *testing.T) {
+	tally.FromCI(t)
 	lives := 30
 	if testing.Short() {
 		lives = 9
@@ -279,6 +281,7 @@ func TestReversedCopyOfALiveVault(t *testing.T) {
 // TestCarelessCopyOfALiveVault copies everything in any order, the write-ahead log
 // too: what opens is a moment that the vault had, and not before its own checkpoint.
 func TestCarelessCopyOfALiveVault(t *testing.T) {
+	tally.FromCI(t)
 	lives := 45
 	if testing.Short() {
 		lives = 12

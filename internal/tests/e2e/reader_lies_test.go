@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
 	"graven/record"
@@ -173,6 +174,7 @@ func simpleLife(t *testing.T) lifeFiles {
 
 // TestSecondReaderSaysNo: one op, one root, one byte of a value is another.
 func TestSecondReaderSaysNo(t *testing.T) {
+	tally.FromCI(t)
 	read := secondReader(t)
 	files := simpleLife(t)
 	if log := files[firstLog]; !bytes.Equal(reseal(t, log), log) {
@@ -213,6 +215,7 @@ func TestSecondReaderSaysNo(t *testing.T) {
 
 // TestSecondReaderPolicies: policies of both versions, and what each lets actors do.
 func TestSecondReaderPolicies(t *testing.T) {
+	tally.FromCI(t)
 	read := secondReader(t)
 	files := simpleLife(t)
 	const (

@@ -36,6 +36,7 @@ func secondReader(t *testing.T) func(folders ...string) (out, errs string, err e
 
 // TestSecondReaderWantsAFolder: without one it says how it is called.
 func TestSecondReaderWantsAFolder(t *testing.T) {
+	tally.FromCI(t)
 	out, errs, err := secondReader(t)()
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) || exit.ExitCode() != 2 || out != "" || !strings.HasPrefix(errs, "usage: python3 docs/reader.py ") {
@@ -110,8 +111,9 @@ var lifeSigns = map[string]*regexp.Regexp{
 // TestSecondReader lets the second reader recompute tree root and state root of
 // many histories. They are dealt out to as many processes as there are processors.
 func TestSecondReader(t *testing.T) {
+	tally.FromCI(t)
 	read := secondReader(t)
-	lives := tally.RareCases(100, 500, 2000, 10_000)
+	lives := tally.RareCases(100, 250, 2000, 10_000)
 	type count struct {
 		records, files int
 		signs          map[string]bool

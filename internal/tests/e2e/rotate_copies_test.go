@@ -28,6 +28,7 @@ import (
 // TestMirrorFollowsARotation syncs a mirror from before a rotation behind it, cuts that off at
 // every disk operation, and gives it the old key.
 func TestMirrorFollowsARotation(t *testing.T) {
+	tally.FromCI(t)
 	from, to := fsx.NewMem(), fsx.NewMem()
 	s := vaulttest.NewScript(t, from, vaulttest.Small)
 	first := s.Vault.VKeys()[0]
@@ -211,6 +212,7 @@ func TestReplicasKeepTheirKeys(t *testing.T) {
 // finds anything, no write is lost, and each receipt is signed by a key that its writer can come to
 // know.
 func TestRotationBesideEverything(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -337,6 +339,7 @@ func TestCosignatureAfterARotation(t *testing.T) {
 // TestLostLogKey: a vault whose signing keys are lost goes on under new ones that another
 // authority key has signed, also if it is a backup, and wherever the power goes.
 func TestLostLogKey(t *testing.T) {
+	tally.FromCI(t)
 	safe, safeKey := vaulttest.ActorKey(t, "safe", proof.TypeEd25519)
 	mem, target := fsx.NewMem(), fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)

@@ -50,6 +50,7 @@ func scaleEntry(n int) (key, value []byte) {
 }
 
 func TestScale(t *testing.T) {
+	tally.FromCI(t)
 	if job := os.Getenv(scaleEnv); job != "" {
 		scaleChild(t, strings.Fields(job))
 		return
@@ -118,6 +119,7 @@ func scaleRates(t testing.TB, dir string, keys int) (added int) {
 
 // TestScaleSingles loads entries, one a transaction, from 64 goroutines.
 func TestScaleSingles(t *testing.T) {
+	tally.FromCI(t)
 	keys := cmp.Or(*scaleFlag, tally.RareCases(30_000, 30_000, 1_000_000, 1_000_000))
 	dir := filepath.Join(t.TempDir(), "store")
 	load := scaleLife(t, dir, "single", 0, keys)

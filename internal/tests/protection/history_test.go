@@ -49,6 +49,7 @@ type history struct {
 // TestReportsTellTheTruth reads every value after each step. What is gone, and what the warnings, the erasure report,
 // "retention show" and the coverage say, must all agree with the model.
 func TestReportsTellTheTruth(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	histories, ran, events := tally.Cases(3, 9, 600), 0, map[string]int{}
 	for seed := range histories {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 const exitNotFound = 3
@@ -15,6 +16,7 @@ const exitNotFound = 3
 // TestAdditionsOfRelease020 uses what 0.2.0 can store and 0.1.0 cannot. The scenarios share one copy, in which
 // each has its own stores.
 func TestAdditionsOfRelease020(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	f := fixture{binary: proctest.Program(t), dir: t.TempDir(), home: t.TempDir()}
 	unpackFolder(t, filepath.Join(repository, "testdata", "releases", "store-046d5e4d.tar.xz"), additions, f.dir)

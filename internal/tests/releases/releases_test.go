@@ -9,11 +9,13 @@ import (
 	"testing"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 const repository = "../../.."
 
 func TestReleasedFormats(t *testing.T) {
+	tally.FromCI(t)
 	archives, err := filepath.Glob(filepath.Join(repository, "testdata", "releases", "*.tar.xz"))
 	must(t, err)
 	if len(archives) == 0 {

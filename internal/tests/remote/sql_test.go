@@ -13,11 +13,13 @@ import (
 	"testing"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 const unverified = "note: this result comes from the server's session and is unverified\n"
 
 func TestSQL(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	program := proctest.Program(t)
 	for name, test := range map[string]func(user){"as locally": sameAsLocally, "grants": grantsApply, "proxy": behindProxy, "kill": killRollsBack} {

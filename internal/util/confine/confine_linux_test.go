@@ -57,7 +57,7 @@ func attackAs(t *testing.T, who *user, confined bool) {
 		case confined && !refused[o.Number]:
 			t.Errorf("%s: %v, wanted a refusal", attacks[i].name, o)
 		case !confined && lacking[o.Number]:
-			t.Logf("%s: this kernel cannot do that (%v)", attacks[i].name, o)
+			tally.SkipCheck(t, fmt.Sprintf("%s: this kernel cannot do that (%v)", attacks[i].name, o))
 		case !confined && o.Number != 0 && (root || !attacks[i].root):
 			t.Errorf("%s: %v: an attack that never succeeds shows nothing", attacks[i].name, o)
 		case confined || o.Number == 0:

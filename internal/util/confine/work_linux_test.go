@@ -29,6 +29,7 @@ import (
 	"graven"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 
@@ -40,6 +41,7 @@ const (
 
 // TestWorks lets a confined process do all that a worker has to.
 func TestWorks(t *testing.T) {
+	tally.FromCI(t)
 	asUsers(t, func(t *testing.T, who *user) {
 		w, program := place(t, who)
 		makeStore(t, w.Own, who)

@@ -17,6 +17,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/trust"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 )
@@ -194,9 +195,7 @@ func TestGrantChangesUnderAConnection(t *testing.T) {
 
 // A load that needs several records works with the right to insert alone, and can fill a new append-only table.
 func TestLargeCopyWithInsertOnly(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it loads 240,000 rows")
-	}
+	tally.FromCI(t)
 	s := newTableServer(t, filepath.Join(t.TempDir(), "store"))
 	s.request(s.adminToken, "/sql/main", "CREATE TABLE plain (id int PRIMARY KEY)")
 	c := s.connect(s.graven("grant", "loader", "--table", "*=insert"))

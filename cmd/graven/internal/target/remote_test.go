@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestTokenFile: a token that root hands to a group is taken, and no other that a group may read.
@@ -19,7 +21,8 @@ func TestTokenFile(t *testing.T) {
 		taken bool
 	}{{0o440, 0, true}, {0o460, 0, false}, {0o444, 0, false}, {0o440, 12345, false}, {0o400, 12345, true}} {
 		if !root && c.owner == 0 {
-			continue // nobody else can give a file to root
+			tally.SkipCheck(t, "only root can make a file of root with mode "+c.mode.String())
+			continue
 		}
 		if root {
 			if err := os.Chown(file, c.owner, -1); err != nil {

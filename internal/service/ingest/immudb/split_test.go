@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -41,6 +42,7 @@ func (k *limitedKeys) Commit(_ context.Context, writes []Write) (uint64, error) 
 }
 
 func TestSplitsOnlyAtLimitsAndResumesInside(t *testing.T) {
+	tally.FromCI(t)
 	for _, c := range []struct {
 		entries, size int
 		commits       uint64
