@@ -27,6 +27,7 @@ import (
 // TestHonest: all that a vault may do passes, for auditors that look after each step and for those that
 // come at the end. (SQL and grants are in the commands of docs/prove/audit.md.)
 func TestHonest(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	l, ctx := newLedger(t), t.Context()
 	s := newSite(t, l)

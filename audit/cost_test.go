@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"graven/audit"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 )
 
@@ -91,6 +92,7 @@ func scale(short, usual, deep int) int {
 
 // TestThousandVaults replays them all, and goes on from their pages when some have grown.
 func TestThousandVaults(t *testing.T) {
+	tally.FromCI(t)
 	n, d := scale(50, 1000, 5000), den{vaults: map[string]*forger{}}
 	for _, name := range numbered("v", n) {
 		d.vaults[name] = newForger(name)
@@ -122,6 +124,7 @@ func TestThousandVaults(t *testing.T) {
 
 // TestHugeVault: the state is many times the memory.
 func TestHugeVault(t *testing.T) {
+	tally.FromCI(t)
 	groups, f := scale(60, 200, 2000), newForger("main")
 	for g := range groups {
 		f.group(cheat{}, numbered(fmt.Sprint(g*7919%1000, "/", g, "/"), 500)...)

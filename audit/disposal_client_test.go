@@ -6,12 +6,14 @@ import (
 
 	"graven/audit"
 	"graven/client"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 	"graven/server"
 )
 
 // A client disposes of a wide transaction's values, and an auditor without the admin role accepts exactly those.
 func TestDisposalThroughTheServer(t *testing.T) {
+	tally.FromCI(t)
 	l, ctx := newLedger(t), t.Context()
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
 	l.setClass("people", "none")

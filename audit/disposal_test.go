@@ -7,12 +7,14 @@ import (
 
 	"graven"
 	"graven/audit"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/retention"
 )
 
 // A disposal excuses the values that it covers, and no others.
 func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
+	tally.FromCI(t)
 	l, ctx := newLedger(t), t.Context()
 	admin := l.vault.Retention()
 	brief := retention.Class{Name: "brief", Keep: retention.Period{Seconds: 1}, Mode: retention.Compliance}

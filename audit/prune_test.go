@@ -9,12 +9,14 @@ import (
 	"graven"
 	"graven/audit"
 	"graven/client"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 	"graven/server"
 )
 
 // An auditor has no index of keys. It finds by itself that a version was due, also after the same bytes were pruned twice.
 func TestPruningPassesAnAudit(t *testing.T) {
+	tally.FromCI(t)
 	l, ctx := newLedger(t), t.Context()
 	must(server.Grant{Credential: server.TokenCredential(auditorToken), Actor: "auditor", Roles: []string{"audit"}}.Put(ctx, l.vault, "alice"))
 	s := newSite(t, l)

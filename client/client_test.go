@@ -19,6 +19,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/record"
 	"graven/server"
@@ -87,6 +88,7 @@ func mustCommit(t *testing.T, c *client.Client, tx *client.Tx) *client.Receipt {
 // TestClient writes and reads, forgets nothing between two lives, and is not confused by itself
 // when it does many things at a time.
 func TestClient(t *testing.T) {
+	tally.FromCI(t)
 	state := filepath.Join(t.TempDir(), "checkpoint")
 	url, vkey := serve(t, filepath.Join(t.TempDir(), "store"))
 	c := dial(t, url, vkey, state)

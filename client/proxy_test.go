@@ -17,6 +17,7 @@ import (
 
 	"graven/client"
 	"graven/internal/testkit/proxytest"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -68,6 +69,7 @@ func manyValues() *client.Tx {
 }
 
 func TestBehindProxy(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	address, vkey := serve(t, filepath.Join(t.TempDir(), "store"))
 	for _, prefix := range []string{"", "/a/ledger"} {

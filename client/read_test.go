@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"graven/client"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -151,6 +152,7 @@ func (broken) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
 
 // TestLargeValues go in and come out over a line that is cut again and again.
 func TestLargeValues(t *testing.T) {
+	tally.FromCI(t)
 	direct, vkey := serve(t, filepath.Join(t.TempDir(), "store"))
 	value := make([]byte, 9<<20+17)
 	rand.New(rand.NewSource(1)).Read(value)

@@ -157,7 +157,10 @@ func testFirstLife(t *testing.T) {
 
 // TestCrashOfAFirstLife: whatever a crash leaves of the first start of a founder or of a node that
 // joins, it starts again, and from then on notices the loss of its log.
-func TestCrashOfAFirstLife(t *testing.T) { synctest.Test(t, testCrashOfAFirstLife) }
+func TestCrashOfAFirstLife(t *testing.T) {
+	tally.FromCI(t)
+	synctest.Test(t, testCrashOfAFirstLife)
+}
 
 func testCrashOfAFirstLife(t *testing.T) {
 	s := newStreet(t, 1)

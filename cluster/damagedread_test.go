@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 )
 
 // largeValue returns 900 KB in which no chunk equals another.
@@ -105,6 +106,7 @@ func (w failingWriter) Write([]byte) (int, error) { return 0, w.err }
 
 // TestDamagedChunkIsReported damages a chunk on every node, so that no read can be healed.
 func TestDamagedChunkIsReported(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := withLargeValue(t, largeValue(), false)
 		_, err := l.openLarge(l.machines[0]).WriteTo(failingWriter{fs.ErrNotExist})

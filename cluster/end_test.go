@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 
@@ -110,6 +111,7 @@ func TestRemoveVault(t *testing.T) {
 
 // A node that was down finds entries that need keys and blocks which nobody has any more, or a log that begins later.
 func TestRemovalReachesALateNode(t *testing.T) {
+	tally.FromCI(t)
 	for _, cut := range []string{"never", "before", "after"} {
 		t.Run("cut "+cut, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 // Every node writes and shreds, while power fails and replicas are rebuilt or moved. In the end each acknowledged
 // value is readable on every node unless its shred was tried, and no disk has a key whose shred was acknowledged.
 func TestKeyringsUnderTrouble(t *testing.T) {
+	tally.FromCI(t)
 	for seed := range uint64(tally.RareCases(1, 4, 8, 300)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

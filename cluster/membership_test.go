@@ -17,6 +17,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/testkit/tally"
 )
 
 const labCluster = "000102030405060708090a0b0c0d0e0f"
@@ -171,6 +172,7 @@ func TestSigningNeedsEveryNode(t *testing.T) {
 // TestLeaderWithoutSignature lets the leader of all groups change members on its own. The others do
 // not follow, and go on without it.
 func TestLeaderWithoutSignature(t *testing.T) {
+	tally.FromCI(t)
 	for what, change := range map[string]groups.Change{
 		"removes a node":        {Remove: []groups.NodeID{2}},
 		"takes a vote away":     {Learners: []groups.NodeID{2}},
@@ -278,6 +280,7 @@ func TestForgedDirectory(t *testing.T) {
 // TestSignedChurn replaces nodes while one is away, so that it and the new ones replay changes of nodes
 // that are gone, or get snapshots. The guard must never stop an honest leader.
 func TestSignedChurn(t *testing.T) {
+	tally.FromCI(t)
 	seeds := uint64(30)
 	if testing.Short() {
 		seeds = 2

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 
@@ -23,6 +24,7 @@ func (e *edge) hold() {
 }
 
 func TestRemoveMirror(t *testing.T) {
+	tally.FromCI(t)
 	for _, name := range []string{"replayed", "cut"} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

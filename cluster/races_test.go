@@ -149,6 +149,7 @@ func TestPowerCutBehindMoves(t *testing.T) {
 // TestHeldAfterARestart restarts the one node that has a vault which the cluster takes in, when the log
 // says no more how it came: still nobody may write what would rest on one disk.
 func TestHeldAfterARestart(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := bringing(t, 36)
 		l.until("taking in", func(context.Context) error {

@@ -66,6 +66,7 @@ func (l *lab) equal() {
 // TestTwoInstalls lets a node fall behind the log of the others, and again while it reads from them
 // what it lacks.
 func TestTwoInstalls(t *testing.T) {
+	tally.FromCI(t)
 	for _, crash := range []bool{false, true} {
 		t.Run(fmt.Sprint("crash ", crash), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

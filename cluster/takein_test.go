@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // fill makes a store as one machine has it, and leaves it closed.
@@ -99,6 +100,7 @@ func bringing(t *testing.T, seed uint64) *lab {
 // TestBringerDies lets a node bring a vault into the cluster that it had alone, and die before anybody
 // else has it: the group goes on without that vault.
 func TestBringerDies(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := bringing(t, 43)
 		l.until("taking in", func(context.Context) error {
@@ -138,6 +140,7 @@ func TestBringerDies(t *testing.T) {
 // After a restart the log imports the vault again. A group that commits before any node has opened the vault exists
 // only in the log, which must keep it even while other vaults fill it.
 func TestGroupCommitsWhileImportedVaultOpens(t *testing.T) {
+	tally.FromCI(t)
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t, 44, "", "", "")
 		l.tune = func(o *Options, _ *graven.Options) { o.Shards, o.CutEntries = 1, 30 }

@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // sickDisk is a disk that can be filled up, and whose calls can hang or be slow.
@@ -385,6 +386,7 @@ func TestPoisonedLeader(t *testing.T) {
 // TestStalledWrite lets the leader hang in a write to its vault. The writer holds a mutex there, so this test cannot
 // use virtual time.
 func TestStalledWrite(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	w := newWard(t, 66, 30*time.Millisecond)
 	sick := w.leader()

@@ -8,6 +8,8 @@ import (
 	"github.com/transparency-dev/merkle/proof"
 	"github.com/transparency-dev/merkle/rfc6962"
 	"golang.org/x/mod/sumdb/tlog"
+
+	"graven/internal/testkit/tally"
 )
 
 // Two other implementations of the same RFC, as second opinions.
@@ -65,6 +67,7 @@ func treesForDifference(t *testing.T, fn func(size, index uint64, r HashReader, 
 }
 
 func TestInclusionAgainstOthers(t *testing.T) {
+	tally.FromCI(t)
 	treesForDifference(t, func(size, index uint64, r HashReader, leaf, root Hash) {
 		path, err := InclusionProof(index, size, r)
 		if err != nil {
@@ -90,6 +93,7 @@ func TestInclusionAgainstOthers(t *testing.T) {
 }
 
 func TestConsistencyAgainstOthers(t *testing.T) {
+	tally.FromCI(t)
 	treesForDifference(t, func(size, index uint64, r HashReader, _, root Hash) {
 		oldSize := index + 1
 		oldRoot, err := RootFrom(oldSize, r)

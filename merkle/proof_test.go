@@ -11,6 +11,7 @@ import (
 const exhaustive = 70
 
 func TestInclusionAgainstDefinition(t *testing.T) {
+	tally.FromCI(t)
 	leaves := testLeaves(exhaustive)
 	for size := 1; size <= exhaustive; size++ {
 		root := naiveMTH(leaves[:size])

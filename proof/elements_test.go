@@ -63,6 +63,7 @@ func putTogether(head []byte, parts []openPart, tail []byte) []byte {
 // TestElementsOfAList omits, adds, repeats, exchanges and replaces each of the 100
 // keys of a proven list: no such list verifies.
 func TestElementsOfAList(t *testing.T) {
+	tally.FromCI(t)
 	v := newVault(t, "example.com/log", "sample")
 	v.commit()
 	for i := range 300 {

@@ -129,6 +129,7 @@ func verifierFor(t testing.TB, vkey string) *Verifier {
 
 // TestHandoverBits: no bit of a handover can change and leave it valid.
 func TestHandoverBits(t *testing.T) {
+	tally.FromCI(t)
 	r := newReigning(t)
 	r.rotate()
 	r.rotate()

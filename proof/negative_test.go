@@ -315,6 +315,7 @@ type goldenEdit struct {
 // TestGoldenRefused has, of every kind, files with other numbers for readers in
 // other languages: testdata/format/proof/refused.json.
 func TestGoldenRefused(t *testing.T) {
+	tally.FromCI(t)
 	var made []goldenRefused
 	verifiers := map[string]*Verifier{}
 	for _, k := range everyKind(t) {

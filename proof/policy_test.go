@@ -374,6 +374,7 @@ func TestPolicyBounds(t *testing.T) {
 
 // All sets of signatures of up to six witnesses, against a rule written by hand.
 func TestPolicyQuorum(t *testing.T) {
+	tally.FromCI(t)
 	k := newPolicyKeys(t)
 	c := sampleCheckpoint()
 	// Cosigning each once is enough: the lines do not depend on each other.
@@ -440,6 +441,7 @@ func TestPolicyQuorum(t *testing.T) {
 // TestNoBitOfCosignaturesIsFree changes a checkpoint whose quorum needs all that have
 // cosigned it.
 func TestNoBitOfCosignaturesIsFree(t *testing.T) {
+	tally.FromCI(t)
 	k := newPolicyKeys(t)
 	ver := NewPolicyVerifier(k.parse(t, "log $L1\nwitness a $W1\nwitness b $W2\ngroup g all a b\nquorum g\n"))
 	tally.Add(t, tally.Forgeries, refuseChanges(t, k.sign(t, sampleCheckpoint(), []int{1}, []int{1, 2}), func(b []byte) error {

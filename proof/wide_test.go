@@ -41,6 +41,7 @@ func (v *vault) opProof(seq, number uint64) []byte {
 // TestWideEvidence proves histories, the past and single ops of wide transactions, and
 // changes each of these files as all others.
 func TestWideEvidence(t *testing.T) {
+	tally.FromCI(t)
 	v := wideVault(t)
 	ver := v.verifier()
 	files := map[string][]byte{

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"graven/internal/testkit/tally"
 )
 
 const layout = "2006-01-02T15:04:05.000000000Z"
@@ -28,6 +30,7 @@ func checkTime(t interface {
 // Every day of whole eras of 400 years at both ends and around now, against
 // package time.
 func TestDays(t *testing.T) {
+	tally.FromCI(t)
 	for _, years := range [][2]int{{1, 401}, {1800, 2200}, {9600, 9999}} {
 		end := time.Date(years[1]+1, 1, 1, 0, 0, 0, 0, time.UTC)
 		for at := time.Date(years[0], 1, 1, 0, 0, 0, 0, time.UTC); at.Before(end); at = at.Add(24 * time.Hour) {

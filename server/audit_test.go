@@ -68,6 +68,7 @@ func events(t *testing.T, s *graven.Store) (list []ledger.Read) {
 
 // TestEveryReadIsRecorded tries every route of the server: what comes back with something of the vault in it has its record.
 func TestEveryReadIsRecorded(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{SQL: enters})
 	r.put(t, "p/a", "v")
@@ -269,6 +270,7 @@ func TestOddReads(t *testing.T) {
 
 // TestForgedReads: what somebody with the keys does to a read ledger shows.
 func TestForgedReads(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{})
 	r.put(t, "a", "1")

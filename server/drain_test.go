@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/testkit/tally"
 	"graven/server"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -77,6 +78,7 @@ func testCommitStreamDeadline(t *testing.T) {
 // TestCommitStreamsThatEnd: a client may let go of a stream while the server still ends it, and
 // takes nobody with him.
 func TestCommitStreamsThatEnd(t *testing.T) {
+	tally.FromCI(t)
 	r := start(t, server.Options{})
 	c := r.client(token)
 	var all sync.WaitGroup

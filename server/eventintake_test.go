@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/service/eventlog"
+	"graven/internal/testkit/tally"
 	format "graven/record/events"
 	"graven/server"
 )
@@ -38,6 +39,7 @@ func packed(from io.Reader) string {
 }
 
 func TestEventRequests(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{})
 	const one = `{"time":"2027-03-01T14:00:00Z","n":1}`

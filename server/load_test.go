@@ -396,7 +396,10 @@ func appending(text string) *ledgerpb.CommitRequest {
 }
 
 // TestStreamLimits: there are so many streams and no more, and who does not read his is left.
-func TestStreamLimits(t *testing.T) { inFakeTime(t, testStreamLimits) }
+func TestStreamLimits(t *testing.T) {
+	tally.FromCI(t)
+	inFakeTime(t, testStreamLimits)
+}
 
 func testStreamLimits(t *testing.T) {
 	r := startInMemory(t, server.Options{Streams: 3})

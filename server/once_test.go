@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/server"
 	"graven/server/ledgerpb"
 )
@@ -132,6 +133,7 @@ func TestSameID(t *testing.T) {
 
 // TestSameLargeValue: one that is sent again takes no more room.
 func TestSameLargeValue(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{})
 	value, _ := io.ReadAll(&pattern{size: 9 << 20})

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/server"
@@ -50,6 +51,7 @@ func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) 
 
 // TestPrefix: who may do everything to keys that begin with p/ sees and changes nothing else.
 func TestPrefix(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{})
 	// Keys on both sides, right beside, and in the same transactions.

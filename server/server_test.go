@@ -14,6 +14,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
 	"graven/server"
@@ -152,6 +153,7 @@ func TestPages(t *testing.T) {
 
 // TestValues puts and gets a value that is stored in chunks, in pieces too, and on conditions.
 func TestValues(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{})
 	value := make([]byte, 20<<20)

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/server"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -20,6 +21,7 @@ import (
 // TestAnswersFitGRPC: what an answer holds without being asked for more fits into 4 MiB, the
 // most that clients of gRPC take unless they are told otherwise.
 func TestAnswersFitGRPC(t *testing.T) {
+	tally.FromCI(t)
 	r := start(t, server.Options{})
 	c := ledgerpbconnect.NewLedgerServiceClient(http.DefaultClient, r.URL, connect.WithInterceptors(connect.UnaryInterceptorFunc(withToken)))
 	for _, size := range []int{3 << 20, 3<<20 + 1, 4 << 20} {

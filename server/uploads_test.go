@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/server"
 )
 
@@ -154,6 +155,7 @@ func watchMemory() (grown func() int64) {
 
 // TestCutLine sends a large value over a line that is cut ten times.
 func TestCutLine(t *testing.T) {
+	tally.FromCI(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the bound on memory is for the runtime's default
 	size := int64(256 << 20)
 	switch {
@@ -420,6 +422,7 @@ func TestClosedStore(t *testing.T) {
 
 // TestSameUploads: two callers send the same value, and one gives it up.
 func TestSameUploads(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	r := start(t, server.Options{})
 	const size = 9 << 20

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 )
@@ -43,6 +44,7 @@ func (n *lateNode) Vaults(ctx context.Context) ([]string, error) {
 }
 
 func TestNodeCatchesUpBeforeItListsVaults(t *testing.T) {
+	tally.FromCI(t)
 	lists := map[string]func(*s3Front) string{
 		"S3": func(f *s3Front) string { return f.expect("ok", f.sign(s3Root, "GET", "/", "")).Body.String() },
 		"HTTP": func(f *s3Front) string {

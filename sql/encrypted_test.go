@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/internal/tables"
@@ -94,6 +95,7 @@ func (k *secretKit) passesCheck() {
 }
 
 func TestEncryptedWritePaths(t *testing.T) {
+	tally.FromCI(t)
 	k := newSecretKit(t).withPeople()
 	k.db.limits = tables.Limits{Keys: 40, Bytes: 1 << 20, BatchKeys: 16, BatchBytes: 4 << 10}
 	var lines strings.Builder

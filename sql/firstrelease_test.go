@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -31,6 +32,7 @@ func (k *kit) wantsFormat(version int) {
 
 // Statements of release 0.1.0 keep a vault at version 1, with the rows and the history that version 2 gives.
 func TestStatementsKeepVersion1(t *testing.T) {
+	tally.FromCI(t)
 	for text, rows := range map[string]string{
 		"TRUNCATE t": "",
 		"TRUNCATE t RESTART IDENTITY; INSERT INTO t (s) VALUES ('9')":                                                       "1|9",

@@ -9,6 +9,7 @@ import (
 // TestHashed joins tables without an index, which takes no longer than reading each of them twice, and sees what the
 // transaction has changed meanwhile.
 func TestHashed(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must(`CREATE TABLE a (id int PRIMARY KEY, x int, p numeric); CREATE TABLE b (id int PRIMARY KEY, y int, q numeric)`)
 	k.must(`INSERT INTO a SELECT i, i % 3000, i * 1.0 FROM generate_series(1, 6000) AS g(i); INSERT INTO b SELECT i, i, i FROM generate_series(1, 6000) AS g(i)`)

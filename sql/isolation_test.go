@@ -97,6 +97,7 @@ func (s stage) play(t *testing.T, steps string) {
 }
 
 func TestIsolation(t *testing.T) {
+	tally.FromCI(t)
 	text, err := os.ReadFile("testdata/isolation.txt")
 	if err != nil {
 		t.Fatal(err)
@@ -248,6 +249,7 @@ func TestWaitForRowIsCancelled(t *testing.T) {
 // TestWriterWithoutLocks lets another node commit in the middle of a transaction at READ COMMITTED. The transaction
 // must fail where its locks would have made that node wait, and only there.
 func TestWriterWithoutLocks(t *testing.T) {
+	tally.FromCI(t)
 	for _, c := range []struct{ ours, theirs, after, code string }{
 		{"UPDATE p SET n = n + 5 WHERE id = 1", "UPDATE p SET n = 50 WHERE id = 1", "UPDATE p SET n = n + 10", "40001"},
 		{"SELECT * FROM p WHERE id = 1 FOR UPDATE", "UPDATE p SET n = 50 WHERE id = 1", "UPDATE p SET n = 7 WHERE id = 1", "40001"},

@@ -130,6 +130,7 @@ func inherited(t *testing.T, killAt int64, plant func(*kit)) (rows string, finis
 }
 
 func TestKillDuringLargeTransaction(t *testing.T) {
+	tally.FromCI(t)
 	for killAt := int64(1); ; killAt++ {
 		rows, finished := inherited(t, killAt, func(*kit) {})
 		if rows != "0" || killAt == 100 {
@@ -154,6 +155,7 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 
 // TestRandomLargeTransactions compares transactions that write early with the same ones in memory.
 func TestRandomLargeTransactions(t *testing.T) {
+	tally.FromCI(t)
 	for seed := range tally.RareCases(4, 8, 40, 1000) {
 		random := rand.New(rand.NewPCG(uint64(seed), 41))
 		plain, base := newKit(t), newKit(t)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -114,6 +115,7 @@ func TestViewsOfHistory(t *testing.T) {
 
 // TestHistoryKeys: conditions on the primary key leave out what they can, and give what a look at all would.
 func TestHistoryKeys(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must("CREATE TABLE a (x int, y text, n numeric(6,2), PRIMARY KEY (x, y)); INSERT INTO a SELECT i / 10, 'k' || i % 10, i FROM generate_series(0, 999) AS i")
 	from := itoa(int(k.vault.View().Seq()))

@@ -126,6 +126,7 @@ func TestJoinKeysThatFail(t *testing.T) {
 
 // TestHistoryByPosition compares every range of a history, across changes of the definition, with a scan of all of it.
 func TestHistoryByPosition(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	for _, text := range []string{
 		`CREATE TABLE a (id int PRIMARY KEY, n int)`, `INSERT INTO a SELECT i, i FROM generate_series(1, 9) i`, `UPDATE a SET n = 0 WHERE id < 3`,

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/tally"
 )
 
 // crowded is a vault where somebody else does something right before a view is taken.
@@ -25,6 +27,7 @@ func (l *crowded) View() View {
 // TestOnePosition changes tables at each moment when a statement looks at the ledger: it sees all of the change or
 // nothing, and what it writes follows the rules that hold then.
 func TestOnePosition(t *testing.T) {
+	tally.FromCI(t)
 	for _, x := range []struct{ setup, meanwhile, statement, look, want string }{
 		{"CREATE TABLE a (id int PRIMARY KEY)", "BEGIN; DROP TABLE a; CREATE TABLE a (id int PRIMARY KEY); COMMIT", "INSERT INTO a VALUES (1)", "SELECT count(*) FROM a", "1"},
 		{"CREATE TABLE a (id int PRIMARY KEY, x int)", "CREATE INDEX ON a (x)", "INSERT INTO a VALUES (1, 5)", "SELECT count(*) FROM a WHERE x = 5", "1"},

@@ -146,6 +146,7 @@ func BenchmarkPrepareInsertOf250Rows(b *testing.B) {
 
 // TestLargeQueries: a query at the limits of the parser is answered, or refused as too complex.
 func TestLargeQueries(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	nested := func(n int, before, middle, after string) string {
 		return strings.Repeat(before, n) + middle + strings.Repeat(after, n)

@@ -36,6 +36,7 @@ func randomRegexp(r *rand.Rand, depth int) (pattern string) {
 
 // TestRegexpsAgainstPostgres also checks that a pattern whose index gets no mark matches as it did in release 0.2.0.
 func TestRegexpsAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	k, o := newKit(t), newOracle(t)
 	for seed := range tally.Cases(3, 8, 300) {
 		r := rand.New(rand.NewPCG(uint64(seed), 55))

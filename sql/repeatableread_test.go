@@ -14,6 +14,7 @@ import (
 // TestActionsAtRepeatableRead lets another transaction commit between the snapshot and a change of a referenced row.
 // testdata/isolation.txt has the cases in which that change waits.
 func TestActionsAtRepeatableRead(t *testing.T) {
+	tally.FromCI(t)
 	k, o := newLockingKit(t), newOracle(t)
 	second, err := pgconn.Connect(t.Context(), "user=postgres dbname=postgres host="+filepath.Dir(o.conn.Conn().RemoteAddr().String()))
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -136,6 +137,7 @@ func TestClaimAndAdvisoryLock(t *testing.T) {
 // TestClaimsOfMany has all claim the same rows, in every order, and take numbers meanwhile. Nobody waits for ever, and
 // no change is lost.
 func TestClaimsOfMany(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.db.claims.life = time.Hour
 	k.must("CREATE SEQUENCE q; CREATE TABLE a (id int PRIMARY KEY, n int, m bigint); INSERT INTO a VALUES (0, 0), (1, 0), (2, 0)")

@@ -3,6 +3,7 @@ package sql
 import (
 	"testing"
 
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -26,6 +27,7 @@ func TestFirst(t *testing.T) {
 
 // TestOrderOfInsertion: rows without a primary key stand in the order in which they were inserted.
 func TestOrderOfInsertion(t *testing.T) {
+	tally.FromCI(t)
 	k := newKit(t)
 	k.must("CREATE TABLE a (n int)")
 	for i := range 5 {

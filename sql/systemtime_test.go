@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/testkit/migrations"
+	"graven/internal/testkit/tally"
 	"graven/sql/sqlstate"
 )
 
@@ -87,6 +88,7 @@ func TestAsOfOuterRow(t *testing.T) {
 
 // TestRandomSystemTime compares a position from a row with a constant AS OF.
 func TestRandomSystemTime(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for seed, without := range []migrations.Kind{0, migrations.ChangeKey, migrations.ChangeKey} {
 		k := newKit(t)

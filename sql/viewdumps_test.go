@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestViewTextInPostgres runs the text that a dump has for a view, after the view's tables have changed.
 func TestViewTextInPostgres(t *testing.T) {
+	tally.FromCI(t)
 	k, o := newKit(t), newOracle(t)
 	k.agrees(o, `CREATE SCHEMA p; CREATE SCHEMA q; CREATE TABLE p.t (a int, b int); CREATE TABLE q.t (c int, d int);
 		INSERT INTO p.t VALUES (1, 2); INSERT INTO q.t VALUES (3, 4); SELECT 1`)

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // heldPages counts the held pages from c down.
@@ -23,6 +25,7 @@ func heldPages(c *child) int {
 // TestFetchedEditsAgainstPlain compares a map that fetches, packs, is written and is rebased
 // with one that stays in memory. Some keys are fetched and never put, as in a refused transaction.
 func TestFetchedEditsAgainstPlain(t *testing.T) {
+	tally.FromCI(t)
 	for _, kind := range []string{"sorted", "random"} {
 		keys := keysOf(kind, 6000)
 		r := rand.New(rand.NewPCG(5, 6))
@@ -150,6 +153,7 @@ func (f *failsLater) ReadPage(r Ref, buf []byte) ([]byte, error) {
 // TestLongEditBoundsItsOpenPages: an Edit that meets more pages than it may keep open finishes
 // itself on the way, and comes to the same root.
 func TestLongEditBoundsItsOpenPages(t *testing.T) {
+	tally.FromCI(t)
 	keys := keysOf("sorted", 9*maxOpen)
 	plain := fill(t, keys, len(keys))
 	e, f := plain.Edit(), (&shelf{}).write(t, plain, 0, NewCache(0)).Edit()

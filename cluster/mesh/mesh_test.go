@@ -17,6 +17,7 @@ import (
 
 	"graven/cluster/mesh"
 	"graven/internal/testkit/speed"
+	"graven/internal/testkit/tally"
 )
 
 // TestThree has every node hear every other one, under its own name.
@@ -37,7 +38,10 @@ func TestThree(t *testing.T) {
 }
 
 // TestManyFrames sends 100,000 frames through a mesh, and as many through a bare connection.
-func TestManyFrames(t *testing.T) { sendManyFrames(t) }
+func TestManyFrames(t *testing.T) {
+	tally.FromCI(t)
+	sendManyFrames(t)
+}
 
 func BenchmarkManyFrames(b *testing.B) { speed.Run(b, sendManyFrames) }
 
@@ -123,6 +127,7 @@ func bareFrames(t testing.TB, many int) time.Duration {
 
 // TestSizes sends frames of all sizes, one of them larger than the whole queue may be.
 func TestSizes(t *testing.T) {
+	tally.FromCI(t)
 	ca := newAuthority(t)
 	type sum struct {
 		size int

@@ -40,6 +40,7 @@ func TestVaultSettingNamesTheVaultsLeftOut(t *testing.T) {
 }
 
 func TestAdviceForMissingVaultsWorks(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "backup b")
 	s.do(0, "backup only --vault hr")
@@ -68,6 +69,7 @@ func TestAdviceForMissingVaultsWorks(t *testing.T) {
 }
 
 func TestAdviceForDamagedCopiesWorks(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "snapshot make --vault hr") // seals the blocks
 	s.do(0, "backup b")
@@ -98,6 +100,7 @@ func TestAdviceForDamagedCopiesWorks(t *testing.T) {
 }
 
 func TestPartialCheckAndBackupSaySo(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "check --quick")
 	s.matches(s.err, `^note: the contents of values were not read`)
@@ -113,6 +116,7 @@ func TestPartialCheckAndBackupSaySo(t *testing.T) {
 }
 
 func TestAdviceForACutWriteAheadLogWorks(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.must(os.Truncate("s/vaults/main/wal/wal-00000000", 65536))
 	s.do(1, "snapshot make")

@@ -120,6 +120,7 @@ func (s *storeSession) damage(folder, text string) {
 }
 
 func TestCheckAndRepairCoverEveryVault(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "check")
 	s.matches(s.out, `\Aok: .*\(vault main\)\nok: .*\(vault finance\)\nok: .*\(vault finance.reads\)\nok: .*\(vault hr\)\n\z`)
@@ -265,6 +266,7 @@ func (r *repeating) Read(p []byte) (int, error) {
 }
 
 func TestEndlessStreamIsRefused(t *testing.T) {
+	tally.FromCI(t)
 	t.Chdir(t.TempDir())
 	s := &storeSession{T: t}
 	z, err := zstd.NewWriter(nil, zstd.WithZeroFrames(true), zstd.WithEncoderConcurrency(1))

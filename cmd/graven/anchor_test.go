@@ -136,6 +136,7 @@ func TestAnchorInAnotherVault(t *testing.T) {
 }
 
 func TestAnchoringThroughAServer(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s, authority := newStampedStore(t)
 	log, key, file := anchortest.New(t), logKeyOf(s), filepath.Join(t.TempDir(), "a.proof")

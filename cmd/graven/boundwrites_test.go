@@ -203,6 +203,7 @@ func TestLaneMergeWithoutRetentionService(t *testing.T) {
 }
 
 func TestBoundFetch(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	a, b := newFetchParty(t, "a"), newFetchParty(t, "b")
 	a.ok("", "retention", "set", "people", "--encrypt")

@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // copyWithoutKeys copies a vault into another store, and leaves out what the manual's script for live vaults does.
@@ -31,6 +33,7 @@ func TestCopyWithoutKeysMayLackItsReadLedger(t *testing.T) {
 }
 
 func TestCopyWithoutKeysMayBeFromTwoMoments(t *testing.T) {
+	tally.FromCI(t)
 	for _, order := range [][2]string{{"finance", "finance.reads"}, {"finance.reads", "finance"}} {
 		t.Run(order[0]+" first", func(t *testing.T) {
 			s := newStoreSession(t)

@@ -97,6 +97,7 @@ func TestUnwritableCopyMayLackItsReadLedger(t *testing.T) {
 }
 
 func TestVaultThatIsBeingWrittenMayLag(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.rollBack("finance")
 	s.holdStore("s")
@@ -121,6 +122,7 @@ func TestCopyWithTheMarkOfAShutdownMayLag(t *testing.T) {
 }
 
 func TestRestoredVaultMayLag(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.do(0, "backup early --vault finance --with-keys")
 	s.rollBack("finance")
@@ -131,6 +133,7 @@ func TestRestoredVaultMayLag(t *testing.T) {
 }
 
 func TestKnownRollbackOutlastsLaterWrites(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.must(exec.Command("cp", "-Rp", "s/vaults/finance", "earlier").Run())
 	for range 3 {
@@ -174,6 +177,7 @@ func TestAdviceAfterARollbackWorks(t *testing.T) {
 }
 
 func TestReplicaMayLag(t *testing.T) {
+	tally.FromCI(t)
 	s := newStoreSession(t)
 	s.rollBack("finance")
 	s.must(os.Mkdir("s/cluster", 0o700))

@@ -331,6 +331,7 @@ func TestCluster(t *testing.T) {
 
 // TestFarVault asks a node for a vault of another region: it says who has it.
 func TestFarVault(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := newMachines(t, "a,region=eu", "b,region=us")
 	cmd := command(t, m.path("nowhere"), "--server", "http://"+m.nodes["b"].api, "--token-file", m.path("token"), "--trust-first-key", "get", "k")

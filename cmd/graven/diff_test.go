@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 func TestDiffText(t *testing.T) {
@@ -37,6 +39,7 @@ func TestDiffText(t *testing.T) {
 }
 
 func TestSQLChangesAreDecoded(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newAuditedStore(t)
 	s.sql("CREATE TABLE orders (id int PRIMARY KEY, price numeric(8,2), note text UNIQUE)")

@@ -238,6 +238,7 @@ func TestDocsCosigning(t *testing.T) {
 }
 
 func TestDocsTenants(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/operate/tenants.md")
 }
@@ -255,6 +256,7 @@ func TestDocsSync(t *testing.T) {
 }
 
 func TestDocsWitness(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsTest(t, "docs/prove/witness.md", "127.0.0.1:7420", freeAddress(t))
 }

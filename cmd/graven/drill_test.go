@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestKeyringStatusCountsKeys(t *testing.T) {
+	tally.FromCI(t)
 	setup := []string{"put a $FILE --class people --data-subject ann", "put b $FILE --class people --data-subject bob", "shred --data-subject ann"}
 	inStoreAndServer(t, setup, func(v adminVault, _ bool) {
 		v.as("carol", cli.ExitOK, "keyring status", "readable: 1 data key\n", "erased: 1 data key; classes people")

@@ -192,6 +192,7 @@ func TestEventOutputs(t *testing.T) {
 }
 
 func TestEventsOfAnOpenPipeAreCommittedAndFollowed(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	for _, remote := range []bool{false, true} {
 		s := newEventStore(t)
@@ -412,6 +413,7 @@ func TestEventsTakeTheClassOfEachBinding(t *testing.T) {
 }
 
 func TestFollowerRefusesAnotherHistory(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	const line = `{"time":"2027-03-01T10:00:00Z"}` + "\n"
@@ -434,6 +436,7 @@ func TestFollowerRefusesAnotherHistory(t *testing.T) {
 }
 
 func TestFollowerWaitsForItsServer(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newEventStore(t)
 	const line = `{"time":"2027-03-01T10:00:00Z"}` + "\n"

@@ -85,6 +85,7 @@ func TestTreeChangesTypeWithoutMetadata(t *testing.T) {
 }
 
 func TestTreeMetadataFollowsChanges(t *testing.T) {
+	tally.FromCI(t)
 	l := newTreeLab(t)
 	const line = "import d --prefix t/ --metadata"
 	l.create("d/file", "d/link -> file", "d/empty/", "d/sub/x", "d/sub/link -> x", "d/kept/a.tmp -> x")

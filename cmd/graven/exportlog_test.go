@@ -20,12 +20,14 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 	"graven/local"
 )
 
 // TestExportedLog: a log behind a plain web server, read by clients that others wrote, who
 // verify every record; and again when it has grown.
 func TestExportedLog(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	records := 70_000
 	if testing.Short() {

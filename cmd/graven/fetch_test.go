@@ -27,6 +27,7 @@ func TestDocsFederation(t *testing.T) {
 }
 
 func TestFetchAcrossTwoVaults(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	a, b, c := newFetchParties(t)
 	large := strings.Repeat("0123456789", 40_000) // above the limit for a value in one piece
@@ -57,6 +58,7 @@ func TestFetchAcrossTwoVaults(t *testing.T) {
 }
 
 func TestFetchAndLocalValues(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	a, b, other := newFetchParties(t)
 	a.serve(a.dir)
@@ -95,6 +97,7 @@ func TestFetchAndLocalValues(t *testing.T) {
 }
 
 func TestFetchPrefixAtOneCheckpoint(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	a, b, _ := newFetchParties(t)
 	a.serve(a.dir)
@@ -169,6 +172,7 @@ func TestFetchRefusesAnotherHistory(t *testing.T) {
 }
 
 func TestFetchFromLyingSource(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	a, b, c := newFetchParties(t)
 	a.ok(strings.Repeat("true ", 80_000), "put", "large")
@@ -249,6 +253,7 @@ func TestFetchKeepsCredentialsApart(t *testing.T) {
 }
 
 func TestFetchEncryptedValuesAndReferences(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	a, b, c := newFetchParties(t)
 	for _, p := range []*fetchParty{a, b} {

@@ -1,8 +1,13 @@
 package main
 
-import "testing"
+import (
+	"testing"
+
+	"graven/internal/testkit/tally"
+)
 
 func TestDocsFiles(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/build/files.md", 15)
 }

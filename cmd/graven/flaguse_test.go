@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 // runnableCommands returns every command that does something, hidden ones included.
@@ -54,6 +55,7 @@ func TestFlagUsesAreComplete(t *testing.T) {
 }
 
 func TestDroppedValues(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s, other := newScratchStore(t), newScratchStore(t)
 	firstKey := func(s scratchStore) string { return strings.Fields(s.ok("", "key"))[0] }

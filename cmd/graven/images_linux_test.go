@@ -62,6 +62,7 @@ func mountImage(t *testing.T, kind, mounter string, mebibytes int) (folder strin
 
 // TestExFAT makes every kind of copy on a real exFAT file system, and uses each of them.
 func TestExFAT(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	usb, err := mountImage(t, "exfat", "mount.exfat-fuse", 64)
 	if err != nil {

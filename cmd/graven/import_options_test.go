@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestImportFollowsLinkedFolder(t *testing.T) {
@@ -63,6 +64,7 @@ func TestImportMediaTypes(t *testing.T) {
 }
 
 func TestImportDelete(t *testing.T) {
+	tally.FromCI(t)
 	localAndRemote(t, func(l *treeLab) {
 		l.create("d/stays", "d/goes", "d/sub/goes", "d/old.tmp", "d/build/x", "d/moved/x")
 		l.ok("import d --prefix a/")

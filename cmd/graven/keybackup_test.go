@@ -10,9 +10,11 @@ import (
 
 	"graven"
 	"graven/internal/service/keybackup"
+	"graven/internal/testkit/tally"
 )
 
 func TestDocsKeyBackup(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/operate/key-backup.md", 8)
 }

@@ -180,6 +180,7 @@ func TestLoadReportsGuesses(t *testing.T) {
 
 // TestLoadResumes uses a table without a key, in which nothing else would notice a doubled row.
 func TestLoadResumes(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (n int CHECK (n > 0))")
@@ -263,6 +264,7 @@ func TestLoadKilled(t *testing.T) {
 }
 
 func TestDocsLoad(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/build/load.md", 15)
 }

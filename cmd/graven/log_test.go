@@ -13,9 +13,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestLogFilters(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newAuditedStore(t)
 	s.put("alice", "a/1", "x") // record 2

@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestTableNames(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newAuditedStore(t)
 	first := s.sql(`CREATE TABLE "Old" (id int PRIMARY KEY)`)

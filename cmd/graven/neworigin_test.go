@@ -5,9 +5,11 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestStampFromAnEarlierOrigin(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s, authority := newStampedStore(t)
 	dir := t.TempDir()

@@ -8,11 +8,13 @@ import (
 
 	"graven"
 	"graven/internal/testkit/forgetest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/server"
 )
 
 func TestDocsAppendOnly(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/build/append-only.md", 6)
 }

@@ -222,6 +222,7 @@ func brokenPipe(t *testing.T) *os.File {
 
 // TestBrokenPipe: when the reader goes, the command ends without a word.
 func TestBrokenPipe(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
 	mustRun(t, store, "init")

@@ -191,6 +191,7 @@ func TestDocsLogWithJQ(t *testing.T) {
 }
 
 func TestDocsSavedFiles(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	docsPlay(t, "docs/prove/saved-files.md", 8)
 }

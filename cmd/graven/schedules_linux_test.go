@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
 )
 
 func TestServeDisposesOnSchedule(t *testing.T) {
@@ -34,6 +35,7 @@ func TestServeDisposesOnSchedule(t *testing.T) {
 }
 
 func TestTenantsShredOnSchedule(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := startTenants(t, []string{"a"}, nil, "--shred-every", "1s")
 	m.await(t, "/t/a/readyz", 200)

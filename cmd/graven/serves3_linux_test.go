@@ -11,10 +11,12 @@ import (
 	"time"
 
 	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
 )
 
 // TestS3ForTenants uses one key that a worker has issued, and one that was granted on the store.
 func TestS3ForTenants(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := startTenants(t, []string{"acme"}, nil, "--s3-listen", "127.0.0.1:0")
 	staging := filepath.Join(m.folder, ".new", "zeta")

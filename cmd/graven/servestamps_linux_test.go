@@ -4,10 +4,13 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestTenantPackage gets an audit package through the gateway.
 func TestTenantPackage(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	m := startTenants(t, []string{"acme"}, nil)

@@ -76,6 +76,7 @@ func stampedOnce(t *testing.T, v *graven.Vault) *timestamps.Schedule {
 
 // TestServeStampsWhatItFinds starts a server on records that were written without one, and sends it no request.
 func TestServeStampsWhatItFinds(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	url, root := loopbackAuthority(t)
 	store := filepath.Join(t.TempDir(), "store")

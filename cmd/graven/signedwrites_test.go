@@ -266,6 +266,7 @@ func TestClientSignsOnlyWhatWasAskedFor(t *testing.T) {
 }
 
 func TestFilingIsCheckedBeforeTheValueIsRead(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	v := newSigningVault(t)
 	v.must("policy set --others allow")

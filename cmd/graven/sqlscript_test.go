@@ -9,6 +9,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/sqlcmd"
+	"graven/internal/testkit/tally"
 )
 
 // wantRun checks the exit code of a command, and that its output, followed by what it says, has each of the texts.
@@ -33,6 +34,7 @@ func saveFile(t *testing.T, name, text string) string {
 }
 
 func TestSQLCopy(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	s.ok("", "sql", "CREATE TABLE t (id int PRIMARY KEY, name text)")
@@ -58,6 +60,7 @@ func TestSQLCopy(t *testing.T) {
 }
 
 func TestSQLScript(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	const script = "\\restrict key\nDROP TABLE IF EXISTS t;\nCREATE TABLE t (id int PRIMARY KEY, name text);\n" +

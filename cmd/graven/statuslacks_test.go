@@ -96,6 +96,7 @@ func TestStatusAdviceWorks(t *testing.T) {
 }
 
 func TestStatusAdviceAfterABackupWithKeys(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s := newScratchStore(t)
 	f := newAdviceFollower(t, "--store", s.dir)

@@ -16,6 +16,7 @@ import (
 
 // TestTenantConnections lets a confined worker reach a time-stamp authority only once the operator allows it.
 func TestTenantConnections(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
 	allowed := filepath.Join(t.TempDir(), "allowed")
@@ -76,6 +77,7 @@ func TestTenantHangs(t *testing.T) {
 }
 
 func TestTenantSettingsAreDirectories(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir, ticket := t.TempDir(), t.TempDir()
 	file := filepath.Join(ticket, "cluster.json")

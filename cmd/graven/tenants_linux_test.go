@@ -371,6 +371,7 @@ func TestTenantsApart(t *testing.T) {
 
 // TestDeployedTenants starts a server with the unit's umask, and no more rights than the unit gives it.
 func TestDeployedTenants(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	setpriv, err := exec.LookPath("setpriv")
 	if os.Geteuid() != 0 || err != nil {

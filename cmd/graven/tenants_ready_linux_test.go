@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"graven/internal/testkit/tally"
 )
 
 // TestTenantsReadiness follows /readyz of a real server while its only tenant goes away.
@@ -27,6 +29,7 @@ func TestTenantsReadiness(t *testing.T) {
 
 // TestTenantsDamagedIsNotReady gives a server one tenant, whose worker runs but cannot open its vault.
 func TestTenantsDamagedIsNotReady(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	m := startTenants(t, nil, nil)
 	defer m.end(t)

@@ -87,6 +87,7 @@ func TestDocsEvidence(t *testing.T) {
 }
 
 func TestTimestampSettings(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s, a, b := newScratchStore(t), newStampAuthority(t), newStampAuthority(t)
 	for text, words := range map[string][]string{
@@ -228,6 +229,7 @@ func TestEvidenceFiles(t *testing.T) {
 }
 
 func TestEvidenceOfEncryptedValue(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	s, a := newStampedStore(t)
 	dir := t.TempDir()

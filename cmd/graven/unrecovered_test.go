@@ -35,6 +35,7 @@ func TestCopiesOfAnUnrecoveredVault(t *testing.T) {
 }
 
 func TestLaneCopiesOfAnUnrecoveredVault(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	const warning = "may lack acknowledged writes"
 	s := newLaneScene(t)

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/internal/format/stampkeys"
+	"graven/internal/testkit/tally"
 	"graven/proof/tsa/tsatest"
 	"graven/record/stamping"
 )
@@ -98,6 +99,7 @@ func (f *fixture) firstStamp() *seal {
 }
 
 func TestCheckFindsForgedStamps(t *testing.T) {
+	tally.FromCI(t)
 	future := stampkeys.Stamp(2, time.Date(2099, 1, 1, 0, 0, 0, 0, time.UTC))
 	sealed := func(change func(*seal)) func(*fixture) {
 		return func(f *fixture) { f.forgeStamp(func(s *seal, _ *sections, _ func()) { change(s) }) }

@@ -100,6 +100,7 @@ func TestCrashesWhileStamping(t *testing.T) {
 
 // TestFailedCallsWhileStamping lets one call on the disk fail. The story may stop, but what it has acknowledged holds.
 func TestFailedCallsWhileStamping(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	f, start := closedWithValues(t)
 	failed := 0

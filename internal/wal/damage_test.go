@@ -114,6 +114,7 @@ func (f *fixture) check(d fsx.Disk, file string, torn int) (string, error) {
 // TestEveryBit flips every bit of the frames of small logs; in larger ones, and
 // in the zeros behind frames, one bit of each byte.
 func TestEveryBit(t *testing.T) {
+	tally.FromCI(t)
 	for i, f := range fixtures(t) {
 		t.Run(f.name, func(t *testing.T) {
 			outcomes := map[string]int{}

@@ -42,6 +42,7 @@ func TestUploadSurvivesARestart(t *testing.T) {
 
 // Wherever the power fails, the parts that were acknowledged are there, or the object is.
 func TestUploadSurvivesAPowerCut(t *testing.T) {
+	tally.FromCI(t)
 	c := newClient(t)
 	c.handler.Close()
 	c.Must(c.Store.Close())

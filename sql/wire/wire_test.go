@@ -291,6 +291,7 @@ func TestWho(t *testing.T) {
 
 // TestGarbage sends bytes that make no sense, before and behind a login. The server goes on with others.
 func TestGarbage(t *testing.T) {
+	tally.FromCI(t)
 	address := listen(t)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 200 {

@@ -49,6 +49,7 @@ func withEvents(t *testing.T) (*fixture, pack.Selection) {
 }
 
 func TestASearchIsProven(t *testing.T) {
+	tally.FromCI(t)
 	f, selection := withEvents(t)
 	m, report := f.export(selection, 0)
 	expect(t, "the result", m.text(layout.Matches), eventAt(1, "ann")+eventAt(2, "ann")+eventAt(1, "ann"))

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"graven/audit/pack/verify"
+	"graven/internal/testkit/inputs"
 	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record"
@@ -34,6 +35,8 @@ func newPageCheck(t testing.TB) *pageCheck {
 			tally.SkipCheck(t, "the page's verifier needs node, so only the Go verifier has run")
 			return
 		}
+		inputs.Tree(t, "../page")
+		inputs.Tree(t, "../../../console/verifier")
 		cmd := exec.Command(node, "../page/testdata/verify.js")
 		cmd.Stdin = &p.input
 		if out, err := cmd.CombinedOutput(); err != nil {

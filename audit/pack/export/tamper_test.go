@@ -13,6 +13,7 @@ import (
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/verify"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/record/retention"
 )
@@ -48,6 +49,7 @@ func rich(t testing.TB) *fixture {
 }
 
 func TestEveryFileIsBound(t *testing.T) {
+	tally.FromCI(t)
 	f := rich(t)
 	good, _ := f.export(pack.Selection{}, 0)
 	for name, file := range good {

@@ -18,6 +18,7 @@ import (
 	"graven/audit/pack/verify"
 	"graven/internal/format/retain"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/proof"
 	"graven/proof/custody"
 	"graven/record"
@@ -208,6 +209,7 @@ func TestAccessRequest(t *testing.T) {
 }
 
 func TestHoldsOnTablesAndDates(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.Class("mail", "1y", retention.Governance, false)
@@ -306,6 +308,7 @@ func TestVersion2Forgeries(t *testing.T) {
 }
 
 func TestVersion2Vectors(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	dir, f := filepath.Join(vectors, "v2"), newFixture(t)
 	if *update {

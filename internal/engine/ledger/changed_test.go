@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -28,6 +29,7 @@ func versionsOf(t *testing.T, entries iter.Seq2[ledger.Entry, error], keep func(
 }
 
 func TestListChangedAgreesWithWholeLists(t *testing.T) {
+	tally.FromCI(t)
 	s, random := vaulttest.NewScript(t, fsx.NewMem(), vaulttest.Small), rand.New(rand.NewPCG(3, 8))
 	for round := range 60 {
 		tx := &vault.Tx{}

@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -34,6 +35,7 @@ func TestStatePressure(t *testing.T) {
 // TestReplayMerges: an open that makes a whole index again merges it on the way, or it
 // would hold the files of as many segments open as the log has runs.
 func TestReplayMerges(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)
 	const runs = 300

@@ -17,6 +17,7 @@ import (
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -231,6 +232,7 @@ func TestShortBlockIsRefusedDespitePrefix(t *testing.T) {
 
 // The power fails while the file is replaced, and while a block with a skipped prefix grows and is sealed.
 func TestCrashWithPrefixes(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	s := withPrefix(t, mem, 1)
 	mem.Record()

@@ -155,6 +155,7 @@ func restarts(t *testing.T, word string, change func(files [][]byte) []byte) (al
 
 // Whatever the file holds, the vault gives the same answers and writes the same log, blocks and index as without it.
 func TestSavedRunChangesNothing(t *testing.T) {
+	tally.FromCI(t)
 	newest := func(files [][]byte) []byte { return bytes.Clone(files[len(files)-1]) }
 	want, wantFiles := restarts(t, "a", func([][]byte) []byte { return nil })
 	_, others := restarts(t, "b", newest) // the same vault id and positions, but another history
@@ -214,6 +215,7 @@ func TestCheckComparesSavedRun(t *testing.T) {
 
 // The power fails while the file is written and rewritten, and while the run that began with it is sealed.
 func TestCrashWithSavedRun(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	s := newSaving(t, mem, shortRuns)
 	s.Group(mixedGroup("k", 0), mixedGroup("k", 1))

@@ -155,6 +155,7 @@ func TestSealOfASpilledRunReportsDamage(t *testing.T) {
 
 // The power fails while a run is spilled, and while its segment and its block are made.
 func TestCrashWithSpills(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	s := newSaving(t, mem, shortRuns)
 	mem.Record()

@@ -347,6 +347,7 @@ func TestReplayLeavesTheRest(t *testing.T) {
 // TestRebuildOfALiveVault: a rebuild holds the files that were there against all that it
 // makes, though an open leaves some of them to the keeper.
 func TestRebuildOfALiveVault(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	disk := &vaulttest.Gated{Disk: mem}

@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -68,6 +69,7 @@ func inOrder(s *vaulttest.Script) (n uint64) {
 // TestHealedBlocksAreSealed lets an artifact of an open block rot and be healed: the
 // vault makes snapshots again, can be synced, and be backed up and restored.
 func TestHealedBlocksAreSealed(t *testing.T) {
+	tally.FromCI(t)
 	for _, tried := range []bool{false, true} {
 		mem, mirror, target := rotten(t, tried, true), fsx.NewMem(), fsx.NewMem()
 		vaulttest.MustSync(t, mem, mirror)

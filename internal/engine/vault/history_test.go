@@ -160,6 +160,7 @@ func (m *model) upTo(seq uint64, state map[string]string) {
 // TestModel runs random transactions against a vault and a map, restarts in
 // between, and asks both about every position, by seq and by time.
 func TestModel(t *testing.T) {
+	tally.FromCI(t)
 	histories := 0
 	rapid.Check(t, func(rt *rapid.T) {
 		histories++

@@ -9,6 +9,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -28,6 +29,7 @@ func past(s *vaulttest.Script, tx *record.Tx) {
 // the ones before it exclude. A check names the rule, and so does an open that reads the
 // record, unless the rule needs more than an open reads.
 func TestHistoryThatBreaksARule(t *testing.T) {
+	tally.FromCI(t)
 	text := func(s string) record.Op {
 		return record.Op{Kind: record.OpPut, Space: record.SpaceUser, Value: record.IDOf([]byte(s)), Size: uint64(len(s))}
 	}

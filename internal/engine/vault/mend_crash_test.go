@@ -366,6 +366,7 @@ func TestMendCrashStates(t *testing.T) {
 // TestMendCrashesAgain cuts the power in a mend, again and again: what that leaves on the
 // side is never more than one mend has there, and the last one ends well.
 func TestMendCrashesAgain(t *testing.T) {
+	tally.FromCI(t)
 	lives := 12
 	if testing.Short() {
 		lives = 3

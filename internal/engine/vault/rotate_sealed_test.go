@@ -79,6 +79,7 @@ func TestBackupsOfSealedKeysFollowARotation(t *testing.T) {
 // force. Who takes the keys away from a vault takes all of them. And the keys can be encrypted
 // before that open.
 func TestNoKeyIsLeftBehind(t *testing.T) {
+	tally.FromCI(t)
 	ctx, locked := context.Background(), toyLock("pass").options()
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)

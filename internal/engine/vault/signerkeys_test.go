@@ -10,12 +10,14 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/proof"
 )
 
 // TestSwitchToSignerCrashStates cuts the power at every step of a rotation from key files to a signer's keys.
 func TestSwitchToSignerCrashStates(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	mem := fsx.NewMem()
 	s := vaulttest.NewScript(t, mem, vaulttest.Small)

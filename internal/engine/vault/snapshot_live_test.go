@@ -19,6 +19,7 @@ import (
 // TestSnapshotBesideWriters makes snapshots, by policy and on demand, while others
 // write, read the past and drop snapshots; all are good at the end.
 func TestSnapshotBesideWriters(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	store, v := vaulttest.LiveVault(t, mem, base.Options{PublishEvery: time.Millisecond, SnapshotCommits: 25, SnapshotKeep: 3, StateBytes: 4096, BatchOps: 4})
 	ctx := context.Background()

@@ -293,6 +293,7 @@ func (g generator) act() {
 }
 
 func TestArbitraryMessages(t *testing.T) {
+	tally.FromCI(t)
 	w := newWorld(t)
 	results := map[[2]int64]int{}
 	sequences := tally.RareCases(1500, 8_000, 100_000, 1_000_000)

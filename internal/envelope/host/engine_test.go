@@ -105,6 +105,7 @@ func quickSigner(t testing.TB, disk fsx.Disk) *signer {
 }
 
 func TestPowerCutsOnAFolder(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	create(t, mem)
 	keys := quickSigner(t, mem)
@@ -123,6 +124,7 @@ func TestPowerCutsOnAFolder(t *testing.T) {
 }
 
 func TestPowerCutsOnAnImage(t *testing.T) {
+	tally.FromCI(t)
 	device := simdevice.New(64 << 20)
 	must(t, image.Format(device, true))
 	disk, err := image.Open(device, image.Options{})

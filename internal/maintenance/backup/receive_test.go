@@ -84,6 +84,7 @@ func TestAReceivedBackupEqualsALocalOne(t *testing.T) {
 }
 
 func TestWhatAReceivedBackupRepairs(t *testing.T) {
+	tally.FromCI(t)
 	var w wire
 	s, intact := vaulttest.BackedUpVault(t, fsx.NewMem()), fsx.NewMem()
 	w.must(s, intact, backup.Options{})

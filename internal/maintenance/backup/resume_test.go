@@ -83,6 +83,7 @@ func sameAsAFirstBackup(t *testing.T, s *vaulttest.Script, got fsx.Disk) {
 }
 
 func TestAResumedBackupEqualsAFirstOne(t *testing.T) {
+	tally.FromCI(t)
 	var reads readLog
 	s, to, random := vaulttest.BackedUpVault(t, fsx.NewMem()), fsx.NewMem(), rand.New(rand.NewPCG(3, 8))
 	resuming.must(s, to, backup.Options{})

@@ -157,6 +157,7 @@ func TestCheckBesideAWriter(t *testing.T) {
 // TestCheckBesideNewPages checks beside a writer that writes state pages and removes
 // older ones while the check replays: they are no damage, damage of the newest is.
 func TestCheckBesideNewPages(t *testing.T) {
+	tally.FromCI(t)
 	for _, hurt := range []bool{false, true} {
 		mem := fsx.NewMem()
 		s := vaulttest.NewScript(t, mem, vaulttest.Small)
@@ -200,6 +201,7 @@ func TestCheckBesideNewPages(t *testing.T) {
 // TestRebuildSaysWhatWasMissing removes files of index and state, which the open that comes
 // first makes again.
 func TestRebuildSaysWhatWasMissing(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.DerivedStory(t, mem)
 	for _, lost := range [][]string{{"index"}, {"state"}, {"index", "state"}, {"index/keys/1-00000001.seg"}} {

@@ -293,6 +293,7 @@ func TestJoinedGroups(t *testing.T) {
 
 // TestJoinedCrashStates cuts the power after every disk operation of such a sync.
 func TestJoinedCrashStates(t *testing.T) {
+	tally.FromCI(t)
 	from, delta := longStory(t, 1, 45)
 	to, want := fsx.NewMem(), vaulttest.LedgerOf(t, from)
 	to.Record()

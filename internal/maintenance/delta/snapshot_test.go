@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/delta"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -129,6 +130,7 @@ func TestSyncOfAMirrorThatFilledOn(t *testing.T) {
 // TestSyncBesideSnapshotsByPolicy syncs from a living vault that makes snapshots by
 // its policy.
 func TestSyncBesideSnapshotsByPolicy(t *testing.T) {
+	tally.FromCI(t)
 	source, mirror := fsx.NewMem(), fsx.NewMem()
 	store, v := vaulttest.LiveVault(t, source, base.Options{PublishEvery: time.Millisecond, SnapshotCommits: 15, SnapshotKeep: 2})
 	ctx, stop := context.WithCancel(context.Background())

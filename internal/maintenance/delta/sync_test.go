@@ -150,6 +150,7 @@ func sameProofs(t testing.TB, from, to fsx.Disk) {
 // TestSyncGoesOn cuts a sync off behind each of its groups, lets readers look, and
 // goes on.
 func TestSyncGoesOn(t *testing.T) {
+	tally.FromCI(t)
 	from, to := fsx.NewMem(), fsx.NewMem()
 	parts := vaulttest.SourceStory(t, from)
 	parts[0]()
@@ -442,6 +443,7 @@ func TestMirrorMendsWhatAMergeNeeds(t *testing.T) {
 // TestMirrorMakesDerivedFilesAgain: an open of a mirror's store for writing makes its
 // derived files again, to the same bytes.
 func TestMirrorMakesDerivedFilesAgain(t *testing.T) {
+	tally.FromCI(t)
 	from, to := sourceAlone(t), fsx.NewMem()
 	vaulttest.MustSync(t, from, to)
 	for _, kind := range []string{"tile/", "index/", "state/", "meta/keys/pub/", "meta/policy/", "checkpoint"} {

@@ -18,6 +18,7 @@ import (
 // Whatever is written, held and disposed of, a value under a period or a hold stays readable, in the vault and in its
 // mirrors. Values repeat and share chunks, within a class and across classes.
 func TestRandomHistories(t *testing.T) {
+	tally.FromCI(t)
 	histories, disposed := tally.RareCases(2, 10, 40, 400), 0
 	for seed := range uint64(histories) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { disposed += randomHistory(t, rand.New(rand.NewPCG(seed, 28))) })

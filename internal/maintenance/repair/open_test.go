@@ -11,6 +11,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/repair"
+	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/record"
 )
@@ -74,6 +75,7 @@ func TestRepairLeavesSoundOpenBlocks(t *testing.T) {
 // its bytes, and two at once. The copy is a fork, and holds none of what came behind it:
 // what it has is taken from it, by its id, and the rest is named.
 func TestRepairOfEachArtifact(t *testing.T) {
+	tally.FromCI(t)
 	sound, copied := forked(t, puts("mine", "mine too"), puts("theirs"))
 	want := truths(t, sound)
 	for _, class := range []string{"main", vaultdir.ClassLog} {

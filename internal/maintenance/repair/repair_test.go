@@ -239,6 +239,7 @@ func TestRepairWithALongList(t *testing.T) {
 // next open to bring in order, and no damage that a repair names. Nor is it where the
 // checkpoint is lost.
 func TestRepairBehindACrash(t *testing.T) {
+	tally.FromCI(t)
 	mem := fsx.NewMem()
 	vaulttest.Folders(t, mem, "s", "b")
 	s := vaulttest.BackedUpVault(t, fsx.Under(mem, "s"))

@@ -19,6 +19,7 @@ import (
 	"graven/internal/service/archive"
 	"graven/internal/testkit/archivetest"
 	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
 	"graven/local"
 	"graven/record"
 	"graven/record/retention"
@@ -218,6 +219,7 @@ func TestOtherContentsAreRefused(t *testing.T) {
 }
 
 func TestPiecesAreMerged(t *testing.T) {
+	tally.FromCI(t)
 	f := newFixtureWith(t, 1000)
 	vaults, err := f.archive().Begin(ctx, []string{"main"}, nil)
 	f.Must(err)

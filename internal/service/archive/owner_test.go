@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/internal/service/archive"
 	"graven/internal/testkit/archivetest"
+	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
 
@@ -60,6 +61,7 @@ func TestALockIsNeverShortened(t *testing.T) {
 }
 
 func TestTheBucketsDefaultIsNeverWeakened(t *testing.T) {
+	tally.FromCI(t)
 	modes := []retention.Mode{retention.Governance, retention.Compliance}
 	for i := range 16 {
 		bucketMode, classMode, days, continuous := modes[i&1], modes[i>>1&1], []int{30, 900}[i>>2&1], i >= 8

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 	"graven/record"
 )
 
@@ -44,6 +45,7 @@ func TestOverlappedUpload(t *testing.T) {
 
 // TestOverlappedUploadIsReadBack changes a bit of each chunk in turn, after it is hashed and before it is written.
 func TestOverlappedUploadIsReadBack(t *testing.T) {
+	tally.FromCI(t)
 	const chunk, chunks = overlapFrom / 2, 4
 	value := make([]byte, chunk*chunks)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
@@ -64,6 +66,7 @@ func TestOverlappedUploadIsReadBack(t *testing.T) {
 
 // TestOverlappedUploadFillsTheDisk refuses one write that runs in the background: early, and in the last chunk.
 func TestOverlappedUploadFillsTheDisk(t *testing.T) {
+	tally.FromCI(t)
 	const chunk, inTheForeground = overlapFrom / 2, 3 // the header and two chunks
 	value := make([]byte, 4*chunk)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)

@@ -12,12 +12,14 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // TestConcurrent lets readers ask while a writer adds and a settler seals, merges
 // and sweeps. Each reader asks at positions that are published, where the answers
 // are known.
 func TestConcurrent(t *testing.T) {
+	tally.FromCI(t)
 	h := makeHistory(80, 40, 150)
 	x := mustOpen(t, fsx.NewMem(), Options{Cache: cache.NewPages(100 << 10)})
 	must(t, x.Begin(0))

@@ -239,6 +239,7 @@ func prepared(t *testing.T, h *history, wrap func(*fsx.Mem) fsx.Disk) (*fsx.Mem,
 func same(m *fsx.Mem) fsx.Disk { return m }
 
 func TestCrash(t *testing.T) {
+	tally.FromCI(t)
 	h := makeHistory(17, 4, 10)
 	disk, x := prepared(t, h, same)
 	disk.Record()

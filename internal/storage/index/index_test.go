@@ -432,6 +432,7 @@ func wantSound(t testing.TB, x *Index) {
 // seals, merges, sweeps and reopens at any border, and compares every kind of
 // answer with the naive one.
 func TestModel(t *testing.T) {
+	tally.FromCI(t)
 	names := []string{"a", "aa", "a\x00", "b", "ba", "\xff", "\xff\xff", "k\x00z"}
 	for i := range 20 {
 		names = append(names, fmt.Sprintf("key %02d", i))

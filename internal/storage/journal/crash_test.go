@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/fsx"
+	"graven/internal/testkit/tally"
 )
 
 // Events of the trace: what the world knows.
@@ -123,6 +124,7 @@ func scripts() map[string]*script {
 
 // TestCrash enumerates what a power cut may leave, and recovers.
 func TestCrash(t *testing.T) {
+	tally.FromCI(t)
 	for name, s := range scripts() {
 		t.Run(name, func(t *testing.T) {
 			m := fsx.NewMem()
@@ -326,6 +328,7 @@ func TestFailedSyncThenRecovery(t *testing.T) {
 // TestFaults lets each call fail, once or from then on. The failure is seen,
 // what was acknowledged can be recovered, and readers read on.
 func TestFaults(t *testing.T) {
+	tally.FromCI(t)
 	s := newScript(Options{FileRecords: 5, FileBytes: 1 << 20}, 14, 3)
 	var calls []string
 	must(t, s.run(fsx.NewMem(), fsx.Fault(fsx.NewMem(), func(c fsx.Call) error {

@@ -386,6 +386,7 @@ func TestWrongGrid(t *testing.T) {
 // TestForget forgets in steps; every answer stays the same, and what is left in
 // memory is the tail.
 func TestForget(t *testing.T) {
+	tally.FromCI(t)
 	for _, opts := range append(long, limits...) {
 		groups := makeGroups(opts, 500)
 		d := written(t, opts, groups[:400])

@@ -79,6 +79,7 @@ func neverWrong(t testing.TB, what string, d fsx.Disk, truth map[uint64]state.Ma
 }
 
 func TestEveryByteFlipped(t *testing.T) {
+	tally.FromCI(t)
 	disk, truth := small(t)
 	if n, refused := neverWrong(t, "sound", disk, truth); n != 2 || refused {
 		t.Fatalf("%d sets, refused: %t", n, refused)

@@ -143,6 +143,7 @@ func eventually(t testing.TB, done func() bool) {
 
 // TestLoadCopiesNothing: without garbage, a set is what is new.
 func TestLoadCopiesNothing(t *testing.T) {
+	tally.FromCI(t)
 	for name, key := range map[string]func(int) []byte{
 		"sorted": func(i int) []byte { return fmt.Appendf(nil, "k%032d", i) },
 		"random": keyOf,
@@ -313,6 +314,7 @@ func TestWeightIsBounded(t *testing.T) {
 
 // TestManySmallSets: a set for each put, each time with a store of its own.
 func TestManySmallSets(t *testing.T) {
+	tally.FromCI(t)
 	const keys, sets = 5000, 400
 	disk := fsx.NewMem()
 	var plain state.Map

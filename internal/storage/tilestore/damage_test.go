@@ -31,6 +31,7 @@ func damages(good, other []byte) map[string][]byte {
 }
 
 func TestDamagedTilesAreRefusedAndMended(t *testing.T) {
+	tally.FromCI(t)
 	testDamages(t, 1400, id(0, 3))
 	testDamages(t, 66_000, id(1, 0))
 }
@@ -139,6 +140,7 @@ func TestATileNamedFolder(t *testing.T) {
 }
 
 func TestRebuildOfManyDamagedTiles(t *testing.T) {
+	tally.FromCI(t)
 	const size = 66_000
 	tr := newTruth(size, 24)
 	for _, tt := range []struct {

@@ -44,6 +44,7 @@ func TestTilesOfManySizes(t *testing.T) {
 }
 
 func TestTilesWithLongNames(t *testing.T) {
+	tally.FromCI(t)
 	const size = 256*1001 + 3 // tile/0/x001/000
 	tr := newTruth(size, 2)
 	disk, s := filled(t, tr)
@@ -254,6 +255,7 @@ func TestOpenPassesOnAFailingDisk(t *testing.T) {
 }
 
 func TestMissingTilesAreWrittenAtOpen(t *testing.T) {
+	tally.FromCI(t)
 	const size = 66_000
 	tr := newTruth(size, 9)
 	for _, missing := range [][]merkle.TileID{

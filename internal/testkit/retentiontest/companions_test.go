@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/testkit/tally"
 	"graven/proof/custody"
 	"graven/record"
 	"graven/record/retention"
@@ -14,6 +15,7 @@ import (
 
 // Every value here is large, so it has a data key and a block of its own.
 func TestCompanionsStayWithTheirKey(t *testing.T) {
+	tally.FromCI(t)
 	t.Parallel()
 	companions := map[string]func(tx *graven.Tx, key string, c graven.Content){
 		"custody": func(tx *graven.Tx, key string, c graven.Content) { tx.Append(c, custody.RecordType([]byte(key))) },

@@ -266,6 +266,7 @@ func TestPlainCopyOfALiveVault(t *testing.T) {
 
 // TestReversedCopyOfALiveVault shows that the order matters.
 func TestReversedCopyOfALiveVault(t *testing.T) {
+	tally.FromCI(t)
 	damaged := 0
 	for seed := range uint64(9) {
 		d, _, _ := liveCopy(t, seed, vaulttest.Small, (*plainCopy).reversed)
