@@ -26,7 +26,7 @@ var least = []struct {
 	{tally.CrashStates, 20_000, 100_000},
 	{tally.FailedCalls, 2_000, 2_000},
 	{tally.FullDisks, 20, 20},
-	{tally.Flips, 50_000, 500_000},
+	{tally.Flips, 65_000, 500_000},
 	{tally.Exchanges, 500, 500},
 	{tally.Forgeries, 200_000, 1_000_000},
 	{tally.Kills, 50, 1_000},
