@@ -14,9 +14,7 @@ import (
 // clients read and write. The new one speaks one protocol more. One node goes back, and forth
 // again. No client may notice more than that it has to ask again.
 func TestClusterUpgrade(t *testing.T) {
-	if !tally.Release() {
-		t.Skip("it compiles two modified releases; make test-release runs this one")
-	}
+	tally.FromRelease(t)
 	newWires(t, 1, tally.Histories, 1)
 	tells := proctest.Edit{File: "cmd/graven/internal/serve/node.go", Old: "Level: slog.LevelWarn", New: "Level: slog.LevelInfo"} // which protocol it speaks
 	older := proctest.Variant(t, tells)

@@ -33,9 +33,7 @@ import (
 //
 // It builds the release from the repository's history, unless OLD_GRAVEN names its binary.
 func TestUpgradeFromFirstRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it compiles release 0.1.0; make test-faults runs this one")
-	}
+	tally.FromCI(t)
 	newWires(t, 1, tally.Histories, 1)
 	older, newer := buildFirstRelease(t), proctest.Program(t)
 	c := newNodes(t, older, 3, tally.Histories, 1)

@@ -58,6 +58,7 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 		return nil, errors.Join(v.ledger.Damaged(err), v.closeRooms())
 	}
 	report := &NewOriginReport{Vault: c.Name}
+	first := v.ledger.OriginUnder(v.ledger.Tip.Authority) == v.ledger.Genesis.Origin
 	if err = v.Writable(); err == nil && v.recovery.leavingOrigin() {
 		report.Proposal, err = v.recovery.leaveOrigin(o)
 	}
@@ -69,7 +70,7 @@ func NewOrigin(c Config, o NewOriginOptions) (*NewOriginReport, error) {
 	}
 	v.start()
 	w := v.View()
-	if w.Authority().Predecessor.Origin == v.ledger.Genesis.Origin {
+	if first {
 		v.reportRaise = v.watchRelease(formatgate.NewOrigin)
 	}
 	report.Head, report.Epoch, report.Witnessed = w.Head(), w.Epoch(), w.Witnesses() != nil && w.Witnesses().Any()
