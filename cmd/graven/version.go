@@ -14,12 +14,11 @@ import (
 	"golang.org/x/mod/module"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/format/formatgate"
 )
 
-// release is the version that this source tree is, or will become. The packaging
-// scripts ask the binary.
-const release = string(formatgate.Current)
+// release is the version that this source tree is, or will become. It is defined
+// only here: the packaging scripts ask the binary.
+const release = "0.3.0"
 
 // A stamp describes the source of a build as a list separated by commas: the
 // commit, its Unix time, any tags, and the word "modified" if the tree had changes.

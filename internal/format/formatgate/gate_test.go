@@ -60,3 +60,29 @@ func TestEveryMarkIsWatched(t *testing.T) {
 		}
 	}
 }
+
+func TestDefinitionsThatNeedANewerDialect(t *testing.T) {
+	const columns = `"columns":[{"name":"d","type":"date"},{"name":"N x","type":"numeric(8,2)"},{"name":"s","type":"text"}]`
+	for doc, want := range map[string]bool{
+		`{"columns":[{"type":"date","default":"'infinity'"}]}`:                      true,
+		`{"columns":[{"type":"date[]","default":"'{2020-01-01, -Infinity}'"}]}`:     true,
+		`{"columns":[{"type":"date","default":"'10000-01-01'"}]}`:                   true,
+		`{"type":"real","checks":[{"check":"(value <> 'NaN')"}]}`:                   true,
+		`{` + columns + `,"checks":[{"check":"(\"N x\" <> 'nan')"}]}`:               true,
+		`{` + columns + `,"indexes":[{"where":"D > '0044-03-15 BC'"}]}`:             true,
+		`{` + columns + `,"indexes":[{"keys":[{"key":"coalesce(d,'infinity')"}]}]}`: true,
+		`{"columns":["a"],"query":"SELECT * FROM t FOR SYSTEM_TIME ALL"}`:           true,
+		`{"query":"SELECT 'infinity'::timestamptz"}`:                                true,
+
+		`{"columns":[{"type":"double precision","default":"'Infinity'"}]}`:  false,
+		`{"columns":[{"type":"date","default":"'9999-12-31'"}]}`:            false,
+		`{"columns":[{"type":"text","default":"'NaN'"}]}`:                   false,
+		`{` + columns + `,"checks":[{"check":"s IN ('infinity','date')"}]}`: false,
+		`{"query":"SELECT 'for system_time'"}`:                              false,
+	} {
+		features := OfPut(&record.Op{Kind: record.OpPut, Space: record.SpaceSQL, Key: []byte("/table 't ")}, []byte(doc))
+		if release, _ := Needs(features); (release == V030) != want {
+			t.Errorf("%s needs %s", doc, release)
+		}
+	}
+}

@@ -12,10 +12,11 @@ import (
 type Mark struct {
 	Space  byte
 	Prefix string
-	Exact  bool // Prefix is the whole key
+	Exact  bool   // Prefix is the whole key
+	Except string // a longer prefix that is left out, if it is set
 	// Test says whether a value has the feature. If it is nil, every value has.
 	Test func(value []byte) bool
-	// Unsure says that such a vault only may have the feature. To know it, all its data would have to be read.
+	// Unsure says that such a vault only may have the feature. To know it would take all its data, or the older release.
 	Unsure bool
 }
 
@@ -24,7 +25,8 @@ const MaxMarked = 64 << 20
 
 // Covers reports whether the mark is about a key of its space.
 func (m *Mark) Covers(key []byte) bool {
-	if len(key) < len(m.Prefix) || string(key[:len(m.Prefix)]) != m.Prefix {
+	excepted := m.Except != "" && bytes.HasPrefix(key, []byte(m.Except))
+	if excepted || !bytes.HasPrefix(key, []byte(m.Prefix)) {
 		return false
 	}
 	return !m.Exact || len(key) == len(m.Prefix)

@@ -156,6 +156,14 @@ var scenarios = map[string]scenario{
 		store:   `sql "CREATE UNIQUE INDEX ON t (regexp_replace(name, '\s+|-', '', 'g'))"`,
 		use:     `sql "INSERT INTO t VALUES ('a b'), ('a-b')" exit=7 prints=23505`,
 	},
+	"sql-literals/1": {
+		store: `sql "CREATE TABLE t (id int PRIMARY KEY, ends date CHECK (ends < 'infinity'))"`,
+		use:   `sql "INSERT INTO t VALUES (1, '2030-01-01')"`,
+	},
+	"sql-dialect/1": {
+		prepare: `sql "CREATE TABLE t (ends date); INSERT INTO t VALUES ('2030-01-01')"`,
+		store:   `sql "CREATE VIEW v AS SELECT * FROM t WHERE ends < 'infinity'"`, use: "sql 'SELECT * FROM v' prints=2030",
+	},
 	"events/1": {store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'"},
 	"ingest/2": {untested: needsASource},
 	"pss-stamps/1": {
