@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path"
 	"slices"
 	"strings"
 
@@ -32,7 +33,7 @@ var least = []struct {
 	{tally.Kills, 50, 1_000},
 	{tally.PowerCuts, 10, 200},
 	{tally.Histories, 500, 1_500},
-	{tally.PlantedBugs, 40, 40},
+	{tally.PlantedBugs, 160, 220},
 	{tally.Visits, 33, 33},
 }
 
@@ -95,6 +96,9 @@ func table(w io.Writer, notes io.Reader, d depth) error {
 			skipped[n.Kind] += n.N
 			skips = append(skips, fmt.Sprintf("%s, %d %s: %s", test, n.N, n.Kind, n.Skip))
 			continue
+		}
+		if n.Kind == tally.PlantedBugs { // each subsystem is a subtest, whose name has its share
+			test = strings.ReplaceAll(path.Base(n.Test), "_", " ")
 		}
 		sums[n.Kind] += n.N
 		if !slices.Contains(tests[n.Kind], test) {
