@@ -100,6 +100,9 @@ func (v *Vault) Status() Status {
 // backup.
 func (v *Vault) Warnings() []string {
 	warnings := v.Retention().engine().Warnings()
+	if v.engine().RefusesDefaultLocks() {
+		warnings = append(warnings, `the default retention locks no new value, because the policy refuses unsigned records; see "graven manual s3"`)
+	}
 	if v.Removed() {
 		warnings = append(warnings, "this copy has the record of the vault's removal; it can be read and proven, but accepts no write, even if it is adopted")
 	}

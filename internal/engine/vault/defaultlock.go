@@ -183,3 +183,17 @@ func (v *Vault) lacksDefaultLock(r *Receipt) (bool, error) {
 	}
 	return false, nil
 }
+
+// RefusesDefaultLocks reports whether the vault has a default retention whose locks its policy does not allow.
+func (v *Vault) RefusesDefaultLocks() bool {
+	w := v.View()
+	if !w.Policy().Refuse {
+		return false
+	}
+	setting, err := w.Facts().Fact(retain.DefaultKey)
+	if err != nil || !setting.Live {
+		return false
+	}
+	rule, err := parseDefault(w.Facts(), setting)
+	return err == nil && rule.Mode != ""
+}

@@ -39,6 +39,9 @@ func TestSignedPutIsLockedOrWarns(t *testing.T) {
 		policy.Actors, policy.Refuse = []record.PolicyActor{{Actor: "officer", Keys: []string{pair.VKey}}}, refuse
 		_, err := f.Vault.SetPolicy(t.Context(), policy, number)
 		f.Must(err)
+		if all := strings.Join(f.Vault.Warnings(), "\n"); strings.Contains(all, "locks no new value") != refuse {
+			t.Errorf("others refused %v: the vault warns of %q", refuse, all)
+		}
 	}
 	refuseOthers(true)
 	f.requireLockWarning(signed("early"), "the policy refuses")

@@ -219,6 +219,9 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		if c.timestamps {
 			a.Talk("note: the rule for time stamps cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
 		}
+		if doc.Refuse && !now.Policy.Refuse {
+			a.Talk(`note: a bucket's default retention cannot lock values under this policy; if the vault has one, see "graven manual s3"`)
+		}
 		if c.propose != "" {
 			p, err := v.ProposePolicy(ctx, doc, number)
 			if err != nil {
