@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"graven/internal/format/formatgate"
 )
 
 // buildPackages writes the wheel and the npm tarball as make dist does, and returns their folder.
@@ -120,6 +122,9 @@ func TestVersions(t *testing.T) {
 		return match[1]
 	}
 	release := version("../../cmd/graven/version.go", `const release = "(.*)"`)
+	if release != string(formatgate.Current) {
+		t.Errorf("formatgate.Current is %s, but cmd/graven/version.go has %s", formatgate.Current, release)
+	}
 	for file, pattern := range map[string]string{
 		"../python/pyproject.toml":   `(?m)^version = "(.*)"`,
 		"../typescript/package.json": `"version": "(.*)"`,
