@@ -21,6 +21,7 @@ import (
 	"graven/cluster/groups"
 	"graven/internal/engine/signingkeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/formatgate"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -96,6 +97,9 @@ func (r *replica) SpreadSigningKeys(ctx context.Context, authority uint64, keys 
 
 // mayRotate returns the refusal of a peer that answers and could not follow a rotation.
 func (r *replica) mayRotate(ctx context.Context) error {
+	if err := r.Admit(formatgate.ClusterAuthority); err != nil {
+		return err
+	}
 	n := r.shard.node
 	peers, err := r.shard.peers()
 	if err != nil {

@@ -65,8 +65,15 @@ func (s *Store) OldestRelease(ctx context.Context, signed bool) (o OldestRelease
 	}
 	for _, f := range distinct(doubts) {
 		if release.Before(f.Since) {
-			o.Unchecked = append(o.Unchecked, fmt.Sprintf("%s, which need %s (%s)", f.What, f.Since, placesOf(f, doubts)))
+			o.Unchecked = append(o.Unchecked, fmt.Sprintf("%s, which would need %s (%s)", f.What, f.Since, placesOf(f, doubts)))
 		}
+	}
+	switch {
+	case !s.opts.ReadOnly:
+	case s.InCluster():
+		o.Unchecked = append(o.Unchecked, "records that this node has not applied yet; ask a running node with --server")
+	case !s.HoldsLock():
+		o.Unchecked = append(o.Unchecked, "the newest writes, if a server has the store open; ask it with --server")
 	}
 	return o, nil
 }
@@ -131,7 +138,7 @@ func (s *Store) featuresOf(ctx context.Context, name string) (has, unsure []*for
 	}
 	has, unsure, err = v.Features(s.InCluster())
 	if warning := s.Unrecovered(name); warning != "" && err == nil {
-		err = errors.New("it was not recovered after a crash, so its newest records were not read")
+		err = errors.New("it was not recovered after a crash, so its newest records were not read; start its server, and ask that")
 	}
 	return has, unsure, err
 }

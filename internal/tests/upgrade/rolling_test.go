@@ -179,3 +179,22 @@ func (w *writer) readBack(from *node) error {
 	}
 	return from.hasRows("main", rows...)
 }
+
+// The store of a node that was down does not show what the cluster has stored since.
+func TestRollBackOfALaggingNode(t *testing.T) {
+	tally.FromRelease(t)
+	c := newCluster(t, current)
+	first, late := c.nodes[0], c.nodes[2]
+	awaitReleases(t, c)
+	c.makeLeader(t, first)
+	must(t, late.process.Stop())
+	_, err := first.sql("main", "CREATE TABLE t (f float8); INSERT INTO t VALUES ('NaN')")
+	must(t, err)
+	c.shell.run("--store " + late.name + " status prints='records that this node has not applied yet'")
+	c.at(t, c.nodes[1]).run("status --vkey @vkey prints='0.3.0 is the oldest'")
+	c.start(t, formatgate.V020, late)
+	first.process.Await(t, func() error {
+		_, err := c.at(t, first).try("cluster status prints='" + late.name + " is too old for its vaults, which need 0.3.0'")
+		return err
+	})
+}

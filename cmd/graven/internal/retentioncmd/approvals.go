@@ -72,7 +72,7 @@ func setApprovers(ctx context.Context, a *cli.App, m retention.Manager, setting 
 		return 0, err
 	}
 	if a.Talk("From now on, %v.", setting); o.Approvers.IsZero() {
-		a.Talk("note: whoever can write the store's files can name any actor that need not sign; see graven policy set --key\n%s", protectionNote)
+		a.Talk("note: whoever can write the store's files can name any actor that need not sign; see graven policy set --key")
 	}
 	return seq, nil
 }

@@ -126,9 +126,6 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	if usual := classNamed(o, defaultClass(v)); filing.Of(o).Weaker(b.Class, usual.Name) != "" {
 		a.Talk("warning: class %s is weaker than the default class %s (%s)", b.Class, usual.Name, describeClass(usual))
 	}
-	if len(o.Bindings) == 0 {
-		a.Talk("%s", protectionNote)
-	}
 	return seq, nil
 }
 
@@ -143,8 +140,6 @@ func columnName(w target.View, b retention.Binding) string {
 	}
 	return n.Name
 }
-
-const protectionNote = "note: Graven 0.1.0 and 0.2.0 now open this vault read-only, and check and audit of 0.2.0 report it as damaged; upgrade them"
 
 // classNamed returns the rules of a class, which may have none.
 func classNamed(o *retention.Overview, name string) retention.Class {

@@ -171,9 +171,6 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 			a.Talk("note: nothing is bound to this class, so it has only values that name it. S3 objects are in class %s; choose a bucket with --vault", defaultClass(v))
 		}
 	}
-	if len(o.Classes) == 0 {
-		a.Talk("note: retention is now switched on for this vault, so Graven 0.1.0 opens it read-only")
-	}
 	if c.Encrypt && !before.Encrypt {
 		a.Talk("The data keys are in the vault's keyring, which graven backup does not copy. Losing the keyring loses the\n" +
 			"encrypted values, so back it up after you write: graven keyring backup DIR")

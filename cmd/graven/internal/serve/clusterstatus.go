@@ -111,7 +111,7 @@ func clusterStatusText(a *cli.App, st clusterHealth) error {
 
 // printReleases has lines of its own, because scripts parse those of the nodes. A node before 0.4.0 reports no releases.
 func (st *clusterHealth) printReleases(w io.Writer) {
-	for _, m := range st.Nodes {
+	for _, m := range slices.SortedFunc(slices.Values(st.Nodes), func(a, b cluster.Member) int { return cmp.Compare(a.Name, b.Name) }) {
 		switch release := cli.OneLine(st.Releases[m.Name]); {
 		case st.Releases == nil:
 		case release == "":
@@ -120,6 +120,9 @@ func (st *clusterHealth) printReleases(w io.Writer) {
 			fmt.Fprintf(w, "release %s, %s when it last answered\n", m.Name, release)
 		default:
 			fmt.Fprintf(w, "release %s, %s\n", m.Name, release)
+		}
+		if needed := st.TooOld[m.Name]; needed != "" {
+			fmt.Fprintf(w, "        %s is too old for its vaults, which need %s: upgrade it\n", m.Name, cli.OneLine(needed))
 		}
 	}
 }
