@@ -13,7 +13,8 @@ type OldestRelease struct {
 	Unchecked []string `json:"unchecked,omitempty"`
 }
 
-// OldestRelease opens every vault, and reads its policy, grants and SQL definitions.
+// OldestRelease opens every vault, and reads its policy, grants and SQL definitions. While another process writes to
+// the store, it sees what that process has published.
 func (s *Store) OldestRelease(ctx context.Context) (OldestRelease, error) {
 	o, err := s.engine().OldestRelease(ctx, false)
 	return OldestRelease(o), err

@@ -68,12 +68,8 @@ func (s *Store) OldestRelease(ctx context.Context, signed bool) (o OldestRelease
 			o.Unchecked = append(o.Unchecked, fmt.Sprintf("%s, which would need %s (%s)", f.What, f.Since, placesOf(f, doubts)))
 		}
 	}
-	switch {
-	case !s.opts.ReadOnly:
-	case s.InCluster():
+	if s.opts.ReadOnly && s.InCluster() {
 		o.Unchecked = append(o.Unchecked, "records that this node has not applied yet; ask a running node with --server")
-	case !s.HoldsLock():
-		o.Unchecked = append(o.Unchecked, "the newest writes, if a server has the store open; ask it with --server")
 	}
 	return o, nil
 }
