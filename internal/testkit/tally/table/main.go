@@ -97,7 +97,7 @@ func table(w io.Writer, notes io.Reader, d depth) error {
 			skips = append(skips, fmt.Sprintf("%s, %d %s: %s", test, n.N, n.Kind, n.Skip))
 			continue
 		}
-		if n.Kind == tally.PlantedBugs { // each subsystem is a subtest, whose name has its share
+		if test == "TestPlantedBugs" { // each subsystem is a subtest, whose name has its share
 			test = strings.ReplaceAll(path.Base(n.Test), "_", " ")
 		}
 		sums[n.Kind] += n.N
