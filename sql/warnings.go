@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"graven"
+	"graven/internal/format/formatgate"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -53,7 +54,7 @@ func (s *Session) tellWarnings(r *tables.Reader) {
 
 // tellRaise passes on a server's notice that a commit has raised the oldest release of the vault.
 func (s *Session) tellRaise(notice string) {
-	s.tell("NOTICE", sqlstate.New(sqlstate.Success, "%s", notice))
+	s.tell("NOTICE", sqlstate.New(formatgate.RaisedState, "%s", notice))
 }
 
 // tellExposed warns if a statement that reads encrypted tables has inserted rows into one that is not.

@@ -19,6 +19,9 @@ func VaultNotice(name string, because ...*Feature) string {
 // RaisedHeader is in the response to a request that has raised the oldest release of a vault. Its value says so.
 const RaisedHeader = "Graven-Release-Raised"
 
+// RaisedState is the SQLSTATE of the same notice in an SQL session: success, with a subclass of our own.
+const RaisedState = "00R01"
+
 type listenerKey struct{}
 
 // Listen returns a context for a commit. If that raises the oldest release of its vault, a server gives tell the notice,

@@ -11,6 +11,7 @@ import (
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/formatgate"
 	"graven/reads"
 	"graven/server"
 	"graven/sql"
@@ -111,6 +112,10 @@ func notifier(a *cli.App) func(severity string, what *sqlstate.Error) {
 }
 
 func notify(a *cli.App, severity string, what *sqlstate.Error) {
+	if what.Code == formatgate.RaisedState { // as for a local store
+		a.NoteRaise(what.Message)
+		return
+	}
 	a.Talk("%s", cli.OneLine(severity+": "+strings.TrimSuffix(what.Error(), " ("+what.Code+")")))
 }
 
