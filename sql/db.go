@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/locks"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/tables"
@@ -72,9 +73,10 @@ type DB struct {
 	backends  backends
 	memo      tables.Memo
 	locks     *locks.Manager
-	moves     atomic.Uint64 // commits that have changed a primary key, see Session.latest
-	limits    tables.Limits // of one record, except in tests
-	joinBytes int64         // of memory for each hash table of a join
+	moves     atomic.Uint64      // commits that have changed a primary key, see Session.latest
+	limits    tables.Limits      // of one record, except in tests
+	joinBytes int64              // of memory for each hash table of a join
+	fast      *fastpath.Switches // nil, except in tests
 	claims    claims
 	mu        sync.Mutex
 	catalogs  map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last

@@ -10,6 +10,7 @@ import (
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
@@ -80,6 +81,7 @@ func (h host) SetFunctions() builtin.Registry { return setFunctions() }
 func (h host) StoredNames() (end func())      { return h.session.storedNames() }
 func (h host) Made() *bind.Made               { return &h.session.made }
 func (h host) JoinSpace() *hashjoin.Space     { return &h.session.joinSpace }
+func (h host) Switches() *fastpath.Switches   { return h.session.db.fast }
 func (h host) Tick() error                    { return h.session.tick() }
 
 func (h host) Arguments() (in []any) {

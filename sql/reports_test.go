@@ -55,7 +55,7 @@ func (k *kit) measure(text string) (rows []string, cost work) {
 	}); err != nil {
 		k.t.Errorf("%s\n%v", text, err)
 	}
-	if cost.rows = float64(k.rows); p.plan.stmt != nil {
+	if cost.rows = float64(k.rows); p.plan != nil && p.plan.stmt != nil {
 		tls := libc.NewTLS()
 		defer tls.Close()
 		handle := reflect.ValueOf(p.plan.stmt).Elem().FieldByName("raw").Elem().Elem().FieldByName("pstmt").Uint()

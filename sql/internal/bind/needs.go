@@ -3,6 +3,7 @@ package bind
 import (
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
@@ -29,6 +30,8 @@ type Host interface {
 	Tick() error
 	// JoinSpace returns where the session keeps hashed rows.
 	JoinSpace() *hashjoin.Space
+	// Switches returns the controls of the optimisations. It may be nil.
+	Switches() *fastpath.Switches
 	// Arguments returns the parameters of the running statement, as the engine has them.
 	Arguments() []any
 }
@@ -59,3 +62,6 @@ type Resolver interface {
 	// RegisteredCast converts between names and the reg* types. It returns nil for any other conversion.
 	RegisteredCast(n *Node, to types.Type, how int) (*Node, error)
 }
+
+// take reports whether an optimisation may be used, and counts the use.
+func (b *Binder) take(p fastpath.Path) bool { return b.host.Switches().Take(p) }

@@ -1,0 +1,63 @@
+// Package fastpath names the optimisations of SQL, so that tests can turn each one off and see which have run.
+//
+// An optimisation never changes an answer. Its code asks [Switches.Take] at the last point at which it can still do
+// without, after its other conditions:
+//
+//	if usable && switches.Take(fastpath.IndexOrder) { … }
+//
+// TestSameAnswers in package sql runs generated statements with and without each path, and fails if one was never
+// taken. So a new optimisation needs a name here, and statements in the generator that reach it.
+package fastpath
+
+import "sync/atomic"
+
+// Path is one optimisation.
+type Path int
+
+// The optimisations.
+const (
+	Direct           Path = iota // a simple query runs without the engine
+	DirectTotals                 // and so do its totals
+	IndexSearch                  // a condition or an order uses the primary key or a plain index
+	Chunks                       // a scan continues in columns that are kept for the next one
+	WideRange                    // a scan of the table replaces a wide range of an index
+	ParsedArguments              // a function parses an argument once while it stays the same
+	RunningStatistic             // a statistic over a window keeps its sums from row to row
+	RowMembership                // a row is looked up in a subquery that may have NULL
+	Count                        // the number of paths
+)
+
+// Switches controls the optimisations of one database. A nil *Switches, as outside tests, allows all and counts none.
+// Its methods are safe for concurrent use.
+type Switches struct {
+	// Off marks the paths that are not taken.
+	Off [Count]bool
+	// Eager takes the paths for large tables after a few rows, so that small tests reach them.
+	Eager bool
+
+	taken [Count]atomic.Int64
+}
+
+// Take reports whether a path is allowed, and then counts it as taken.
+func (s *Switches) Take(p Path) bool {
+	if s == nil {
+		return true
+	}
+	if s.Off[p] {
+		return false
+	}
+	s.taken[p].Add(1)
+	return true
+}
+
+// Taken returns how often a path was taken.
+func (s *Switches) Taken(p Path) int64 { return s.taken[p].Load() }
+
+// Threshold returns the size from which a path pays: usual, or a very small one if the switches are eager.
+func (s *Switches) Threshold(usual int) int {
+	const few = 3
+	if s != nil && s.Eager {
+		return min(usual, few)
+	}
+	return usual
+}
