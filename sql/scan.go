@@ -243,21 +243,6 @@ func (c *cursor) Column(i int) (driver.Value, error) {
 // greatest comes after every number, text and UUID in the engine's order.
 var greatest = bytes.Repeat([]byte{0xff}, len(types.UUID{})+1)
 
-// engineValue is a member of a row as the engine has it.
-func engineValue(t types.Type, m tables.Member) (driver.Value, error) {
-	if !m.There {
-		return nil, nil
-	}
-	if !t.Array && (t.IsText() || t.Kind == types.Numeric || t.Kind == types.JSONB || t.Kind == types.JSON) {
-		return m.Text, nil
-	}
-	v, err := types.Parse(t, m.Text)
-	if err != nil {
-		return nil, err
-	}
-	return bind.ToEngine(t, v), nil
-}
-
 // ids is the seed for the hashes by which other tables identify their rows.
 var ids = maphash.MakeSeed()
 

@@ -370,20 +370,3 @@ func (b *Binder) records(op string, l, r *Node, at int) (*Node, error) {
 	}
 	return Native(types.Of(types.Bool), "(CASE WHEN "+b.Emit(l)+" IS NULL OR "+b.Emit(r)+" IS NULL THEN NULL ELSE "+equal+" END)", l, r), nil
 }
-
-// rowIn is (a, b) IN ((1, 2), (3, 4)).
-func (b *Binder) rowIn(x *syntax.In, l *syntax.Row, s *Scope) (*Node, error) {
-	var parts []*Node
-	for _, e := range x.List {
-		r, ok := e.(*syntax.Row)
-		if !ok {
-			return nil, b.Wrong(x.At, sqlstate.FeatureNotSupported, "IN between a row and a value that is not a row is not supported")
-		}
-		one, err := b.rows("=", l.List, r.List, s, x.At)
-		if err != nil {
-			return nil, err
-		}
-		parts = append(parts, one)
-	}
-	return b.anyOf(parts, x, s)
-}
