@@ -11,6 +11,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -67,6 +68,10 @@ func (s *source) Choose(q engine.Question) engine.Choice {
 	if i := slices.Index(q.Limits, engine.Limit{Column: len(s.table.Columns), Op: "="}); i >= 0 {
 		return engine.Choice{Plan: access{index: byRowKey}.String(), Uses: []int{i}, Unique: true, Rows: 1, Cost: 1}
 	}
+	scanOnly := !s.maySearch()
+	if scanOnly {
+		q.Limits, q.Order = nil, nil
+	}
 	best := s.choose(0, s.table.Primary, true, q)
 	for _, x := range s.table.Indexes {
 		if x.Building || x.Computed() {
@@ -80,11 +85,25 @@ func (s *source) Choose(q engine.Question) engine.Choice {
 		a.inChunks, a.columns = true, q.Columns
 		best.Plan = a.String()
 	}
+	best.Ordered = best.Ordered && !scanOnly
 	if !best.Unique {
 		rows := scaled(best.Rows, s.size.of(s.session, s.table))
 		best.Rows, best.Cost = rows, best.Cost*float64(rows)/float64(best.Rows)
 	}
 	return best
+}
+
+// maySearch reports whether a plan may use keys and their order. Only a plan that runs counts as taken.
+func (s *source) maySearch() bool {
+	fast := s.session.db.fast
+	return fast == nil || !fast.Off[fastpath.IndexSearch]
+}
+
+// countSearch counts a scan that uses keys or their order.
+func (s *source) countSearch(a access) {
+	if a.equal > 0 || a.low != "" || a.high != "" || a.ordered {
+		s.session.db.fast.Take(fastpath.IndexSearch)
+	}
 }
 
 func (s *source) choose(index int, columns []int, unique bool, q engine.Question) engine.Choice {

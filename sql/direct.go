@@ -8,6 +8,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -58,7 +59,11 @@ func (b *planner) direct(q *syntax.Query) *direct {
 	if !b.tests(d, sel.Where, s) {
 		return nil
 	}
+	fast := b.session.db.fast
 	if b.totals(d, q, sel.Items, s) {
+		if !fast.Take(fastpath.Direct) || !fast.Take(fastpath.DirectTotals) {
+			return nil
+		}
 		return d
 	}
 	names := map[string]int{}
@@ -106,7 +111,7 @@ func (b *planner) direct(q *syntax.Query) *direct {
 		}
 		order = append(order, engine.Order{Column: i, Desc: o.Desc})
 	}
-	if !d.choose(order) {
+	if !d.choose(order) || !fast.Take(fastpath.Direct) {
 		return nil
 	}
 	return d
@@ -173,6 +178,10 @@ func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *bind.Scope) bo
 
 // choose finds the way to the rows; false: in the order that is wanted there is none worth going.
 func (d *direct) choose(order []engine.Order) bool {
+	if !d.source.maySearch() {
+		d.plan = access{}.String()
+		return order == nil
+	}
 	q := engine.Question{}
 	for _, x := range d.tests {
 		q.Limits = append(q.Limits, engine.Limit{Column: x.column, Op: x.op})

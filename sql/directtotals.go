@@ -8,6 +8,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -173,9 +174,10 @@ func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
 		r.Read(keys.From, keys.To) // which may wait for a lock, and then move the reader
 	}
 	w, local := r.Local(keys)
-	if !local || table.Encrypted() { // kept columns would outlive an erasure
+	if !local || table.Encrypted() || !s.db.fast.Take(fastpath.Chunks) { // kept columns would outlive an erasure
 		return t.scanRows(known)
 	}
+	t.source.countSearch(a)
 	for chunk, err := range s.db.memo.Columns.Chunks(w, table, keys, t.places()) {
 		if err != nil {
 			return err

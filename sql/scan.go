@@ -36,6 +36,7 @@ func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 	if a.equal == 0 && a.high == "<" && a.low == ">=" && args[1] == bind.AfterAllText && !a.ordered {
 		a = access{} // a pattern without a prefix: the table is faster to read than all of an index
 	}
+	s.countSearch(a)
 	columns := s.table.ColumnsOf(a.index)
 	c := &cursor{source: s, reader: r, index: a.index, skip: len(columns)}
 	equal, keys, err := keySpan(s.table, a, args)

@@ -8,6 +8,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 )
 
@@ -36,6 +37,7 @@ func (s *source) inChunks(c *cursor, keys tables.Span, columns uint64) engine.Cu
 	if kept.Has(s.table, places) {
 		scan.from = rowsBeforeKeptChunks
 	}
+	scan.from = s.session.db.fast.Threshold(scan.from)
 	return scan
 }
 
@@ -54,7 +56,8 @@ type chunkCursor struct {
 
 // Next implements [engine.Cursor].
 func (c *chunkCursor) Next() (bool, error) {
-	if c.given++; c.given == c.from+1 {
+	c.given++
+	if c.given == c.from+1 && c.source.session.db.fast.Take(fastpath.Chunks) {
 		c.next, c.stop = iter.Pull2(c.chunks)
 		c.chunk, c.at = &tables.Chunk{}, c.from-1
 	}
