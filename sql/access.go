@@ -25,7 +25,7 @@ type access struct {
 	reverse bool
 	ordered bool // the query needs the order of the index
 	seek    bool // the last argument is that of [bind.SeekColumn]
-	// inChunks is true for a scan of all rows by the engine, which needs these columns; see [engine.Question].
+	// inChunks is true for a scan by the engine that may continue in chunks of these columns; see [engine.Question].
 	inChunks bool
 	columns  uint64
 	// positions are the limits on the position of a history's versions, such as seq>=. Their values come last.
@@ -34,6 +34,20 @@ type access struct {
 
 // notNull is an upper bound that only leaves out NULL.
 const notNull = "!"
+
+// bounded reports whether the access reads only some keys of its index.
+func (a access) bounded() bool { return a.equal > 0 || a.low != "" || a.high != "" }
+
+// single reports whether the access names one key. Entries with NULL have longer keys, also in a unique index.
+func (a access) single(t *tables.Table, args []driver.Value) bool {
+	if a.equal == 0 || a.equal < len(t.ColumnsOf(a.index)) {
+		return false
+	}
+	if a.index == 0 {
+		return true
+	}
+	return t.Unique(a.index) && !slices.Contains(args[:a.equal], nil)
+}
 
 func (a access) String() string {
 	return fmt.Sprintf("%d %d %s. %s. %v %v %v %s. %v %d", a.index, a.equal, a.low, a.high, a.reverse, a.ordered, a.seek, strings.Join(a.positions, ","), a.inChunks, a.columns)
@@ -81,7 +95,7 @@ func (s *source) Choose(q engine.Question) engine.Choice {
 			best = c
 		}
 	}
-	if a := parseAccess(best.Plan); a.index == 0 && len(best.Uses) == 0 && !a.reverse {
+	if a := parseAccess(best.Plan); !best.Unique && s.chunksHave(q.Columns) {
 		a.inChunks, a.columns = true, q.Columns
 		best.Plan = a.String()
 	}
@@ -101,7 +115,7 @@ func (s *source) maySearch() bool {
 
 // countSearch counts a scan that uses keys or their order.
 func (s *source) countSearch(a access) {
-	if a.equal > 0 || a.low != "" || a.high != "" || a.ordered {
+	if a.bounded() || a.ordered {
 		s.session.db.fast.Take(fastpath.IndexSearch)
 	}
 }

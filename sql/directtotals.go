@@ -22,6 +22,11 @@ type total struct {
 	begin  func() accumulator
 }
 
+// needsOrder reports whether the order of the rows may change how the total is rounded, or whether it overflows.
+func (t total) needsOrder() bool {
+	return t.typ.Kind == types.Float4 || t.typ.Kind == types.Float8 || t.typ.Kind == types.IntervalKind
+}
+
 // accumulator is the part of [engine.Aggregate] that a query without windows needs.
 type accumulator interface {
 	Add(args []driver.Value) error
@@ -29,7 +34,7 @@ type accumulator interface {
 }
 
 // totals plans a query whose items are all totals. It reports false if the query is of another
-// kind, or if an index serves it better than a scan of the table.
+// kind, or if the engine can make better use of an index.
 func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *bind.Scope) bool {
 	if len(items) == 0 || q.Order != nil || q.Limit != nil || q.Offset != nil {
 		return false
@@ -48,7 +53,10 @@ func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *bin
 		list = append(list, t)
 		ends = ends && (call.Name.Name == "min" || call.Name.Name == "max") && s.Relations[0].Columns[t.column].Sorted != ""
 	}
-	if ends || !d.choose(nil) || parseAccess(d.plan).index != 0 {
+	if ends || !d.choose(nil) {
+		return false
+	}
+	if parseAccess(d.plan).index != 0 && slices.ContainsFunc(d.source.table.Indexes, bind.UsableComputed) {
 		return false
 	}
 	d.totals = list
@@ -141,9 +149,7 @@ type totalling struct {
 // runTotals gives the one row of a query of totals. known are the values that its plan uses.
 func (d *direct) runTotals(r *tables.Reader, values []any, known []driver.Value, give func(row []any) error) error {
 	run := &totalling{direct: d, values: values, arg: make([]driver.Value, 1)}
-	for _, t := range d.totals {
-		run.sums = append(run.sums, t.begin())
-	}
+	run.reset()
 	if !slices.Contains(values, nil) { // nothing compares with NULL
 		if err := run.scan(r, known); err != nil {
 			return err
@@ -160,6 +166,13 @@ func (d *direct) runTotals(r *tables.Reader, values []any, known []driver.Value,
 	return give(row)
 }
 
+func (t *totalling) reset() {
+	t.sums = nil
+	for _, x := range t.totals {
+		t.sums = append(t.sums, x.begin())
+	}
+}
+
 // scan adds all rows: column by column where the ledger alone has them, otherwise through a cursor.
 func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
 	table, s, a := t.source.table, t.source.session, parseAccess(t.plan)
@@ -167,14 +180,19 @@ func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
 	if err != nil {
 		return err
 	}
-	if single := a.equal > 0 && a.equal == len(table.Primary); single || string(keys.From) >= string(keys.To) {
+	if a.single(table, known) || string(keys.From) >= string(keys.To) {
 		return t.scanRows(known)
 	}
 	if r.Watched {
 		r.Read(keys.From, keys.To) // which may wait for a lock, and then move the reader
 	}
+	if a.bounded() {
+		if done, err := t.scanWide(r, a, keys); done {
+			return err
+		}
+	}
 	w, local := r.Local(keys)
-	if !local || table.Encrypted() || !s.db.fast.Take(fastpath.Chunks) { // kept columns would outlive an erasure
+	if a.index != 0 || !local || table.Encrypted() || !s.db.fast.Take(fastpath.Chunks) { // kept columns would outlive an erasure
 		return t.scanRows(known)
 	}
 	t.source.countSearch(a)
@@ -194,6 +212,42 @@ func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
 		}
 	}
 	return nil
+}
+
+// scanWide adds the rows of a range from the chunks of the whole table. If done is false, it has added none.
+func (t *totalling) scanWide(r *tables.Reader, a access, keys tables.Span) (done bool, err error) {
+	s := t.source.session
+	w := t.source.wide(r, a, keys, t.places(), !slices.ContainsFunc(t.totals, total.needsOrder))
+	if w == nil {
+		return false, nil
+	}
+	if !w.pays || !w.take() {
+		s.db.memo.Columns.Missed(&w.Range, w.rows)
+		return false, nil
+	}
+	t.source.countSearch(a)
+	var row tables.ChunkRow
+	column := func(place int) (any, tables.Member) { return row.Chunk.Vectors[place].At(row.At) }
+	before := s.rows
+	for batch, err := range w.batches() {
+		if err != nil {
+			s.rows = before
+			t.reset()
+			return false, nil
+		}
+		for _, row = range batch {
+			if err := s.tick(); err != nil {
+				return true, err
+			}
+			if w.notes {
+				w.note(row)
+			}
+			if err := t.add(column); err != nil {
+				return true, err
+			}
+		}
+	}
+	return true, nil
 }
 
 func (t *totalling) scanRows(known []driver.Value) error {

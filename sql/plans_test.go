@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven/internal/testkit/tally"
+	"graven/sql/internal/fastpath"
 )
 
 func TestPlansInExplain(t *testing.T) {
@@ -208,7 +209,10 @@ func TestScansInChunks(t *testing.T) {
 		FROM generate_series(1, $1::int) i`, itoa(rows))
 	const all = `SELECT count(*), md5(string_agg(concat_ws(',', id, f, n, t, at, b), ';')) FROM a`
 	same := func() string {
-		want := k.must(all + ` WHERE id > 0`)[0] // a range is read row by row
+		k.db.fast = &fastpath.Switches{}
+		k.db.fast.Off[fastpath.Chunks] = true
+		want := k.must(all)[0]
+		k.db.fast = nil
 		k.wants(want, all)
 		k.wants(want, all)
 		return want

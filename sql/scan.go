@@ -34,7 +34,7 @@ func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 		return c, nil
 	}
 	if a.equal == 0 && a.high == "<" && a.low == ">=" && args[1] == bind.AfterAllText && !a.ordered {
-		a = access{} // a pattern without a prefix: the table is faster to read than all of an index
+		a = access{inChunks: a.inChunks, columns: a.columns} // a pattern without a prefix: the table is faster to read than all of an index
 	}
 	s.countSearch(a)
 	columns := s.table.ColumnsOf(a.index)
@@ -48,14 +48,17 @@ func (s *source) Scan(plan string, args []driver.Value) (engine.Cursor, error) {
 		c.next, c.stop = noItems, func() {}
 		return c, nil
 	}
-	if a.equal == len(columns) && a.equal > 0 && (a.index == 0 || s.table.Unique(a.index)) {
+	if a.single(s.table, args) {
 		return c.single(equal)
 	}
 	c.next, c.stop = r.Walk(from, to, a.reverse, c.announce())
-	if a.inChunks {
+	switch {
+	case !a.inChunks:
+		return c, nil
+	case a.index == 0 && !a.bounded() && !a.reverse:
 		return s.inChunks(c, keys, a.columns), nil
 	}
-	return c, nil
+	return &wideCursor{cursor: c, access: a, keys: keys}, nil
 }
 
 func noItems() (tables.Item, error, bool) { return tables.Item{}, nil, false }
@@ -82,15 +85,10 @@ type cursor struct {
 }
 
 // single finds one row, or one entry of a unique index, without a scan: so nobody who writes beside it is in the way.
-// Entries with NULL have longer keys, and are found by one.
 func (c *cursor) single(key []byte) (engine.Cursor, error) {
 	it, there, err := c.reader.Get(key)
 	if err != nil {
 		return nil, err
-	}
-	if !there && c.index != 0 && bytes.Contains(key, []byte(" ~ ")) {
-		c.next, c.stop = c.reader.Walk(key, tables.After(key), false, nil)
-		return c, nil
 	}
 	c.stop = func() {}
 	c.next = func() (tables.Item, error, bool) {

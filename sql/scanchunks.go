@@ -23,15 +23,10 @@ const (
 // [engine.Question].
 func (s *source) inChunks(c *cursor, keys tables.Span, columns uint64) engine.Cursor {
 	w, local := c.reader.Local(keys)
-	if !local || s.table.Encrypted() || bits.Len64(columns) > min(len(s.table.Columns), 63) { // kept columns would outlive an erasure
+	if !local || s.table.Encrypted() { // kept columns would outlive an erasure
 		return c
 	}
-	places := []int{tables.IDPlace(s.table)}
-	for i := range bits.Len64(columns) {
-		if columns>>i&1 == 1 {
-			places = append(places, i)
-		}
-	}
+	places := s.placesOf(columns)
 	kept := &s.session.db.memo.Columns
 	scan := &chunkCursor{cursor: c, chunks: kept.Chunks(w, s.table, keys, places), from: rowsBeforeNewChunks}
 	if kept.Has(s.table, places) {
@@ -39,6 +34,24 @@ func (s *source) inChunks(c *cursor, keys tables.Span, columns uint64) engine.Cu
 	}
 	scan.from = s.session.db.fast.Threshold(scan.from)
 	return scan
+}
+
+// chunksHave reports whether chunks can serve the columns of an [engine.Question]. Of the hidden ones they serve only
+// [bind.SeekColumn], which is a constant.
+func (s *source) chunksHave(columns uint64) bool {
+	n := len(s.table.Columns)
+	return bits.Len64(columns) <= 63 && bits.Len64(columns&^(1<<(n+1))) <= n
+}
+
+// placesOf returns what the engine needs of a chunk to read such columns.
+func (s *source) placesOf(columns uint64) []int {
+	places := []int{tables.IDPlace(s.table)}
+	for i := range s.table.Columns {
+		if columns>>i&1 == 1 {
+			places = append(places, i)
+		}
+	}
+	return places
 }
 
 // chunkCursor is a cursor whose rows after the first ones come from chunks.
@@ -81,6 +94,7 @@ func (c *chunkCursor) Next() (bool, error) {
 func (c *chunkCursor) resumeByRows() (there bool, err error) {
 	c.stop()
 	c.next = nil
+	c.source.session.rows -= int64(c.given - c.from - 1) // the cursor counts the rows of the chunks again
 	for range c.given - c.from {
 		if there, err = c.cursor.Next(); err != nil || !there {
 			break
@@ -94,11 +108,19 @@ func (c *chunkCursor) Column(i int) (driver.Value, error) {
 	if c.next == nil {
 		return c.cursor.Column(i)
 	}
-	columns := c.source.table.Columns
-	if i >= len(columns) || c.chunk.Vectors[i] == nil {
-		return nil, fmt.Errorf("the engine reads column %d of table %q, which it has not announced", i+1, c.source.table.Name)
+	return c.source.chunkValue(c.chunk, c.at, i)
+}
+
+// chunkValue returns column i of a row of a chunk.
+func (s *source) chunkValue(chunk *tables.Chunk, row, i int) (driver.Value, error) {
+	columns := s.table.Columns
+	if i == len(columns)+1 { // bind.SeekColumn
+		return greatest, nil
 	}
-	number, m := c.chunk.Vectors[i].At(c.at)
+	if i >= len(columns) || chunk.Vectors[i] == nil {
+		return nil, fmt.Errorf("the engine reads column %d of table %q, which it has not announced", i+1, s.table.Name)
+	}
+	number, m := chunk.Vectors[i].At(row)
 	if number != nil {
 		return bind.ToEngine(columns[i].Typ, number), nil
 	}

@@ -21,7 +21,7 @@ type Chunk struct {
 }
 
 // IDPlace is the place by which to ask for the ids of a table's rows, as if they were a column.
-func IDPlace(t *Table) int { return len(t.Columns) }
+func IDPlace(t *Table) int { return len(t.Columns) + 1 + len(t.Indexes) }
 
 // ID returns the [KeyID] of row i, if the ids were read.
 func (c *Chunk) ID(i int) int64 { return int64(c.Vectors[len(c.Vectors)-1].words[i]) }
@@ -64,6 +64,10 @@ type Columns struct {
 
 	own    shelf
 	shared uint64 // its number among the users of sharedShelf; 0 if it has its own
+
+	// spent is the cost of the ranges that were read without chunks since one was read with them, by table number.
+	// Tables that share an element only get their chunks sooner or later.
+	spent [64]atomic.Int64
 }
 
 // shelf holds the kept tables of one or several [Columns].
@@ -111,11 +115,18 @@ func (c *Columns) Chunks(w *graven.View, t *Table, keys Span, places []int) iter
 	return func(yield func(*Chunk, error) bool) {
 		now, full := &keptTable{table: t, user: c.shared, seq: w.Seq()}, false
 		for chunk, err := range c.refresh(w, c.find(t), keys, places) {
-			if !yield(chunk, err) || err != nil {
+			if err != nil {
+				yield(nil, err)
 				return
 			}
 			if full = full || now.size+chunk.size() > c.maxBytes(); !full {
 				now.chunks, now.size = append(now.chunks, chunk), now.size+chunk.size()
+			}
+			if !yield(chunk, nil) {
+				if full { // the rest would add nothing
+					break
+				}
+				return
 			}
 		}
 		c.keep(now)
@@ -181,31 +192,37 @@ func (k *keptTable) with(places []int, maxBytes int) []int {
 // read reads a range from the ledger.
 func (c *Columns) read(w *graven.View, t *Table, keys Span, places []int) iter.Seq2[*Chunk, error] {
 	return InBatches(w, keys, c.chunkRows(), func(b Batch) (*Chunk, error) {
-		chunk := &Chunk{Rows: len(b.Entries), Vectors: make([]*Vector, len(t.Columns)+1), keys: b.Span, seq: w.Seq()}
-		places := places
-		if i := slices.Index(places, IDPlace(t)); i >= 0 {
-			ids := &Vector{form: asInt, words: make([]uint64, chunk.Rows)}
-			for i := range b.Entries {
-				ids.words[i] = uint64(KeyID(b.Entries[i].Key))
+		chunk := &Chunk{Rows: len(b.Entries), Vectors: make([]*Vector, IDPlace(t)+1), keys: b.Span, seq: w.Seq()}
+		var builders []builder
+		var built []int // their places
+		for _, place := range places {
+			switch index := place - len(t.Columns) - 1; {
+			case place < len(t.Columns):
+				builders, built = append(builders, newVectorBuilder(t.Columns[place].Typ, place, chunk.Rows)), append(built, place)
+			case place == KeyPlace(t, 0):
+				chunk.Vectors[place] = rowKeys(b.Entries)
+			case place == IDPlace(t):
+				ids := &Vector{form: asInt, words: make([]uint64, chunk.Rows)}
+				for i := range b.Entries {
+					ids.words[i] = uint64(KeyID(b.Entries[i].Key))
+				}
+				chunk.Vectors[place] = ids
+			default:
+				builders, built = append(builders, t.newKeysBuilder(&t.Indexes[index], chunk.Rows)), append(built, place)
 			}
-			chunk.Vectors[IDPlace(t)], places = ids, slices.Delete(slices.Clone(places), i, i+1)
 		}
-		if len(places) == 0 { // the keys tell how many rows there are
+		if len(builders) == 0 { // the keys tell how many rows there are
 			return chunk, nil
 		}
-		builders := make([]*vectorBuilder, len(places))
-		for k, place := range places {
-			builders[k] = newVectorBuilder(t.Columns[place].Typ, chunk.Rows)
-		}
 		err := t.EachRow(w, b.Entries, func(i int, row []Member) error {
-			for k, place := range places {
-				if err := builders[k].set(i, row[place]); err != nil {
+			for _, vector := range builders {
+				if err := vector.add(i, row); err != nil {
 					return err
 				}
 			}
 			return nil
 		})
-		for k, place := range places {
+		for k, place := range built {
 			chunk.Vectors[place] = builders[k].finish()
 		}
 		return chunk, err

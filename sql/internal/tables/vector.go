@@ -15,6 +15,9 @@ type Vector struct {
 	words []uint64 // of a vector of numbers
 	text  string   // of any other: the stored texts, one after the other
 	ends  []int
+
+	// In a vector of the keys of an index, the rows with key i are rows[starts[i]:starts[i+1]].
+	rows, starts []int32
 }
 
 type vectorForm uint8
@@ -52,18 +55,27 @@ func (v *Vector) At(i int) (number any, m Member) {
 }
 
 // size is about the memory that it takes, in bytes.
-func (v *Vector) size() int { return 128 + cap(v.nulls) + 8*cap(v.words) + len(v.text) + 8*cap(v.ends) }
+func (v *Vector) size() int {
+	return 160 + cap(v.nulls) + 8*cap(v.words) + len(v.text) + 8*cap(v.ends) + 4*cap(v.rows) + 4*cap(v.starts)
+}
 
-// vectorBuilder builds a Vector of a known number of rows.
+// builder builds a Vector from rows, which come in order.
+type builder interface {
+	add(i int, row []Member) error
+	finish() *Vector
+}
+
+// vectorBuilder builds the Vector of a column for a known number of rows.
 type vectorBuilder struct {
 	vector Vector
+	place  int
 	typ    types.Type
 	digits int // see safeDigits
 	texts  strings.Builder
 }
 
-func newVectorBuilder(t types.Type, rows int) *vectorBuilder {
-	b := &vectorBuilder{vector: Vector{form: formOf(t)}, typ: t, digits: safeDigits(t)}
+func newVectorBuilder(t types.Type, place, rows int) *vectorBuilder {
+	b := &vectorBuilder{vector: Vector{form: formOf(t)}, place: place, typ: t, digits: safeDigits(t)}
 	if b.vector.form == asText {
 		b.vector.ends = make([]int, rows+1)
 	} else {
@@ -72,9 +84,8 @@ func newVectorBuilder(t types.Type, rows int) *vectorBuilder {
 	return b
 }
 
-// set stores the value of row i. Rows come in order.
-func (b *vectorBuilder) set(i int, m Member) error {
-	v := &b.vector
+func (b *vectorBuilder) add(i int, row []Member) error {
+	v, m := &b.vector, row[b.place]
 	if !m.There {
 		v.nulls = append(append(v.nulls, make([]bool, i-len(v.nulls))...), true)
 	}
