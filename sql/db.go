@@ -107,6 +107,9 @@ func Open(l Ledger, o Options) (*DB, error) {
 	if v, is := l.(interface{ Memory() int64 }); is && v.Memory() > 0 {
 		db.fit(v.Memory())
 	}
+	if v, is := l.(interface{ Switches() *fastpath.Switches }); is {
+		db.fast = v.Switches()
+	}
 	if err == nil && o.Cluster != nil {
 		err = db.joinCluster()
 	}

@@ -14,6 +14,7 @@ import (
 	"graven/record"
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -168,6 +169,9 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 		if c.Ordered = true; q.Order[0].Desc {
 			plan = append(plan, "back")
 		}
+	}
+	if plan != nil && !s.session.db.fast.Take(fastpath.LedgerSearch) {
+		plan, c = nil, engine.Choice{Rows: guess}
 	}
 	c.Plan, c.Cost = strings.Join(plan, " "), 4*float64(c.Rows)
 	return c

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven/sql/engine"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -27,7 +28,7 @@ func (p *pastRows) positionLimits(c *engine.Choice, q engine.Question) (names []
 			names, uses = append(names, p.own[own].Name+l.Op), append(uses, i)
 		}
 	}
-	if !slices.ContainsFunc(names, func(name string) bool { return !strings.Contains(name, "<") }) {
+	if !slices.ContainsFunc(names, func(name string) bool { return !strings.Contains(name, "<") }) || !p.session.db.fast.Take(fastpath.PastByPosition) {
 		return nil
 	}
 	c.Uses, c.Rows = append(c.Uses, uses...), max(c.Rows/8, 1)

@@ -104,7 +104,7 @@ func (db *DB) Session(actor string) (*Session, error) {
 	}
 	s := &Session{db: db, actor: actor, conn: conn, configured: configured{defaults, defaults}, first: configured{defaults, defaults}, tables: map[tableAt]string{}, numbers: map[int64]int64{}, ctx: context.Background()}
 	s.made.Memory = &db.engine.Memory
-	s.joinSpace = hashjoin.Space{Engine: db.engine, Conn: conn, Bytes: db.joinBytes, Tick: s.tick}
+	s.joinSpace = hashjoin.Space{Engine: db.engine, Conn: conn, Switches: db.fast, Bytes: db.joinBytes, Tick: s.tick}
 	s.owner, s.locks = &locks.Owner{Group: actor}, db.locks
 	if db.lockClient != nil {
 		s.useLeaderLocks()

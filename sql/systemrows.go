@@ -6,6 +6,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
@@ -124,7 +125,7 @@ func (t *systemRows) Scan(plan string, args []driver.Value) (engine.Cursor, erro
 	if err := t.load(); err != nil {
 		return nil, err
 	}
-	if column, err := strconv.Atoi(plan); err == nil && t.index(column) != nil {
+	if column, err := strconv.Atoi(plan); err == nil && t.index(column) != nil && t.session.db.fast.Take(fastpath.CatalogSearch) {
 		_, text := args[0].(string)
 		_, whole := args[0].(int64)
 		if args[0] == nil {

@@ -10,6 +10,7 @@ import (
 	"graven/record"
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
@@ -50,6 +51,9 @@ func (p *pastRows) Choose(q engine.Question) engine.Choice {
 	}
 	q.Order = nil
 	a, c := accessFor(p.table, 0, p.table.Primary, true, q)
+	if c.Uses != nil && !p.session.db.fast.Take(fastpath.PastByKey) {
+		a, c = access{}, engine.Choice{Rows: guess}
+	}
 	if p.written != nil && a.equal == 0 {
 		a.positions = p.positionLimits(&c, q)
 	}

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/layers"
 	"graven/sql/internal/packed"
 	"graven/sql/types"
@@ -29,6 +30,14 @@ func (j *joins) indexed(n *Node) bool {
 // collates reports whether a node is an indexed column whose table declares how its values compare.
 func (j *joins) collates(n *Node) bool {
 	return j.indexed(n) && j.alone(n.Text).Stored && collated(n.Typ) == collated(n.column().Typ)
+}
+
+// needsNoCollate reports whether the engine compares two operands by the collation that the table of one declares.
+func (b *Binder) needsNoCollate(j *joins, l, r *Node) bool {
+	if j.collates(l) {
+		return !layers.Mentions(b.Emit(r), "COLLATE")
+	}
+	return j.collates(r) && l.Settled()
 }
 
 // fixed reports whether a node has the same value for all rows of this FROM clause.
@@ -55,7 +64,7 @@ func (b *Binder) bounded(j *joins, n *Node) *Node {
 		// The engine uses no index for the alternatives of an OR that has a COLLATE in it.
 		if l, r := n.operands[0], n.operands[1]; bounds != nil {
 			n = comparedInGo(n.op, l, r)
-		} else if j.collates(l) && !layers.Mentions(b.Emit(r), "COLLATE") || j.collates(r) && l.Settled() {
+		} else if b.needsNoCollate(j, l, r) && b.take(fastpath.BareComparison) {
 			return Native(n.Typ, "("+b.Emit(l)+" "+n.op+" "+b.Emit(r)+")", l, r).as(n.op, l, r)
 		}
 	}
@@ -94,6 +103,9 @@ func (b *Binder) castBounds(op string, column, value *Node) (list []string) {
 	case from.Kind == types.Date && (to.Kind == types.Timestamp || to.Kind == types.TimestampTZ), from.Kind == types.Timestamp && to.Kind == types.TimestampTZ:
 		bound = func(e *builtin.Env, v any, sign int64) int64 { return timeBound(e, v.(int64), to, from, sign) }
 	default:
+		return nil
+	}
+	if !b.take(fastpath.CastBounds) {
 		return nil
 	}
 	add := func(op string, sign int64) {
@@ -177,7 +189,8 @@ func (b *Binder) prefixBounds(column, pattern *Node, wildcards bool) []string {
 		}
 		return text
 	}
-	if pattern.IsConst && prefix(pattern.Value) == "" {
+	noPrefix := pattern.IsConst && prefix(pattern.Value) == ""
+	if noPrefix || !b.take(fastpath.PrefixBounds) {
 		return nil
 	}
 	name, text := map[bool]string{true: "pattern", false: "prefix"}[wildcards], types.Of(types.Text)
@@ -211,7 +224,7 @@ func (b *Binder) rowBounds(j *joins, c *clause, conjunct *Node) []string {
 	if !j.indexed(l[0]) {
 		l, r, op = r, l, Turned[op]
 	}
-	if op = op[:1] + "="; !j.indexed(l[0]) {
+	if op = op[:1] + "="; !j.indexed(l[0]) || !b.take(fastpath.RowBounds) {
 		return nil
 	}
 	list, m := []string{b.Ordered(l[0]) + " " + op + " " + b.Emit(r[0])}, j.alone(l[0].Text)

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
 )
 
@@ -30,7 +31,7 @@ func (b *Binder) estimate(s *Scope) {
 	for _, c := range j.clauses {
 		conjuncts = append(conjuncts, c.conjuncts...)
 	}
-	if slices.ContainsFunc(conjuncts, func(n *Node) bool { return b.filtersByIndex(j, n) }) {
+	if slices.ContainsFunc(conjuncts, func(n *Node) bool { return b.filtersByIndex(j, n) }) || !b.take(fastpath.Estimates) {
 		return
 	}
 	for _, n := range conjuncts {

@@ -3,6 +3,8 @@ package bind
 import (
 	"slices"
 	"strings"
+
+	"graven/sql/internal/fastpath"
 )
 
 // The engine tests an OR only when it has a row of every table in it. What all alternatives demand can be tested sooner,
@@ -44,7 +46,7 @@ func (b *Binder) restrictions(j *joins, or *Node) (texts []string) {
 		return nil
 	}
 	for _, m := range members {
-		if text := b.restriction(j, m, or); m.Stored && text != "" {
+		if text := b.restriction(j, m, or); m.Stored && text != "" && b.take(fastpath.ImpliedFilter) {
 			texts, m.restricted = append(texts, text), true
 		}
 	}

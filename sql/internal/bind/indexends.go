@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/layers"
 	"graven/sql/syntax"
 )
@@ -17,7 +18,7 @@ func (m *member) sorted(n *Node, descending bool) string {
 }
 
 // indexOrder returns the ORDER BY of a SELECT with a LIMIT that sorts by indexed columns of one table, or "".
-func (s *Scope) indexOrder(r *result) string {
+func (b *Binder) indexOrder(r *result, s *Scope) string {
 	if !s.limited || s.placed || s.grouped || r.distinct || r.on != nil || r.order == nil || s.steps.windows.refs != nil {
 		return ""
 	}
@@ -29,6 +30,9 @@ func (s *Scope) indexOrder(r *result) string {
 			return ""
 		}
 		texts = append(texts, m.sorted(k.node, k.order.Desc))
+	}
+	if !b.take(fastpath.IndexOrder) {
+		return ""
 	}
 	return " ORDER BY " + strings.Join(texts, ",")
 }
@@ -61,6 +65,9 @@ func (b *Binder) fromIndexEnds(r *result, s *Scope) {
 		return
 	}
 	if slices.ContainsFunc(r.nodes, func(n *Node) bool { return n.fields != nil || layers.Uses(b.Emit(n), st.first, st.last) }) {
+		return
+	}
+	if !b.take(fastpath.IndexEnds) {
 		return
 	}
 	where := " WHERE "

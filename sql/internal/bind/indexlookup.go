@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -181,7 +182,7 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 			best, search = x, known
 		}
 	}
-	if best == nil {
+	if best == nil || !b.take(fastpath.ComputedIndex) {
 		return "", nil
 	}
 	call := &setCall{args: slices.Concat(search.Equal, search.Next), lenient: true, do: r.Indexed.Lookup(best, search), columns: []builtin.Field{{Name: RowID, Type: types.Of(types.Text)}}}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/layers"
 	"graven/sql/types"
@@ -53,18 +54,18 @@ func (b *Binder) joinKeys(j *joins, c *clause, n *Node) []string {
 	if !sides[0].varies || !sides[1].varies || slices.ContainsFunc(sides[0].members, func(m *member) bool { return slices.Contains(sides[1].members, m) }) {
 		return nil
 	}
-	j.serve(c, sides[0], sides[1])
-	j.serve(c, sides[1], sides[0])
+	b.serve(j, c, sides[0], sides[1])
+	b.serve(j, c, sides[1], sides[0])
 	// The engine stores a parenthesized join and searches it by itself, so it would not see that a key is unknown.
 	strict := slices.ContainsFunc(slices.Concat(sides[0].members, sides[1].members), func(m *member) bool { return m.group != c.group })
 	var texts [2]string
 	var implied []string
 	for i, side := range sides {
-		if n.op == "=" && slices.Contains(c.nullable, side.of) {
+		if n.op == "=" && slices.Contains(c.nullable, side.of) && b.take(fastpath.OuterToInner) {
 			// Only this form lets the engine turn an outer join of a virtual table into an inner one.
 			implied = append(implied, "("+side.strictIn().Text+" IS NOT NULL AND 1)")
 		}
-		if m := side.of; m != nil && (m.table || m.gathered) && side.column() == nil {
+		if m := side.of; m != nil && (m.table || m.gathered) && side.column() == nil && b.take(fastpath.JoinKeys) {
 			m.keys = append(m.keys, joinKey{side.Node, b.filter(j, m, c), strict})
 			texts[i] = m.name + ".h" + itoa(len(m.keys))
 		}
@@ -111,22 +112,22 @@ func (o operand) searchable() bool {
 
 // serve gathers the subquery of an operand into a table, unless the join is linear without that. A subquery that stays
 // as it is keeps the use of the indexes of its tables.
-func (j *joins) serve(c *clause, side, other operand) {
+func (b *Binder) serve(j *joins, c *clause, side, other operand) {
 	m := side.of
 	right := slices.Contains(c.right, m)
 	if m == nil || !m.repeats || m.root || m.lazy && (!right || c.kind == "inner" || j.nested) {
 		return
 	}
 	switch {
-	case c.kind == "right" || c.kind == "full": // the engine builds no index of its own for these
-		m.gathered = m.gathered || right
 	case m.gathered:
+	case c.kind == "right" || c.kind == "full": // the engine builds no index of its own for these
+		m.gathered = right && b.take(fastpath.Gathering)
 	case side.searchable() && (other.members != nil || side.column().Table != 0):
 	case c.kind == "left" && !right:
 	case c.kind == "inner" && !j.hasRoot && !j.nested && !m.nullable && other.searchable():
 		j.hasRoot, m.root = true, true // the outermost loop needs no search
 	default:
-		m.gathered = true
+		m.gathered = b.take(fastpath.Gathering)
 	}
 }
 

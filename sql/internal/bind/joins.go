@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/layers"
 )
@@ -89,9 +90,12 @@ func (b *Binder) condition(j *joins, kind string, right []*member, parts ...*Nod
 		texts, c.conjuncts = append(texts, b.Emit(n)), n.appendConjuncts(c.conjuncts)
 	}
 	for _, n := range c.conjuncts {
-		if n.op == "or" { // see implied.go
-			texts = append(texts, b.restrictions(j, n)...)
-			for _, common := range n.equalities() {
+		if n.op != "or" { // see implied.go
+			continue
+		}
+		texts = append(texts, b.restrictions(j, n)...)
+		for _, common := range n.equalities() {
+			if b.take(fastpath.ImpliedEquality) {
 				texts, c.conjuncts = append(texts, b.Emit(common)), append(c.conjuncts, common)
 			}
 		}

@@ -6,6 +6,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/layers"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -74,7 +75,7 @@ func (b *Binder) literalTable(columns ...[]driver.Value) (string, error) {
 
 // inLiterals checks IN with a long list of literals; nil: the list is of another kind.
 func (b *Binder) inLiterals(n *Node, x *syntax.In, not string) (*Node, error) {
-	if len(x.List) < LongList || !allLiterals(x.List) {
+	if len(x.List) < b.host.Switches().Threshold(LongList) || !allLiterals(x.List) || !b.take(fastpath.LiteralTable) {
 		return nil, nil
 	}
 	t, values, err := b.literalColumn("IN", len(x.List), func(i int) syntax.Expr { return x.List[i] }, n)
@@ -90,7 +91,8 @@ func (b *Binder) inLiterals(n *Node, x *syntax.In, not string) (*Node, error) {
 
 // literalRows checks a long VALUES list of literals; text is empty if the list is of another kind.
 func (b *Binder) literalRows(v *syntax.Values) (text string, columns []*Attribute, err error) {
-	if len(v.Rows) < LongList || slices.ContainsFunc(v.Rows, func(row []syntax.Expr) bool { return !allLiterals(row) }) {
+	computed := func(row []syntax.Expr) bool { return !allLiterals(row) }
+	if len(v.Rows) < b.host.Switches().Threshold(LongList) || slices.ContainsFunc(v.Rows, computed) || !b.take(fastpath.LiteralTable) {
 		return "", nil, nil
 	}
 	var all [][]driver.Value

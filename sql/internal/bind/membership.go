@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
@@ -164,6 +165,9 @@ func (b *Binder) inArray(n *Node, not bool, j *joins) (*Node, error) {
 	if n.Volatile || n.Wild || pgfmt.Comparable(value.Typ) != nil || value.Typ.Array || varying != nil && !joined {
 		return n, nil
 	}
+	if !b.take(fastpath.ArrayAsList) {
+		return n, nil
+	}
 	elements := func(array any) []any {
 		if array == nil { // it makes the result NULL, as such an element does
 			return []any{nil}
@@ -174,7 +178,7 @@ func (b *Binder) inArray(n *Node, not bool, j *joins) (*Node, error) {
 	if !joined || varying == nil && !value.column().Indexed { // one scan is enough, so the table need not know
 		text = "(+" + text[1:]
 	}
-	if array.IsConst && len(elements(array.Value)) < LongList {
+	if array.IsConst && len(elements(array.Value)) < b.host.Switches().Threshold(LongList) {
 		var list []string
 		for _, e := range elements(array.Value) {
 			list = append(list, literalOf(ToEngine(value.Typ, e)))
@@ -218,7 +222,7 @@ func (b *Binder) quantifiedQuery(x *syntax.Quantified, s *Scope) (*Node, error) 
 		return nil, b.Wrong(x.At, sqlstate.FeatureNotSupported, "%s ANY or ALL of a subquery is not supported for a volatile left operand; compute it in a subquery in FROM", x.Op)
 	}
 	switch {
-	case Turned[one.op] == "" && one.op != "<>" || b.unstable != unstable || layers.Uses(text, 1, relations):
+	case Turned[one.op] == "" && one.op != "<>" || b.unstable != unstable || layers.Uses(text, 1, relations), !b.take(fastpath.QuantifiedEnds):
 		if q.constant { // the comparison runs again for each outer row, and the query must not
 			text = "WITH m AS MATERIALIZED (" + text + ") SELECT * FROM m"
 		}

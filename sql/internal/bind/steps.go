@@ -238,7 +238,7 @@ func (b *Binder) writeOrder(stack *layers.Stack, r *result, s *Scope, at int) (s
 		stack.Clause(" WHERE " + nth + "=1")
 	}
 	if !postponed {
-		if text := s.indexOrder(r); text != "" {
+		if text := b.indexOrder(r, s); text != "" {
 			return text, nil
 		}
 		return b.orderClause(r.order, !s.placed || r.distinct), nil

@@ -5,7 +5,7 @@
 //
 //	if usable && switches.Take(fastpath.IndexOrder) { … }
 //
-// TestSameAnswers in package sql runs generated statements with and without each path, and fails if one was never
+// Package answertest runs generated statements with and without each path, and fails if one was never
 // taken. So a new optimisation needs a name here, and statements in the generator that reach it.
 package fastpath
 
@@ -24,6 +24,30 @@ const (
 	ParsedArguments              // a function parses an argument once while it stays the same
 	RunningStatistic             // a statistic over a window keeps its sums from row to row
 	RowMembership                // a row is looked up in a subquery that may have NULL
+	IndexOrder                   // ORDER BY with LIMIT reads one end of an index
+	IndexEnds                    // and so do min and max
+	ComputedIndex                // a condition uses a partial or expression index
+	PrefixBounds                 // a pattern gives a range of an index
+	CastBounds                   // so does a comparison with a value of another type
+	RowBounds                    // and a comparison of rows
+	BareComparison               // a comparison has no COLLATE, so that an OR can use indexes
+	ImpliedEquality              // an equality in all alternatives of an OR is tested on its own
+	ImpliedFilter                // and so is what they demand of one table
+	ArrayAsList                  // = ANY of an array becomes IN
+	LiteralTable                 // a long list of literals becomes a table
+	QuantifiedEnds               // ANY or ALL of a subquery compares with its least and greatest value
+	JoinKeys                     // a join searches by an expression
+	OuterToInner                 // an equality makes an earlier outer join an inner one
+	Gathering                    // a joined subquery is stored in a table
+	Estimates                    // a join of many tables gets estimates of their rows
+	HashSearch                   // a table takes equalities that no index serves
+	HashRepeated                 // rows that are asked for again are hashed
+	HashWhole                    // a hash table of all rows replaces many searches
+	HashSpill                    // a hash table continues in a file
+	PastByKey                    // a history, period or difference is searched by the primary key
+	PastByPosition               // a history is searched by seq or time
+	LedgerSearch                 // events, keys or the log are searched by their first columns
+	CatalogSearch                // a system table is searched by a column
 	Count                        // the number of paths
 )
 

@@ -8,15 +8,17 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/packed"
 )
 
 // Space is where a session keeps hashed rows.
 type Space struct {
-	Engine *engine.Engine
-	Conn   *engine.Conn
-	Bytes  int64        // of memory for one hash table
-	Tick   func() error // counts a row that is read; an error ends the statement
+	Engine   *engine.Engine
+	Conn     *engine.Conn
+	Switches *fastpath.Switches
+	Bytes    int64        // of memory for one hash table
+	Tick     func() error // counts a row that is read; an error ends the statement
 
 	// Planned counts the [Gathered] tables that were planned, and Completed how often one has got all its rows.
 	Planned, Completed int
@@ -65,7 +67,7 @@ func (b *buckets) add(hash int64, row []driver.Value) error {
 	const perRow, perChain = 16, 40
 	size := int64(len(b.data) + perRow*len(b.rows) + perChain*len(b.chains))
 	size += size / 4 // slices grow ahead
-	if size > b.space.Bytes && !b.anyBytes {
+	if size > b.space.Bytes && !b.anyBytes && b.space.Switches.Take(fastpath.HashSpill) {
 		return b.spill()
 	}
 	if size > b.taken+engine.CountedBy {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/fastpath"
 )
 
 // plan is a way to the rows with at least one equality that a hash table could serve.
@@ -107,7 +108,7 @@ func (t *Table) Choose(q engine.Question) engine.Choice {
 	t.refine(&c, p.limits)
 	read := max(c.Rows, 1)
 	for i, l := range q.Limits {
-		if !c.Unique && t.hashes(l) && !slices.Contains(p.limits, l) {
+		if !c.Unique && t.hashes(l) && !slices.Contains(p.limits, l) && t.Space.Switches.Take(fastpath.HashSearch) {
 			p.limits, c.Uses, c.Rows = append(p.limits, l), append(c.Uses, i), max(c.Rows/64, 1)
 		}
 	}

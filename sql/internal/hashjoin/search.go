@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/sql/engine"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/packed"
 )
 
@@ -117,13 +118,14 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 	if s.whole != nil {
 		return s.whole, nil
 	}
+	switches := s.table.Space.Switches
 	needed := len(s.limits) > s.own // the source alone cannot search by all equalities
 	if needed {
 		name := s.nameOf(s.inner, args[:s.own])
 		if b, tried := s.hashed[string(name)]; tried {
 			return b, nil
 		}
-		if s.all == nil && len(s.hashed) < maxHashed-1 && slices.Contains(s.recent[:], string(name)) {
+		if s.all == nil && len(s.hashed) < maxHashed-1 && slices.Contains(s.recent[:], string(name)) && switches.Take(fastpath.HashRepeated) {
 			return s.build(s.inner, args[:s.own])
 		}
 		s.recent[s.asked%maxHashed] = string(name)
@@ -133,7 +135,7 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 		cost = rowCost*s.read + keyCost*s.asked
 	}
 	if s.all == nil {
-		if cost < leastCost || s.asked < 2*maxHashed {
+		if cost < int64(switches.Threshold(leastCost)) || s.asked < int64(switches.Threshold(2*maxHashed)) {
 			return nil, nil
 		}
 		c, ok := s.table.whole(s.plan)
@@ -142,7 +144,8 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 		}
 		s.all = &c
 	}
-	if s.all.Rows < 0 || cost < s.all.Rows || s.read < s.all.Rows/32 { // searches that find nothing are cheap
+	rows := int64(switches.Threshold(int(s.all.Rows)))
+	if rows < 0 || cost < rows || s.read < rows/32 { // searches that find nothing are cheap
 		return nil, nil
 	}
 	var given []driver.Value
@@ -153,7 +156,7 @@ func (s *search) hashTable(args []driver.Value) (*buckets, error) {
 	if given == nil && !needed {
 		s.whole = b
 	}
-	if tried || len(s.hashed) == maxHashed {
+	if tried || len(s.hashed) == maxHashed || !switches.Take(fastpath.HashWhole) {
 		return b, nil
 	}
 	return s.build(s.all.Plan, given)

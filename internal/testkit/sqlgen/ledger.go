@@ -1,0 +1,55 @@
+package sqlgen
+
+import (
+	"fmt"
+	"time"
+
+	"graven/record/events"
+)
+
+// Put is a value that is written without SQL.
+type Put struct{ Key, Value, Type string }
+
+// fillLedger returns some keys and batches of events, and a statement that gives PostgreSQL the same rows.
+func (g *generator) fillLedger() (puts []Put, postgres string) {
+	postgres = `CREATE SCHEMA graven; CREATE TABLE graven.keys (key text, size bigint);
+		CREATE TABLE graven.events (time timestamptz, stream text, event jsonb, number bigint); `
+	for i := range 5 {
+		hour := time.Date(2024, 3, 30, 23+g.IntN(3), 0, 0, 0, time.UTC)
+		batch, lines := events.Batch{Stream: pick(g, "a", "ab", "b"), Hour: hour, Arrived: hour}, ""
+		for number := range 1 + g.IntN(3) {
+			at := hour.Add(pick(g, 0, 30*time.Minute, time.Hour-time.Microsecond)).Format(time.RFC3339Nano)
+			line := fmt.Sprintf(`{"time":%q,"k":%s}`, at, *g.value("jsonb", 0))
+			lines += line + "\n"
+			postgres += fmt.Sprintf("INSERT INTO graven.events VALUES ('%s', '%s', '%s', %d); ", at, batch.Stream, line, number+1)
+		}
+		puts = append(puts, Put{string(batch.Key(fmt.Sprint("B", i))), lines, events.MediaType})
+	}
+	for _, key := range []string{"1", "a", "a ", "ab", "é"} {
+		puts = append(puts, Put{key, *g.value("text", 0), "text/plain"})
+	}
+	for _, p := range puts {
+		postgres += fmt.Sprintf("INSERT INTO graven.keys VALUES ('%s', %d); ", p.Key, len(p.Value))
+	}
+	return puts, postgres
+}
+
+// ledgerTable returns a table that SQL did not write.
+func (g *generator) ledgerTable() (*Node, scope) {
+	switch g.IntN(6) {
+	case 0:
+		return seq("graven.keys"), scope{{name: "key", family: "text", typ: "text", indexed: true}, {name: "size", family: "int"}}
+	case 1:
+		log := either(seq("graven.log"), seq("generate_series(0::bigint, 20) AS seq"))
+		return seq("(SELECT seq FROM ", log, " WHERE seq + 0 < 6)"), scope{{name: "seq", family: "int", typ: "bigint"}}
+	case 2:
+		return seq("(SELECT attnum, attname::text FROM pg_attribute WHERE attrelid = 'a'::regclass AND attnum > 0)"),
+			scope{{name: "attnum", family: "int"}, {name: "attname", family: "text"}}
+	}
+	return seq("graven.events"), scope{
+		{name: "time", family: "time", typ: "timestamptz", indexed: true},
+		{name: "stream", family: "text", typ: "text", indexed: true},
+		{name: "event", family: "jsonb"},
+		{name: "number", family: "int"},
+	}
+}
