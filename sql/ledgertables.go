@@ -107,7 +107,7 @@ func logLines(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, er
 		first = max(first, n)
 	}
 	if n, ok := to.(int64); ok {
-		last = min(last, n)
+		last = max(min(last, n), -1)
 	}
 	return func(yield func([]cell, error) bool) {
 		for i := range max(last-first+1, 0) {

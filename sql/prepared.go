@@ -246,6 +246,11 @@ func resultColumns(columns []*bind.Attribute) []Column {
 	return out
 }
 
+// sameColumns reports whether a client that expects one result can read the other.
+func sameColumns(a, b []Column) bool {
+	return slices.EqualFunc(a, b, func(a, b Column) bool { return a.Name == b.Name && a.Type.Same(b.Type) })
+}
+
 // undo lets go of what the engine was given since, for a statement that came to nothing.
 func (s *Session) undo(made int64) { _ = s.conn.Undo(made, s.numbered) }
 
@@ -370,7 +375,7 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 			}
 		}
 	}
-	if !slices.EqualFunc(described, p.columns, func(a, b Column) bool { return a.Name == b.Name && a.Type.Same(b.Type) }) {
+	if !sameColumns(described, p.columns) {
 		p.columns, p.catalog = described, nil
 		return "", sqlstate.New(sqlstate.FeatureNotSupported, "cached plan must not change result type")
 	}
@@ -408,7 +413,7 @@ func (p *Prepared) then(ctx context.Context, args []any, give func(row []any) er
 	if err != nil {
 		return "", err
 	}
-	if !slices.EqualFunc(columns, p.columns, func(a *bind.Attribute, c Column) bool { return a.Name == c.Name && a.Typ == c.Type }) {
+	if !sameColumns(resultColumns(columns), p.columns) {
 		return "", errOtherColumns
 	}
 	old, err := b.plan(text, columns)
@@ -442,7 +447,7 @@ func (p *Prepared) writeBy(ctx context.Context, args []any, give func(row []any)
 		return "", err
 	}
 	defer func() { err = errors.Join(err, then.change.close(p.session.conn)) }()
-	if !slices.Equal(then.change.columns, p.columns) {
+	if !sameColumns(then.change.columns, p.columns) {
 		return "", errOtherColumns
 	}
 	return then.write(ctx, args, give)

@@ -8,6 +8,7 @@ import (
 	"graven/record"
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
+	"graven/sql/internal/layers"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -115,7 +116,7 @@ func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bin
 			declared += ",a" + itoa(len(args)) + " HIDDEN"
 		}
 	}
-	r.args = len(args)
+	r.args, r.subquery = len(args), layers.Mentions(strings.Join(args, ","), "SELECT")
 	text, err := b.readAt(r, at.slot, declared+",here HIDDEN", r.types)
 	if err != nil {
 		return "", err
@@ -129,10 +130,14 @@ func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bin
 type timedRows struct {
 	pastRows
 	timing
-	slot    int
-	lineage *lineage.Lineage
-	args    int // the number of those hidden columns
+	slot     int
+	lineage  *lineage.Lineage
+	args     int  // the number of those hidden columns
+	subquery bool // a bound has one
 }
+
+// ScanWhole implements [engine.Whole].
+func (r *timedRows) ScanWhole() bool { return r.subquery }
 
 // withoutBounds is the plan for a join order in which the bounds are not known yet.
 const withoutBounds = "unknown"

@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"iter"
 	"slices"
-	"strconv"
 
 	"graven/record"
 	"graven/sql/engine"
@@ -86,6 +85,13 @@ type pastCursor struct {
 	next func() (*lineage.Version, error, bool)
 	stop func()
 	at   *lineage.Version
+	id   versionID // of at as it was listed: reading one of the ledger's columns may complete it
+}
+
+// versionID tells the versions with one key apart. Both sides of a difference can have the same entry.
+type versionID struct {
+	seq       uint64
+	operation lineage.Operation
 }
 
 // Next implements [engine.Cursor].
@@ -96,6 +102,7 @@ func (c *pastCursor) Next() (there bool, err error) {
 		}
 		by := c.at.Erased()
 		if by == nil {
+			c.id = versionID{c.at.Seq, c.at.Operation}
 			return true, nil
 		}
 		if err := c.of.session.leaveOut(c.of.table, &c.at.Entry, by); err != nil {
@@ -123,7 +130,7 @@ func (c *pastCursor) Column(i int) (driver.Value, error) {
 
 // ID implements [engine.Cursor].
 func (c *pastCursor) ID() (int64, error) {
-	return int64(maphash.Bytes(ids, strconv.AppendUint(slices.Clone(c.at.Entry.Key), c.at.Seq, 10))), nil
+	return int64(maphash.Bytes(ids, c.at.Entry.Key) + maphash.Comparable(ids, c.id)), nil
 }
 
 // Close implements [engine.Cursor].

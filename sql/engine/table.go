@@ -3,12 +3,19 @@ package engine
 import (
 	"database/sql/driver"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"modernc.org/sqlite/vtab"
 )
 
-// Table is where rows come from.
+// Table is where rows come from. SQLite's contract for virtual tables (https://sqlite.org/vtab.html) requires:
+//
+//   - Each column has its value, also a hidden one that stands for an argument. SQLite may test even an exact limit
+//     again, and always does so after the first [MaxExact].
+//   - No two rows have the same id, and the id of a row does not depend on the plan or on which columns were read. An OR
+//     and a RIGHT JOIN find rows again by it.
+//   - A plan returns at least the rows within its limits, in the order that it has promised.
 type Table interface {
 	// Choose says how the rows that fit would be found. It is called several times for a statement, with
 	// other limits each time.
@@ -16,6 +23,13 @@ type Table interface {
 	// Scan finds them by a plan of Choose; args are the values of the limits that it uses, in that order.
 	Scan(plan string, args []driver.Value) (Cursor, error)
 }
+
+// MaxExact is the number of limits of a plan that SQLite can do without testing.
+const MaxExact = 16
+
+// Whole is a [Table] that may not want to be scanned once for each alternative of an OR. For such scans SQLite computes
+// the table's arguments again, compares them with =, and leaves out those that have a subquery.
+type Whole interface{ ScanWhole() bool }
 
 // Question is what a statement wants of a table.
 type Question struct {
@@ -64,6 +78,7 @@ type table struct {
 	conn    *Conn
 	is      Table
 	columns string
+	asked   []vtab.Constraint // by the last question that was not about an alternative
 }
 
 type module struct{ engine *Engine }
@@ -96,8 +111,12 @@ func (t *table) BestIndex(info *vtab.IndexInfo) (err error) {
 	defer t.conn.guard(&err)
 	q := Question{Columns: info.ColUsed}
 	var at []int // of each limit, where it stands
+	first := 0
+	if w, is := t.is.(Whole); is && w.ScanWhole() {
+		first = t.ofAlternative(info.Constraints) // without them, several scans cost more than one
+	}
 	for i, c := range info.Constraints {
-		if op := ops[c.Op]; op != "" && c.Usable && c.Column >= 0 {
+		if op := ops[c.Op]; op != "" && c.Usable && c.Column >= 0 && i >= first {
 			q.Limits, at = append(q.Limits, Limit{c.Column, op}), append(at, i)
 		}
 	}
@@ -114,6 +133,18 @@ func (t *table) BestIndex(info *vtab.IndexInfo) (err error) {
 		info.Constraints[at[i]].ArgIndex, info.Constraints[at[i]].Omit = n, c.Exact && n < len(c.Uses)-c.Inexact
 	}
 	return nil
+}
+
+// ofAlternative returns how many constraints, the first ones, come from one alternative of an OR. SQLite does not say so.
+// It asks about the whole condition first, and then puts the constraints of each alternative before those.
+func (t *table) ofAlternative(all []vtab.Constraint) int {
+	more := len(all) - len(t.asked)
+	same := func(a, b vtab.Constraint) bool { return a.Column == b.Column && a.Op == b.Op }
+	if len(t.asked) > 0 && more > 0 && slices.EqualFunc(all[more:], t.asked, same) {
+		return more
+	}
+	t.asked = all
+	return 0
 }
 
 func (t *table) Open() (vtab.Cursor, error) { return &cursor{table: t}, nil }

@@ -36,6 +36,8 @@ func (g *generator) comparison(s scope, depth int) *Node {
 	switch n := g.IntN(100); {
 	case n < 15 && c.table != nil && c.table.searches != nil:
 		return pick(g, c.table.searches...)(c.alias)
+	case n < 30 && c.family == "bool":
+		return truth(g.not(), " ", x)
 	case n < 45:
 		a, b := g.shuffled(x, given())
 		return truth(a, g.operator(), b)
@@ -78,7 +80,7 @@ func (g *generator) array(family string) *Node {
 
 // pattern tests a stored column, because Graven shows the padding of char(n) only where the length is known.
 func (g *generator) pattern(s scope) *Node {
-	x := g.columnOf(s.where(func(c column) bool { return c.typ != "" }), "text")
+	x := g.columnOf(s.stored(), "text")
 	switch g.IntN(4) {
 	case 0:
 		return truth(x, " ^@ ", g.untyped("text", 5))
@@ -119,6 +121,9 @@ func (g *generator) subqueryCondition(outer scope, depth int) *Node {
 	switch g.IntN(4) {
 	case 0:
 		x2, y2 := g.comparables(outer, s)
+		if g.percent(15) {
+			return truth("(", x, ", ", x2, ")", g.operator(), "(SELECT ", y, ", ", y2, rest, " ORDER BY 1, 2 LIMIT 1)")
+		}
 		return truth("(", x, ", ", x2, ")", g.not(), " IN (SELECT ", y, ", ", y2, rest, ")")
 	case 1:
 		return truth(x, g.operator(), pick(g, "ANY", "ALL"), " (SELECT ", y, rest, ")")

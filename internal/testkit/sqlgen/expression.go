@@ -32,6 +32,12 @@ func (s scope) of(family string) scope {
 	return s.where(func(c column) bool { return c.family == family })
 }
 
+func (s scope) stored() scope { return s.where(func(c column) bool { return c.typ != "" }) }
+
+func (s scope) hasOne(name string) bool {
+	return len(s.where(func(c column) bool { return c.name == name })) == 1
+}
+
 func (s scope) aliased(alias string) scope {
 	s = slices.Clone(s)
 	for i := range s {
@@ -107,6 +113,11 @@ func (g *generator) expression(s scope, family string, depth int) *Node {
 		return as(family, "nullif(", operand(family), ", ", g.literal(g.narrower(family)), ")")
 	case n < 60 && g.room > 0:
 		return g.scalarSubquery(s, family)
+	case n < 64 && family == "int": // no plan may divide before it has tested
+		x := g.columnOf(s, "int")
+		return as(family, "CASE WHEN ", x, " <> 0 THEN 10 / ", x, " END")
+	case n < 66 && family == "text": // a stored value keeps its spelling, whatever it is compared with
+		return as(family, g.columnOf(s.stored(), pick(g, "numeric", "numeric", "jsonb", "interval")), "::text")
 	case family == "bool":
 		return g.comparison(s, depth-1)
 	case operations[family] == nil:
@@ -136,6 +147,9 @@ func (g *generator) shuffled(a, b *Node) (first, second *Node) {
 func (g *generator) scalarSubquery(outer scope, family string) *Node {
 	from, s := g.from(outer, 1, 0)
 	rest := seq(" FROM ", from, optional(" WHERE ", g.link(s, outer, false)))
+	if family == "array" && g.percent(60) {
+		return as(family, "ARRAY(SELECT (", g.columnOf(s, "int"), " % 9)::int", rest, " ORDER BY 1", g.direction(), ")")
+	}
 	if aggregates[family] == nil || g.percent(30) {
 		return as(family, "(SELECT ", g.columnOf(s, family), rest, " ORDER BY 1", g.direction(), " LIMIT 1)")
 	}
@@ -165,6 +179,10 @@ func (g *generator) aggregatable(s scope) string {
 }
 
 func (g *generator) aggregate(s scope, family string) *Node {
+	if family == "text" && g.percent(25) {
+		x := seq(g.columnOf(s, "text"), "::text")
+		return seq("string_agg(", optional(pick(g, "", "DISTINCT ")), x, ", '-' ORDER BY ", x, g.direction(), ")")
+	}
 	return g.aggregateOf(s, pick(g, aggregates[family]...))
 }
 

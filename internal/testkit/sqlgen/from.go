@@ -31,9 +31,15 @@ func (g *generator) from(outer scope, n, depth int) (*Node, scope) {
 			on = pick(g, nil, seq("true"))
 		case n < 22 && g.room > 1:
 			right, added = g.from(nil, 2, 0)
-			right = seq("(", right, ")")
+			if added[0].alias != added[len(added)-1].alias {
+				right = seq("(", right, ")")
+			}
 		default:
 			right, added = g.relation(outer, depth)
+		}
+		if on == nil && g.percent(6) && s.hasOne("int_1") && added.hasOne("int_1") {
+			from, s = as(roleSource, from, " ", as(roleJoin, kind), " ", right, " USING (int_1)"), slices.Concat(s, added)
+			continue
 		}
 		if on == nil {
 			visible := s
@@ -102,7 +108,9 @@ func (g *generator) function(s scope) (*Node, scope) {
 		call = seq(pick(g, seq("unnest(", g.columnOf(s, "array")), seq("generate_subscripts(", g.columnOf(s, "array"), ", 1")), ") WITH ORDINALITY")
 	case 2, 3:
 		second = pick(g, "int", "int", "numeric", "text", "time")
-		call = seq("unnest(", g.columnOf(s, "array"), ", ", g.array(second), ")")
+		more := pick(g, 0, 0, 0, 0, 16) // SQLite treats the first 16 arguments differently
+		further := g.several(more, more, func() *Node { return g.literal("array") })
+		call = seq("unnest(", list(append([]*Node{g.columnOf(s, "array"), g.array(second)}, further...)...), ")")
 	default:
 		second = pick(g, "int", "numeric", "text", "float", "time")
 		row := func(family string) *Node { return seq("(", g.literal("int"), ", ", g.literal(family), ")") }

@@ -54,9 +54,10 @@ func (g *generator) position(altered bool) *Node {
 		value, other := strconv.FormatInt(first+choice*(w.Last-first+1)/1000, 10), strconv.FormatInt(w.Last, 10)
 		if w.Parameters && isParameter {
 			w.parameter(n, &value, &other)
-			value = "::int"
+			w.text.WriteString("::int")
+		} else {
+			w.text.WriteString(value)
 		}
-		w.text.WriteString(value)
 	}
 	return n
 }

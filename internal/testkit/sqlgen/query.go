@@ -97,10 +97,13 @@ func (g *generator) selection(o *output, s scope, rest *Node) *Node {
 	head := seq("SELECT ")
 	switch {
 	case n < 10:
+	case n < 14 && len(s.stored()) == len(s):
+		// PostgreSQL 15 confuses equal expressions in grouping sets, and may then also skip a sort that it needs.
+		rest = seq(rest, g.grouping(o, s, true))
+		before, after := either(seq(), seq("SELECT * FROM (WITH m AS MATERIALIZED (")), either(seq(), seq(") TABLE m) AS m"))
+		return as(roleQuery, before, head, list(o.items...), rest, after)
 	case n < 25:
-		// PostgreSQL 15 confuses equal expressions in grouping sets, so these have only stored columns.
-		stored := len(s.where(func(c column) bool { return c.typ == "" })) == 0
-		rest = seq(rest, g.grouping(o, s, n < 15 && stored))
+		rest = seq(rest, g.grouping(o, s, false))
 	case n < 35:
 		head = seq(head, optional("DISTINCT "))
 	case n < 38:

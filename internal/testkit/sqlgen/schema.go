@@ -15,6 +15,7 @@ type table struct {
 	// searches make conditions that an index of the table can serve.
 	searches []func(alias string) *Node
 	lastID   int
+	unique   bool // it has a unique constraint, so the order in which rows change can matter
 }
 
 // lateColumn is added to the first table when that has rows and versions already.
@@ -84,7 +85,7 @@ func (g *generator) search(key *Node, value func() *Node) *Node {
 	case 0:
 		return truth(key, " IS NULL")
 	case 1:
-		return truth(key, " IN (", list(g.several(1, 3, value)...), ")")
+		return truth(key, " IN (", list(g.several(1, pick(g, 3, 3, 30), value)...), ")")
 	case 2:
 		return truth(key, " BETWEEN ", value(), " AND ", value())
 	case 3, 4:
@@ -95,7 +96,7 @@ func (g *generator) search(key *Node, value func() *Node) *Node {
 
 // createIndex returns a transaction that adds an index. Its comment makes it one record without the index too.
 func (g *generator) createIndex(t *table) *Node {
-	key := t.columns.indexable()
+	key := slices.Clone(t.columns)
 	g.Shuffle(len(key), func(i, j int) { key[i], key[j] = key[j], key[i] })
 	key = key[:pick(g, 1, 1, 2, 2, 3)]
 	definition := "(" + key.names("") + pick(g, "", "", " DESC") + ")"
@@ -135,12 +136,13 @@ func (g *generator) computedIndex(t *table, c column) string {
 func (g *generator) addUnique(t *table) *Node {
 	key := scope{t.columns[1], pick(g, t.columns[2:].indexable()...)}[g.IntN(2):]
 	g.noteKey(t, key)
+	t.unique = true
 	return seq("ALTER TABLE ", t.name, " ADD UNIQUE (", key.names(""), ")")
 }
 
 // addLateColumn changes how the stored rows of a table read, without writing them.
 func (g *generator) addLateColumn(t *table) *Node {
 	t.columns = append(t.columns, column{name: lateColumn, family: "int", typ: "int", table: t})
-	add := "ALTER TABLE " + t.name + " ADD " + lateColumn + " int" + pick(g, "", " DEFAULT 2", " DEFAULT 2")
+	add := "ALTER TABLE " + t.name + " ADD " + lateColumn + " int" + pick(g, "", " REFERENCES numbers", " DEFAULT 2", " DEFAULT 2")
 	return either(seq(add), seq(add, "; ALTER TABLE ", t.name, "_versions ADD ", lateColumn, " int; ", g.versionKeeper()))
 }

@@ -2,6 +2,7 @@ package sqlgen
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -43,12 +44,12 @@ type generator struct {
 // large reports whether the tables reach the sizes at which plans change by themselves.
 func (g *generator) large() bool { return g.rows > 100 }
 
-// Script returns the steps of a seed: a schema, and then n queries and writes.
+// Script returns the steps of a seed: a schema, and then n queries and writes, or fewer over large tables.
 func Script(seed uint64, n int) []Step {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, 0)), namedShare: 8}
 	g.rows = pick(g, 6, 8, 8, 12)
 	if g.percent(3) {
-		g.rows = 280
+		g.rows, n = 280, n/5
 	}
 	g.setUp()
 	inTransaction := false
@@ -101,8 +102,13 @@ func (g *generator) setUp() {
 	first, second := rare(), rare()
 	puts, postgres := g.fillLedger()
 	schema := seq("BEGIN; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad'); ")
+	schema = seq(schema, "CREATE TABLE numbers (n int PRIMARY KEY); INSERT INTO numbers SELECT generate_series(-1, ", g.rows+4, "); ")
 	for _, name := range []string{"a", "b", "c"} {
-		schema = seq(schema, g.createTable(name, pick(g, "int", "numeric", "float", "text", "time"), first, second), "; ")
+		further := []string{pick(g, "int", "numeric", "float", "text", "time"), first, second}
+		if g.percent(1) { // SQLite tells a table only which of its first 63 columns are used
+			further = slices.Repeat(further, 19+g.IntN(4))
+		}
+		schema = seq(schema, g.createTable(name, further...), "; ")
 		postgres += strings.ReplaceAll(createVersions, "$table", name)
 	}
 	created := g.add(Setup, seq(schema, either(seq(), seq(postgres, g.versionKeeper(), "; ")), "COMMIT"))
@@ -120,6 +126,7 @@ func (g *generator) setUp() {
 		g.add(Write, g.write())
 	}
 	g.add(Setup, g.addLateColumn(g.tables[0])).Altered = true
+	g.add(Setup, seq("ALTER TYPE mood ADD VALUE 'meh' BEFORE 'ok'"))
 	g.pastShare = pick(g, 0, 10, 10, 40)
 	for i := range 3 {
 		q, view := g.namedQuery("v" + strconv.Itoa(i+1))

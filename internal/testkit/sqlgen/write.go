@@ -38,7 +38,9 @@ func (g *generator) write() *Node {
 	g.room--
 	target, s := g.withAlias(seq(t.name), t.columns)
 	head, word := seq("UPDATE ", target, " SET ", c.name, " = ", g.storable(t, c)), " FROM "
-	if n >= 75 {
+	if n < 40 && !t.unique { // the rows move within the indexes that may find them
+		head = seq("UPDATE ", target, " SET int_1 = (", s[1].node(), " + 1) % 11")
+	} else if n >= 75 {
 		head, word = seq("DELETE FROM ", target), " USING "
 	}
 	var where *Node

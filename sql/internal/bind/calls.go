@@ -224,6 +224,9 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		if a.Typ.Kind == types.Padded { // or nobody knows how many spaces to show
 			return of(name, a), a.Typ, nil
 		}
+		if a.Typ.Plain() == types.Of(types.Varchar) { // text is compared differently with char(n)
+			return of(name, a), types.Of(types.Text), nil
+		}
 		return of(name, a), a.Typ.Plain(), nil
 	case "bool_and", "every", "bool_or":
 		if a.Typ != types.Of(types.Bool) {

@@ -88,15 +88,16 @@ func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
 	t := types.Of(types.Unknown)
 	for _, n := range list {
 		switch {
-		case n == nil || n.Typ.Kind == types.Unknown || n.IsConst && n.Value == nil && t.Kind != types.Unknown:
-		case t.Kind == types.Unknown, t.Plain() != n.Typ.Plain() && builtin.Converts(t, n.Typ, builtin.Implicitly) && !builtin.Converts(n.Typ, t, builtin.Implicitly):
+		case n == nil || n.Typ.Kind == types.Unknown:
+		case t.Kind == types.Unknown:
 			t = n.Typ
+		case builtin.Converts(t, n.Typ, builtin.Implicitly) && !builtin.Converts(n.Typ, t, builtin.Implicitly):
+			t = n.Typ.Plain() // the precision of this one would round the others
+		case n.IsConst && n.Value == nil: // it can widen the type, and otherwise fits any
 		case builtin.Converts(n.Typ, t, builtin.Implicitly):
 			if t != n.Typ {
 				t = t.Plain()
 			}
-		case builtin.Converts(t, n.Typ, builtin.Implicitly):
-			t = n.Typ.Plain()
 		default:
 			return t, b.Wrong(n.At, sqlstate.DatatypeMismatch, "%s types %s and %s cannot be matched", what, t.Plain(), n.Typ.Plain())
 		}

@@ -153,11 +153,7 @@ func (b *Binder) gather(j *joins, m *member, text string) error {
 			if ref.Relation != m.number || slices.Contains(refs, ref.Text) || strings.HasPrefix(ref.Text, m.name+".h") && ref.Text != m.here {
 				continue
 			}
-			var kind types.Type
-			if i := slices.IndexFunc(m.Columns, func(a *Attribute) bool { return a.Text == ref.Text }); i >= 0 {
-				kind = m.Columns[i].Typ
-			}
-			refs, names, kinds = append(refs, ref.Text), append(names, ref.Text[len(m.name)+1:]), append(kinds, kind)
+			refs, names, kinds = append(refs, ref.Text), append(names, ref.Text[len(m.name)+1:]), append(kinds, m.typeOf(ref.Text))
 		}
 	}
 	g := &hashjoin.Gathered{Space: b.host.JoinSpace(), Columns: len(names)}
@@ -198,9 +194,9 @@ func (b *Binder) addKeys(m *member) error {
 		places[ref] = i
 	}
 	for i, k := range m.keys {
-		key := hashjoin.Key{Value: b.overRow(k.node, places), Hash: hashFor(k.node.Typ), Strict: k.strict}
+		key := hashjoin.Key{Value: b.overRow(k.node, m, places), Hash: hashFor(k.node.Typ), Strict: k.strict}
 		if k.filter != "" {
-			key.Filter = b.overRow(Native(types.Of(types.Bool), k.filter), places)
+			key.Filter = b.overRow(Native(types.Of(types.Bool), k.filter), m, places)
 		}
 		keyed.Keys, columns = append(keyed.Keys, key), columns+",h"+itoa(i+1)
 	}
@@ -246,72 +242,4 @@ func (b *Binder) describe(m *member, table string) {
 		names = append(names, name)
 	}
 	b.Shown[m.name] = Shown{m.Name, names}
-}
-
-// overRow returns a function that computes an expression from a row. places has the number of each column in it.
-func (b *Binder) overRow(n *Node, places map[string]int) hashjoin.Expression {
-	var leaves []*Node
-	run := b.closure(n, &leaves)
-	if slices.ContainsFunc(leaves, func(l *Node) bool { _, is := places[l.Text]; return !is }) {
-		return b.inEngine(b.Emit(n), places)
-	}
-	call, args := b.engineFunc(n.Typ, run, leaves), make([]driver.Value, len(leaves))
-	var from []int
-	for _, l := range leaves {
-		from = append(from, places[l.Text])
-	}
-	return func(row engine.Cursor) (_ driver.Value, err error) {
-		for i, column := range from {
-			if args[i], err = row.Column(column); err != nil {
-				return nil, err
-			}
-		}
-		return call(args)
-	}
-}
-
-// inEngine is overRow for an expression with parameters, comparisons or CASE. It becomes a statement of its own, whose
-// parameters are those of the query and then the columns.
-func (b *Binder) inEngine(text string, places map[string]int) hashjoin.Expression {
-	var from []int
-	params, host := len(b.Params), b.host
-	text = "SELECT " + layers.Rewrite(text, func(r layers.Ref) string {
-		if !slices.Contains(from, places[r.Text]) {
-			from = append(from, places[r.Text])
-		}
-		return "?" + itoa(params+slices.Index(from, places[r.Text])+1)
-	})
-	return func(row engine.Cursor) (_ driver.Value, err error) {
-		conn := host.JoinSpace().Conn
-		p := engine.Local(conn, &from, func() *rowStatement {
-			p := &rowStatement{args: make([]any, params+len(from))}
-			copy(p.args, host.Arguments())
-			p.stmt, p.err = conn.Prepare(text)
-			return p
-		})
-		for i, column := range from {
-			if p.args[params+i], err = row.Column(column); err != nil {
-				return nil, err
-			}
-		}
-		if p.err != nil {
-			return nil, p.err
-		}
-		return p.stmt.Value(p.args)
-	}
-}
-
-// rowStatement is the statement of inEngine during one run of the query.
-type rowStatement struct {
-	stmt *engine.Stmt
-	err  error
-	args []any
-}
-
-// Close closes the statement.
-func (p *rowStatement) Close() error {
-	if p.stmt == nil {
-		return nil
-	}
-	return p.stmt.Close()
 }

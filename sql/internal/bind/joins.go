@@ -8,6 +8,7 @@ import (
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/hashjoin"
 	"graven/sql/internal/layers"
+	"graven/sql/types"
 )
 
 // How a relation is written, and what is added to a condition, depends on the whole SELECT. So a FROM clause first has
@@ -52,6 +53,14 @@ type member struct {
 // showsHidden reports whether the hidden columns of a stored table can be used, and have a value in every joined row.
 func (m *member) showsHidden() bool {
 	return m != nil && m.Stored && m.table && m.group == 0 && !m.nullable
+}
+
+// typeOf returns the type of the column that a reference names. It is unknown for any other reference.
+func (m *member) typeOf(ref string) types.Type {
+	if i := slices.IndexFunc(m.Columns, func(a *Attribute) bool { return a.Text == ref }); i >= 0 {
+		return m.Columns[i].Typ
+	}
+	return types.Type{}
 }
 
 // clause is an ON or a WHERE.

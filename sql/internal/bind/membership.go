@@ -38,6 +38,12 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 	if err != nil || volatile || joins || t.Kind == types.Float4 {
 		return b.inByParts(n, list, x, s)
 	}
+	if b.needsParts(n, list, t, s) {
+		// PostgreSQL refuses a literal that fits only the common type. Released programs may have one.
+		if parts, err := b.inByParts(n, slices.Clone(list), x, s); err == nil {
+			return parts, nil
+		}
+	}
 	column := n
 	if n, err = b.comparableAs(n, t, x.At); err != nil {
 		return nil, err
@@ -54,6 +60,21 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 		text = b.listBounded(text, column, list)
 	}
 	return Native(types.Of(types.Bool), text, append(list, n)...), nil
+}
+
+// needsParts reports whether PostgreSQL compares an item of IN on its own, in a type that can give another result than
+// t, the common type. For example, char(n) ignores trailing spaces, but not where it is compared with text.
+func (b *Binder) needsParts(n *Node, list []*Node, t types.Type, s *Scope) bool {
+	exact := func(t types.Type) bool { return t.IsInteger() || t.Kind == types.Numeric }
+	differs := func(e *Node) bool {
+		own, _ := comparedAs(n.Typ, e.Typ)
+		bothExact := exact(own) && exact(t)
+		return !bothExact && !SameMeaning(own, t)
+	}
+	if n.Typ.Kind == types.Unknown || !slices.ContainsFunc(list, differs) {
+		return false
+	}
+	return len(list) == 1 || slices.ContainsFunc(list, func(e *Node) bool { return b.varies(e, s) })
 }
 
 // comparableAs converts the left operand of IN to the type of the list.

@@ -98,10 +98,9 @@ func Holds(op string, c int) bool {
 	return c >= 0
 }
 
-// Match gives two expressions one type in which they compare.
-func (b *Binder) Match(op string, l, r *Node, at int) (*Node, *Node, error) {
-	lt, rt := l.Typ, r.Typ
-	t := lt
+// comparedAs returns the type in which values of two types are compared. ok is false if there is none.
+func comparedAs(lt, rt types.Type) (t types.Type, ok bool) {
+	t = lt
 	switch {
 	case lt.Kind == types.Unknown && rt.Kind == types.Unknown:
 		t = types.Of(types.Text)
@@ -119,10 +118,19 @@ func (b *Binder) Match(op string, l, r *Node, at int) (*Node, *Node, error) {
 		t = rt
 	case builtin.Converts(rt, lt, builtin.Implicitly):
 	default:
-		return nil, nil, b.noOperator(op, l, r, at)
+		return t, false
 	}
 	if t.IsText() && t.Kind != types.Padded {
 		t = types.Of(types.Text)
+	}
+	return t, true
+}
+
+// Match gives two expressions one type in which they compare.
+func (b *Binder) Match(op string, l, r *Node, at int) (*Node, *Node, error) {
+	t, ok := comparedAs(l.Typ, r.Typ)
+	if !ok {
+		return nil, nil, b.noOperator(op, l, r, at)
 	}
 	l, err := b.Cast(l, t.Plain(), builtin.Implicitly)
 	if err != nil {

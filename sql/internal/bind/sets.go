@@ -8,6 +8,7 @@ import (
 
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/packed"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -116,12 +117,20 @@ func (b *Binder) set(calls []*setCall, ordinal bool) (text string, columns []*At
 			columns, t.types = append(columns, &Attribute{Name: column.Name, Typ: column.Type, Text: names[len(names)-1]}), append(t.types, column.Type)
 		}
 		for _, a := range c.args {
-			hidden, args = append(hidden, "a"+itoa(len(args)+1)+" HIDDEN"), append(args, b.Emit(a))
+			args = append(args, b.Emit(a))
 		}
 	}
 	if ordinal {
 		names = append(names, "c"+itoa(len(names)+1))
 		columns = append(columns, &Attribute{Name: "ordinality", Typ: types.Of(types.Int8), Text: names[len(names)-1], NotNull: true})
+	}
+	t.packed = len(args) > engine.MaxExact
+	if t.packed {
+		pack := b.conn.Func(func(all []driver.Value) (driver.Value, error) { return packed.Append(nil, all), nil })
+		b.Numbers, args = append(b.Numbers, pack), []string{"x(" + itoa(int(pack)) + "," + strings.Join(args, ",") + ")"}
+	}
+	for i := range args {
+		hidden = append(hidden, "a"+itoa(i+1)+" HIDDEN")
 	}
 	t.columns, t.args = len(names), len(args)
 	hidden = append(hidden, "here HIDDEN")
@@ -139,7 +148,11 @@ type setTable struct {
 	types   []types.Type
 	columns int // with the row's number, if that is asked for
 	args    int
+	packed  bool // all arguments are in one, because the engine would compare some with =, which fails for NULL
 }
+
+// ScanWhole implements [engine.Whole].
+func (t *setTable) ScanWhole() bool { return true }
 
 // Choose implements [engine.Table].
 func (t *setTable) Choose(q engine.Question) engine.Choice {
@@ -159,7 +172,14 @@ func (t *setTable) Scan(plan string, args []driver.Value) (engine.Cursor, error)
 	if plan == "" {
 		return nil, sqlstate.New(sqlstate.FeatureNotSupported, "a function in FROM requires columns of a table that cannot be read before it")
 	}
-	c := &setCursor{table: t}
+	c := &setCursor{table: t, args: args}
+	if t.packed {
+		all, _ := packed.Read(nil, args[0].([]byte))
+		args = nil
+		for _, v := range all {
+			args = append(args, v)
+		}
+	}
 	for _, call := range t.calls {
 		in := make([]any, len(call.args))
 		missing := false
@@ -185,6 +205,7 @@ func (t *setTable) Scan(plan string, args []driver.Value) (engine.Cursor, error)
 
 type setCursor struct {
 	table *setTable
+	args  []driver.Value
 	next  []func() ([]any, bool)
 	stop  []func()
 	row   []any
@@ -215,7 +236,7 @@ func (c *setCursor) Column(i int) (driver.Value, error) {
 	case i == c.table.columns+c.table.args:
 		return int64(1), nil
 	}
-	return nil, nil // an argument: nobody asks for it
+	return c.args[i-c.table.columns], nil
 }
 
 // ID implements [engine.Cursor].

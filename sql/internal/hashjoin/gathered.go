@@ -53,6 +53,9 @@ func (g *Gathered) Choose(q engine.Question) engine.Choice {
 	return engine.Choice{Rows: 1 << 50, Cost: 1e300}
 }
 
+// ScanWhole implements [engine.Whole].
+func (g *Gathered) ScanWhole() bool { return true }
+
 // Scan implements [engine.Table].
 func (g *Gathered) Scan(string, []driver.Value) (engine.Cursor, error) {
 	s := g.state()

@@ -20,6 +20,14 @@ type plan struct {
 	exact   bool // the source's limits are not tested again
 }
 
+// argument returns which argument of a function a hidden column stands for, or -1.
+func (p *plan) argument(column int) int {
+	if !p.exact {
+		return -1
+	}
+	return slices.Index(p.limits[:p.own], engine.Limit{Column: column, Op: "="})
+}
+
 // The text of a plan is the source's, a bar, and numbers.
 const bar = "|"
 

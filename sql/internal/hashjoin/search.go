@@ -52,7 +52,7 @@ type search struct {
 	hashed map[string]*buckets // by the source's plan and arguments; nil for rows that cannot be hashed
 	all    *engine.Choice      // the way to all rows, once it is known
 	whole  *buckets            // of all rows, if they are the same for all questions
-	places []int               // of each column in a stored row; -1 for one that the statement does not use
+	places []int               // of each column in a stored row; -1 for an argument, or one that the statement does not use
 	used   []int               // the columns that have a place
 	name   []byte
 	spare  *hashedCursor
@@ -81,7 +81,7 @@ func (s *search) find(args []driver.Value) (engine.Cursor, error) {
 			return nil, err
 		}
 		if small {
-			return s.cursor(b, hash), nil
+			return s.cursor(b, hash, args), nil
 		}
 	}
 	s.asked++
@@ -93,14 +93,14 @@ func (s *search) find(args []driver.Value) (engine.Cursor, error) {
 }
 
 // cursor returns the rows of a bucket. It reuses the last cursor that was closed.
-func (s *search) cursor(b *buckets, hash int64) *hashedCursor {
+func (s *search) cursor(b *buckets, hash int64, args []driver.Value) *hashedCursor {
 	c := s.spare
 	if s.spare = nil; c == nil {
 		c = &hashedCursor{search: s}
 	}
 	row := c.row
 	c.bucketReader = b.read(hash)
-	c.row = row
+	c.row, c.args = row, args
 	return c
 }
 

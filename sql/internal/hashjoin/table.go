@@ -43,6 +43,12 @@ type Table struct {
 	Estimates Estimates
 }
 
+// ScanWhole implements [engine.Whole].
+func (t *Table) ScanWhole() bool {
+	source, is := t.Source.(engine.Whole)
+	return is && source.ScanWhole()
+}
+
 // Scan implements [engine.Table].
 func (t *Table) Scan(text string, args []driver.Value) (engine.Cursor, error) {
 	if !strings.Contains(text, bar) {
@@ -103,6 +109,7 @@ func (c *sourceCursor) Column(i int) (driver.Value, error) {
 type hashedCursor struct {
 	bucketReader
 	search *search
+	args   []driver.Value // of the question
 }
 
 // Next implements [engine.Cursor].
@@ -115,7 +122,12 @@ func (c *hashedCursor) Next() (bool, error) {
 }
 
 // Column implements [engine.Cursor].
-func (c *hashedCursor) Column(i int) (driver.Value, error) { return c.row[c.search.places[i]], nil }
+func (c *hashedCursor) Column(i int) (driver.Value, error) {
+	if place := c.search.places[i]; place >= 0 {
+		return c.row[place], nil
+	}
+	return c.args[c.search.argument(i)], nil
+}
 
 // ID implements [engine.Cursor].
 func (c *hashedCursor) ID() (int64, error) { return c.row[len(c.row)-1].(int64), nil }
