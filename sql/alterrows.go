@@ -59,7 +59,7 @@ func (d *definer) tooManyEntries(was, t *tables.Table) (bool, error) {
 		return false, nil
 	}
 	entries, rows := len(d.reader.Writes), lineage.AllRows(was)
-	if entries += indexes * len(d.reader.Own(rows.From, rows.To, false)); entries >= budget {
+	if entries += indexes * len(d.reader.Own(rows.From, rows.To)); entries >= budget {
 		return true, nil
 	}
 	for _, err := range d.reader.View.List(graven.Query{From: rows.From, To: rows.To, Limit: budget}) {

@@ -330,5 +330,5 @@ func (w *writer) findNow(by *plan, p *Prepared, args []any, give func(row []any)
 
 // changed reports whether the statement has changed a key already, as far as it looks back.
 func (w *writer) changed(key []byte) bool {
-	return w.before != nil && w.reader.Writes[string(key)] != w.before.Writes[string(key)]
+	return w.before != nil && w.reader.Written(key) != w.before.Written(key)
 }

@@ -156,7 +156,7 @@ func (s *Session) countsIn(q *tables.Sequence) *tables.Reader {
 	if s.txn != nil {
 		r = s.txn.reader
 	}
-	if r == nil || r.Writes[string(q.Key())] == nil {
+	if r == nil || r.Written(q.Key()) == nil {
 		return nil
 	}
 	return r

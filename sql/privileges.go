@@ -107,7 +107,7 @@ func (s *Session) mayTable(c *tables.Catalog, t *tables.Table, actions Action) e
 // definedHere reports whether t is a definition that the open transaction has written.
 func (s *Session) definedHere(t *tables.Table) bool {
 	return s.txn != nil && s.txn.catalog != nil && s.txn.catalog.Tables[t.Name] == t &&
-		s.txn.reader.Writes[string(tables.DocKey(tables.TablePrefix, t.Name))] != nil
+		s.txn.reader.Written(tables.DocKey(tables.TablePrefix, t.Name)) != nil
 }
 
 // maySelect refuses a user who may not read the rows of a table, present or past.

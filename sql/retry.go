@@ -74,7 +74,7 @@ func (c *claims) place(s *Session) int {
 // claim claims what a try has read; a claim that the session has keeps its place and its end. Then it waits for those
 // who were first and will change any of that: until they have, another try is in vain.
 func (s *Session) claim(ctx context.Context, r *tables.Reader) error {
-	reads, writes := r.ReadSet(), r.Own(nil, nil, false)
+	reads, writes := r.ReadSet(), r.Own(nil, nil)
 	c := &s.db.claims
 	c.mu.Lock()
 	i := c.place(s)

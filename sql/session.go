@@ -509,11 +509,8 @@ func (s *Session) refresh() (err error) {
 		return nil
 	}
 	s.txn.catalog = nil
-	for key := range s.txn.reader.Writes {
-		if strings.HasPrefix(key, "/") {
-			s.txn.catalog, err = tables.ReadCatalog(&tables.Reader{View: s.txn.reader.View, Writes: s.txn.reader.Writes})
-			break
-		}
+	if r := s.txn.reader; r.Wrote([]byte("/"), []byte("0")) {
+		s.txn.catalog, err = tables.ReadCatalog(&tables.Reader{View: r.View, Writes: r.Writes})
 	}
 	if err != nil {
 		return err

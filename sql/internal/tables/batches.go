@@ -14,7 +14,7 @@ import (
 // the vault is in this process, and the transaction has written nothing in the range.
 func (r *Reader) Local(keys Span) (*graven.View, bool) {
 	w, ok := r.View.(stored)
-	if !ok || r.refused != nil || len(r.Own(keys.From, keys.To, false)) > 0 {
+	if !ok || r.refused != nil || r.Wrote(keys.From, keys.To) {
 		return nil, false
 	}
 	return w.View, true

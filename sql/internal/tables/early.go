@@ -181,7 +181,6 @@ func (r *Reader) putEarly(key string, w *Write) error {
 	e, old := r.early, r.Writes[key]
 	r.remember(key, old)
 	r.set(key, w)
-	r.Sorted = nil
 	e.pending, e.bytes, e.overlaps = append(e.pending, keyed{key, w}), e.bytes+sizeOf(key, w), e.overlaps || old != nil
 	if l := r.limits(); r.Held || len(e.pending) < l.BatchKeys && e.bytes < l.BatchBytes {
 		return e.err

@@ -105,7 +105,7 @@ func (r *Reader) NeedsMany() bool { return len(r.present) >= r.limits().Keys/2 }
 
 // Peek is Get without a condition.
 func (r *Reader) Peek(key []byte) (Item, bool, error) {
-	if w := r.Writes[string(key)]; w != nil {
+	if w := r.Written(key); w != nil {
 		return Item{Key: key, Own: w}, !w.Deleted, nil
 	}
 	e, err := r.View.Get(key)
@@ -154,7 +154,6 @@ func (r *Reader) Abandon(t *Table) error {
 			r.set(key, nil)
 		}
 	}
-	r.Sorted = nil
 	return nil
 }
 

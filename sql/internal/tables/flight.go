@@ -134,7 +134,7 @@ func (r *Reader) land(left int) error {
 			}
 		}
 		e.greatest, e.ahead = greatest, r.Outlet.Newest().In(record.SpaceSQL)
-		r.View, r.Sorted = r.over(r.View), nil
+		r.View = r.over(r.View)
 		r.compactUndo()
 	}
 	return e.err

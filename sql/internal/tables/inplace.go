@@ -59,7 +59,7 @@ func (r *Reader) InPlace(tx *graven.Tx, newest View, before *Catalog, widens Wid
 		from: &Reader{View: newest, Writes: r.Writes}, tx: tx, widens: widens,
 		to: &Reader{View: r.View, Writes: maps.Clone(r.Writes), notes: &conditions},
 	}
-	for _, key := range p.from.Own([]byte("/"), []byte("0"), false) {
+	for _, key := range p.from.Own([]byte("/"), []byte("0")) {
 		prefix, w := key[:strings.IndexByte(key, ' ')+1], r.Writes[key]
 		if namespaces[prefix] == "" || w.Deleted || IsTemporary(key) {
 			continue
@@ -170,7 +170,7 @@ func (p *inPlace) replaceRows(t, stored *Table) error {
 				return err
 			}
 		}
-		for _, key := range p.from.Own(from, After(from), false) {
+		for _, key := range p.from.Own(from, After(from)) {
 			w := p.from.Writes[key]
 			if w.Deleted {
 				continue

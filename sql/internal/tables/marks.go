@@ -1,9 +1,6 @@
 package tables
 
-import (
-	"maps"
-	"strings"
-)
+import "strings"
 
 // undone is what a key had before it was written.
 type undone struct {
@@ -48,7 +45,7 @@ func (r *Reader) Rewind(depth int) error {
 		r.undoes -= sizeOf(r.undo[i].key, r.undo[i].old)
 	}
 	clear(r.undo[m.undo:])
-	r.undo, r.Sorted = r.undo[:m.undo], nil
+	r.undo = r.undo[:m.undo]
 	r.unnote(m.noted, m.dated)
 	return r.takeBack(m)
 }
@@ -84,17 +81,14 @@ func (r *Reader) compactUndo() {
 }
 
 // Frozen returns a reader that sees a position of the ledger and the transaction's writes so far, whatever is
-// written later. Its reads count as those of the transaction. Calling done saves the next write a copy of all writes.
+// written later. Its reads count as those of the transaction. Calling done saves the next writes some copying.
 func (r *Reader) Frozen(at View) (frozen *Reader, done func()) {
-	frozen = &Reader{View: r.over(at), Writes: r.Writes, Sorted: r.Sorted, Size: r.Size, Changes: r.Changes, Watched: r.Watched, notes: r.notes}
+	frozen = &Reader{View: r.over(at), order: r.ordered(), Size: r.Size, Changes: r.Changes, Watched: r.Watched, notes: r.notes}
 	r.sharers++
 	copies := r.copies
 	return frozen, func() {
-		if copies != r.copies {
-			return
-		}
-		if r.sharers--; r.Sorted == nil && len(frozen.Sorted) == len(r.Writes) {
-			r.Sorted = frozen.Sorted
+		if copies == r.copies {
+			r.sharers--
 		}
 	}
 }
@@ -103,7 +97,7 @@ func (r *Reader) Frozen(at View) (frozen *Reader, done func()) {
 // was taken is gone for every query.
 func (r *Reader) unshare(key string) {
 	if r.sharers > 0 && !strings.HasPrefix(key, CounterPrefix) {
-		r.Writes, r.sharers = maps.Clone(r.Writes), 0
+		r.order, r.sharers = r.order.clone(), 0
 		r.copies++
 	}
 }

@@ -1,13 +1,12 @@
 package tables
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
-	"sort"
 
 	"graven"
 	"graven/record"
@@ -19,17 +18,17 @@ import (
 type Reader struct {
 	View View // of the space
 
-	Writes map[string]*Write
-	Sorted []string // the keys of writes in order; nil: they must be sorted again
-	Size   int      // of writes, in bytes
-	undo   []undone // what writes were before, since the first mark
-	undoes int      // size of undo, in bytes
+	Writes map[string]*Write // nil in a frozen reader, which has only their order
+	order  *writeOrder       // of Writes; nil until it is needed
+	Size   int               // of writes, in bytes
+	undo   []undone          // what writes were before, since the first mark
+	undoes int               // size of undo, in bytes
 	marks  []mark
 
 	temporary int // how many of Writes belong to temporary objects
 	Changes   int // how often writes has changed
-	sharers   int // frozen readers that have the same Writes
-	copies    int // how often Writes was copied because of them
+	sharers   int // frozen readers that have the same order
+	copies    int // how often order was copied because of them
 
 	Watched bool // what is read is noted
 	// If set, Guard is called before a key is written, and GuardRange before a range is noted. They may move the reader.
@@ -97,7 +96,11 @@ func sizeOf(key string, w *Write) int {
 func (r *Reader) set(key string, w *Write) {
 	r.unshare(key)
 	r.Changes++
-	r.Size += sizeOf(key, w) - sizeOf(key, r.Writes[key])
+	old := r.Writes[key]
+	r.Size += sizeOf(key, w) - sizeOf(key, old)
+	if r.order != nil {
+		r.order.replace(key, old, w)
+	}
 	before := len(r.Writes)
 	if w == nil {
 		delete(r.Writes, key)
@@ -179,53 +182,16 @@ func (r *Reader) Scan(from, to []byte, reverse bool) iter.Seq2[Item, error] {
 			}
 		}
 	}
-	ours := r.Own(from, to, reverse)
-	if len(ours) == 0 {
+	if !r.Wrote(from, to) {
 		return theirs
 	}
-	writes := make([]*Write, len(ours)) // early writes may leave r.Writes during the scan
-	for i, key := range ours {
-		writes[i] = r.Writes[key]
-	}
-	return func(yield func(Item, error) bool) {
-		give := func() bool {
-			w := writes[0]
-			it := Item{Key: []byte(ours[0]), Own: w}
-			ours, writes = ours[1:], writes[1:]
-			return w.Deleted || yield(it, nil)
-		}
-		for it, err := range theirs {
-			if err != nil {
-				yield(it, err)
-				return
-			}
-			for len(ours) > 0 && (bytes.Compare([]byte(ours[0]), it.Key) < 0) != reverse && ours[0] != string(it.Key) {
-				if !give() {
-					return
-				}
-			}
-			if len(ours) > 0 && ours[0] == string(it.Key) {
-				if !give() {
-					return
-				}
-				continue
-			}
-			if !yield(it, nil) {
-				return
-			}
-		}
-		for len(ours) > 0 {
-			if !give() {
-				return
-			}
-		}
-	}
+	return r.ordered().clone().over(theirs, string(from), string(to), reverse)
 }
 
 // Walk is scan for who asks for one key after the other. came hears of the entries of the ledger some time before they
 // are given; it may be nil.
 func (r *Reader) Walk(from, to []byte, reverse bool, came func([]graven.Entry) error) (next func() (Item, error, bool), stop func()) {
-	if len(r.Own(from, to, reverse)) > 0 {
+	if r.Wrote(from, to) {
 		return iter.Pull2(r.Scan(from, to, reverse))
 	}
 	if r.Watched {
@@ -267,28 +233,6 @@ func (r *Reader) Walk(from, to []byte, reverse bool, came func([]graven.Entry) e
 	}, func() {}
 }
 
-// Own are the keys of a range that the transaction has written.
-func (r *Reader) Own(from, to []byte, reverse bool) []string {
-	if len(r.Writes) == 0 {
-		return nil
-	}
-	if r.Sorted == nil {
-		for key := range r.Writes {
-			r.Sorted = append(r.Sorted, key)
-		}
-		slices.Sort(r.Sorted)
-	}
-	i, j := sort.SearchStrings(r.Sorted, string(from)), len(r.Sorted)
-	if len(to) > 0 {
-		j = sort.SearchStrings(r.Sorted, string(to))
-	}
-	list := slices.Clone(r.Sorted[i:max(i, j)])
-	if reverse {
-		slices.Reverse(list)
-	}
-	return list
-}
-
 // Put gives a key a value; text nil and deleted: it takes it away.
 func (r *Reader) Put(key, text []byte, deleted bool) error {
 	return r.put(key, &Write{Text: text, Deleted: deleted})
@@ -325,7 +269,6 @@ func (r *Reader) put(key []byte, w *Write) error {
 		if len(r.Writes)-r.temporary >= record.MaxOps {
 			return TooMany()
 		}
-		r.Sorted = nil
 	}
 	r.remember(name, old)
 	r.set(name, w)
@@ -337,7 +280,7 @@ func (r *Reader) AddTo(ctx context.Context, tx *graven.Tx, stage Stager) error {
 	if err := r.finishEarly(); err != nil {
 		return err
 	}
-	keys := slices.DeleteFunc(r.Own(nil, nil, false), func(key string) bool {
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Writes)), func(key string) bool {
 		w := r.Writes[key]
 		return w.Deleted && w.fresh || IsTemporary(key) // it came and went, or it is not for the ledger
 	})

@@ -81,12 +81,10 @@ func (r *Reader) RaiseVersion(newest View) (undo func(), err error) {
 		undo = func() {
 			delete(r.Points, CatalogKey)
 			r.set(CatalogKey, nil)
-			r.Sorted = nil
 		}
 	}
 	c.V = specialVersion
 	text, err := json.Marshal(c)
 	r.set(CatalogKey, &Write{Text: text})
-	r.Sorted = nil
 	return undo, err
 }

@@ -1,0 +1,76 @@
+package tables
+
+import (
+	"iter"
+	"sync"
+
+	"github.com/google/btree"
+)
+
+// Ordered is a map with sorted keys that is copied in constant time. A nil *Ordered is empty, and cannot be changed.
+// It is safe for concurrent use while nobody changes it.
+type Ordered[V any] struct {
+	tree    *btree.BTreeG[pair[V]]
+	cloning sync.Mutex // the tree's Clone writes a field that only Clone and changes read
+}
+
+type pair[V any] struct {
+	key   string
+	value V
+}
+
+func newOrdered[V any]() *Ordered[V] {
+	const degree = 8 // small, because the first change after a copy also copies the nodes on its path
+	return &Ordered[V]{tree: btree.NewWithFreeListG(degree, func(a, b pair[V]) bool { return a.key < b.key }, btree.NewFreeListG[pair[V]](0))}
+}
+
+func (m *Ordered[V]) clone() *Ordered[V] {
+	if m == nil {
+		return newOrdered[V]()
+	}
+	m.cloning.Lock()
+	defer m.cloning.Unlock()
+	return &Ordered[V]{tree: m.tree.Clone()}
+}
+
+func (m *Ordered[V]) set(key string, value V) { m.tree.ReplaceOrInsert(pair[V]{key, value}) }
+
+func (m *Ordered[V]) delete(key string) { m.tree.Delete(pair[V]{key: key}) }
+
+// Get returns the value of a key, or the zero value.
+func (m *Ordered[V]) Get(key string) (value V) {
+	if m == nil {
+		return value
+	}
+	p, _ := m.tree.Get(pair[V]{key: key})
+	return p.value
+}
+
+// between yields the keys in [from, to), which must not change meanwhile. An empty bound is open.
+func (m *Ordered[V]) between(from, to string, reverse bool) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		give := func(p pair[V]) bool {
+			if to != "" && p.key >= to {
+				return reverse
+			}
+			return p.key >= from && yield(p.key, p.value)
+		}
+		switch {
+		case m == nil:
+		case !reverse:
+			m.tree.AscendGreaterOrEqual(pair[V]{key: from}, give)
+		case to == "":
+			m.tree.Descend(give)
+		default:
+			m.tree.DescendLessOrEqual(pair[V]{key: to}, give)
+		}
+	}
+}
+
+// first returns the first of between, or zero values.
+func (m *Ordered[V]) first(from, to string, reverse bool) (key string, value V) {
+	for key, value = range m.between(from, to, reverse) {
+		break
+	}
+	return key, value
+}
