@@ -123,8 +123,8 @@ func (d *alteration) change(t *tables.Table, c syntax.Change) error {
 		if !column.NotNull {
 			return sqlstate.New(sqlstate.NotInState, "column %q of relation %q must be declared NOT NULL before identity can be added", column.Name, t.Name)
 		}
-		for _, q := range sorted(d.catalog.Sequences) { // of a serial that it was: it stays, by itself
-			if q.Table == t.Identity() && q.Column == column.Number {
+		for _, q := range d.catalog.SequencesOf(t) { // of a serial that it was: it stays, by itself
+			if q.Column == column.Number {
 				if err := d.own(*q, syntax.Sequenced{OwnerNone: true}); err != nil {
 					return err
 				}
@@ -264,7 +264,7 @@ func (d *definer) afterDrop(t *tables.Table, cascade bool) error {
 func (d *definer) supported(t *tables.Table, cascade bool) error {
 	if cascade {
 		lost := func(f tables.ForeignKey) bool { return f.Table == t.Name && !t.IsKey(f.Refs) }
-		for _, o := range sorted(d.catalog.Tables) {
+		for _, o := range d.catalog.Referring(t.Name) {
 			if o.Name == t.Name || !slices.ContainsFunc(o.Foreign, lost) {
 				continue
 			}
@@ -294,8 +294,8 @@ func (d *definer) fillFrom(t *tables.Table, first int) error {
 
 // renamedTable gives a table another name, also where others refer to it.
 func (d *definer) renamedTable(t *tables.Table, to string) error {
-	for _, o := range d.catalog.Tables {
-		if o.Name == t.Name || !slices.ContainsFunc(o.Foreign, func(f tables.ForeignKey) bool { return f.Table == t.Name }) {
+	for _, o := range d.catalog.Referring(t.Name) {
+		if o.Name == t.Name {
 			continue
 		}
 		c := o.Clone()

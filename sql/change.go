@@ -210,12 +210,8 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 	}
 	written := s.written
 	var out [][]any
-	var before tables.Definitions
 	if p.change == nil {
 		err = s.guarded(ctx, r, p.parsed.Statement, func() (err error) {
-			if s.txn != nil {
-				before = r.Definitions(s.txn.catalog)
-			}
 			tag, err = s.define(ctx, r, p.parsed.Statement)
 			return err
 		})
@@ -236,12 +232,7 @@ func (p *Prepared) write(ctx context.Context, args []any, give func(row []any) e
 		return "", err
 	}
 	if s.txn != nil && p.change == nil {
-		if s.txn.catalog = before.Update(s.txn.catalog, s.txn.reader); s.txn.catalog != nil {
-			err = s.skipReserved()
-		} else {
-			err = s.refresh()
-		}
-		if err != nil {
+		if err := s.refresh(); err != nil {
 			return "", err
 		}
 	}

@@ -80,6 +80,7 @@ type DB struct {
 	claims    claims
 	mu        sync.Mutex
 	catalogs  map[uint64]*tables.Catalog // guarded by mu: by the record that changed them last
+	latest    placedCatalog              // guarded by mu: the newest of them, from which the next is derived
 	counters  map[int64]*counter         // guarded by mu: numbers of sequences that were taken, by theirs
 	newest    uint64                     // guarded by mu: what the last id of a row began with
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -120,7 +119,7 @@ func (d *definer) save(prefix, name string, doc any) error {
 	if err != nil {
 		return err
 	}
-	if t, is := doc.(*tables.Table); is && !t.Temporary() && slices.ContainsFunc(expressionsOf(t.Clone()), func(x *string) bool {
+	if t, is := doc.(*tables.Table); is && !t.Temporary() && slices.ContainsFunc(t.Clone().Expressions(), func(x *string) bool {
 		return strings.Contains(*x, tables.Temp) && readsTemporary(*x, refs.Expression)
 	}) {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "the permanent table %q cannot use a temporary object in an expression", t.Name)
@@ -153,7 +152,7 @@ func (d *definer) needed(t *tables.Table, was string) error {
 			return wrong(f, t.Name)
 		}
 	}
-	for _, o := range d.catalog.Tables {
+	for _, o := range slices.Concat(d.catalog.Referring(was), d.catalog.Referring(t.Name), []*tables.Table{t}) {
 		if o.Name == was {
 			o = t
 		}
@@ -204,14 +203,8 @@ func (d *definer) number(name string) int64 {
 // free refuses a catalogue name that a table, a view, a sequence or an index has.
 func (d *definer) free(name string) error {
 	c := d.catalog
-	schema, local := c.Split(name)
-	if c.Tables[name] != nil || c.Views[name] != nil || c.Sequences[name] != nil {
-		return exists(local)
-	}
-	for _, t := range c.Tables {
-		if t.HasIndex(local) && c.SchemaOf(t.Name) == schema {
-			return exists(local)
-		}
+	if c.HasRelation(name) || len(c.WithIndex(name)) > 0 {
+		return exists(c.Local(name))
 	}
 	return nil
 }
@@ -456,10 +449,9 @@ func (d *definer) verify(t *tables.Table) error {
 			}
 		}
 	}
-	c := *d.catalog
-	c.Tables = maps.Clone(c.Tables)
-	c.Tables[t.Name] = t
-	b := d.session.planner(&c, "")
+	c := d.catalog.Clone()
+	c.Add(t)
+	b := d.session.planner(c, "")
 	r, err := b.tableRules(t)
 	if err != nil {
 		return err

@@ -27,25 +27,6 @@ func (d *definer) mentionedIn(text string, form refs.Form, o object) bool {
 	return text != "" && slices.ContainsFunc(refs.Find(text, form), func(r refs.Ref) bool { return d.means(r, o) })
 }
 
-// expressionsOf returns the places of all expressions in a table's definition, which must be the caller's own copy.
-func expressionsOf(t *tables.Table) (list []*string) {
-	for i := range t.Columns {
-		list = append(list, &t.Columns[i].Default, &t.Columns[i].Computed)
-	}
-	for i := range t.Checks {
-		list = append(list, &t.Checks[i].Expr)
-	}
-	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		x.Keys = slices.Clone(x.Keys)
-		for j := range x.Keys {
-			list = append(list, &x.Keys[j].Expr)
-		}
-		list = append(list, &x.Where)
-	}
-	return list
-}
-
 // renameEverywhere makes all definitions that name an object use another catalogue name. It is called while the object
 // still has its old name.
 func (d *definer) renameEverywhere(o object, to string) error {
@@ -73,9 +54,9 @@ func (d *definer) renameEverywhere(o object, to string) error {
 		changed = false
 		return d.save(prefix, name, doc)
 	}
-	for _, old := range sorted(d.catalog.Tables) {
+	for _, old := range tables.Mentioning[*tables.Table](d.catalog, o.name) {
 		t := old.Clone()
-		for _, text := range expressionsOf(t) {
+		for _, text := range t.Expressions() {
 			rename(text, refs.Expression)
 		}
 		for i := range t.Columns {
@@ -97,7 +78,7 @@ func (d *definer) renameEverywhere(o object, to string) error {
 			return err
 		}
 	}
-	for _, old := range sorted(d.catalog.Views) {
+	for _, old := range tables.Mentioning[*tables.ViewDef](d.catalog, o.name) {
 		v := *old
 		rename(&v.Query, refs.Query)
 		if err := save(tables.ViewPrefix, v.Name, &v); err != nil {
@@ -109,7 +90,7 @@ func (d *definer) renameEverywhere(o object, to string) error {
 
 // readers are the views that name a relation.
 func (d *definer) readers(name string) []*tables.ViewDef {
-	return slices.DeleteFunc(sorted(d.catalog.Views), func(v *tables.ViewDef) bool {
+	return slices.DeleteFunc(tables.Mentioning[*tables.ViewDef](d.catalog, name), func(v *tables.ViewDef) bool {
 		return v.Name == name || !d.mentionedIn(v.Query, refs.Query, object{name: name})
 	})
 }
@@ -128,7 +109,7 @@ func (d *definer) cascade(allowed bool, object, dependent string) error {
 // dropUsers drops the columns, defaults, constraints, indexes, domains and views that use a type or a sequence.
 // what describes that object for messages.
 func (d *definer) dropUsers(o object, what string, cascade bool) error {
-	for _, v := range sorted(d.catalog.Views) {
+	for _, v := range tables.Mentioning[*tables.ViewDef](d.catalog, o.name) {
 		if d.catalog.Views[v.Name] == nil || !d.mentionedIn(v.Query, refs.Query, o) {
 			continue
 		}
@@ -151,7 +132,7 @@ func (d *definer) dropUsers(o object, what string, cascade bool) error {
 			return err
 		}
 	}
-	for _, t := range sorted(d.catalog.Tables) {
+	for _, t := range tables.Mentioning[*tables.Table](d.catalog, o.name) {
 		if err := d.dropUsesIn(t.Name, o, what, cascade); err != nil {
 			return err
 		}

@@ -140,9 +140,9 @@ func (d *definer) renameType(name, to string) error {
 
 // reload reads the statement's catalogue again, so that columns have the types that were changed.
 func (d *definer) reload() error {
-	c, err := tables.ReadCatalog(&tables.Reader{View: d.reader.View, Writes: d.reader.Writes})
+	c, err := d.session.catalogWithWrites(d.reader)
 	if err == nil {
-		*d.catalog = *c
+		*d.catalog = *c.Clone()
 	}
 	return err
 }

@@ -19,11 +19,7 @@ import (
 // the record that gave the name to that table. With pending, that record is not committed yet.
 func (s *Session) formerHolder(c *tables.Catalog, name string, identity int64, pending bool) (_ *tables.Table, taken uint64, _ error) {
 	other := func(t *tables.Table) bool { return t != nil && t.AppendOnly && t.Identity() != identity }
-	found := false
-	for _, t := range c.Tables { // such a table cannot be dropped
-		found = found || other(t)
-	}
-	if !found {
+	if !c.HasAppendOnly(identity) { // such a table cannot be dropped
 		return nil, 0, nil
 	}
 	w := s.db.view().In(record.SpaceSQL)

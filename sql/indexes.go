@@ -34,7 +34,7 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 			for n := 1; d.freeIndex(t, hidden.Name) != nil; n++ {
 				hidden.Name = x.Name + itoa(n)
 			}
-			d.catalog.Tables[t.Name] = t
+			d.catalog.Add(t)
 		}
 	}
 	if err := d.freeIndex(t, x.Name); err != nil {

@@ -172,10 +172,7 @@ func (d *definer) moveTable(t *tables.Table, to string) error {
 			return err
 		}
 	}
-	for _, q := range sorted(d.catalog.Sequences) {
-		if q.Table != t.Identity() {
-			continue
-		}
+	for _, q := range d.catalog.SequencesOf(t) {
 		if err := d.renameRelation(&syntax.Rename{Kind: "sequence", Name: syntax.Name{Name: q.Name}, To: d.catalog.Beside(to, d.catalog.Local(q.Name))}); err != nil {
 			return err
 		}

@@ -14,10 +14,8 @@ import (
 )
 
 func sequenceWithOID(c *tables.Catalog, oid int64) *tables.Sequence {
-	for _, q := range c.Sequences {
-		if sequenceOID(q) == oid {
-			return q
-		}
+	if q := tables.Numbered[*tables.Sequence](c, tables.NumberOfOID(oid)); q != nil && sequenceOID(q) == oid {
+		return q
 	}
 	return nil
 }
@@ -205,9 +203,9 @@ func (d *definer) own(q tables.Sequence, o syntax.Sequenced) error {
 
 // dropSequences lets go of those of a column, or with 0 of a whole table.
 func (d *definer) dropSequences(t *tables.Table, column int) error {
-	for _, q := range sorted(d.catalog.Sequences) {
-		if q.Table == t.Identity() && (column == 0 || q.Column == column) {
-			for _, o := range sorted(d.catalog.Tables) {
+	for _, q := range d.catalog.SequencesOf(t) {
+		if column == 0 || q.Column == column {
+			for _, o := range tables.Mentioning[*tables.Table](d.catalog, q.Name) {
 				for _, c := range o.Columns {
 					if o.Identity() != t.Identity() && slices.Contains(sequencesIn(c.Default), q.Name) {
 						e := sqlstate.New(sqlstate.DependentObjects, "cannot drop sequence %s of table %s because column %s of table %s depends on it", q.Name, t.Name, c.Name, o.Name)

@@ -77,6 +77,7 @@ type transaction struct {
 	implicit   bool // nobody has said BEGIN: it ends with the message
 	savepoints []savepoint
 	catalog    *tables.Catalog // nil: as the ledger has it
+	base       *tables.Catalog // the committed one that catalog was derived from
 	before     configured
 	level      string // of isolation
 	pinned     bool   // its snapshot and its level are fixed
@@ -205,22 +206,8 @@ func (s *Session) catalogAt(w tables.View) (*tables.Catalog, error) {
 	if c, err := s.catalogWithTemporaries(w, e.Seq); c != nil || err != nil {
 		return c, err
 	}
-	s.db.mu.Lock()
-	c := s.db.catalogs[e.Seq]
-	s.db.mu.Unlock()
-	if c != nil {
-		return c, nil
-	}
-	if c, err = tables.ReadCatalog(&tables.Reader{View: w}); err != nil {
-		return nil, err
-	}
-	s.db.mu.Lock()
-	defer s.db.mu.Unlock()
-	if len(s.db.catalogs) > 64 {
-		clear(s.db.catalogs)
-	}
-	s.db.catalogs[e.Seq] = c
-	return c, nil
+	ledger, _ := tables.Layers(w)
+	return s.db.catalog(ledger, e.Seq)
 }
 
 // control runs what begins and ends transactions, and settings. false: it is another statement.
@@ -502,18 +489,3 @@ func (s *Session) Writing() bool {
 
 // Setting returns a setting; "" if there is none of that name.
 func (s *Session) Setting(name string) string { return s.settings[name] }
-
-// refresh reads the catalogue again, if the transaction has changed it.
-func (s *Session) refresh() (err error) {
-	if s.txn == nil {
-		return nil
-	}
-	s.txn.catalog = nil
-	if r := s.txn.reader; r.Wrote([]byte("/"), []byte("0")) {
-		s.txn.catalog, err = tables.ReadCatalog(&tables.Reader{View: r.View, Writes: r.Writes})
-	}
-	if err != nil {
-		return err
-	}
-	return s.skipReserved()
-}

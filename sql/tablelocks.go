@@ -1,7 +1,6 @@
 package sql
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"maps"
@@ -95,8 +94,9 @@ func (s *Session) lockTables(ctx context.Context, st *syntax.TableLock) error {
 		if err = errors.Join(err, s.conn.Forget(b.Numbers)); err != nil {
 			return err
 		}
-		for _, t := range sorted(c.Tables) {
-			if !b.defined[tableKey(t)] {
+		for _, key := range slices.Sorted(maps.Keys(b.defined)) {
+			t := c.TableAt(key)
+			if t == nil {
 				continue
 			}
 			if mode != locks.AccessShare {
@@ -148,10 +148,9 @@ func (s *Session) guarded(ctx context.Context, r *tables.Reader, st syntax.State
 		return s.lockDefinition(ctx, r, c, st, string(key))
 	}
 	r.GuardRange = func(from []byte) error {
-		for _, t := range c.Tables {
-			if prefix := t.RowPrefix(0); bytes.HasPrefix(from, prefix[:bytes.IndexByte(prefix, ' ')+1]) {
-				return s.lockDefinition(ctx, r, c, st, tableKey(t))
-			}
+		number, _ := tables.Owner(string(from))
+		if t := c.TableNumbered(number); t != nil && t.Number == number {
+			return s.lockDefinition(ctx, r, c, st, tableKey(t))
 		}
 		return nil
 	}
@@ -173,7 +172,7 @@ func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *table
 		l := tableLock{key, locks.Exclusive}
 		switch st.(type) {
 		case *syntax.CreateIndex, *syntax.CreateTable: // they change no rows of a table that exists
-			if slices.ContainsFunc(sorted(c.Tables), func(t *tables.Table) bool { return tableKey(t) == key }) {
+			if c.TableAt(key) != nil {
 				l.mode = locks.ShareRowExclusive
 			}
 		}

@@ -42,7 +42,10 @@ func (s *Session) catalogWithTemporaries(w tables.View, seq uint64) (*tables.Cat
 		return nil, nil
 	}
 	if err == nil && (t.catalog == nil || t.seq != seq || t.version != e.Value) {
-		t.catalog, err = tables.ReadCatalog(&tables.Reader{View: w})
+		ledger, keys := tables.Layers(w)
+		if t.catalog, err = s.db.catalog(ledger, seq); err == nil {
+			t.catalog, err = t.catalog.Updated(&tables.Reader{View: w}, keys)
+		}
 		t.seq, t.version = seq, e.Value
 	}
 	if err != nil {
@@ -51,29 +54,14 @@ func (s *Session) catalogWithTemporaries(w tables.View, seq uint64) (*tables.Cat
 	return t.catalog, tables.LedgerError(err)
 }
 
-// temporaryNumbers are the numbers that the temporary objects of a catalogue use.
-func temporaryNumbers(c *tables.Catalog) map[int64]bool {
-	used := map[int64]bool{}
-	for _, t := range c.Tables {
-		used[t.Number], used[t.Identity()] = true, true
-	}
-	for _, v := range c.Views {
-		used[v.Number] = true
-	}
-	for _, q := range c.Sequences {
-		used[q.Number] = true
-	}
-	return used
-}
-
 // temporaryNumber returns a number for a new temporary object. The numbers of dropped ones are used again, the oldest first.
 func (d *definer) temporaryNumber() int64 {
-	t, used := &d.session.temporaries, temporaryNumbers(d.catalog)
+	t := &d.session.temporaries
 	for range tables.LastTemporary - tables.FirstTemporary {
 		if t.last++; t.last < tables.FirstTemporary || t.last > tables.LastTemporary {
 			t.last = tables.FirstTemporary
 		}
-		if !used[t.last] {
+		if tables.Numbered[any](d.catalog, t.last) == nil {
 			return t.last
 		}
 	}
@@ -97,9 +85,8 @@ func (s *Session) withTemporaries(r *tables.Reader, commit func() error) error {
 	next, err := old.Apply(writes)
 	if err == nil && writes[tables.TempCatalogKey] != nil { // the rows of dropped tables go
 		var c *tables.Catalog
-		if c, err = tables.ReadCatalog(&tables.Reader{View: r.View, Writes: r.Writes}); err == nil {
-			used := temporaryNumbers(c)
-			next = next.Keep(func(number int64) bool { return used[number] })
+		if c, err = s.catalogWithWrites(r); err == nil {
+			next = next.Keep(func(number int64) bool { return tables.Numbered[any](c, number) != nil })
 		}
 	}
 	if err != nil {
@@ -158,7 +145,7 @@ func (s *Session) onCommit(ctx context.Context) error {
 	}
 	var emptied []int64
 	var dropped []syntax.Name
-	for _, t := range c.Tables {
+	for _, t := range c.WithOnCommit() {
 		switch t.OnCommit {
 		case "delete rows":
 			emptied = append(emptied, t.Number)

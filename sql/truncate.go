@@ -21,8 +21,8 @@ func (d *definer) truncate(st *syntax.Truncate) error {
 		}
 	}
 	for i := 0; i < len(list); i++ { // it grows
-		for _, o := range sorted(d.catalog.Tables) {
-			if slices.Contains(list, o) || !slices.ContainsFunc(o.Foreign, func(f tables.ForeignKey) bool { return f.Table == list[i].Name }) {
+		for _, o := range d.catalog.Referring(list[i].Name) {
+			if slices.Contains(list, o) {
 				continue
 			}
 			if !st.Cascade {
@@ -48,8 +48,8 @@ func (d *definer) truncate(st *syntax.Truncate) error {
 		if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
 			return err
 		}
-		for _, q := range d.catalog.Sequences {
-			if st.Restart && q.Table == t.Identity() {
+		for _, q := range d.catalog.SequencesOf(t) {
+			if st.Restart {
 				if err := q.Restart(d.reader); err != nil {
 					return err
 				}

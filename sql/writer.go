@@ -303,7 +303,7 @@ type link struct {
 
 // linksTo are the foreign keys that name a table, in the order in which they were made.
 func (w *writer) linksTo(name string) (list []link) {
-	for _, t := range w.catalog.Tables {
+	for _, t := range w.catalog.Referring(name) {
 		for _, f := range t.Foreign {
 			if f.Table == name {
 				list = append(list, link{t, f})

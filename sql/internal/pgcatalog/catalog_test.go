@@ -35,15 +35,15 @@ func (inPublic) Rows(string) ([][]any, error)                      { return nil,
 
 // books has a table that was created with the number 2, and got the number 3 from a TRUNCATE.
 func books() *Catalog {
-	return &Catalog{Session: inPublic{}, Catalog: &tables.Catalog{
-		Schemas: map[string]*tables.Schema{"books": {Number: 1, Name: "books"}},
-		Tables: map[string]*tables.Table{"books.entries": {
-			Number: 3, Earlier: []int64{2}, Name: "books.entries", Primary: []int{1}, PrimaryName: "entries_pkey", AppendOnly: true,
-			Columns: []tables.Column{{Number: 1, Name: "id", Typ: types.Of(types.Int4)}, {Number: 2, Name: "Memo", Typ: types.Of(types.Text), Default: "'none'", Comment: "Free text"}},
-			Indexes: []tables.Index{{Number: 3, Name: "by_memo", Keys: []tables.Key{{Expr: `lower("Memo")`, Class: "text_pattern_ops", Order: "desc"}}, Include: []int{1}, Where: "id > 0"}},
-			Checks:  []tables.Check{{Name: "positive", Expr: "id > 0", NotValid: true}},
-		}},
-	}}
+	c := tables.NewCatalog()
+	c.Add(&tables.Schema{Number: 1, Name: "books"})
+	c.Add(&tables.Table{
+		Number: 3, Earlier: []int64{2}, Name: "books.entries", Primary: []int{1}, PrimaryName: "entries_pkey", AppendOnly: true,
+		Columns: []tables.Column{{Number: 1, Name: "id", Typ: types.Of(types.Int4)}, {Number: 2, Name: "Memo", Typ: types.Of(types.Text), Default: "'none'", Comment: "Free text"}},
+		Indexes: []tables.Index{{Number: 3, Name: "by_memo", Keys: []tables.Key{{Expr: `lower("Memo")`, Class: "text_pattern_ops", Order: "desc"}}, Include: []int{1}, Where: "id > 0"}},
+		Checks:  []tables.Check{{Name: "positive", Expr: "id > 0", NotValid: true}},
+	})
+	return &Catalog{Session: inPublic{}, Catalog: c}
 }
 
 func TestDefinitions(t *testing.T) {

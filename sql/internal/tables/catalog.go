@@ -175,6 +175,8 @@ type Catalog struct {
 	Enums      map[string]*Enum
 	Domains    map[string]*Domain
 	Extensions map[string]*Extension
+
+	byKey, index *Ordered[*filed] // see catalogindex.go
 }
 
 func (t *Table) ByNumber(n int) *Column {

@@ -39,6 +39,25 @@ func (t *Table) Clone() *Table {
 	return &c
 }
 
+// Expressions returns the places of all expressions in a table's definition, which must be the caller's own copy.
+func (t *Table) Expressions() (list []*string) {
+	for i := range t.Columns {
+		list = append(list, &t.Columns[i].Default, &t.Columns[i].Computed)
+	}
+	for i := range t.Checks {
+		list = append(list, &t.Checks[i].Expr)
+	}
+	for i := range t.Indexes {
+		x := &t.Indexes[i]
+		x.Keys = slices.Clone(x.Keys)
+		for j := range x.Keys {
+			list = append(list, &x.Keys[j].Expr)
+		}
+		list = append(list, &x.Where)
+	}
+	return list
+}
+
 func (t *Table) Duplicated(x *Index, row []any) error {
 	e := sqlstate.New(sqlstate.UniqueViolation, "could not create unique index %q", x.Name).Of(t.Name, x.Name)
 	e.Detail = "Key " + t.KeyText(x.Columns, row) + " is duplicated."

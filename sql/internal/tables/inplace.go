@@ -56,21 +56,28 @@ func (r *Reader) InPlace(tx *graven.Tx, newest View, before *Catalog, widens Wid
 	conditions.Points, conditions.present = maps.Clone(r.Points), maps.Clone(r.present)
 	conditions.dated = slices.Clip(r.dated)
 	p := &inPlace{
-		from: &Reader{View: newest, Writes: r.Writes}, tx: tx, widens: widens,
+		from: &Reader{View: newest, Writes: r.Writes, order: r.order}, tx: tx, widens: widens,
 		to: &Reader{View: r.View, Writes: maps.Clone(r.Writes), notes: &conditions},
 	}
-	for _, key := range p.from.Own([]byte("/"), []byte("0")) {
+	var defined []*Table
+	for _, key := range p.from.Own(CatalogKeys()) {
 		prefix, w := key[:strings.IndexByte(key, ' ')+1], r.Writes[key]
 		if namespaces[prefix] == "" || w.Deleted || IsTemporary(key) {
 			continue
 		}
 		doc, _, _, err := readDefinition(prefix, w.Text)
 		if t, is := doc.(*Table); is {
-			err = p.table(before.TableNumbered(t.Identity()), t)
+			defined = append(defined, t)
 		} else if err == nil && VersionOf(doc, w.Text) > 1 {
 			err = ErrNeedsVersion2
 		}
 		if err != nil {
+			return nil, err
+		}
+	}
+	p.dropReplaced(defined)
+	for _, t := range defined {
+		if err := p.table(before.TableNumbered(t.Identity()), t); err != nil {
 			return nil, err
 		}
 	}
@@ -154,12 +161,22 @@ func (p *inPlace) definition(was, t *Table) *Table {
 	return stored
 }
 
+// dropReplaced removes the writes and conditions under all numbers of the tables that have had several.
+func (p *inPlace) dropReplaced(defined []*Table) {
+	first := map[int64]int64{}
+	for _, t := range defined {
+		for _, n := range t.Earlier {
+			first[n], first[t.Number] = t.Identity(), t.Identity()
+		}
+	}
+	ours := func(key string) bool { return first[numberOf(key)] != 0 }
+	maps.DeleteFunc(p.to.present, func(key string, _ bool) bool { return ours(key) && p.to.Writes[key] != nil })
+	maps.DeleteFunc(p.to.Points, func(key string, _ uint64) bool { return ours(key) && numberOf(key) != first[numberOf(key)] })
+	maps.DeleteFunc(p.to.Writes, func(key string, _ *Write) bool { return ours(key) })
+}
+
 // replaceRows deletes the committed rows and index entries of stored, and writes those of t in their place.
 func (p *inPlace) replaceRows(t, stored *Table) error {
-	ours := func(key string) bool { n := numberOf(key); return n == t.Number || slices.Contains(t.Earlier, n) }
-	maps.DeleteFunc(p.to.present, func(key string, _ bool) bool { return ours(key) && p.to.Writes[key] != nil })
-	maps.DeleteFunc(p.to.Points, func(key string, _ uint64) bool { return ours(key) && numberOf(key) != stored.Number })
-	maps.DeleteFunc(p.to.Writes, func(key string, _ *Write) bool { return ours(key) })
 	for _, x := range append([]Index{{}}, t.Indexes...) { // index 0 is the rows
 		from, to := t.RowPrefix(x.Number), stored.RowPrefix(x.Number)
 		for e, err := range p.from.View.List(graven.Query{Prefix: to}) {

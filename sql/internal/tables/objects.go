@@ -66,6 +66,9 @@ type Extension struct {
 // after it are for the parts of that definition, such as the indexes of a table or the array of a type.
 func OID(number int64) int64 { return 16384 + number*4096 }
 
+// NumberOfOID returns the number of the definition that has an object identifier, or whose part has it.
+func NumberOfOID(oid int64) int64 { return (oid - OID(0)) / 4096 }
+
 // Join returns the catalogue name of an object in a schema.
 func Join(schema, name string) string {
 	if schema == Public || schema == "" {
@@ -106,9 +109,9 @@ func (c *Catalog) HasSchema(name string) bool {
 // IndexOwner returns the table that has the index with a catalogue name, or nil. An index is in its table's
 // schema, and its definition holds only the local name. Hidden indexes of foreign keys are not found.
 func (c *Catalog) IndexOwner(name string) *Table {
-	schema, local := c.Split(name)
-	for _, t := range c.Tables {
-		if t.HasIndex(local) && c.SchemaOf(t.Name) == schema && slices.ContainsFunc(t.AllIndexes(), func(x Index) bool { return x.Name == local }) {
+	local := c.Local(name)
+	for _, t := range c.WithIndex(name) {
+		if slices.ContainsFunc(t.AllIndexes(), func(x Index) bool { return x.Name == local }) {
 			return t
 		}
 	}
@@ -146,6 +149,7 @@ func (c *Catalog) Clone() *Catalog {
 	return &Catalog{
 		Counters: c.Counters, Tables: maps.Clone(c.Tables), Views: maps.Clone(c.Views), Sequences: maps.Clone(c.Sequences),
 		Schemas: maps.Clone(c.Schemas), Enums: maps.Clone(c.Enums), Domains: maps.Clone(c.Domains), Extensions: maps.Clone(c.Extensions),
+		byKey: c.byKey.clone(), index: c.index.clone(),
 	}
 }
 
@@ -154,23 +158,31 @@ func (c *Catalog) Add(doc any) {
 	switch doc := doc.(type) {
 	case *Table:
 		c.Tables[doc.Name] = doc
+		c.file(TablePrefix, doc.Name, doc.Number, doc)
 	case *ViewDef:
 		c.Views[doc.Name] = doc
+		c.file(ViewPrefix, doc.Name, doc.Number, doc)
 	case *Sequence:
 		c.Sequences[doc.Name] = doc
+		c.file(SequencePrefix, doc.Name, doc.Number, doc)
 	case *Schema:
 		c.Schemas[doc.Name] = doc
+		c.file(SchemaPrefix, doc.Name, doc.Number, doc)
 	case *Enum:
 		c.Enums[doc.Name] = doc
+		c.file(EnumPrefix, doc.Name, doc.Number, doc)
 	case *Domain:
 		c.Domains[doc.Name] = doc
+		c.file(DomainPrefix, doc.Name, doc.Number, doc)
 	case *Extension:
 		c.Extensions[doc.Name] = doc
+		c.file(ExtensionPrefix, doc.Name, doc.Number, doc)
 	}
 }
 
 // Remove takes a definition out of a catalogue that nobody else reads yet.
 func (c *Catalog) Remove(prefix, name string) {
+	c.unfile(string(DocKey(prefix, name)))
 	switch prefix {
 	case TablePrefix:
 		delete(c.Tables, name)

@@ -74,3 +74,8 @@ func (m *Ordered[V]) first(from, to string, reverse bool) (key string, value V) 
 	}
 	return key, value
 }
+
+// prefixed yields the keys that begin with a prefix, whose last byte is ASCII.
+func (m *Ordered[V]) prefixed(prefix string) iter.Seq2[string, V] {
+	return m.between(prefix, string(After([]byte(prefix))), false)
+}

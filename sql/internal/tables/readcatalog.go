@@ -3,6 +3,7 @@ package tables
 import (
 	"encoding/json"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -13,14 +14,25 @@ import (
 	"graven/sql/types"
 )
 
-// ReadCatalog reads the catalogue at the position of a reader.
-func ReadCatalog(r *Reader) (*Catalog, error) {
-	c := &Catalog{
+// NewCatalog returns a catalogue without definitions.
+func NewCatalog() *Catalog {
+	return &Catalog{
+		byKey: newOrdered[*filed](), index: newOrdered[*filed](),
 		Tables: map[string]*Table{}, Views: map[string]*ViewDef{}, Sequences: map[string]*Sequence{},
 		Schemas: map[string]*Schema{}, Enums: map[string]*Enum{}, Domains: map[string]*Domain{}, Extensions: map[string]*Extension{},
 	}
-	taken := map[any]bool{} // names and numbers
-	for it, err := range r.Scan([]byte("/"), []byte("0"), false) {
+}
+
+// ReadCatalog reads the catalogue at the position of a reader.
+func ReadCatalog(r *Reader) (*Catalog, error) {
+	from, to := CatalogKeys()
+	return NewCatalog().readAll(r, r.Scan(from, to, false))
+}
+
+// readAll adds the documents of some items to c, and returns it.
+func (c *Catalog) readAll(r *Reader, items iter.Seq2[Item, error]) (*Catalog, error) {
+	var added []any
+	for it, err := range items {
 		if err != nil {
 			return nil, err
 		}
@@ -32,15 +44,21 @@ func ReadCatalog(r *Reader) (*Catalog, error) {
 		if err != nil {
 			return nil, err
 		}
-		if err := c.read(key, text, it.Entry.Seq, taken); err != nil {
+		if err := c.read(key, text, it.Entry.Seq); err != nil {
 			return nil, fmt.Errorf("key %q of the catalogue: %w", key, err)
 		}
+		if f := c.byKey.Get(key); f != nil {
+			added = append(added, f.doc)
+		}
 	}
-	return c, c.link()
+	if err := c.link(added); err != nil {
+		return nil, err
+	}
+	return c, nil
 }
 
 // read adds the document at a key to the catalogue. It ignores keys that hold no definition.
-func (c *Catalog) read(key string, text []byte, seq uint64, taken map[any]bool) (err error) {
+func (c *Catalog) read(key string, text []byte, seq uint64) (err error) {
 	prefix := key[:strings.IndexByte(key, ' ')+1]
 	namespace, defines := namespaces[prefix]
 	if !defines && key != CatalogKey {
@@ -60,10 +78,9 @@ func (c *Catalog) read(key string, text []byte, seq uint64, taken map[any]bool) 
 		return err
 	}
 	// Whoever holds the vault could write two definitions, of which one reader takes the first and another the second.
-	if key != string(DocKey(prefix, name)) || taken[namespace+name] || taken[number] {
+	if key != string(DocKey(prefix, name)) || c.taken(namespace, name, number) {
 		return sqlstate.New(sqlstate.DataCorrupted, "the name %q does not match the key, or another object has that name or the number %d", name, number)
 	}
-	taken[namespace+name], taken[number] = true, true
 	if v, is := doc.(*ViewDef); is {
 		v.Seq, v.Derived = seq, new(atomic.Pointer[[]ViewSource])
 	}
@@ -122,9 +139,18 @@ func readType(name string) (types.Type, error) {
 	return types.Type{}, sqlstate.New(sqlstate.DataCorrupted, "a definition has the unknown type %q", name)
 }
 
-// link gives columns and domains the enum types that they name.
-func (c *Catalog) link() error {
-	for _, e := range c.Enums {
+func ofType[T any](docs []any) (list []T) {
+	for _, doc := range docs {
+		if doc, is := doc.(T); is {
+			list = append(list, doc)
+		}
+	}
+	return list
+}
+
+// link gives the columns and domains that were added the enum types that they name.
+func (c *Catalog) link(added []any) error {
+	for _, e := range ofType[*Enum](added) {
 		c.Define(e)
 	}
 	linked := func(t *types.Type, enum, user string) error {
@@ -138,12 +164,12 @@ func (c *Catalog) link() error {
 		t.Kind, t.Def = types.Enum, e.Typ.Def
 		return nil
 	}
-	for _, d := range c.Domains {
+	for _, d := range ofType[*Domain](added) {
 		if err := linked(&d.Typ, d.Enum, d.Name); err != nil {
 			return err
 		}
 	}
-	for _, t := range c.Tables {
+	for _, t := range ofType[*Table](added) {
 		for i := range t.Columns {
 			column := &t.Columns[i]
 			if t.Temporary() && !c.HasType(column.Enum) { // another session may have dropped the type

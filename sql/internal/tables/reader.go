@@ -30,6 +30,8 @@ type Reader struct {
 	sharers   int // frozen readers that have the same order
 	copies    int // how often order was copied because of them
 
+	redefined map[string]bool // see Redefined
+
 	Watched bool // what is read is noted
 	// If set, Guard is called before a key is written, and GuardRange before a range is noted. They may move the reader.
 	Guard, GuardRange func(key []byte) error
@@ -100,6 +102,12 @@ func (r *Reader) set(key string, w *Write) {
 	r.Size += sizeOf(key, w) - sizeOf(key, old)
 	if r.order != nil {
 		r.order.replace(key, old, w)
+	}
+	if key[0] == '/' {
+		if r.redefined == nil {
+			r.redefined = map[string]bool{}
+		}
+		r.redefined[key] = true
 	}
 	before := len(r.Writes)
 	if w == nil {

@@ -1,70 +1,107 @@
 package tables
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
-	"graven/sql/types"
+	"graven"
 )
 
-// Definitions remembers which definitions a transaction had written before a statement. Without it, a transaction that
-// creates many tables would parse all of them after each.
-type Definitions struct {
-	catalog *Catalog
-	written map[string]*Write
+// A catalogue is derived from an earlier one by reading only the keys that differ. The two share all other definitions.
+
+// CatalogKeys is the range that holds the definitions and the counters.
+func CatalogKeys() (from, to []byte) { return []byte("/"), []byte("0") }
+
+// Redefined returns the keys in [CatalogKeys] that were written or rolled back since the last call.
+func (r *Reader) Redefined() []string {
+	keys := slices.Collect(maps.Keys(r.redefined))
+	r.redefined = nil
+	return keys
 }
 
-// Definitions returns those of a reader, whose catalogue is c. c may be nil.
-func (r *Reader) Definitions(c *Catalog) Definitions {
-	if c == nil {
-		return Definitions{}
-	}
-	d := Definitions{c, make(map[string]*Write, min(len(r.Writes), len(c.Tables)))}
-	for key, w := range r.Writes {
-		if strings.HasPrefix(key, "/") {
-			d.written[key] = w
-		}
-	}
-	return d
+// Overtaken reports whether the reader has moved past another writer's change of the catalogue, after making its own.
+// The transaction cannot commit then, and the two changes may contradict each other.
+func (r *Reader) Overtaken() bool {
+	e, err := r.View.Get([]byte(CatalogKey))
+	return err == nil && r.Writes[CatalogKey] != nil && e.Seq > r.catalogVersion()
 }
 
-// Update returns what [ReadCatalog] would after the statement, if that has changed only permanent tables, and c is still
-// the catalogue from before it. Otherwise it returns nil.
-func (d Definitions) Update(c *Catalog, r *Reader) *Catalog {
-	if c == nil || c != d.catalog {
-		return nil
+// Updated returns what [ReadCatalog] would for r, which differs from the source of c at most in some keys.
+// The transaction does not come to depend on what it reads.
+func (c *Catalog) Updated(r *Reader, keys []string) (*Catalog, error) {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return strings.HasPrefix(key, CounterPrefix) })
+	if len(keys) == 0 {
+		return c, nil
 	}
-	next, changed, seen := c.Clone(), &Catalog{Counters: c.Counters, Tables: map[string]*Table{}}, 0
-	for key, w := range r.Writes {
-		was := d.written[key]
-		if was != nil {
-			seen++
-		}
-		switch {
-		case was == w || !strings.HasPrefix(key, "/"):
-		case key != CatalogKey && !strings.HasPrefix(key, TablePrefix):
-			return nil
-		case w.Deleted:
-			name := strings.Trim(key[len(TablePrefix):], `"' `)
-			if string(DocKey(TablePrefix, name)) != key {
-				return nil
-			}
-			delete(next.Tables, name)
-		case changed.read(key, w.Text, 0, map[any]bool{}) != nil:
-			return nil
-		}
+	next, stale := c.Clone(), map[string]bool{}
+	for _, key := range keys {
+		next.forget(key, stale)
 	}
-	for name, t := range changed.Tables {
-		if next.Tables[name] = t; t.Temporary() {
-			return nil
-		}
-		for i := range t.Columns {
-			if column := &t.Columns[i]; c.Enums[column.Enum] != nil {
-				column.Typ.Kind, column.Typ.Def = types.Enum, c.Enums[column.Enum].Typ.Def
+	return next.readAll(r, func(yield func(Item, error) bool) {
+		for _, key := range slices.Sorted(maps.Keys(stale)) {
+			it, there, err := r.Peek([]byte(key))
+			absent := err == nil && !there
+			if !absent && !yield(it, err) {
+				return
 			}
 		}
+	})
+}
+
+// forget removes the document at a key, and the definitions that are linked to it. It adds their keys to stale.
+func (c *Catalog) forget(key string, stale map[string]bool) {
+	if stale[key] {
+		return
 	}
-	if next.Counters = changed.Counters; seen < len(d.written) {
+	stale[key] = true
+	if key == CatalogKey {
+		c.Counters = Counters{}
+	}
+	if f := c.byKey.Get(key); f != nil {
+		c.Remove(f.prefix, f.name)
+	}
+	for _, user := range c.linkedTo(key) {
+		c.forget(user, stale)
+	}
+}
+
+// Advanced returns the catalogue at w, if c is that of the earlier position since. It returns nil if the view cannot
+// list what has changed, and after an error, which is left to [ReadCatalog] to report.
+func (c *Catalog) Advanced(since uint64, w View) *Catalog {
+	now, local := w.(stored)
+	if !local || since > w.Seq() {
 		return nil
 	}
+	then, err := now.View.At(since)
+	if err != nil {
+		return nil
+	}
+	var keys []string
+	from, to := CatalogKeys()
+	for e, err := range now.ListChanged(then, graven.Query{From: from, To: to, Deleted: true}) {
+		if err != nil {
+			return nil
+		}
+		keys = append(keys, string(e.Key))
+	}
+	next, _ := c.Updated(&Reader{View: w}, keys)
 	return next
+}
+
+// Layered is a view that has temporary objects on top of the ledger.
+type Layered interface {
+	// Layers returns the view of the ledger alone, and the temporary keys in [CatalogKeys].
+	Layers() (ledger View, temporary []string)
+}
+
+// Layers is [Layered.Layers] for any view. It also leaves out early writes, which hold no definitions.
+func Layers(w View) (ledger View, temporary []string) {
+	if o, is := w.(*overlay); is {
+		w = o.View
+	}
+	if l, is := w.(Layered); is {
+		return l.Layers()
+	}
+	return w, nil
 }

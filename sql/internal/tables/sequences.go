@@ -30,8 +30,8 @@ func (q *Sequence) CounterKey() []byte { return fmt.Appendf(nil, "%s%d ", Counte
 
 // SequenceOf finds the sequence of a column; nil: it has none.
 func (c *Catalog) SequenceOf(t *Table, column int) *Sequence {
-	for _, q := range c.Sequences {
-		if q.Table == t.Identity() && q.Column == column {
+	for _, q := range c.SequencesOf(t) {
+		if q.Column == column {
 			return q
 		}
 	}
@@ -44,14 +44,7 @@ func (q *Sequence) Typ() types.Type {
 }
 
 // TableNumbered finds a table by its number or its identity; nil: there is none.
-func (c *Catalog) TableNumbered(n int64) *Table {
-	for _, t := range c.Tables {
-		if t.Number == n || t.Identity() == n {
-			return t
-		}
-	}
-	return nil
-}
+func (c *Catalog) TableNumbered(n int64) *Table { return Numbered[*Table](c, n) }
 
 // Take takes up to n numbers from the counter, and says how many those are.
 func (q *Sequence) Take(r *Reader, n int64) (first, taken int64, err error) {

@@ -126,6 +126,15 @@ func (v view) In(space byte) tables.View {
 	return view{View: v.View.In(space), store: v.store}
 }
 
+// Layers implements [tables.Layered].
+func (v view) Layers() (ledger tables.View, temporary []string) {
+	from, to := tables.CatalogKeys()
+	for e := range v.own(graven.Query{From: from, To: to}) {
+		temporary = append(temporary, string(e.Key))
+	}
+	return v.View, temporary
+}
+
 func (v view) Get(key []byte) (graven.Entry, error) {
 	if !tables.IsTemporary(key) {
 		return v.View.Get(key)
