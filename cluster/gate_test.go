@@ -157,6 +157,26 @@ func TestSenderAndLeaderBothAskTheGate(t *testing.T) {
 	})
 }
 
+func TestGateIsAskedForEachTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := disguise(3, "0.3.0")
+		l := begin(t, 77, d.options, "", "", "")
+		time.Sleep(5 * time.Second)
+		l.put(l.node(0), "main", "key", "v")
+		define := func(table string) error {
+			return putIn(t.Context(), l.replica(l.machines[0]), record.SpaceSQL, "/table '"+table+" ", `{"indexes":[{"postgresRegexps":true}]}`)
+		}
+		for _, release := range []string{"0.3.0", "0.2.0"} {
+			d.set(3, release)
+			if err := define("first"); err != nil {
+				t.Errorf("the first table beside %s: %v", release, err)
+			}
+		}
+		expectRefusal(t, define("second"), graven.ErrReadOnly, "node3 runs 0.2.0")
+		l.stop()
+	})
+}
+
 func TestReleasesAreRememberedOverRestarts(t *testing.T) {
 	for release, admitted := range map[string]bool{"0.2.0": false, "0.3.0": true, string(formatgate.Current): true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -34,7 +34,9 @@ func (rep *replication) admitRequest(r *Request) error {
 		if err != nil {
 			return err
 		}
-		features = append(features, formatgate.OfPut(&r.Ops[i], value)...)
+		for _, f := range formatgate.OfPut(&r.Ops[i], value) {
+			features = append(features, f.At(r.Ops[i].Key))
+		}
 	}
 	return rep.admitNew(features)
 }

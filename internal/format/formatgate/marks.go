@@ -18,6 +18,23 @@ type Mark struct {
 	Test func(value []byte) bool
 	// Unsure says that such a vault only may have the feature. To know it would take all its data, or the older release.
 	Unsure bool
+	// PerKey says that an older release loses only the use of each key that has the mark, such as one table.
+	PerKey bool
+}
+
+func perKey(m *Mark) *Mark {
+	m.PerKey = true
+	return m
+}
+
+// At returns the feature as a write of one key needs it. With [Mark.PerKey], a vault has it only if that key has.
+func (f *Feature) At(key []byte) *Feature {
+	if f.Mark == nil || !f.Mark.PerKey {
+		return f
+	}
+	narrow, mark := *f, *f.Mark
+	narrow.Mark, mark.Prefix, mark.Exact = &mark, string(key), true
+	return &narrow
 }
 
 // MaxMarked bounds the values that are read for a [Mark], in bytes. No definition or grant is larger.
