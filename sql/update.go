@@ -28,6 +28,7 @@ type search struct {
 // that stand for tables.
 func (b *planner) found(c *change, q *search, pinned []*bind.Common) error {
 	s := &bind.Scope{Target: true, With: pinned}
+	s.Changes(q.from, q.where, q.set)
 	before := ""
 	if q.with != nil {
 		var err error

@@ -53,7 +53,9 @@ func (g *generator) comparison(s scope, depth int) *Node {
 		return g.pattern(s)
 	case n < 89:
 		return g.rowComparison(c, g.anyColumn(s))
-	case n < 92:
+	case n < 91:
+		return truth(pick(g, "true", "false", "NULL::bool", "1 = 0", "random() < 2"))
+	case n < 93:
 		return truth(x, " IS", g.not(), " DISTINCT FROM ", given())
 	}
 	return truth(x, g.operator(), g.expression(s, g.kin(c.family), depth))
@@ -106,6 +108,10 @@ func (g *generator) rowComparison(columns ...column) *Node {
 }
 
 func (g *generator) subqueryCondition(outer scope, depth int) *Node {
+	if g.percent(10) {
+		q, _ := g.query(outer, depth, false)
+		return truth(g.not(), " EXISTS (", q, ")")
+	}
 	from, s := g.from(outer, pick(g, 1, 1, 1, 2), depth)
 	if g.percent(35) {
 		return truth(g.not(), " EXISTS (SELECT FROM ", from, " WHERE ", g.link(s, outer, false), ")")

@@ -67,7 +67,7 @@ func (g *generator) columnOf(s scope, family string) *Node {
 var operations = map[string][]string{
 	"int": {
 		"(<int> + 1)", "(<int> % 3)", "abs(<int>)", "(<int> - <int>)", "(<int> / 2)", "(10 / nullif(<int>, 0))", "length(<text>)", "(<bool>)::int",
-		"(<array>)[1]", "(<array>)[<int> % 4]", "cardinality(<array>)", "num_nulls(<int>)", "(<int>)::bigint",
+		"(<array>)[1]", "(<array>)[<int> % 4]", "cardinality(<array>)", "num_nulls(<int>)", "(<int>)::bigint", "(<int> + floor(random())::int)",
 	},
 	"numeric":  {"(<int> * 1.0)", "(- <numeric>)", "round(<numeric>)", "(<int>)::numeric", "(<numeric> + <int>)", "round(<numeric> % 100 / 2, 4)"},
 	"float":    {"(- <float>)", "(<numeric>)::float8", "(<int>)::float8", "(<float> + <int>)", "(<float> / 2)"},

@@ -64,6 +64,9 @@ func (g *generator) query(outer scope, depth int, top bool) (*Node, scope) {
 	rest := seq(" FROM ", from)
 	if outer != nil {
 		rest = seq(rest, optional(" WHERE ", g.link(s, outer, false)))
+	} else if g.room > 0 && g.percent(8) {
+		more, added := g.from(nil, pick(g, 1, 1, 2), depth)
+		rest, s = seq(rest, optional(", ", more), " WHERE ", g.link(added, s, false)), append(s, added...)
 	} else if g.percent(65) {
 		rest = seq(rest, optional(" WHERE ", g.condition(s, pick(g, depth, 1))))
 	}

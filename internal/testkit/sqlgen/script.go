@@ -97,7 +97,7 @@ func (g *generator) add(kind Kind, sql *Node) *Step {
 func (g *generator) setUp() {
 	g.add(Setup, seq("SET TIME ZONE '", pick(g, "UTC", "Europe/Berlin", "America/Sao_Paulo"), "'"))
 	rare := func() string {
-		return pick(g, "float", "time", "time", "bool", "interval", "uuid", "jsonb", "array", "array", "enum", "bytea", "inet")
+		return pick(g, "float", "time", "time", "bool", "interval", "uuid", "jsonb", "array", "array", "enum", "bytea", "inet", "clock")
 	}
 	first, second := rare(), rare()
 	puts, postgres := g.fillLedger()

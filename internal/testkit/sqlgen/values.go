@@ -20,6 +20,7 @@ var families = map[string][]string{
 	"enum":     {"mood"},
 	"bytea":    {"bytea"},
 	"inet":     {"inet"},
+	"clock":    {"time", "time(0)"},
 }
 
 // values has few for each type, so that many are equal. They include equal values with different texts, values whose
@@ -32,12 +33,14 @@ var values = map[string][]string{
 	"numeric(8,2)": {"0", "1", "1.5", "2", "9", "10", "100", "-1", "NaN"},
 	"float8":       {"0", "-0", "1", "1.5", "2", "0.1", "10", "NaN", "Infinity", "-Infinity", "9007199254740992"},
 	"real":         {"0", "1", "1.5", "2", "0.1", "NaN", "Infinity"},
-	"text":         {"", "a", "a", "A", "a ", "ab", "b", "1", "1.0", "10", "2", "é", "a~", "a%", " ~ ", "NaN", "r1.c1", "it's long"},
+	"text":         {"", "a", "a", "A", "a ", "ab", "b", "1", "1.0", "10", "2", "é", "a~", "a%", " ~ ", "NaN", "r1.c1", "a!", "a\t", "it's long"},
 	"varchar(5)":   {"", "a", "A", "a ", "ab", "b", "1", "2"},
-	"char(3)":      {"", "a", "A", "ab", "b", "1"},
+	"char(3)":      {"", "a", "A", "a ", "ab", "b", "1"},
 	"date":         {"2024-03-30", "2024-03-31", "2024-04-01", "2024-10-27", "1999-12-31", "0044-03-15 BC", "infinity", "-infinity"},
 	"timestamp":    {"2024-03-31", "2024-03-31 02:30", "2024-03-30 23:00", "2024-10-27 02:30", "2024-04-01", "1999-12-31 12:00", "infinity", "-infinity"},
 	"timestamptz":  {"2024-03-31 00:00Z", "2024-03-31 01:30Z", "2024-03-30 23:00Z", "2024-10-27 00:30Z", "2024-10-27 01:30Z", "infinity", "-infinity"},
+	"time":         {"00:00", "09:00", "09:00:00.5", "10:00", "24:00"},
+	"time(0)":      {"00:00", "09:00", "09:00:00.4", "09:00:01"},
 	"bool":         {"t", "f"},
 	"interval":     {"0", "1 day", "24:00", "1 mon", "30 days", "-1 day", "02:00"},
 	"uuid":         {"00000000-0000-0000-0000-000000000001", "a0000000-0000-0000-0000-000000000000", "ffffffff-ffff-ffff-ffff-ffffffffffff"},
@@ -92,6 +95,9 @@ func (g *generator) untyped(typ string, nulls int) *Node {
 func (g *generator) literal(family string) *Node {
 	if family == "int" && g.percent(50) {
 		return as(family, pick(g, 0, 1, 1, 2, 2, 3, 4, 5, 10))
+	}
+	if family == "text" && g.percent(2) {
+		return as(family, "repeat('a', 1500)") // longer than any key
 	}
 	typ := pick(g, families[family]...)
 	return as(family, g.untyped(typ, 6), "::", typ)

@@ -37,8 +37,12 @@ func (g *generator) write() *Node {
 	}
 	g.room--
 	target, s := g.withAlias(seq(t.name), t.columns)
+	if n < 34 {
+		return seq("INSERT INTO ", t.name, " SELECT id + ", 1000*len(g.steps), ", ", t.columns[1:].names(""), " FROM ", target,
+			" WHERE id < 4 AND ", g.condition(s, 1), " ON CONFLICT DO NOTHING RETURNING *")
+	}
 	head, word := seq("UPDATE ", target, " SET ", c.name, " = ", g.storable(t, c)), " FROM "
-	if n < 40 && !t.unique { // the rows move within the indexes that may find them
+	if n < 44 && !t.unique { // the rows move within the indexes that may find them
 		head = seq("UPDATE ", target, " SET int_1 = (", s[1].node(), " + 1) % 11")
 	} else if n >= 75 {
 		head, word = seq("DELETE FROM ", target), " USING "

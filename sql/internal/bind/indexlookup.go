@@ -47,6 +47,15 @@ type whereFacts struct {
 	low, high map[string]*Node   // likewise: bounds
 }
 
+// factKey names an expression in whereFacts. A cast that changes no value keeps the key of a node, but may change how a
+// literal is read: 'a ' as a char(n) is not that text, and '0.1' as a real is not that double precision.
+func factKey(n *Node) string {
+	if n.Typ.Kind == types.Padded || n.Typ.Kind == types.Float4 {
+		return n.Key + "::" + n.Typ.Plain().String()
+	}
+	return n.Key
+}
+
 // indexConditions returns conditions for the engine, each beginning with AND, that let it use computed indexes.
 func (b *Binder) indexConditions(where syntax.Expr, s *Scope) (text string, err error) {
 	if !slices.ContainsFunc(s.Relations, func(r *Relation) bool { return r.Indexed != nil }) {
@@ -60,7 +69,7 @@ func (b *Binder) indexConditions(where syntax.Expr, s *Scope) (text string, err 
 		if r.Indexed == nil || r.outer { // a row of NULLs from an outer join is in no index
 			continue
 		}
-		fixed := func(a *Attribute) bool { return facts.equals[a.node(0).Key] != nil }
+		fixed := func(a *Attribute) bool { return facts.equals[factKey(a.node(0))] != nil }
 		if len(r.key) > 0 && !slices.ContainsFunc(r.key, func(a *Attribute) bool { return !fixed(a) }) {
 			continue // the primary key finds the row
 		}
@@ -129,7 +138,7 @@ func (f whereFacts) note(op string, operands []*Node) {
 	if op == "" || slices.ContainsFunc(operands[1:], func(n *Node) bool { return !n.Settled() || n.Wild || n.Volatile }) {
 		return
 	}
-	switch key, values := operands[0].Key, operands[1:]; op {
+	switch key, values := factKey(operands[0]), operands[1:]; op {
 	case "=":
 		f.equals[key] = values[0]
 	case "among":
@@ -198,19 +207,19 @@ func (b *Binder) knownKeys(m indexMeaning, facts whereFacts) (search IndexSearch
 	for _, condition := range m.Conditions {
 		// An expression that compares with something is not NULL, so WHERE need not say that.
 		if !slices.Contains(facts.holds, condition) && !slices.ContainsFunc(m.Keys, func(k *Node) bool {
-			return facts.compares(k.Key) && condition == "("+b.Emit(k)+" IS NOT NULL)"
+			return facts.compares(factKey(k)) && condition == "("+b.Emit(k)+" IS NOT NULL)"
 		}) {
 			return search
 		}
 	}
 	for _, k := range m.Keys {
-		if equal := b.asKeys(k, facts.equals[k.Key]); equal != nil {
+		if equal := b.asKeys(k, facts.equals[factKey(k)]); equal != nil {
 			search.Equal = append(search.Equal, equal...)
 			continue
 		}
 		// One bound alone may select most rows, which are faster to read from the table.
-		if search.Next = b.asKeys(k, facts.among[k.Key]...); search.Next == nil && k.Typ.Kind != types.Enum {
-			search.Next, search.Between = b.asKeys(k, facts.low[k.Key], facts.high[k.Key]), true
+		if search.Next = b.asKeys(k, facts.among[factKey(k)]...); search.Next == nil && k.Typ.Kind != types.Enum {
+			search.Next, search.Between = b.asKeys(k, facts.low[factKey(k)], facts.high[factKey(k)]), true
 		}
 		break
 	}

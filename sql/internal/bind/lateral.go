@@ -32,6 +32,15 @@ func (b *Binder) Position(x syntax.Expr, s *Scope) (*Node, error) {
 	return b.typed(n)
 }
 
+// Changes tells a scope the parts of its UPDATE or DELETE, for [Scope.Asks].
+func (s *Scope) Changes(from []syntax.From, where syntax.Expr, set []syntax.Assign) {
+	sel := &syntax.Select{From: from, Where: where}
+	for _, a := range set {
+		sel.Items = append(sel.Items, syntax.Item{Expr: a.Value})
+	}
+	s.query = &syntax.Query{Body: sel}
+}
+
 // Asks reports whether the SELECT of a scope names a matching column that can only be meant to be one of f.
 func (s *Scope) Asks(f *syntax.TableRef, match func(column string) bool) (found bool) {
 	if s.query == nil {
