@@ -60,8 +60,8 @@ func New(o Options) (*Engine, error) {
 	e := &Engine{Memory: Room{most: maxMemory}, disk: disk, items: map[int64]any{}}
 	errs := []error{
 		err,
-		e.driver.RegisterDeterministicScalarFunction("x", -1, e.call),
-		e.driver.RegisterScalarFunction("v", -1, e.call),
+		e.driver.RegisterFunction("x", &sqlite.FunctionImpl{NArgs: -1, Scalar: e.call, VolatileArgs: true, Deterministic: true}),
+		e.driver.RegisterFunction("v", &sqlite.FunctionImpl{NArgs: -1, Scalar: e.call, VolatileArgs: true}),
 		e.driver.RegisterModule("t", module{e}),
 	}
 	for name, make := range o.Aggregates {
@@ -93,6 +93,7 @@ func (e *Engine) item(n int64) any {
 type call struct {
 	conn *Conn
 	do   Func
+	last lastTexts
 }
 
 // call answers x(number, args…) and v(number, args…). SQLite may call the first less often than once a row.
@@ -103,6 +104,7 @@ func (e *Engine) call(_ *sqlite.FunctionContext, args []driver.Value) (v driver.
 		return nil, fmt.Errorf("there is no function %v", args[0])
 	}
 	defer c.conn.guard(&err)
+	c.own(args)
 	v, err = c.do(args[1:])
 	if text, ok := v.(string); ok && len(text) > longValue {
 		if c.conn.made += len(text); c.conn.made > maxRow {
@@ -177,7 +179,7 @@ func (c *Conn) guard(err *error) {
 
 // Func gives a function a number, by which statements of this connection call it: x(N, …). Of equal arguments it
 // must make equal values; one that does not is called as v(N, …).
-func (c *Conn) Func(f Func) int64 { return c.add(&call{c, f}) }
+func (c *Conn) Func(f Func) int64 { return c.add(&call{conn: c, do: f}) }
 
 // Table makes a table that statements of this connection can read, and returns its name. columns are their
 // names, each maybe with COLLATE.

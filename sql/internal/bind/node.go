@@ -205,13 +205,19 @@ func (b *Binder) Emit(n *Node) string {
 
 // engineFunc makes a closure of type t a function over the engine's values of its leaves.
 func (b *Binder) engineFunc(t types.Type, run func(in []any) (any, error), leaves []*Node) engine.Func {
-	m, kinds := b.host.Made(), typesOf(leaves)
+	m, from, to := b.host.Made(), make([]conversion, len(leaves)), b.conversion(t, ToEngine)
+	for i, l := range leaves {
+		from[i] = b.conversion(l.Typ, FromEngine)
+	}
 	return func(args []driver.Value) (driver.Value, error) {
 		defer m.forget(m.bytes)
 		in := make([]any, len(args))
 		for i, a := range args {
-			var err error
-			if in[i], err = m.keep(m.bytes, FromEngine(kinds[i], a), nil); err != nil {
+			var reused bool
+			if in[i], reused = from[i](a); reused {
+				continue
+			}
+			if _, err := m.keep(m.bytes, in[i], nil); err != nil {
 				return nil, err
 			}
 		}
@@ -219,12 +225,19 @@ func (b *Binder) engineFunc(t types.Type, run func(in []any) (any, error), leave
 		if err != nil {
 			return nil, err
 		}
-		return ToEngine(t, v), nil
+		v, _ = to(v)
+		return v, nil
 	}
 }
 
 // closure puts functions that lie in each other together. What the engine has to give them is appended to leaves.
 func (b *Binder) closure(n *Node, leaves *[]*Node) func(in []any) (any, error) {
+	return b.closureIn(n, leaves, false)
+}
+
+// closureIn is closure. inList says that an array or a document is made from the node's value.
+func (b *Binder) closureIn(n *Node, leaves *[]*Node, inList bool) func(in []any) (any, error) {
+	inList = inList || hasElements(n.Typ)
 	switch {
 	case n.IsConst, n.foldsToNull():
 		return func([]any) (any, error) { return n.Value, nil }
@@ -236,10 +249,14 @@ func (b *Binder) closure(n *Node, leaves *[]*Node) func(in []any) (any, error) {
 		if inOrder && a.Volatile { // the engine evaluates all leaves first, so it must evaluate the others too
 			args[i] = leaf(a, leaves)
 		} else {
-			args[i] = b.closure(a, leaves)
+			args[i] = b.closureIn(a, leaves, inList)
 		}
 	}
-	e, m, do, lenient := b.Env, b.host.Made(), n.Do, n.Lenient
+	e, m, do, lenient := b.Env, b.host.Made(), b.byPosition(n), n.Lenient
+	var last *memo
+	if large := inList || slices.ContainsFunc(typesOf(n.args), hasElements); large && !n.Wild && !n.Volatile {
+		last = b.memo(len(args), do)
+	}
 	return func(in []any) (any, error) {
 		values, before := make([]any, len(args)), m.bytes
 		for i, a := range args {
@@ -252,7 +269,15 @@ func (b *Binder) closure(n *Node, leaves *[]*Node) func(in []any) (any, error) {
 		if !lenient && hasNull(values) {
 			return nil, nil
 		}
-		v, err := do(e, values)
+		if last == nil {
+			v, err := do(e, values)
+			return m.keep(before, v, err)
+		}
+		v, reused, err := last.call(e, values)
+		if reused {
+			m.forget(before)
+			return v, nil
+		}
 		return m.keep(before, v, err)
 	}
 }

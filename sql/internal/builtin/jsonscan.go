@@ -79,3 +79,11 @@ func jsonString(quoted string) string {
 	text, _ := types.ReadJSON(quoted).(string)
 	return text
 }
+
+// JSONElements returns the texts of the elements of a JSON array.
+func JSONElements(array string) (list []any) {
+	for part := range jsonParts(array) {
+		list = append(list, part)
+	}
+	return list
+}
