@@ -155,6 +155,8 @@ type cursor struct {
 	is    Cursor
 	end   bool
 	moved int // how often
+
+	long map[int]vtab.Value // the long texts of this row: SQLite asks again for each row of an inner loop
 }
 
 func (c *cursor) Filter(_ int, plan string, args []vtab.Value) (err error) {
@@ -169,6 +171,7 @@ func (c *cursor) Filter(_ int, plan string, args []vtab.Value) (err error) {
 func (c *cursor) Next() (err error) {
 	defer c.table.conn.guard(&err)
 	c.table.conn.made = 0
+	clear(c.long)
 	if c.moved++; c.moved&1023 == 0 {
 		if err := c.table.conn.ctx.Err(); err != nil {
 			return err
@@ -183,7 +186,17 @@ func (c *cursor) Eof() bool { return c.end }
 
 func (c *cursor) Column(i int) (v vtab.Value, err error) {
 	defer c.table.conn.guard(&err)
-	return c.is.Column(i)
+	if kept, known := c.long[i]; known {
+		return kept, nil
+	}
+	v, err = c.is.Column(i)
+	if text, _ := v.(string); len(text) >= WorthKeeping && err == nil {
+		if c.long == nil {
+			c.long = map[int]vtab.Value{}
+		}
+		c.long[i] = v
+	}
+	return v, err
 }
 
 func (c *cursor) Rowid() (n int64, err error) {

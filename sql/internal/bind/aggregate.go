@@ -187,13 +187,18 @@ func (in *aggregateInputs) where(x syntax.Expr) error {
 func (in *aggregateInputs) expr(x syntax.Expr) (*Node, error) {
 	b := in.binder
 	n, err := b.Expr(x, in.scope)
-	if err != nil || !n.Volatile {
-		return n, err
+	if err != nil {
+		return nil, err
+	}
+	// To group rows, the engine sorts the columns of the arguments: that would be the whole array for each element.
+	sortsArray := in.scope.inside && in.scope.groups != nil && n.Cols != nil && picksByColumn(x)
+	if !n.Volatile && !sortsArray {
+		return n, nil
 	}
 	if in.filter != nil {
 		n = Native(n.Typ, "(CASE WHEN "+b.Emit(in.filter)+" THEN "+b.Emit(n)+" END)", n)
 	}
-	n = b.computed(in.scope.steps, in.step, n)
+	n = b.earlier(in.scope.steps, in.step, n)
 	in.volatile, in.seen, in.values = true, append(in.seen, x), append(in.values, n)
 	return n, nil
 }

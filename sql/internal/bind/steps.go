@@ -72,7 +72,16 @@ func (b *Binder) computed(st *steps, d *definitions, n *Node) *Node {
 	if !n.Volatile {
 		return n
 	}
-	out := Native(n.Typ, st.add(d, b.Emit(n)), n)
+	return b.earlier(st, d, n)
+}
+
+// earlier moves an expression into an earlier step. Equal ones share their value unless they are volatile.
+func (b *Binder) earlier(st *steps, d *definitions, n *Node) *Node {
+	define := st.define
+	if n.Volatile {
+		define = st.add
+	}
+	out := Native(n.Typ, define(d, b.Emit(n)), n)
 	out.Volatile, out.At = false, n.At
 	return out
 }

@@ -152,3 +152,32 @@ func (b *Binder) slice(x *syntax.Call, s *Scope) (*Node, error) {
 		return builtin.Slice(a[0].([]any), bounds), nil
 	}, args...), nil
 }
+
+// picksByColumn reports whether an expression has a subscript, a slice or a -> whose position depends on a column.
+func picksByColumn(x syntax.Expr) (found bool) {
+	position := func(at syntax.Expr) {
+		syntax.Walk(at, func(x any) bool {
+			_, is := x.(*syntax.Column)
+			found = found || is
+			return !found
+		})
+	}
+	syntax.Walk(x, func(x any) bool {
+		switch x := x.(type) {
+		case *syntax.Subscript:
+			position(x.I)
+		case *syntax.Call:
+			for i := 1; x.Slice && i < len(x.Args); i++ {
+				position(x.Args[i])
+			}
+		case *syntax.Binary:
+			if x.Op == "->" || x.Op == "->>" {
+				position(x.R)
+			}
+		case *syntax.Query:
+			return false
+		}
+		return !found
+	})
+	return found
+}
