@@ -194,10 +194,8 @@ func (s *specialOracle) aggregates(typ types.Type) {
 	}
 	if typ.IsNumber() {
 		calls = append(calls, "percentile_cont(ARRAY[0, 0.5, 1]) WITHIN GROUP (ORDER BY x)")
-		for name := range builtin.Statistics {
-			if !builtin.Ordered[name] && !strings.HasPrefix(name, "bit_") {
-				calls = append(calls, name+"(x)")
-			}
+		for name := range builtin.Spreads {
+			calls = append(calls, name+"(x)")
 		}
 	}
 	if typ.Kind == types.Float4 {

@@ -202,11 +202,7 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		}
 	}
 	if builtin.Regressions[name] != nil {
-		pair, err := b.pair(args)
-		if err != nil {
-			return "", bigint, err
-		}
-		return "collect(" + b.Emit(pair) + ")", pair.Typ, nil
+		return b.regressionText(name, args)
 	}
 	switch name {
 	case "count":
@@ -286,23 +282,21 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		return none()
 	}
 	float, numeric := types.Of(types.Float8), types.Of(types.Numeric)
-	if builtin.Statistics[name] != nil {
-		t := numeric
-		if strings.HasPrefix(name, "bit_") {
-			if !a.Typ.IsInteger() {
-				return none()
-			}
-			t = a.Typ.Plain()
-		} else if name == "percentile_cont" || a.Typ.Kind == types.Float4 || a.Typ.Kind == types.Float8 {
-			t = float
-		}
-		a, err := b.Cast(a, t, builtin.Implicitly)
-		if err != nil {
-			return "", t, err
-		}
-		return "collect(" + distinct + b.Ordered(b.asArray(a)) + ")", types.ArrayOf(t), nil
-	}
+	isFloat := a.Typ.Kind == types.Float4 || a.Typ.Kind == types.Float8
 	switch {
+	case strings.HasPrefix(name, "bit_"):
+		if !a.Typ.IsInteger() {
+			return none()
+		}
+		return of(name, a), a.Typ.Plain(), nil
+	case name == "percentile_cont":
+		a, err := b.Cast(a, float, builtin.Implicitly)
+		if err != nil {
+			return "", float, err
+		}
+		return of("collect", b.asArray(a)), types.ArrayOf(float), nil
+	case builtin.Spreads[name] != nil && isFloat:
+		return of(name+"_float", a), float, nil
 	case a.Typ.Kind == types.Float4:
 		if name == "avg" {
 			return of("avg_float", a), float, nil

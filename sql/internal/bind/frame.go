@@ -75,7 +75,8 @@ func (b *Binder) frame(w *syntax.Window, order []*Node, s *Scope, at int) (strin
 		before, after, _ := strings.Cut(rest, "?")
 		text, rest = text+before+b.Emit(n), after
 	}
-	return text + rest, nil
+	// With any EXCLUDE, the engine reads the whole frame again for each row.
+	return text + strings.Replace(rest, "exclude no others", "", 1), nil
 }
 
 // rangeKey prepares the sort key of a RANGE frame, to which the engine adds offsets. A date becomes a timestamp, and an

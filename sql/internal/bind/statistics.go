@@ -14,9 +14,6 @@ import (
 // are arguments that are the same for all rows: the fraction of a percentile.
 func (b *Binder) statistic(x *syntax.Call, list *Node, direct []syntax.Expr, s *Scope) (*Node, error) {
 	name := x.Name.Name
-	if builtin.Regressions[name] != nil {
-		return regression(name, list), nil
-	}
 	do := builtin.Statistics[name]
 	if do == nil {
 		return list, nil

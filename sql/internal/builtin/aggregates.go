@@ -13,7 +13,7 @@ import (
 )
 
 // Aggregates are those that the engine has not, or has with another meaning.
-var Aggregates = withMoving(map[string]func() engine.Aggregate{
+var Aggregates = withStatistics(withMoving(map[string]func() engine.Aggregate{
 	"sum_int":      func() engine.Aggregate { return &sumInt{} },
 	"sum_numeric":  func() engine.Aggregate { return &sumNumeric{} },
 	"avg_numeric":  func() engine.Aggregate { return &sumNumeric{average: true} },
@@ -31,7 +31,7 @@ var Aggregates = withMoving(map[string]func() engine.Aggregate{
 	"jsonb_agg":        gathering(false, true),
 	"json_object_agg":  gathering(true, false),
 	"jsonb_object_agg": gathering(true, true),
-})
+}))
 
 // sumInt adds whole numbers up to a bigint.
 type sumInt struct {
@@ -99,24 +99,41 @@ func (s *sumNumeric) add(v driver.Value, sign int64) (err error) {
 		if d, err = types.ParseNumeric(x); err != nil {
 			return err
 		}
-		if !d.IsFinite() {
-			s.special[d.Sign()+1] += sign
-			break
-		}
-		i := slices.IndexFunc(s.scales, func(c scaleCount) bool { return c.scale == d.Scale() })
-		if i < 0 {
-			i, s.scales = len(s.scales), append(s.scales, scaleCount{scale: d.Scale()})
-		}
-		s.scales[i].n += sign
-		if sign < 0 {
-			d = d.Neg()
-		}
-		s.sum, err = s.sum.Add(d)
+		return s.addDecimal(d, sign)
 	default:
 		return nil
 	}
 	s.n += sign
 	return err
+}
+
+func (s *sumNumeric) addDecimal(d types.Decimal, sign int64) (err error) {
+	s.n += sign
+	if !d.IsFinite() {
+		s.special[d.Sign()+1] += sign
+		return nil
+	}
+	i := slices.IndexFunc(s.scales, func(c scaleCount) bool { return c.scale == d.Scale() })
+	if i < 0 {
+		i, s.scales = len(s.scales), append(s.scales, scaleCount{scale: d.Scale()})
+	}
+	s.scales[i].n += sign
+	if sign < 0 {
+		d = d.Neg()
+	}
+	s.sum, err = s.sum.Add(d)
+	return err
+}
+
+// scaled returns sum with the scale of the values that are still in it.
+func (s *sumNumeric) scaled() types.Decimal {
+	scale := 0
+	for _, c := range s.scales {
+		if c.n > 0 {
+			scale = max(scale, c.scale)
+		}
+	}
+	return s.sum.Round(scale)
 }
 
 func (s *sumNumeric) Add(args []driver.Value) error    { return s.add(args[0], 1) }
@@ -133,13 +150,7 @@ func (s *sumNumeric) Value() (driver.Value, error) {
 	case positive:
 		return "Infinity", nil
 	}
-	scale := 0
-	for _, c := range s.scales {
-		if c.n > 0 {
-			scale = max(scale, c.scale)
-		}
-	}
-	sum, err := s.sum.Round(scale).Add(types.DecimalOf(s.small))
+	sum, err := s.scaled().Add(types.DecimalOf(s.small))
 	if err == nil && s.average {
 		sum, err = sum.Div(types.DecimalOf(s.n))
 	}
@@ -159,15 +170,8 @@ type sumFloat struct {
 }
 
 func (s *sumFloat) Add(args []driver.Value) error {
-	var f float64
-	switch x := args[0].(type) {
-	case int64:
-		f = float64(x)
-	case float64:
-		f = x
-	case string: // EngineNaN
-		f = math.NaN()
-	default:
+	f, there := engineFloat(args[0])
+	if !there {
 		return nil
 	}
 	sum := s.sum + f

@@ -168,6 +168,9 @@ func (s *sumInterval) add(v driver.Value, sign int64) error {
 	}
 	change := s.sum.Plus
 	if sign < 0 {
+		if i.(types.Interval).InfinitySign() != 0 {
+			return errRemove
+		}
 		change = s.sum.Minus
 	}
 	if i, err = change(i.(types.Interval)); err != nil {

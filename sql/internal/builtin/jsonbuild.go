@@ -74,10 +74,7 @@ func (g *gather) Add(args []driver.Value) error {
 
 func (g *gather) Kept() int { return g.size }
 
-func (g *gather) Remove([]driver.Value) error {
-	g.parts = g.parts[1:]
-	return nil
-}
+func (g *gather) Remove([]driver.Value) error { return errRemove }
 
 func (g *gather) Value() (driver.Value, error) {
 	if g.parts == nil {

@@ -24,9 +24,9 @@ func withMoving(all map[string]func() engine.Aggregate) map[string]func() engine
 	return all
 }
 
-// moving keeps the rows of a frame, and starts over when one has left it. Subtracting a floating-point number from a
-// sum would leave its rounding error behind. Rows are added only when the value is asked for, since the engine may add
-// the next row before it removes the oldest, and the two together might overflow.
+// moving keeps the rows of a frame, and starts over when one leaves that the aggregate cannot remove. Subtracting a
+// floating-point number from a sum would leave its rounding error behind. Rows are added only when the value is asked
+// for, since the engine may add the next row before it removes the oldest, and the two together might overflow.
 type moving struct {
 	start func() engine.Aggregate
 	rows  [][]driver.Value
@@ -62,10 +62,16 @@ func (m *moving) Add(args []driver.Value) error {
 }
 
 func (m *moving) Remove([]driver.Value) error {
-	if len(m.rows) > 0 {
-		m.size -= rowSize(m.rows[0])
-		m.rows[0], m.rows, m.state = nil, m.rows[1:], nil
+	if len(m.rows) == 0 {
+		return nil
 	}
+	if m.added > 0 && m.state.Remove(m.rows[0]) == nil {
+		m.added--
+	} else {
+		m.state, m.added = nil, 0
+	}
+	m.size -= rowSize(m.rows[0])
+	m.rows[0], m.rows = nil, m.rows[1:]
 	return nil
 }
 

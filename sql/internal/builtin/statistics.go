@@ -12,11 +12,6 @@ import (
 // Statistics are the aggregates that are computed of all values of a group at once: values are never NULL, and there is
 // at least one. t is their type, and that of the answer.
 var Statistics = map[string]func(t types.Type, values, direct []any) (any, error){
-	"bit_and": bits(func(a, b int64) int64 { return a & b }),
-	"bit_or":  bits(func(a, b int64) int64 { return a | b }),
-	"bit_xor": bits(func(a, b int64) int64 { return a ^ b }),
-	"var_pop": spread(false, false), "var_samp": spread(true, false), "variance": spread(true, false),
-	"stddev_pop": spread(false, true), "stddev_samp": spread(true, true), "stddev": spread(true, true),
 	"percentile_cont": func(_ types.Type, values, direct []any) (any, error) {
 		at := direct[0].(float64) * float64(len(values)-1)
 		low, high := values[int(math.Floor(at))].(float64), values[int(math.Ceil(at))].(float64)
@@ -61,96 +56,11 @@ func WholeNumbers(m Registry) {
 	}
 }
 
-func bits(join func(a, b int64) int64) func(t types.Type, values, direct []any) (any, error) {
-	return func(_ types.Type, values, _ []any) (any, error) {
-		n := values[0].(int64)
-		for _, v := range values[1:] {
-			n = join(n, v.(int64))
-		}
-		return n, nil
-	}
-}
-
-// spread is the variance of values, or its root. Of a sample it is divided by one less.
-func spread(sample, root bool) func(t types.Type, values, direct []any) (any, error) {
-	return func(t types.Type, values, _ []any) (any, error) {
-		n := int64(len(values))
-		by := n
-		if sample {
-			by--
-		}
-		if by == 0 {
-			return nil, nil
-		}
-		if t.Kind == types.Numeric {
-			return exactSpread(values, n, by, root)
-		}
-		var sum, squares float64 // Youngs and Cramer: as PostgreSQL does it
-		for i, v := range values {
-			x, n := v.(float64), float64(i+1)
-			if sum += x; !IsFinite(x) {
-				return math.NaN(), nil
-			}
-			if i > 0 {
-				d := x*n - sum
-				squares += d * d / (n * (n - 1))
-			}
-		}
-		v := squares / float64(by)
-		if root {
-			v = math.Sqrt(v)
-		}
-		if math.IsInf(sum, 0) {
-			v = sum
-		}
-		return Finite(v)
-	}
-}
-
-func exactSpread(values []any, n, by int64, root bool) (any, error) {
-	var sum, squares types.Decimal
-	for _, v := range values {
-		d := v.(types.Decimal)
-		if !d.IsFinite() {
-			return asNumeric(math.NaN(), nil)
-		}
-		square, err := d.Mul(d)
-		if err != nil {
-			return nil, err
-		}
-		if sum, err = sum.Add(d); err != nil {
-			return nil, err
-		}
-		if squares, err = squares.Add(square); err != nil {
-			return nil, err
-		}
-	}
-	sum, err := sum.Mul(sum)
-	if err != nil {
-		return nil, err
-	}
-	if squares, err = squares.Mul(types.DecimalOf(n)); err != nil {
-		return nil, err
-	}
-	d, err := squares.Sub(sum)
-	if err != nil || d.Sign() <= 0 {
-		return types.DecimalOf(0), err
-	}
-	all, err := types.DecimalOf(n).Mul(types.DecimalOf(by))
-	if err != nil {
-		return nil, err
-	}
-	if d, err = d.Div(all); err != nil || !root {
-		return d, err
-	}
-	return squareRoot(d)
-}
-
 // squareRoot has as many digits behind the point as d.
-func squareRoot(d types.Decimal) (any, error) {
+func squareRoot(d types.Decimal) (types.Decimal, error) {
 	digits, ok := new(big.Int).SetString(strings.Replace(d.String(), ".", "", 1), 10)
 	if !ok {
-		return nil, sqlstate.New(sqlstate.Internal, "%s is not a number", d)
+		return d, sqlstate.New(sqlstate.Internal, "%s is not a number", d)
 	}
 	digits.Mul(digits, new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(d.Scale())), nil))
 	root := new(big.Int).Sqrt(digits)
