@@ -130,6 +130,8 @@ type Scope struct {
 	ordered   bool       // the SELECT has an ORDER BY
 	filter    bool       // in a WHERE or ON condition
 	recursion *recursion // the query whose recursive term the SELECT is; nil: none
+
+	condition syntax.Expr // the whole WHERE or ON, if filter is true
 }
 
 // visible is a column of a FROM: that of a table, or what USING and NATURAL have made of two.

@@ -167,6 +167,7 @@ func (b *Binder) Condition(x syntax.Expr, s *Scope, where string) (*Node, error)
 	if where != "" {
 		same := *s
 		same.NoAggs, same.NoWindows, same.sets, same.filter = where, where, false, true
+		same.condition = x
 		in = &same
 	}
 	n, err := b.Expr(x, in)
