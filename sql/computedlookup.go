@@ -16,26 +16,31 @@ func (it tableAt) lookup(x *tables.Index, search bind.IndexSearch) builtin.Funct
 		if err != nil {
 			return nil, err
 		}
-		s := sessionOf(e)
-		c := &cursor{source: &source{table: it.table}, reader: s.readers[it.slot], index: x.Number, skip: len(x.Keys)}
-		var keys []any
-		for _, span := range spans {
-			for entry, err := range c.reader.Scan(span.From, span.To, false) {
-				if err == nil {
-					err = s.tick()
-				}
-				if err != nil {
-					return nil, err
-				}
-				key, err := c.rowKey(entry)
-				if err != nil {
-					return nil, err
-				}
-				keys = append(keys, string(key))
-			}
-		}
-		return builtin.Each(keys), nil
+		keys, err := it.rowKeys(sessionOf(e), x, spans)
+		return builtin.Each(keys), err
 	}
+}
+
+// rowKeys returns the keys of the rows that some ranges of such an index name, as strings.
+func (it tableAt) rowKeys(s *Session, x *tables.Index, spans []tables.Span) ([]any, error) {
+	c := &cursor{source: &source{table: it.table}, reader: s.readers[it.slot], index: x.Number, skip: len(x.Keys)}
+	var keys []any
+	for _, span := range spans {
+		for entry, err := range c.reader.Scan(span.From, span.To, false) {
+			if err == nil {
+				err = s.tick()
+			}
+			if err != nil {
+				return nil, err
+			}
+			key, err := c.rowKey(entry)
+			if err != nil {
+				return nil, err
+			}
+			keys = append(keys, string(key))
+		}
+	}
+	return keys, nil
 }
 
 // searchSpans returns the ranges of entries that a search with these values covers. Nothing compares with NULL.

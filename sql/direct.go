@@ -28,6 +28,9 @@ type direct struct {
 	limit  *bind.Node // nil: all
 	offset *bind.Node
 	totals []total // in place of items: the query gives one row, see directtotals.go
+
+	partial *partialSearch // in place of the plan, for totals; may be nil
+	narrow  int            // how many of the last runs of the totals have read few rows, up to narrowRuns
 }
 
 // test compares a column with a value that is known before the first row.
@@ -111,7 +114,7 @@ func (b *planner) direct(q *syntax.Query) *direct {
 		}
 		order = append(order, engine.Order{Column: i, Desc: o.Desc})
 	}
-	if !d.choose(order) || !fast.Take(fastpath.Direct) {
+	if !d.choose(order, slices.ContainsFunc(t.Indexes, bind.UsableComputed)) || !fast.Take(fastpath.Direct) {
 		return nil
 	}
 	return d
@@ -177,7 +180,7 @@ func (b *planner) test(d *direct, op string, x, y syntax.Expr, s *bind.Scope) bo
 }
 
 // choose finds the way to the rows; false: in the order that is wanted there is none worth going.
-func (d *direct) choose(order []engine.Order) bool {
+func (d *direct) choose(order []engine.Order, mayUsePartial bool) bool {
 	if !d.source.maySearch() {
 		d.plan = access{}.String()
 		return order == nil
@@ -204,7 +207,7 @@ func (d *direct) choose(order []engine.Order) bool {
 			ordered = c
 		}
 	}
-	if parseAccess(best.Plan).equal == 0 && len(d.tests) > 0 && slices.ContainsFunc(t.Indexes, bind.UsableComputed) {
+	if parseAccess(best.Plan).equal == 0 && len(d.tests) > 0 && mayUsePartial {
 		return false // the engine's plan may use a partial index
 	}
 	d.plan, d.uses = ordered.Plan, ordered.Uses
@@ -264,7 +267,7 @@ func (d *direct) run(ctx context.Context, s *Session, r *tables.Reader, args []a
 		known[i] = bind.ToEngine(t.Columns[d.tests[n].column].Typ, values[n])
 	}
 	if d.totals != nil {
-		return d.runTotals(r, values, known, give)
+		return d.runTotals(r, args, values, known, give)
 	}
 	if slices.Contains(values, nil) || limit == 0 {
 		return nil // nothing compares with NULL

@@ -53,11 +53,14 @@ func (b *planner) totals(d *direct, q *syntax.Query, items []syntax.Item, s *bin
 		list = append(list, t)
 		ends = ends && (call.Name.Name == "min" || call.Name.Name == "max") && s.Relations[0].Columns[t.column].Sorted != ""
 	}
-	if ends || !d.choose(nil) {
+	if ends || !d.choose(nil, false) {
 		return false
 	}
-	if parseAccess(d.plan).index != 0 && slices.ContainsFunc(d.source.table.Indexes, bind.UsableComputed) {
-		return false
+	if a := parseAccess(d.plan); a.index != 0 || a.equal == 0 {
+		if b.partial != nil && a.bounded() { // the engine chooses between two indexes
+			return false
+		}
+		d.partial = b.partial
 	}
 	d.totals = list
 	return true
@@ -138,6 +141,10 @@ func (e *extreme) Add(args []driver.Value) error {
 
 func (e *extreme) Value() (driver.Value, error) { return e.value, nil }
 
+// narrowRuns is the number of narrow runs after which a prepared total stops counting a range of the primary key in
+// advance, which costs as much as reading a few rows.
+const narrowRuns = 16
+
 // totalling is one run of a query of totals.
 type totalling struct {
 	*direct
@@ -147,13 +154,17 @@ type totalling struct {
 }
 
 // runTotals gives the one row of a query of totals. known are the values that its plan uses.
-func (d *direct) runTotals(r *tables.Reader, values []any, known []driver.Value, give func(row []any) error) error {
+func (d *direct) runTotals(r *tables.Reader, args, values []any, known []driver.Value, give func(row []any) error) error {
 	run := &totalling{direct: d, values: values, arg: make([]driver.Value, 1)}
 	run.reset()
 	if !slices.Contains(values, nil) { // nothing compares with NULL
-		if err := run.scan(r, known); err != nil {
+		if err := run.scan(r, args, known); err != nil {
 			return err
 		}
+	}
+	d.narrow = min(d.narrow+1, narrowRuns)
+	if d.source.session.rows > rowsBeforeKeptChunks {
+		d.narrow = 0
 	}
 	row := make([]any, len(d.totals))
 	for i, t := range d.totals {
@@ -174,26 +185,30 @@ func (t *totalling) reset() {
 }
 
 // scan adds all rows: column by column where the ledger alone has them, otherwise through a cursor.
-func (t *totalling) scan(r *tables.Reader, known []driver.Value) error {
+func (t *totalling) scan(r *tables.Reader, args []any, known []driver.Value) error {
+	if t.partial != nil {
+		return t.scanPartial(r, args)
+	}
 	table, s, a := t.source.table, t.source.session, parseAccess(t.plan)
 	_, keys, err := keySpan(table, a, known)
 	if err != nil {
 		return err
 	}
 	if a.single(table, known) || string(keys.From) >= string(keys.To) {
-		return t.scanRows(known)
+		return t.scanRows(t.plan, known)
 	}
 	if r.Watched {
 		r.Read(keys.From, keys.To) // which may wait for a lock, and then move the reader
 	}
-	if a.bounded() {
+	staysNarrow := a.index == 0 && t.narrow == narrowRuns
+	if a.bounded() && !staysNarrow {
 		if done, err := t.scanWide(r, a, keys); done {
 			return err
 		}
 	}
 	w, local := r.Local(keys)
 	if a.index != 0 || !local || table.Encrypted() || !s.db.fast.Take(fastpath.Chunks) { // kept columns would outlive an erasure
-		return t.scanRows(known)
+		return t.scanRows(t.plan, known)
 	}
 	t.source.countSearch(a)
 	for chunk, err := range s.db.memo.Columns.Chunks(w, table, keys, t.places()) {
@@ -236,13 +251,18 @@ func (t *totalling) scanWide(r *tables.Reader, a access, keys tables.Span) (done
 			return false, nil
 		}
 		for _, row = range batch {
-			if err := s.tick(); err != nil {
-				return true, err
-			}
 			if w.notes {
 				w.note(row)
 			}
-			if err := t.add(column); err != nil {
+			passes, err := t.passes(column)
+			inRange := passes || t.partial == nil // only such rows count against the limit
+			if err == nil && inRange {
+				err = s.tick()
+			}
+			if err == nil && passes {
+				err = t.accumulate(column)
+			}
+			if err != nil {
 				return true, err
 			}
 		}
@@ -250,8 +270,8 @@ func (t *totalling) scanWide(r *tables.Reader, a access, keys tables.Span) (done
 	return true, nil
 }
 
-func (t *totalling) scanRows(known []driver.Value) error {
-	found, err := t.source.Scan(t.plan, known)
+func (t *totalling) scanRows(plan string, known []driver.Value) error {
+	found, err := t.source.Scan(plan, known)
 	if err != nil {
 		return err
 	}
@@ -287,19 +307,32 @@ func (t *totalling) places() (list []int) {
 }
 
 // add adds a row if it passes the tests. column gives its values as [tables.Vector.At] does.
-func (t *totalling) add(column func(place int) (any, tables.Member)) (err error) {
+func (t *totalling) add(column func(place int) (any, tables.Member)) error {
+	passes, err := t.passes(column)
+	if err != nil || !passes {
+		return err
+	}
+	return t.accumulate(column)
+}
+
+func (t *totalling) passes(column func(place int) (any, tables.Member)) (_ bool, err error) {
 	columns := t.source.table.Columns
 	for i, x := range t.tests {
 		v, m := column(x.column)
 		if v == nil {
 			if v, err = memberValue(columns[x.column].Typ, m); err != nil {
-				return err
+				return false, err
 			}
 		}
 		if v == nil || !bind.Holds(x.op, types.Cmp(x.value.Typ, v, t.values[i])) {
-			return nil
+			return false, nil
 		}
 	}
+	return true, nil
+}
+
+func (t *totalling) accumulate(column func(place int) (any, tables.Member)) (err error) {
+	columns := t.source.table.Columns
 	for i := range t.totals {
 		if place := t.totals[i].column; place < 0 {
 			t.arg[0] = true

@@ -19,6 +19,8 @@ type planner struct {
 	around   moment                   // what tables are read at that say nothing themselves
 	reads    map[string]*tables.Table // what is read, by the engine's name; nil: nobody asks
 	locked   *lockedRows              // what the statement's locking clauses require; nil: they are ignored
+
+	partial *partialSearch // the last one that the binder has chosen; nil if there is none
 }
 
 // planner gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.

@@ -115,7 +115,7 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 	text, err = b.NamedStored(s, text, columns, alias, f.Columns, f.Name.At)
 	if err == nil {
 		s.Relations[len(s.Relations)-1].Stored = true
-		noteIndexes(s, f, t, at.slot)
+		b.noteIndexes(s, f, t, at.slot)
 	}
 	return b.explains(text, t), err
 }
@@ -185,8 +185,8 @@ func (b *planner) SchemaOf(c *tables.Catalog, n syntax.Name) string {
 }
 
 // noteIndexes remembers the table of the relation that was last added to a scope, if it has a computed index.
-func noteIndexes(s *bind.Scope, f *syntax.TableRef, t *tables.Table, slot int) {
+func (b *planner) noteIndexes(s *bind.Scope, f *syntax.TableRef, t *tables.Table, slot int) {
 	if f.Columns == nil && slices.ContainsFunc(t.Indexes, bind.UsableComputed) {
-		s.Relations[len(s.Relations)-1].Indexed = &bind.IndexedTable{Table: t, Lookup: tableAt{t, slot}.lookup}
+		s.Relations[len(s.Relations)-1].Indexed = &bind.IndexedTable{Table: t, Lookup: b.lookupIn(tableAt{t, slot})}
 	}
 }

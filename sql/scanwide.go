@@ -26,7 +26,7 @@ type wideRange struct {
 }
 
 // wide prepares to read some columns of a range from chunks. It returns nil if the range is narrow, or if chunks cannot
-// serve the reader.
+// serve the reader. For a partial or expression index, the result has all rows of the table.
 func (s *source) wide(r *tables.Reader, a access, keys tables.Span, places []int, anyOrder bool) *wideRange {
 	t, db := s.table, s.session.db
 	view, local := r.Local(keys)
@@ -40,19 +40,24 @@ func (s *source) wide(r *tables.Reader, a access, keys tables.Span, places []int
 	const leastShare = 512 // of the table, because a range costs a search in every chunk
 	prefix := t.RowPrefix(0)
 	total, known := tables.CountRows(r.View, t)
-	_, local = r.Local(tables.Span{From: prefix, To: tables.After(prefix)})
+	all := tables.Span{From: prefix, To: tables.After(prefix)}
+	_, local = r.Local(all)
 	if !known || !local || int64(rows) < total/leastShare {
 		return nil
 	}
 	w := &wideRange{session: s.session, reader: r, view: view, rows: int(rows), rowKeys: tables.KeyPlace(t, 0)}
-	w.notes = a.index != 0 && r.Watched && !s.session.neverChecksReads()
+	lookups := a.index != 0
+	if lookups && len(t.ColumnsOf(a.index)) == 0 {
+		a, keys = access{}, all
+	}
+	w.notes = lookups && r.Watched && !s.session.neverChecksReads()
 	places = append(slices.Clone(places), tables.KeyPlace(t, a.index))
 	if w.notes {
 		places = append(places, w.rowKeys)
 	}
 	inRowOrder := a.index == 0 || a.equal == len(t.ColumnsOf(a.index))
 	needsMerge := a.reverse || !inRowOrder
-	w.Range = tables.Range{Table: t, Index: a.index, Keys: keys, Places: places, Reverse: a.reverse, Unmerged: anyOrder || !needsMerge}
+	w.Range = tables.Range{Table: t, Index: a.index, Keys: keys, Places: places, Lookups: lookups, Reverse: a.reverse, Unmerged: anyOrder || !needsMerge}
 	w.after, w.pays = db.memo.Columns.Pays(view, &w.Range, w.rows, int(total))
 	w.after = db.fast.Threshold(max(w.after, int(total/leastShare)))
 	return w

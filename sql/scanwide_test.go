@@ -88,7 +88,7 @@ func TestWideTotalsDoNoMoreWork(t *testing.T) {
 	// For each row, a transaction notes its key, and the engine tests the two bounds that were derived for the index.
 	extra := map[string]float64{"serializable": 1, "like": 2, "rowcomparison": 2}
 	for _, q := range wideTotals {
-		if q.table != "plain" {
+		if q.name == "expressionindex" { // the engine looks up each row of such an index
 			continue
 		}
 		allocations := func(table string) float64 {
@@ -98,8 +98,8 @@ func TestWideTotalsDoNoMoreWork(t *testing.T) {
 		}
 		k.db.fast = &fastpath.Switches{}
 		with, without := allocations(q.table), allocations("bare")
-		if k.db.fast.Taken(fastpath.WideRange) == 0 {
-			t.Errorf("%s reads no range from chunks", q.name)
+		if k.db.fast.Taken(fastpath.Chunks) == 0 {
+			t.Errorf("%s reads no chunks", q.name)
 		}
 		if with > without+extra[q.name]*rows+rows/2 {
 			t.Errorf("%s allocates %.0f times with indexes, and %.0f times without", q.name, with, without)
@@ -235,5 +235,60 @@ func TestWideCursorDependsOnItsRowsOnly(t *testing.T) {
 	}
 	if k.db.fast.Taken(fastpath.WideRange) != 2 {
 		t.Error("the cursors did not read chunks")
+	}
+}
+
+func TestWideTotalsByAPartialIndex(t *testing.T) {
+	k := newKit(t)
+	k.db.fast = &fastpath.Switches{Eager: true}
+	k.must(`CREATE TABLE t (id int PRIMARY KEY, a int, b int, f float8); CREATE INDEX ON t (a) WHERE b = 1;
+		INSERT INTO t SELECT i, nullif(i * 7 % 11, 3), sign(i % 4), 1.0 / i FROM generate_series(1, 40) i`)
+	for _, begin := range []string{"SELECT", "BEGIN", "BEGIN; UPDATE t SET b = 1 - b WHERE id < 9"} {
+		for _, where := range []string{"a = $1", "a > $1 AND a < 9", "a BETWEEN 0 AND $1 AND f < 0.1", "a > $1"} {
+			for _, arg := range []string{"-1", "2", "10"} {
+				query := "SELECT count(*), sum(f) FROM t WHERE b = 1 AND " + where
+				var both [2]string
+				var read [2]int64
+				for i := range both {
+					k.must(begin)
+					k.indirect = i == 0
+					both[i] = k.must(query, arg)[0]
+					read[i] = k.rows
+					if k.txn != nil {
+						both[i] += fmt.Sprint(k.txn.reader.ReadSet())
+						k.must("ROLLBACK")
+					}
+				}
+				if both[0] != both[1] || read[1] > read[0] {
+					t.Errorf("%s; %s with %s: the engine and the direct total give %q, and read %d rows", begin, query, arg, both, read)
+				}
+			}
+		}
+	}
+	if k.db.fast.Taken(fastpath.WideRange) == 0 {
+		t.Error("no total was read from chunks")
+	}
+}
+
+func TestWideRangeAfterManyNarrowRuns(t *testing.T) {
+	k := newKit(t)
+	k.db.fast = &fastpath.Switches{}
+	k.must(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 400)`)
+	list, err := Parse(`SELECT sum(id) FROM t WHERE id < $1`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := k.Prepare(list[0], nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer p.Close()
+	for _, bound := range append(slices.Repeat([]int64{5}, 2*narrowRuns), 390, 390, 5, 390) {
+		if _, err := p.Run(t.Context(), []any{bound}, func([]any) error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if n := k.db.fast.Taken(fastpath.WideRange); n != 2 {
+		t.Errorf("%d runs read kept chunks, expected the two after the first wide one", n)
 	}
 }

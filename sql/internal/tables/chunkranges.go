@@ -19,6 +19,7 @@ type Range struct {
 	Index   int // its number; 0 for the primary key
 	Keys    Span
 	Places  []int // the columns to read, which include the [KeyPlace] of the index
+	Lookups bool  // without chunks, each row would be looked up
 	Reverse bool
 	// Unmerged lets the rows come chunk after chunk, so that the chunks need not be in memory together.
 	Unmerged bool
@@ -32,10 +33,10 @@ type ChunkRow struct {
 
 // cost is the work of reading some rows of the range without chunks. Its unit is the work of adding a row to a chunk.
 func (q *Range) cost(rows int) int {
-	if q.Index == 0 {
-		return rows + rows/4
+	if q.Lookups {
+		return 4 * rows
 	}
-	return 4 * rows // each row is looked up
+	return rows + rows/4
 }
 
 func (c *Columns) spentOn(t *Table) *atomic.Int64 {
