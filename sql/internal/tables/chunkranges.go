@@ -50,7 +50,7 @@ func (c *Columns) Missed(q *Range, rows int) { c.spentOn(q.Table).Add(int64(q.co
 // or than the earlier ones together. rows and total are the sizes of the range and of its table. A scan that may end
 // early should first read after rows without chunks, which bounds what it can lose.
 func (c *Columns) Pays(w *graven.View, q *Range, rows, total int) (after int, pays bool) {
-	old := c.find(q.Table)
+	old := c.findAt(q.Table, w.Seq())
 	missing, sampled, size := total, 1, 8*len(q.Places)
 	for _, chunk := range old.chunks {
 		if !chunk.has(q.Places) {

@@ -104,6 +104,7 @@ type keptTable struct {
 	seq    uint64   // each chunk is valid from its own seq up to this one
 	chunks []*Chunk // from the first key on without a gap, but perhaps not to the last key
 	size   int
+	past   bool // it was kept in addition to a later position, and serves only its own
 }
 
 // Chunks yields the columns at some places for the rows of a range, in key order. An error is
@@ -114,7 +115,7 @@ func (c *Columns) Chunks(w *graven.View, t *Table, keys Span, places []int) iter
 	}
 	return func(yield func(*Chunk, error) bool) {
 		now, full := &keptTable{table: t, user: c.shared, seq: w.Seq()}, false
-		for chunk, err := range c.refresh(w, c.find(t), keys, places) {
+		for chunk, err := range c.refresh(w, c.findAt(t, w.Seq()), keys, places) {
 			if err != nil {
 				yield(nil, err)
 				return
@@ -249,24 +250,40 @@ func (c *Columns) find(t *Table) *keptTable {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.tables {
-		if k.table == t && k.user == c.shared {
+		if k.table == t && k.user == c.shared && !k.past {
 			return k
 		}
 	}
 	return &keptTable{table: t}
 }
 
-// keep stores the chunks of a table, unless those of a later position are there. The tables
-// that were not used for the longest time make room.
+// findAt is find for a reader at a position, which may be in the past.
+func (c *Columns) findAt(t *Table, seq uint64) *keptTable {
+	newest, s := c.find(t), c.shelf()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, k := range s.tables {
+		if k.table == t && k.user == c.shared && k.seq == seq {
+			return k
+		}
+	}
+	return newest
+}
+
+// keep stores the chunks of a table. The tables that were not used for the longest time make room. If chunks of a later
+// position are there, they stay, and these only take memory that is free.
 func (c *Columns) keep(now *keptTable) {
 	s := c.shelf()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	same := func(k *keptTable) bool { return k.table == now.table && k.user == now.user }
-	if slices.ContainsFunc(s.tables, func(k *keptTable) bool { return same(k) && k.seq > now.seq }) {
-		return
+	now.past = slices.ContainsFunc(s.tables, func(k *keptTable) bool { return same(k) && k.seq > now.seq })
+	s.tables = slices.DeleteFunc(s.tables, func(k *keptTable) bool { return same(k) && k.past == now.past })
+	if now.past {
+		s.tables = slices.Insert(s.tables, 0, now)
+	} else {
+		s.tables = append(s.tables, now)
 	}
-	s.tables = append(slices.DeleteFunc(s.tables, same), now)
 	size := 0
 	for i, k := range slices.Backward(s.tables) {
 		if size += k.size; size > c.maxBytes() || len(s.tables)-i > maxKeptTables {
