@@ -174,3 +174,10 @@ func TestOvertakenDefinitionIsAConflict(t *testing.T) {
 	other.must("CREATE TABLE theirs (id int)")
 	k.fails(sqlstate.SerializationFailure, "SELECT * FROM ours")
 }
+
+func TestSchemaCannotTakeOverDottedNames(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TABLE "a.b" (id int)`)
+	k.fails(sqlstate.FeatureNotSupported, "CREATE SCHEMA a")
+	k.must(`DROP TABLE "a.b"; CREATE SCHEMA a`)
+}

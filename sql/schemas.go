@@ -32,10 +32,11 @@ func (d *definer) createSchema(st *syntax.CreateSchema) error {
 		return d.changed()
 	case strings.Contains(name, "."):
 		return sqlstate.New(sqlstate.FeatureNotSupported, "the schema name %q is not supported, because it contains a dot", name)
-	}
-	for _, m := range d.members(tables.Public) {
-		if strings.HasPrefix(m.name, name+".") {
-			return sqlstate.New(sqlstate.FeatureNotSupported, "schema %q cannot be created while %s %q exists in schema public; rename that first", name, m.kind, m.name)
+	case d.catalog.HasNamesUnder(name):
+		for _, m := range d.members(tables.Public) {
+			if strings.HasPrefix(m.name, name+".") {
+				return sqlstate.New(sqlstate.FeatureNotSupported, "schema %q cannot be created while %s %q exists in schema public; rename that first", name, m.kind, m.name)
+			}
 		}
 	}
 	return d.save(tables.SchemaPrefix, name, &tables.Schema{Number: d.number(name), Name: name})

@@ -18,7 +18,7 @@ const (
 	byParent  = "p" // a table, by the name of each table that its foreign keys refer to
 	byOwner   = "o" // a sequence, by the identity of its table
 	byMention = "m" // a table or view, by the stem of each name that it uses
-	byLink    = "l" // any definition, by the key of each other one that link reads for it
+	byLink    = "l" // any definition, by the key of its schema and of each type that it stores
 	byOption  = "t" // a table that is append-only or has ON COMMIT
 )
 
@@ -48,6 +48,9 @@ func (f *filed) entry(label string) string { return label + f.name + "\x00" + f.
 // file enters a definition into the index, in place of one with the same key.
 func (c *Catalog) file(prefix, name string, number int64, doc any) {
 	f := &filed{doc, prefix, name, number, []string{numberLabel(byNumber, number)}}
+	if schema, _, dotted := strings.Cut(name, "."); dotted {
+		f.links(SchemaPrefix, schema)
+	}
 	switch doc := doc.(type) {
 	case *Table:
 		f.labelTable(doc)
@@ -55,10 +58,6 @@ func (c *Catalog) file(prefix, name string, number int64, doc any) {
 		f.mentionsIn(refs.Query, doc.Query)
 	case *Sequence:
 		f.labels = append(f.labels, numberLabel(byOwner, doc.Table))
-	case *Enum:
-		if schema, _, dotted := strings.Cut(name, "."); dotted {
-			f.links(SchemaPrefix, schema)
-		}
 	case *Domain:
 		f.links(EnumPrefix, doc.Enum)
 	}
@@ -194,6 +193,11 @@ func (c *Catalog) linkedTo(key string) (keys []string) {
 		keys = append(keys, f.key())
 	}
 	return keys
+}
+
+// HasNamesUnder reports whether a catalogue name begins with the name of a schema, which need not exist, and a dot.
+func (c *Catalog) HasNamesUnder(schema string) bool {
+	return len(c.linkedTo(string(DocKey(SchemaPrefix, schema)))) > 0
 }
 
 // taken reports whether a definition has a number, or a name in a namespace.
