@@ -31,7 +31,7 @@ func requireLinearInBothModes(t *testing.T, name string, size int, prepare func(
 
 func TestLinearTransaction(t *testing.T) {
 	tally.FromCI(t)
-	const schema = `CREATE TABLE p (id int PRIMARY KEY);
+	const schema = `CREATE TABLE p (id int PRIMARY KEY); CREATE TABLE earlier (id int PRIMARY KEY);
 		CREATE TABLE t (id int PRIMARY KEY, a int, u int UNIQUE, b int, s text, p int REFERENCES p ON DELETE CASCADE ON UPDATE CASCADE DEFERRABLE, n serial);
 		CREATE INDEX ON t (a); CREATE INDEX ON t (b) WHERE b > 0; CREATE INDEX ON t (lower(s));`
 	const insert = "INSERT INTO p VALUES (#); INSERT INTO t VALUES (#, #, #, #, 'S#', #);"
@@ -56,8 +56,9 @@ func TestLinearTransaction(t *testing.T) {
 		{name: "new tables", setup: "BEGIN;" + schema, each: undone},
 		{name: "temporary", setup: strings.ReplaceAll(schema, "TABLE", "TEMP TABLE") + "BEGIN", each: undone},
 	} {
-		requireLinearInBothModes(t, c.name, 50, func(k *kit, size int) []string {
+		requireLinearInBothModes(t, c.name, 20, func(k *kit, size int) []string {
 			k.must(cmp.Or(c.setup, schema+"BEGIN"))
+			k.must("INSERT INTO earlier SELECT generate_series(1, " + itoa(30*size) + ")")
 			return append(numberedStatements(size, insert+c.each), "COMMIT")
 		})
 	}
