@@ -124,7 +124,7 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 		}
 	}
 	var first tabular.Row
-	var sums totals
+	sums := &totals{json: l.file.JSON, isNull: l.isNull}
 	lastLine, repeated := 0, false
 	rows, err := l.each(ctx, "checking", func(row tabular.Row) error {
 		if grow(); l.Rows == 0 {
@@ -132,9 +132,8 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 		} else {
 			l.observe(profiles, row)
 		}
-		if l.Rows++; !l.file.JSON {
-			sums.add(row)
-		}
+		l.Rows++
+		sums.add(row)
 		if !repeated && l.file.RepeatsHeader(row) {
 			repeated = true
 			l.note("line %d repeats the header, and counts as a row; if files were joined, remove such lines or load each file by itself", row.Line)
@@ -143,6 +142,7 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 		return nil
 	})
 	if err != nil {
+		l.noteTotals(sums, "") // the error may be about a footer below one
 		return nil, err
 	}
 	grow()
@@ -152,15 +152,13 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	if rows.Joined != "" {
 		l.note("%s", rows.Joined)
 	}
-	if !l.file.JSON && l.Rows > 2 {
-		if l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {
+	if l.Rows > 2 {
+		if !l.file.JSON && l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {
 			return nil, tabular.Errorf(first.Line, "", "this row has text where all others have numbers or dates, like a row of units; "+
 				"skip it with --first-line %d, or load it with --first-line %d", first.Line+1, first.Line)
 		}
-		if line := sums.line(); line > 0 && l.opts.LastLine == 0 {
-			return nil, tabular.Errorf(line, "", "this row looks like a total; remove such rows, stop before it with --last-line %d, or load all rows with --last-line %d", line-1, lastLine)
-		} else if line > 0 {
-			l.note("line %d looks like a total, and is loaded as a row", line)
+		if err := l.reportTotals(sums, lastLine); err != nil {
+			return nil, err
 		}
 	}
 	l.observe(profiles, first)
