@@ -12,13 +12,14 @@ import (
 var errNotNext = errors.New("earlier transactions are not in the ledger yet")
 
 // maxRefusals is how often an event is examined for erased rows. Another shred may come between that and the commit.
-const maxRefusals = 3
+const maxRefusals = rebuildAtRefusal + 2
 
 // screen finds the changes of erased rows of one table in one event.
 type screen struct {
 	*erasures
 	shifted bool           // see [erasures.moved]
 	added   map[digest]int // by key: the rows that the event has added so far, less those that it has removed
+	index   *indexedRows   // nil: the ledger is asked for rows
 	emptied bool
 	dropped bool // the keys of erased rows are free
 }
@@ -42,12 +43,18 @@ func (in *ingester) omits(ctx context.Context, p *plan, e *event, c *change) (_ 
 		if p.step != in.state.step+1 {
 			return false, errNotNext
 		}
+		if s.index = p.indexes[t.OID]; s.index != nil {
+			s.unidentified = s.index.unidentified
+		}
 		if s.shifted, err = s.moved(ctx); err != nil {
 			return false, err
 		}
 		p.screens[t.OID] = s
 	}
 	omit, err := s.omits(ctx, p, t, c)
+	if s.index != nil {
+		s.index.unidentified = s.unidentified
+	}
 	if note := "table " + t.String() + ": changes of erased rows are left out"; omit && !slices.Contains(p.notes, note) {
 		p.notes = append(p.notes, note)
 	}
@@ -108,6 +115,10 @@ func (s *screen) omitsOld(ctx context.Context, p *plan, old, row []*string) (boo
 
 // present reports whether the ledger has the row old after the event's changes so far. row is what it becomes, or nil.
 func (s *screen) present(ctx context.Context, old, row []*string) (bool, error) {
+	if s.index != nil && !s.shifted {
+		_, found := s.index.first(old)
+		return found, nil
+	}
 	added := s.added[digestOf(s.table.keyOf(old))]
 	if added > 0 {
 		return true, nil

@@ -186,7 +186,10 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 		return nil, nil
 	}
 	p := after.plan(stepTransaction)
-	p.screens = map[uint32]*screen{}
+	p.screens, p.inserted = map[uint32]*screen{}, map[uint32]int{}
+	if err := in.indexes.lend(ctx, in.db, p, e, after.step == in.state.step); err != nil {
+		return nil, err
+	}
 	if p.xid, p.committed, p.lsn, p.part = e.xid, e.committed, e.end, 0; e.end == 0 {
 		p.lsn, p.part = e.commit, e.first+len(e.changes)
 		if after.part == 0 {
@@ -207,6 +210,11 @@ func (in *ingester) planEvent(ctx context.Context, after state, e *event) (*plan
 			return nil, err
 		}
 		afterErased = omit && c.kind == deleted
+	}
+	p.finishIndexes()
+	if err := in.indexes.failure(); err != nil {
+		in.db.Warnf("the temporary index of tables without a key has failed (%v), so each update or delete now reads its whole table; make space in $TMPDIR, and run the command again", err)
+		return in.planEvent(ctx, after, e)
 	}
 	return p, in.attribute(ctx, p, e, whole)
 }

@@ -86,6 +86,7 @@ type ingester struct {
 
 	unencrypted map[uint32]bool     // by OID: the tables that the present batch has found so
 	enums       map[string][]string // the labels of the ledger's enums, by their quoted names
+	indexes     rowIndexes
 
 	src      *source
 	stream   *stream
@@ -153,6 +154,7 @@ func (in *ingester) attempt(ctx context.Context) (err error) {
 		return err
 	}
 	defer in.src.close()
+	defer in.indexes.reset() // the outcome of the last commit may be unknown
 	in.known = true
 	if err := in.claim(ctx); err != nil {
 		return err
@@ -380,6 +382,7 @@ func (in *ingester) commitAll(ctx context.Context, plans []*plan) (done int, err
 	// A crash before a commit leaves the old cursor, and the source sends the transaction again. A crash after it leaves
 	// the new one, from which the stream resumes whatever the slot was told.
 	done, err = in.db.Commit(context.WithoutCancel(ctx), list...)
+	in.indexes.settle(plans[:done])
 	for _, p := range plans[:done] {
 		in.state, in.written, in.stored = p.state, time.Now(), p.complete.time
 		for _, g := range p.opened {

@@ -68,10 +68,18 @@ func (t *table) sameText(columns []string, row []*string, args *arguments) strin
 // also recognised by the other columns, provided that it is the only one.
 func (t *table) whereOne(row []*string, args *arguments) string {
 	found := "(SELECT graven_key FROM " + t.sqlName() + t.where(row, args) + " LIMIT 1)"
-	if sure := t.sureColumns(); len(t.Key) == 0 && len(sure) > 0 && len(sure) < len(t.Columns) {
+	if sure := t.fallbackColumns(); sure != nil {
 		found = "coalesce(" + found + ", (SELECT min(graven_key) FROM " + t.sqlName() + " WHERE " + t.sameText(sure, row, args) + " HAVING count(*) = 1))"
 	}
 	return " WHERE graven_key = " + found
+}
+
+// fallbackColumns returns those by which [table.whereOne] recognises a row that a migration has changed, or nil.
+func (t *table) fallbackColumns() []string {
+	if sure := t.sureColumns(); len(t.Key) == 0 && len(sure) < len(t.Columns) {
+		return sure
+	}
+	return nil
 }
 
 // deleteRow deletes one row. With must, the transaction fails if it is not there.
@@ -125,6 +133,7 @@ func (p *plan) apply(c *change) error {
 		return nil
 	}
 	t := p.tables[c.relation.RelationID]
+	index := p.indexes[t.OID]
 	replace := t.lenient() && !hidesKey(c.relation) // the source has the key too, so the other row is gone there
 	switch {
 	case c.kind == truncated:
@@ -132,12 +141,19 @@ func (p *plan) apply(c *change) error {
 		t = t.clone()
 		t.emptied, t.repaired = true, false
 		p.keep(t)
+		if index != nil {
+			index.clear()
+		}
 		return nil
 	case c.kind == inserted && c.unchanged != nil: // an update has moved the row into the publication's filter
 		p.doubt(t, gapUnpublished, "PostgreSQL has left a large value out of a new row of table %s; it will be read from a snapshot", t)
 		return nil
 	case c.kind == inserted:
 		p.insertRow(t, c.row, replace)
+		p.inserted[t.OID]++
+		if index != nil {
+			index.inserted(p)
+		}
 		return nil
 	case t.catalog.Misfit != "":
 		return t.misfitError()
@@ -153,6 +169,10 @@ func (p *plan) apply(c *change) error {
 	}
 	if old == nil {
 		old = c.row
+	}
+	if index != nil {
+		index.change(p, t, c, old)
+		return nil
 	}
 	if c.kind == deleted {
 		p.deleteRow(t, find, old, !t.lenient())

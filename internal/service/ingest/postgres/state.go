@@ -207,6 +207,9 @@ type plan struct {
 	records    ingest.Transaction // statements about the state
 	dirty      map[uint32]bool    // tables whose stored definition changes; nil while the maps are shared with an earlier state
 	screens    map[uint32]*screen // by OID, for the plan of an event
+
+	indexes  map[uint32]*indexedRows // likewise
+	inserted map[uint32]int          // likewise: how many rows it inserts
 }
 
 func (s state) plan(kind string) *plan {
