@@ -42,12 +42,13 @@ type totals struct {
 
 	columns  []columnSums
 	rows     int
-	first    figureRow // the first row with figures; only the end of the file shows whether it is a total
-	headed   bool      // its label says so
-	data     int       // how many ordinary rows have figures
-	lastData int       // the line of the last one
-	named    int       // the line of the last row with the exact label
-	namedAt  int       // that row's number
+	first    figureRow   // the first row with figures; only the end of the file shows whether it is a total
+	headed   bool        // its label says so
+	data     int         // how many ordinary rows have figures
+	lastData int         // the line of the last one
+	closing  tabular.Row // that row, if no figures follow it and it is [evidence.undated]
+	named    int         // the line of the last row with the exact label
+	namedAt  int         // that row's number
 
 	lines   []int // of the first totals, in order
 	count   int   // of all totals
@@ -111,9 +112,13 @@ func (t *totals) read(row tabular.Row) figureRow {
 
 func (t *totals) add(row tabular.Row) {
 	if r := t.read(row); r.figures > 0 {
-		v := certain
+		v, e := certain, t.compareWithEarlier(r)
 		if !t.isPlainTotal(r) {
-			v = t.judge(r, t.compareWithEarlier(r))
+			v = t.judge(r, e)
+		}
+		t.closing = tabular.Row{}
+		if v == ordinary && e.undated {
+			t.closing = row
 		}
 		t.record(row.Line, v)
 		t.addUp(r, v)
@@ -269,6 +274,8 @@ func (t *totals) record(line int, v verdict) {
 func (t *totals) finish() {
 	if t.certain == 0 && t.namedAt > 2 && t.rows-t.namedAt <= footerRows {
 		t.record(t.named, certain)
+	} else if t.data > 3 && saysTotal(t.closing) { // its figures may include rows that the file lacks
+		t.record(t.closing.Line, likely)
 	}
 	if t.data > 2 {
 		var e evidence

@@ -64,6 +64,7 @@ func TestTotals(t *testing.T) {
 		{json + `{"p":"Account total","n":42.75}`, "", stop + "2"},
 
 		{json + `{"n":42.75}`, "3", ""},
+		{header + rows + "Account total,,400.10", "5", ""},
 		{header + rows + "Everything,,352.75", "5", ""},
 		{header + rows + "Inn,2024-03-06,352.75", "5", ""},
 		{header + rows + "Petrol Total,2024-03-06,352.75", "5", ""},
