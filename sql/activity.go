@@ -37,7 +37,7 @@ func (h catalogSession) sessionRows(view string) (rows [][]any, err error) {
 		return nil, err
 	}
 	// Values in statements may be those of rows that the user may not select, or that were erased since.
-	conceal := !d.session.credentials[0].everywhere(ActionSelect) || slices.ContainsFunc(sorted(newest.Tables), (*tables.Table).Encrypted)
+	conceal := !d.session.credentials[0].everywhere(ActionSelect) || slices.ContainsFunc(newest.Tables.Values(), (*tables.Table).Encrypted)
 	for _, b := range s.db.backends.all() {
 		switch visible := b.user == s.actor || d.session.is(User.monitors); {
 		case view == "pg_stat_activity":
@@ -124,7 +124,7 @@ func (h catalogSession) lockRows() (rows [][]any, err error) {
 	}
 	number := func(key string) string { return key[:strings.IndexByte(key, ' ')+1] }
 	relations := map[string]any{} // by the key of the definition, and by the start of the keys of rows
-	for _, t := range h.catalog.Tables {
+	for _, t := range h.catalog.Tables.All() {
 		relations[tableKey(t)], relations[number(string(t.RowPrefix(0)))] = tableOID(t), tableOID(t)
 	}
 	tuples := map[string]int64{} // a key may be secret, so rows are only told apart

@@ -54,7 +54,7 @@ func inPasses(t *tables.Table, written []syntax.Change) (list []syntax.Change) {
 
 // alter changes the definition of a table.
 func (d *definer) alter(st *syntax.Alter) (err error) {
-	old := d.catalog.Tables[st.Table.Name]
+	old := d.catalog.Tables.Get(st.Table.Name)
 	if old == nil {
 		if !slices.ContainsFunc(st.Changes, func(c syntax.Change) bool { return c.What != "" }) { // OWNER TO has no effect
 			return nil

@@ -318,7 +318,7 @@ func comparesText(expr, column string) bool {
 // keyTypes refuses new types of columns that their indexes or foreign keys cannot work with.
 func (d *alteration) keyTypes(t *tables.Table) error {
 	for _, l := range d.foreignKeys(t) {
-		parent := d.catalog.Tables[l.key.Table]
+		parent := d.catalog.Tables.Get(l.key.Table)
 		if l.key.Table == t.Name {
 			parent = t
 		}

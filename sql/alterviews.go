@@ -35,7 +35,7 @@ func (d *definer) dropViewsOf(t *tables.Table, column string, cascade bool) erro
 		if !cascade {
 			return dependedOn(t, column, "view "+v.Name)
 		}
-		if d.catalog.Views[v.Name] == nil { // it went with another one
+		if d.catalog.Views.Get(v.Name) == nil { // it went with another one
 			continue
 		}
 		d.fallen = append(d.fallen, "view "+v.Name)

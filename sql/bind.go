@@ -51,7 +51,7 @@ func (f *fitting) bind(ctx context.Context, b retention.Binding) (seq uint64, wa
 		class = overview.Classes[i]
 	}
 	bound.Encrypted = class.Encrypt
-	for _, t := range sorted(f.catalog.Tables) {
+	for _, t := range f.catalog.Tables.Values() {
 		if slices.Contains(names, t.Name) {
 			present, err := tables.BindingOf(f.view, t)
 			if err = cmp.Or(err, keepsIngest(t, class), f.plan(ctx, t, bound)); err != nil {
@@ -83,7 +83,7 @@ func SetClass(ctx context.Context, v *graven.Vault, c retention.Class, by retent
 	if err != nil {
 		return 0, nil, err
 	}
-	for _, t := range sorted(f.catalog.Tables) {
+	for _, t := range f.catalog.Tables.Values() {
 		b, err := tables.BindingOf(f.view, t)
 		if b.Encrypted = true; b.Class == c.Name && !t.Encrypted() {
 			err = f.plan(ctx, t, b)
@@ -145,13 +145,13 @@ func TableName(w View, text string) (string, error) {
 // the rule that it has sent. Any other name may be that of a former or a future table.
 func (r tableRetention) CheckTable(name string) error {
 	c, err := tables.ReadCatalog(tables.NewReader(tables.Stored(r.vault.View()).In(record.SpaceSQL), false))
-	if err != nil || c.Tables[name] != nil {
+	if err != nil || c.Tables.Get(name) != nil {
 		return err
 	}
 	switch meant, err := tableName(c, name); {
 	case err != nil && c.HasRelation(name):
 		return err
-	case err == nil && c.Tables[meant] != nil:
+	case err == nil && c.Tables.Get(meant) != nil:
 		return fmt.Errorf("%w: no table has the exact name %q, so nothing would be covered; send the name %q", graven.ErrInvalid, name, meant)
 	}
 	return nil
@@ -160,13 +160,13 @@ func (r tableRetention) CheckTable(name string) error {
 func tableName(c *tables.Catalog, text string) (string, error) {
 	n, err := syntax.ParseName(text)
 	switch name := tables.Join(n.Schema, n.Name); {
-	case c.Tables[text] != nil && (err != nil || c.Tables[name] == nil):
+	case c.Tables.Get(text) != nil && (err != nil || c.Tables.Get(name) == nil):
 		return text, nil
 	case err != nil:
 		return "", fmt.Errorf(`%w: %.100q is not the name of a table; write it as in SQL, such as orders or sales."Open Orders"`, graven.ErrInvalid, text)
 	case slices.Contains(systemSchemas, n.Schema) || tables.TempAlias(n.Schema) == tables.Temp:
 		return "", fmt.Errorf("%w: the tables of schema %q are not stored as rows of the ledger; name a permanent table", graven.ErrInvalid, n.Schema)
-	case c.Tables[name] == nil && c.HasRelation(name):
+	case c.Tables.Get(name) == nil && c.HasRelation(name):
 		return "", fmt.Errorf("%w: %q is a view, a sequence or an index; name the table that has the rows", graven.ErrInvalid, name)
 	default:
 		return name, nil
@@ -200,7 +200,7 @@ func (f *fitting) resolve(b *retention.Binding) (err error) {
 	if b.Scope.Value, err = tableName(f.catalog, b.Scope.Value); err != nil {
 		return err
 	}
-	t := f.catalog.Tables[b.Scope.Value]
+	t := f.catalog.Tables.Get(b.Scope.Value)
 	if t == nil {
 		t = &tables.Table{}
 		f.warnings = append(f.warnings, fmt.Sprintf("table %q does not exist yet; the binding applies when it is created", b.Scope.Value))

@@ -27,11 +27,11 @@ func (s *Session) buildIndexWithin(ctx context.Context, st *syntax.CreateIndex, 
 			return err
 		}
 		st := resolved.(*syntax.CreateIndex)
-		before := d.catalog.Tables[st.Table.Name]
+		before := d.catalog.Tables.Get(st.Table.Name)
 		if err := d.createIndex(st, true); err != nil {
 			return err
 		}
-		if t := d.catalog.Tables[st.Table.Name]; len(t.Indexes) > len(before.Indexes) { // else there is one, and that will do
+		if t := d.catalog.Tables.Get(st.Table.Name); len(t.Indexes) > len(before.Indexes) { // else there is one, and that will do
 			number, made = t.Identity(), t.Indexes[len(t.Indexes)-1]
 		}
 		return nil

@@ -132,7 +132,7 @@ func compareCatalog(s *Session) error {
 	}
 	want.Last = max(want.Last, r.Reserved())
 	parts := func(c *tables.Catalog) []any {
-		return []any{c.Counters, sorted(c.Tables), sorted(c.Views), sorted(c.Sequences), sorted(c.Schemas), sorted(c.Enums), sorted(c.Domains)}
+		return []any{c.Counters, c.Tables.Values(), c.Views.Values(), c.Sequences.Values(), c.Schemas.Values(), c.Enums.Values(), c.Domains.Values()}
 	}
 	for i, part := range parts(want) {
 		if !reflect.DeepEqual(parts(got)[i], part) {
@@ -145,12 +145,12 @@ func compareCatalog(s *Session) error {
 // compareCatalogIndex compares the lookups in the index with passes over all definitions.
 func compareCatalogIndex(d *definer) error {
 	c := d.catalog
-	for _, t := range sorted(c.Tables) {
-		children := slices.DeleteFunc(sorted(c.Tables), func(o *tables.Table) bool {
+	for _, t := range c.Tables.Values() {
+		children := slices.DeleteFunc(c.Tables.Values(), func(o *tables.Table) bool {
 			return !slices.ContainsFunc(o.Foreign, func(f tables.ForeignKey) bool { return f.Table == t.Name })
 		})
-		owned := slices.DeleteFunc(sorted(c.Sequences), func(q *tables.Sequence) bool { return q.Table != t.Identity() })
-		views := slices.DeleteFunc(sorted(c.Views), func(v *tables.ViewDef) bool { return !d.mentionedIn(v.Query, refs.Query, object{name: t.Name}) })
+		owned := slices.DeleteFunc(c.Sequences.Values(), func(q *tables.Sequence) bool { return q.Table != t.Identity() })
+		views := slices.DeleteFunc(c.Views.Values(), func(v *tables.ViewDef) bool { return !d.mentionedIn(v.Query, refs.Query, object{name: t.Name}) })
 		for what, same := range map[string]bool{
 			"numbers":   c.TableNumbered(t.Number) == t && c.TableNumbered(t.Identity()) == t,
 			"children":  slices.Equal(c.Referring(t.Name), children),

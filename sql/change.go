@@ -92,10 +92,10 @@ func (b *planner) target(name syntax.Name) (*tables.Table, error) {
 		return nil, b.Wrong(name.At, sqlstate.InsufficientPrivilege, "schema %q cannot be written", name.Schema)
 	}
 	full := b.session.relationName(b.Catalog, name)
-	if b.Catalog.Views[full] != nil {
+	if b.Catalog.Views.Get(full) != nil {
 		return nil, b.Wrong(name.At, sqlstate.FeatureNotSupported, "changing view %q is not supported; change its table", name.Name)
 	}
-	t := b.Catalog.Tables[full]
+	t := b.Catalog.Tables.Get(full)
 	if t == nil {
 		return nil, b.Wrong(name.At, sqlstate.UndefinedTable, "relation %q does not exist", name)
 	}

@@ -19,7 +19,7 @@ func TestCheck(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := c.Tables["a"]
+	a := c.Tables.Get("a")
 	key := func(row []any) []byte { k, _ := a.RowKey(row, nil); return k }
 	entry := func(i int, row []any) (string, string) {
 		at, text, err := a.IndexKey(&a.Indexes[i], row, key(row))

@@ -159,7 +159,7 @@ func (w *writer) expectKeys(keys map[string]locks.Mode, t *tables.Table, row []a
 // expectParents adds the rows that a row refers to by their primary keys.
 func (w *writer) expectParents(keys map[string]locks.Mode, a touched) {
 	for _, f := range a.table.Foreign {
-		if parent := w.catalog.Tables[f.Table]; parent != nil && a.asks(f) && !w.reader.NeedsMany() && !w.session.alone(parent) {
+		if parent := w.catalog.Tables.Get(f.Table); parent != nil && a.asks(f) && !w.reader.NeedsMany() && !w.session.alone(parent) {
 			if key, err := a.parentKey(parent, f); err == nil && bytes.HasPrefix(key, parent.RowPrefix(0)) {
 				keys[string(key)] |= locks.ForKeyShare
 			}

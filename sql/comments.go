@@ -18,20 +18,20 @@ func (d *definer) comment(st *syntax.Comment) error {
 			d.counters.PublicComment, d.counters.V = &st.Text, max(d.counters.V, 2)
 			return d.changed()
 		}
-		if c.Schemas[name] == nil {
+		if c.Schemas.Get(name) == nil {
 			return sqlstate.New(sqlstate.NoSchema, "schema %q does not exist", name)
 		}
-		own := *c.Schemas[name]
+		own := *c.Schemas.Get(name)
 		own.Comment = st.Text
 		return d.save(tables.SchemaPrefix, name, &own)
 	case "extension":
 		if name == plpgsql { // dumps repeat its standard comment
 			return nil
 		}
-		if c.Extensions[name] == nil {
+		if c.Extensions.Get(name) == nil {
 			return sqlstate.New(sqlstate.UndefinedObject, "extension %q does not exist", name)
 		}
-		own := *c.Extensions[name]
+		own := *c.Extensions.Get(name)
 		own.Comment = st.Text
 		return d.save(tables.ExtensionPrefix, name, &own)
 	case "type", "domain":
@@ -57,14 +57,14 @@ func (d *definer) commentType(st *syntax.Comment) error {
 	case st.Kind == "domain":
 		return sqlstate.New(sqlstate.WrongObjectType, "%q is not a domain", st.Name)
 	}
-	own := *d.catalog.Enums[tables.Join(t.Def.Schema, t.Def.Name)]
+	own := *d.catalog.Enums.Get(tables.Join(t.Def.Schema, t.Def.Name))
 	own.Comment = st.Text
 	return d.saveEnum(own)
 }
 
 func (d *definer) commentRelation(st *syntax.Comment, name string) error {
 	c := d.catalog
-	switch t, v, q := c.Tables[name], c.Views[name], c.Sequences[name]; {
+	switch t, v, q := c.Tables.Get(name), c.Views.Get(name), c.Sequences.Get(name); {
 	case t != nil && (st.Kind == "table" || st.Part != ""):
 		return d.commentIn(t, st.Kind, st.Part, st.Text)
 	case st.Kind == "index" && c.IndexOwner(name) != nil:

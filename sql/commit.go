@@ -134,7 +134,7 @@ func (s *Session) overtaken(r *tables.Reader, err error) error {
 	if strings.HasPrefix(key, "/") {
 		e.Detail = "Another transaction has changed a definition."
 	}
-	for _, t := range known.Tables {
+	for _, t := range known.Tables.All() {
 		if key == string(tables.DocKey(tables.TablePrefix, t.Name)) {
 			e.Detail = "Another transaction has changed the definition of table \"" + t.Name + "\"."
 		}

@@ -51,7 +51,7 @@ func (w *writer) owe(child *tables.Table, f tables.ForeignKey, of *tables.Table,
 	if len(t.owed) == maxOwed {
 		return sqlstate.New(sqlstate.LimitExceeded, "more than %d rows have deferred constraint checks; run SET CONSTRAINTS ALL IMMEDIATE to check them now", maxOwed)
 	}
-	o := owed{child: child.Identity(), parent: w.catalog.Tables[f.Table].Identity(), columns: f.Columns, refs: f.Refs, gone: gone}
+	o := owed{child: child.Identity(), parent: w.catalog.Tables.Get(f.Table).Identity(), columns: f.Columns, refs: f.Refs, gone: gone}
 	for _, n := range columns {
 		o.values = append(o.values, row[of.Place(n)])
 	}

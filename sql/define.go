@@ -109,7 +109,7 @@ func (d *definer) save(prefix, name string, doc any) error {
 	}
 	if v, is := doc.(*tables.ViewDef); is { // one that cannot be bound can still be renamed, and stays without sources
 		v.Sources, _ = d.session.planner(d.catalog, "").sourcesOf(v)
-		if d.catalog.Views[name] == nil {
+		if d.catalog.Views.Get(name) == nil {
 			if err := d.warnOfFormerHolder(name, 0); err != nil {
 				return err
 			}
@@ -279,7 +279,7 @@ func inCreationOrder(list []syntax.Constraint) []syntax.Constraint {
 
 // like gives a new table the columns of another one, or of a view, and what else is wanted of it.
 func (d *definer) like(t *tables.Table, l *syntax.Like) error {
-	if v := d.catalog.Views[l.Table.Name]; v != nil {
+	if v := d.catalog.Views.Get(l.Table.Name); v != nil {
 		for _, a := range d.session.viewColumns(d.catalog, v) {
 			if err := addColumn(t, syntax.ColumnDef{Name: a.Name, Type: a.Typ}); err != nil {
 				return err
@@ -287,7 +287,7 @@ func (d *definer) like(t *tables.Table, l *syntax.Like) error {
 		}
 		return nil
 	}
-	from := d.catalog.Tables[l.Table.Name]
+	from := d.catalog.Tables.Get(l.Table.Name)
 	if from == nil {
 		return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", l.Table)
 	}

@@ -67,7 +67,7 @@ func (d *definer) renameEverywhere(o object, to string) error {
 			return err
 		}
 	}
-	for _, old := range sorted(d.catalog.Domains) {
+	for _, old := range d.catalog.Domains.Values() {
 		m := cloneDomain(old)
 		member(&m.Enum)
 		rename(&m.Default, refs.Expression)
@@ -110,7 +110,7 @@ func (d *definer) cascade(allowed bool, object, dependent string) error {
 // what describes that object for messages.
 func (d *definer) dropUsers(o object, what string, cascade bool) error {
 	for _, v := range tables.Mentioning[*tables.ViewDef](d.catalog, o.name) {
-		if d.catalog.Views[v.Name] == nil || !d.mentionedIn(v.Query, refs.Query, o) {
+		if d.catalog.Views.Get(v.Name) == nil || !d.mentionedIn(v.Query, refs.Query, o) {
 			continue
 		}
 		if err := d.cascade(cascade, what, "view "+v.Name); err != nil {
@@ -120,7 +120,7 @@ func (d *definer) dropUsers(o object, what string, cascade bool) error {
 			return err
 		}
 	}
-	for _, m := range sorted(d.catalog.Domains) {
+	for _, m := range d.catalog.Domains.Values() {
 		uses := func(text string) bool { return d.mentionedIn(text, refs.Expression, o) }
 		if !(o.isType && m.Enum == o.name) && !uses(m.Default) && !slices.ContainsFunc(m.Checks, func(k tables.Check) bool { return uses(k.Expr) }) {
 			continue
@@ -151,7 +151,7 @@ func (d *definer) dropUsesIn(table string, o object, what string, cascade bool) 
 			err = d.cascade(cascade, what, dependent)
 		}
 	}
-	t := d.catalog.Tables[table]
+	t := d.catalog.Tables.Get(table)
 	gone := func(name string) bool {
 		return slices.ContainsFunc(changes, func(c syntax.Change) bool { return c.What == "drop column" && c.Column == name })
 	}
@@ -171,7 +171,7 @@ func (d *definer) dropUsesIn(table string, o object, what string, cascade bool) 
 	for _, x := range t.Indexes {
 		if err == nil && (left(x.Where) || slices.ContainsFunc(x.Keys, func(k tables.Key) bool { return left(k.Expr) })) {
 			if err = d.cascade(cascade, what, "index "+x.Name); err == nil {
-				err = d.dropIndex(d.catalog.Tables[table], x.Name)
+				err = d.dropIndex(d.catalog.Tables.Get(table), x.Name)
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func (b *planner) direct(q *syntax.Query) *direct {
 	if !ok || ref.AsOf != nil || ref.Columns != nil || pgcatalog.Tables()[ref.Name.Name] != nil {
 		return nil
 	}
-	t := b.Catalog.Tables[b.session.relationName(b.Catalog, ref.Name)]
+	t := b.Catalog.Tables.Get(b.session.relationName(b.Catalog, ref.Name))
 	if t == nil {
 		return nil
 	}

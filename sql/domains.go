@@ -75,7 +75,7 @@ func (d *definer) saveDomain(m *tables.Domain, stricter bool) error {
 	if err := errors.Join(d.verify(sample), d.save(tables.DomainPrefix, m.Name, m)); err != nil {
 		return err
 	}
-	for _, t := range sorted(d.catalog.Tables) {
+	for _, t := range d.catalog.Tables.Values() {
 		if !slices.ContainsFunc(t.Columns, func(c tables.Column) bool { return c.Domain == m.Name }) {
 			continue
 		}
@@ -138,7 +138,7 @@ func withDomains(c *tables.Catalog, t *tables.Table) *tables.Table {
 	var checks []tables.Check // they come before those of the table
 	for i := range t.Columns {
 		k := &t.Columns[i]
-		m := c.Domains[k.Domain]
+		m := c.Domains.Get(k.Domain)
 		if m == nil {
 			continue
 		}

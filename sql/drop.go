@@ -48,18 +48,18 @@ func (d *definer) dropTarget(kind string, n syntax.Name) (name string, err error
 	case "schema":
 		return n.Name, noSchema(c, n.Name)
 	case "extension":
-		name, found = n.Name, c.Extensions[n.Name] != nil || n.Name == plpgsql
+		name, found = n.Name, c.Extensions.Get(n.Name) != nil || n.Name == plpgsql
 	case "type", "domain":
 		if name = d.session.typeName(c, n.Schema, n.Name); name == "" {
 			return "", sqlstate.New(missing, "type %q does not exist", n)
 		}
-		found, fits = true, kind == "type" || c.Domains[name] != nil
+		found, fits = true, kind == "type" || c.Domains.Get(name) != nil
 	case "table", "view", "sequence", "index":
 		if name = d.session.relationName(c, n); kind != "index" {
 			missing = sqlstate.UndefinedTable
 		}
 		found = name != ""
-		fits = map[string]bool{"table": c.Tables[name] != nil, "view": c.Views[name] != nil, "sequence": c.Sequences[name] != nil, "index": c.IndexOwner(name) != nil}[kind]
+		fits = map[string]bool{"table": c.Tables.Get(name) != nil, "view": c.Views.Get(name) != nil, "sequence": c.Sequences.Get(name) != nil, "index": c.IndexOwner(name) != nil}[kind]
 	}
 	switch {
 	case !found:
@@ -75,19 +75,19 @@ func (d *definer) dropTarget(kind string, n syntax.Name) (name string, err error
 // dropNamed drops an object, unless it has already gone with another one. also are all that the statement drops.
 func (d *definer) dropNamed(kind, name string, cascade bool, also []syntax.Name) error {
 	switch c := d.catalog; {
-	case kind == "table" && c.Tables[name] != nil:
-		return d.dropTable(c.Tables[name], cascade, also)
-	case kind == "view" && c.Views[name] != nil:
-		return d.dropView(c.Views[name], cascade, also)
-	case kind == "sequence" && c.Sequences[name] != nil:
-		return d.dropSequence(c.Sequences[name], cascade)
+	case kind == "table" && c.Tables.Get(name) != nil:
+		return d.dropTable(c.Tables.Get(name), cascade, also)
+	case kind == "view" && c.Views.Get(name) != nil:
+		return d.dropView(c.Views.Get(name), cascade, also)
+	case kind == "sequence" && c.Sequences.Get(name) != nil:
+		return d.dropSequence(c.Sequences.Get(name), cascade)
 	case kind == "index" && c.IndexOwner(name) != nil:
 		return d.dropIndex(c.IndexOwner(name), c.Local(name))
 	case (kind == "type" || kind == "domain") && c.HasType(name):
 		return d.dropType(name, cascade)
 	case kind == "schema" && noSchema(c, name) == nil:
 		return d.dropSchema(name, cascade)
-	case kind == "extension" && c.Extensions[name] != nil:
+	case kind == "extension" && c.Extensions.Get(name) != nil:
 		return d.forget(tables.ExtensionPrefix, name)
 	}
 	return nil
@@ -113,7 +113,7 @@ func (d *definer) unread(name string) error {
 // dropReaders sees to views that read what goes. Those that the statement names itself go by themselves.
 func (d *definer) dropReaders(name string, cascade bool, also []syntax.Name) error {
 	for _, v := range d.readers(name) {
-		if d.catalog.Views[v.Name] == nil || slices.ContainsFunc(also, func(n syntax.Name) bool { return n.Name == v.Name }) {
+		if d.catalog.Views.Get(v.Name) == nil || slices.ContainsFunc(also, func(n syntax.Name) bool { return n.Name == v.Name }) {
 			continue
 		}
 		if !cascade {
@@ -142,7 +142,7 @@ func (d *definer) dropTable(t *tables.Table, cascade bool, also []syntax.Name) e
 	}
 	refers := func(f tables.ForeignKey) bool { return f.Table == t.Name }
 	for _, l := range d.linksTo(t.Name) {
-		o := d.catalog.Tables[l.table.Name]
+		o := d.catalog.Tables.Get(l.table.Name)
 		if o == t || !slices.ContainsFunc(o.Foreign, refers) || slices.ContainsFunc(also, func(n syntax.Name) bool { return n.Name == o.Name }) {
 			continue
 		}

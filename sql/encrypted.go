@@ -197,7 +197,7 @@ func (d *definer) tellUnencryptedCopy(columns []syntax.ColumnDef, t *tables.Tabl
 		if c.Like == nil || t.Encrypted() {
 			continue
 		}
-		if from := d.catalog.Tables[c.Like.Table.Name]; from != nil && from.Encrypted() {
+		if from := d.catalog.Tables.Get(c.Like.Table.Name); from != nil && from.Encrypted() {
 			d.session.warn(sqlstate.Success, fmt.Sprintf("table %q is not encrypted, because LIKE does not copy the class of %q; add WITH (class = …)", t.Name, from.Name))
 		}
 	}

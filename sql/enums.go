@@ -27,7 +27,7 @@ func (d *definer) freeType(name string) error {
 	if d.catalog.SchemaOf(name) == tables.Temp {
 		return sqlstate.New(sqlstate.FeatureNotSupported, "a temporary type is not supported")
 	}
-	if d.catalog.HasType(name) || d.catalog.Tables[name] != nil || d.catalog.Views[name] != nil {
+	if d.catalog.HasType(name) || d.catalog.Tables.Get(name) != nil || d.catalog.Views.Get(name) != nil {
 		return typeExists(d.catalog.Local(name))
 	}
 	return nil
@@ -77,7 +77,7 @@ func (d *definer) alterEnum(st *syntax.AlterEnum) error {
 	if domain != nil {
 		return sqlstate.New(sqlstate.WrongObjectType, "%s is not an enum", domain.Name)
 	}
-	e := *d.catalog.Enums[tables.Join(t.Def.Schema, t.Def.Name)]
+	e := *d.catalog.Enums.Get(tables.Join(t.Def.Schema, t.Def.Name))
 	if err := checkLabel(st.Label); err != nil {
 		return err
 	}
@@ -128,12 +128,12 @@ func (d *definer) renameType(name, to string) error {
 	if err := d.renameEverywhere(object{name: name, isType: true}, to); err != nil {
 		return err
 	}
-	if old := d.catalog.Enums[name]; old != nil {
+	if old := d.catalog.Enums.Get(name); old != nil {
 		e := *old
 		e.Name = to
 		return errors.Join(d.forget(tables.EnumPrefix, name), d.saveEnum(e), d.reload())
 	}
-	m := cloneDomain(d.catalog.Domains[name])
+	m := cloneDomain(d.catalog.Domains.Get(name))
 	m.Name = to
 	return errors.Join(d.forget(tables.DomainPrefix, name), d.save(tables.DomainPrefix, to, m))
 }
@@ -152,7 +152,7 @@ func (d *definer) dropType(name string, cascade bool) error {
 	if err := d.dropUsers(object{name: name, isType: true}, "type "+name, cascade); err != nil {
 		return err
 	}
-	if d.catalog.Enums[name] != nil {
+	if d.catalog.Enums.Get(name) != nil {
 		return d.forget(tables.EnumPrefix, name)
 	}
 	return d.forget(tables.DomainPrefix, name)

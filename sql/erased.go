@@ -144,9 +144,9 @@ func isErased(r *tables.Reader, t *tables.Table, key []byte) (bool, error) {
 
 // dropErased is the [tables.LeaveOut] of a rewrite, which cannot copy an erased row.
 func (d *definer) dropErased(t *tables.Table, row *graven.Entry, by *retention.ErasedError) error {
-	for _, o := range sorted(d.catalog.Tables) {
+	for _, o := range d.catalog.Tables.Values() {
 		for _, f := range o.Foreign {
-			if parent := d.catalog.Tables[f.Table]; parent != nil && parent.Identity() == t.Identity() && !f.NotValid {
+			if parent := d.catalog.Tables.Get(f.Table); parent != nil && parent.Identity() == t.Identity() && !f.NotValid {
 				e := sqlstate.New(sqlstate.DependentObjects, "cannot rewrite table %q, because foreign key %q of table %q may refer to a row that %s", t.Name, f.Name, o.Name, goneBy(by))
 				e.Hint = "Drop the foreign key, and add it again afterwards. Add it as NOT VALID if rows still refer to erased ones."
 				return e

@@ -46,7 +46,7 @@ func (s *Session) ErasedRows(table string, key []string) (*ErasedRows, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := c.Tables[s.relationNamed(c, table)]
+	t := c.Tables.Get(s.relationNamed(c, table))
 	if t == nil || !t.Encrypted() {
 		return nil, nil
 	}

@@ -25,7 +25,7 @@ var extensions = map[string]string{
 const plpgsql = "plpgsql"
 
 func (d *definer) createExtension(st *syntax.CreateExtension) error {
-	if st.Name == plpgsql || d.catalog.Extensions[st.Name] != nil {
+	if st.Name == plpgsql || d.catalog.Extensions.Get(st.Name) != nil {
 		return d.session.unless(st.IfNotExists, sqlstate.New(sqlstate.DuplicateObject, "extension %q already exists", st.Name))
 	}
 	notice, known := extensions[st.Name]

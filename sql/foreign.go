@@ -8,7 +8,7 @@ import (
 )
 
 func (d *definer) addForeign(t *tables.Table, name string, columns []int, k syntax.Constraint) error {
-	parent := d.catalog.Tables[k.Foreign.Name]
+	parent := d.catalog.Tables.Get(k.Foreign.Name)
 	if k.Foreign.Name == t.Name {
 		parent = t
 	}

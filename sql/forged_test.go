@@ -103,7 +103,7 @@ func TestOneAnswer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	key := string(c.Tables["t"].RowPrefix(0)) + "a1 "
+	key := string(c.Tables.Get("t").RowPrefix(0)) + "a1 "
 	for what, text := range map[string]string{
 		"a row that another key has too": `{"id":"2","x":"two"}`,
 		"a row of another key":           `{"id":"3","x":"two"}`,

@@ -25,7 +25,7 @@ func (s *Session) listsHistory() bool { return s.settings[listHistory] == "on" &
 func (h catalogSession) ListsHistory(t *tables.Table) bool {
 	if c := h.catalog; h.session.listsHistory() && !t.Temporary() && h.session.mayTable(c, t, ActionSelect) == nil {
 		found := c.Find(h.session.path(), "", t.Name, func(name string) bool {
-			return c.Tables[name] != nil || c.Views[name] != nil || c.Sequences[name] != nil
+			return c.Tables.Get(name) != nil || c.Views.Get(name) != nil || c.Sequences.Get(name) != nil
 		})
 		return found == "" || found == t.Name
 	}
@@ -60,7 +60,7 @@ func (s *Session) historyOID(c *tables.Catalog, n syntax.Name) (oid int64, found
 	if !past {
 		return 0, false
 	}
-	return pgcatalog.HistoryOID(c.Tables[strings.TrimSuffix(name, "_history")]), true
+	return pgcatalog.HistoryOID(c.Tables.Get(strings.TrimSuffix(name, "_history"))), true
 }
 
 // namesHistory reports whether DROP VIEW names a history. Tools may omit the schema, or have dropped the table already.
@@ -69,7 +69,7 @@ func (d *definer) namesHistory(n syntax.Name) bool {
 		return n.Schema == pgcatalog.HistorySchema && strings.HasSuffix(n.Name, "_history")
 	}
 	table, is := strings.CutSuffix(n.Name, "_history")
-	return is && d.catalog.Tables[table] != nil && d.session.relationName(d.catalog, n) == ""
+	return is && d.catalog.Tables.Get(table) != nil && d.session.relationName(d.catalog, n) == ""
 }
 
 // historiesStay is the warning for a DROP of the schema graven or one of its views.

@@ -17,7 +17,7 @@ import (
 
 // createIndex adds an index. If later is true, its entries are made afterwards.
 func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
-	old := d.catalog.Tables[st.Table.Name]
+	old := d.catalog.Tables.Get(st.Table.Name)
 	if old == nil {
 		return sqlstate.New(sqlstate.WrongObjectType, "cannot create index on relation %q, which is not a table", st.Table.Name)
 	}

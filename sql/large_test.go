@@ -95,7 +95,7 @@ func TestLargeTransactionKeepsConstraints(t *testing.T) {
 			k.fails(sqlstate.SerializationFailure, "COMMIT")
 		}
 		k.must("INSERT INTO log SELECT n FROM p")
-		if c, err := k.catalogNow(); err != nil || c.Tables["log"].Earlier != nil {
+		if c, err := k.catalogNow(); err != nil || c.Tables.Get("log").Earlier != nil {
 			t.Errorf("an append-only table got a new number: %v", err)
 		}
 		plain.wants("1", "SELECT count(*) FROM t")

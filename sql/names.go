@@ -151,7 +151,7 @@ func (s *Session) userType(c *tables.Catalog, t types.Type) (types.Type, *tables
 		return t, nil, err
 	}
 	name := s.typeName(c, t.Def.Schema, t.Def.Name)
-	switch e, d := c.Enums[name], c.Domains[name]; {
+	switch e, d := c.Enums.Get(name), c.Domains.Get(name); {
 	case e != nil && t.Array:
 		return types.ArrayOf(e.Typ), nil, nil
 	case e != nil:
@@ -185,7 +185,7 @@ func (s *Session) readName(c *tables.Catalog, n syntax.Name, suffix string) (nam
 	if name = s.relationName(c, of); name == "" && n.Schema == "graven" {
 		name = local // graven."books.orders_history" finds a table outside the search path
 	}
-	if t := c.Tables[name]; t == nil || t.Temporary() {
+	if t := c.Tables.Get(name); t == nil || t.Temporary() {
 		return "", false
 	}
 	return name + suffix, true

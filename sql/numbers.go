@@ -306,7 +306,7 @@ func sequenceFunctions(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		t := c.Tables[sessionOf(e).relationNamed(c, a[0].(string))]
+		t := c.Tables.Get(sessionOf(e).relationNamed(c, a[0].(string)))
 		if t == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}

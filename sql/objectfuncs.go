@@ -97,10 +97,10 @@ func objectFunctions(m builtin.Registry) {
 	}))
 	m.Add("pg_sequence_last_value", "regclass", "bigint", inspecting(func(s *Session, c *pgcatalog.Catalog, a []any) (any, error) {
 		name, _ := c.CatalogName(a[0].(int64))
-		if c.Sequences[name] == nil {
+		if c.Sequences.Get(name) == nil {
 			return nil, sqlstate.New(sqlstate.WrongObjectType, "%q is not a sequence", c.Local(name))
 		}
-		return s.lastValue(c.Sequences[name])
+		return s.lastValue(c.Sequences.Get(name))
 	})).Wild = true
 	for name, column := range map[string]string{
 		"_pg_char_max_length": "character_maximum_length", "_pg_char_octet_length": "character_octet_length", "_pg_numeric_precision": "numeric_precision",

@@ -17,7 +17,7 @@ import (
 // orders_history where no other table has that name. text is "" if the name is none of that kind.
 func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns []*bind.Attribute, err error) {
 	name, ok := strings.CutSuffix(f.Name.Name, "_history")
-	t := at.catalog.Tables[name]
+	t := at.catalog.Tables.Get(name)
 	if !ok || t == nil || f.Name.Schema != "" && f.Name.Schema != "graven" {
 		return "", nil, nil
 	}
@@ -90,7 +90,7 @@ func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Att
 			return "", nil, err
 		}
 		full, _ := b.session.readName(at[i].catalog, f.Call.Name, "_diff")
-		sides[i] = at[i].catalog.Tables[strings.TrimSuffix(full, "_diff")]
+		sides[i] = at[i].catalog.Tables.Get(strings.TrimSuffix(full, "_diff"))
 	}
 	switch {
 	case sides[0] == nil && sides[1] == nil:

@@ -39,7 +39,7 @@ func (s *Session) permits(c *tables.Catalog, u User, o pgcatalog.Object, privile
 	k := &definitionRights{session: s, catalog: c, rights: s.rights()}
 	relation := o.Kind == "table" || o.Kind == "sequence"
 	temporary := relation && c.SchemaOf(o.Name) == tables.Temp || o.Kind == "schema" && o.Name == pgcatalog.TempSchema
-	switch q := c.Sequences[o.Name]; {
+	switch q := c.Sequences.Get(o.Name); {
 	case !u.connects(), temporary && u.Name != s.actor, o.ReadOnly && privilege != "SELECT":
 		return false, nil
 	case o.Kind == "ledger" && s.db.remote():
@@ -53,8 +53,8 @@ func (s *Session) permits(c *tables.Catalog, u User, o pgcatalog.Object, privile
 			return false, nil
 		}
 		k.refuse(check(q))
-	case relation && c.Tables[o.Name] != nil:
-		k.refuse(s.mayTable(c, c.Tables[o.Name], privilegeActions[privilege]))
+	case relation && c.Tables.Get(o.Name) != nil:
+		k.refuse(s.mayTable(c, c.Tables.Get(o.Name), privilegeActions[privilege]))
 	case relation:
 		k.require("view", o.Name, privilegeActions[privilege])
 	case temporary, privilege == "TEMPORARY":

@@ -94,8 +94,8 @@ func (s *Session) mayTable(c *tables.Catalog, t *tables.Table, actions Action) e
 		return err
 	}
 	name := t.Name
-	if same := now.Tables[name]; (same == nil || same.Identity() != t.Identity()) && !s.definedHere(t) {
-		for _, other := range now.Tables {
+	if same := now.Tables.Get(name); (same == nil || same.Identity() != t.Identity()) && !s.definedHere(t) {
+		for _, other := range now.Tables.All() {
 			if other.Identity() == t.Identity() {
 				c, name = now, other.Name
 			}
@@ -106,7 +106,7 @@ func (s *Session) mayTable(c *tables.Catalog, t *tables.Table, actions Action) e
 
 // definedHere reports whether t is a definition that the open transaction has written.
 func (s *Session) definedHere(t *tables.Table) bool {
-	return s.txn != nil && s.txn.catalog != nil && s.txn.catalog.Tables[t.Name] == t &&
+	return s.txn != nil && s.txn.catalog != nil && s.txn.catalog.Tables.Get(t.Name) == t &&
 		s.txn.reader.Written(tables.DocKey(tables.TablePrefix, t.Name)) != nil
 }
 
@@ -143,7 +143,7 @@ func (b *planner) enterView(v *tables.ViewDef) (leave func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	if !b.showsNoMore(v, now.Views[v.Name]) {
+	if !b.showsNoMore(v, now.Views.Get(v.Name)) {
 		return func() {}, nil
 	}
 	return s.unchecked(), nil
@@ -183,10 +183,10 @@ func (b *planner) mayLockIn(x any, locks []syntax.Locking, all bool) (err error)
 			return nil
 		}
 		name := b.session.relationName(b.Catalog, x.Name)
-		if t := b.Catalog.Tables[name]; t != nil {
+		if t := b.Catalog.Tables.Get(name); t != nil {
 			return b.session.mayTable(b.Catalog, t, ActionUpdate)
 		}
-		if b.Catalog.Views[name] != nil {
+		if b.Catalog.Views.Get(name) != nil {
 			return b.session.rights().require(b.Catalog, "view", name, ActionUpdate)
 		}
 	}
@@ -264,11 +264,11 @@ func (s *Session) Redact(err error) error {
 // maySeeDetail reports whether the user may select from all tables that a constraint error is about.
 func (s *Session) maySeeDetail(e *sqlstate.Error) bool {
 	c, err := s.catalogNow()
-	if err != nil || c.Tables[e.Table] == nil {
+	if err != nil || c.Tables.Get(e.Table) == nil {
 		return false
 	}
 	actions := s.rights().on(c, e.Table)
-	for _, f := range c.Tables[e.Table].Foreign {
+	for _, f := range c.Tables.Get(e.Table).Foreign {
 		if f.Name == e.Constraint {
 			actions &= s.rights().on(c, f.Table)
 		}

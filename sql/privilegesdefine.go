@@ -138,12 +138,12 @@ func (k *definitionRights) own(kind string, n syntax.Name) {
 // ownRelation requires ddl on a relation. An index or a sequence is also covered by ddl on its table.
 func (k *definitionRights) ownRelation(name string) {
 	c := k.catalog
-	switch t, q := c.IndexOwner(name), c.Sequences[name]; {
-	case c.Tables[name] != nil:
+	switch t, q := c.IndexOwner(name), c.Sequences.Get(name); {
+	case c.Tables.Get(name) != nil:
 		k.require("table", name, ActionDDL)
 	case q != nil:
 		k.refuse(k.session.maySequence(q, ActionDDL, ActionDDL))
-	case c.Views[name] != nil || t == nil:
+	case c.Views.Get(name) != nil || t == nil:
 		k.require("view", name, ActionDDL)
 	default:
 		k.require("table", t.Name, ActionDDL)
@@ -155,8 +155,8 @@ func (k *definitionRights) ownRelation(name string) {
 func (k *definitionRights) rename(from, schema, local string) {
 	c := k.catalog
 	k.ownRelation(from)
-	q := c.Sequences[from]
-	if c.Tables[from] == nil && c.Views[from] == nil && q == nil {
+	q := c.Sequences.Get(from)
+	if c.Tables.Get(from) == nil && c.Views.Get(from) == nil && q == nil {
 		return // no grant names an index
 	}
 	if schema == "" {
@@ -244,7 +244,7 @@ func (k *definitionRights) alter(st *syntax.Alter) {
 				k.require("table", name, ActionSelect)
 			}
 		case "type":
-			if !keepsValues(k.catalog.Tables[name], c) {
+			if !keepsValues(k.catalog.Tables.Get(name), c) {
 				k.require("table", name, ActionSelect|ActionUpdate)
 			}
 		case "", "drop column", "rename column", "set default", "drop default", "set not null", "drop not null",
@@ -297,7 +297,7 @@ func (k *definitionRights) truncate(st *syntax.Truncate) {
 	}
 	for i := 0; i < len(names); i++ { // CASCADE makes the list grow
 		k.require("table", names[i], actions)
-		for _, t := range sorted(k.catalog.Tables) {
+		for _, t := range k.catalog.Tables.Values() {
 			refers := slices.ContainsFunc(t.Foreign, func(f tables.ForeignKey) bool { return f.Table == names[i] })
 			if st.Cascade && refers && !slices.Contains(names, t.Name) {
 				names = append(names, t.Name)

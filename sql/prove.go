@@ -58,13 +58,13 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 	if err != nil {
 		return nil, err
 	}
-	t := c.Tables[s.relationNamed(c, a[0].(string))]
+	t := c.Tables.Get(s.relationNamed(c, a[0].(string)))
 	if t == nil { // the history has the table's present name
 		now, err := s.catalogOf(r)
 		if err != nil {
 			return nil, err
 		}
-		if t = now.Tables[s.relationNamed(now, a[0].(string))]; t != nil {
+		if t = now.Tables.Get(s.relationNamed(now, a[0].(string))); t != nil {
 			t = c.TableNumbered(t.Identity())
 		}
 	}
@@ -88,7 +88,7 @@ func ofRow(e *builtin.Env, a []any, at string, do func(s *Session, query string)
 		return nil, sqlstate.New(sqlstate.InvalidParameter, "the primary key of table %q has %d columns, and %d values were given", t.Name, len(t.Primary), len(parts))
 	}
 	table := builtin.QuoteName(c.Local(t.Name))
-	if len(c.Schemas) > 0 || c.SchemaOf(t.Name) != tables.Public || !s.relationVisible(c, t.Name) { // a link is opened under another search path
+	if len(c.Schemas.Values()) > 0 || c.SchemaOf(t.Name) != tables.Public || !s.relationVisible(c, t.Name) { // a link is opened under another search path
 		table = builtin.QuoteName(c.SchemaOf(t.Name)) + "." + table
 	}
 	query := fmt.Sprintf("SELECT * FROM %s AS OF SYSTEM TIME %d WHERE ", table, w.Seq())
@@ -137,7 +137,7 @@ func (s *Session) proveRows(ctx context.Context, text string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := c.Tables[s.relationName(c, table)]
+	t := c.Tables.Get(s.relationName(c, table))
 	if _, past := s.readName(c, table, "_history"); past {
 		e := sqlstate.New(sqlstate.UndefinedTable, "%q is a history, and only the rows of a table can be proven", table)
 		e.Hint = "Prove each version with graven_proof(table, key, graven_seq)."

@@ -96,7 +96,7 @@ func (k *kit) table(name string) *tables.Table {
 	if err != nil {
 		k.t.Fatal(err)
 	}
-	return c.Tables[name]
+	return c.Tables.Get(name)
 }
 
 // TestForgedRows changes a proven answer in every line and byte: nothing of it is believed.

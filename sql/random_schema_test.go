@@ -228,7 +228,7 @@ func (s *series) compare(k *kit, o *oracle) string {
 func (k *kit) entries() string {
 	r := tables.NewReader(tables.Stored(k.vault.View()), false)
 	c, err := tables.ReadCatalog(r)
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		if err == nil {
 			_, err = k.checkTable(r, c, t)
 		}

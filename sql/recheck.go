@@ -66,7 +66,7 @@ func (b *planner) presentTable(ref *syntax.TableRef, with *syntax.Query, outer *
 		return nil, false
 	}
 	name := b.session.relationName(b.Catalog, ref.Name)
-	return b.Catalog.Tables[name], b.Catalog.Views[name] != nil
+	return b.Catalog.Tables.Get(name), b.Catalog.Views.Get(name) != nil
 }
 
 // namesQuery reports whether a name is that of a WITH query.

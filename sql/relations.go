@@ -63,7 +63,7 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 			if past {
 				name = strings.TrimSuffix(name, "_history")
 			}
-			if now := b.Catalog.Tables[name]; now != nil && !now.Temporary() {
+			if now := b.Catalog.Tables.Get(name); now != nil && !now.Temporary() {
 				if then := at.catalog.TableNumbered(now.Identity()); then != nil {
 					e.Hint = "The table was named " + strconv.Quote(then.Name) + " at that position. Use that name."
 				}
@@ -76,14 +76,14 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 		return "", missing(written)
 	}
 	ours := f.Name.Schema == "" && !history // a newer table may have taken the name
-	if v := at.catalog.Views[f.Name.Name]; v != nil && ours {
+	if v := at.catalog.Views.Get(f.Name.Name); v != nil && ours {
 		if at.slot == 0 {
 			b.depends(string(tables.DocKey(tables.ViewPrefix, v.Name)))
 		}
 		defer b.then(at)()
 		return b.view(v, f, alias, s)
 	}
-	t := at.catalog.Tables[f.Name.Name]
+	t := at.catalog.Tables.Get(f.Name.Name)
 	if t == nil || !ours {
 		text, columns, err := b.pastTable(f, at)
 		if err == nil && text == "" {
@@ -93,7 +93,7 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 			return "", err
 		}
 		text, err = b.NamedStored(s, text, columns, alias, f.Columns, f.Name.At)
-		return b.explains(text, at.catalog.Tables[strings.TrimSuffix(f.Name.Name, "_history")]), err
+		return b.explains(text, at.catalog.Tables.Get(strings.TrimSuffix(f.Name.Name, "_history"))), err
 	}
 	if at.slot == 0 {
 		b.depends(string(tables.DocKey(tables.TablePrefix, t.Name)))

@@ -14,7 +14,7 @@ import (
 // rename any kind of relation.
 func (d *definer) renameRelation(st *syntax.Rename) error {
 	name := st.Name.Name
-	v, q := d.catalog.Views[name], d.catalog.Sequences[name]
+	v, q := d.catalog.Views.Get(name), d.catalog.Sequences.Get(name)
 	if st.Kind == "view" && v == nil || st.Kind == "sequence" && q == nil {
 		return sqlstate.New(sqlstate.WrongObjectType, "%q is not a %s", name, st.Kind)
 	}
@@ -22,7 +22,7 @@ func (d *definer) renameRelation(st *syntax.Rename) error {
 		return err
 	}
 	switch {
-	case d.catalog.Tables[name] != nil:
+	case d.catalog.Tables.Get(name) != nil:
 		return d.alter(&syntax.Alter{Table: st.Name, Changes: []syntax.Change{{What: "rename", To: st.To}}})
 	case v != nil:
 		other := *v

@@ -162,7 +162,7 @@ func (r *resolver) createTable(st syntax.CreateTable) syntax.Statement {
 func (r *resolver) alter(st syntax.Alter) syntax.Statement {
 	r.existing(&st.Table, st.IfExists)
 	name := st.Table.Name
-	if len(st.Changes) == 1 && st.Changes[0].What == "rename" && r.err == nil && r.catalog.Tables[name] == nil {
+	if len(st.Changes) == 1 && st.Changes[0].What == "rename" && r.err == nil && r.catalog.Tables.Get(name) == nil {
 		return r.rename(syntax.Rename{Kind: "table", Name: syntax.Name{Schema: r.catalog.SchemaOf(name), Name: r.catalog.Local(name)}, To: st.Changes[0].To})
 	}
 	st.Changes = slices.Clone(st.Changes)

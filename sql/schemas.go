@@ -55,24 +55,24 @@ func (d *definer) members(schema string) (list []member) {
 			list = append(list, member{kind, name, number})
 		}
 	}
-	for _, t := range d.catalog.Tables {
+	for _, t := range d.catalog.Tables.All() {
 		add("table", t.Name, t.Identity())
 	}
-	for _, v := range d.catalog.Views {
+	for _, v := range d.catalog.Views.All() {
 		add("view", v.Name, v.Number)
 	}
-	for _, q := range d.catalog.Sequences {
+	for _, q := range d.catalog.Sequences.All() {
 		if q.Table == 0 {
 			add("sequence", q.Name, q.Number)
 		}
 	}
-	for _, e := range d.catalog.Enums {
+	for _, e := range d.catalog.Enums.All() {
 		add("type", e.Name, e.Number)
 	}
-	for _, m := range d.catalog.Domains {
+	for _, m := range d.catalog.Domains.All() {
 		add("type", m.Name, m.Number)
 	}
-	for _, x := range d.catalog.Extensions {
+	for _, x := range d.catalog.Extensions.All() {
 		if x.Schema == schema {
 			list = append(list, member{"extension", x.Name, x.Number})
 		}
@@ -156,11 +156,11 @@ func (d *definer) move(st *syntax.Move) error {
 		return err
 	case isType:
 		return d.renameType(name, to)
-	case d.catalog.Tables[name] != nil:
-		return d.moveTable(d.catalog.Tables[name], to)
+	case d.catalog.Tables.Get(name) != nil:
+		return d.moveTable(d.catalog.Tables.Get(name), to)
 	case d.catalog.IndexOwner(name) != nil:
 		return sqlstate.New(sqlstate.WrongObjectType, "cannot change schema of index %q; change the schema of its table", local)
-	case d.catalog.Sequences[name] != nil && d.catalog.Sequences[name].Table != 0:
+	case d.catalog.Sequences.Get(name) != nil && d.catalog.Sequences.Get(name).Table != 0:
 		return sqlstate.New(sqlstate.FeatureNotSupported, "cannot move an owned sequence into another schema")
 	}
 	return d.renameRelation(&syntax.Rename{Kind: "table", Name: syntax.Name{Name: name}, To: to})
@@ -192,7 +192,7 @@ func (d *definer) moveSchema(st *syntax.Move) error {
 	for _, m := range d.members(name) {
 		var err error
 		if m.kind == "extension" {
-			x := *d.catalog.Extensions[m.name]
+			x := *d.catalog.Extensions.Get(m.name)
 			x.Schema = st.To
 			err = d.save(tables.ExtensionPrefix, x.Name, &x)
 		} else {
@@ -202,7 +202,7 @@ func (d *definer) moveSchema(st *syntax.Move) error {
 			return err
 		}
 	}
-	if old := d.catalog.Schemas[name]; old != nil && old.Comment != "" {
+	if old := d.catalog.Schemas.Get(name); old != nil && old.Comment != "" {
 		if err := d.comment(&syntax.Comment{Kind: "schema", Name: syntax.Name{Name: st.To}, Text: old.Comment}); err != nil {
 			return err
 		}

@@ -130,7 +130,7 @@ func (d *definer) numbered(t *tables.Table, c *tables.Column, def *syntax.Column
 }
 
 func (d *definer) sequence(st *syntax.Sequence) error {
-	q := d.catalog.Sequences[st.Name.Name]
+	q := d.catalog.Sequences.Get(st.Name.Name)
 	if !st.Alter {
 		err := d.free(st.Name.Name)
 		if err != nil {
@@ -185,7 +185,7 @@ func (d *definer) own(q tables.Sequence, o syntax.Sequenced) error {
 		q.Table, q.Column = 0, 0
 	}
 	if o.Owner != nil {
-		t := d.catalog.Tables[o.Owner.Schema]
+		t := d.catalog.Tables.Get(o.Owner.Schema)
 		if t == nil {
 			return sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", o.Owner.Schema)
 		}

@@ -222,7 +222,7 @@ func keptWarnings(rows []doomedRow, closed bool) (warnings []string) {
 // [retain.Uses] for each key, it reads a transaction with the rows of many subjects only once.
 func rowsUnder(ctx context.Context, w *graven.View, c *tables.Catalog, keys []encryption.KeyID) (rows []doomedRow, err error) {
 	byPrefix := map[string]*tables.Table{}
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		if t.Encrypted() {
 			byPrefix[string(t.RowPrefix(0))] = t
 		}

@@ -86,7 +86,7 @@ func (s *spellingScope) Domain(x syntax.Expr) string {
 			name = tables.Join(x.Type.Def.Schema, x.Type.Def.Name)
 		}
 	}
-	if s.system.Domains[name] == nil {
+	if s.system.Domains.Get(name) == nil {
 		return ""
 	}
 	return s.system.UserTypeName(name)

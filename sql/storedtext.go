@@ -88,7 +88,7 @@ func (p *pinner) expression(text *string, to types.Type, refusal string) {
 
 // addTable makes the columns of an existing table known.
 func (p *pinner) addTable(name string) {
-	if t := p.catalog.Tables[name]; t != nil {
+	if t := p.catalog.Tables.Get(name); t != nil {
 		for _, c := range t.Columns {
 			p.columns[c.Name] = c.Typ
 		}

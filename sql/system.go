@@ -27,7 +27,7 @@ func sequenceOID(q *tables.Sequence) int64 { return tables.OID(q.Number) }
 type constraint struct{ name, deferrable string }
 
 func constraintsOf(c *tables.Catalog) (list []constraint) {
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		for _, x := range t.AllIndexes() {
 			if x.Rule {
 				list = append(list, constraint{name: x.Name})
@@ -43,7 +43,7 @@ func constraintsOf(c *tables.Catalog) (list []constraint) {
 	return list
 }
 
-// sorted are tables and views by name.
+// sorted returns the values of a map in the order of their keys.
 func sorted[V any](m map[string]V) (list []V) {
 	for _, name := range slices.Sorted(maps.Keys(m)) {
 		list = append(list, m[name])
@@ -253,7 +253,7 @@ func zoneRows(instant int64) (rows [][]any) {
 
 // sequenceRows are those of pg_sequences. last_value is NULL if no number was taken, or the user may not see it.
 func (h catalogSession) sequenceRows() (rows [][]any) {
-	for _, q := range sorted(h.catalog.Sequences) {
+	for _, q := range h.catalog.Sequences.Values() {
 		lastValue, _ := h.session.lastValue(q)
 		schema, name := h.catalog.Split(q.Name)
 		if schema == tables.Temp {

@@ -58,7 +58,7 @@ func (b *planner) systemTime(f *syntax.TableRef, s *bind.Scope) (at moment, when
 	if at, err = b.fixedPosition(f); err != nil {
 		return at, nil, err
 	}
-	t := at.catalog.Tables[b.session.relationName(at.catalog, f.Name)]
+	t := at.catalog.Tables.Get(b.session.relationName(at.catalog, f.Name))
 	if t != nil && s.Asks(f, func(name string) bool {
 		return slices.ContainsFunc(historyColumns, func(c Column) bool { return name == longName(t, c) })
 	}) {
@@ -86,7 +86,7 @@ func (b *planner) fixedPosition(f *syntax.TableRef) (moment, error) {
 // timedTable writes a table with a timing. The ledger's columns have only their long names, and * leaves them out.
 func (b *planner) timedTable(f *syntax.TableRef, at moment, when *timing, s *bind.Scope) (string, error) {
 	name, _ := b.session.readName(at.catalog, f.Name, "_history")
-	t := at.catalog.Tables[name]
+	t := at.catalog.Tables.Get(name)
 	if name == "" {
 		return "", b.Wrong(f.Name.At, sqlstate.UndefinedTable, "table %q does not exist", f.Name)
 	}

@@ -102,7 +102,7 @@ func toolSets(m builtin.Registry) {
 		if err != nil {
 			return nil, err
 		}
-		q := c.Sequences[a[0].(string)]
+		q := c.Sequences.Get(a[0].(string))
 		if q == nil {
 			return nil, sqlstate.New(sqlstate.UndefinedTable, "relation %q does not exist", a[0])
 		}
@@ -142,7 +142,7 @@ func (b *planner) States(list []syntax.From, s *bind.Scope) []syntax.From {
 	list = slices.Clone(list)
 	for i, f := range list {
 		t, is := f.(*syntax.TableRef)
-		if !is || b.Catalog.Sequences[b.session.relationName(b.Catalog, t.Name)] == nil || t.AsOf != nil || slices.ContainsFunc(s.With, func(w *bind.Common) bool { return w.Name == t.Name.Name }) {
+		if !is || b.Catalog.Sequences.Get(b.session.relationName(b.Catalog, t.Name)) == nil || t.AsOf != nil || slices.ContainsFunc(s.With, func(w *bind.Common) bool { return w.Name == t.Name.Name }) {
 			continue
 		}
 		call := &syntax.Call{Name: syntax.Name{Name: "sequence_state"}, Args: []syntax.Expr{&syntax.Const{Kind: syntax.StringConst, Text: b.session.relationName(b.Catalog, t.Name)}}, At: t.Name.At}

@@ -12,7 +12,7 @@ import (
 func (d *definer) truncate(st *syntax.Truncate) error {
 	var list []*tables.Table
 	for _, n := range st.Tables {
-		t := d.catalog.Tables[n.Name]
+		t := d.catalog.Tables.Get(n.Name)
 		if t == nil {
 			return sqlstate.New(sqlstate.WrongObjectType, "%q is not a table", n)
 		}
@@ -39,7 +39,7 @@ func (d *definer) truncate(st *syntax.Truncate) error {
 			return err
 		}
 		t = t.Clone()
-		if _, err := d.applyBinding(d.catalog.Tables[t.Name], t); err != nil {
+		if _, err := d.applyBinding(d.catalog.Tables.Get(t.Name), t); err != nil {
 			return err
 		}
 		if err := d.renumber(t); err != nil {

@@ -170,7 +170,7 @@ func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *bind.Sco
 // columnValue checks a value for a column, which may be DEFAULT.
 func (b *planner) columnValue(t *tables.Table, column *tables.Column, x syntax.Expr, s *bind.Scope) (n *bind.Node, err error) {
 	text := column.Default
-	if m := b.Catalog.Domains[column.Domain]; m != nil && text == "" {
+	if m := b.Catalog.Domains.Get(column.Domain); m != nil && text == "" {
 		text = m.Default
 	}
 	switch _, is := x.(*syntax.Default); {

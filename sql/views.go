@@ -28,7 +28,7 @@ func (d *definer) createView(st *syntax.CreateView) error {
 	if temporary && !st.Temporary && st.Name.Schema == "" {
 		d.session.tell("NOTICE", sqlstate.New(sqlstate.Success, "view %q will be a temporary view", st.Name.Name))
 	}
-	old := d.catalog.Views[n.Name]
+	old := d.catalog.Views.Get(n.Name)
 	if err := d.free(n.Name); err != nil && (!st.OrReplace || old == nil) {
 		return err
 	}

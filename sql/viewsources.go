@@ -118,7 +118,7 @@ func (s *Session) viewAt(number int64, seq uint64) (_ *tables.ViewDef, at moment
 	if at.catalog, err = s.catalogAt(at.view); err != nil {
 		return nil, at, err
 	}
-	for _, v := range at.catalog.Views {
+	for _, v := range at.catalog.Views.All() {
 		if v.Number == number {
 			return v, at, nil
 		}

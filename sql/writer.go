@@ -238,7 +238,7 @@ func (w *writer) refers(a touched, f tables.ForeignKey) error {
 	if err := a.half(f); err != nil || !a.asks(f) {
 		return err
 	}
-	parent := w.catalog.Tables[f.Table]
+	parent := w.catalog.Tables.Get(f.Table)
 	if parent == nil {
 		return sqlstate.New(sqlstate.DataCorrupted, "foreign key %q refers to table %q, which does not exist", f.Name, f.Table)
 	}

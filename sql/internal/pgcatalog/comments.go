@@ -25,13 +25,13 @@ func descriptionRows(c *Catalog) (rows [][]any) {
 	for _, k := range c.constraints() {
 		add(k.oid, "pg_constraint", 0, k.comment)
 	}
-	for _, e := range sorted(c.Enums) {
+	for _, e := range c.Enums.Values() {
 		add(tables.OID(e.Number), "pg_type", 0, e.Comment)
 	}
-	for _, d := range sorted(c.Domains) {
+	for _, d := range c.Domains.Values() {
 		add(tables.OID(d.Number), "pg_type", 0, d.Comment)
 	}
-	for _, x := range sorted(c.Extensions) {
+	for _, x := range c.Extensions.Values() {
 		add(tables.OID(x.Number), "pg_extension", 0, x.Comment)
 	}
 	return rows
@@ -65,7 +65,7 @@ func (c *Catalog) Comment(oid int64, table string) string {
 	if _, comment, found := c.userType(oid); found && in("pg_type") && oid == ownerOf(oid) {
 		return comment
 	}
-	for _, x := range c.Extensions {
+	for _, x := range c.Extensions.All() {
 		if tables.OID(x.Number) == oid && in("pg_extension") {
 			return x.Comment
 		}
@@ -119,7 +119,7 @@ func (c *Catalog) Describe(table, oid, column int64) string {
 		name, found := c.SchemaName(oid)
 		return when(found, "schema "+name)
 	case knownOIDs["pg_extension"]:
-		for _, x := range c.Extensions {
+		for _, x := range c.Extensions.All() {
 			if tables.OID(x.Number) == oid {
 				return "extension " + x.Name
 			}

@@ -48,7 +48,7 @@ func (c *Catalog) tableConstraints(t *tables.Table) (list []constraint) {
 	}
 	for _, f := range t.Foreign {
 		k := constraint{name: f.Name, kind: foreignKey, comment: f.Comment, columns: f.Columns, foreign: f, notValid: f.NotValid, index: &tables.Index{}}
-		keys := c.Tables[f.Table].AllIndexes()
+		keys := c.Tables.Get(f.Table).AllIndexes()
 		if i := slices.IndexFunc(keys, func(x tables.Index) bool { return x.Unique && tables.SameSet(x.Columns, f.Refs) }); i >= 0 {
 			k.index = &keys[i]
 		}
@@ -68,10 +68,10 @@ func domainConstraints(d *tables.Domain) (list []constraint) {
 }
 
 func (c *Catalog) constraints() (list []constraint) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		list = append(list, c.tableConstraints(t)...)
 	}
-	for _, d := range sorted(c.Domains) {
+	for _, d := range c.Domains.Values() {
 		list = append(list, domainConstraints(d)...)
 	}
 	return list
@@ -128,7 +128,7 @@ func constraintRows(c *Catalog) (rows [][]any) {
 				columns = array(t.Places(k.checked()))
 			}
 		case k.kind == foreignKey:
-			parent := c.Tables[f.Table]
+			parent := c.Tables.Get(f.Table)
 			index, other, refs = indexOID(parent, k.index.Number), TableOID(parent), array(parent.Places(f.Refs))
 			onUpdate, onDelete, match = actions[action(f.OnUpdate)], actions[action(f.OnDelete)], map[string]string{"": "s", "full": "f"}[f.Match]
 		default:
@@ -157,7 +157,7 @@ func (c *Catalog) constraintDef(k constraint, pretty bool) string {
 	case check:
 		text = "CHECK (" + c.Spell(k.check, k.table, pretty) + ")"
 	case foreignKey:
-		text += " REFERENCES " + c.spelled(f.Table, c.RelationVisible(f.Table)) + "(" + quoteAll(c.Tables[f.Table].ColumnNames(f.Refs)) + ")" +
+		text += " REFERENCES " + c.spelled(f.Table, c.RelationVisible(f.Table)) + "(" + quoteAll(c.Tables.Get(f.Table).ColumnNames(f.Refs)) + ")" +
 			when(f.Match == "full", " MATCH FULL") +
 			when(action(f.OnUpdate) != "NO ACTION", " ON UPDATE "+action(f.OnUpdate)) +
 			when(action(f.OnDelete) != "NO ACTION", " ON DELETE "+action(f.OnDelete)) +

@@ -53,7 +53,7 @@ func (d *dependencies) onNames(of object, text string, isQuery bool) {
 
 func dependRows(c *Catalog) [][]any {
 	d := &dependencies{Catalog: c}
-	for _, q := range sorted(c.Sequences) {
+	for _, q := range c.Sequences.Values() {
 		sequence := object{"pg_class", tables.OID(q.Number), 0}
 		d.onSchema(sequence, q.Name)
 		if t := c.TableNumbered(q.Table); t != nil {
@@ -64,23 +64,23 @@ func dependRows(c *Catalog) [][]any {
 			d.add(sequence, object{"pg_class", TableOID(t), t.Place(q.Column) + 1}, how)
 		}
 	}
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		d.table(t)
 	}
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		d.view(v)
 	}
-	for _, e := range sorted(c.Enums) {
+	for _, e := range c.Enums.Values() {
 		d.userType(e.Name, e.Number)
 	}
-	for _, domain := range sorted(c.Domains) {
+	for _, domain := range c.Domains.Values() {
 		typ := d.userType(domain.Name, domain.Number)
 		d.onType(typ, domain.Enum)
 		if domain.Default != "" {
 			d.onNames(typ, domain.Default, false)
 		}
 	}
-	for _, x := range sorted(c.Extensions) {
+	for _, x := range c.Extensions.Values() {
 		extension := object{"pg_extension", tables.OID(x.Number), 0}
 		d.add(extension, object{"pg_namespace", c.schemaOID(x.Schema), 0}, "n")
 		for _, k := range operatorClasses() {
@@ -136,7 +136,7 @@ func (c *Catalog) groupedTables(v *tables.ViewDef) (list []*tables.Table) {
 	}
 	collect := func(x any) bool {
 		if ref, is := x.(*syntax.TableRef); is {
-			if t := c.Tables[tables.Join(ref.Name.Schema, ref.Name.Name)]; t != nil && len(t.Primary) > 0 && !slices.Contains(list, t) {
+			if t := c.Tables.Get(tables.Join(ref.Name.Schema, ref.Name.Name)); t != nil && len(t.Primary) > 0 && !slices.Contains(list, t) {
 				list = append(list, t)
 			}
 		}
@@ -154,10 +154,10 @@ func (c *Catalog) groupedTables(v *tables.ViewDef) (list []*tables.Table) {
 }
 
 func rewriteRows(c *Catalog) (rows [][]any) {
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		rows = append(rows, []any{tables.OID(v.Number) + 1, "_RETURN", tables.OID(v.Number), "1", "O", true})
 	}
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		if t.AppendOnly && c.Dumping() {
 			rows = append(rows, []any{TableOID(t) + 1, "append_only", TableOID(t), "4", "O", false})
 		}
@@ -173,7 +173,7 @@ func (c *Catalog) RuleDef(oid int64) string {
 	if r, _ := c.relation(oid - 1); r.view != nil {
 		return `CREATE RULE "_RETURN" AS ON SELECT TO ` + c.spelled(r.name, false) + " DO INSTEAD " + c.ViewDef(r.oid)
 	}
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		if t.AppendOnly && TableOID(t)+1 == oid {
 			schema, local := c.Split(t.Name)
 			return "ALTER TABLE ONLY " + builtin.QuoteName(schema) + "." + builtin.QuoteName(local) + " SET (append_only = on);"

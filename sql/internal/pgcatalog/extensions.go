@@ -22,7 +22,7 @@ var extensions = map[string]struct{ version, comment string }{
 func ExtensionComment(name string) string { return extensions[name].comment }
 
 func extensionRows(c *Catalog) (rows [][]any) {
-	for _, x := range sorted(c.Extensions) {
+	for _, x := range c.Extensions.Values() {
 		rows = append(rows, []any{tables.OID(x.Number), x.Name, UserOID, c.schemaOID(x.Schema), true, extensions[x.Name].version})
 	}
 	return rows
@@ -31,7 +31,7 @@ func extensionRows(c *Catalog) (rows [][]any) {
 func availableExtensionRows(c *Catalog) (rows [][]any) {
 	for _, name := range slices.Sorted(maps.Keys(extensions)) {
 		x := extensions[name]
-		rows = append(rows, []any{name, x.version, orNull(when(c.Extensions[name] != nil, x.version)), x.comment})
+		rows = append(rows, []any{name, x.version, orNull(when(c.Extensions.Get(name) != nil, x.version)), x.comment})
 	}
 	return rows
 }
@@ -39,14 +39,14 @@ func availableExtensionRows(c *Catalog) (rows [][]any) {
 func extensionVersionRows(c *Catalog) (rows [][]any) {
 	for _, name := range slices.Sorted(maps.Keys(extensions)) {
 		x := extensions[name]
-		rows = append(rows, []any{name, x.version, c.Extensions[name] != nil, true, true, true, nil, nil, x.comment})
+		rows = append(rows, []any{name, x.version, c.Extensions.Get(name) != nil, true, true, true, nil, nil, x.comment})
 	}
 	return rows
 }
 
 // extensionPrefix returns the schema of an extension and a dot, unless the search path has that schema.
 func (c *Catalog) extensionPrefix(name string) string {
-	x := c.Extensions[name]
+	x := c.Extensions.Get(name)
 	if x == nil || x.Schema == "pg_catalog" || c.SchemaVisible(x.Schema) {
 		return ""
 	}

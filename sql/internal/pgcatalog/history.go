@@ -19,7 +19,7 @@ func historyRelation(t *tables.Table) relation {
 }
 
 func (c *Catalog) histories() (list []relation) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		if c.ListsHistory(t) {
 			list = append(list, historyRelation(t))
 		}
@@ -28,7 +28,7 @@ func (c *Catalog) histories() (list []relation) {
 }
 
 func (c *Catalog) hasHistories() bool {
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		if c.ListsHistory(t) {
 			return true
 		}
@@ -70,7 +70,7 @@ func (c *Catalog) HistoriesWith(column string, value any) (list []*tables.Table,
 		}
 	case column == "table_name":
 		if name, is := strings.CutSuffix(name, "_history"); is {
-			t = c.Tables[name]
+			t = c.Tables.Get(name)
 		}
 	case column != "table_schema" || name == HistorySchema:
 		for _, r := range c.histories() {

@@ -32,10 +32,10 @@ func tableFacts(c *Catalog) (rows []facts) {
 		}
 		rows = append(rows, c.named(facts{"table_type": kind, "is_insertable_into": yes(insertable), "is_typed": "NO"}, "table", name))
 	}
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		add(t.Name, "BASE TABLE", true)
 	}
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		add(v.Name, "VIEW", false)
 	}
 	for _, r := range append(c.histories(), systemRelations()...) {
@@ -52,7 +52,7 @@ func viewFacts(c *Catalog) (rows []facts) {
 			"is_trigger_updatable": "NO", "is_trigger_deletable": "NO", "is_trigger_insertable_into": "NO",
 		}, r))
 	}
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		add(viewRelation(v), c.ViewDef(tables.OID(v.Number)))
 	}
 	for _, r := range c.histories() {
@@ -62,10 +62,10 @@ func viewFacts(c *Catalog) (rows []facts) {
 }
 
 func viewTableFacts(c *Catalog) (rows []facts) {
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		relations, _ := c.Uses(v.Query, true)
 		for _, name := range relations {
-			if c.Tables[name] != nil || c.Views[name] != nil {
+			if c.Tables.Get(name) != nil || c.Views.Get(name) != nil {
 				rows = append(rows, c.named(c.named(facts{}, "view", v.Name), "table", name))
 			}
 		}
@@ -105,7 +105,7 @@ func columnFacts(c *Catalog) []facts {
 func (c *Catalog) columnFactsOf(relations []relation) (rows []facts) {
 	c.eachColumn(relations, func(r relation, position int, a *tables.Column) {
 		f, notNull := c.namedRelation(c.typeFacts(a.Typ), r), a.NotNull
-		if d := c.Domains[a.Domain]; d != nil {
+		if d := c.Domains.Get(a.Domain); d != nil {
 			f, notNull = c.named(f, "domain", d.Name), notNull || d.NotNull
 		}
 		maps.Copy(f, facts{
@@ -153,7 +153,7 @@ func elementFacts(c *Catalog) (rows []facts) {
 }
 
 func domainFacts(c *Catalog) (rows []facts) {
-	for _, d := range sorted(c.Domains) {
+	for _, d := range c.Domains.Values() {
 		f := c.named(c.typeFacts(d.Typ), "domain", d.Name)
 		f["dtd_identifier"] = "1"
 		if d.Default != "" {
@@ -166,7 +166,7 @@ func domainFacts(c *Catalog) (rows []facts) {
 
 // sequenceFacts leaves out the sequences of identity columns, as the standard requires.
 func sequenceFacts(c *Catalog) (rows []facts) {
-	for _, q := range sorted(c.Sequences) {
+	for _, q := range c.Sequences.Values() {
 		if t := c.TableNumbered(q.Table); t != nil && t.ByNumber(q.Column).Identity != "" {
 			continue
 		}

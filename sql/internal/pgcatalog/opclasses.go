@@ -124,7 +124,7 @@ func methodRows(*Catalog) [][]any {
 func (c *Catalog) installedClasses() iter.Seq2[operatorClass, int64] {
 	return func(yield func(operatorClass, int64) bool) {
 		for _, k := range operatorClasses() {
-			x := c.Extensions[k.extension]
+			x := c.Extensions.Get(k.extension)
 			if k.extension == "" && !yield(k, catalogOID) || x != nil && !yield(k, c.schemaOID(x.Schema)) {
 				return
 			}

@@ -41,13 +41,13 @@ func sequenceRelation(q *tables.Sequence) relation {
 }
 
 func (c *Catalog) relations() (list []relation) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		list = append(list, c.relationsOf(t)...)
 	}
-	for _, q := range sorted(c.Sequences) {
+	for _, q := range c.Sequences.Values() {
 		list = append(list, sequenceRelation(q))
 	}
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		list = append(list, viewRelation(v))
 	}
 	return list
@@ -67,7 +67,7 @@ func systemRelations() (list []relation) {
 
 // tableOwning returns the table that has an identifier, or whose index, constraint or default has it, or nil.
 func (c *Catalog) tableOwning(oid int64) *tables.Table {
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		if TableOID(t) == ownerOf(oid) {
 			return t
 		}
@@ -86,12 +86,12 @@ func (c *Catalog) relation(oid int64) (relation, bool) {
 			}
 		}
 	}
-	for _, q := range c.Sequences {
+	for _, q := range c.Sequences.All() {
 		if tables.OID(q.Number) == oid {
 			return sequenceRelation(q), true
 		}
 	}
-	for _, v := range c.Views {
+	for _, v := range c.Views.All() {
 		if tables.OID(v.Number) == oid {
 			return viewRelation(v), true
 		}
@@ -101,13 +101,13 @@ func (c *Catalog) relation(oid int64) (relation, bool) {
 
 // RelationOID returns the identifier of the table, view, sequence or index with a catalogue name.
 func RelationOID(c *tables.Catalog, name string) (int64, bool) {
-	if t := c.Tables[name]; t != nil {
+	if t := c.Tables.Get(name); t != nil {
 		return TableOID(t), true
 	}
-	if v := c.Views[name]; v != nil {
+	if v := c.Views.Get(name); v != nil {
 		return tables.OID(v.Number), true
 	}
-	if q := c.Sequences[name]; q != nil {
+	if q := c.Sequences.Get(name); q != nil {
 		return tables.OID(q.Number), true
 	}
 	if t := c.IndexOwner(name); t != nil {
@@ -197,7 +197,7 @@ func (r classRow) values() []any {
 // look for foreign keys only where relhastriggers is set.
 func (c *Catalog) linkedTables() map[string]bool {
 	linked := map[string]bool{}
-	for _, t := range c.Tables {
+	for _, t := range c.Tables.All() {
 		for _, f := range t.Foreign {
 			linked[f.Table], linked[t.Name] = true, true
 		}
@@ -282,7 +282,7 @@ func withType(text string, t types.Type) string {
 }
 
 func defaultRows(c *Catalog) (rows [][]any) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		for i := range t.Columns {
 			if text := c.storedDefault(&t.Columns[i]); text != "" {
 				rows = append(rows, []any{defaultOID(t, i), TableOID(t), int64(i + 1), text})

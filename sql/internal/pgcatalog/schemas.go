@@ -24,7 +24,7 @@ func (c *Catalog) namespaces() []namespace {
 		}
 		list = append(list, public)
 	}
-	for _, s := range sorted(c.Schemas) {
+	for _, s := range c.Schemas.Values() {
 		list = append(list, namespace{c.schemaOID(s.Name), UserOID, s.Name, s.Comment})
 	}
 	if c.hasHistories() {
@@ -41,8 +41,8 @@ func (c *Catalog) HasTemp() bool {
 	return anyTemp(c, c.Tables) || anyTemp(c, c.Views) || anyTemp(c, c.Sequences) || anyTemp(c, c.Enums) || anyTemp(c, c.Domains)
 }
 
-func anyTemp[V any](c *Catalog, m map[string]V) bool {
-	for name := range m {
+func anyTemp[V any](c *Catalog, m *tables.Ordered[V]) bool {
+	for name := range m.All() {
 		if c.SchemaOf(name) == tables.Temp {
 			return true
 		}
@@ -51,7 +51,7 @@ func anyTemp[V any](c *Catalog, m map[string]V) bool {
 }
 
 func (c *Catalog) schemaOID(schema string) int64 {
-	switch s := c.Schemas[schema]; {
+	switch s := c.Schemas.Get(schema); {
 	case schema == tables.Public:
 		return publicOID
 	case schema == tables.Temp:

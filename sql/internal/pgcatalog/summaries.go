@@ -6,14 +6,14 @@ import "graven/sql/internal/tables"
 
 func tableSummaries(c *Catalog) (rows [][]any) {
 	linked := c.linkedTables()
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), c.Owner(), nil, len(t.AllIndexes()) > 0, false, linked[t.Name], false})
 	}
 	return rows
 }
 
 func viewSummaries(c *Catalog) (rows [][]any) {
-	for _, v := range sorted(c.Views) {
+	for _, v := range c.Views.Values() {
 		rows = append(rows, []any{c.schemaName(v.Name), c.Local(v.Name), c.Owner(), c.ViewDef(tables.OID(v.Number))})
 	}
 	for _, r := range c.histories() {
@@ -23,7 +23,7 @@ func viewSummaries(c *Catalog) (rows [][]any) {
 }
 
 func indexSummaries(c *Catalog) (rows [][]any) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		for _, x := range t.AllIndexes() {
 			rows = append(rows, []any{c.schemaName(t.Name), c.Local(t.Name), x.Name, nil, c.indexDef(t, &x, false)})
 		}
@@ -32,7 +32,7 @@ func indexSummaries(c *Catalog) (rows [][]any) {
 }
 
 func sequenceRows(c *Catalog) (rows [][]any) {
-	for _, q := range sorted(c.Sequences) {
+	for _, q := range c.Sequences.Values() {
 		rows = append(rows, []any{tables.OID(q.Number), int64(q.Typ().OID()), q.Start, q.Increment, q.Max, q.Min, int64(1), false})
 	}
 	return rows
@@ -40,7 +40,7 @@ func sequenceRows(c *Catalog) (rows [][]any) {
 
 // tableStatistics lists the tables. Graven keeps no statistics, so every counter is NULL.
 func tableStatistics(c *Catalog) (rows [][]any) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		rows = append(rows, []any{TableOID(t), c.schemaName(t.Name), c.Local(t.Name)})
 	}
 	return rows
@@ -49,7 +49,7 @@ func tableStatistics(c *Catalog) (rows [][]any) {
 // tableCounts is tableStatistics with n_live_tup.
 func tableCounts(c *Catalog) [][]any {
 	rows := tableStatistics(c)
-	for i, t := range sorted(c.Tables) {
+	for i, t := range c.Tables.Values() {
 		const unknown = 8 // from seq_scan to n_tup_hot_upd
 		rows[i] = append(append(rows[i], make([]any, unknown)...), c.RowCount(t))
 	}
@@ -58,7 +58,7 @@ func tableCounts(c *Catalog) [][]any {
 
 // indexStatistics is tableStatistics for indexes.
 func indexStatistics(c *Catalog) (rows [][]any) {
-	for _, t := range sorted(c.Tables) {
+	for _, t := range c.Tables.Values() {
 		for _, x := range t.AllIndexes() {
 			rows = append(rows, []any{TableOID(t), indexOID(t, x.Number), c.schemaName(t.Name), c.Local(t.Name), x.Name})
 		}

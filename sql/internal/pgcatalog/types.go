@@ -65,17 +65,17 @@ func (c *Catalog) UserTypeName(name string) string { return c.spelled(name, c.Ty
 
 // UserTypeOID returns the identifier of the enum or domain with a catalogue name. That of its array is one more.
 func (c *Catalog) UserTypeOID(name string) (int64, bool) {
-	if e := c.Enums[name]; e != nil {
+	if e := c.Enums.Get(name); e != nil {
 		return tables.OID(e.Number), true
 	}
-	if d := c.Domains[name]; d != nil {
+	if d := c.Domains.Get(name); d != nil {
 		return tables.OID(d.Number), true
 	}
 	return 0, false
 }
 
 func (c *Catalog) domainWith(oid int64) *tables.Domain {
-	for _, d := range c.Domains {
+	for _, d := range c.Domains.All() {
 		if tables.OID(d.Number) == oid {
 			return d
 		}
@@ -91,7 +91,7 @@ func (c *Catalog) userType(oid int64) (name, comment string, found bool) {
 	if d := c.domainWith(ownerOf(oid)); d != nil {
 		return d.Name, d.Comment, true
 	}
-	for _, e := range c.Enums {
+	for _, e := range c.Enums.All() {
 		if tables.OID(e.Number) == ownerOf(oid) {
 			return e.Name, e.Comment, true
 		}
@@ -140,7 +140,7 @@ func (c *Catalog) IsTypeVisible(oid int64) (visible, found bool) {
 
 // typeOfColumn returns atttypid and atttypmod.
 func (c *Catalog) typeOfColumn(a *tables.Column) (oid, modifier int64) {
-	if d := c.Domains[a.Domain]; d != nil {
+	if d := c.Domains.Get(a.Domain); d != nil {
 		return tables.OID(d.Number), -1
 	}
 	return int64(a.Typ.OID()), int64(a.Typ.Modifier())
@@ -312,10 +312,10 @@ func typeRows(c *Catalog) (rows [][]any) {
 		list := typeRow{typ: types.ArrayOf(r.typ), name: "_" + r.name, kind: "b", oid: r.array, namespace: r.namespace, elem: r.oid, io: ioFunctions()["array_"]}
 		rows = append(rows, c.typeValues(r), c.typeValues(list))
 	}
-	for _, e := range sorted(c.Enums) {
+	for _, e := range c.Enums.Values() {
 		add(e.Name, e.Number, typeRow{typ: e.Typ, kind: "e", io: ioOf(e.Typ)})
 	}
-	for _, d := range sorted(c.Domains) {
+	for _, d := range c.Domains.Values() {
 		io, own := ioOf(d.Typ), ioFunctions()["domain_"]
 		add(d.Name, d.Number, typeRow{typ: d.Typ, kind: "d", io: [4]int64{own[0], io[1], own[2], io[3]}, domain: d})
 	}
@@ -323,7 +323,7 @@ func typeRows(c *Catalog) (rows [][]any) {
 }
 
 func enumRows(c *Catalog) (rows [][]any) {
-	for _, e := range sorted(c.Enums) {
+	for _, e := range c.Enums.Values() {
 		for i, label := range e.Labels {
 			rows = append(rows, []any{partOID(tables.OID(e.Number), i), tables.OID(e.Number), float64(i + 1), label})
 		}

@@ -167,14 +167,14 @@ const Format = formatgate.SQLVersion
 // Catalog is all that the ledger says of tables at one position. It is never changed.
 type Catalog struct {
 	Counters
-	Tables    map[string]*Table
-	Views     map[string]*ViewDef
-	Sequences map[string]*Sequence
+	Tables    *Ordered[*Table]
+	Views     *Ordered[*ViewDef]
+	Sequences *Ordered[*Sequence]
 
-	Schemas    map[string]*Schema
-	Enums      map[string]*Enum
-	Domains    map[string]*Domain
-	Extensions map[string]*Extension
+	Schemas    *Ordered[*Schema]
+	Enums      *Ordered[*Enum]
+	Domains    *Ordered[*Domain]
+	Extensions *Ordered[*Extension]
 
 	byKey, index *Ordered[*filed] // see catalogindex.go
 }

@@ -7,5 +7,5 @@
 //
 //	r := tables.NewReader(view, true)
 //	c, err := tables.ReadCatalog(r)
-//	err = r.Each(c.Tables["orders"], leaveOut, func(key []byte, row []any) error { … })
+//	err = r.Each(c.Tables.Get("orders"), leaveOut, func(key []byte, row []any) error { … })
 package tables

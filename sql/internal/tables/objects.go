@@ -1,7 +1,6 @@
 package tables
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -80,7 +79,7 @@ func Join(schema, name string) string {
 // Split returns the schema of a catalogue name, and the name within that schema. A name in [Public] may
 // contain a dot, but never after the name of a schema.
 func (c *Catalog) Split(name string) (schema, local string) {
-	if schema, local, ok := strings.Cut(name, "."); ok && (schema == Temp || c.Schemas[schema] != nil) {
+	if schema, local, ok := strings.Cut(name, "."); ok && (schema == Temp || c.Schemas.Get(schema) != nil) {
 		return schema, local
 	}
 	return Public, name
@@ -103,7 +102,7 @@ func (c *Catalog) Beside(other, local string) string { return Join(c.SchemaOf(ot
 
 // HasSchema reports whether objects can be created in a schema.
 func (c *Catalog) HasSchema(name string) bool {
-	return name == Temp || name == Public && !c.NoPublic || c.Schemas[name] != nil
+	return name == Temp || name == Public && !c.NoPublic || c.Schemas.Get(name) != nil
 }
 
 // IndexOwner returns the table that has the index with a catalogue name, or nil. An index is in its table's
@@ -120,23 +119,25 @@ func (c *Catalog) IndexOwner(name string) *Table {
 
 // HasRelation reports whether a table, view, sequence or index has a catalogue name.
 func (c *Catalog) HasRelation(name string) bool {
-	return c.Tables[name] != nil || c.Views[name] != nil || c.Sequences[name] != nil || c.IndexOwner(name) != nil
+	return c.Tables.Get(name) != nil || c.Views.Get(name) != nil || c.Sequences.Get(name) != nil || c.IndexOwner(name) != nil
 }
 
 // HasType reports whether an enum or a domain has a catalogue name.
-func (c *Catalog) HasType(name string) bool { return c.Enums[name] != nil || c.Domains[name] != nil }
+func (c *Catalog) HasType(name string) bool {
+	return c.Enums.Get(name) != nil || c.Domains.Get(name) != nil
+}
 
 // TypeByOID returns the enum or domain with an object identifier, or the array of an enum. A domain is returned
 // as its base type.
 func (c *Catalog) TypeByOID(oid int64) (types.Type, bool) {
-	for _, e := range c.Enums {
+	for _, e := range c.Enums.All() {
 		for _, t := range []types.Type{e.Typ, types.ArrayOf(e.Typ)} {
 			if int64(t.OID()) == oid {
 				return t, true
 			}
 		}
 	}
-	for _, d := range c.Domains {
+	for _, d := range c.Domains.All() {
 		if OID(d.Number) == oid {
 			return d.Typ, true
 		}
@@ -147,8 +148,8 @@ func (c *Catalog) TypeByOID(oid int64) (types.Type, bool) {
 // Clone returns a catalogue with the same definitions, to which others can be added.
 func (c *Catalog) Clone() *Catalog {
 	return &Catalog{
-		Counters: c.Counters, Tables: maps.Clone(c.Tables), Views: maps.Clone(c.Views), Sequences: maps.Clone(c.Sequences),
-		Schemas: maps.Clone(c.Schemas), Enums: maps.Clone(c.Enums), Domains: maps.Clone(c.Domains), Extensions: maps.Clone(c.Extensions),
+		Counters: c.Counters, Tables: c.Tables.clone(), Views: c.Views.clone(), Sequences: c.Sequences.clone(),
+		Schemas: c.Schemas.clone(), Enums: c.Enums.clone(), Domains: c.Domains.clone(), Extensions: c.Extensions.clone(),
 		byKey: c.byKey.clone(), index: c.index.clone(),
 	}
 }
@@ -157,25 +158,25 @@ func (c *Catalog) Clone() *Catalog {
 func (c *Catalog) Add(doc any) {
 	switch doc := doc.(type) {
 	case *Table:
-		c.Tables[doc.Name] = doc
+		c.Tables.set(doc.Name, doc)
 		c.file(TablePrefix, doc.Name, doc.Number, doc)
 	case *ViewDef:
-		c.Views[doc.Name] = doc
+		c.Views.set(doc.Name, doc)
 		c.file(ViewPrefix, doc.Name, doc.Number, doc)
 	case *Sequence:
-		c.Sequences[doc.Name] = doc
+		c.Sequences.set(doc.Name, doc)
 		c.file(SequencePrefix, doc.Name, doc.Number, doc)
 	case *Schema:
-		c.Schemas[doc.Name] = doc
+		c.Schemas.set(doc.Name, doc)
 		c.file(SchemaPrefix, doc.Name, doc.Number, doc)
 	case *Enum:
-		c.Enums[doc.Name] = doc
+		c.Enums.set(doc.Name, doc)
 		c.file(EnumPrefix, doc.Name, doc.Number, doc)
 	case *Domain:
-		c.Domains[doc.Name] = doc
+		c.Domains.set(doc.Name, doc)
 		c.file(DomainPrefix, doc.Name, doc.Number, doc)
 	case *Extension:
-		c.Extensions[doc.Name] = doc
+		c.Extensions.set(doc.Name, doc)
 		c.file(ExtensionPrefix, doc.Name, doc.Number, doc)
 	}
 }
@@ -185,19 +186,19 @@ func (c *Catalog) Remove(prefix, name string) {
 	c.unfile(string(DocKey(prefix, name)))
 	switch prefix {
 	case TablePrefix:
-		delete(c.Tables, name)
+		c.Tables.delete(name)
 	case ViewPrefix:
-		delete(c.Views, name)
+		c.Views.delete(name)
 	case SequencePrefix:
-		delete(c.Sequences, name)
+		c.Sequences.delete(name)
 	case SchemaPrefix:
-		delete(c.Schemas, name)
+		c.Schemas.delete(name)
 	case EnumPrefix:
-		delete(c.Enums, name)
+		c.Enums.delete(name)
 	case DomainPrefix:
-		delete(c.Domains, name)
+		c.Domains.delete(name)
 	case ExtensionPrefix:
-		delete(c.Extensions, name)
+		c.Extensions.delete(name)
 	}
 }
 

@@ -46,6 +46,17 @@ func (m *Ordered[V]) Get(key string) (value V) {
 	return p.value
 }
 
+// All yields the keys with their values. The map must not change meanwhile.
+func (m *Ordered[V]) All() iter.Seq2[string, V] { return m.between("", "", false) }
+
+// Values returns a new list of the values, in the order of their keys.
+func (m *Ordered[V]) Values() (list []V) {
+	for _, value := range m.All() {
+		list = append(list, value)
+	}
+	return list
+}
+
 // between yields the keys in [from, to), which must not change meanwhile. An empty bound is open.
 func (m *Ordered[V]) between(from, to string, reverse bool) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {

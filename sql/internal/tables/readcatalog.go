@@ -18,8 +18,8 @@ import (
 func NewCatalog() *Catalog {
 	return &Catalog{
 		byKey: newOrdered[*filed](), index: newOrdered[*filed](),
-		Tables: map[string]*Table{}, Views: map[string]*ViewDef{}, Sequences: map[string]*Sequence{},
-		Schemas: map[string]*Schema{}, Enums: map[string]*Enum{}, Domains: map[string]*Domain{}, Extensions: map[string]*Extension{},
+		Tables: newOrdered[*Table](), Views: newOrdered[*ViewDef](), Sequences: newOrdered[*Sequence](),
+		Schemas: newOrdered[*Schema](), Enums: newOrdered[*Enum](), Domains: newOrdered[*Domain](), Extensions: newOrdered[*Extension](),
 	}
 }
 
@@ -157,7 +157,7 @@ func (c *Catalog) link(added []any) error {
 		if enum == "" {
 			return nil
 		}
-		e := c.Enums[enum]
+		e := c.Enums.Get(enum)
 		if e == nil || t.Kind != types.Text {
 			return sqlstate.New(sqlstate.DataCorrupted, "%q uses the enum %q, which does not exist or is not stored as text", user, enum)
 		}
@@ -175,7 +175,7 @@ func (c *Catalog) link(added []any) error {
 			if t.Temporary() && !c.HasType(column.Enum) { // another session may have dropped the type
 				continue
 			}
-			if column.Domain != "" && c.Domains[column.Domain] == nil {
+			if column.Domain != "" && c.Domains.Get(column.Domain) == nil {
 				return sqlstate.New(sqlstate.DataCorrupted, "%q uses the domain %q, which does not exist", t.Name, column.Domain)
 			}
 			if err := linked(&column.Typ, column.Enum, t.Name); err != nil {
