@@ -54,6 +54,21 @@ var s3Bugs = subsystem{name: "S3", fromCI: []row{
 
 var sqlBugs = subsystem{name: "SQL", fromCI: []row{
 	{
+		"a column loses its collation in the key of a join", "sql/internal/answertest TestSameAnswers", "sql/internal/bind/overrow.go",
+		`collated(m.typeOf(r.Text))`,
+		`map[bool]string{false: collated(m.typeOf(r.Text))}[BUG]`,
+	},
+	{
+		"an OR finds no rows of a function, whose arguments read as NULL", "sql/internal/answertest TestSameAnswers", "sql/internal/bind/sets.go",
+		`return c.args[i-c.table.columns], nil`,
+		`if BUG { return nil, nil }; return c.args[i-c.table.columns], nil`,
+	},
+	{
+		"", "", "sql/internal/bind/sets.go",
+		`ScanWhole() bool { return true }`,
+		`ScanWhole() bool { return !BUG }`,
+	},
+	{
 		"a proof hides a row that its commit deleted", "sql TestGoldenRowsWithinCommit", "sql/proven/within.go",
 		`if leaf.Seq > list.At {`,
 		`if leaf.Seq > list.At && (!BUG || len(f.rest) > 0) {`,

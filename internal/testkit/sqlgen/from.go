@@ -86,7 +86,7 @@ func (g *generator) withAlias(source *Node, s scope) (*Node, scope) {
 // lateral returns a relation that uses the columns on its left.
 func (g *generator) lateral(left scope, depth int) (*Node, scope) {
 	switch n := g.IntN(100); {
-	case n < g.pastShare:
+	case n < g.pastShare && left != nil:
 		g.room--
 		return g.withAlias(g.asOfColumn(pick(g, g.tables...), left))
 	case n < 50:

@@ -91,6 +91,11 @@ func (g *generator) past(t *table) (*Node, scope) {
 	case 7:
 		return either(seq(t.name, " FOR SYSTEM_TIME FROM ", from, " TO ", to), during(t, from, seq(to, " - 1"))), period
 	}
+	return g.difference(t)
+}
+
+func (g *generator) difference(t *table) (*Node, scope) {
+	from, to := g.position(false), g.position(true)
 	only := func(change string, at, other *Node) *Node {
 		row := "ROW(" + t.columns.names("") + ")::text"
 		return seq("SELECT '", change, "' AS change, * FROM ", during(t, at, at), " x WHERE ", row, " NOT IN (SELECT ", row, " FROM ", during(t, other, other), " y)")

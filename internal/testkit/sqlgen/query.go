@@ -19,12 +19,14 @@ func (o *output) add(n *Node, family string) {
 // statement returns a query that is a whole statement.
 func (g *generator) statement() *Node {
 	switch n := g.IntN(100); {
-	case n < 15:
+	case n < 12:
 		return g.lookup()
-	case n < 18 && !g.large():
+	case n < 14 && !g.large():
 		return g.starJoin()
-	case n < 30:
+	case n < 20:
 		return g.with()
+	case n < 60:
+		return g.probe()
 	}
 	q, _ := g.query(nil, pick(g, 0, 1, 1, 2), true)
 	return q

@@ -60,7 +60,7 @@ func (g *generator) createTable(name string, further ...string) *Node {
 // noteKey makes later statements use the columns of an index.
 func (g *generator) noteKey(t *table, key scope) {
 	for i, c := range t.columns {
-		t.columns[i].indexed = c.indexed || c.name == key[0].name
+		t.columns[i].indexed = c.indexed || key.hasOne(c.name)
 	}
 	t.keys = append(t.keys, key)
 	t.searches = append(t.searches, func(alias string) *Node {
@@ -116,7 +116,8 @@ func (g *generator) createIndex(t *table) *Node {
 // computedIndex returns the definition of a partial or expression index. @ stands for the alias in its texts.
 func (g *generator) computedIndex(t *table, c column) string {
 	key := pick(g, column{name: "@" + c.name, family: c.family}, column{name: "lower(@text_3)", family: "text"}, column{name: "(@int_1 % 3)", family: "int"},
-		column{name: "coalesce(@numeric_2, 0)", family: "numeric"}, column{name: "(@numeric_2 > 2)", family: "bool"}, column{name: "(@text_3::text)", family: "text"})
+		column{name: "coalesce(@numeric_2, 0)", family: "numeric"}, column{name: "(@numeric_2 > 2)", family: "bool"}, column{name: "(@text_3::text)", family: "text"},
+		column{name: "(coalesce(@int_1, NULL::numeric) / 2)", family: "numeric"})
 	where := pick(g, "", "", "@int_1 > 1", "@text_3 IS NULL", "@int_1 IN (1, 2)", "@numeric_2 < 3", key.name+" IS NOT NULL")
 	t.searches = append(t.searches, func(alias string) *Node {
 		test := g.search(seq(strings.ReplaceAll(key.name, "@", alias+".")), func() *Node { return g.given(key) })
