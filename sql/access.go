@@ -264,7 +264,7 @@ func keySpan(t *tables.Table, a access, args []driver.Value) (equal []byte, s ta
 	if a.seek {
 		s, err = seek(t, columns[a.equal:], equal, s, args[0].(string))
 	}
-	return equal, s, err
+	return equal, tables.Span{From: tables.KeyBound(s.From), To: tables.KeyBound(s.To)}, err
 }
 
 // seek narrows a span by a comparison of rows, as far as that names the next columns of the index in their order.

@@ -70,10 +70,10 @@ func asText(b []byte) any {
 func userKeys(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
 	q := graven.Query{Reverse: reverse}
 	if text, ok := from.(string); ok {
-		q.From = []byte(text)
+		q.From = tables.KeyBound([]byte(text))
 	}
 	if text, ok := to.(string); ok {
-		q.To = append([]byte(text), 0)
+		q.To = tables.KeyBound(append([]byte(text), 0))
 	}
 	if r.Watched {
 		r.Users = append(r.Users, tables.Span{From: q.From, To: q.To})

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"graven/record"
+	"graven/sql/types"
 )
 
 // These tests have one example of each kind of fault that package answertest looks for. The values are PostgreSQL's.
@@ -28,11 +31,29 @@ func TestIndexKeepsTheAnswer(t *testing.T) {
 		{"host", `JOIN bands ON band = CASE WHEN '10.0.0.10' > host THEN 'low' END`, "9"},
 		{"lower(word)", `WHERE lower(word) IN (` + repeated("'%d'", 20) + `, NULL)`, "20"},
 		{"(code::text)", `WHERE code = 'a '`, "30"},
+		{"(coalesce(id, NULL::numeric) / 2)", `WHERE coalesce(id, NULL::numeric) / 2 = 3`, "1"},
 		{"(r::float8)", `WHERE r = '0.1'`, "30"},
 	} {
 		k.wants(c.want, "SELECT count(*) FROM t "+c.rest)
 		k.must("CREATE INDEX ON t (" + c.index + ")")
 		k.wants(c.want, "SELECT count(*) FROM t "+c.rest)
+	}
+}
+
+// Release 0.3.0 stored integers for this key. Other entries would not find those rows, nor keep them unique.
+func TestIndexKeepsItsStoredEntries(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TABLE t (n int); CREATE UNIQUE INDEX ON t (n); CREATE UNIQUE INDEX ON t (coalesce(n, NULL::numeric)); INSERT INTO t VALUES (70)`)
+	c, err := k.catalogAt(k.view().In(record.SpaceSQL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := c.Tables.Get("t")
+	for _, x := range table.Indexes {
+		key, _ := types.AppendKey(table.RowPrefix(x.Number), types.Of(types.Int4), int64(70))
+		if _, err := k.view().In(record.SpaceSQL).Get(key); err != nil {
+			t.Errorf("index %s lacks the entry %q: %v", x.Name, key, err)
+		}
 	}
 }
 
@@ -64,7 +85,16 @@ func TestRowsOfThePastKeepTheirIdentity(t *testing.T) {
 	k.wants("2", `SELECT count(*) FROM t FOR SYSTEM_TIME AS OF (SELECT `+before+`) WHERE id = 1 OR id > 2`)
 	k.wants("sad", `SELECT m FROM t AS OF SYSTEM TIME $1 WHERE id = 3`, before)
 	k.wants("1", `UPDATE t SET n = p.graven_version FROM `+past+` WHERE t.id = p.id AND p.id = 1 RETURNING n`)
+	k.must(`ALTER TYPE mood ADD VALUE 'glad'; UPDATE t SET m = 'glad' WHERE id = 3`)
+	k.wants("sad\nglad", `SELECT m FROM t_diff(now(), `+before+`) ORDER BY m`)
 	k.wants("0", `SELECT count(*) FROM graven.log WHERE seq BETWEEN 5 AND -9223372036854775807`)
+}
+
+func TestGuardsComeBeforeTheirExpressions(t *testing.T) {
+	k := newKit(t)
+	for _, quotient := range []string{"10 / nullif(x, 0)", "CASE WHEN x <> 0 THEN 10 / x END"} {
+		k.wants("2", `SELECT x FROM (SELECT x FROM generate_series(0, 3) x LIMIT 9) AS t WHERE `+quotient+` > 1 AND x = 2`)
+	}
 }
 
 func TestCommonTypes(t *testing.T) {

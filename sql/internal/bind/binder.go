@@ -31,6 +31,10 @@ type Binder struct {
 	Beside    *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
 	Late      bool             // constants that cannot be converted are an error when they are needed, not before
 
+	// InIndex says that an index's expression is bound. Its stored entries depend on the types that release 0.3.0 chose
+	// for CASE, IN and their like. Where a query gets other types, it does not match the index.
+	InIndex bool
+
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
 	budget    budget
@@ -460,7 +464,7 @@ func (b *Binder) branches(x *syntax.Case, operand syntax.Expr, s *Scope) (*Node,
 			return nil, err
 		}
 		if i < len(conds) {
-			text.WriteString(" WHEN " + b.Emit(conds[i]) + " THEN " + b.Emit(values[i]))
+			text.WriteString(" WHEN " + b.guard(conds[i]) + " THEN " + b.Emit(values[i]))
 		}
 	}
 	return Native(t, "(CASE"+text.String()+" ELSE "+b.Emit(values[len(conds)])+" END)", append(conds, values...)...), nil

@@ -93,7 +93,7 @@ func (b *Binder) nullIf(value, other *Node, at int) (*Node, error) {
 			return nil, err
 		}
 	}
-	return Native(value.Typ, "(CASE WHEN "+b.Emit(same)+" THEN NULL ELSE "+b.Emit(value)+" END)", value, other), nil
+	return Native(value.Typ, "(CASE WHEN "+b.guard(same)+" THEN NULL ELSE "+b.Emit(value)+" END)", value, other), nil
 }
 
 // choose is COALESCE, GREATEST or LEAST.

@@ -92,7 +92,7 @@ func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
 		case t.Kind == types.Unknown:
 			t = n.Typ
 		case builtin.Converts(t, n.Typ, builtin.Implicitly) && !builtin.Converts(n.Typ, t, builtin.Implicitly):
-			t = n.Typ.Plain() // the precision of this one would round the others
+			t = b.widened(t, n)
 		case n.IsConst && n.Value == nil: // it can widen the type, and otherwise fits any
 		case builtin.Converts(n.Typ, t, builtin.Implicitly):
 			if t != n.Typ {
@@ -109,6 +109,17 @@ func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
 		t = t.Plain()
 	}
 	return t, nil
+}
+
+// widened returns the common type of some expressions of type t, and one of a wider type.
+func (b *Binder) widened(t types.Type, wider *Node) types.Type {
+	switch {
+	case !b.InIndex:
+		return wider.Typ.Plain() // its precision would round the others
+	case wider.IsConst && wider.Value == nil:
+		return t
+	}
+	return wider.Typ
 }
 
 // needsPlain reports whether a quoted literal or a parameter keeps others from giving it their length or precision,

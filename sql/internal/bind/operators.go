@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/layers"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -244,4 +245,17 @@ func (b *Binder) unary(op string, x *Node, at int) (*Node, error) {
 		return nil, b.Wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s", op, x.Typ.Plain())
 	}
 	return b.applied(op, f, []*Node{x})
+}
+
+// guard writes the condition of a CASE. Given x = 1 elsewhere in WHERE, the engine would put 1 in place of x in
+// comparisons, but not in other expressions. CASE WHEN x <> 0 THEN 1 / x would then divide by zero. A unary plus prevents that.
+func (b *Binder) guard(condition *Node) string {
+	text := b.Emit(condition)
+	hasQuery := layers.Mentions(text, "SELECT") // its own columns must stay searchable
+	return layers.Rewrite(text, func(r layers.Ref) string {
+		if hasQuery && !slices.ContainsFunc(condition.Cols, func(a *Attribute) bool { return a.Text == r.Text }) {
+			return r.Text
+		}
+		return "+" + r.Text
+	})
 }

@@ -139,8 +139,8 @@ func (r *rowSetRun) firstMatch(rows bucketReader, row []driver.Value, allowed nu
 
 func (s *RowSet) advance(rows *bucketReader) (bool, error) {
 	there, err := rows.next()
-	if there {
-		err = s.Space.Tick()
+	if there { // the rows have counted against the statement's limit already
+		err = s.Space.Conn.Context().Err()
 	}
 	return there, err
 }

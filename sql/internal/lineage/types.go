@@ -78,7 +78,7 @@ func Holding(present, other types.Type) types.Type {
 		return types.ArrayOf(Holding(present.Elem(), other.Elem()))
 	case present.Array || other.Array:
 		return types.Of(types.Text)
-	case Widens(present, other) && other.Kind != types.Enum:
+	case Widens(present, other):
 		return other
 	}
 	exact := func(t types.Type) bool { return t.Kind == types.Numeric || integerDigits(t.Kind) > 0 }

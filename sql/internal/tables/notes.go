@@ -35,12 +35,7 @@ func (s Span) has(key []byte) bool {
 
 // Read notes a range. Keys have a greatest length, so bounds that are longer say the same when they are cut.
 func (n *notes) Read(from, to []byte) {
-	if len(from) > record.MaxKey {
-		from, _ = record.KeyBehind(from[:record.MaxKey])
-	}
-	if len(to) > record.MaxKey {
-		to, _ = record.KeyBehind(to[:record.MaxKey])
-	}
+	from, to = KeyBound(from), KeyBound(to)
 	n.Ranges = append(n.Ranges, Span{slices.Clone(from), slices.Clone(to)})
 	if len(n.Ranges) > 2*n.tidy+64 { // the same may be read again and again
 		n.Ranges = merged(n.Ranges)
@@ -156,4 +151,12 @@ func merged(list []Span) (out []Span) {
 		out = append(out, s)
 	}
 	return out
+}
+
+// KeyBound shortens a bound of a range to the length of a key, as conditions and proofs require. The range keeps its keys.
+func KeyBound(bound []byte) []byte {
+	if len(bound) > record.MaxKey {
+		bound, _ = record.KeyBehind(bound[:record.MaxKey]) // only a key of bytes 0xff has no next one
+	}
+	return bound
 }
