@@ -122,7 +122,11 @@ func loadFile(ctx context.Context, a *cli.App, name string, o tableload.Options,
 
 func printLoad(a *cli.App, load *tableload.Load, added int64, dryRun bool) error {
 	if load.Loaded > 0 && added == 0 {
-		a.Talk("note: every row of this file is already loaded; set --again to add them again")
+		which := "of this file"
+		if last := load.LastLine(); last > 0 {
+			which = fmt.Sprintf("up to line %d, where --last-line stops,", last)
+		}
+		a.Talk("note: every row %s is already loaded; set --again to add them again", which)
 	}
 	result := map[string]any{"table": load.Table(), "rows": added, "skipped": load.Loaded, "created": load.Create != "", "dry_run": dryRun}
 	return a.Print(result, func(w io.Writer) {

@@ -69,8 +69,12 @@ func (l *Load) findPosition(ctx context.Context) error {
 		}
 		// Standard input has no name, so other data on it is a change only if the last load did not finish.
 		if match.rows < l.Rows && !sameRows(p.digest, match.digest) && (p.source != "" || !p.complete) {
+			fewer := ""
+			if l.Rows < p.rows {
+				fewer = "; the loaded rows stay, so remove an unwanted one, such as a total, with DELETE instead"
+			}
 			return tabular.Errorf(0, "", "the file or the flags have changed: its first %d rows are not those that were loaded from it into %s; "+
-				"restore those rows and flags to resume, or set --again to add every row of the file", p.rows, l.Table())
+				"restore those rows and flags to resume, or set --again to add every row of the file%s", p.rows, l.Table(), fewer)
 		}
 		break
 	}
@@ -154,3 +158,6 @@ func (l *Load) savePosition(ctx context.Context, h *rowHash, complete bool) erro
 	}
 	return err
 }
+
+// LastLine returns the line after which the load skips the rest of the file, or 0.
+func (l *Load) LastLine() int { return l.opts.LastLine }

@@ -152,8 +152,8 @@ func (l *Load) survey(ctx context.Context) (profiles []*profile, err error) {
 	if rows.Joined != "" {
 		l.note("%s", rows.Joined)
 	}
-	if l.Rows > 2 {
-		if !l.file.JSON && l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {
+	if l.Rows > 1 {
+		if l.Rows > 2 && !l.file.JSON && l.opts.FirstLine == 0 && l.isSubheading(profiles, first) {
 			return nil, tabular.Errorf(first.Line, "", "this row has text where all others have numbers or dates, like a row of units; "+
 				"skip it with --first-line %d, or load it with --first-line %d", first.Line+1, first.Line)
 		}

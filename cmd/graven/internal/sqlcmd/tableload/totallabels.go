@@ -22,13 +22,15 @@ var (
 	totalLabel    = regexp.MustCompile(`(?i)^(` + totalWords + `):?$`)
 	totalPrefix   = regexp.MustCompile(`(?i)^(` + totalWords + `)(:| |$)`)
 	totalAnywhere = regexp.MustCompile(`(?i)(^|\PL)(` + totalWords + `|` + moreTotalWords + `)(\PL|$)|` + joinedTotalWords)
+	// After another word, "sum" usually means an amount, as in "lump sum".
+	ordinarySum = regexp.MustCompile(`(?i)\pL[ -]sum\b`)
 )
 
 // saysTotal reports whether any label in a row has a word for a total.
 func saysTotal(row tabular.Row) bool {
 	const longest = 120
 	return slices.ContainsFunc(row.Cells, func(c tabular.Cell) bool {
-		return c.Kind != tabular.Nested && len(c.Text) <= longest && totalAnywhere.MatchString(c.Text)
+		return c.Kind != tabular.Nested && len(c.Text) <= longest && totalAnywhere.MatchString(ordinarySum.ReplaceAllString(c.Text, ""))
 	})
 }
 

@@ -64,6 +64,8 @@ func TestTotals(t *testing.T) {
 		{json + `{"p":"Account total","n":42.75}`, "", stop + "2"},
 
 		{json + `{"n":42.75}`, "3", ""},
+		{header + "Rent,2024-03-01,800.00|Account Total,,800.00", "3", ""},
+		{header + "First,2024-03-01,500.00|Second,2024-04-01,500.00|Lump sum,,1000.00", "4", ""},
 		{header + rows + "Account total,,400.10", "5", ""},
 		{header + rows + "Everything,,352.75", "5", ""},
 		{header + rows + "Inn,2024-03-06,352.75", "5", ""},
