@@ -29,7 +29,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	}
 	b := s.planner(c, "")
 	b.ReadStored(true)
-	b.InIndex, b.Env.EarlierRegexps = true, bind.HasEarlierRegexps(x)
+	b.EarlierTypes, b.Env.EarlierRegexps = true, bind.HasEarlierRegexps(x)
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err

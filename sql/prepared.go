@@ -566,7 +566,8 @@ func (b *planner) ledgerTable(t *tables.Table, slot int) (string, error) {
 	columns := declaration(t) + "," + bind.SeekColumn + " HIDDEN"
 	rows := &source{session: s, table: t, slot: slot, sorted: sortable(t)}
 	for _, i := range rows.sorted {
-		columns += ",o" + itoa(i+1) + " HIDDEN" + pgfmt.Collate(t.Columns[i].Typ)
+		// SQLite passes no order by a collation to a column that is also hidden.
+		columns += ",o" + itoa(i+1) + cmp.Or(pgfmt.Collate(t.Columns[i].Typ), " HIDDEN")
 	}
 	name, number, err := s.conn.Table(columns, s.hashed(rows, slot, columns, typesOf(t)))
 	if err == nil {

@@ -57,7 +57,7 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 	defer b.session.storedNames()()
 	p := &rowProgram{binder: b.session.planner(b.Catalog, "")}
 	p.binder.ReadStored(b.Env.Fixed)
-	p.binder.InIndex, p.binder.Env.EarlierRegexps = b.InIndex, b.Env.EarlierRegexps
+	p.binder.EarlierTypes, p.binder.Env.EarlierRegexps = b.EarlierTypes, b.Env.EarlierRegexps
 	s := &bind.Scope{Merged: map[string]*bind.Node{}, NoAggs: "index expressions", NoWindows: "index expressions"}
 	for _, text := range texts {
 		x, err := syntax.ParseExpr(text)

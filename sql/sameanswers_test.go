@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"graven/sql/sqlstate"
 	"graven/record"
 	"graven/sql/types"
 )
@@ -43,10 +44,15 @@ func TestIndexKeepsTheAnswer(t *testing.T) {
 // Release 0.3.0 stored integers for this key. Other entries would not find those rows, nor keep them unique.
 func TestIndexKeepsItsStoredEntries(t *testing.T) {
 	k := newKit(t)
+	warnings := 0
+	k.Notify = func(string, *sqlstate.Error) { warnings++ }
 	k.must(`CREATE TABLE t (n int); CREATE UNIQUE INDEX ON t (n); CREATE UNIQUE INDEX ON t (coalesce(n, NULL::numeric)); INSERT INTO t VALUES (70)`)
 	c, err := k.catalogAt(k.view().In(record.SpaceSQL))
 	if err != nil {
 		t.Fatal(err)
+	}
+	if warnings != 1 {
+		t.Errorf("got %d warnings, expected one for the second index", warnings)
 	}
 	table := c.Tables.Get("t")
 	for _, x := range table.Indexes {
@@ -117,4 +123,16 @@ func TestCommonTypes(t *testing.T) {
 	}
 	// PostgreSQL refuses these, but released programs may have them.
 	k.wants("7|f", `SELECT coalesce(7, NULL::text), big IN ('1.5', f) FROM t`)
+	k.must(`CREATE TABLE g (a numeric CHECK (round(coalesce(a, NULL::float8), 1) > 0), r numeric GENERATED ALWAYS AS (round(coalesce(a, NULL::float8), 1)) STORED);
+		CREATE VIEW inner_view AS SELECT *, coalesce(a, NULL::float8) AS x FROM g; INSERT INTO g VALUES (1.26);
+		CREATE VIEW outer_view AS SELECT r, generate_series(1, 2), round(x, 1) FROM inner_view`)
+	k.wants("1.3|1|1.3\n1.3|2|1.3", `SELECT * FROM outer_view`)
+}
+
+func TestEndsOfANumericIndex(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TABLE t (n numeric); CREATE INDEX ON t (n); INSERT INTO t SELECT nullif(i, 50) FROM generate_series(9, 100) i`)
+	if rows, cost := k.measure(`SELECT min(n), max(n) FROM t`); rows[0] != "9|100" || cost.rows > 2 {
+		t.Errorf("got %s after %v rows", rows, cost.rows)
+	}
 }

@@ -31,9 +31,8 @@ type Binder struct {
 	Beside    *string          // gets the name of a function that does something for the session that calls it; nil: nobody asks
 	Late      bool             // constants that cannot be converted are an error when they are needed, not before
 
-	// InIndex says that an index's expression is bound. Its stored entries depend on the types that release 0.3.0 chose
-	// for CASE, IN and their like. Where a query gets other types, it does not match the index.
-	InIndex bool
+	EarlierTypes bool // types are chosen as in release 0.3.0, see earliertypes.go
+	Retyped      int  // the expressions so far whose value may depend on that
 
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
@@ -196,7 +195,17 @@ func (b *Binder) Expr(x syntax.Expr, s *Scope) (*Node, error) {
 	if n, err := b.asGroup(x, s); n != nil || err != nil {
 		return n, err
 	}
-	n, err := b.check(x, s)
+	var n *Node
+	var err error
+	check := func() error {
+		n, err = b.check(x, s)
+		return err
+	}
+	if s.steps == nil {
+		err = b.orEarlierTypes(check)
+	} else { // a SELECT collects steps from its expressions, so only all of it can be bound again
+		err = check()
+	}
 	if err != nil {
 		return nil, err
 	}

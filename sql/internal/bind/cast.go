@@ -111,17 +111,6 @@ func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
 	return t, nil
 }
 
-// widened returns the common type of some expressions of type t, and one of a wider type.
-func (b *Binder) widened(t types.Type, wider *Node) types.Type {
-	switch {
-	case !b.InIndex:
-		return wider.Typ.Plain() // its precision would round the others
-	case wider.IsConst && wider.Value == nil:
-		return t
-	}
-	return wider.Typ
-}
-
 // needsPlain reports whether a quoted literal or a parameter keeps others from giving it their length or precision,
 // which would cut or round it. Only char(n) stays for a literal that fits, because its padding is shown by its type.
 func (n *Node) needsPlain(t types.Type) bool {

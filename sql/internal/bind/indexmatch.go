@@ -58,8 +58,8 @@ func (b *Binder) storedNodes(text string, split bool, s *Scope) ([]*Node, error)
 		return nil, nil
 	}
 	defer b.host.StoredNames()()
-	defer func(before bool) { b.InIndex = before }(b.InIndex)
-	b.InIndex = true
+	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
+	b.EarlierTypes = true
 	x, err := syntax.ParseExpr(text)
 	if err != nil {
 		return nil, err

@@ -71,10 +71,14 @@ func (b *Binder) needsParts(n *Node, list []*Node, t types.Type, s *Scope) bool 
 		bothExact := exact(own) && exact(t)
 		return !bothExact && !SameMeaning(own, t)
 	}
-	if b.InIndex || n.Typ.Kind == types.Unknown || !slices.ContainsFunc(list, differs) {
+	if n.Typ.Kind == types.Unknown || !slices.ContainsFunc(list, differs) {
 		return false
 	}
-	return len(list) == 1 || slices.ContainsFunc(list, func(e *Node) bool { return b.varies(e, s) })
+	if len(list) > 1 && !slices.ContainsFunc(list, func(e *Node) bool { return b.varies(e, s) }) {
+		return false
+	}
+	b.Retyped++
+	return !b.EarlierTypes
 }
 
 // comparableAs converts the left operand of IN to the type of the list.

@@ -14,6 +14,14 @@ import (
 
 // Query writes a query for the engine. Its columns are called c1, c2 and so on there.
 func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
+	err = b.orEarlierTypes(func() error {
+		text, columns, err = b.query(q, outer)
+		return err
+	})
+	return text, columns, err
+}
+
+func (b *Binder) query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
 	q = unwrapped(q)
 	if q.Locks != nil {
 		b.unstable++
