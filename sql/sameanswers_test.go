@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"graven/sql/sqlstate"
 	"graven/record"
+	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
 
@@ -77,6 +77,9 @@ func TestFunctionsInFromKeepTheirRows(t *testing.T) {
 		k.wants(want, `BEGIN; DELETE FROM t WHERE NOT EXISTS (SELECT FROM `+source+` AS k (a, b) WHERE a = id OR b = other); SELECT count(*) FROM t`)
 		k.must("ROLLBACK")
 	}
+	// SQLite plans a join of three tables around a fourth by special rules.
+	k.must(`CREATE TABLE u AS TABLE t; CREATE TABLE v AS TABLE t`)
+	k.wants("10", `SELECT count(*) FROM t, unnest(ARRAY[t.other], ARRAY[t.id], ARRAY[t.id]) AS k (a, b, c), u, v WHERE t.other = a AND u.id = b AND v.id = c`)
 }
 
 func TestRowsOfThePastKeepTheirIdentity(t *testing.T) {

@@ -150,7 +150,7 @@ func (r *timedRows) Choose(q engine.Question) engine.Choice {
 	for i := range r.args {
 		at := slices.Index(q.Limits, engine.Limit{Column: r.width() + i, Op: "="})
 		if at < 0 {
-			return engine.Choice{Plan: withoutBounds, Rows: 1 << 50, Cost: 1e300}
+			return engine.Impossible(withoutBounds)
 		}
 		c.Uses = append(c.Uses, at)
 	}

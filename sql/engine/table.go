@@ -3,6 +3,7 @@ package engine
 import (
 	"database/sql/driver"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -62,6 +63,14 @@ type Choice struct {
 	Cost    float64
 	Inexact int // so many of Uses, the last ones, are tested again even if it is exact
 }
+
+// Impossible is the choice of a table whose arguments are not known yet. The driver cannot tell SQLite so. Its rows make
+// such a join order lose, because the table with the arguments must follow. A higher cost would not: in a join around
+// this table, SQLite raises the cost of scanning the others to it.
+func Impossible(plan string) Choice { return Choice{Plan: plan, Rows: math.MaxInt64, Cost: 1 << 40} }
+
+// Possible reports whether a choice is not [Impossible].
+func (c Choice) Possible() bool { return c.Rows != math.MaxInt64 }
 
 // Cursor goes over rows.
 type Cursor interface {

@@ -194,15 +194,24 @@ func (g *generator) lookup() *Node {
 	return as(roleQuery, "SELECT ", list(o.items...), rest, pick(g, nil, g.order(o.columns, true), g.order(o.columns, true)))
 }
 
-// starJoin returns a total over four tables that are joined by their ids.
+// starJoin returns a total over four tables that are joined by their ids, to each other or to a function.
 func (g *generator) starJoin() *Node {
 	g.room = 0
 	t := pick(g, g.tables...)
 	from, s := g.withAlias(seq(t.name), t.columns)
+	var centre scope
+	if g.percent(30) {
+		var call *Node
+		call, centre = g.function(s)
+		from = as(roleSource, from, " JOIN ", call, " ON ", truth(centre[0].node(), " = ", g.columnOf(s, "int")))
+	}
 	for range 3 {
 		t := pick(g, g.tables...)
 		right, added := g.withAlias(seq(t.name), t.columns)
 		on := truth(added[0].node(), " = ", g.columnOf(s, "int"))
+		if centre != nil {
+			on = truth(added[0].node(), " = ", g.columnOf(centre, "int"))
+		}
 		from, s = as(roleSource, from, " ", as(roleJoin, pick(g, "JOIN", "JOIN", "LEFT JOIN")), " ", right, " ON ", on), append(s, added...)
 	}
 	return seq("SELECT ", g.aggregate(s, g.aggregatable(s)), " FROM ", from, " WHERE ", g.condition(s, 1))

@@ -160,7 +160,7 @@ func (t *setTable) Choose(q engine.Question) engine.Choice {
 	for i := range t.args {
 		at := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Op == "=" && l.Column == t.columns+i })
 		if at < 0 { // a table whose columns are arguments comes later: not this way
-			return engine.Choice{Rows: 1 << 50, Cost: 1e300}
+			return engine.Impossible("")
 		}
 		c.Uses = append(c.Uses, at)
 	}

@@ -50,7 +50,7 @@ func (g *Gathered) Choose(q engine.Question) engine.Choice {
 			return engine.Choice{Plan: "gathered", Uses: []int{i}, Exact: true, Rows: 1 << 20, Cost: 1 << 21}
 		}
 	}
-	return engine.Choice{Rows: 1 << 50, Cost: 1e300}
+	return engine.Impossible("")
 }
 
 // ScanWhole implements [engine.Whole].

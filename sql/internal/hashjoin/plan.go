@@ -105,8 +105,7 @@ func (t *Table) ask(q engine.Question, keep func(engine.Limit) bool) engine.Choi
 // Choose implements [engine.Table].
 func (t *Table) Choose(q engine.Question) engine.Choice {
 	c := t.ask(q, func(l engine.Limit) bool { return l.Column < t.Width })
-	const impossible = 1e200 // the cost of a function whose arguments are not known yet
-	if c.Cost > impossible {
+	if !c.Possible() {
 		return c
 	}
 	p := &plan{inner: c.Plan, own: len(c.Uses), columns: q.Columns, unique: c.Unique, exact: c.Exact}
