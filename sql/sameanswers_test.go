@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"graven/record"
+	"graven/sql/internal/fastpath"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -80,6 +81,14 @@ func TestFunctionsInFromKeepTheirRows(t *testing.T) {
 	// SQLite plans a join of three tables around a fourth by special rules.
 	k.must(`CREATE TABLE u AS TABLE t; CREATE TABLE v AS TABLE t`)
 	k.wants("10", `SELECT count(*) FROM t, unnest(ARRAY[t.other], ARRAY[t.id], ARRAY[t.id]) AS k (a, b, c), u, v WHERE t.other = a AND u.id = b AND v.id = c`)
+}
+
+// A scan continues in chunks of only the columns that SQLite needs, and it needs none for a test against an empty list.
+func TestJoinKeyReadsColumnsThatSQLiteDrops(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, i FROM generate_series(1, 20) i`)
+	k.db.fast = &fastpath.Switches{Eager: true}
+	k.wants("20", `SELECT count(*) FROM t JOIN generate_series(1, 4) x ON CASE WHEN n <> ALL ('{}') THEN 1 END = x`)
 }
 
 func TestRowsOfThePastKeepTheirIdentity(t *testing.T) {

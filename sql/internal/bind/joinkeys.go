@@ -198,6 +198,9 @@ func (b *Binder) addKeys(m *member) error {
 		if k.filter != "" {
 			key.Filter = b.overRow(Native(types.Of(types.Bool), k.filter), m, places)
 		}
+		for ref := range layers.Refs(b.Emit(k.node) + "," + k.filter) {
+			key.Columns |= 1 << min(places[ref.Text], 63)
+		}
 		keyed.Keys, columns = append(keyed.Keys, key), columns+",h"+itoa(i+1)
 	}
 	table, number, err := b.conn.Table(columns, &keyed)

@@ -12,7 +12,7 @@
 // The invariants are:
 //
 //   - A hash table returns a superset of the matching rows. SQLite tests every condition again.
-//   - An error in an expression is reported by SQLite's own evaluation of it, or not at all. If a hash table cannot be
+//   - An error that a row's values cause is reported by SQLite's own evaluation, or not at all. If a hash table cannot be
 //     built, the source is asked each time.
 //   - A hash table belongs to one run of one statement, which reads one snapshot.
 //   - Rows beyond [Space.Bytes] go to the engine's temporary files, which are bounded and encrypted.

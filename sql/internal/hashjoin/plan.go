@@ -90,8 +90,11 @@ func (t *Table) hashes(l engine.Limit) bool {
 
 // ask asks the source, with the limits that keep accepts. The others stay in their places, without an operator.
 func (t *Table) ask(q engine.Question, keep func(engine.Limit) bool) engine.Choice {
-	if t.Width < 63 { // the columns that a key is computed from are used by the join's own condition too
+	if t.Width < 63 {
 		q.Columns &= 1<<t.Width - 1
+	}
+	for _, key := range t.Keys {
+		q.Columns |= key.Columns
 	}
 	q.Limits = slices.Clone(q.Limits)
 	for i, l := range q.Limits {

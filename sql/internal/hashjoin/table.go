@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/sqlstate"
 )
 
 // Hash returns the same number for values that compare as equal. It is not called for NULL.
@@ -20,6 +21,9 @@ type Key struct {
 	// Filter is a condition of the query on this table alone, or nil. A row for which it is not true needs no key, so
 	// the expression may fail for that row.
 	Filter Expression
+	// Columns are those that Value and Filter read, as in [engine.Question]. SQLite may not announce them, because it
+	// drops the parts of a condition that it can decide in advance.
+	Columns uint64
 	// Strict makes an error of Value end the statement. Otherwise the column is [unknown] then.
 	Strict bool
 }
@@ -27,6 +31,16 @@ type Key struct {
 // unknown is the value of a key that cannot be computed. A search for it finds all rows. The engine then evaluates the
 // join's own condition, and reports the error if the other conditions do not exclude the row.
 const unknown = "unknown"
+
+// recurs reports whether the join's own condition would meet an error too. Otherwise an unknown key would lose its row.
+func recurs(err error) bool {
+	switch code := sqlstate.Of(err); code[:2] {
+	case "08", "40", "53", "57", "58": // a connection, a conflict, resources, a cancellation or the system
+		return false
+	default:
+		return code != sqlstate.Internal
+	}
+}
 
 // Table is a source of rows that can be searched by equal values.
 type Table struct {
@@ -95,10 +109,10 @@ func (c *sourceCursor) Column(i int) (driver.Value, error) {
 	}
 	key := &c.table.Keys[i]
 	switch v, err := key.Value(c.Cursor); {
-	case err != nil && key.Strict:
-		return nil, err
-	case err != nil:
+	case err != nil && !key.Strict && recurs(err):
 		c.keys[i] = unknown
+	case err != nil:
+		return nil, err
 	case v != nil:
 		c.keys[i] = key.Hash(v)
 	}
