@@ -46,7 +46,8 @@ func (g *generator) comparison(s scope, depth int) *Node {
 	case n < 62:
 		return truth(x, g.not(), " IN (", list(g.several(1, 4, given)...), ")")
 	case n < 69 && c.family != "array":
-		return truth(x, pick(g, " = ANY (", " = ANY (", " <> ALL (", " > ANY ("), g.array(g.kin(c.family)), ")")
+		// Below an outer join, PostgreSQL 15 gives false for an empty array where the row is missing. coalesce prevents that.
+		return truth(either(seq("("), seq("coalesce(")), x, pick(g, " = ANY (", " = ANY (", " <> ALL (", " > ANY ("), g.array(g.kin(c.family)), "))")
 	case n < 76:
 		return truth(x, g.not(), " BETWEEN ", given(), " AND ", given())
 	case n < 81:
