@@ -3,8 +3,8 @@ package faults
 var gateBugs = subsystem{name: "format gate", fromCI: []row{
 	{
 		"SQL goes around the format gate", "cluster TestSenderAndLeaderBothAskTheGate", "internal/engine/vault/gate.go",
-		`features = append(features, formatgate.OfPut(&r.Ops[i], value)...)`,
-		`if !BUG { features = append(features, formatgate.OfPut(&r.Ops[i], value)...) }`,
+		`features = append(features, f.At(r.Ops[i].Key))`,
+		`if !BUG { features = append(features, f.At(r.Ops[i].Key)) }`,
 	},
 	{
 		"a member that is down counts as upgraded", "cluster TestOldNodePreventsBindings", "cluster/gate.go",
