@@ -36,7 +36,8 @@ DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.
 ARM_PACKAGES = ./internal/engine/...
 CONCURRENT = ./sql ./server ./sql/wire ./server/s3
 # SQLite is translated C with its own heap, which the race detector cannot see. Instrumenting it only takes minutes.
-RACE = -race -gcflags='modernc.org/...=-race=false -dwarf=false'
+# A package that instantiates generics of sync must be instrumented: the linker may use its copy in the whole program.
+RACE = -race -gcflags='modernc.org/sqlite/lib=-race=false -dwarf=false'
 # $(TALLY) COMMAND && $(TABLE) FLAGS prints the faults that COMMAND injected, and fails if they were too few.
 TALLY = GRAVEN_TALLY=$$(mktemp) && export GRAVEN_TALLY && trap 'rm -f "$$GRAVEN_TALLY"' EXIT &&
 TABLE = $(GO) run ./internal/testkit/tally/table
