@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 )
 
@@ -21,7 +22,7 @@ func (db *DB) catalog(w tables.View, seq uint64) (c *tables.Catalog, err error) 
 	if c != nil {
 		return c, nil
 	}
-	if latest.Catalog != nil {
+	if latest.Catalog != nil && db.fast.Take(fastpath.DerivedCatalog) {
 		c = latest.Advanced(latest.position, w)
 	}
 	if c == nil {

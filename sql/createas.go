@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -56,7 +57,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		if i < len(st.Columns) {
 			a.Name = st.Columns[i]
 		}
-		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: a.Typ})
+		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: pgfmt.Declarable(a.Typ)})
 	}
 	steps := []syntax.Statement{create}
 	if !st.Empty {

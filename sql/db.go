@@ -110,6 +110,7 @@ func Open(l Ledger, o Options) (*DB, error) {
 	}
 	if v, is := l.(interface{ Switches() *fastpath.Switches }); is {
 		db.fast = v.Switches()
+		db.memo.Columns.ChunkRows = db.fast.Threshold(tables.DefaultChunkRows)
 	}
 	if err == nil && o.Cluster != nil {
 		err = db.joinCluster()

@@ -105,8 +105,8 @@ func (d *definer) indexOf(t *tables.Table, st *syntax.CreateIndex) (x tables.Ind
 	if err != nil {
 		return x, err
 	}
-	if p.binder.Retyped > 0 {
-		d.session.tell("WARNING", sqlstate.New(sqlstate.Warning, "this index computes a typed NULL or an IN in other types than a query does, so its keys may differ from the query's values; cast all operands to one type"))
+	if p.dependsOnEarlierTypes() {
+		d.session.tell("WARNING", sqlstate.New(sqlstate.Warning, "this index computes a typed NULL, an IN or the padding of char(n) in other types than a query does, so its keys may differ from the query's values; cast all operands to one type"))
 	}
 	x.Unbuilt = method != "btree" && method != "hash"
 	for i, k := range keys {

@@ -117,6 +117,7 @@ func (b *planner) DiffTable(f *syntax.FuncRef) (text string, columns []*bind.Att
 	if err != nil {
 		return "", nil, err
 	}
+	d.Switches = s.db.fast
 	p := &pastRows{table: d.Table, own: []Column{{Name: "change", Type: types.Of(types.Text)}}, keyed: d.Keyed}
 	p.rows = func(span tables.Span) (versions, describer) {
 		from, to := s.readers[at[0].slot].View, s.readers[at[1].slot].View

@@ -241,7 +241,7 @@ func (p *Prepared) prepare() (err error) {
 func resultColumns(columns []*bind.Attribute) []Column {
 	out := []Column{}
 	for _, a := range columns {
-		out = append(out, Column{a.Name, a.Typ, a.Table, a.Place})
+		out = append(out, Column{a.Name, pgfmt.Declarable(a.Typ), a.Table, a.Place})
 	}
 	return out
 }

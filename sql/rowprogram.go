@@ -19,8 +19,10 @@ import (
 // needs no table in the engine, and can run while another statement does.
 type rowProgram struct {
 	binder *planner
+	exprs  []syntax.Expr
 	nodes  []*bind.Node
 	inputs []int // the place in the row of each parameter
+	scope  *bind.Scope
 
 	prepared map[*bind.Node]*engine.Stmt // by the first node that each computes; see [programs]
 }
@@ -59,6 +61,7 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 	p.binder.ReadStored(b.Env.Fixed)
 	p.binder.EarlierTypes, p.binder.Env.EarlierRegexps = b.EarlierTypes, b.Env.EarlierRegexps
 	s := &bind.Scope{Merged: map[string]*bind.Node{}, NoAggs: "index expressions", NoWindows: "index expressions"}
+	p.scope = s
 	for _, text := range texts {
 		x, err := syntax.ParseExpr(text)
 		if err != nil {
@@ -77,9 +80,15 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 		if err != nil {
 			return nil, err
 		}
-		p.nodes = append(p.nodes, n)
+		p.exprs, p.nodes = append(p.exprs, x), append(p.nodes, n)
 	}
 	return p, nil
+}
+
+// dependsOnEarlierTypes reports whether a query may compute other values than the program.
+func (p *rowProgram) dependsOnEarlierTypes() bool {
+	defer p.binder.session.storedNames()()
+	return slices.ContainsFunc(p.exprs, func(x syntax.Expr) bool { return p.binder.DependsOnEarlierTypes(x, p.scope) })
 }
 
 // declare makes a column a parameter.

@@ -11,6 +11,7 @@ import (
 	"graven/sql/internal/layers"
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
+	"graven/sql/internal/vtable"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -136,7 +137,7 @@ type timedRows struct {
 	subquery bool // a bound has one
 }
 
-// ScanWhole implements [engine.Whole].
+// ScanWhole implements [vtable.Whole].
 func (r *timedRows) ScanWhole() bool { return r.subquery }
 
 // withoutBounds is the plan for a join order in which the bounds are not known yet.
@@ -150,7 +151,7 @@ func (r *timedRows) Choose(q engine.Question) engine.Choice {
 	for i := range r.args {
 		at := slices.Index(q.Limits, engine.Limit{Column: r.width() + i, Op: "="})
 		if at < 0 {
-			return engine.Impossible(withoutBounds)
+			return vtable.Impossible(withoutBounds)
 		}
 		c.Uses = append(c.Uses, at)
 	}

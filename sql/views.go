@@ -6,6 +6,7 @@ import (
 
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -82,11 +83,14 @@ func (d *definer) createView(st *syntax.CreateView) error {
 // replaces refuses a new query for a view unless it begins with the view's present columns.
 func replaces(old, columns []*bind.Attribute) error {
 	for i, c := range old {
-		switch {
-		case i >= len(columns):
+		if i >= len(columns) {
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot drop columns from view")
+		}
+		anyLength := pgfmt.IsSelfPadded(c.Typ) || pgfmt.IsSelfPadded(columns[i].Typ) || columns[i].Unsized
+		switch {
 		case columns[i].Name != c.Name:
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change name of view column %q to %q", c.Name, columns[i].Name)
+		case anyLength && columns[i].Typ.Plain() == c.Typ.Plain():
 		case !columns[i].Typ.Same(c.Typ):
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change data type of view column %q from %s to %s", c.Name, c.Typ, columns[i].Typ)
 		}

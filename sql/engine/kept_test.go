@@ -9,12 +9,12 @@ func TestCachesAreBoundedAndEndWithTheRun(t *testing.T) {
 		leave, taken := c.enter(t.Context()), &c.engine.Memory.taken
 		first, second := lastTexts{0: "a"}, lastTexts{0: "b"}
 		for range 2 {
-			if !c.Keep(&first, size) || taken.Load() != size {
+			if !c.caches().Keep(&first, size) || taken.Load() != size {
 				t.Errorf("%d bytes are counted, expected %d", taken.Load(), size)
 			}
 		}
-		tooMuch := min(maxKept, memory/2) - size + 1
-		if c.Keep(&second, int(tooMuch)) || second != nil {
+		tooMuch := min(32<<20, memory/2) - size + 1
+		if c.caches().Keep(&second, int(tooMuch)) || second != nil {
 			t.Errorf("%d more bytes are kept", tooMuch)
 		}
 		if err := leave(); err != nil || first != nil || taken.Load() != 0 {

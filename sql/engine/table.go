@@ -3,17 +3,18 @@ package engine
 import (
 	"database/sql/driver"
 	"fmt"
-	"math"
 	"slices"
 	"strconv"
 
 	"modernc.org/sqlite/vtab"
+
+	"graven/sql/internal/kept"
 )
 
 // Table is where rows come from. SQLite's contract for virtual tables (https://sqlite.org/vtab.html) requires:
 //
 //   - Each column has its value, also a hidden one that stands for an argument. SQLite may test even an exact limit
-//     again, and always does so after the first [MaxExact].
+//     again, and always does so after the first 16.
 //   - No two rows have the same id, and the id of a row does not depend on the plan or on which columns were read. An OR
 //     and a RIGHT JOIN find rows again by it.
 //   - A plan returns at least the rows within its limits, in the order that it has promised.
@@ -24,13 +25,6 @@ type Table interface {
 	// Scan finds them by a plan of Choose; args are the values of the limits that it uses, in that order.
 	Scan(plan string, args []driver.Value) (Cursor, error)
 }
-
-// MaxExact is the number of limits of a plan that SQLite can do without testing.
-const MaxExact = 16
-
-// Whole is a [Table] that may not want to be scanned once for each alternative of an OR. For such scans SQLite computes
-// the table's arguments again, compares them with =, and leaves out those that have a subquery.
-type Whole interface{ ScanWhole() bool }
 
 // Question is what a statement wants of a table.
 type Question struct {
@@ -63,14 +57,6 @@ type Choice struct {
 	Cost    float64
 	Inexact int // so many of Uses, the last ones, are tested again even if it is exact
 }
-
-// Impossible is the choice of a table whose arguments are not known yet. The driver cannot tell SQLite so. Its rows make
-// such a join order lose, because the table with the arguments must follow. A higher cost would not: in a join around
-// this table, SQLite raises the cost of scanning the others to it.
-func Impossible(plan string) Choice { return Choice{Plan: plan, Rows: math.MaxInt64, Cost: 1 << 40} }
-
-// Possible reports whether a choice is not [Impossible].
-func (c Choice) Possible() bool { return c.Rows != math.MaxInt64 }
 
 // Cursor goes over rows.
 type Cursor interface {
@@ -121,7 +107,7 @@ func (t *table) BestIndex(info *vtab.IndexInfo) (err error) {
 	q := Question{Columns: info.ColUsed}
 	var at []int // of each limit, where it stands
 	first := 0
-	if w, is := t.is.(Whole); is && w.ScanWhole() {
+	if w, is := t.is.(interface{ ScanWhole() bool }); is && w.ScanWhole() {
 		first = t.ofAlternative(info.Constraints) // without them, several scans cost more than one
 	}
 	for i, c := range info.Constraints {
@@ -195,11 +181,11 @@ func (c *cursor) Eof() bool { return c.end }
 
 func (c *cursor) Column(i int) (v vtab.Value, err error) {
 	defer c.table.conn.guard(&err)
-	if kept, known := c.long[i]; known {
-		return kept, nil
+	if text, known := c.long[i]; known {
+		return text, nil
 	}
 	v, err = c.is.Column(i)
-	if text, _ := v.(string); len(text) >= WorthKeeping && err == nil {
+	if text, _ := v.(string); len(text) >= kept.Worthwhile && err == nil {
 		if c.long == nil {
 			c.long = map[int]vtab.Value{}
 		}

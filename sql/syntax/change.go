@@ -73,6 +73,9 @@ func (p *parser) assigns() (list []Assign) {
 			}
 		} else {
 			name := p.name()
+			if p.is("[") {
+				p.refuse(at, "assigning to a subscript in SET")
+			}
 			p.want("=")
 			list = append(list, Assign{name, p.expr(), at})
 		}

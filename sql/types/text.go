@@ -64,10 +64,10 @@ func Parse(t Type, s string) (any, error) {
 // Fit refuses a string that is longer than its type allows, but for spaces at its end.
 func Fit(t Type, s string) (any, error) {
 	limit := int(t.Mod - 1)
-	if t.Kind == Padded {
+	if t.Kind == Padded && t.Mod >= 0 {
 		s = strings.TrimRight(s, " ")
 	}
-	if t.Kind != Varchar && t.Kind != Padded || t.Mod == 0 || len(s) <= limit {
+	if t.Kind != Varchar && t.Kind != Padded || t.Mod <= 0 || len(s) <= limit {
 		return s, nil
 	}
 	n := 0
@@ -350,6 +350,9 @@ func Cmp(t Type, a, b any) int {
 	case netip.Prefix:
 		return compareNetworks(x, b.(netip.Prefix))
 	case string:
+		if t.Kind == Padded && t.Mod < 0 {
+			return strings.Compare(strings.TrimRight(x, " "), strings.TrimRight(b.(string), " "))
+		}
 		return strings.Compare(x, b.(string))
 	}
 	panic("types: a value has no known type")

@@ -75,7 +75,8 @@ type Type struct {
 	Kind  Kind
 	Array bool
 	// Mod is the length of a Varchar, precision<<16|scale of a Numeric, or how many digits stand behind the seconds of a
-	// time, plus 1; 0: none is given. Of an array it is that of the elements.
+	// time, plus 1; 0: none is given. Of an array it is that of the elements. A Padded parameter may have -1: its values
+	// keep their trailing spaces, which comparisons ignore.
 	Mod int32
 	// Def is the definition of an Enum, or the name of an Unresolved type. Other kinds have none.
 	Def *Definition
@@ -228,7 +229,7 @@ func (t Type) Category() byte {
 // Modifier is the type's modifier as PostgreSQL has it; -1: none.
 func (t Type) Modifier() int32 {
 	switch {
-	case t.Mod == 0:
+	case t.Mod <= 0:
 		return -1
 	case t.hasDigits():
 		return t.Mod - 1
@@ -264,7 +265,7 @@ func (t Type) String() string {
 	if t.Def != nil {
 		text = t.Def.String()
 	}
-	if t.Mod != 0 {
+	if t.Mod > 0 {
 		switch t.Kind {
 		case Varchar, Padded:
 			text += "(" + strconv.Itoa(int(t.Mod-1)) + ")"
@@ -286,7 +287,7 @@ func (t Type) String() string {
 // Declared is the type as a column definition must spell it. It differs from String for character without a length,
 // which would mean character(1) there.
 func (t Type) Declared() string {
-	if t.Kind == Padded && t.Mod == 0 {
+	if t.Kind == Padded && t.Mod <= 0 {
 		return strings.Replace(t.String(), "character", "bpchar", 1)
 	}
 	return t.String()

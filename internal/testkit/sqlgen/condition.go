@@ -81,14 +81,15 @@ func (g *generator) array(family string) *Node {
 	return seq("ARRAY[", list(g.several(0, 4, func() *Node { return seq(g.untyped(typ, 10), "::", typ) })...), "]::", typ, "[]")
 }
 
-// pattern tests a stored column, because Graven shows the padding of char(n) only where the length is known.
 func (g *generator) pattern(s scope) *Node {
-	x := g.columnOf(s.stored(), "text")
-	switch g.IntN(4) {
+	x := g.spelled(s, pick(g, 0, 0, 1))
+	switch g.IntN(5) {
 	case 0:
 		return truth(x, " ^@ ", g.untyped("text", 5))
 	case 1:
 		return truth(x, " LIKE ", g.untyped("text", 5), " || '%'")
+	case 2:
+		return truth(x, pick(g, " LIKE '_' ESCAPE '!'", " LIKE ANY ('{a,_b}')", " ~ ' $'"))
 	}
 	return truth(x, g.not(), " LIKE '", pick(g, "a%", "a", "a_", "1%", "%", `a\%`, "a %", "é%", ""), "'")
 }

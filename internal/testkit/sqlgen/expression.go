@@ -63,17 +63,17 @@ func (g *generator) columnOf(s scope, family string) *Node {
 }
 
 // operations are the expressions of each family. <family> stands for an operand. None fails for any of the values,
-// and none shows which of two equal values it was given.
+// and none shows which of two equal values it was given, unless that operand is <spelled>.
 var operations = map[string][]string{
 	"int": {
-		"(<int> + 1)", "(<int> % 3)", "abs(<int>)", "(<int> - <int>)", "(<int> / 2)", "(10 / nullif(<int>, 0))", "length(<text>)", "(<bool>)::int",
+		"(<int> + 1)", "(<int> % 3)", "abs(<int>)", "(<int> - <int>)", "(<int> / 2)", "(10 / nullif(<int>, 0))", "length(<text>)", "octet_length(<spelled>)", "(<bool>)::int",
 		"(<array>)[1]", "(<array>)[<int> % 4]", "cardinality(<array>)", "num_nulls(<int>)", "(<int>)::bigint", "(<int> + floor(random())::int)",
 	},
 	"numeric":  {"(<int> * 1.0)", "(- <numeric>)", "round(<numeric>)", "(<int>)::numeric", "(<numeric> + <int>)", "round(<numeric> % 100 / 2, 4)"},
 	"float":    {"(- <float>)", "(<numeric>)::float8", "(<int>)::float8", "(<float> + <int>)", "(<float> / 2)"},
-	"text":     {"lower(<text>)", "(<text> || <text>)", "concat(<text>::text, <int>)", "(<int>)::text", "(<text>)::text", "left(<text>, 1)", "trim(<text>)", "(<enum>)::text", "(<text>)::varchar(1)"},
+	"text":     {"lower(<text>)", "(<text> || <text>)", "concat(<spelled>, <int>)", "(<int>)::text", "(<text>)::text", "left(<text>, 1)", "trim(<text>)", "(<enum>)::text", "(<text>)::varchar(1)"},
 	"time":     {"(<time>)::date", "(<time> + interval '1 day')", "date_trunc('day', <time>)", "(<time>)::timestamptz"},
-	"jsonb":    {"(<jsonb> -> 'k')", "(<jsonb> -> (<int> % 2)::int)", "to_jsonb(<int>)"},
+	"jsonb":    {"(<jsonb> -> 'k')", "(<jsonb> -> (<int> % 2)::int)", "to_jsonb(<int>)", "to_jsonb(<spelled>)"},
 	"array":    {"ARRAY[(<int> % 9)::int]", "(<array> || 1)", "(<array>)[1:2]"},
 	"interval": {"justify_hours(<interval>)"},
 }
@@ -98,7 +98,12 @@ func (g *generator) expression(s scope, family string, depth int) *Node {
 	if depth <= 0 || g.percent(50) {
 		return g.columnOf(s, family)
 	}
-	operand := func(family string) *Node { return g.expression(s, family, depth-1) }
+	operand := func(family string) *Node {
+		if family == "spelled" {
+			return g.spelled(s, depth)
+		}
+		return g.expression(s, family, depth-1)
+	}
 	switch n := g.IntN(100); {
 	case n < 25:
 		a, b := g.alternatives(s, family, depth-1)
@@ -124,6 +129,27 @@ func (g *generator) expression(s scope, family string, depth int) *Node {
 		return g.columnOf(s, family)
 	}
 	return expand(family, pick(g, operations[family]...), operand)
+}
+
+// spelled returns a text whose trailing spaces are the same in all right answers. So it uses no subquery, which may
+// return either of two values of char(n) that differ only in these.
+func (g *generator) spelled(s scope, depth int) *Node {
+	if s = s.stored(); len(s) == 0 {
+		return g.literal("text")
+	}
+	defer func(room int) { g.room = room }(g.room)
+	g.room = 0
+	if depth == 0 || g.percent(30) {
+		return g.columnOf(s, "text")
+	}
+	a, b := g.shuffled(seq(g.columnOf(s, "text"), pick(g, "", "::char(2)")), g.expression(s, "text", depth-1))
+	switch g.IntN(4) {
+	case 0:
+		return as("text", "CASE WHEN ", g.comparison(s, 0), " THEN ", a, " ELSE ", b, " END")
+	case 1:
+		return as("text", "(ARRAY[", a, "] || ", b, ")[", pick(g, 1, 2), "]")
+	}
+	return as("text", pick(g, "coalesce", "greatest"), "(", a, ", ", b, ")")
 }
 
 // alternatives returns two expressions whose common type is of a family.

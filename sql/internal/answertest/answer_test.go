@@ -53,9 +53,9 @@ func (a answer) lines(st sqlgen.Statement) []string {
 		row = slices.Clone(row)
 		for i, v := range row {
 			switch typ := a.types[i]; {
-			case typ == pgtype.BPCharOID: // the manual says where Graven shows the padding
-				row[i] = strings.TrimRight(v, " ")
 			case !chooses:
+			case typ == pgtype.BPCharOID:
+				row[i] = strings.TrimRight(v, " ")
 			case typ == pgtype.NumericOID || typ == pgtype.JSONBOID:
 				row[i] = trailingZeros.ReplaceAllString(v, "$1")
 			case typ == pgtype.IntervalOID:

@@ -14,13 +14,22 @@ func (b *Binder) appendElement(l, r *Node, at int) (*Node, error) {
 	if r.Typ.Array {
 		array, one = r, l
 	}
-	one, err := b.Cast(one, array.Typ.Plain().Elem(), builtin.Implicitly)
+	element := array.Typ.Elem()
+	eitherPadded := l.Typ.Kind == types.Padded || r.Typ.Kind == types.Padded
+	if eitherPadded && element.IsText() && one.Typ.IsText() && !b.EarlierTypes { // each converts to the other, so the left decides
+		element = l.Typ.Elem()
+	}
+	t := types.ArrayOf(b.selfPadded(element))
+	one, err := b.Cast(one, t.Elem(), builtin.Implicitly)
+	if err == nil {
+		array, err = b.Cast(array, t, builtin.Implicitly)
+	}
 	if err != nil {
 		return nil, b.noOperator("||", l, r, at)
 	}
-	n := Apply("append", array.Typ.Plain(), builtin.AppendElement, array, one)
+	n := Apply("append", t, builtin.AppendElement, array, one)
 	if r.Typ.Array {
-		n = Apply("prepend", array.Typ.Plain(), builtin.PrependElement, one, array)
+		n = Apply("prepend", t, builtin.PrependElement, one, array)
 	}
 	n.Lenient = true
 	return n, nil
@@ -28,9 +37,12 @@ func (b *Binder) appendElement(l, r *Node, at int) (*Node, error) {
 
 // arrays checks an operator between two arrays.
 func (b *Binder) arrays(op string, l, r *Node, at int) (*Node, error) {
-	t, err := b.common("array", l, r)
+	t, err := b.commonUnpadded("array", []*Node{l, r})
 	if err != nil {
 		return nil, err
+	}
+	if t = pgfmt.Declarable(t); op == "||" {
+		t = b.withPadding(t, []*Node{l, r})
 	}
 	if l, err = b.Cast(l, t, builtin.Implicitly); err != nil {
 		return nil, err
@@ -68,6 +80,10 @@ func (b *Binder) arrays(op string, l, r *Node, at int) (*Node, error) {
 
 // quantify is value op ANY (array) or ALL (array).
 func (b *Binder) quantify(op string, all bool, l, r *Node, at int) (*Node, error) {
+	seesPadding := func(f *builtin.Overload) bool { return f.Args[0] == types.Of(types.Padded) }
+	if slices.ContainsFunc(builtin.Operators()[op], seesPadding) {
+		l = b.matchedText(l)
+	}
 	if r.Typ.Kind == types.Unknown {
 		t := types.ArrayOf(l.Typ.Plain())
 		if l.Typ.Kind == types.Unknown {

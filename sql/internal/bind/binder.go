@@ -2,6 +2,7 @@ package bind
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -32,7 +33,7 @@ type Binder struct {
 	Late      bool             // constants that cannot be converted are an error when they are needed, not before
 
 	EarlierTypes bool // types are chosen as in release 0.3.0, see earliertypes.go
-	Retyped      int  // the expressions so far whose value may depend on that
+	retyped      int  // the expressions so far whose value may depend on that
 
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
@@ -87,6 +88,7 @@ type Attribute struct {
 	Hidden  bool // not among *
 	Key     bool // of the primary key
 	Loose   bool // a quoted literal, which takes the type of where it goes
+	Unsized bool // a literal in a UNION has removed the length or precision of its type
 	NotNull bool
 	fields  []*Attribute // of a row: what it is made of
 	Table   int64        // oid of the table that has it, and its place there, from 1; 0: it was computed
@@ -402,7 +404,7 @@ func (b *Binder) arrayQuery(x *syntax.ArrayQuery, s *Scope) (*Node, error) {
 	if columns[0].Typ.Array {
 		return nil, b.Wrong(x.At, sqlstate.FeatureNotSupported, "ARRAY of a subquery that returns arrays is not supported; use jsonb_agg")
 	}
-	t := types.ArrayOf(columns[0].Typ.Plain())
+	t := types.ArrayOf(keepingPadding(columns[0].Typ))
 	element := b.asArray(Native(columns[0].Typ, columns[0].Text))
 	n := q.in(t, "(SELECT coalesce(collect("+b.Emit(element)+"),'{}') FROM ("+text+"))")
 	return n, nil
@@ -463,20 +465,13 @@ func (b *Binder) branches(x *syntax.Case, operand syntax.Expr, s *Scope) (*Node,
 		}
 	}
 	values = append(values, last)
-	t, err := b.common("CASE", append([]*Node{last}, values...)...)
-	if err != nil {
-		return nil, err
-	}
-	var text strings.Builder
-	for i := range values {
-		if values[i], err = b.Cast(values[i], t, builtin.Implicitly); err != nil {
-			return nil, err
+	return b.choice("CASE", values, append([]*Node{last}, values...), func(t types.Type, values []*Node) *Node {
+		var text strings.Builder
+		for i, c := range conds {
+			text.WriteString(" WHEN " + b.guard(c) + " THEN " + b.Emit(values[i]))
 		}
-		if i < len(conds) {
-			text.WriteString(" WHEN " + b.guard(conds[i]) + " THEN " + b.Emit(values[i]))
-		}
-	}
-	return Native(t, "(CASE"+text.String()+" ELSE "+b.Emit(values[len(conds)])+" END)", append(conds, values...)...), nil
+		return Native(t, "(CASE"+text.String()+" ELSE "+b.Emit(values[len(conds)])+" END)", slices.Concat(conds, values)...)
+	})
 }
 
 // typed gives a literal or a parameter without a type the type text.

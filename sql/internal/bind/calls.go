@@ -64,6 +64,10 @@ func (b *Binder) call(x *syntax.Call, s *Scope) (*Node, error) {
 			return nil, b.Wrong(x.At, sqlstate.Syntax, "%s requires at least one argument", strings.ToUpper(name))
 		}
 		return b.choose(name, args, x.At)
+	case "like_escape", "ilike_escape":
+		if len(args) == 3 {
+			args[0] = b.matchedText(args[0])
+		}
 	case "nullif":
 		if len(args) != 2 {
 			break
@@ -98,26 +102,23 @@ func (b *Binder) nullIf(value, other *Node, at int) (*Node, error) {
 
 // choose is COALESCE, GREATEST or LEAST.
 func (b *Binder) choose(name string, args []*Node, at int) (*Node, error) {
-	t, err := b.common(strings.ToUpper(name), args...)
-	if err != nil {
-		return nil, err
-	}
-	var texts []string
-	for i := range args {
-		if args[i], err = b.Cast(args[i], t, builtin.Implicitly); err != nil {
-			return nil, err
+	n, err := b.choice(strings.ToUpper(name), args, args, func(t types.Type, args []*Node) *Node {
+		switch {
+		case name != "coalesce":
+			return greatestOrLeast(name, t, args)
+		case len(args) == 1:
+			return args[0]
 		}
-		texts = append(texts, b.Emit(args[i]))
+		return Native(t, "coalesce("+commaList(args, b.Emit)+")", args...)
+	})
+	if err == nil && name != "coalesce" {
+		err = b.At(pgfmt.Comparable(n.Typ), at)
 	}
-	if name == "coalesce" {
-		if len(texts) == 1 {
-			return args[0], nil
-		}
-		return Native(t, "coalesce("+strings.Join(texts, ",")+")", args...), nil
-	}
-	if err := pgfmt.Comparable(t); err != nil {
-		return nil, b.At(err, at)
-	}
+	return n, err
+}
+
+// greatestOrLeast compares expressions of type t.
+func greatestOrLeast(name string, t types.Type, args []*Node) *Node {
 	sign := map[string]int{"greatest": 1, "least": -1}[name]
 	n := Apply(name, t, func(_ *builtin.Env, a []any) (any, error) {
 		var best any
@@ -129,7 +130,7 @@ func (b *Binder) choose(name string, args []*Node, at int) (*Node, error) {
 		return best, nil
 	}, args...)
 	n.Lenient = true
-	return n, nil
+	return n
 }
 
 var aggregateNames = map[string]bool{
@@ -212,18 +213,22 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		if x.Distinct && a.Typ.Kind == types.Record && !equalAsText(a.fields) {
 			return "", bigint, b.Wrong(x.At, sqlstate.FeatureNotSupported, "count(DISTINCT) is not supported for rows with fields whose equal values can be written differently, such as numeric without a scale; count the rows of a SELECT DISTINCT")
 		}
+		if x.Distinct {
+			row, err := b.trimmedRow(a)
+			if err != nil {
+				return "", bigint, err
+			}
+			a = row
+		}
 		return of("count", a), bigint, nil
 	case "min", "max":
 		if pgfmt.Comparable(a.Typ) != nil || !a.Typ.Array && (a.Typ.Kind == types.Bool || a.Typ.Kind == types.UUIDs || a.Typ.Kind == types.JSONB) {
 			return none()
 		}
-		if a.Typ.Kind == types.Padded { // or nobody knows how many spaces to show
-			return of(name, a), a.Typ, nil
-		}
 		if a.Typ.Plain() == types.Of(types.Varchar) { // text is compared differently with char(n)
 			return of(name, a), types.Of(types.Text), nil
 		}
-		return of(name, a), a.Typ.Plain(), nil
+		return of(name, a), keepingPadding(a.Typ), nil
 	case "bool_and", "every", "bool_or":
 		if a.Typ != types.Of(types.Bool) {
 			return none()
@@ -241,6 +246,7 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		if err != nil || !a.Typ.IsText() {
 			return none()
 		}
+		a = b.trimmed(a)
 		if x.Distinct && !d.IsConst {
 			return "", bigint, b.Wrong(x.At, sqlstate.FeatureNotSupported, "string_agg(DISTINCT) requires a delimiter that is the same for all rows")
 		}
@@ -257,11 +263,7 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		if x.Distinct && a.Typ.Kind == types.Record {
 			return "", bigint, b.At(pgfmt.Comparable(a.Typ), x.At)
 		}
-		element := a.Typ.Plain()
-		if a.Typ.Kind == types.Padded { // its length says how many spaces to show
-			element = a.Typ
-		}
-		return "collect(" + distinct + b.Ordered(b.asArray(a)) + ")", types.ArrayOf(element), nil
+		return "collect(" + distinct + b.Ordered(b.asArray(a)) + ")", types.ArrayOf(keepingPadding(a.Typ)), nil
 	}
 	if builtin.Ordered[name] && name != "percentile_cont" {
 		if pgfmt.Comparable(a.Typ) != nil {
@@ -270,7 +272,7 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		if a.Typ.Array {
 			return "", bigint, b.Wrong(x.At, sqlstate.FeatureNotSupported, "%s of arrays is not supported", name)
 		}
-		return "collect(" + b.Ordered(b.asArray(a)) + ")", types.ArrayOf(a.Typ.Plain()), nil
+		return "collect(" + b.Ordered(b.asArray(a)) + ")", types.ArrayOf(keepingPadding(a.Typ)), nil
 	}
 	if a.Typ.Kind == types.IntervalKind && !a.Typ.Array && (name == "sum" || name == "avg") {
 		return of(name+"_interval", a), a.Typ, nil

@@ -7,6 +7,7 @@ import (
 
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/datetime"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -23,14 +24,18 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 	if m, err := b.resolver.RegisteredCast(n, to, how); m != nil || err != nil {
 		return m, err
 	}
+	if how == builtin.Explicitly && showsAnyPadding(n, to) {
+		to = b.selfPadded(to)
+	}
+	keepsLength := how == builtin.Explicitly && to.Kind == types.Padded && from.Plain() == to && (!to.Array || !b.EarlierTypes)
 	switch {
 	case n.Param > 0 && from.Kind == types.Unknown:
 		if b.Params[n.Param-1].Kind == types.Unknown {
-			b.Params[n.Param-1] = to.Plain()
+			b.Params[n.Param-1] = operandType(to)
 		}
 		n = &Node{Typ: b.Params[n.Param-1], Param: n.Param, Key: n.Key, At: n.At}
 		return b.Cast(n, to, how)
-	case n.IsConst && n.Value == nil:
+	case n.isNull():
 		return Constant(to, nil), nil
 	case n.IsConst && from.Kind == types.Unknown:
 		v, err := b.literal(to, n.Value.(string), n.At)
@@ -49,10 +54,14 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 			return nil, b.At(err, n.At)
 		}
 		return Constant(to, v), nil
-	case from == to, to == types.Of(types.Padded) && from.Plain() == to && how == builtin.Explicitly:
+	case from == to, keepsLength:
 		return n, nil
 	case !builtin.Converts(from, to, how):
 		return nil, b.Wrong(n.At, sqlstate.CannotCoerce, "cannot cast type %s to %s", from.Plain(), to.Plain())
+	case pgfmt.IsSelfPadded(to):
+		return b.convert(n, to, how)
+	case pgfmt.IsSelfPadded(from) && from.Array == to.Array:
+		return b.Cast(b.trimmed(n), to, how)
 	case from.Plain() == to.Plain() && to.Mod == 0:
 		same := *n
 		same.Typ = to
@@ -62,6 +71,15 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 		same := *n
 		same.Typ = to
 		return &same, nil
+	}
+	return b.convert(n, to, how)
+}
+
+// convert is a cast that changes values.
+func (b *Binder) convert(n *Node, to types.Type, how int) (*Node, error) {
+	from, name := n.Typ, "cast"+itoa(how)
+	if pgfmt.IsSelfPadded(to) { // its name is that of bpchar
+		name = "pad"
 	}
 	do := func(e *builtin.Env, args []any) (any, error) { return e.Convert(args[0], from, to, how) }
 	if n.IsConst && !dependsOnSettings(from, to) {
@@ -73,7 +91,7 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 			return nil, b.At(err, n.At)
 		}
 	}
-	m := Apply("cast"+itoa(how), to, do, n)
+	m := Apply(name, to, do, n)
 	m.At, m.op = n.At, "cast"
 	return m, nil
 }
@@ -85,6 +103,12 @@ func dependsOnSettings(from, to types.Type) bool {
 
 // common finds the type that several expressions become in a CASE, a UNION, or an IN.
 func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
+	t, err := b.commonUnpadded(what, list)
+	return b.withPadding(t, list), err
+}
+
+// commonUnpadded is common for expressions whose trailing spaces do not show.
+func (b *Binder) commonUnpadded(what string, list []*Node) (types.Type, error) {
 	t := types.Of(types.Unknown)
 	for _, n := range list {
 		switch {
@@ -93,7 +117,7 @@ func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
 			t = n.Typ
 		case builtin.Converts(t, n.Typ, builtin.Implicitly) && !builtin.Converts(n.Typ, t, builtin.Implicitly):
 			t = b.widened(t, n)
-		case n.IsConst && n.Value == nil: // it can widen the type, and otherwise fits any
+		case n.isNull(): // it can widen the type, and otherwise fits any
 		case builtin.Converts(n.Typ, t, builtin.Implicitly):
 			if t != n.Typ {
 				t = t.Plain()
@@ -112,9 +136,9 @@ func (b *Binder) common(what string, list ...*Node) (types.Type, error) {
 }
 
 // needsPlain reports whether a quoted literal or a parameter keeps others from giving it their length or precision,
-// which would cut or round it. Only char(n) stays for a literal that fits, because its padding is shown by its type.
+// which would cut or round it. Only char(n) stays for a literal that fits, as the entries of indexes require.
 func (n *Node) needsPlain(t types.Type) bool {
-	if n.Typ.Kind != types.Unknown || n.IsConst && n.Value == nil {
+	if n.Typ.Kind != types.Unknown || n.isNull() {
 		return false
 	}
 	text, _ := n.Value.(string)

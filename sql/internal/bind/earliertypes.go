@@ -4,20 +4,22 @@ import (
 	"strings"
 
 	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
 // Up to release 0.3.0, a typed NULL did not widen the common type of some expressions, the widest one gave its precision
-// to the others, and IN compared all items in one type. [Binder.EarlierTypes] keeps these rules in two places:
+// to the others, IN compared all items in one type, and no expression was self-padded. [Binder.EarlierTypes] keeps these
+// rules in two places:
 //
 //   - The stored entries of an index depend on them. A query that gets other types does not match the index.
 //   - A query or a stored expression may be valid only under them, as round(coalesce(1.5, NULL::float8), 1) is.
 
 // widened returns the common type of some expressions of type t, and one of a wider type.
 func (b *Binder) widened(t types.Type, wider *Node) types.Type {
-	isNull := wider.IsConst && wider.Value == nil
+	isNull := wider.isNull()
 	if isNull {
-		b.Retyped++
+		b.retyped++
 	}
 	switch {
 	case !b.EarlierTypes:
@@ -30,9 +32,9 @@ func (b *Binder) widened(t types.Type, wider *Node) types.Type {
 
 // orEarlierTypes calls bind, and again under the earlier rules if they may accept what it has refused.
 func (b *Binder) orEarlierTypes(bind func() error) error {
-	retyped := b.Retyped
+	retyped := b.retyped
 	err := bind()
-	if err == nil || b.EarlierTypes || b.Retyped == retyped || !strings.HasPrefix(sqlstate.Of(err), "42") {
+	if err == nil || b.EarlierTypes || b.retyped == retyped || !strings.HasPrefix(sqlstate.Of(err), "42") {
 		return err
 	}
 	b.EarlierTypes = true
@@ -41,4 +43,18 @@ func (b *Binder) orEarlierTypes(bind func() error) error {
 		return err
 	}
 	return nil
+}
+
+// DependsOnEarlierTypes reports whether a query computes an expression otherwise than an index does. Trailing spaces
+// that no comparison sees do not count.
+func (b *Binder) DependsOnEarlierTypes(x syntax.Expr, s *Scope) bool {
+	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
+	var keys [2]string
+	for i := range keys {
+		b.EarlierTypes = i == 0
+		if n, err := b.Expr(x, s); err == nil {
+			keys[i] = b.trimmed(n).Key
+		}
+	}
+	return keys[0] != keys[1]
 }

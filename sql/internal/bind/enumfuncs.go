@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -55,13 +56,24 @@ func enumRange(d *types.Definition, bounds []any) []any {
 }
 
 // overloads returns the overloads of a function for some arguments. The registries have the functions of arrays for
-// built-in types only, so those for an enum are made when it is an argument.
-func overloads(m builtin.Registry, name string, args []*Node) []*builtin.Overload {
-	i := slices.IndexFunc(args, func(a *Node) bool { return a.Typ.Kind == types.Enum })
-	if i < 0 {
-		return m[name]
+// the common types only, so those for an enum or for char(n) are made when it is an argument.
+func (b *Binder) overloads(m builtin.Registry, name string, args []*Node) []*builtin.Overload {
+	if i := slices.IndexFunc(args, func(a *Node) bool { return a.Typ.Kind == types.Enum }); i >= 0 {
+		return append(arrayOverloads(m, name, args[i].Typ.Elem()), m[name]...)
 	}
-	element, own := args[i].Typ.Elem(), builtin.Registry{}
+	first := slices.IndexFunc(args, func(a *Node) bool { return a.Typ.Kind != types.Unknown })
+	if first >= 0 && args[first].Typ.Kind == types.Padded && !b.EarlierTypes {
+		if own := arrayOverloads(m, name, pgfmt.SelfPadded(types.Of(types.Padded))); Pick(own, args) != nil {
+			b.retyped++
+			return own
+		}
+	}
+	return m[name]
+}
+
+// arrayOverloads returns the overloads of a function for the arrays of one type.
+func arrayOverloads(m builtin.Registry, name string, element types.Type) []*builtin.Overload {
+	own := builtin.Registry{}
 	builtin.ArrayFunctions(own, element)
 	for _, f := range m[name] {
 		if name != "unnest" && name != "generate_subscripts" || f.Args[0] != types.ArrayOf(types.Of(types.Text)) {
@@ -73,7 +85,7 @@ func overloads(m builtin.Registry, name string, args []*Node) []*builtin.Overloa
 		}
 		own[name] = append(own[name], &other)
 	}
-	return append(own[name], m[name]...)
+	return own[name]
 }
 
 // enumToEngine converts a label, or an array of labels, to positions. The engine then sorts them in the enum's order.

@@ -8,6 +8,7 @@ import (
 	"graven/sql/internal/layers"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
+	"graven/sql/types"
 )
 
 // From writes a FROM, and makes its relations known. Pass the whole SELECT to [Binder.Joined] before it runs.
@@ -315,7 +316,7 @@ func (b *Binder) joinCondition(j *syntax.Join, l, r, both *Scope) (conditions []
 		conditions = append(conditions, same)
 		if a.Typ.Plain() != c.Typ.Plain() { // the merged column has the common type
 			t, err := b.common("JOIN/USING", a, c)
-			if err == nil {
+			if err == nil && a.Typ.Kind != types.Padded { // it has that type, and keeps its padding
 				a, err = b.Cast(a, t, builtin.Implicitly)
 			}
 			if err == nil {

@@ -91,6 +91,9 @@ func hashValue(t types.Type, v any) (hash int64) {
 		if t.Kind == types.JSONB {
 			return hashJSON(types.ReadJSON(x))
 		}
+		if t.Kind == types.Padded {
+			x = strings.TrimRight(x, " ")
+		}
 		return hashPlain(x)
 	}
 	key, _ := types.AppendKey(nil, t, v) // a type without keys has one hash

@@ -99,6 +99,9 @@ func (b *Binder) factsOf(where syntax.Expr, s *Scope) (whereFacts, error) {
 		if err != nil {
 			return facts, err
 		}
+		for i, n := range nodes {
+			nodes[i] = b.trimmed(n)
+		}
 		facts.holds = append(facts.holds, nodes[0].Key)
 		if facts.note(op, nodes[1:]); Turned[op] != "" {
 			facts.note(Turned[op], []*Node{nodes[2], nodes[1]})

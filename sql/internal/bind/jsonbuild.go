@@ -161,7 +161,7 @@ func (b *Binder) gatherText(name, distinct string, args []*Node) (string, types.
 		}
 		text := b.Emit(a)
 		if distinct != "" && !structured {
-			text += pgfmt.Collate(types.Of(types.JSONB))
+			text += pgfmt.CollateJSON(args[i].Typ)
 		}
 		texts = append(texts, text)
 	}

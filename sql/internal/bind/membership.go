@@ -32,7 +32,7 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, err := b.common("IN", append([]*Node{n}, list...)...)
+	t, err := b.commonUnpadded("IN", append([]*Node{n}, list...))
 	volatile := slices.ContainsFunc(list, func(e *Node) bool { return e.Volatile || n.Volatile && b.varies(e, s) })
 	joins := len(list) == 1 && b.varies(list[0], s) && !n.Volatile // as an equality it can be hashed
 	if err != nil || volatile || joins || t.Kind == types.Float4 {
@@ -77,7 +77,7 @@ func (b *Binder) needsParts(n *Node, list []*Node, t types.Type, s *Scope) bool 
 	if len(list) > 1 && !slices.ContainsFunc(list, func(e *Node) bool { return b.varies(e, s) }) {
 		return false
 	}
-	b.Retyped++
+	b.retyped++
 	return !b.EarlierTypes
 }
 
@@ -94,7 +94,7 @@ func (b *Binder) comparableAs(n *Node, t types.Type, at int) (*Node, error) {
 func (b *Binder) inByParts(n *Node, list []*Node, x *syntax.In, s *Scope) (*Node, error) {
 	fixed := slices.DeleteFunc(slices.Clone(list), func(e *Node) bool { return b.varies(e, s) })
 	var parts []*Node
-	if t, err := b.common("IN", append([]*Node{n}, fixed...)...); err == nil && len(fixed) > 1 && !t.Array {
+	if t, err := b.commonUnpadded("IN", append([]*Node{n}, fixed...)); err == nil && len(fixed) > 1 && !t.Array {
 		array := &syntax.Array{At: x.At}
 		for _, e := range fixed {
 			if e, err = b.Cast(e, t.Plain(), builtin.Implicitly); err != nil {

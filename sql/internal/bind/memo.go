@@ -8,6 +8,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/fastpath"
+	"graven/sql/internal/kept"
 	"graven/sql/types"
 )
 
@@ -46,15 +47,21 @@ func (m *memo) call(e *builtin.Env, args []any) (v any, reused bool, err error) 
 	}
 	v, err = m.do(e, args)
 	size += types.Size(v)
-	if err != nil || size < switches.Threshold(engine.WorthKeeping) {
+	if err != nil || size < switches.Threshold(kept.Worthwhile) {
 		m.Clear()
-	} else if m.host.JoinSpace().Conn.Keep(m, size) {
+	} else if m.caches().Keep(m, size) {
 		m.value, m.known = v, true
 	}
 	return v, false, err
 }
 
-// Clear implements [engine.Cache].
+// caches returns those of the running statement.
+func (m *memo) caches() *kept.Caches {
+	space := m.host.JoinSpace()
+	return engine.Local(space.Conn, kept.Key{}, func() *kept.Caches { return kept.New(&space.Engine.Memory) })
+}
+
+// Clear implements [kept.Cache].
 func (m *memo) Clear() {
 	clear(m.args)
 	clear(m.sizes)
@@ -107,7 +114,7 @@ func (b *Binder) byPosition(n *Node) builtin.Function {
 	switches, do := b.host.Switches(), n.Do
 	return func(e *builtin.Env, a []any) (any, error) {
 		doc, i := a[0].(string), a[1].(int64)
-		pays := len(doc) >= switches.Threshold(engine.WorthKeeping) && len(doc) <= longest
+		pays := len(doc) >= switches.Threshold(kept.Worthwhile) && len(doc) <= longest
 		if !pays || doc[0] != '[' || !switches.Take(fastpath.ParsedArguments) {
 			return do(e, a)
 		}

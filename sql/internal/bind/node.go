@@ -45,6 +45,7 @@ type Node struct {
 	single    bool    // a scalar subquery that is volatile, but runs only once
 	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
 	conjuncts []*Node // of a volatile AND
+	unpadded  *Node   // of a self-padded expression: its value without trailing spaces, see [Binder.trimmed]; may be nil
 
 	// What the planner needs to know of a condition or a cast. op is "and", a comparison, "row " and a comparison, a
 	// pattern operator or "cast". The operands of the last two are in args.
@@ -162,6 +163,9 @@ func hasNull(values []any) bool {
 	}
 	return false
 }
+
+// isNull reports whether a node is the constant NULL.
+func (n *Node) isNull() bool { return n.IsConst && n.Value == nil }
 
 // isColumn reports whether a node is just a column of its query.
 func (n *Node) isColumn() bool { return len(n.Cols) == 1 && n.Text == n.Cols[0].Text }
@@ -343,8 +347,7 @@ func FromEngine(t types.Type, v any) any {
 		if !t.Array && (t.IsText() || t.Kind == types.JSON || t.Kind == types.JSONB || t.Kind == types.Unknown) {
 			return x
 		}
-		plain := t.Plain()
-		value, err := types.Parse(plain, x)
+		value, err := types.Parse(operandType(t), x)
 		if err != nil {
 			panic(fmt.Sprintf("sql: the engine gives %q as %s", x, t))
 		}

@@ -328,10 +328,13 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 		if err != nil {
 			return "", nil, err
 		}
-		if l, err = b.Cast(l, t.Plain(), loosely(lc[i])); err != nil {
+		if len(known) == 1 && t != types.Int2Vector && t != types.OIDVector { // the other side's length or precision does not apply to the literal
+			t = b.selfPadded(t)
+		}
+		if l, err = b.Cast(l, operandType(t), loosely(lc[i])); err != nil {
 			return "", nil, err
 		}
-		if r, err = b.Cast(r, t.Plain(), loosely(rc[i])); err != nil {
+		if r, err = b.Cast(r, operandType(t), loosely(rc[i])); err != nil {
 			return "", nil, err
 		}
 		if !op.All || op.Op != "union" {
@@ -340,6 +343,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 			}
 		}
 		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
+		c.Unsized = len(known) == 1 || lc[i].Unsized || rc[i].Unsized
 		c.computed = op.All && op.Op == "union" && (lc[i].computed || rc[i].computed || l.Do != nil || r.Do != nil)
 		columns = append(columns, c)
 		ls, rs = append(ls, b.Ordered(l)+" AS "+c.Text), append(rs, b.Ordered(r)+" AS "+c.Text)

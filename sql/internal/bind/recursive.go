@@ -39,8 +39,12 @@ func (b *Binder) recursive(w *Common, c syntax.CTE, outer *Scope) (before []stri
 		if err := pgfmt.Comparable(a.Typ); err != nil && !op.All {
 			return nil, "", b.At(err, c.At)
 		}
-		r.columns = append(r.columns, &Attribute{Name: a.Name, Typ: a.Typ.Plain(), Text: a.Text})
-		list = append(list, a.Text+collated(a.Typ)+" AS "+a.Text)
+		n, err := b.Cast(Native(a.Typ, a.Text), b.selfPadded(a.Typ), builtin.Implicitly)
+		if err != nil {
+			return nil, "", err
+		}
+		r.columns = append(r.columns, &Attribute{Name: a.Name, Typ: n.Typ, Text: a.Text})
+		list = append(list, b.Ordered(n)+" AS "+a.Text)
 	}
 	if w.Columns, err = b.Renamed(r.columns, c.Columns, c.At, c.Name); err != nil {
 		return nil, "", err
@@ -226,7 +230,7 @@ func (r *recursion) fit(b *Binder, i int, n *Node, loose bool) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.Plain() != want {
+	if t.Plain() != want.Plain() {
 		return nil, b.Wrong(r.at, sqlstate.DatatypeMismatch, "recursive query %q column %d has type %s in non-recursive term but type %s overall", r.name, i+1, want, t.Plain())
 	}
 	if n, err = b.Cast(n, want, builtin.Implicitly); err != nil {

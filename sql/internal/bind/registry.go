@@ -32,7 +32,7 @@ func Pick(list []*builtin.Overload, args []*Node) *builtin.Overload {
 				case a.Typ.Array && !want.Array: // rather a list of something
 					cost++
 				}
-			case want.Kind == types.Padded && a.Typ.Kind != types.Padded:
+			case want == types.Of(types.Padded) && a.Typ.Kind != types.Padded:
 				cost = least
 			case a.Typ.Plain() == want, a.Typ.IsText() && want.IsText():
 			case a.Typ.Kind == types.Unknown && want.IsText():
@@ -88,7 +88,7 @@ func (b *Binder) converted(f *builtin.Overload, args []*Node) ([]*Node, error) {
 			err = b.Wrong(a.At, sqlstate.DatatypeMismatch, "could not determine polymorphic type because input has type unknown")
 		case want.Kind == types.Unknown && a.Typ.Kind == types.Unknown:
 			a, err = b.Cast(a, types.Of(types.Text), builtin.Implicitly)
-		case want.Kind == types.Padded && a.Typ.Mod > 0 && !want.Array:
+		case want == types.Of(types.Padded) && a.Typ.Mod != 0:
 			a = shown(a)
 		case want.Kind != types.Unknown:
 			a, err = b.Cast(a, want, builtin.Implicitly)
@@ -111,8 +111,12 @@ func (b *Binder) applied(name string, f *builtin.Overload, args []*Node) (*Node,
 		b.Env.Uses(name, f.Varies || f.Wild, append(typesOf(args), f.Ret)...)
 	}
 	t := f.Ret
-	if t.Kind == types.Unknown {
+	switch {
+	case t.Kind != types.Unknown:
+	case b.EarlierTypes:
 		t = in[0].Typ.Plain()
+	default:
+		t = keepingPadding(in[0].Typ)
 	}
 	n := Apply(name, t, f.Do, in...)
 	n.Lenient, n.Wild = f.Lenient, n.Wild || f.Wild
@@ -124,7 +128,7 @@ func (b *Binder) function(name string, args []*Node, at int) (*Node, error) {
 	if n, err := b.enumFunction(name, args); n != nil || err != nil {
 		return n, err
 	}
-	f := Pick(overloads(b.host.Functions(), name, args), args)
+	f := Pick(b.overloads(b.host.Functions(), name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}

@@ -9,6 +9,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/packed"
+	"graven/sql/internal/vtable"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -95,7 +96,7 @@ func (b *Binder) recordCall(f *syntax.FuncRef, is, many bool, s *Scope) ([]*setC
 
 // setCall finds the function.
 func (b *Binder) setCall(name string, args []*Node, at int) (*setCall, error) {
-	f := Pick(overloads(b.host.SetFunctions(), name, args), args)
+	f := Pick(b.overloads(b.host.SetFunctions(), name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}
@@ -124,7 +125,7 @@ func (b *Binder) set(calls []*setCall, ordinal bool) (text string, columns []*At
 		names = append(names, "c"+itoa(len(names)+1))
 		columns = append(columns, &Attribute{Name: "ordinality", Typ: types.Of(types.Int8), Text: names[len(names)-1], NotNull: true})
 	}
-	t.packed = len(args) > engine.MaxExact
+	t.packed = len(args) > vtable.MaxExact
 	if t.packed {
 		pack := b.conn.Func(func(all []driver.Value) (driver.Value, error) { return packed.Append(nil, all), nil })
 		b.Numbers, args = append(b.Numbers, pack), []string{"x(" + itoa(int(pack)) + "," + strings.Join(args, ",") + ")"}
@@ -151,7 +152,7 @@ type setTable struct {
 	packed  bool // all arguments are in one, because the engine would compare some with =, which fails for NULL
 }
 
-// ScanWhole implements [engine.Whole].
+// ScanWhole implements [vtable.Whole].
 func (t *setTable) ScanWhole() bool { return true }
 
 // Choose implements [engine.Table].
@@ -160,7 +161,7 @@ func (t *setTable) Choose(q engine.Question) engine.Choice {
 	for i := range t.args {
 		at := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Op == "=" && l.Column == t.columns+i })
 		if at < 0 { // a table whose columns are arguments comes later: not this way
-			return engine.Impossible("")
+			return vtable.Impossible("")
 		}
 		c.Uses = append(c.Uses, at)
 	}

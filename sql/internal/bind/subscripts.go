@@ -19,11 +19,9 @@ func (b *Binder) array(x *syntax.Array, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.Kind != types.Padded { // only the type knows how many spaces to show
-		t = t.Plain()
-	}
+	t = keepingPadding(t)
 	for i := range list {
-		if list[i], err = b.Cast(list[i], t.Plain(), builtin.Implicitly); err != nil {
+		if list[i], err = b.Cast(list[i], operandType(t), builtin.Implicitly); err != nil {
 			return nil, err
 		}
 	}
@@ -141,10 +139,7 @@ func (b *Binder) slice(x *syntax.Call, s *Scope) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if t.Kind != types.Padded {
-		t = t.Plain()
-	}
-	return Apply("slice", t, func(_ *builtin.Env, a []any) (any, error) {
+	return Apply("slice", keepingPadding(t), func(_ *builtin.Env, a []any) (any, error) {
 		var bounds []int64
 		for _, v := range a[1:] {
 			bounds = append(bounds, v.(int64)+1-first)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/datetime"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -108,8 +109,11 @@ func (e *Env) Convert(v any, from, to types.Type, how int) (any, error) {
 		if p, ok := v.(netip.Prefix); ok { // the cast always writes the length of the mask
 			text = types.Format(types.Of(types.CIDR), p)
 		}
-		if from.IsText() {
+		if from.IsText() && !pgfmt.IsSelfPadded(to) {
 			text = v.(string)
+			if pgfmt.IsSelfPadded(from) {
+				text = strings.TrimRight(text, " ")
+			}
 		}
 		if from.Kind == types.Bool && !from.Array {
 			text = map[bool]string{true: "true", false: "false"}[v.(bool)]

@@ -32,6 +32,7 @@ const (
 	BareComparison              // a comparison has no COLLATE, so that an OR can use indexes
 	ImpliedEquality             // an equality in all alternatives of an OR is tested on its own
 	ImpliedFilter               // and so is what they demand of one table
+	UnpaddedChoice              // CASE or coalesce over char(n) skips padding that nothing shows
 	ArrayAsList                 // = ANY of an array becomes IN
 	LiteralTable                // a long list of literals becomes a table
 	QuantifiedEnds              // ANY or ALL of a subquery compares with its least and greatest value
@@ -45,6 +46,8 @@ const (
 	HashSpill                   // a hash table continues in a file
 	PastByKey                   // a history, period or difference is searched by the primary key
 	PastByPosition              // a history is searched by seq or time
+	ChangedKeys                 // a difference lists only the keys that were written between its positions
+	DerivedCatalog              // a catalogue is derived from the one at an earlier position
 	LedgerSearch                // events, keys or the log are searched by their first columns
 	CatalogSearch               // a system table is searched by a column
 	Count                       // the number of paths

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"graven/sql/engine"
+	"graven/sql/internal/vtable"
 )
 
 // Gathered is a table with the rows of a subquery that gives the same rows throughout a statement.
@@ -50,10 +51,10 @@ func (g *Gathered) Choose(q engine.Question) engine.Choice {
 			return engine.Choice{Plan: "gathered", Uses: []int{i}, Exact: true, Rows: 1 << 20, Cost: 1 << 21}
 		}
 	}
-	return engine.Impossible("")
+	return vtable.Impossible("")
 }
 
-// ScanWhole implements [engine.Whole].
+// ScanWhole implements [vtable.Whole].
 func (g *Gathered) ScanWhole() bool { return true }
 
 // Scan implements [engine.Table].

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"graven/sql/engine"
+	"graven/sql/internal/vtable"
 	"graven/sql/sqlstate"
 )
 
@@ -57,9 +58,9 @@ type Table struct {
 	Estimates Estimates
 }
 
-// ScanWhole implements [engine.Whole].
+// ScanWhole implements [vtable.Whole].
 func (t *Table) ScanWhole() bool {
-	source, is := t.Source.(engine.Whole)
+	source, is := t.Source.(vtable.Whole)
 	return is && source.ScanWhole()
 }
 

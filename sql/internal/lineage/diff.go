@@ -4,6 +4,7 @@ import (
 	"errors"
 	"iter"
 
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -21,6 +22,8 @@ type Difference struct {
 	Table *tables.Table
 	// Keyed is as in [Lineage].
 	Keyed bool
+	// Switches may be nil.
+	Switches *fastpath.Switches
 
 	from, to *tables.Table
 	catalogs Catalogs
@@ -93,7 +96,7 @@ func (c *comparison) unequal(do func(side int, v *Version) error) error {
 	var all []*listing
 	views := [2]tables.View{c.sides[0].View, c.sides[1].View}
 	alike := c.from != nil && c.to != nil && SameReading(c.from, c.to)
-	if alike && c.from.Number == c.to.Number {
+	if alike && c.from.Number == c.to.Number && c.Switches.Take(fastpath.ChangedKeys) {
 		views[0], views[1] = tables.OnlyChanged(views[0], views[1])
 	}
 	for i, s := range c.sides {

@@ -16,6 +16,8 @@ func Collate(t types.Type) string {
 		return Collate(types.Type{Kind: types.Int4, Array: t.Array})
 	case t.Kind == types.Numeric && !t.Array:
 		return " COLLATE numeric"
+	case IsSelfPadded(t) && !t.Array:
+		return " COLLATE padded"
 	case t.Array, t.Kind == types.IntervalKind, t.Kind == types.JSONB, t.Kind == types.Inet, t.Kind == types.CIDR:
 		return " COLLATE c" + strconv.Itoa(int(t.Plain().OID()))
 	}
@@ -24,7 +26,7 @@ func Collate(t types.Type) string {
 
 // Collations are all of them, by name.
 func Collations() map[string]func(a, b string) int {
-	all := map[string]func(a, b string) int{"numeric": compareNumeric}
+	all := map[string]func(a, b string) int{"numeric": compareNumeric, "padded": compareUnpadded, "padded_json": compareUnpaddedJSON}
 	add := func(t types.Type) {
 		if name, ok := strings.CutPrefix(Collate(t), " COLLATE "); ok && t.OID() != 0 && all[name] == nil {
 			all[name] = func(a, b string) int {

@@ -91,10 +91,12 @@ func (c *Columns) shelf() *shelf {
 	return &c.own
 }
 
+// DefaultChunkRows is the size of a [Chunk] outside tests.
+const DefaultChunkRows = 4096
+
 const (
-	defaultChunkRows = 4096
-	defaultMaxBytes  = 64 << 20
-	maxKeptTables    = 256
+	defaultMaxBytes = 64 << 20
+	maxKeptTables   = 256
 )
 
 // keptTable is what is kept of one definition of a table. It does not change.
@@ -234,7 +236,7 @@ func (c *Columns) chunkRows() int {
 	if c.ChunkRows > 0 {
 		return c.ChunkRows
 	}
-	return defaultChunkRows
+	return DefaultChunkRows
 }
 
 func (c *Columns) maxBytes() int {
