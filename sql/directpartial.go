@@ -10,8 +10,9 @@ import (
 	"graven/sql/internal/tables"
 )
 
-// partialSearch is how a query of totals uses a partial or expression index.
+// partialSearch is how a query uses a partial or expression index.
 type partialSearch struct {
+	table *tables.Table
 	index *tables.Index
 	bind.IndexSearch
 }
@@ -19,23 +20,35 @@ type partialSearch struct {
 // lookupIn returns [tableAt.lookup], and remembers the search that the binder chooses.
 func (b *planner) lookupIn(it tableAt) func(*tables.Index, bind.IndexSearch) builtin.Function {
 	return func(x *tables.Index, search bind.IndexSearch) builtin.Function {
-		b.partial = &partialSearch{x, search}
+		b.partial = &partialSearch{it.table, x, search}
+		switch {
+		case b.lookups == nil || it.slot != 0:
+		case !b.lookups.skipWide:
+			b.lookups.searches = append(b.lookups.searches, b.partial)
+		case b.session.isWide(b.partial, b.args):
+			return nil
+		}
 		return it.lookup(x, search)
 	}
+}
+
+// spans returns the ranges of entries that the search covers for the arguments of its statement.
+func (p *partialSearch) spans(s *Session, args []any) ([]tables.Span, error) {
+	var values []any
+	for _, n := range slices.Concat(p.Equal, p.Next) {
+		v, err := n.Eval(s.env(), args)
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, v)
+	}
+	return searchSpans(p.table.RowPrefix(p.index.Number), p.IndexSearch, values)
 }
 
 // scanPartial adds the rows that the search finds. Like the engine, it takes them in the order of their keys.
 func (t *totalling) scanPartial(r *tables.Reader, args []any) error {
 	table, s, x := t.source.table, t.source.session, t.partial.index
-	var values []any
-	for _, n := range slices.Concat(t.partial.Equal, t.partial.Next) {
-		v, err := n.Eval(s.env(), args)
-		if err != nil {
-			return err
-		}
-		values = append(values, v)
-	}
-	spans, err := searchSpans(table.RowPrefix(x.Number), t.partial.IndexSearch, values)
+	spans, err := t.partial.spans(s, args)
 	if err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ type planner struct {
 	locked   *lockedRows              // what the statement's locking clauses require; nil: they are ignored
 
 	partial *partialSearch // the last one that the binder has chosen; nil if there is none
+	lookups *lookups       // nil: nobody asks
 }
 
 // planner gives names the meaning that they have in a catalogue. text is the statement's, for the places of errors.

@@ -56,6 +56,7 @@ type Prepared struct {
 	locks    []tableLock // that it takes before it runs
 	forRows  bool        // it has a locking clause that locks rows
 	gathers  int         // subqueries that it gathers into tables
+	lookups  *lookups    // nil unless it is a query of totals
 }
 
 // plan is a query as the engine runs it.
@@ -203,11 +204,12 @@ func (p *Prepared) prepare() (err error) {
 	}
 	switch st := p.parsed.Statement.(type) {
 	case *syntax.Query:
+		b.lookups = lookupsOf(st)
 		text, columns, err := b.Query(st, nil)
 		if err != nil {
 			return err
 		}
-		p.columns = resultColumns(columns)
+		p.columns, p.lookups, b.lookups = resultColumns(columns), b.lookups, nil
 		if p.direct = b.sub().direct(st); p.direct != nil && !s.indirect && !b.locked.any() {
 			p.plan = &plan{numbers: b.Numbers}
 		} else if p.plan, err = b.plan(text, columns); err != nil {
@@ -386,9 +388,12 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 		return "EXPLAIN", p.analyze(ctx, args, give)
 	}
 	if p.plan != nil && p.plan.moves() {
-		return p.then(ctx, args, give)
+		return p.queryAnew(ctx, p.known(args), args, give)
 	}
 	if p.plan != nil {
+		if tag, done, err := p.queryWide(ctx, args, give); done {
+			return tag, err
+		}
 		return p.query(ctx, args, give)
 	}
 	return p.writeBy(ctx, args, give)
@@ -399,8 +404,8 @@ func (p *plan) moves() bool {
 	return p != nil && slices.ContainsFunc(p.slots, func(n *bind.Node) bool { return !n.IsConst })
 }
 
-// then runs a query of tables as they were at a time that a parameter says: now is when that is known.
-func (p *Prepared) then(ctx context.Context, args []any, give func(row []any) error) (tag string, err error) {
+// queryAnew plans a query for one run, with a planner from [Prepared.known]. A parameter may say at which time it reads a table.
+func (p *Prepared) queryAnew(ctx context.Context, b *planner, args []any, give func(row []any) error) (tag string, err error) {
 	s := p.session
 	made := s.conn.Made()
 	defer func() {
@@ -408,7 +413,6 @@ func (p *Prepared) then(ctx context.Context, args []any, give func(row []any) er
 			s.undo(made)
 		}
 	}()
-	b := p.known(args)
 	text, columns, err := b.Query(p.parsed.Statement.(*syntax.Query), nil)
 	if err != nil {
 		return "", err

@@ -88,9 +88,6 @@ func TestWideTotalsDoNoMoreWork(t *testing.T) {
 	// For each row, a transaction notes its key, and the engine tests the two bounds that were derived for the index.
 	extra := map[string]float64{"serializable": 1, "like": 2, "rowcomparison": 2}
 	for _, q := range wideTotals {
-		if q.name == "expressionindex" { // the engine looks up each row of such an index
-			continue
-		}
 		allocations := func(table string) float64 {
 			list := strings.Split(onTable(q.text, table, position), ";")
 			k.count(slices.Repeat(list, 3))
@@ -268,6 +265,27 @@ func TestWideTotalsByAPartialIndex(t *testing.T) {
 	if k.db.fast.Taken(fastpath.WideRange) == 0 {
 		t.Error("no total was read from chunks")
 	}
+}
+
+func TestWideLookupBecomesAScanForOneRun(t *testing.T) {
+	k := newKit(t)
+	k.db.fast = &fastpath.Switches{Eager: true}
+	k.must(`CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX ON t (abs(n)); INSERT INTO t SELECT i, i FROM generate_series(0, 59) i`)
+	p := k.prepared(`SELECT sum(n + 0) FROM t WHERE 60 / n > 0 AND abs(n) BETWEEN $1 AND $2`)
+	total := func(low, high, wantSum, wantScans int64) {
+		t.Helper()
+		before, sum := k.db.fast.Taken(fastpath.WideLookup), any(nil)
+		_, err := p.Run(t.Context(), []any{low, high}, func(row []any) error { sum = row[0]; return nil })
+		if scans := k.db.fast.Taken(fastpath.WideLookup) - before; err != nil || sum != wantSum || scans != wantScans {
+			t.Errorf("from %d to %d: got %v after %d scans: %v", low, high, sum, scans, err)
+		}
+	}
+	total(1, 50, 1275, 1) // the scan divides by zero, and the index does not
+	k.must(`DELETE FROM t WHERE n = 0`)
+	total(1, 50, 1275, 1)
+	total(1, 4, 10, 0)
+	k.must(`BEGIN`) // it may write, so it must not depend on the whole table
+	total(1, 50, 1275, 0)
 }
 
 func TestWideRangeAfterManyNarrowRuns(t *testing.T) {

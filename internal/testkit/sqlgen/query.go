@@ -27,6 +27,8 @@ func (g *generator) statement() *Node {
 		return g.with()
 	case n < 60:
 		return g.probe()
+	case n < 64:
+		return g.wideTotal()
 	}
 	q, _ := g.query(nil, pick(g, 0, 1, 1, 2), true)
 	return q
@@ -192,6 +194,24 @@ func (g *generator) lookup() *Node {
 		o.add(c.node(), c.family)
 	}
 	return as(roleQuery, "SELECT ", list(o.items...), rest, pick(g, nil, g.order(o.columns, true), g.order(o.columns, true)))
+}
+
+// wideTotal returns totals over most of a partial or expression index, if a table has one.
+func (g *generator) wideTotal() *Node {
+	t := pick(g, g.tables...)
+	if t.wide == nil {
+		return g.lookup()
+	}
+	from, s := g.withAlias(seq(t.name), t.columns)
+	g.room--
+	rest := seq(" FROM ", from, " WHERE ", truth(strings.ReplaceAll(pick(g, t.wide...), "@", s[0].alias+".")))
+	if g.percent(40) {
+		rest = seq(rest, optional(" AND ", g.condition(s, 1)))
+	}
+	o, c := &output{}, g.anyColumn(s)
+	o.add(c.node(), c.family)
+	rest = seq(rest, g.grouping(o, s, false))
+	return as(roleQuery, "SELECT ", list(o.items...), rest)
 }
 
 // starJoin returns a total over four tables that are joined by their ids, to each other or to a function.

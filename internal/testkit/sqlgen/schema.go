@@ -1,6 +1,7 @@
 package sqlgen
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,8 +15,10 @@ type table struct {
 	keys    []scope // the columns of the primary key and of each plain index
 	// searches make conditions that an index of the table can serve.
 	searches []func(alias string) *Node
-	lastID   int
-	unique   bool // it has a unique constraint, so the order in which rows change can matter
+	// wide are conditions that select most of a partial or expression index. @ stands for the alias.
+	wide   []string
+	lastID int
+	unique bool // it has a unique constraint, so the order in which rows change can matter
 }
 
 // lateColumn is added to the first table when that has rows and versions already.
@@ -113,6 +116,9 @@ func (g *generator) createIndex(t *table) *Node {
 	return seq("BEGIN; ", index, "COMMENT ON TABLE ", t.name, " IS '", len(t.searches), "'; COMMIT")
 }
 
+// wideBounds enclose most values of a family.
+var wideBounds = map[string]string{"int": "'-1' AND '900'", "numeric": "'-1' AND 'Infinity'", "text": "'' AND 'b'", "bool": "false AND true"}
+
 // computedIndex returns the definition of a partial or expression index. @ stands for the alias in its texts.
 func (g *generator) computedIndex(t *table, c column) string {
 	key := pick(g, column{name: "@" + c.name, family: c.family}, column{name: "lower(@text_3)", family: "text"}, column{name: "(@int_1 % 3)", family: "int"},
@@ -126,6 +132,9 @@ func (g *generator) computedIndex(t *table, c column) string {
 		}
 		return truth(test, " AND ", truth(strings.ReplaceAll(where, "@", alias+".")))
 	})
+	if bounds := wideBounds[key.family]; bounds != "" {
+		t.wide = append(t.wide, key.name+" BETWEEN "+bounds+" AND "+cmp.Or(where, "true"))
+	}
 	definition := "((" + key.name + "))"
 	if where != "" {
 		definition += " WHERE " + where

@@ -57,6 +57,11 @@ func (s *Scope) aggregates(x any) (found bool) {
 	return found
 }
 
+// HasTotals reports whether a SELECT groups its rows, or has an aggregate in its select list.
+func HasTotals(sel *syntax.Select) bool {
+	return sel.Group != nil || slices.ContainsFunc(sel.Items, func(it syntax.Item) bool { return hasAggregate(it.Expr) })
+}
+
 // aggregateArguments returns the scope for the arguments of an aggregate without OVER.
 func (b *Binder) aggregateArguments(x *syntax.Call, s *Scope) (*Scope, error) {
 	switch {

@@ -18,7 +18,7 @@ import (
 type IndexedTable struct {
 	Table *tables.Table
 	// Lookup returns a function that lists the keys of the rows that a search finds in x. Its arguments are the values
-	// of Equal, and then of Next.
+	// of Equal, and then of Next. It returns nil if the table should be read without that index.
 	Lookup func(x *tables.Index, search IndexSearch) builtin.Function
 }
 
@@ -197,7 +197,11 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 	if best == nil || !b.take(fastpath.ComputedIndex) {
 		return "", nil
 	}
-	call := &setCall{args: slices.Concat(search.Equal, search.Next), lenient: true, do: r.Indexed.Lookup(best, search), columns: []builtin.Field{{Name: RowID, Type: types.Of(types.Text)}}}
+	lookup := r.Indexed.Lookup(best, search)
+	if lookup == nil {
+		return "", nil
+	}
+	call := &setCall{args: slices.Concat(search.Equal, search.Next), lenient: true, do: lookup, columns: []builtin.Field{{Name: RowID, Type: types.Of(types.Text)}}}
 	from, columns, err := b.set([]*setCall{call}, false)
 	if err != nil {
 		return "", err

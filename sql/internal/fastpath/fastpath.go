@@ -21,6 +21,7 @@ const (
 	IndexSearch                 // a condition or an order uses the primary key or a plain index
 	Chunks                      // a scan continues in columns that are kept for the next one
 	WideRange                   // a scan of the table replaces a wide range of an index
+	WideLookup                  // and, in a query of totals, a wide search in a partial or expression index
 	ParsedArguments             // a function parses an argument once while it stays the same
 	RowMembership               // a row is looked up in a subquery that may have NULL
 	IndexOrder                  // ORDER BY with LIMIT reads one end of an index
