@@ -2,9 +2,13 @@ package sql
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
+	"graven/sql/internal/bind"
 	"graven/sql/internal/pgfmt"
+	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 )
@@ -48,6 +52,9 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 	if err != nil {
 		return "", err
 	}
+	if err := p.storePadding(c, st, columns); err != nil {
+		return "", err
+	}
 	if len(st.Columns) > len(columns) {
 		return "", b.Wrong(st.Name.At, sqlstate.Syntax, "too many column names were specified")
 	}
@@ -57,7 +64,7 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		if i < len(st.Columns) {
 			a.Name = st.Columns[i]
 		}
-		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: pgfmt.Declarable(a.Typ)})
+		create.Columns = append(create.Columns, syntax.ColumnDef{Name: a.Name, Type: a.Typ})
 	}
 	steps := []syntax.Statement{create}
 	if !st.Empty {
@@ -80,4 +87,30 @@ func (p *Prepared) createAndFill(ctx context.Context, st *syntax.CreateTableAs) 
 		return "SELECT " + n, nil
 	}
 	return "CREATE TABLE AS", nil
+}
+
+// storePadding gives a type to each column whose values differ in their padding, which no table can store. It is
+// char(n) if all values fit one operand's length, so that this operand keeps its spaces, and otherwise bpchar.
+func (p *Prepared) storePadding(c *tables.Catalog, st *syntax.CreateTableAs, columns []*bind.Attribute) error {
+	s := p.session
+	if !slices.ContainsFunc(columns, func(a *bind.Attribute) bool { return pgfmt.IsSelfPadded(a.Typ) }) {
+		return nil
+	}
+	b := s.planner(c, p.parsed.Text)
+	b.args, b.EarlierTypes = []any{}, true
+	earlier, err := s.describe(b, syntax.Parsed{Statement: st.Query})
+	if err != nil && !strings.HasPrefix(sqlstate.Of(err), "42") {
+		return err
+	}
+	for i, a := range columns {
+		if !pgfmt.IsSelfPadded(a.Typ) {
+			continue
+		}
+		a.Typ = a.Typ.Plain()
+		if err == nil && earlier[i].Typ.Plain() == a.Typ {
+			a.Typ = earlier[i].Typ
+		}
+		s.warn(sqlstate.Warning, fmt.Sprintf("column %q gets type %s, so its values may have other trailing spaces than in the query; cast it to the type that you need", a.Name, a.Typ.Declared()))
+	}
+	return nil
 }

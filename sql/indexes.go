@@ -106,7 +106,7 @@ func (d *definer) indexOf(t *tables.Table, st *syntax.CreateIndex) (x tables.Ind
 		return x, err
 	}
 	if p.dependsOnEarlierTypes() {
-		d.session.tell("WARNING", sqlstate.New(sqlstate.Warning, "this index computes a typed NULL, an IN or the padding of char(n) in other types than a query does, so its keys may differ from the query's values; cast all operands to one type"))
+		d.session.tell("WARNING", sqlstate.New(sqlstate.Warning, "this index computes its expression in the types of release 0.3.0, so its keys may differ from a query's values; cast all operands to one type, and char(n) to text"))
 	}
 	x.Unbuilt = method != "btree" && method != "hash"
 	for i, k := range keys {

@@ -89,6 +89,29 @@ func TestPaddingShowsButDoesNotCompare(t *testing.T) {
 		t.Errorf("got the columns %v: %v", p.Columns(), err)
 	}
 	k.must(`CREATE VIEW w AS SELECT c, v FROM t; CREATE OR REPLACE VIEW w AS SELECT coalesce(c, 'x') AS c, v FROM t UNION SELECT NULL, NULL`)
+	k.must(`CREATE VIEW x AS SELECT v FROM t; CREATE OR REPLACE VIEW x AS SELECT * FROM (SELECT v FROM t UNION SELECT '') AS q`)
+	k.must(`CREATE VIEW y AS SELECT greatest(0, id::numeric(9,2)) AS n FROM t; CREATE OR REPLACE VIEW y AS SELECT greatest(0, id)::numeric(9,2) AS n FROM t`)
+	k.fails(sqlstate.FeatureNotSupported, `UPDATE t SET list[2] = 'a'`)
+}
+
+func TestCreateTableAsKeepsThePaddingOfItsColumn(t *testing.T) {
+	k := newKit(t)
+	k.must(paddedTable)
+	warnings := 0
+	k.Notify = func(string, *sqlstate.Error) { warnings++ }
+	for query, want := range map[string]string{
+		`SELECT coalesce(c, '-') FROM t WHERE id < 3`:                   "-  .\na  .",
+		`SELECT c FROM t WHERE id = 1 UNION SELECT 'sum'`:               "a  .\nsum.",
+		`SELECT 'x' UNION SELECT 'total' UNION SELECT 'z'::char(3)`:     "total.\nx.\nz.",
+		`SELECT (array_agg(coalesce(c, '-') ORDER BY id))[1] FROM t`:    "a  .",
+		`SELECT c FROM t WHERE id = 1 UNION ALL SELECT 'a grand total'`: "a.\na grand total.",
+	} {
+		warnings = 0
+		k.wants(want, `CREATE TABLE u (x) AS `+query+`; SELECT concat(x, '.') FROM u ORDER BY x`)
+		if k.must(`DROP TABLE u`); warnings != 1 {
+			t.Errorf("%s: got %d warnings", query, warnings)
+		}
+	}
 }
 
 func TestIndexOfPaddedChoice(t *testing.T) {
@@ -106,7 +129,7 @@ func TestIndexOfPaddedChoice(t *testing.T) {
 	// The entries of this index have the padding that release 0.3.0 gave them.
 	k.must(`CREATE INDEX ON t (octet_length(coalesce(c, '-')))`)
 	k.wants("7", `SELECT id FROM t WHERE octet_length(coalesce(c, '-')) = 1`)
-	if len(warned) != 1 || !strings.Contains(warned[0], "padding") {
+	if len(warned) != 1 || !strings.Contains(warned[0], "char(n)") {
 		t.Errorf("got the warnings %q, expected one for the last index", warned)
 	}
 }

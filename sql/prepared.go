@@ -227,6 +227,9 @@ func (p *Prepared) prepare() (err error) {
 			p.columns = p.change.columns
 		}
 	}
+	if b.FellBack {
+		s.warn(sqlstate.Warning, "the statement is valid only with the types of release 0.3.0, so it may compute as that release did; give each NULL in coalesce, CASE or VALUES the type of the other values")
+	}
 	p.locks, p.forRows = b.tableLocks(p.change), b.locked.any()
 	p.params, p.catalog, p.defined, p.tidied = b.Params, c, b.defined, s.tidied
 	for i, t := range p.params {

@@ -6,7 +6,6 @@ import (
 
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
-	"graven/sql/internal/pgfmt"
 	"graven/sql/internal/refs"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
@@ -86,7 +85,7 @@ func replaces(old, columns []*bind.Attribute) error {
 		if i >= len(columns) {
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot drop columns from view")
 		}
-		anyLength := pgfmt.IsSelfPadded(c.Typ) || pgfmt.IsSelfPadded(columns[i].Typ) || columns[i].Unsized
+		anyLength := c.Typ.Mod <= 0 || columns[i].Typ.Mod <= 0 // release 0.3.0 gave some such expressions a length
 		switch {
 		case columns[i].Name != c.Name:
 			return sqlstate.New(sqlstate.BadTableDefinition, "cannot change name of view column %q to %q", c.Name, columns[i].Name)

@@ -40,7 +40,7 @@ var Table = []*Feature{
 	inPolicy("locks/1", V020, "locks of versions"),
 	inPolicy("timestamps/1", V020, "time stamps and anchors"),
 	marked("sql/2", V020, Stops, "SQL tables of version 2", catalogFrom(2)),
-	marked("sql-options/1", V020, Limits, "storage parameters and index options in SQL", tableWith("options", "primaryOptions", "keys")),
+	marked("sql-options/1", V020, Limits, "storage parameters, index options or expression indexes in SQL", tableWith("options", "primaryOptions", "keys")),
 	marked("sql-arrays/1", V020, Limits, "SQL arrays of several dimensions", &Mark{Space: record.SpaceSQL, Prefix: "/table ", Test: hasArrayColumn, Unsure: true}),
 	marked("grants/2", V020, Limits, "grants with tables or the role governance", &Mark{Space: record.SpaceSystem, Prefix: "grant/", Test: isGrantOfVersion2}),
 	marked("s3-keys/1", V020, Limits, "S3 access keys", systemKeys("grant/s3:")),

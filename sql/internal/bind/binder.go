@@ -33,6 +33,7 @@ type Binder struct {
 	Late      bool             // constants that cannot be converted are an error when they are needed, not before
 
 	EarlierTypes bool // types are chosen as in release 0.3.0, see earliertypes.go
+	FellBack     bool // a whole query was bound under these rules because it is invalid otherwise
 	retyped      int  // the expressions so far whose value may depend on that
 
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
@@ -88,7 +89,7 @@ type Attribute struct {
 	Hidden  bool // not among *
 	Key     bool // of the primary key
 	Loose   bool // a quoted literal, which takes the type of where it goes
-	Unsized bool // a literal in a UNION has removed the length or precision of its type
+	length  int  // of that literal, in characters
 	NotNull bool
 	fields  []*Attribute // of a row: what it is made of
 	Table   int64        // oid of the table that has it, and its place there, from 1; 0: it was computed
@@ -203,11 +204,8 @@ func (b *Binder) Expr(x syntax.Expr, s *Scope) (*Node, error) {
 		n, err = b.check(x, s)
 		return err
 	}
-	if s.steps == nil {
-		err = b.orEarlierTypes(check)
-	} else { // a SELECT collects steps from its expressions, so only all of it can be bound again
-		err = check()
-	}
+	// A SELECT collects steps from some kinds of expressions. With these, only all of it can be bound again.
+	err = b.orEarlierTypes(check, func() bool { return s.steps == nil || !b.addsSteps(x) })
 	if err != nil {
 		return nil, err
 	}

@@ -30,11 +30,12 @@ func (b *Binder) widened(t types.Type, wider *Node) types.Type {
 	return wider.Typ
 }
 
-// orEarlierTypes calls bind, and again under the earlier rules if they may accept what it has refused.
-func (b *Binder) orEarlierTypes(bind func() error) error {
+// orEarlierTypes calls bind, and again under the earlier rules if they may accept what it has refused. repeatable says
+// whether the first call has left nothing behind.
+func (b *Binder) orEarlierTypes(bind func() error, repeatable func() bool) error {
 	retyped := b.retyped
 	err := bind()
-	if err == nil || b.EarlierTypes || b.retyped == retyped || !strings.HasPrefix(sqlstate.Of(err), "42") {
+	if err == nil || b.EarlierTypes || b.retyped == retyped || !strings.HasPrefix(sqlstate.Of(err), "42") || !repeatable() {
 		return err
 	}
 	b.EarlierTypes = true
@@ -43,6 +44,18 @@ func (b *Binder) orEarlierTypes(bind func() error) error {
 		return err
 	}
 	return nil
+}
+
+// addsSteps reports whether an expression has an aggregate, a window, a function that returns rows, or a subquery.
+func (b *Binder) addsSteps(x syntax.Expr) bool {
+	return contains(x, func(x any) bool {
+		c, isCall := x.(*syntax.Call)
+		if !isCall {
+			_, isQuery := x.(*syntax.Query)
+			return isQuery
+		}
+		return c.Over != nil || aggregateNames[c.Name.Name] || b.host.SetFunctions()[c.Name.Name] != nil
+	})
 }
 
 // DependsOnEarlierTypes reports whether a query computes an expression otherwise than an index does. Trailing spaces

@@ -14,10 +14,15 @@ import (
 
 // Query writes a query for the engine. Its columns are called c1, c2 and so on there.
 func (b *Binder) Query(q *syntax.Query, outer *Scope) (text string, columns []*Attribute, err error) {
+	tries := 0
 	err = b.orEarlierTypes(func() error {
+		tries++
 		text, columns, err = b.query(q, outer)
 		return err
-	})
+	}, func() bool { return true })
+	if tries > 1 && err == nil {
+		b.FellBack = true
+	}
 	return text, columns, err
 }
 
@@ -296,6 +301,16 @@ func loosely(a *Attribute) int {
 	return builtin.Implicitly
 }
 
+// besideLiteral returns the type of a UNION of type t with a quoted literal, to which no length or precision applies.
+func (b *Binder) besideLiteral(t types.Type, length int) types.Type {
+	isVector := t == types.Int2Vector || t == types.OIDVector
+	fitsAsBefore := b.EarlierTypes && t.Kind == types.Padded && length < int(t.Mod)
+	if isVector || fitsAsBefore {
+		return t
+	}
+	return b.selfPadded(t)
+}
+
 // combined writes a UNION, INTERSECT or EXCEPT.
 func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, error) {
 	first, err := b.Subquery(op.Left, s)
@@ -328,8 +343,9 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 		if err != nil {
 			return "", nil, err
 		}
-		if len(known) == 1 && t != types.Int2Vector && t != types.OIDVector { // the other side's length or precision does not apply to the literal
-			t = b.selfPadded(t)
+		length := max(lc[i].length, rc[i].length)
+		if len(known) == 1 {
+			t = b.besideLiteral(t, length)
 		}
 		if l, err = b.Cast(l, operandType(t), loosely(lc[i])); err != nil {
 			return "", nil, err
@@ -343,7 +359,9 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 			}
 		}
 		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
-		c.Unsized = len(known) == 1 || lc[i].Unsized || rc[i].Unsized
+		if c.Loose {
+			c.length = length
+		}
 		c.computed = op.All && op.Op == "union" && (lc[i].computed || rc[i].computed || l.Do != nil || r.Do != nil)
 		columns = append(columns, c)
 		ls, rs = append(ls, b.Ordered(l)+" AS "+c.Text), append(rs, b.Ordered(r)+" AS "+c.Text)

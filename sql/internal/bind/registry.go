@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -32,7 +33,7 @@ func Pick(list []*builtin.Overload, args []*Node) *builtin.Overload {
 				case a.Typ.Array && !want.Array: // rather a list of something
 					cost++
 				}
-			case want == types.Of(types.Padded) && a.Typ.Kind != types.Padded:
+			case want.Kind == types.Padded && !pgfmt.IsSelfPadded(want) && a.Typ.Kind != types.Padded:
 				cost = least
 			case a.Typ.Plain() == want, a.Typ.IsText() && want.IsText():
 			case a.Typ.Kind == types.Unknown && want.IsText():

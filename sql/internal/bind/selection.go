@@ -3,6 +3,7 @@ package bind
 import (
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"graven/sql/internal/pgcatalog"
 	"graven/sql/internal/pgfmt"
@@ -123,6 +124,9 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 		return err
 	}
 	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose}
+	if text, _ := n.Value.(string); loose {
+		c.length = utf8.RuneCountInString(text)
+	}
 	if n.isColumn() {
 		c.Table, c.Place, c.Database = n.Cols[0].Table, n.Cols[0].Place, n.Cols[0].Database
 		c.Indexed = n.Cols[0].Indexed
