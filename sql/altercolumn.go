@@ -335,7 +335,7 @@ func (d *alteration) keyTypes(t *tables.Table) error {
 	}
 	for _, x := range t.Indexes {
 		if x.Computed() && slices.ContainsFunc(d.typed, func(n int) bool { return indexReads(x, t.ByNumber(n)) }) {
-			if _, err := d.session.compileIndex(d.catalog, t, &x); err != nil {
+			if err := d.session.recompileIndex(d.catalog, t, &x); err != nil {
 				return err
 			}
 		}

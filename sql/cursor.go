@@ -13,6 +13,7 @@ import (
 	"graven/record"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
+	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
 	"graven/sql/types"
@@ -368,6 +369,9 @@ func (s *Session) name(st *syntax.Prepare) error {
 			return err
 		}
 		given[i] = t.Plain() // as in PostgreSQL, a parameter has no length or precision
+		if t.Kind == types.Padded {
+			given[i] = pgfmt.SelfPadded(t)
+		}
 	}
 	p, err := s.Prepare(st.Of, given)
 	if err != nil {
@@ -400,6 +404,9 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 		n, err := b.Expr(x, &bind.Scope{NoAggs: "EXECUTE parameters", NoWindows: "EXECUTE parameters"})
 		if err == nil && i < len(p.declared) && p.declared[i].Kind == types.Unresolved {
 			n, err = b.Cast(n, p.declared[i], builtin.Assigned) // it checks the constraints of a domain
+		}
+		if to := p.Params()[i]; err == nil && to.Kind == types.Padded { // unlike a column, it may drop trailing spaces
+			n, err = b.Cast(n, pgfmt.SelfPadded(to), builtin.Assigned)
 		}
 		if err == nil {
 			n, err = b.Cast(n, p.Params()[i], builtin.Assigned)

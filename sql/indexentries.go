@@ -29,13 +29,14 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	}
 	b := s.planner(c, "")
 	b.ReadStored(true)
-	b.EarlierTypes, b.Env.EarlierRegexps = true, bind.HasEarlierRegexps(x)
+	b.EarlierTypes, b.Env.EarlierRegexps = !x.PostgresTypes, bind.HasEarlierRegexps(x)
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
 	}
 	for i, n := range p.nodes {
 		what := "expression"
+		p.nodes[i] = p.binder.Trimmed(n)
 		if i == len(x.Keys) {
 			what = "predicate"
 			if p.nodes[i], err = p.binder.Boolean(n, "WHERE"); err != nil {
@@ -51,7 +52,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 
 // fits reports whether the program was bound for these definitions. ALTER TABLE changes them in place.
 func (p *indexProgram) fits(t *tables.Table, x *tables.Index) bool {
-	return p.index.Where == x.Where && slices.Equal(p.index.Keys, x.Keys) && !slices.ContainsFunc(p.inputs, func(at int) bool {
+	return p.index.Where == x.Where && p.index.PostgresTypes == x.PostgresTypes && slices.Equal(p.index.Keys, x.Keys) && !slices.ContainsFunc(p.inputs, func(at int) bool {
 		return at >= len(t.Columns) || t.Columns[at].Name != p.columns[at].Name || t.Columns[at].Typ != p.columns[at].Typ
 	})
 }
@@ -173,8 +174,8 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 	if r.expression(&where); r.err != nil {
 		return nil, r.err
 	}
-	given, err := b.IndexMeaning(keys, where, s)
-	if err != nil {
+	target := tables.Index{Keys: keys, Where: where, PostgresTypes: true}
+	if _, err := b.IndexMeaning(&target, s); err != nil {
 		return nil, err
 	}
 	for i := range t.Indexes {
@@ -182,9 +183,14 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 		if !x.Unique || !x.Computed() || x.Building {
 			continue
 		}
-		m, err := b.IndexMeaning(x.Keys, x.Where, s)
+		m, err := b.IndexMeaning(x, s)
 		if err != nil {
 			return nil, err
+		}
+		target.PostgresTypes = x.PostgresTypes
+		given, err := b.IndexMeaning(&target, s)
+		if err != nil { // it is valid only in the other types
+			continue
 		}
 		if own, wanted := bind.NodeKeys(m.Keys), bind.NodeKeys(given.Keys); subset(own, wanted) && subset(wanted, own) && subset(m.Conditions, given.Conditions) {
 			return x, nil

@@ -101,14 +101,11 @@ func (d *definer) indexOf(t *tables.Table, st *syntax.CreateIndex) (x tables.Ind
 		plain = plain && k.Class == "" && k.Order == ""
 	}
 	x.PostgresRegexps = bind.HasEarlierRegexps(&x)
-	p, err := d.session.compileIndex(d.catalog, t, &x)
+	x.Unbuilt = method != "btree" && method != "hash"
+	p, err := d.session.compileNewIndex(d.catalog, t, &x)
 	if err != nil {
 		return x, err
 	}
-	if p.dependsOnEarlierTypes() {
-		d.session.tell("WARNING", sqlstate.New(sqlstate.Warning, "this index computes its expression in the types of release 0.3.0, so its keys may differ from a query's values; cast all operands to one type, and char(n) to text"))
-	}
-	x.Unbuilt = method != "btree" && method != "hash"
 	for i, k := range keys {
 		typ := p.typeOf(i)
 		if err := tables.CheckClass(method, k.Class, typ); err != nil {
@@ -243,6 +240,11 @@ func (d *definer) likeIndexes(t, from *tables.Table) (err error) {
 		t.Last++
 		x.Number, x.Name, x.Comment, x.Building, x.Shown = t.Last, d.indexName(t, append(keyNames(st), st.Include...)), "", false, false
 		x.PostgresRegexps = x.PostgresRegexps || bind.HasEarlierRegexps(&x)
+		if x.Computed() {
+			if _, err := d.session.compileNewIndex(d.catalog, t, &x); err != nil {
+				return err
+			}
+		}
 		t.Indexes = append(t.Indexes, x)
 	}
 	return nil

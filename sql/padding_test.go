@@ -2,7 +2,6 @@ package sql
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"graven/internal/testkit/tally"
@@ -56,7 +55,7 @@ func TestPaddingAsPostgreSQL(t *testing.T) {
 		check("SELECT x, pg_typeof(x), concat(x, '.'), format('%s.', x), x || '.', length(x), octet_length(x), x::text, x::varchar(2), x::char(4), to_json(x), ROW(x)" + from)
 		check("SELECT ARRAY[x], array_to_string(ARRAY[x, x], '.'), json_build_object(coalesce(x, 'k'), ARRAY[x]), array_position(ARRAY[x], 'a'), ARRAY[x] @> '{n}', ARRAY[x] = '{a}'" + from)
 		check("SELECT x LIKE '_', x ILIKE '% ', x ~ ' $', x SIMILAR TO '_ +', x LIKE ANY ('{_,__}'), x LIKE '_' ESCAPE '!', x SIMILAR TO '_' ESCAPE '!', x ^@ 'a ', 'a' LIKE x" + from)
-		check("SELECT x = 'a', x < 'a!', x IN ('a', 'n'), x = ANY ('{a,n}'::text[]), x IN (SELECT s FROM t), x IN (SELECT c FROM t), x <= ALL (SELECT d FROM t WHERE id < 3)" + from)
+		check("SELECT x::bytea, x = 'a', x < 'a!', x IN ('a', 'n'), x = ANY ('{a,n}'::text[]), x IN (SELECT s FROM t), x IN (SELECT c FROM t), x <= ALL (SELECT d FROM t WHERE id < 3)" + from)
 		check("SELECT count(DISTINCT x), string_agg(x, '.' ORDER BY x), string_agg(DISTINCT x, '.')" + from)
 	}
 }
@@ -78,6 +77,11 @@ func TestPaddingShowsButDoesNotCompare(t *testing.T) {
 		k.wants(want, query)
 	}
 	k.wants("x .|x  .", `SELECT concat(coalesce(c, $1), '.'), concat($2::bpchar, '.') FROM t WHERE id = 2`, "x ", "x  ")
+
+	k.wants("z .|1", `PREPARE p (char(4)) AS SELECT concat(coalesce(c, $1), '.'), (SELECT count(*) FROM t WHERE c = $2) FROM t WHERE id = 2; EXECUTE p ('z ', 'a ')`)
+	if got := types.AppendBinary(nil, types.Type{Kind: types.Padded, Mod: 4}, "é"); string(got) != "é  " {
+		t.Errorf("the binary format of a char(3) is %q", got)
+	}
 
 	// No table or client sees a type other than bpchar.
 	k.must(`CREATE TABLE u AS SELECT coalesce(c, s) AS x FROM t; INSERT INTO u SELECT coalesce(d, s) FROM t; CREATE UNIQUE INDEX ON u (x)`)
@@ -116,8 +120,6 @@ func TestCreateTableAsKeepsThePaddingOfItsColumn(t *testing.T) {
 
 func TestIndexOfPaddedChoice(t *testing.T) {
 	k := newKit(t)
-	var warned []string
-	k.Notify = func(_ string, n *sqlstate.Error) { warned = append(warned, n.Message) }
 	k.must(`CREATE TABLE t (id int PRIMARY KEY, c char(4)); INSERT INTO t SELECT i, nullif(i, 7) FROM generate_series(1, 200) i;
 		CREATE UNIQUE INDEX ON t (coalesce(c, '-')); CREATE INDEX ON t (lower(CASE WHEN id > 100 THEN c ELSE 'x' END))`)
 	for condition, want := range map[string]string{`coalesce(c, '-') = '- '`: "7", `lower(CASE WHEN id > 100 THEN c ELSE 'x' END) = '150'`: "150"} {
@@ -126,12 +128,6 @@ func TestIndexOfPaddedChoice(t *testing.T) {
 		}
 	}
 	k.wants("7", `SELECT id FROM t WHERE coalesce(c, '-') = $1::bpchar`, "-  ")
-	// The entries of this index have the padding that release 0.3.0 gave them.
-	k.must(`CREATE INDEX ON t (octet_length(coalesce(c, '-')))`)
-	k.wants("7", `SELECT id FROM t WHERE octet_length(coalesce(c, '-')) = 1`)
-	if len(warned) != 1 || !strings.Contains(warned[0], "char(n)") {
-		t.Errorf("got the warnings %q, expected one for the last index", warned)
-	}
 }
 
 // The type of a UNION must not promise a precision that its literal lacks, or nothing would round it.

@@ -99,14 +99,16 @@ func TestIndexWithEarlierRegexps(t *testing.T) {
 }
 
 // withEarlierIndex removes the one mark from table t. The definition is then the one that release 0.2.0 stores.
-func (k *kit) withEarlierIndex() *kit {
+func (k *kit) withEarlierIndex() *kit { return k.withoutMark(`"postgresRegexps":true,`) }
+
+// withoutMark removes a member that one index of table t has.
+func (k *kit) withoutMark(mark string) *kit {
 	t := k.t
 	r, key := tables.NewReader(tables.Stored(k.vault.View()), false), tables.DocKey(tables.TablePrefix, "t")
 	it, _, err := r.Get(key)
 	if err != nil {
 		t.Fatal(err)
 	}
-	const mark = `"postgresRegexps":true,`
 	doc, err := r.Text(it)
 	if err != nil || strings.Count(string(doc), mark) != 1 {
 		t.Fatalf("expected one index with %s in %s: %v", mark, doc, err)

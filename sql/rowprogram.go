@@ -85,12 +85,6 @@ func (b *planner) rowProgram(t *tables.Table, texts []string) (*rowProgram, erro
 	return p, nil
 }
 
-// dependsOnEarlierTypes reports whether a query may compute other values than the program.
-func (p *rowProgram) dependsOnEarlierTypes() bool {
-	defer p.binder.session.storedNames()()
-	return slices.ContainsFunc(p.exprs, func(x syntax.Expr) bool { return p.binder.DependsOnEarlierTypes(x, p.scope) })
-}
-
 // declare makes a column a parameter.
 func (p *rowProgram) declare(s *bind.Scope, t *tables.Table, c *syntax.Column) {
 	if c.Schema == p.binder.Catalog.Local(t.Name) {

@@ -45,15 +45,12 @@ func TestIndexKeepsTheAnswer(t *testing.T) {
 // Release 0.3.0 stored integers for this key. Other entries would not find those rows, nor keep them unique.
 func TestIndexKeepsItsStoredEntries(t *testing.T) {
 	k := newKit(t)
-	warnings := 0
-	k.Notify = func(string, *sqlstate.Error) { warnings++ }
-	k.must(`CREATE TABLE t (n int); CREATE UNIQUE INDEX ON t (n); CREATE UNIQUE INDEX ON t (coalesce(n, NULL::numeric)); INSERT INTO t VALUES (70)`)
+	k.must(`CREATE TABLE t (n int); CREATE UNIQUE INDEX ON t (n); CREATE UNIQUE INDEX ON t (coalesce(n, NULL::numeric))`)
+	k = k.withoutMark(typesMark)
+	k.must(`INSERT INTO t VALUES (70)`)
 	c, err := k.catalogAt(k.view().In(record.SpaceSQL))
 	if err != nil {
 		t.Fatal(err)
-	}
-	if warnings != 1 {
-		t.Errorf("got %d warnings, expected one for the second index", warnings)
 	}
 	table := c.Tables.Get("t")
 	for _, x := range table.Indexes {

@@ -62,6 +62,8 @@ func AppendBinary(dst []byte, t Type, v any) []byte {
 			dst = append(dst, 1)
 		case Record:
 			return appendBinaryRow(dst, x)
+		case Padded:
+			x = Format(t, x)
 		}
 		return append(dst, x...)
 	}

@@ -93,6 +93,7 @@ var Table = []*Feature{
 	Archive2,
 	Archive4,
 
+	marked("sql-types/1", V040, Stops, "SQL indexes with PostgreSQL's types and padding", perKey(tableWith("postgresTypes"))),
 	{Name: "member-releases/1", Since: V040, Effect: Ignored},
 }
 

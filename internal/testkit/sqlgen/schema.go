@@ -123,7 +123,8 @@ var wideBounds = map[string]string{"int": "'-1' AND '900'", "numeric": "'-1' AND
 func (g *generator) computedIndex(t *table, c column) string {
 	key := pick(g, column{name: "@" + c.name, family: c.family}, column{name: "lower(@text_3)", family: "text"}, column{name: "(@int_1 % 3)", family: "int"},
 		column{name: "coalesce(@numeric_2, 0)", family: "numeric"}, column{name: "(@numeric_2 > 2)", family: "bool"}, column{name: "(@text_3::text)", family: "text"},
-		column{name: "coalesce(@text_3, 'a')", family: "text"}, column{name: "(coalesce(@int_1, NULL::numeric) / 2)", family: "numeric"})
+		column{name: "coalesce(@text_3, 'a')", family: "text"}, column{name: "octet_length(coalesce(@text_3, 'a'))", family: "int"},
+		column{name: "(coalesce(@int_1, NULL::numeric) / 2)", family: "numeric"})
 	where := pick(g, "", "", "@int_1 > 1", "@text_3 IS NULL", "@int_1 IN (1, 2)", "@numeric_2 < 3", key.name+" IS NOT NULL")
 	t.searches = append(t.searches, func(alias string) *Node {
 		test := g.search(seq(strings.ReplaceAll(key.name, "@", alias+".")), func() *Node { return g.given(key) })

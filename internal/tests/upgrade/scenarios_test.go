@@ -156,6 +156,11 @@ var scenarios = map[string]scenario{
 		store:   `sql "CREATE UNIQUE INDEX ON t (regexp_replace(name, '\s+|-', '', 'g'))"`,
 		use:     `sql "INSERT INTO t VALUES ('a b'), ('a-b')" exit=7 prints=23505`,
 	},
+	"sql-types/1": {
+		prepare: `sql "CREATE TABLE t (n int PRIMARY KEY)"`,
+		store:   `sql "CREATE UNIQUE INDEX ON t ((coalesce(n, NULL::numeric) / 2))"`,
+		use:     `sql "INSERT INTO t VALUES (6), (7)"`,
+	},
 	"sql-literals/1": {
 		store: `sql "CREATE TABLE t (id int PRIMARY KEY, ends date CHECK (ends < 'infinity'))"`,
 		use:   `sql "INSERT INTO t VALUES (1, '2030-01-01')"`,

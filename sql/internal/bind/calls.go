@@ -246,7 +246,7 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		if err != nil || !a.Typ.IsText() {
 			return none()
 		}
-		a = b.trimmed(a)
+		a = b.Trimmed(a)
 		if x.Distinct && !d.IsConst {
 			return "", bigint, b.Wrong(x.At, sqlstate.FeatureNotSupported, "string_agg(DISTINCT) requires a delimiter that is the same for all rows")
 		}

@@ -58,10 +58,12 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 		return n, nil
 	case !builtin.Converts(from, to, how):
 		return nil, b.Wrong(n.At, sqlstate.CannotCoerce, "cannot cast type %s to %s", from.Plain(), to.Plain())
+	case from.Kind == types.Padded && to == types.Of(types.Bytea) && !b.EarlierTypes:
+		return b.convert(shown(n), to, how)
 	case pgfmt.IsSelfPadded(to):
 		return b.convert(n, to, how)
 	case pgfmt.IsSelfPadded(from) && from.Array == to.Array:
-		return b.Cast(b.trimmed(n), to, how)
+		return b.Cast(b.Trimmed(n), to, how)
 	case from.Plain() == to.Plain() && to.Mod == 0:
 		same := *n
 		same.Typ = to

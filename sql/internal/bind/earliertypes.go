@@ -12,7 +12,7 @@ import (
 // to the others, IN compared all items in one type, and no expression was self-padded. [Binder.EarlierTypes] keeps these
 // rules in two places:
 //
-//   - The stored entries of an index depend on them. A query that gets other types does not match the index.
+//   - The stored entries of an index without a mark depend on them. A query that gets other types does not match it.
 //   - A query or a stored expression may be valid only under them, as round(coalesce(1.5, NULL::float8), 1) is.
 
 // widened returns the common type of some expressions of type t, and one of a wider type.
@@ -66,7 +66,7 @@ func (b *Binder) DependsOnEarlierTypes(x syntax.Expr, s *Scope) bool {
 	for i := range keys {
 		b.EarlierTypes = i == 0
 		if n, err := b.Expr(x, s); err == nil {
-			keys[i] = b.trimmed(n).Key
+			keys[i] = b.Trimmed(n).Key
 		}
 	}
 	return keys[0] != keys[1]

@@ -100,7 +100,7 @@ func (b *Binder) factsOf(where syntax.Expr, s *Scope) (whereFacts, error) {
 			return facts, err
 		}
 		for i, n := range nodes {
-			nodes[i] = b.trimmed(n)
+			nodes[i] = b.Trimmed(n)
 		}
 		facts.holds = append(facts.holds, nodes[0].Key)
 		if facts.note(op, nodes[1:]); Turned[op] != "" {
@@ -186,7 +186,7 @@ func (b *Binder) indexCondition(r *Relation, facts whereFacts) (string, error) {
 		if !UsableComputed(*x) {
 			continue
 		}
-		m, err := b.IndexMeaning(x.Keys, x.Where, alone)
+		m, err := b.IndexMeaning(x, alone)
 		if err != nil {
 			return "", err
 		}

@@ -58,8 +58,6 @@ func (b *Binder) storedNodes(text string, split bool, s *Scope) ([]*Node, error)
 		return nil, nil
 	}
 	defer b.host.StoredNames()()
-	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
-	b.EarlierTypes = true
 	x, err := syntax.ParseExpr(text)
 	if err != nil {
 		return nil, err
@@ -74,7 +72,11 @@ func (b *Binder) storedNodes(text string, split bool, s *Scope) ([]*Node, error)
 	if split {
 		list = conjuncts(x)
 	}
-	return b.Exprs(list, s)
+	nodes, err := b.Exprs(list, s)
+	for i, n := range nodes {
+		nodes[i] = b.Trimmed(n)
+	}
+	return nodes, err
 }
 
 func NodeKeys(nodes []*Node) (keys []string) {
@@ -90,15 +92,17 @@ type indexMeaning struct {
 	Conditions []string // the keys of the conjuncts of its WHERE
 }
 
-func (b *Binder) IndexMeaning(keys []tables.Key, where string, s *Scope) (m indexMeaning, err error) {
-	for _, k := range keys {
+func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (m indexMeaning, err error) {
+	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
+	b.EarlierTypes = !x.PostgresTypes
+	for _, k := range x.Keys {
 		one, err := b.storedNodes(k.Expr, false, s)
 		if err != nil {
 			return m, err
 		}
 		m.Keys = append(m.Keys, one...)
 	}
-	conditions, err := b.storedNodes(where, true, s)
+	conditions, err := b.storedNodes(x.Where, true, s)
 	m.Conditions = NodeKeys(conditions)
 	return m, err
 }

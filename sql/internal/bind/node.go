@@ -45,7 +45,7 @@ type Node struct {
 	single    bool    // a scalar subquery that is volatile, but runs only once
 	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
 	conjuncts []*Node // of a volatile AND
-	unpadded  *Node   // of a self-padded expression: its value without trailing spaces, see [Binder.trimmed]; may be nil
+	unpadded  *Node   // of a self-padded expression: its value without trailing spaces, see [Binder.Trimmed]; may be nil
 
 	// What the planner needs to know of a condition or a cast. op is "and", a comparison, "row " and a comparison, a
 	// pattern operator or "cast". The operands of the last two are in args.

@@ -72,9 +72,9 @@ func (b *Binder) choice(what string, values, order []*Node, build func(t types.T
 	return n, err
 }
 
-// trimmed returns a self-padded expression without its trailing spaces, and any other as it is. A CASE or coalesce is
+// Trimmed returns a self-padded expression without its trailing spaces, and any other as it is. A CASE or coalesce is
 // computed from unpadded operands. That is the form in which an index has it.
-func (b *Binder) trimmed(n *Node) *Node {
+func (b *Binder) Trimmed(n *Node) *Node {
 	if !pgfmt.IsSelfPadded(n.Typ) {
 		return n
 	}
@@ -107,7 +107,7 @@ func (b *Binder) trimmedRow(row *Node) (*Node, error) {
 	changed := false
 	for _, f := range row.fields {
 		part := row.part(f)
-		trimmed, err := b.trimmedRow(b.trimmed(part))
+		trimmed, err := b.trimmedRow(b.Trimmed(part))
 		if err != nil {
 			return nil, err
 		}

@@ -87,6 +87,8 @@ type Index struct {
 	Sparse bool `json:"sparse,omitempty"`
 	// PostgresRegexps: its regular expressions match as in PostgreSQL. It is set only if that can change an entry.
 	PostgresRegexps bool `json:"postgresRegexps,omitempty"`
+	// PostgresTypes says that its expressions have PostgreSQL's types and padding. It is set only if that can change an entry.
+	PostgresTypes bool `json:"postgresTypes,omitempty"`
 
 	// Keys are the keys as the statement gave them, if Columns does not say it all. An index that is partial, is on an
 	// expression or is Unbuilt has Keys and no Columns.
