@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"runtime/debug"
 	"slices"
 	"time"
 
 	"graven/record"
-	"graven/sql/engine"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/pgfmt"
@@ -57,24 +55,6 @@ type Prepared struct {
 	forRows  bool        // it has a locking clause that locks rows
 	gathers  int         // subqueries that it gathers into tables
 	lookups  *lookups    // nil unless it is a query of totals
-}
-
-// plan is a query as the engine runs it.
-type plan struct {
-	stmt    *engine.Stmt
-	types   []types.Type
-	slots   []*bind.Node // older positions that it reads
-	numbers []int64
-}
-
-func (p *plan) close(c *engine.Conn) error {
-	if p == nil {
-		return nil
-	}
-	if p.stmt == nil {
-		return c.Forget(p.numbers)
-	}
-	return errors.Join(p.stmt.Close(), c.Forget(p.numbers))
 }
 
 // Statement is a statement that was read.
@@ -259,42 +239,6 @@ func sameColumns(a, b []Column) bool {
 // undo lets go of what the engine was given since, for a statement that came to nothing.
 func (s *Session) undo(made int64) { _ = s.conn.Undo(made, s.numbered) }
 
-// plan gives a query to the engine.
-func (b *planner) plan(text string, columns []*bind.Attribute) (*plan, error) {
-	stmt, err := b.session.conn.Prepare(text)
-	if err != nil {
-		return nil, engineError(err, text)
-	}
-	p := &plan{stmt: stmt, slots: b.slots, numbers: b.Numbers}
-	for _, c := range columns {
-		p.types = append(p.types, c.Typ)
-	}
-	return p, nil
-}
-
-// engineError tells an error of ours, which has a code, from one of the engine, which should not be.
-func engineError(err error, text string) error {
-	switch {
-	case errors.As(err, new(*sqlstate.Error)):
-		return err
-	case errors.Is(err, context.DeadlineExceeded):
-		return sqlstate.New(sqlstate.Canceled, "canceling statement due to statement timeout")
-	case errors.Is(err, context.Canceled):
-		return sqlstate.New(sqlstate.Canceled, "canceling statement due to user request")
-	case errors.Is(err, engine.ErrTempDir):
-		return tempDirError()
-	case errors.Is(err, engine.ErrDisk):
-		return sqlstate.New(sqlstate.DiskFull, "%v", engine.ErrDisk)
-	case errors.Is(err, engine.ErrMemory):
-		return sqlstate.New(sqlstate.OutOfMemory, "%v", engine.ErrMemory)
-	case errors.Is(err, engine.ErrLimit):
-		return sqlstate.New(sqlstate.TooComplex, "%.300v", err)
-	}
-	e := sqlstate.New(sqlstate.Internal, "%v", err)
-	e.Detail, e.Cause = fmt.Sprintf("in %.2000s", text), err
-	return e
-}
-
 // Run runs the statement. args have the types of Params. Rows go to give, which must not keep them; the tag says
 // what was done, as PostgreSQL does. A statement that others were in the way of is tried again, unless it stands in a
 // transaction: then the error has code 40001, and the whole can be tried again.
@@ -402,11 +346,6 @@ func (p *Prepared) attempt(ctx context.Context, args []any, give func(row []any)
 	return p.writeBy(ctx, args, give)
 }
 
-// moves reports whether the plan reads a position that only its parameters say.
-func (p *plan) moves() bool {
-	return p != nil && slices.ContainsFunc(p.slots, func(n *bind.Node) bool { return !n.IsConst })
-}
-
 // queryAnew plans a query for one run, with a planner from [Prepared.known]. A parameter may say at which time it reads a table.
 func (p *Prepared) queryAnew(ctx context.Context, b *planner, args []any, give func(row []any) error) (tag string, err error) {
 	s := p.session
@@ -478,51 +417,6 @@ func (p *Prepared) queryBy(ctx context.Context, by *plan, args []any, give func(
 		err = p.session.run(ctx, by, r, p.params, args, counted)
 	}
 	return "SELECT " + itoa(n), err
-}
-
-// run runs a plan with a reader for the present.
-func (s *Session) run(ctx context.Context, p *plan, now *tables.Reader, kinds []types.Type, args []any, give func(row []any) error) (err error) {
-	defer func(readers []*tables.Reader, outer arguments) { s.readers, s.arguments = readers, outer }(s.readers, s.arguments)
-	s.readers, s.arguments = []*tables.Reader{now}, arguments{kinds, args} // another plan may be running
-	for _, n := range p.slots {
-		at, err := n.Eval(s.env(), args)
-		if err != nil {
-			return err
-		}
-		if at == nil {
-			return sqlstate.New(sqlstate.InvalidParameter, "AS OF NULL: expected a time or a record number")
-		}
-		w, err := s.then(types.Format(n.Typ, at))
-		if err != nil {
-			return err
-		}
-		s.readers = append(s.readers, now.At(w))
-	}
-	in := make([]any, len(args))
-	for i, a := range args {
-		in[i] = bind.ToEngine(kinds[i], a)
-	}
-	rows, err := p.stmt.Run(ctx, in)
-	if err != nil {
-		return engineError(err, "")
-	}
-	defer func() { err = cmp.Or(err, rows.Close()) }() // after an error, Close repeats it in the engine's words
-	out := make([]any, len(p.types))
-	for {
-		row, err := rows.Next()
-		if err != nil {
-			return engineError(err, "")
-		}
-		if row == nil {
-			return nil
-		}
-		for i, t := range p.types {
-			out[i] = bind.FromEngine(t, row[i])
-		}
-		if err := give(out); err != nil {
-			return err
-		}
-	}
 }
 
 // position finds what a table is to be read at.
