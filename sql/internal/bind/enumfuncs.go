@@ -56,7 +56,7 @@ func enumRange(d *types.Definition, bounds []any) []any {
 }
 
 // overloads returns the overloads of a function for some arguments. The registries have the functions of arrays for
-// the common types only, so those for an enum or for char(n) are made when it is an argument.
+// built-in types only, and theirs drop the padding of char(n). So those for an enum or a char(n) are made here.
 func (b *Binder) overloads(m builtin.Registry, name string, args []*Node) []*builtin.Overload {
 	if i := slices.IndexFunc(args, func(a *Node) bool { return a.Typ.Kind == types.Enum }); i >= 0 {
 		return append(arrayOverloads(m, name, args[i].Typ.Elem()), m[name]...)
