@@ -160,7 +160,7 @@ func (w *View) StoredValue(e Entry) (*Value, error) {
 	return (*Value)(v), err
 }
 
-// StoredValueOf is [View.StoredValue] for a put or an append.
+// StoredValueOf is [View.StoredValueAt] for any version with the bytes of an op.
 func (w *View) StoredValueOf(op *record.Op) (*Value, error) {
 	v, err := w.engine().StoredValueOf(op)
 	return (*Value)(v), err
@@ -173,7 +173,7 @@ func (w *View) Value(e Entry) (*Value, error) {
 	return (*Value)(v), err
 }
 
-// ValueOf opens the value of a put or an append.
+// ValueOf is [View.ValueAt] for any version with the bytes of an op. It succeeds while one of them is not erased.
 func (w *View) ValueOf(op *record.Op) (*Value, error) {
 	v, err := w.engine().ValueOf(op)
 	return (*Value)(v), err

@@ -37,8 +37,12 @@ type DisposeReport struct {
 	Pending []PendingFile `json:"pending"`
 	// Expired counts the versions and delete markers that pruning removed from S3's listings, or would remove.
 	Expired uint64 `json:"expired,omitempty"`
-	// Current is how many present values of keys the request destroyed, or would destroy, by its shred and in Disposed.
+	// Current is how many current rows and values of keys the request destroyed, or would destroy, by its shred and in Disposed.
 	Current uint64 `json:"current"`
+	// Places counts all that the request destroyed or would destroy, likewise. It is sorted by kind and name.
+	Places []PlaceCount `json:"places,omitempty"`
+	// Deleted counts the current S3 objects that a lifecycle rule gave a delete marker, or would give one.
+	Deleted uint64 `json:"deleted,omitempty"`
 }
 
 // PendingFile is a file that a record allows to remove, but that could not be removed.
@@ -74,4 +78,6 @@ type BlockReport struct {
 	Because KeptBecause `json:"because,omitempty"`
 	Text    string      `json:"text,omitempty"`
 	Rules   []Rule      `json:"rules,omitempty"`
+	// Moved is how many of the values survive the block, as copies.
+	Moved uint64 `json:"moved,omitempty"`
 }

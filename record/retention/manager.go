@@ -125,6 +125,9 @@ type Version struct {
 	Erased *ErasedError `json:"erased,omitempty"`
 	// Lost is set while the data key is written off and missing. The rules still apply.
 	Lost *ErasedError `json:"lost,omitempty"`
+	// State and Cause are as in [Whereabouts]. A server before 0.4.0 leaves them empty.
+	State State  `json:"state,omitempty"`
+	Cause string `json:"cause,omitempty"`
 }
 
 // RuleKind says where a [Rule] comes from.
@@ -180,6 +183,8 @@ type Report struct {
 	// Pending names the places where a destroyed key may still exist, each with what to do.
 	Pending  []string `json:"pending"`
 	Warnings []string `json:"warnings,omitempty"`
+	// Places counts the values under Shredded, sorted by kind and name. It leaves out those that were disposed of before.
+	Places []PlaceCount `json:"places,omitempty"`
 }
 
 // MaxListed is how many keys a [KeyReport] names.
@@ -194,6 +199,6 @@ type KeyReport struct {
 	Keys    []string `json:"keys"`            // of the newest values, at most [MaxListed]; rows of tables are not named
 	Rules   []Rule   `json:"rules,omitempty"` // what blocks it
 	Seq     uint64   `json:"seq,omitempty"`   // the record that shredded it
-	// Current is how many of the values are the present ones of their keys.
+	// Current is how many of the values are current rows, or the present values of their keys.
 	Current uint64 `json:"current"`
 }

@@ -5,6 +5,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/storage/block"
+	"graven/record"
 	"graven/record/encryption"
 )
 
@@ -15,6 +16,11 @@ import (
 func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) error {
 	wanted := make([]block.Wanted, len(entries))
 	for i := range entries {
+		if w.space != record.SpaceSQL { // a row is disposed of only after its shred, and Value handles what is encrypted
+			if by, _ := w.ledger.erasedBy(storedEntry(&entries[i])); by != nil {
+				continue
+			}
+		}
 		wanted[i] = w.ledger.locate(&entries[i])
 	}
 	return w.ledger.Blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
@@ -34,7 +40,7 @@ func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) e
 // locate finds the artifact that holds the value of an entry. It returns the zero value for
 // a chunked value and for every problem, which View.Value then handles.
 func (l *Ledger) locate(e *Entry) block.Wanted {
-	if !e.Live || e.Chunks != nil || l.checkDoomed(e.Value, nil) != nil {
+	if !e.Live || e.Chunks != nil {
 		return block.Wanted{}
 	}
 	var ref block.Ref

@@ -28,6 +28,7 @@ type DataKeys struct {
 	ledger     *Ledger
 	pseudonyms atomic.Pointer[namedKey]         // the key for pseudonyms, once it was read; only a write-off changes it
 	proposed   atomic.Pointer[encryption.KeyID] // see ProposePseudonymKey
+	losses     atomic.Pointer[KeyLosses]        // see Losses
 
 	shredding sync.Mutex // held by FinishShreds
 	absent    suspectBatches

@@ -19,7 +19,7 @@ func (w *View) Value(e Entry) (*Value, error) {
 	}
 	v, err := w.StoredValue(e)
 	if err != nil || !w.mayEncrypt() {
-		return v, w.shreddedFirst(err, func() (*record.Op, error) { return w.opOf(e) })
+		return v, w.shreddedFirst(err, func() (string, error) { return w.encryptionOf(&e) })
 	}
 	if err := w.decrypt(v); err != nil {
 		return nil, fmt.Errorf("key %s: %w", base.KeyText(e.Key), err)
@@ -27,14 +27,21 @@ func (w *View) Value(e Entry) (*Value, error) {
 	return v, nil
 }
 
-// ValueOf opens the value of a put or an append, and decrypts it if it is encrypted.
-func (w *View) ValueOf(op *record.Op) (*Value, error) {
+// ValueAt opens the value of a put or an append of record seq, and decrypts it if it is encrypted.
+func (w *View) ValueAt(seq uint64, op *record.Op) (*Value, error) {
+	return w.decrypted(op, func(op *record.Op) (*Value, error) { return w.StoredValueAt(seq, op) })
+}
+
+// ValueOf is [View.ValueAt] for any version with the bytes of an op.
+func (w *View) ValueOf(op *record.Op) (*Value, error) { return w.decrypted(op, w.StoredValueOf) }
+
+func (w *View) decrypted(op *record.Op, open func(*record.Op) (*Value, error)) (*Value, error) {
 	if err := w.knowsEncryption(func() (*record.Op, error) { return op, nil }); err != nil {
 		return nil, err
 	}
-	v, err := w.StoredValueOf(op)
+	v, err := open(op)
 	if err != nil || op.Enc == "" || !w.mayEncrypt() {
-		return v, w.shreddedFirst(err, func() (*record.Op, error) { return op, nil })
+		return v, w.shreddedFirst(err, func() (string, error) { return op.Enc, nil })
 	}
 	if err := w.decrypt(v); err != nil {
 		return nil, err

@@ -166,17 +166,14 @@ func (l *Ledger) erased(d *block.Disposed) error {
 }
 
 // shreddedFirst returns the error for a value that could not be opened. If the value was shredded before its block was
-// disposed of, that is the shred. op returns the value's op.
-func (w *View) shreddedFirst(err error, op func() (*record.Op, error)) error {
+// disposed of, that is the shred. enc returns the Enc of the value's op.
+func (w *View) shreddedFirst(err error, enc func() (string, error)) error {
 	if !errors.Is(err, retention.ErrErased) || w.ledger.DataKeys == nil {
 		return err
 	}
-	o, opErr := op()
-	if opErr != nil || o == nil {
-		return err
-	}
-	if id, nameErr := encryption.ParseName(o.Enc); nameErr == nil {
-		if shred, _ := w.ledger.DataKeys.shredded(id); shred != nil {
+	name, _ := enc() // without it, the disposal is the answer
+	if id, nameErr := encryption.ParseName(name); nameErr == nil {
+		if shred, _ := w.ledger.DataKeys.shredded(id); shred != nil && shred.Lost == "" {
 			return shred
 		}
 	}
@@ -188,19 +185,6 @@ func (w *View) opOf(e Entry) (*record.Op, error) {
 	ops, err := w.Ops(e.Seq)
 	if i := slices.IndexFunc(ops, func(op record.Op) bool { return op.HasValue() && op.Value == e.Value }); i >= 0 {
 		return &ops[i], err
-	}
-	return nil, err
-}
-
-// Disposed returns the error for a value whose block in its own class was disposed of, or nil.
-func (w *View) Disposed(u retain.Use) (*retention.ErasedError, error) {
-	id, is, err := w.ledger.Blocks.DisposedIn(u.Class, u.Artifact(), u.Op.Chunks != nil)
-	if err != nil || !is {
-		return nil, w.ledger.Damaged(err)
-	}
-	err = w.ledger.excuse(w.ledger.erased(&block.Disposed{Block: id}), u.Seq, u.Op.Value)
-	if erased, ok := errors.AsType[*retention.ErasedError](err); ok {
-		return erased, nil
 	}
 	return nil, err
 }

@@ -71,6 +71,8 @@ type Ledger struct {
 
 	Pins          pinSet
 	disposals     disposals
+	disposed      disposalCache
+	lastKeys      atomic.Pointer[recordKeys]  // see View.encryptionOf
 	lastRetention atomic.Pointer[retentionAt] // see View.Retention
 
 	rescueUpdated atomic.Bool   // see UpdateRescueFiles

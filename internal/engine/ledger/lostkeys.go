@@ -27,6 +27,9 @@ func (k *DataKeys) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 	key, err := k.Ring.Key(id)
 	if erased, is := errors.AsType[*retention.ErasedError](err); is {
 		erased.Unrecorded = erased.Time.IsZero()
+		if erased.Unrecorded {
+			err = cmp.Or(k.Losses().JudgeMark(id), err)
+		}
 	} else if errors.Is(err, retention.ErrNoKey) && !errors.Is(err, base.ErrReadOnly) && !errors.Is(err, base.ErrDamaged) {
 		err = fmt.Errorf(`%w ("graven keyring restore", or "graven keyring write-off" if no backup has the key)`, err)
 	}

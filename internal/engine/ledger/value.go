@@ -7,8 +7,8 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
-	"graven/internal/format/retain"
 	"graven/internal/storage/block"
+	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"
@@ -30,38 +30,51 @@ type Value struct {
 // StoredValue opens the value of an entry as it is stored, which for an encrypted value is its ciphertext.
 func (w *View) StoredValue(e Entry) (*Value, error) {
 	if !e.Live {
-		return nil, fmt.Errorf("key %s: %w: record %d deletes it", base.KeyText(e.Key), base.ErrNotFound, e.Seq)
+		return nil, errDeleted(&e)
 	}
-	if err := w.ledger.checkDoomed(e.Value, e.Chunks); err != nil {
-		return nil, err
+	return w.ledger.openVersion(storedEntry(&e), e.Place)
+}
+
+// StoredValueAt is [View.StoredValue] for a put or an append of record seq.
+func (w *View) StoredValueAt(seq uint64, op *record.Op) (*Value, error) {
+	if !op.HasValue() {
+		return nil, errNoValue(op)
 	}
-	if e.Place != nil {
-		p := block.Place{Class: e.Place.Class, ID: e.Value, Number: e.Place.Number, Offset: e.Place.Offset, Size: uint32(e.Size)}
-		if b, err := w.ledger.Blocks.ReadPlace(p); err == nil {
-			return &Value{size: e.Size, whole: b}, nil
+	return w.ledger.openVersion(storedOp(seq, op), nil)
+}
+
+func errDeleted(e *Entry) error {
+	return fmt.Errorf("key %s: %w: record %d deletes it", base.KeyText(e.Key), base.ErrNotFound, e.Seq)
+}
+
+func errNoValue(op *record.Op) error {
+	return fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, base.ErrNotFound)
+}
+
+// openVersion opens the stored bytes of a version. place is where the index expects them, or nil.
+func (l *Ledger) openVersion(s stored, place *index.ValuePlace) (*Value, error) {
+	if by, _ := l.erasedBy(s); by != nil { // a damaged disposal must not withhold bytes that are intact
+		return nil, by
+	}
+	if place != nil {
+		p := block.Place{Class: place.Class, ID: s.value, Number: place.Number, Offset: place.Offset, Size: uint32(s.size)}
+		if b, err := l.Blocks.ReadPlace(p); err == nil {
+			return &Value{size: s.size, whole: b}, nil
 		} else if errors.Is(err, block.ErrUnavailable) {
-			return nil, w.ledger.Damaged(err)
+			return nil, l.Damaged(err)
 		} // it may lie elsewhere too; if not, what is wrong is said below
 	}
-	v, err := w.ledger.Value(e.Value, e.Size, e.Chunks)
-	return v, w.ledger.excuse(err, e.Seq, e.Value)
+	v, err := l.Value(s.value, s.size, s.chunks)
+	if stub, is := errors.AsType[*retention.ErasedError](err); is {
+		return nil, l.explainStub(s, stub)
+	}
+	return v, err
 }
 
-// excuse is [retain.Excuse], and reports the damage that it finds.
-func (l *Ledger) excuse(err error, seq uint64, value record.ID) error {
-	if !errors.Is(err, retention.ErrErased) {
-		return err
-	}
-	if err = retain.Excuse(err, seq, base.ErrDamaged); errors.Is(err, base.ErrDamaged) {
-		return l.Report(readOf(value), err)
-	}
-	return err
-}
-
-// StoredValueOf is [View.StoredValue] for the value that an op carries, of a put or an append.
+// StoredValueOf is [View.StoredValueAt] for any version with the bytes of an op.
 func (w *View) StoredValueOf(op *record.Op) (*Value, error) {
 	if !op.HasValue() {
-		return nil, fmt.Errorf("op %s: %w: this kind of op has no value", op.Kind, base.ErrNotFound)
+		return nil, errNoValue(op)
 	}
 	if err := w.ledger.checkDoomed(op.Value, op.Chunks); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
@@ -73,7 +74,7 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 		c.archive.archive = s.Host().Archive
 	}
 	info := s.Describe(name)
-	c.options, c.keysMayLag = *s.Options(), info.Mirror || info.Restored || s.InCluster()
+	c.options, c.now, c.keysMayLag = *s.Options(), s.Host().Now, info.Mirror || s.InCluster()
 	for _, folder := range []string{"log", "blocks", "wal", "tile", "index", "valueindex", "state", "checkpoint", "meta/authority", "meta/policy", "meta/keys/pub"} {
 		if err := MayRead(c.dir, folder); err != nil {
 			return nil, base.OfVault(name, fmt.Errorf("the vault cannot be checked: %w; run the check as a user who can read the vault's entire directory", err))
@@ -237,8 +238,9 @@ type checker struct {
 	dir    fsx.Dir
 	report *Report
 
-	options    base.Options // of the store
-	keysMayLag bool         // the vault is a mirror, a replica or a restored copy
+	options    base.Options     // of the store
+	keysMayLag bool             // the vault is a mirror or a replica
+	now        func() time.Time // the clock of the vault's store; nil for a copy outside one
 
 	head      proof.Checkpoint // published
 	headErr   error            // why head is not verified

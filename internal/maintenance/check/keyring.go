@@ -10,10 +10,9 @@ import (
 	"graven/internal/format/retain"
 )
 
-// checkKeyring verifies that the keyring has every data key that the log has not shredded. A copy of a vault has no
-// keyring unless it was given one, so an entirely missing keyring is a note. So are missing files where the keyring may
-// lag behind the log, which is wherever this vault does not write that log alone.
-func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) error {
+// checkKeyring verifies that the keyring has every data key that the log has not shredded. A copy that never had a
+// keyring gets a note. So do missing files in a mirror or a replica, whose keyring may lag behind the log.
+func (c *checker) checkKeyring(log retain.Log, epoch uint64) error {
 	needed, err := ledger.NeededBatches(log)
 	if err != nil || len(needed) == 0 {
 		return nil // damage to the facts was found by the replay
@@ -21,15 +20,19 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 	if f, _ := log.Fact(retain.WriteOffKey); f.Live {
 		c.note(`data keys were written off as lost, last by record %d; "graven keyring status" says what cannot be read`, f.Seq)
 	}
-	ring := datakeys.New(datakeys.Config{Dir: c.dir.Sub(datakeys.Folder), Vault: c.genesis.Vault, Options: o})
+	ring := datakeys.New(datakeys.Config{Dir: c.dir.Sub(datakeys.Folder), Vault: c.genesis.Vault, Options: c.options})
 	present, err := ring.Batches()
 	if err != nil {
 		c.note("the keyring was not checked: %v", err)
 		return nil
 	}
+	losses := &ledger.KeyLosses{Log: log, Epoch: epoch, Dir: c.dir, Ring: ring, Replica: c.keysMayLag, Signer: c.options.Signer != nil}
 	if len(present) == 0 {
-		c.note(`this copy has no keyring, so its encrypted values cannot be read; unless that is intended, run "graven keyring restore DIR"`)
+		c.checkNoKeyring(losses)
 		return nil
+	}
+	if err := c.checkShredMarks(losses, needed); err != nil {
+		return err
 	}
 	unwrap, err := ring.VerifyMaster()
 	if errors.Is(err, base.ErrDamaged) {
@@ -44,7 +47,7 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 	var newer error
 	for _, id := range needed {
 		switch err := ring.Verify(id, unwrap); {
-		case errors.Is(err, fs.ErrNotExist) && mayLag:
+		case errors.Is(err, fs.ErrNotExist) && c.keysMayLag:
 			lagging++
 		case errors.Is(err, fs.ErrNotExist):
 			c.findBenign(id.Path(), `the file is missing, so the values under its data keys cannot be read; run "graven keyring restore DIR", or "graven keyring write-off" if no backup has it`)
@@ -64,6 +67,58 @@ func (c *checker) checkKeyring(log retain.Log, o base.Options, mayLag bool) erro
 	}
 	if lagging > 0 {
 		c.note("the keyring of this copy lacks %d of %d files, so some encrypted values cannot be read here", lagging, len(needed))
+	}
+	return nil
+}
+
+// checkNoKeyring tells a vault that has lost its keyring from a copy that never had one.
+func (c *checker) checkNoKeyring(losses *ledger.KeyLosses) {
+	if c.live != nil {
+		losses = c.live.Ledger().DataKeys.Losses()
+	}
+	switch lost, err := losses.ExpectsKeys(); {
+	case err != nil:
+		c.note("the keyring was not checked: %v", err)
+	case lost && c.now != nil && !c.keysMayLag:
+		c.findBenign(datakeys.Folder, `the vault has no keyring any more, so its encrypted values are missing; run "graven keyring restore DIR", or "graven keyring write-off" if there is no backup`)
+	default:
+		c.note(`this copy has no keyring, so its encrypted values cannot be read; unless that is intended, run "graven keyring restore DIR"`)
+	}
+}
+
+// checkShredMarks finds the keys that the keyring has destroyed without a record in the log.
+func (c *checker) checkShredMarks(losses *ledger.KeyLosses, batches []datakeys.BatchID) error {
+	if c.now == nil {
+		c.note("the keyring's shred marks were not compared with the log, because this copy is not in a store")
+		return nil
+	}
+	losses.Now = c.now()
+	later := 0
+	for _, batch := range batches {
+		marked, _ := losses.Ring.Marked(batch) // the caller reports a file that cannot be read
+		if c.live != nil {                     // after the marks, so that it has the record of each honest one
+			losses = c.live.Ledger().DataKeys.Losses()
+		}
+		for _, id := range marked {
+			unrecorded, err := losses.Unrecorded(id)
+			if unrecorded && err == nil {
+				err = losses.JudgeMark(id)
+			}
+			switch {
+			case errors.Is(err, ledger.ErrForeignShred):
+				c.findBenign(batch.Path(), err.Error())
+			case err != nil:
+				c.note("data key %v was not checked: %v", id, err)
+			case unrecorded:
+				later++
+			}
+		}
+		if err := c.ctx.Err(); err != nil {
+			return err
+		}
+	}
+	if later > 0 {
+		c.note(`records that this copy lacks have shredded %d of its data keys, so those erasures were not verified; see "graven keyring status"`, later)
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
-	"graven/internal/engine/vaultdir"
 )
 
 // Live is [Run] for a vault that this process has open and goes on using, such as a replica. It checks everything up to
@@ -21,8 +20,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	if !o.Rebuild {
 		c.archive.archive = l.Host.Archive
 	}
-	_, restored, _ := vaultdir.ReadRestored(l.Dir)
-	c.keysMayLag = restored || v.Mirror() != "" || l.Host.Share != nil
+	c.now, c.keysMayLag = l.Host.Now, v.Mirror() != "" || l.Host.Share != nil
 	pass := v.Damage().Begin(damage.Source{By: "check"})
 	told := 0
 	c.opts.Progress = func(done, total int64) {

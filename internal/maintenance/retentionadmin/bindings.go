@@ -10,8 +10,8 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
-	"graven/internal/format/appendonly"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -93,7 +93,7 @@ func misfits(w *ledger.View, b *retention.Binding) (names []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	tables, err := liveTables(w)
+	tables, err := places.LiveTables(w)
 	for _, d := range tables {
 		covered := b.Scope.Value == d.Name
 		if now := facts.TableBinding(d.Name, d.Numbers()); now != nil && now.Scope == b.Scope || now == nil && b.Scope.Value == "" {
@@ -104,38 +104,6 @@ func misfits(w *ledger.View, b *retention.Binding) (names []string, err error) {
 		}
 	}
 	return names, err
-}
-
-// liveTables returns the definitions of the tables that exist.
-func liveTables(w *ledger.View) (tables []*retain.Definition, err error) {
-	w = w.In(record.SpaceSQL)
-	for e, err := range w.List(ledger.Query{Prefix: []byte(appendonly.TablePrefix)}) {
-		var d *retain.Definition
-		if err == nil {
-			d, err = definitionOf(w, e)
-		}
-		if err != nil {
-			return nil, err
-		}
-		tables = append(tables, d)
-	}
-	return tables, nil
-}
-
-func definitionOf(w *ledger.View, e ledger.Entry) (*retain.Definition, error) {
-	value, err := w.Value(e)
-	if err != nil {
-		return nil, err
-	}
-	text, err := value.Bytes()
-	if err != nil {
-		return nil, err
-	}
-	d, err := retain.ParseDefinition(e.Key, text)
-	if err != nil {
-		return nil, fmt.Errorf("%w: the definition %q of record %d: %w", base.ErrUnsupported, e.Key, e.Seq, err)
-	}
-	return d, nil
 }
 
 // track adds the first markers of a table that a scope names. The committer writes all later ones.
@@ -171,14 +139,14 @@ func numbersOf(w *ledger.View, name string) (numbers []int64, newest uint64, err
 			return nil, 0, err
 		}
 		if newest = max(newest, e.Seq); e.Live {
-			d, err := definitionOf(w, e)
+			d, err := places.Definition(w, e)
 			if err != nil {
 				return nil, 0, err
 			}
 			numbers = append(numbers, d.Numbers()...)
 		}
 	}
-	tables, err := liveTables(w)
+	tables, err := places.LiveTables(w)
 	for _, other := range tables {
 		if other.Name != name {
 			numbers = slices.DeleteFunc(numbers, func(n int64) bool { return slices.Contains(other.Numbers(), n) })

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -17,10 +18,10 @@ func (a *Admin) Coverage(ctx context.Context, prefix string) (*retention.Coverag
 	if err != nil {
 		return nil, err
 	}
-	groups := map[place]*retention.CoverageGroup{}
-	err = s.each(ctx, func(at place, u retain.Use, p retain.Protection) {
-		if at = s.bounded(at); groups[at] == nil {
-			groups[at] = &retention.CoverageGroup{Kind: at.kind, Name: at.name}
+	groups := map[places.Place]*retention.CoverageGroup{}
+	err = s.each(ctx, func(at places.Place, u retain.Use, p retain.Protection) {
+		if at = s.Bounded(at); groups[at] == nil {
+			groups[at] = &retention.CoverageGroup{Kind: at.Kind, Name: at.Name}
 		}
 		s.count(groups[at], u, p)
 	})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record/retention"
 )
 
@@ -18,21 +19,21 @@ func (a *Admin) Expiry(ctx context.Context, prefix string, within time.Duration)
 		return nil, err
 	}
 	type name struct {
-		place
+		places.Place
 		class string
 		ended bool
 	}
 	e := &retention.Expiry{Seq: s.view.Seq(), Now: s.now, Before: s.now.Add(within), Groups: []retention.ExpiryGroup{}}
 	numbers := map[name]int{}
-	err = s.each(ctx, func(at place, _ retain.Use, p retain.Protection) {
+	err = s.each(ctx, func(at places.Place, _ retain.Use, p retain.Protection) {
 		end, held := endOf(p.Rules)
 		if end.IsZero() || end.After(e.Before) || p.Kind.IsCompanion() { // a companion follows its value
 			return
 		}
-		n := name{s.bounded(at), p.Class, !s.now.Before(end)}
+		n := name{s.Bounded(at), p.Class, !s.now.Before(end)}
 		if _, known := numbers[n]; !known {
 			numbers[n] = len(e.Groups)
-			e.Groups = append(e.Groups, retention.ExpiryGroup{Kind: n.kind, Name: n.name, Class: n.class, Ended: n.ended, First: end, Last: end})
+			e.Groups = append(e.Groups, retention.ExpiryGroup{Kind: n.Kind, Name: n.Name, Class: n.class, Ended: n.ended, First: end, Last: end})
 		}
 		g := &e.Groups[numbers[n]]
 		if g.Values++; held {

@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -80,7 +81,17 @@ func (a *Admin) DecryptAll(ctx context.Context) (*retention.Inventory, error) {
 func (a *Admin) inventory(ctx context.Context, values, decrypt bool) (*retention.Inventory, error) {
 	keys := a.vault.Ledger().DataKeys
 	ring := keys.Inspector()
-	c := keyCensus{a.vault.View(), ring.State}
+	c := keyCensus{a.vault.View(), func(id encryption.KeyID) (retention.KeyState, error) {
+		state, err := ring.State(id)
+		if state == retention.KeyErased {
+			err = keys.Losses().JudgeMark(id)
+		}
+		if errors.Is(err, ledger.ErrForeignShred) {
+			ring.Damage = cmp.Or(ring.Damage, err)
+			return retention.KeyMissing, nil
+		}
+		return state, err
+	}}
 	inv := &retention.Inventory{Seq: c.view.Seq(), ValuesCounted: values}
 	pseudonyms, err := keys.PseudonymKey()
 	if errors.Is(err, base.ErrNotFound) {
@@ -133,7 +144,7 @@ const maxStates = 1 << 16
 
 // countValues reads the log once. Following each marker instead would read a wide transaction once for each of its keys.
 func (c keyCensus) countValues(ctx context.Context, inv *retention.Inventory, decrypt bool) error {
-	tables, err := tablePlaces(c.view)
+	tables, err := places.Tables(c.view)
 	if err != nil {
 		return err
 	}
@@ -157,7 +168,7 @@ func (c keyCensus) countValues(ctx context.Context, inv *retention.Inventory, de
 			continue
 		}
 		number, _ := retain.TableOf(u.Op)
-		nameValue(count, u, tables[number].name)
+		nameValue(count, u, tables[number].Name)
 	}
 	return nil
 }
@@ -168,7 +179,7 @@ func nameValue(count *retention.KeyCount, u retain.Use, table string) {
 	if table != "" {
 		addName(count, &count.Tables, table)
 	} else if kind := retain.KindOf(u.Op); kind == retain.KeyVersion || kind == retain.ObjectMeta {
-		addName(count, &count.Keys, keyText(u.Op.Key))
+		addName(count, &count.Keys, places.KeyText(u.Op.Key))
 	}
 }
 
@@ -205,7 +216,7 @@ func (c keyCensus) decrypt(u retain.Use) error {
 	if err != nil {
 		return err
 	}
-	stored, err := c.view.StoredValueOf(u.Op)
+	stored, err := c.view.StoredValueAt(u.Seq, u.Op)
 	if err != nil {
 		return err
 	}
@@ -220,7 +231,7 @@ func (c keyCensus) decrypt(u retain.Use) error {
 	if err != nil {
 		return fmt.Errorf("%w: data key %v: %w", base.ErrDamaged, id, err)
 	}
-	value, err := c.view.ValueOf(u.Op)
+	value, err := c.view.ValueAt(u.Seq, u.Op)
 	if err == nil {
 		_, err = value.WriteTo(io.Discard)
 	}
@@ -240,9 +251,26 @@ func (a *Admin) countErasedLater() (int, error) {
 	if _, restored, err := vaultdir.ReadRestored(l.Dir); err != nil || !restored && a.vault.View().Epoch() == 0 {
 		return 0, err
 	}
-	return l.DataKeys.CountMarked(func(id encryption.KeyID) (int, error) {
-		return a.countKeys(id.String(), retention.KeyErased, retention.KeyErasedLater)
+	later, _, err := a.countUnrecorded()
+	return later, err
+}
+
+// countUnrecorded counts the shred marks without a record: those whose record may be lost, and those that are damage.
+func (a *Admin) countUnrecorded() (later, missing int, err error) {
+	keys := a.vault.Ledger().DataKeys
+	all, err := keys.CountMarked(func(id encryption.KeyID) (int, error) {
+		losses := keys.Losses()
+		if unrecorded, err := losses.Unrecorded(id); err != nil || !unrecorded {
+			return 0, err
+		}
+		err := losses.JudgeMark(id)
+		if errors.Is(err, ledger.ErrForeignShred) {
+			missing++
+			return 1, nil
+		}
+		return 1, err
 	})
+	return all - missing, missing, err
 }
 
 // countKeys counts the keys with a prefix that are in a state, given what the keyring says of all of them.

@@ -2,13 +2,12 @@ package retentionadmin
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"slices"
-	"unicode/utf8"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -21,6 +20,9 @@ type plan struct {
 	listed uint64           // the newest record that lists a key of the subject
 	former []string         // the subject's other pseudonyms, and
 	lostAt uint64           // the write-off before which its pseudonym is unknown, or 0
+	tally  *places.Tally
+	// places counts the values under each data key, by its id.
+	places map[string]places.Counts
 	// written has the subject's keys and rows, each with the records of the versions that the report covers.
 	written map[spacedKey]map[uint64]bool
 	// explained has the records whose reasons it covers.
@@ -32,6 +34,7 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 	if p.state, err = a.read(); err != nil {
 		return nil, err
 	}
+	p.tally, p.places = places.NewTally(p.view), map[string]places.Counts{}
 	p.report = &retention.Report{DryRun: r.DryRun, Clock: p.clock(), Now: p.now, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}}
 	if r.Expired {
 		return p, p.addExpired(ctx, r.Class)
@@ -132,6 +135,7 @@ func (p *plan) add(b retain.DataKey, k retention.KeyReport) {
 // value whose class still keeps it.
 func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool) (k retention.KeyReport, complete bool, err error) {
 	k = retention.KeyReport{DataKey: b.ID.String(), Class: b.Class, Keys: []string{}}
+	var counts places.Counts
 	for u, err := range retain.Uses(p.view.Facts(), b) {
 		if err == nil {
 			err = ctx.Err()
@@ -151,24 +155,23 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 			p.noteWritten(u)
 		}
 		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Op.Size
-		if current, err := retain.IsCurrent(p.view.Facts(), u); err != nil {
+		if err := p.tally.AddTo(&counts, u); err != nil {
 			return k, false, err
-		} else if current {
-			k.Current++
 		}
 		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {
-			if key := keyText(u.Op.Key); !slices.Contains(k.Keys, key) {
+			if key := places.KeyText(u.Op.Key); !slices.Contains(k.Keys, key) {
 				k.Keys = append(k.Keys, key)
 			}
 		}
 	}
+	k.Current, p.places[k.DataKey] = counts.Current(), counts
 	return k, true, nil
 }
 
-// keyText returns a key as JSON can carry it.
-func keyText(key []byte) string {
-	if utf8.Valid(key) {
-		return string(key)
+// destroyed sums the places of the keys that the report has as shredded.
+func (p *plan) destroyed() (sum places.Counts) {
+	for _, k := range p.report.Shredded {
+		sum.Add(p.places[k.DataKey]...)
 	}
-	return "b64:" + base64.StdEncoding.EncodeToString(key)
+	return sum
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record"
 )
 
@@ -117,11 +118,11 @@ func (p *plan) whyReadable(u retain.Use) (string, error) {
 func valueName(op *record.Op) string {
 	switch retain.KindOf(op) {
 	case retain.KeyVersion:
-		return fmt.Sprintf("the key %q", keyText(op.Key))
+		return fmt.Sprintf("the key %q", places.KeyText(op.Key))
 	case retain.Reason:
 		return "the reason for a change of the subject's data"
 	case retain.Row:
-		return fmt.Sprintf("the row with the stored key %q", keyText(op.Key))
+		return fmt.Sprintf("the row with the stored key %q", places.KeyText(op.Key))
 	}
-	return fmt.Sprintf("the key %q of space %02x", keyText(op.Key), op.Space)
+	return fmt.Sprintf("the key %q of space %02x", places.KeyText(op.Key), op.Space)
 }

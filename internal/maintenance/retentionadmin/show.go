@@ -48,18 +48,17 @@ func (s *state) version(e ledger.Entry) (retention.Version, error) {
 	}
 	if p.DataKey != (encryption.KeyID{}) {
 		v.DataKey = p.DataKey.String()
-		if v.Erased, err = s.view.Ledger().DataKeys.Shredded(p.DataKey); err != nil || v.Erased != nil && v.Erased.Lost == "" {
-			return v, err
-		}
-		if v.Lost = v.Erased; v.Lost == nil {
-			if v.Lost, err = s.view.Ledger().DataKeys.Lost(p.DataKey); err != nil {
-				return v, err
-			}
-		}
 	}
-	if v.Erased, err = s.view.Disposed(u); err != nil || v.Erased != nil {
+	where, err := s.view.Locate(u)
+	if err != nil {
 		return v, err
 	}
+	v.State, v.Cause = where.State, where.Cause
+	if where.State == retention.Erased {
+		v.Erased = where.By
+		return v, nil
+	}
+	v.Lost = where.By
 	v.Rules = append(v.Rules, p.Rules...)
 	v.Kept = slices.ContainsFunc(p.Rules, func(r retention.Rule) bool { return r.Binds(s.now) })
 	v.Until = lastEnd(p.Rules)

@@ -64,6 +64,7 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Shredded = p.report.Shredded[:done]
 		}
 		p.report.Warnings = slices.Concat(p.report.Warnings, p.remaining(ctx, r.DataSubject), a.Warnings())
+		p.report.Places = p.destroyed()
 		p.report.Pending = a.pending(ctx, p.report)
 		return p.report, err
 	}

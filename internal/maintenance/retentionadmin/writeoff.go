@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/record/retention"
 )
 
@@ -191,7 +192,7 @@ func (w *writeOff) describe(ctx context.Context) error {
 }
 
 func (w *writeOff) describeValues(ctx context.Context, counts map[string]*retention.KeyCount, first, last uint64) error {
-	tables, err := tablePlaces(w.view)
+	tables, err := places.Tables(w.view)
 	if err != nil {
 		return err
 	}
@@ -207,7 +208,7 @@ func (w *writeOff) describeValues(ctx context.Context, counts map[string]*retent
 		}
 		number, _ := retain.TableOf(u.Op)
 		count.Values++
-		nameValue(count, u, tables[number].name)
+		nameValue(count, u, tables[number].Name)
 		value, err := w.reader.Protection(u)
 		if err != nil {
 			return err

@@ -351,26 +351,6 @@ func (s *Store) BlockOf(class string, id record.ID) (number uint64, offset int64
 	return number, offset, nil
 }
 
-// DisposedIn returns the block with a stub in which a class had an artifact last, unless the class still has a copy.
-// With chunks, the artifact is the list of a chunked value.
-func (s *Store) DisposedIn(class string, id record.ID, chunks bool) (block record.ID, is bool, err error) {
-	if !chunks {
-		number, _, err := s.BlockOf(class, id)
-		block, _, sealed := s.SealedOf(class, number)
-		if err != nil || !sealed || !s.HasStub(block) {
-			return block, false, err
-		}
-		copied, err := s.HasSmallCopy(class, id)
-		return block, err == nil && !copied, err
-	}
-	blocks, err := s.ChunkBlocksOf(class, id)
-	if len(blocks) == 0 {
-		return block, false, err
-	}
-	block = blocks[len(blocks)-1]
-	return block, s.HasStub(block), nil
-}
-
 // eachUnnamed visits the sealed blocks and the stubs whose blocks are not loaded.
 func (s *Store) eachUnnamed(visit func(id record.ID)) {
 	s.CheckNames(func(*Damage) {}, visit)

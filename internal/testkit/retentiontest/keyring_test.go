@@ -121,7 +121,7 @@ func TestRestoringTheKeyring(t *testing.T) {
 			}
 			r, err := f.Store.Check(t.Context(), "main", graven.CheckOptions{})
 			f.Must(err)
-			if name == "all lost" && (!strings.Contains(fmt.Sprint(r.Notes), "no keyring") || !warnsOf(f.Vault, "no keyring")) || r.Damaged() == (name == "all lost") {
+			if name == "all lost" && (!strings.Contains(fmt.Sprint(r.Findings), "no keyring") || !warnsOf(f.Vault, "no keyring")) || !r.Damaged() {
 				t.Errorf("check finds %v and notes %q; the warnings are %q", r.Findings, r.Notes, f.Vault.Warnings())
 			}
 			if _, err := f.Vault.Keyring().Backup(t.Context(), backup, "safe"); err == nil {

@@ -77,6 +77,7 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 	if len(r.Shred.Shredded)+len(r.Disposed) > 0 {
 		printCurrent(w, r.Current, r.DryRun)
 	}
+	printPlaces(w, r.Places)
 	printBlocks(w, "stays", r.Kept)
 	for _, text := range r.Shred.Pending {
 		field(w, "pending", "%s", text)
@@ -95,7 +96,7 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 	field(w, "result", "%s", strings.Join(parts, ", "))
 }
 
-// printCurrent says how many keys lose their present value.
+// printCurrent says how many rows and keys lose their present value.
 func printCurrent(w io.Writer, current uint64, dryRun bool) {
 	if dryRun {
 		field(w, "current", "%s would be destroyed", cli.CountOf(current, "current value"))

@@ -76,7 +76,15 @@ func printVersion(w io.Writer, v retention.Version, clock string) {
 	if v.Lost != nil {
 		field(w, "lost", "%v", v.Lost)
 	}
-	field(w, "kept", "%s", keptText(v, clock))
+	if v.State == retention.Evicted {
+		field(w, "evicted", "only the archive has the value")
+	}
+	if v.Cause != "" {
+		field(w, string(v.State), "%s", cli.OneLine(v.Cause))
+	}
+	if v.State != retention.Missing {
+		field(w, "kept", "%s", keptText(v, clock))
+	}
 	for _, r := range v.Rules {
 		field(w, string(r.Kind), "%s", r.Text)
 	}

@@ -103,6 +103,7 @@ func printReport(a *cli.App, r *retention.Report, request retention.ShredRequest
 			}
 			printCurrent(w, current, r.DryRun)
 		}
+		printPlaces(w, r.Places)
 		printKeys(w, "earlier", r.Earlier)
 		printKeys(w, "blocked", r.Blocked)
 		printKeys(w, "waiting", r.Waiting)

@@ -1,0 +1,196 @@
+package ledger
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vaultdir"
+	"graven/internal/format/retain"
+	"graven/internal/fsx"
+	"graven/record"
+	"graven/record/encryption"
+	"graven/record/retention"
+)
+
+// KeyLosses judges data keys that are gone although a log has no record of that. Reads, inventories and checks share it.
+// It is safe for concurrent use.
+type KeyLosses struct {
+	Log   retain.Log
+	Epoch uint64 // at the end of Log
+	Dir   fsx.Dir
+	Ring  *datakeys.Ring
+	Now   time.Time
+	// Writes says that this process alone adds to Log, Replica that a cluster does, and Signer that the signing key may
+	// be outside Dir.
+	Writes, Replica, Signer bool
+
+	mu    sync.Mutex
+	wrote *bool                       // the result of usedKeys
+	kept  map[encryption.KeyID]string // the results of keptBy
+}
+
+// Losses returns the judge for the newest view.
+func (k *DataKeys) Losses() *KeyLosses {
+	l, w := k.ledger, k.ledger.View()
+	now := l.Host.Now()
+	if last := k.losses.Load(); last != nil && last.Log.Next() == w.Size() && now.Sub(last.Now).Abs() < time.Second {
+		return last
+	}
+	j := &KeyLosses{
+		Log: w.Facts(), Epoch: w.epoch, Dir: l.Dir, Ring: k.Ring, Now: now,
+		Writes: l.ReadOnly == "" && l.owner.Standalone(), Replica: l.owner.Replica(), Signer: l.Options.Signer != nil,
+	}
+	k.losses.Store(j)
+	return j
+}
+
+// ErrForeignShred marks a data key that a shred mark has destroyed without the authority of this ledger.
+var ErrForeignShred = errors.New("no record of this ledger shreds it")
+
+// JudgeMark returns nil if the log accounts for the shred mark of a key, or if its record may be one that this copy has
+// lost or not received. Otherwise the key is missing, and the error matches [ErrForeignShred].
+func (j *KeyLosses) JudgeMark(id encryption.KeyID) error {
+	if unrecorded, err := j.Unrecorded(id); err != nil || !unrecorded {
+		return err
+	}
+	_, mark := j.Ring.Peek(id)
+	if mark == 0 || PublishedSince(j.Dir, j.Log.Next(), mark) {
+		return nil
+	}
+	rule, err := j.keptBy(id)
+	switch {
+	case err != nil:
+		return err
+	case rule != "":
+		rule = ", and " + rule
+	case j.mayLack(mark):
+		return nil
+	}
+	return fmt.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; run "graven keyring restore" with a backup `+
+		`that has the key, or "graven keyring write-off" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule)
+}
+
+// Unrecorded reports whether the log uses a key that is marked as shredded, and has neither its shred nor its write-off.
+func (j *KeyLosses) Unrecorded(id encryption.KeyID) (bool, error) {
+	_, marker, err := retain.MarkerOf(j.Log, id)
+	if err != nil || !marker.Live {
+		return false, err
+	}
+	_, loss, err := retain.WrittenOff(j.Log, id)
+	return loss != retention.LostShred, err
+}
+
+// mayLack reports whether the vault may have had a record with some number that is not in the log.
+func (j *KeyLosses) mayLack(seq uint64) bool {
+	switch {
+	case j.Epoch > 0:
+		return true
+	case seq < j.Log.Next(), j.Writes:
+		return false
+	}
+	closedAt, clean := vaultdir.ReadClean(j.Dir)
+	return !clean || closedAt != j.Log.Next() || j.Replica || j.isMirror() || !j.isWritersFolder()
+}
+
+// keptBy returns a rule that keeps a value under a key, or "".
+func (j *KeyLosses) keptBy(id encryption.KeyID) (string, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if rule, known := j.kept[id]; known {
+		return rule, nil
+	}
+	key, _, err := retain.MarkerOf(j.Log, id)
+	if err != nil {
+		return "", err
+	}
+	classes, err := retain.ReadClasses(j.Log)
+	if err != nil {
+		return "", err
+	}
+	reader, err := retain.NewReader(j.Log, classes)
+	if err != nil {
+		return "", err
+	}
+	rules, err := reader.Obstacles(key, 0, j.Now)
+	if err != nil {
+		return "", err
+	}
+	if j.kept == nil {
+		j.kept = map[encryption.KeyID]string{}
+	}
+	j.kept[id] = append(rules, retention.Rule{})[0].Text
+	return j.kept[id], nil
+}
+
+// ExpectsKeys reports whether a data key that this copy cannot get is missing. It is not in a mirror, or in another copy
+// that never had the keyring.
+func (j *KeyLosses) ExpectsKeys() (bool, error) {
+	if j.isMirror() {
+		return false, nil
+	}
+	if hasKeyring, err := j.Dir.Exists(datakeys.Folder + "/master"); err != nil || hasKeyring {
+		return hasKeyring, err
+	}
+	if files, err := j.Ring.Batches(); err != nil || len(files) > 0 {
+		return true, err
+	}
+	if !j.Writes && !j.Replica && !j.isWritersFolder() {
+		return false, nil
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.wrote == nil {
+		wrote, err := j.usedKeys()
+		if err != nil {
+			return false, err
+		}
+		j.wrote = &wrote
+	}
+	return *j.wrote, nil
+}
+
+func (j *KeyLosses) isMirror() bool {
+	source, _ := vaultdir.ReadMirror(j.Dir) // a startup reports a mark that cannot be read
+	return source != ""
+}
+
+// isWritersFolder tells the vault from a backup, an unadopted restore, and a copy without secrets.
+func (j *KeyLosses) isWritersFolder() bool {
+	has := func(name string) bool {
+		_, err := j.Dir.Stat(name)
+		return err == nil
+	}
+	wal, _ := j.Dir.ReadDir("wal")
+	signs := j.Signer || has(vaultdir.LogKey)
+	return signs && len(wal) > 0 && !has(vaultdir.RestoredFile)
+}
+
+// usedKeys reports whether the vault has used a keyring since its last adoption.
+func (j *KeyLosses) usedKeys() (bool, error) {
+	if j.Epoch == 0 {
+		return true, nil
+	}
+	var last uint64
+	for f, err := range j.Log.Facts(retain.MarkerPrefix) {
+		if err != nil {
+			return false, err
+		}
+		if f.Live {
+			last = max(last, f.Seq)
+		}
+	}
+	for seq := last; seq < j.Log.Next(); seq++ {
+		line, err := j.Log.Line(seq)
+		if err != nil {
+			return false, err
+		}
+		if rec, err := record.Parse(line); err == nil && rec.Kind == record.KindCommit {
+			return rec.Body.(*record.Commit).Epoch == j.Epoch, nil
+		}
+	}
+	return false, nil
+}

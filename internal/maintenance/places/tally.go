@@ -1,0 +1,134 @@
+package places
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/events"
+	"graven/record/retention"
+)
+
+// Counts has at most one count for each place, sorted by kind and name. The zero value is empty.
+type Counts []retention.PlaceCount
+
+// Add adds counts, except those without a place.
+func (c *Counts) Add(more ...retention.PlaceCount) {
+	for _, m := range more {
+		if m.Kind == "" {
+			continue
+		}
+		i, listed := slices.BinarySearchFunc(*c, m, func(a, b retention.PlaceCount) int {
+			return cmp.Or(strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
+		})
+		if !listed {
+			*c = slices.Insert(*c, i, m)
+			continue
+		}
+		sum := &(*c)[i]
+		sum.Values += m.Values
+		sum.Current += m.Current
+		sum.Events += m.Events
+		sum.Uncounted += m.Uncounted
+	}
+}
+
+// Current sums the current rows and values.
+func (c *Counts) Current() (n uint64) {
+	for _, place := range *c {
+		n += place.Current
+	}
+	return n
+}
+
+// Tally counts values that are about to be destroyed. It is for one goroutine.
+type Tally struct {
+	view  *ledger.View
+	names *Namer
+	live  map[int64]bool // the numbers under which tables have their current rows; nil until a row is counted
+	sum   Counts
+}
+
+// NewTally returns an empty tally. It reads the definitions of tables only when it meets a row.
+func NewTally(w *ledger.View) *Tally {
+	return &Tally{view: w, names: &Namer{places: map[Place]bool{}, named: map[string]int{}}}
+}
+
+// Add counts a value in [Tally.Counts].
+func (t *Tally) Add(u retain.Use) error { return t.AddTo(&t.sum, u) }
+
+// Counts returns what [Tally.Add] has counted.
+func (t *Tally) Counts() []retention.PlaceCount { return t.sum }
+
+// AddTo counts a value for one step of a plan, unless a disposal has erased it already.
+func (t *Tally) AddTo(step *Counts, u retain.Use) error {
+	if by, err := t.view.Disposed(u); err != nil || by != nil {
+		return err
+	}
+	current, err := t.isCurrent(u)
+	if err != nil {
+		return err
+	}
+	at, count := t.names.Of(u.Op), retention.PlaceCount{Values: 1}
+	if current {
+		count.Current = 1
+	}
+	if batch, err := events.ParseBatch(u.Op.Key, u.Op.Type); err == nil && at.Kind == "prefix" {
+		at = Place{"stream", batch.Stream}
+		if count.Events, err = t.countEvents(u); err != nil { // what cannot be read can still be destroyed
+			count.Uncounted = 1
+		}
+	}
+	at = t.names.Bounded(at)
+	count.Kind, count.Name = at.Kind, at.Name
+	step.Add(count)
+	return nil
+}
+
+func (t *Tally) isCurrent(u retain.Use) (bool, error) {
+	number, isRow := retain.TableOf(u.Op)
+	if !isRow {
+		return retain.IsCurrent(t.view.Facts(), u)
+	}
+	if t.live == nil {
+		if err := t.readTables(); err != nil {
+			return false, err
+		}
+	}
+	e, err := t.view.In(record.SpaceSQL).Get(u.Op.Key)
+	if errors.Is(err, base.ErrNotFound) {
+		return false, nil
+	}
+	return t.live[number] && e.Seq == u.Seq, err
+}
+
+func (t *Tally) readTables() (err error) {
+	if t.names.tables, err = Tables(t.view); err != nil {
+		return err
+	}
+	tables, err := LiveTables(t.view)
+	t.live = map[int64]bool{}
+	for _, d := range tables {
+		t.live[d.Number] = true
+	}
+	return err
+}
+
+// countEvents counts the lines of a batch.
+func (t *Tally) countEvents(u retain.Use) (uint64, error) {
+	value, err := t.view.ValueAt(u.Seq, u.Op)
+	if err != nil {
+		return 0, err
+	}
+	text, err := value.Bytes()
+	if err != nil {
+		return 0, err
+	}
+	return uint64(bytes.Count(text, []byte("\n"))), nil
+}
