@@ -4,15 +4,16 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
 	"graven/internal/storage/block"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/retention"
 )
 
@@ -27,6 +28,11 @@ type survey struct {
 	blocks    []*surveyed // in the order of the log
 	byPlace   map[place]*surveyed
 	kept      []retention.BlockReport
+	noteSize  uint64
+	objects   []*hiding // in the order of their keys
+	tally     *places.Tally
+	assumed   map[encryption.KeyID]bool // as in [run]
+	deletable map[int64]bool            // see deletableTables; nil unless a dry run assumes a shred
 }
 
 // place names a numbered block, or the block of a chunked value by its list.
@@ -48,9 +54,10 @@ type surveyed struct {
 	// is not that of the block.
 	selected bool
 	bound    string
-	clear    bool   // some of its values are not encrypted
-	pruned   bool   // some of its values are free only by pruning
-	current  uint64 // how many are the present values of their keys, and not shredded
+	clear    bool            // some of its values are not encrypted
+	pruned   []record.ID     // its values that are free only by pruning, and small enough to be facts
+	places   places.Counts   // of the values that go with it, and are not shredded
+	shown    []*shownVersion // that must be hidden before it goes
 }
 
 func (b *surveyed) free() bool {
@@ -61,17 +68,21 @@ func (b *surveyed) free() bool {
 func (d *run) begin() (*survey, error) {
 	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}, kept: []retention.BlockReport{}}
 	note, _ := retain.Note{Reason: d.request.Reason}.Encode() // the commit reports a bad reason
-	s.note = record.IDOf(note)
+	s.note, s.noteSize, s.tally = record.IDOf(note), uint64(len(note)), places.NewTally(s.view)
 	facts, err := s.view.Retention()
 	if err != nil {
 		return nil, err
 	}
-	reader, err := retain.NewReader(s.view.Facts(), facts.Classes)
+	reader, err := retain.NewReader(beforeSeal{s.view.Facts().(retain.VaultLog)}, facts.Classes)
 	if err != nil {
 		return nil, err
 	}
 	if s.now, err = reader.Now(d.vault.Clock().Trusted()); err != nil {
 		return nil, err
+	}
+	s.assumed = map[encryption.KeyID]bool{}
+	for _, id := range d.assumed {
+		s.assumed[id] = true
 	}
 	s.appraiser, s.classes = reader.Appraiser(s.now, d.assumed...), facts.Classes
 	return s, nil
@@ -88,7 +99,15 @@ func (d *run) survey(ctx context.Context) (*survey, error) {
 		classes = map[string]bool{l.Genesis.Class: s.classes.EverBound()} // its blocks can have bound values of any class
 		classes[d.request.Class] = true
 	}
-	if err := s.addRecords(ctx, classes); err != nil {
+	if len(d.assumed) > 0 {
+		if s.deletable, err = deletableTables(s.view); err != nil {
+			return nil, err
+		}
+	}
+	if err := s.addObjects(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.addRecords(ctx, s.view, 0, classes); err != nil {
 		return nil, err
 	}
 	for u, err := range retain.Values(log, l.Genesis.Class, classes, 1, s.view.Seq()) {
@@ -100,6 +119,9 @@ func (d *run) survey(ctx context.Context) (*survey, error) {
 		}
 	}
 	slices.SortStableFunc(s.blocks, func(a, b *surveyed) int { return cmp.Compare(a.From, b.From) })
+	if len(d.assumed) > 0 {
+		return s, s.foreseeShred()
+	}
 	return s, nil
 }
 
@@ -115,12 +137,15 @@ func (s *survey) at(p place) *surveyed {
 	return b
 }
 
-// addRecords adds the sealed blocks.
-func (s *survey) addRecords(ctx context.Context, classes map[string]bool) error {
+// addRecords adds the blocks that a view has sealed after a record.
+func (s *survey) addRecords(ctx context.Context, w *ledger.View, after uint64, classes map[string]bool) error {
 	l := s.view.Ledger()
-	for seq, err := range s.view.OfKind(record.KindBlock) {
+	for seq, err := range w.OfKind(record.KindBlock) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
+		}
+		if seq <= after {
+			continue
 		}
 		rec, _, err := l.RecordAt(seq)
 		if err != nil {
@@ -130,7 +155,7 @@ func (s *survey) addRecords(ctx context.Context, classes map[string]bool) error 
 		if !is || sealed.Class == record.ClassLog || block.IsSmallCopy(*sealed) || classes != nil && !classes[sealed.Class] {
 			continue
 		}
-		disposal, err := s.view.DisposalOf(sealed.ID)
+		disposal, err := w.DisposalOf(sealed.ID)
 		if err != nil {
 			return err
 		}
@@ -179,13 +204,17 @@ func (s *survey) addValue(u retain.Use) error {
 		standing.Expired = !slices.ContainsFunc(standing.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
 	}
 	if standing.Pruned && !standing.Shredded { // it needs no closed class
-		b.pruned, standing.Expired = true, false
+		standing.Expired = false
+		if u.Op.Size <= retain.MaxFact && offset >= b.next {
+			b.pruned = append(b.pruned, u.Op.Value)
+		}
+		if v := s.shownAs(u); v != nil {
+			b.shown = append(b.shown, v)
+		}
 	}
-	if (standing.Pruned || standing.Free()) && !standing.Shredded { // a version that S3 has deleted can still be the newest
-		if current, err := retain.IsCurrent(s.view.Facts(), u); err != nil {
+	if standing.Free() && !standing.Shredded {
+		if err := s.tally.AddTo(&b.places, u); err != nil {
 			return err
-		} else if current {
-			b.current++
 		}
 	}
 	due := standing.Shredded || standing.Expired || standing.Pruned
@@ -210,89 +239,13 @@ func (s *survey) addValue(u retain.Use) error {
 	if b.shared || retain.IsUsers(u.Op) {
 		return nil
 	}
+	if table, _ := retain.TableOf(u.Op); s.deletable[table] && s.assumed[standing.DataKey] {
+		return nil
+	}
 	e, err := s.view.In(u.Op.Space).Get(u.Op.Key)
 	if errors.Is(err, base.ErrNotFound) {
 		return nil
 	}
 	b.shared = e.Live && e.Seq == u.Seq
 	return err
-}
-
-// toSeal returns the classes in which an open block could be disposed of.
-func (s *survey) toSeal() (classes []string) {
-	for _, b := range s.blocks {
-		if b.free() && b.Record == 0 && !slices.Contains(classes, b.report.Class) {
-			classes = append(classes, b.report.Class)
-		}
-	}
-	return classes
-}
-
-// sort returns the blocks that can be disposed of, and notes why others stay. A dry run counts open blocks in; otherwise
-// unsealed is the reason for which they stay.
-func (s *survey) sort(dryRun bool, unsealed string) (free []*surveyed, err error) {
-	var sealed []*surveyed
-	var targets []retain.Target
-	for _, b := range s.blocks {
-		switch r := &b.report; {
-		case b.gone || !b.selected || r.Due == 0:
-		case b.held:
-			s.keep(b, retention.KeptHeld, retain.Retained("one of its values", r.Rules).Text)
-		case b.bound != "":
-			s.keep(b, retention.KeptOpen, fmt.Sprintf("its expired values of class %q are not encrypted, and were written in records of the default class %q, which cannot be closed", b.bound, r.Class))
-		case b.open:
-			s.keep(b, retention.KeptOpen, fmt.Sprintf("its values are not encrypted, and class %q is not closed", r.Class))
-		case b.shared && r.Values == 1:
-			s.keep(b, retention.KeptShared, "another version with the same bytes or the same data key is still in use or under retention")
-		case b.shared:
-			s.keep(b, retention.KeptShared, "it also holds values that are still in use or under retention")
-		case b.Record == 0 && dryRun:
-			free = append(free, b)
-		case b.Record == 0:
-			s.keep(b, retention.KeptBusy, unsealed)
-		default:
-			st, err := s.view.Ledger().Blocks.StubOf(b.Block)
-			if err != nil {
-				return nil, s.view.Ledger().Damaged(err)
-			}
-			if b.pruned && s.couldHoldFact(b, st.Entries) {
-				s.keep(b, retention.KeptShared, "one of its values has bytes that the vault's own records may need")
-				continue
-			}
-			b.Table = st.Table
-			sealed, targets = append(sealed, b), append(targets, b.Target)
-		}
-	}
-	refusals, err := s.appraiser.Refusals(targets, s.view.Ledger().Genesis.Class)
-	for i, refusal := range refusals {
-		if b := sealed[i]; refusal == nil {
-			free = append(free, b)
-		} else {
-			b.report.Rules = refusal.Rules
-			s.keep(b, retention.KeptShared, refusal.Text)
-		}
-	}
-	return free, err
-}
-
-// couldHoldFact reports whether a block has a value that a later fact may repeat; see [retain.CouldBeFact]. It cannot tell
-// of a block that is evicted or damaged, except for the note of this disposal.
-func (s *survey) couldHoldFact(b *surveyed, entries []block.Entry) bool {
-	l := s.view.Ledger()
-	return b.Block.Number != nil && b.Block.Class == l.Genesis.Class && slices.ContainsFunc(entries, func(e block.Entry) bool {
-		ref, found, _ := l.Blocks.Lookup(b.Block.Class, e.ID)
-		if e.ID == s.note || e.Size == 0 || !found || e.Size > retain.MaxFact {
-			return e.ID == s.note || e.Size == 0
-		}
-		if start, _ := l.Blocks.ReadPart(ref, 0, len(retain.FactStart)); string(start) != retain.FactStart {
-			return false
-		}
-		value, err := l.Blocks.Read(ref, e.ID)
-		return err == nil && retain.CouldBeFact(value)
-	})
-}
-
-func (s *survey) keep(b *surveyed, because retention.KeptBecause, text string) {
-	b.report.Because, b.report.Text = because, text
-	s.kept = append(s.kept, b.report)
 }

@@ -1,0 +1,92 @@
+package disposal
+
+import (
+	"fmt"
+	"slices"
+
+	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// sort returns the blocks that can be disposed of, open ones included, and notes why others stay.
+func (s *survey) sort() ([]*surveyed, error) {
+	var free []*surveyed
+	for _, b := range s.blocks {
+		switch r := &b.report; {
+		case b.gone || !b.selected || r.Due == 0:
+		case b.held:
+			s.keep(b, retention.KeptHeld, retain.Retained("one of its values", r.Rules).Text)
+		case b.bound != "":
+			s.keep(b, retention.KeptOpen, fmt.Sprintf("its expired values of class %q are not encrypted, and were written in records of the default class %q, which cannot be closed", b.bound, r.Class))
+		case b.open:
+			s.keep(b, retention.KeptOpen, fmt.Sprintf("its values are not encrypted, and class %q is not closed", r.Class))
+		case b.shared && r.Values == 1:
+			s.keep(b, retention.KeptShared, "another version with the same bytes or the same data key is still in use or under retention")
+		case b.shared:
+			s.keep(b, retention.KeptShared, "it also holds values that are still in use or under retention")
+		case s.couldHoldFact(b):
+			s.keep(b, retention.KeptShared, "one of its values has bytes that the vault's own records may need")
+		default:
+			if err := s.complete(b); err != nil {
+				return nil, err
+			}
+			free = append(free, b)
+		}
+	}
+	return s.allowed(free, s.keep)
+}
+
+// complete gives a block what the rule needs besides its values.
+func (s *survey) complete(b *surveyed) error {
+	if b.Record == 0 {
+		b.Block = record.Block{Class: b.report.Class, Number: b.report.Number, Count: b.report.Values}
+		return nil
+	}
+	st, err := s.view.Ledger().Blocks.StubOf(b.Block)
+	if err != nil {
+		return s.view.Ledger().Damaged(err)
+	}
+	b.Table = st.Table
+	return nil
+}
+
+// allowed returns the blocks that the rule lets go, and passes the others to keep.
+func (s *survey) allowed(blocks []*surveyed, keep func(*surveyed, retention.KeptBecause, string)) (free []*surveyed, err error) {
+	targets := make([]retain.Target, len(blocks))
+	for i, b := range blocks {
+		targets[i] = b.Target
+	}
+	refusals, err := s.appraiser.Refusals(targets, s.view.Ledger().Genesis.Class)
+	for i, refusal := range refusals {
+		if b := blocks[i]; refusal == nil {
+			free = append(free, b)
+		} else {
+			b.report.Rules = refusal.Rules
+			keep(b, retention.KeptShared, refusal.Text)
+		}
+	}
+	return free, err
+}
+
+// couldHoldFact reports whether a block has a value that a later fact may repeat; see [retain.CouldBeFact]. It cannot tell
+// of a block that is evicted or damaged, except for the note of this disposal.
+func (s *survey) couldHoldFact(b *surveyed) bool {
+	l := s.view.Ledger()
+	return b.report.Number != nil && b.report.Class == l.Genesis.Class && slices.ContainsFunc(b.pruned, func(id record.ID) bool {
+		ref, found, _ := l.Blocks.Lookup(b.report.Class, id)
+		if id == s.note || !found || ref.Size() == 0 {
+			return id == s.note || found
+		}
+		if start, _ := l.Blocks.ReadPart(ref, 0, len(retain.FactStart)); string(start) != retain.FactStart {
+			return false
+		}
+		value, err := l.Blocks.Read(ref, id)
+		return err == nil && retain.CouldBeFact(value)
+	})
+}
+
+func (s *survey) keep(b *surveyed, because retention.KeptBecause, text string) {
+	b.report.Because, b.report.Text = because, text
+	s.kept = append(s.kept, b.report)
+}
