@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88, 0}
 }
 
 type ListVaultsRequest struct {
@@ -5335,7 +5335,9 @@ type RetainedVersion struct {
 	Until         *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=until,proto3" json:"until,omitempty"`                    // when its last period ends, if that is known
 	Rules         []*RetentionRule       `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`
 	Erased        *Erased                `protobuf:"bytes,10,opt,name=erased,proto3" json:"erased,omitempty"`
-	Lost          *Erased                `protobuf:"bytes,11,opt,name=lost,proto3" json:"lost,omitempty"` // set while the data key is written off and missing
+	Lost          *Erased                `protobuf:"bytes,11,opt,name=lost,proto3" json:"lost,omitempty"`   // set while the data key is written off and missing
+	State         string                 `protobuf:"bytes,12,opt,name=state,proto3" json:"state,omitempty"` // readable, evicted, erased, writtenOff, missing or unchecked
+	Cause         string                 `protobuf:"bytes,13,opt,name=cause,proto3" json:"cause,omitempty"` // why it is missing or unchecked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5445,6 +5447,20 @@ func (x *RetainedVersion) GetLost() *Erased {
 		return x.Lost
 	}
 	return nil
+}
+
+func (x *RetainedVersion) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *RetainedVersion) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
 }
 
 // RetentionRule is one reason to keep a value.
@@ -6168,6 +6184,7 @@ type ShredReport struct {
 	Earlier       []*DataKeyReport       `protobuf:"bytes,8,rep,name=earlier,proto3" json:"earlier,omitempty"` // an earlier request destroyed them
 	Pending       []string               `protobuf:"bytes,9,rep,name=pending,proto3" json:"pending,omitempty"` // where a destroyed key may still exist, and what to do
 	Warnings      []string               `protobuf:"bytes,10,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"` // of the values under the shredded keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6272,6 +6289,98 @@ func (x *ShredReport) GetWarnings() []string {
 	return nil
 }
 
+func (x *ShredReport) GetPlaces() []*PlaceCount {
+	if x != nil {
+		return x.Places
+	}
+	return nil
+}
+
+// PlaceCount counts the values of one table, stream or prefix that a plan destroys.
+type PlaceCount struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"` // such as table, dropped table, stream, prefix, appended or companions
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Values        uint64                 `protobuf:"varint,3,opt,name=values,proto3" json:"values,omitempty"`       // versions; in a stream, batches of events
+	Current       uint64                 `protobuf:"varint,4,opt,name=current,proto3" json:"current,omitempty"`     // how many of them are current rows, or the present values of their keys
+	Events        uint64                 `protobuf:"varint,5,opt,name=events,proto3" json:"events,omitempty"`       // in a stream's batches
+	Uncounted     uint64                 `protobuf:"varint,6,opt,name=uncounted,proto3" json:"uncounted,omitempty"` // batches whose events could not be read
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PlaceCount) Reset() {
+	*x = PlaceCount{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PlaceCount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PlaceCount) ProtoMessage() {}
+
+func (x *PlaceCount) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PlaceCount.ProtoReflect.Descriptor instead.
+func (*PlaceCount) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *PlaceCount) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *PlaceCount) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *PlaceCount) GetValues() uint64 {
+	if x != nil {
+		return x.Values
+	}
+	return 0
+}
+
+func (x *PlaceCount) GetCurrent() uint64 {
+	if x != nil {
+		return x.Current
+	}
+	return 0
+}
+
+func (x *PlaceCount) GetEvents() uint64 {
+	if x != nil {
+		return x.Events
+	}
+	return 0
+}
+
+func (x *PlaceCount) GetUncounted() uint64 {
+	if x != nil {
+		return x.Uncounted
+	}
+	return 0
+}
+
 // DataKeyReport describes one data key and its values.
 type DataKeyReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6282,14 +6391,14 @@ type DataKeyReport struct {
 	Keys          []string               `protobuf:"bytes,5,rep,name=keys,proto3" json:"keys,omitempty"`        // of its newest values, at most 100
 	Rules         []*RetentionRule       `protobuf:"bytes,6,rep,name=rules,proto3" json:"rules,omitempty"`      // what blocks it
 	Seq           uint64                 `protobuf:"varint,7,opt,name=seq,proto3" json:"seq,omitempty"`         // the record that shredded it
-	Current       uint64                 `protobuf:"varint,8,opt,name=current,proto3" json:"current,omitempty"` // how many of the values are the present ones of their keys
+	Current       uint64                 `protobuf:"varint,8,opt,name=current,proto3" json:"current,omitempty"` // how many of the values are current rows, or the present ones of their keys
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6301,7 +6410,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6314,7 +6423,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -6383,7 +6492,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6395,7 +6504,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6408,7 +6517,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -6442,7 +6551,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6454,7 +6563,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6467,7 +6576,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -6502,7 +6611,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6514,7 +6623,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6527,7 +6636,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -6547,7 +6656,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6559,7 +6668,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6572,7 +6681,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -6595,7 +6704,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6607,7 +6716,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6620,7 +6729,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -6663,14 +6772,16 @@ type DisposeReport struct {
 	Freed         uint64                 `protobuf:"varint,7,opt,name=freed,proto3" json:"freed,omitempty"` // bytes of values
 	Pending       []*PendingFile         `protobuf:"bytes,8,rep,name=pending,proto3" json:"pending,omitempty"`
 	Expired       uint64                 `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`  // versions and delete markers that pruning removes from S3's listings
-	Current       uint64                 `protobuf:"varint,10,opt,name=current,proto3" json:"current,omitempty"` // present values of keys that the shred and the disposal destroy
+	Current       uint64                 `protobuf:"varint,10,opt,name=current,proto3" json:"current,omitempty"` // current rows and values of keys that the shred and the disposal destroy
+	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`    // of all that the shred and the disposal destroy
+	Deleted       uint64                 `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"` // current S3 objects that a lifecycle rule gives a delete marker
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6682,7 +6793,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6695,7 +6806,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -6768,6 +6879,20 @@ func (x *DisposeReport) GetCurrent() uint64 {
 	return 0
 }
 
+func (x *DisposeReport) GetPlaces() []*PlaceCount {
+	if x != nil {
+		return x.Places
+	}
+	return nil
+}
+
+func (x *DisposeReport) GetDeleted() uint64 {
+	if x != nil {
+		return x.Deleted
+	}
+	return 0
+}
+
 // BlockReport describes one block.
 type BlockReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6781,13 +6906,14 @@ type BlockReport struct {
 	Because       string                 `protobuf:"bytes,8,opt,name=because,proto3" json:"because,omitempty"` // why it stays: shared, held, not-closed or unsealed
 	Text          string                 `protobuf:"bytes,9,opt,name=text,proto3" json:"text,omitempty"`       // the same in a sentence
 	Rules         []*RetentionRule       `protobuf:"bytes,10,rep,name=rules,proto3" json:"rules,omitempty"`
+	Moved         uint64                 `protobuf:"varint,11,opt,name=moved,proto3" json:"moved,omitempty"` // how many of the values survive the block, as copies
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6799,7 +6925,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6812,7 +6938,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -6885,6 +7011,13 @@ func (x *BlockReport) GetRules() []*RetentionRule {
 	return nil
 }
 
+func (x *BlockReport) GetMoved() uint64 {
+	if x != nil {
+		return x.Moved
+	}
+	return 0
+}
+
 // PendingFile is a file of a disposed block that could not be removed.
 type PendingFile struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6897,7 +7030,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6909,7 +7042,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6922,7 +7055,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -6962,7 +7095,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6974,7 +7107,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6987,7 +7120,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Safeguards) GetBackup() *KnownBackup {
@@ -7044,7 +7177,7 @@ type KnownBackup struct {
 
 func (x *KnownBackup) Reset() {
 	*x = KnownBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7056,7 +7189,7 @@ func (x *KnownBackup) String() string {
 func (*KnownBackup) ProtoMessage() {}
 
 func (x *KnownBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7069,7 +7202,7 @@ func (x *KnownBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownBackup.ProtoReflect.Descriptor instead.
 func (*KnownBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *KnownBackup) GetKind() string {
@@ -7108,7 +7241,7 @@ type Attester struct {
 
 func (x *Attester) Reset() {
 	*x = Attester{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7120,7 +7253,7 @@ func (x *Attester) String() string {
 func (*Attester) ProtoMessage() {}
 
 func (x *Attester) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7133,7 +7266,7 @@ func (x *Attester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attester.ProtoReflect.Descriptor instead.
 func (*Attester) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Attester) GetKind() string {
@@ -7190,7 +7323,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7202,7 +7335,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7215,7 +7348,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Lack) GetKind() string {
@@ -7648,7 +7781,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x03 \x01(\fR\x05key64\"O\n" +
 	"\x15ShowRetentionResponse\x126\n" +
-	"\bversions\x18\x01 \x03(\v2\x1a.graven.v1.RetainedVersionR\bversions\"\xfe\x02\n" +
+	"\bversions\x18\x01 \x03(\v2\x1a.graven.v1.RetainedVersionR\bversions\"\xaa\x03\n" +
 	"\x0fRetainedVersion\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\f\n" +
 	"\x01n\x18\x02 \x01(\x04R\x01n\x124\n" +
@@ -7661,7 +7794,9 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05rules\x18\t \x03(\v2\x18.graven.v1.RetentionRuleR\x05rules\x12)\n" +
 	"\x06erased\x18\n" +
 	" \x01(\v2\x11.graven.v1.ErasedR\x06erased\x12%\n" +
-	"\x04lost\x18\v \x01(\v2\x11.graven.v1.ErasedR\x04lost\"\xcf\x01\n" +
+	"\x04lost\x18\v \x01(\v2\x11.graven.v1.ErasedR\x04lost\x12\x14\n" +
+	"\x05state\x18\f \x01(\tR\x05state\x12\x14\n" +
+	"\x05cause\x18\r \x01(\tR\x05cause\"\xcf\x01\n" +
 	"\rRetentionRule\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
@@ -7716,7 +7851,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05class\x18\x04 \x01(\tR\x05class\x12\x18\n" +
 	"\apartial\x18\x05 \x01(\bR\apartial\x12\x17\n" +
 	"\adry_run\x18\x06 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06reason\x18\a \x01(\tR\x06reason\"\x90\x03\n" +
+	"\x06reason\x18\a \x01(\tR\x06reason\"\xbf\x03\n" +
 	"\vShredReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x1c\n" +
 	"\tpseudonym\x18\x02 \x01(\tR\tpseudonym\x12\x14\n" +
@@ -7728,7 +7863,16 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\aearlier\x18\b \x03(\v2\x18.graven.v1.DataKeyReportR\aearlier\x12\x18\n" +
 	"\apending\x18\t \x03(\tR\apending\x12\x1a\n" +
 	"\bwarnings\x18\n" +
-	" \x03(\tR\bwarnings\"\xde\x01\n" +
+	" \x03(\tR\bwarnings\x12-\n" +
+	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\"\x9c\x01\n" +
+	"\n" +
+	"PlaceCount\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06values\x18\x03 \x01(\x04R\x06values\x12\x18\n" +
+	"\acurrent\x18\x04 \x01(\x04R\acurrent\x12\x16\n" +
+	"\x06events\x18\x05 \x01(\x04R\x06events\x12\x1c\n" +
+	"\tuncounted\x18\x06 \x01(\x04R\tuncounted\"\xde\x01\n" +
 	"\rDataKeyReport\x12\x19\n" +
 	"\bdata_key\x18\x01 \x01(\tR\adataKey\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x16\n" +
@@ -7758,7 +7902,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf6\x02\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xbf\x03\n" +
 	"\rDisposeReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05clock\x18\x02 \x01(\tR\x05clock\x12,\n" +
@@ -7770,7 +7914,9 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\apending\x18\b \x03(\v2\x16.graven.v1.PendingFileR\apending\x12\x18\n" +
 	"\aexpired\x18\t \x01(\x04R\aexpired\x12\x18\n" +
 	"\acurrent\x18\n" +
-	" \x01(\x04R\acurrent\"\x91\x02\n" +
+	" \x01(\x04R\acurrent\x12-\n" +
+	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\x12\x18\n" +
+	"\adeleted\x18\f \x01(\x04R\adeleted\"\xa7\x02\n" +
 	"\vBlockReport\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\tR\x05block\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x1b\n" +
@@ -7782,7 +7928,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\abecause\x18\b \x01(\tR\abecause\x12\x12\n" +
 	"\x04text\x18\t \x01(\tR\x04text\x12.\n" +
 	"\x05rules\x18\n" +
-	" \x03(\v2\x18.graven.v1.RetentionRuleR\x05rulesB\t\n" +
+	" \x03(\v2\x18.graven.v1.RetentionRuleR\x05rules\x12\x14\n" +
+	"\x05moved\x18\v \x01(\x04R\x05movedB\t\n" +
 	"\a_number\"S\n" +
 	"\vPendingFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1c\n" +
@@ -7861,7 +8008,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 96)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -7947,27 +8094,28 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*Hold)(nil),                           // 81: graven.v1.Hold
 	(*ShredRequest)(nil),                   // 82: graven.v1.ShredRequest
 	(*ShredReport)(nil),                    // 83: graven.v1.ShredReport
-	(*DataKeyReport)(nil),                  // 84: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 85: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 86: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 87: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 88: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 89: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 90: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 91: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 92: graven.v1.PendingFile
-	(*Safeguards)(nil),                     // 93: graven.v1.Safeguards
-	(*KnownBackup)(nil),                    // 94: graven.v1.KnownBackup
-	(*Attester)(nil),                       // 95: graven.v1.Attester
-	(*Lack)(nil),                           // 96: graven.v1.Lack
-	(*timestamppb.Timestamp)(nil),          // 97: google.protobuf.Timestamp
+	(*PlaceCount)(nil),                     // 84: graven.v1.PlaceCount
+	(*DataKeyReport)(nil),                  // 85: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 86: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 87: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 88: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 89: graven.v1.HealthCheckResponse
+	(*DisposeRequest)(nil),                 // 90: graven.v1.DisposeRequest
+	(*DisposeReport)(nil),                  // 91: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 92: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 93: graven.v1.PendingFile
+	(*Safeguards)(nil),                     // 94: graven.v1.Safeguards
+	(*KnownBackup)(nil),                    // 95: graven.v1.KnownBackup
+	(*Attester)(nil),                       // 96: graven.v1.Attester
+	(*Lack)(nil),                           // 97: graven.v1.Lack
+	(*timestamppb.Timestamp)(nil),          // 98: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
 	13,  // 3: graven.v1.CommitStreamResponse.conflict:type_name -> graven.v1.Conflict
-	86,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
+	87,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
 	7,   // 5: graven.v1.Op.put:type_name -> graven.v1.Put
 	8,   // 6: graven.v1.Op.delete:type_name -> graven.v1.Delete
 	9,   // 7: graven.v1.Op.append:type_name -> graven.v1.Append
@@ -7976,9 +8124,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	97,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	98,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	97,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	98,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	19,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	16,  // 18: graven.v1.ListRequest.at:type_name -> graven.v1.At
@@ -7989,139 +8137,141 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 23: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 24: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	26,  // 25: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	97,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	98,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	31,  // 27: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	36,  // 28: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	97,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	97,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	97,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	98,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	98,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	98,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
 	43,  // 32: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
 	42,  // 33: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
 	41,  // 34: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
-	93,  // 35: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
-	97,  // 36: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	97,  // 37: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	94,  // 35: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
+	98,  // 36: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	98,  // 37: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
 	44,  // 38: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	97,  // 39: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	98,  // 39: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
 	45,  // 40: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
 	3,   // 41: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
 	45,  // 42: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	97,  // 43: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	98,  // 43: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
 	55,  // 44: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
 	54,  // 45: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
 	54,  // 46: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
 	54,  // 47: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
 	62,  // 48: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	97,  // 49: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	98,  // 49: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
 	67,  // 50: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
 	68,  // 51: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	97,  // 52: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	98,  // 52: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
 	62,  // 53: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
 	72,  // 54: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	97,  // 55: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	97,  // 56: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	98,  // 55: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	98,  // 56: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
 	73,  // 57: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
 	74,  // 58: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
 	74,  // 59: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
 	63,  // 60: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	97,  // 61: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	97,  // 62: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	98,  // 61: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	98,  // 62: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
 	63,  // 63: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	97,  // 64: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	98,  // 64: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
 	63,  // 65: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
 	63,  // 66: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
 	63,  // 67: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
 	81,  // 68: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
 	63,  // 69: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	97,  // 70: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	97,  // 71: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	84,  // 72: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	84,  // 73: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	84,  // 74: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	84,  // 75: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	73,  // 76: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	74,  // 77: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	83,  // 78: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 79: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	97,  // 80: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	83,  // 81: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	91,  // 82: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	91,  // 83: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	92,  // 84: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	73,  // 85: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	94,  // 86: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	95,  // 87: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	96,  // 88: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	97,  // 89: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	97,  // 90: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	97,  // 91: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	1,   // 92: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 93: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 94: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 95: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20,  // 96: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22,  // 97: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27,  // 98: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29,  // 99: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24,  // 100: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	32,  // 101: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	34,  // 102: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	37,  // 103: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	39,  // 104: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	46,  // 105: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	48,  // 106: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	50,  // 107: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	52,  // 108: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	56,  // 109: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	58,  // 110: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	60,  // 111: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	65,  // 112: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	69,  // 113: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	70,  // 114: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	75,  // 115: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	76,  // 116: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	77,  // 117: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	78,  // 118: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	79,  // 119: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	82,  // 120: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	89,  // 121: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	85,  // 122: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 123: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 124: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 125: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 126: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21,  // 127: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23,  // 128: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28,  // 129: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30,  // 130: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25,  // 131: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	33,  // 132: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	35,  // 133: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	38,  // 134: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	40,  // 135: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	47,  // 136: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	49,  // 137: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	51,  // 138: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	53,  // 139: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	57,  // 140: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	59,  // 141: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	61,  // 142: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	66,  // 143: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	64,  // 144: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	71,  // 145: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	64,  // 146: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	64,  // 147: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	64,  // 148: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	64,  // 149: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	80,  // 150: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	83,  // 151: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	90,  // 152: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	64,  // 153: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	123, // [123:154] is the sub-list for method output_type
-	92,  // [92:123] is the sub-list for method input_type
-	92,  // [92:92] is the sub-list for extension type_name
-	92,  // [92:92] is the sub-list for extension extendee
-	0,   // [0:92] is the sub-list for field type_name
+	98,  // 70: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	98,  // 71: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	85,  // 72: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	85,  // 73: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	85,  // 74: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	85,  // 75: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	84,  // 76: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
+	73,  // 77: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	74,  // 78: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	83,  // 79: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 80: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	98,  // 81: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	83,  // 82: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	92,  // 83: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	92,  // 84: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	93,  // 85: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	84,  // 86: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	73,  // 87: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	95,  // 88: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	96,  // 89: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	97,  // 90: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	98,  // 91: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	98,  // 92: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	98,  // 93: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	1,   // 94: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 95: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 96: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 97: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	20,  // 98: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	22,  // 99: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	27,  // 100: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	29,  // 101: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	24,  // 102: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	32,  // 103: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	34,  // 104: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	37,  // 105: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	39,  // 106: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	46,  // 107: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	48,  // 108: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	50,  // 109: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	52,  // 110: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	56,  // 111: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	58,  // 112: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	60,  // 113: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	65,  // 114: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	69,  // 115: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	70,  // 116: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	75,  // 117: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	76,  // 118: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	77,  // 119: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	78,  // 120: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	79,  // 121: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	82,  // 122: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	90,  // 123: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	86,  // 124: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 125: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 126: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 127: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 128: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	21,  // 129: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	23,  // 130: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	28,  // 131: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	30,  // 132: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	25,  // 133: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	33,  // 134: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	35,  // 135: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	38,  // 136: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	40,  // 137: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	47,  // 138: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	49,  // 139: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	51,  // 140: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	53,  // 141: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	57,  // 142: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	59,  // 143: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	61,  // 144: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	66,  // 145: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	64,  // 146: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	71,  // 147: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	64,  // 148: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	64,  // 149: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	64,  // 150: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	64,  // 151: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	80,  // 152: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	83,  // 153: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	91,  // 154: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	64,  // 155: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	125, // [125:156] is the sub-list for method output_type
+	94,  // [94:125] is the sub-list for method input_type
+	94,  // [94:94] is the sub-list for extension type_name
+	94,  // [94:94] is the sub-list for extension extendee
+	0,   // [0:94] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -8156,14 +8306,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[90].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[91].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   96,
+			NumMessages:   97,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

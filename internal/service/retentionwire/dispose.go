@@ -10,6 +10,7 @@ func DisposeReport(r *retention.DisposeReport) *ledgerpb.DisposeReport {
 	return &ledgerpb.DisposeReport{
 		DryRun: r.DryRun, Clock: r.Clock, Now: timestamp(r.Now), Shred: Report(r.Shred),
 		Disposed: Each(r.Disposed, blockReport), Kept: Each(r.Kept, blockReport), Freed: r.Freed, Expired: r.Expired, Current: r.Current,
+		Places: Each(r.Places, placeCount), Deleted: r.Deleted,
 		Pending: Each(r.Pending, func(p retention.PendingFile) *ledgerpb.PendingFile {
 			return &ledgerpb.PendingFile{File: p.File, Protected: p.Protected, Text: p.Text}
 		}),
@@ -21,7 +22,7 @@ func FromDisposeReport(m *ledgerpb.DisposeReport) *retention.DisposeReport {
 	r := &retention.DisposeReport{
 		DryRun: m.GetDryRun(), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Shred: FromReport(m.GetShred()),
 		Disposed: Each(m.GetDisposed(), fromBlockReport), Kept: Each(m.GetKept(), fromBlockReport), Freed: m.GetFreed(),
-		Expired: m.GetExpired(), Current: m.GetCurrent(),
+		Expired: m.GetExpired(), Current: m.GetCurrent(), Places: optional(m.GetPlaces(), fromPlaceCount), Deleted: m.GetDeleted(),
 		Pending: Each(m.GetPending(), func(p *ledgerpb.PendingFile) retention.PendingFile {
 			return retention.PendingFile{File: p.GetFile(), Protected: p.GetProtected(), Text: p.GetText()}
 		}),
@@ -35,13 +36,13 @@ func FromDisposeReport(m *ledgerpb.DisposeReport) *retention.DisposeReport {
 func blockReport(b retention.BlockReport) *ledgerpb.BlockReport {
 	return &ledgerpb.BlockReport{
 		Block: b.Block, Class: b.Class, Number: b.Number, Values: b.Values, Due: b.Due, Bytes: b.Bytes, Seq: b.Seq,
-		Because: string(b.Because), Text: b.Text, Rules: Each(b.Rules, rule),
+		Because: string(b.Because), Text: b.Text, Rules: Each(b.Rules, rule), Moved: b.Moved,
 	}
 }
 
 func fromBlockReport(m *ledgerpb.BlockReport) retention.BlockReport {
 	return retention.BlockReport{
 		Block: m.Block, Class: m.Class, Number: m.Number, Values: m.Values, Due: m.Due, Bytes: m.Bytes, Seq: m.Seq,
-		Because: retention.KeptBecause(m.Because), Text: m.Text, Rules: optional(m.Rules, fromRule),
+		Because: retention.KeptBecause(m.Because), Text: m.Text, Rules: optional(m.Rules, fromRule), Moved: m.Moved,
 	}
 }

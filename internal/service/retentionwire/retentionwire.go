@@ -141,6 +141,7 @@ func Version(v retention.Version) *ledgerpb.RetainedVersion {
 	return &ledgerpb.RetainedVersion{
 		Seq: v.Seq, N: v.N, Written: timestamp(v.Written), Class: v.Class, DataKey: v.DataKey, Pseudonym: v.Pseudonym,
 		Kept: v.Kept, Until: timestamp(v.Until), Rules: Each(v.Rules, rule), Erased: Erased(v.Erased), Lost: Erased(v.Lost),
+		State: string(v.State), Cause: v.Cause,
 	}
 }
 
@@ -149,6 +150,7 @@ func FromVersion(m *ledgerpb.RetainedVersion) retention.Version {
 	return retention.Version{
 		Seq: m.GetSeq(), N: m.GetN(), Written: fromTimestamp(m.GetWritten()), Class: m.GetClass(), DataKey: m.GetDataKey(), Pseudonym: m.GetPseudonym(),
 		Kept: m.GetKept(), Until: fromTimestamp(m.GetUntil()), Rules: Each(m.GetRules(), fromRule), Erased: FromErased(m.GetErased()), Lost: FromErased(m.GetLost()),
+		State: retention.State(m.GetState()), Cause: m.GetCause(),
 	}
 }
 
@@ -171,6 +173,7 @@ func Report(r *retention.Report) *ledgerpb.ShredReport {
 	return &ledgerpb.ShredReport{
 		DryRun: r.DryRun, Pseudonym: r.Pseudonym, Clock: r.Clock, Now: timestamp(r.Now), Pending: r.Pending, Warnings: r.Warnings,
 		Shredded: Each(r.Shredded, keyReport), Blocked: Each(r.Blocked, keyReport), Waiting: Each(r.Waiting, keyReport), Earlier: Each(r.Earlier, keyReport),
+		Places: Each(r.Places, placeCount),
 	}
 }
 
@@ -182,6 +185,14 @@ func FromReport(m *ledgerpb.ShredReport) *retention.Report {
 	return &retention.Report{
 		DryRun: m.DryRun, Pseudonym: m.Pseudonym, Clock: m.Clock, Now: fromTimestamp(m.Now), Pending: append([]string{}, m.Pending...), Warnings: m.Warnings,
 		Shredded: Each(m.Shredded, fromKeyReport), Blocked: Each(m.Blocked, fromKeyReport),
-		Waiting: optional(m.Waiting, fromKeyReport), Earlier: optional(m.Earlier, fromKeyReport),
+		Waiting: optional(m.Waiting, fromKeyReport), Earlier: optional(m.Earlier, fromKeyReport), Places: optional(m.Places, fromPlaceCount),
 	}
+}
+
+func placeCount(p retention.PlaceCount) *ledgerpb.PlaceCount {
+	return &ledgerpb.PlaceCount{Kind: p.Kind, Name: p.Name, Values: p.Values, Current: p.Current, Events: p.Events, Uncounted: p.Uncounted}
+}
+
+func fromPlaceCount(m *ledgerpb.PlaceCount) retention.PlaceCount {
+	return retention.PlaceCount{Kind: m.Kind, Name: m.Name, Values: m.Values, Current: m.Current, Events: m.Events, Uncounted: m.Uncounted}
 }
