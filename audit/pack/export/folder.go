@@ -139,7 +139,7 @@ func (f *Folder) Commit() error {
 		return err
 	}
 	f.staging = ""
-	return syncFile(parent)
+	return durable.SyncPath(parent)
 }
 
 // moveUp moves the few top entries into the existing directory, the report last. After an error it moves them back.
@@ -189,14 +189,6 @@ func rename(from, to string) error {
 	return oserr.RetryRename(func() error { return os.Rename(from, to) })
 }
 
-func syncFile(name string) error {
-	f, err := os.Open(name)
-	if err != nil {
-		return err
-	}
-	return errors.Join(durable.Sync(f), f.Close())
-}
-
 // syncTree makes a folder durable. A large one is synced with its whole file system where that is possible, because
 // a sync for each of a million files would take hours.
 func syncTree(dir string) error {
@@ -212,10 +204,10 @@ func syncTree(dir string) error {
 		return err
 	}
 	if len(names) > few {
-		return syncFileSystem(dir)
+		return durable.SyncAll(dir)
 	}
 	for _, name := range names {
-		if err := syncFile(name); err != nil {
+		if err := durable.SyncPath(name); err != nil {
 			return err
 		}
 	}

@@ -47,3 +47,12 @@ func WriteFiles(dir string, files map[string][]byte, adjust func(f *os.File, pat
 	}
 	return errors.Join(Sync(folder), folder.Close())
 }
+
+// SyncPath makes a file or a folder durable.
+func SyncPath(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(Sync(f), f.Close())
+}

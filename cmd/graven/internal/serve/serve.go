@@ -204,13 +204,13 @@ func checkDebug(address string) error {
 
 func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 	if o.part != "" {
-		return takePart(ctx, a, &o)
+		return tenancy{}.TakePart(ctx, a, &o)
 	}
 	if err := o.check(); err != nil {
 		return err
 	}
 	if o.tenants != "" {
-		return serveTenants(ctx, a, &o)
+		return tenancy{}.Serve(ctx, a, &o)
 	}
 	options, secure, err := servedBy(ctx, a, &o)
 	if err != nil {

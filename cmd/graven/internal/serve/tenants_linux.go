@@ -15,8 +15,8 @@ import (
 	"graven/tenants"
 )
 
-// serveTenants gives each store in a folder a process of its own.
-func serveTenants(ctx context.Context, a *cli.App, o *serveOptions) error {
+// Serve gives each store in a folder a process of its own.
+func (tenancy) Serve(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if err := cli.WantDirectory("--tenants", o.tenants); err != nil {
 		return err
 	}
@@ -102,8 +102,8 @@ func listenFile(address string) (at string, f *os.File, err error) {
 	return l.Addr().String(), f, err
 }
 
-// takePart is what a process does that serveTenants has started.
-func takePart(ctx context.Context, a *cli.App, o *serveOptions) error {
+// TakePart is what a process does that Serve has started.
+func (tenancy) TakePart(ctx context.Context, a *cli.App, o *serveOptions) error {
 	p, err := tenants.Begun()
 	if err != nil {
 		return err

@@ -1,4 +1,4 @@
-package export
+package durable
 
 import (
 	"errors"
@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func syncFileSystem(dir string) error {
+// SyncAll makes all below a folder durable, with one sync of its file system.
+func SyncAll(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err
