@@ -8,11 +8,12 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
+	"graven/record"
 )
 
 // checkKeyring verifies that the keyring has every data key that the log has not shredded. A copy that never had a
 // keyring gets a note. So do missing files in a mirror or a replica, whose keyring may lag behind the log.
-func (c *checker) checkKeyring(log retain.Log, epoch uint64) error {
+func (c *checker) checkKeyring(log retain.Log) error {
 	needed, err := ledger.NeededBatches(log)
 	if err != nil || len(needed) == 0 {
 		return nil // damage to the facts was found by the replay
@@ -26,7 +27,7 @@ func (c *checker) checkKeyring(log retain.Log, epoch uint64) error {
 		c.note("the keyring was not checked: %v", err)
 		return nil
 	}
-	losses := &ledger.KeyLosses{Log: log, Epoch: epoch, Dir: c.dir, Ring: ring, Replica: c.keysMayLag, Signer: c.options.Signer != nil}
+	losses := &ledger.KeyLosses{Log: log, Epoch: epochOf(log), Dir: c.dir, Ring: ring, Replica: c.keysMayLag, Signer: c.options.Signer != nil}
 	if len(present) == 0 {
 		c.checkNoKeyring(losses)
 		return nil
@@ -69,6 +70,15 @@ func (c *checker) checkKeyring(log retain.Log, epoch uint64) error {
 		c.note("the keyring of this copy lacks %d of %d files, so some encrypted values cannot be read here", lagging, len(needed))
 	}
 	return nil
+}
+
+// epochOf returns the epoch of a log that ends with a verified commit line.
+func epochOf(log retain.Log) uint64 {
+	line, _ := log.Line(log.Next() - 1)
+	if rec, err := record.Parse(line); err == nil && rec.Kind == record.KindCommit {
+		return rec.Body.(*record.Commit).Epoch
+	}
+	return 0
 }
 
 // checkNoKeyring tells a vault that has lost its keyring from a copy that never had one.

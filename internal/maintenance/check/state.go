@@ -106,7 +106,7 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if !v.Tip.Policy.Retains() {
 		return nil
 	}
-	return c.checkKeyring(v.FactsBefore(size), v.Tip.Epoch)
+	return c.checkKeyring(v.FactsBefore(size))
 }
 
 // gridPlace is the grid of a check's own journal.
