@@ -54,7 +54,7 @@ func OpenForRestore(ctx context.Context, dir string, o graven.Options) (*graven.
 	if err != nil {
 		return nil, err
 	}
-	s, err := graven.OpenForRestore(ctx, h, o)
+	s, err := graven.OpenForRestore(ctx, onMachine(ctx, dir, h), o)
 	return opened(dir, h, s, err)
 }
 

@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/fsx/machine"
 	"graven/internal/fsx/osfs"
 )
 
@@ -40,7 +41,7 @@ func Create(ctx context.Context, dir string, c graven.CreateOptions, o graven.Op
 	if err != nil {
 		return nil, err
 	}
-	s, err := graven.Create(ctx, h, c, o)
+	s, err := graven.Create(ctx, onMachine(ctx, dir, h), c, o)
 	return opened(dir, h, s, err)
 }
 
@@ -74,7 +75,7 @@ func open(ctx context.Context, dir string, names Names, archive func(string, []b
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
-	s, err := graven.Open(ctx, h, o)
+	s, err := graven.Open(ctx, onMachine(ctx, dir, h), o)
 	return opened(dir, h, s, err)
 }
 
@@ -88,7 +89,7 @@ func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Sto
 	if err != nil {
 		return nil, err
 	}
-	s, err := graven.OpenForSync(ctx, h, o)
+	s, err := graven.OpenForSync(ctx, onMachine(ctx, dir, h), o)
 	return opened(dir, h, s, err)
 }
 
@@ -127,4 +128,17 @@ func opened(dir string, h graven.Host, s *graven.Store, err error) (*graven.Stor
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	return s, nil
+}
+
+// onMachine gives a host the clock and the disk of the context's machine, if there is one.
+func onMachine(ctx context.Context, dir string, h graven.Host) graven.Host {
+	m := machine.Of(ctx)
+	if m == nil {
+		return h
+	}
+	h.Now, h.Uptime = m.Now, m.Uptime
+	if disk := m.Disks[dir]; disk != nil {
+		h.Disk = disk
+	}
+	return h
 }
