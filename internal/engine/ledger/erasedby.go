@@ -42,7 +42,7 @@ func (d *blockDisposal) takes(s stored) bool {
 	if s.chunks != nil {
 		list = *s.chunks
 	}
-	return s.seq < d.by.Seq && d.List == list
+	return s.seq < d.by.Seq && d.List == list && !d.Spares(s.value)
 }
 
 // Disposed returns the record that has disposed of a version, or nil. It is the part of [View.Locate] that needs neither

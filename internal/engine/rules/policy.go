@@ -187,6 +187,9 @@ func (p *Policy) Retains() bool { return slices.Contains(p.Features, retain.Feat
 // Prunes reports whether a disposal may have freed values of an open class.
 func (p *Policy) Prunes() bool { return slices.Contains(p.Features, retain.PruneFeature) }
 
+// Moves reports whether a disposal may move values into copies, and dispose of those.
+func (p *Policy) Moves() bool { return slices.Contains(p.Features, retain.MoveFeature) }
+
 // LacksFeature reports whether the policy does not list the feature of retention that a transaction needs.
 func (p *Policy) LacksFeature(ops []record.Op) bool {
 	return !slices.Contains(p.Features, retain.FeatureFor(ops))

@@ -94,6 +94,7 @@ var Table = []*Feature{
 	Archive4,
 
 	marked("sql-types/1", V040, Stops, "SQL indexes with PostgreSQL's types and padding", perKey(tableWith("postgresTypes"))),
+	inPolicy("prune/2", V040, "moved values and the expiration of objects"),
 	{Name: "member-releases/1", Since: V040, Effect: Ignored},
 }
 

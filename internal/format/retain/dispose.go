@@ -30,12 +30,14 @@ func ParseDisposeKey(key string) (block record.ID, ok bool) {
 
 // Disposal is the value of a fact that disposes of a block. It names the block's values by their records, so the rule
 // needs only the log. They are the values of the block's class in the records From to To: for a numbered block those
-// without chunks, and for a chunk block those with the chunk list List.
+// without chunks, and for a chunk block those with the chunk list List. It does not name those that it [Disposal.Spares].
 type Disposal struct {
 	Record   uint64 // the block's own record
 	From, To uint64
-	List     record.ID // zero for a numbered block
+	List     record.ID // zero unless the block is that of a chunked value
+	Value    record.ID // zero unless the block is the copy of this value without chunks
 	Table    record.ID // SHA-256 of the block without its frames, which is what its stub keeps
+	Moved    Moved     // the survivors of a numbered block
 }
 
 type disposalText struct {
@@ -44,14 +46,21 @@ type disposalText struct {
 	From   uint64 `json:"from"`
 	To     uint64 `json:"to"`
 	List   string `json:"list,omitempty"`
+	Value  string `json:"value,omitempty"`
 	Table  string `json:"table"`
+	Moved  Moved  `json:"moved,omitempty"`
 }
 
 // Encode returns the disposal as one line of JSON.
 func (d Disposal) Encode() []byte {
-	t := disposalText{V: 1, Record: d.Record, From: d.From, To: d.To, Table: d.Table.String()}
-	if d.List != (record.ID{}) {
+	t := disposalText{V: d.version(), Record: d.Record, From: d.From, To: d.To, Table: d.Table.String()}
+	switch {
+	case d.List != (record.ID{}):
 		t.List = d.List.String()
+	case d.OfCopy():
+		t.Value = d.Value.String()
+	default:
+		t.Moved = d.Moved
 	}
 	text, _ := json.Marshal(t) // it has only numbers and strings
 	return text
@@ -61,11 +70,12 @@ func (d Disposal) Encode() []byte {
 func ParseDisposal(text []byte) (Disposal, error) {
 	var t disposalText
 	err := json.Unmarshal(text, &t)
-	d := Disposal{Record: t.Record, From: t.From, To: t.To}
+	d := Disposal{Record: t.Record, From: t.From, To: t.To, Moved: t.Moved}
 	d.List, _ = record.ParseID(t.List) // encoding it again shows what is wrong
+	d.Value, _ = record.ParseID(t.Value)
 	d.Table, _ = record.ParseID(t.Table)
-	if err != nil || !bytes.Equal(d.Encode(), text) {
-		return d, errors.New("its value is not a disposal in the canonical form of version 1")
+	if err != nil || !bytes.Equal(d.Encode(), text) || !d.Moved.valid() {
+		return d, errors.New("its value is not a disposal in the canonical form of version 1 or 2")
 	}
 	return d, nil
 }
@@ -93,11 +103,19 @@ func TargetOf(log Log, block record.ID, d Disposal) (Target, error) {
 		return Target{}, err
 	}
 	if rec, err := record.Parse(line); err == nil {
-		if b, is := rec.Body.(*record.Block); is && b.ID == block && b.Class != record.ClassLog && (b.Number == nil) != (d.List == record.ID{}) {
+		if b, is := rec.Body.(*record.Block); is && b.ID == block && b.Class != record.ClassLog && d.fits(b) {
 			return Target{d, *b}, nil
 		}
 	}
 	return Target{}, breach("record %d is not that of a block %v which can be disposed of in this way", d.Record, block)
+}
+
+// fits reports whether the disposal has the form for a block of this kind.
+func (d Disposal) fits(b *record.Block) bool {
+	if d.OfCopy() {
+		return b.Number == nil && b.Count <= 2 // a notice may precede the value
+	}
+	return (b.Number != nil) == (d.List == record.ID{})
 }
 
 // RecordedTarget returns what a fact under [DisposePrefix] says.
@@ -161,10 +179,13 @@ func Values(log Log, defaultClass string, classes map[string]bool, from, to uint
 
 // Names reports whether the disposal names a value.
 func (t *Target) Names(u Use) bool {
-	if u.Class != t.Block.Class || u.Seq < t.From || u.Seq > t.To {
+	if u.Class != t.Block.Class || u.Seq < t.From || u.Seq > t.To || t.Spares(u.Op.Value) {
 		return false
 	}
-	return t.Block.Number != nil && u.Op.Chunks == nil || t.Block.Number == nil && u.Op.Chunks != nil && *u.Op.Chunks == t.List
+	if u.Op.Chunks == nil {
+		return t.List == record.ID{}
+	}
+	return t.Block.Number == nil && !t.OfCopy() && *u.Op.Chunks == t.List
 }
 
 // Values yields the values that the disposal names.

@@ -21,11 +21,14 @@ const (
 	WriteOffFeature = "write-off/1"
 	// PruneFeature adds the disposal of old versions, and copies of values that are written again after it.
 	PruneFeature = "prune/1"
+	// MoveFeature adds disposals that move a block's survivors into copies, the disposal of those copies, and the
+	// expiration of current objects.
+	MoveFeature = "prune/2"
 )
 
 // FeaturesUpTo returns a feature after those that it extends. It is empty unless the feature is one of this package.
 func FeaturesUpTo(feature string) []string {
-	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature, PruneFeature}
+	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature, PruneFeature, MoveFeature}
 	return all[:slices.Index(all, feature)+1]
 }
 

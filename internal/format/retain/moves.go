@@ -1,0 +1,80 @@
+package retain
+
+// A disposal of version 2 moves the survivors of a numbered block into copies, or disposes of such a copy
+// (docs/format.md §52.4).
+
+import (
+	"encoding/hex"
+	"slices"
+	"sort"
+	"strings"
+
+	"graven/record"
+)
+
+// Moved selects artifacts by the first eight hex digits of their ids, which are sorted and separated by spaces. Whole
+// ids would not fit a fact. An artifact that shares a survivor's digits is moved too, so a collision loses nothing.
+type Moved string
+
+const (
+	movedDigits = 8
+	// MovedSize is the number of bytes that each survivor adds to a disposal.
+	MovedSize = movedDigits + 1
+)
+
+func movedPrefix(id record.ID) string { return hex.EncodeToString(id[:movedDigits/2]) }
+
+// MovedOf selects some artifacts.
+func MovedOf(ids ...record.ID) Moved {
+	prefixes := make([]string, len(ids))
+	for i, id := range ids {
+		prefixes[i] = movedPrefix(id)
+	}
+	slices.Sort(prefixes)
+	return Moved(strings.Join(slices.Compact(prefixes), " "))
+}
+
+func (m Moved) valid() bool {
+	if m == "" {
+		return true
+	}
+	last := ""
+	for prefix := range strings.SplitSeq(string(m), " ") {
+		if len(prefix) != movedDigits || prefix <= last || strings.Trim(prefix, "0123456789abcdef") != "" {
+			return false
+		}
+		last = prefix
+	}
+	return true
+}
+
+// Moves reports whether an artifact of the disposal's block survives in a copy.
+func (d Disposal) Moves(id record.ID) bool {
+	if d.Moved == "" {
+		return false
+	}
+	prefix := movedPrefix(id)
+	_, found := sort.Find((len(d.Moved)+1)/MovedSize, func(i int) int {
+		return strings.Compare(prefix, string(d.Moved[i*MovedSize:][:movedDigits]))
+	})
+	return found
+}
+
+// OfCopy reports whether the block is the copy of a value without chunks.
+func (d Disposal) OfCopy() bool { return d.Value != record.ID{} }
+
+// Spares reports whether the disposal leaves a value alone, whatever its record: it moves the value, or it is that of
+// another value's copy. A verifier must not accept it as the cause of that value's erasure.
+func (d Disposal) Spares(value record.ID) bool {
+	if d.OfCopy() {
+		return d.Value != value
+	}
+	return d.Moves(value)
+}
+
+func (d Disposal) version() int {
+	if d.OfCopy() || d.Moved != "" {
+		return 2
+	}
+	return 1
+}
