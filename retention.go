@@ -202,10 +202,18 @@ func (k *Keyring) Backup(ctx context.Context, to Disk, name string) (retention.K
 
 // Restore adds the files of a backup that the keyring lacks, or that are damaged in it, and returns their number. Keys
 // that the ledger has shredded are left out. It also works on a restored vault and on a mirror. No other process may be
-// writing the vault.
+// writing the vault. [Vault.Warnings] names shred marks of the backup that were refused.
 func (k *Keyring) Restore(ctx context.Context, from Disk, name string) (added int, err error) {
 	keys, now := k.engine()
 	return keys.Restore(ctx, from, name, now)
+}
+
+// TakeOver makes this copy of the vault the owner of the backup with that name, at the next backup to it. Other copies are
+// then refused with [ErrConflict]. Until then, a vault that was restored or copied can add keys to the backup of its
+// original, but none of its shreds reaches it. Never call it on a test copy.
+func (k *Keyring) TakeOver(name string) {
+	keys, _ := k.engine()
+	keys.TakeOver(name)
 }
 
 // ForgetBackup records that a backup was destroyed, so that erasure reports no longer list it as pending.

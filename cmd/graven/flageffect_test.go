@@ -89,6 +89,7 @@ var unseenFlags = map[string]string{
 	"reason":                       "is stored in a value, not in the log",
 	"retention set no-officers":    "needs a class with officers",
 	"require-subject":              "is stored in a value, not in the log",
+	"keyring backup take-over":     "needs the backup of another copy",
 	"keyring write-off actor":      "needs a lost key",
 	"keyring write-off sign":       "needs a lost key",
 	"vault remove actor":           "is in a log that is deleted",

@@ -86,7 +86,7 @@ func (o *operator) loseEverything() {
 
 	o.follow("graven restore")
 	o.follow("--new-origin")
-	o.follow("write-off")
+	o.follow("--take-over")
 	o.serve(o.next("graven serve"))
 	o.awaitVault()
 	if _, err := o.commit(o.entry, putOf("unaware", "v")); err == nil {

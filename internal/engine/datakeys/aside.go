@@ -62,7 +62,7 @@ func (r *Ring) absorbBatch(from fsx.Dir, id BatchID, under []secret) error {
 		err = r.knowsShreds(b)
 	}
 	if err == nil {
-		_, err = r.adopt(b, under)
+		_, err = r.adopt(b, under, &Source{})
 	}
 	if err != nil && !r.hasIntact(id) {
 		return err

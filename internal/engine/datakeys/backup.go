@@ -97,37 +97,125 @@ func (r *Ring) backupDir(disk fsx.Disk) fsx.Dir {
 }
 
 // Backup copies the keyring into a folder named after the vault's id, and records that under a name. An earlier backup
-// there is brought up to date, so it loses the keys that were shredded since. The master key stays protected as it is.
+// there is brought up to date, as far as its [Owner] allows. The master key stays protected as it is.
 func (r *Ring) Backup(ctx context.Context, disk fsx.Disk, name string, now time.Time) (retention.KeyringBackup, error) {
 	done := retention.KeyringBackup{Name: name, Time: now.UTC(), Shredded: r.Progress().Seq}
 	to := r.backupDir(disk)
 	batches, err := list(r.Dir)
+	if err = cmp.Or(err, refuseKeyBackup(to)); err != nil {
+		return done, err
+	}
+	if len(batches) == 0 {
+		return done, r.coversBackup(nil, to, Owner{})
+	}
+	rights, err := r.claim(to, name, batches)
 	if err != nil {
 		return done, err
 	}
-	if err := cmp.Or(refuseKeyBackup(to), coversBackup(batches, to)); err != nil || len(batches) == 0 {
-		return done, err
-	}
-	master, err := r.backUpMaster(to)
+	found, err := r.copyFiles(ctx, to, batches, rights)
 	if err != nil {
-		return done, err
-	}
-	ahead := false
-	for _, id := range batches {
-		knewMore, err := r.backUpBatch(to, id)
-		if err := errors.Join(ctx.Err(), err); err != nil {
-			return done, err
-		}
-		ahead = ahead || knewMore
-	}
-	if again, err := r.Dir.ReadFile(masterFile, maxFile); err != nil || !bytes.Equal(again, master) {
-		return done, errors.Join(err, fmt.Errorf("%w: the master key changed during the backup; run it again", base.ErrBusy))
-	}
-	if err := to.Discard(oldMasterFile); err != nil {
 		return done, err
 	}
 	done.Files = len(batches)
-	return done, r.NoteCopy(name, func(c *Copy) { *c = Copy{KeyringBackup: done, Ahead: ahead} })
+	err = r.NoteCopy(name, func(c *Copy) {
+		if found.Has(Kept) {
+			done.Shredded = c.Shredded
+		}
+		*c = Copy{KeyringBackup: done, Ahead: found.Has(Ahead)}
+		rights.Note(c)
+	})
+	return done, cmp.Or(err, found.Err())
+}
+
+// claim refuses a backup unchanged, or stores its owner.
+func (r *Ring) claim(to fsx.Dir, name string, batches []BatchID) (Rights, error) {
+	o, err := ReadOwner(to)
+	q := Request{Name: name}
+	if err == nil && o.Line == "" {
+		q.Empty, q.Disputed, err = r.survey(to)
+	}
+	if err != nil {
+		return Rights{}, err
+	}
+	rights, err := r.Admit(&o, q)
+	if err != nil {
+		return rights, err
+	}
+	r.files.Lock()
+	_, err = r.loadMasters(false) // a master file that cannot be opened must not replace a good one
+	r.files.Unlock()
+	if err = cmp.Or(err, r.coversBackup(batches, to, o)); err != nil {
+		return rights, err
+	}
+	if !rights.Sole && !r.sharesMaster(to) {
+		return rights, ErrProtection
+	}
+	defer r.TookOver(rights)
+	return rights, WriteOwner(to, o)
+}
+
+// ReadOwner returns the owner in a vault's folder of a [Ring.Backup], or the zero value if the file is missing or damaged.
+func ReadOwner(dir fsx.Dir) (o Owner, _ error) {
+	text, err := dir.ReadFile(OwnerFile, maxFile)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fsx.ErrTooLarge) {
+		return o, err
+	}
+	if intact := json.Unmarshal(text, &o) == nil; !intact {
+		o = Owner{}
+	}
+	return o, nil
+}
+
+// WriteOwner replaces it.
+func WriteOwner(dir fsx.Dir, o Owner) error { return writeJSON(dir, OwnerFile, o) }
+
+// survey returns [Request.Empty] and [Request.Disputed].
+func (r *Ring) survey(dir fsx.Dir) (empty, disputed bool, _ error) {
+	there, err := list(dir)
+	for _, id := range there {
+		b, err := r.read(dir, id)
+		if unusable(err) {
+			continue
+		} else if err != nil {
+			return false, false, err
+		}
+		if found, err := r.mergeCopy(b, b.encode(r.Vault), Rights{}); err != nil || found.Has(Lacking) {
+			return false, true, err
+		}
+	}
+	return len(there) == 0, false, err
+}
+
+// sharesMaster reports whether a backup is under the keyring's master key.
+func (r *Ring) sharesMaster(dir fsx.Dir) bool {
+	r.files.Lock()
+	defer r.files.Unlock()
+	theirs, err := readMasters(dir, masterFile, r.Vault, &r.Options)
+	return err == nil && slices.Equal(theirs, r.masters)
+}
+
+func (r *Ring) copyFiles(ctx context.Context, to fsx.Dir, batches []BatchID, rights Rights) (all Differences, _ error) {
+	master, err := r.Dir.ReadFile(masterFile, maxFile)
+	if err == nil && rights.Sole {
+		err = backUpMaster(to, master)
+	}
+	if err != nil {
+		return 0, err
+	}
+	for _, id := range batches {
+		found, err := r.backUpBatch(to, id, rights)
+		if err := errors.Join(ctx.Err(), err); err != nil {
+			return 0, err
+		}
+		all |= found
+	}
+	if again, err := r.Dir.ReadFile(masterFile, maxFile); err != nil || !bytes.Equal(again, master) {
+		return 0, errors.Join(err, fmt.Errorf("%w: the master key changed during the backup; run it again", base.ErrBusy))
+	}
+	if !rights.Sole || all.Has(Kept) {
+		return all, nil
+	}
+	return all, to.Discard(oldMasterFile)
 }
 
 func refuseKeyBackup(dir fsx.Dir) error {
@@ -137,11 +225,18 @@ func refuseKeyBackup(dir fsx.Dir) error {
 	return nil
 }
 
-// coversBackup refuses to write over a backup that has keys which the keyring has lost.
-func coversBackup(batches []BatchID, to fsx.Dir) error {
+// coversBackup refuses to write over a backup that has keys which the keyring has lost. The files of other copies are no
+// obstacle as long as they stay readable.
+func (r *Ring) coversBackup(batches []BatchID, to fsx.Dir, o Owner) error {
 	there, err := list(to)
+	tolerant := len(o.Guests)+len(o.Dismissed) > 0 && r.sharesMaster(to)
 	for _, id := range there {
-		if _, here := slices.BinarySearchFunc(batches, id, func(a, b BatchID) int { return bytes.Compare(a[:], b[:]) }); !here {
+		if _, here := slices.BinarySearchFunc(batches, id, func(a, b BatchID) int { return bytes.Compare(a[:], b[:]) }); here {
+			continue
+		}
+		if used, err := r.Ledger.Uses(id); err != nil {
+			return err
+		} else if used || !tolerant {
 			return fmt.Errorf("%w: the backup has the file %s, which this keyring lacks; restore the keyring from it first, or choose another folder", base.ErrConflict, id.file())
 		}
 	}
@@ -149,50 +244,38 @@ func coversBackup(batches []BatchID, to fsx.Dir) error {
 }
 
 // backUpMaster copies the master file. The backup keeps its previous one until its batches are replaced too.
-func (r *Ring) backUpMaster(to fsx.Dir) ([]byte, error) {
-	r.files.Lock()
-	_, err := r.loadMasters(false) // a master file that cannot be opened must not replace a good one
-	r.files.Unlock()
-	if err != nil {
-		return nil, err
-	}
-	master, err := r.Dir.ReadFile(masterFile, maxFile)
-	if err != nil {
-		return nil, err
-	}
+func backUpMaster(to fsx.Dir, master []byte) error {
 	old, err := to.ReadFile(masterFile, maxFile)
 	if kept, _ := to.Exists(oldMasterFile); err == nil && !kept && !bytes.Equal(old, master) {
 		if err := to.Replace(oldMasterFile, old); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return master, to.Replace(masterFile, master)
+	return to.Replace(masterFile, master)
 }
 
-// backUpBatch reports whether the backup marks a key as shredded that the keyring still has.
-func (r *Ring) backUpBatch(to fsx.Dir, id BatchID) (ahead bool, err error) {
+func (r *Ring) backUpBatch(to fsx.Dir, id BatchID, rights Rights) (Differences, error) {
 	r.files.Lock()
 	b, err := r.read(r.Dir, id)
 	masters := r.masters
 	r.files.Unlock()
 	if err != nil {
-		return false, err
+		return 0, err
 	}
 	old, err := to.ReadFile(id.file(), maxFile)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fsx.ErrTooLarge) {
-		return false, err
+		return 0, err
 	}
-	if ahead, err = r.mergeCopy(b, old); err != nil {
-		return false, err
+	found, err := r.mergeCopy(b, old, rights)
+	switch text := b.encode(r.Vault); {
+	case err != nil, bytes.Equal(old, text):
+		return found, err
+	case b.fits(masters):
+		return found, to.Replace(id.file(), text)
+	case found.Has(Kept): // the file stays under the previous master key
+		return found, nil
 	}
-	text := b.encode(r.Vault)
-	if bytes.Equal(old, text) {
-		return ahead, nil
-	}
-	if !b.fits(masters) {
-		return false, fmt.Errorf("%w: the keyring's file %s does not fit the master key, and was not copied; restore the keyring from its backup", base.ErrDamaged, id.file())
-	}
-	return ahead, to.Replace(id.file(), text)
+	return 0, fmt.Errorf("%w: the keyring's file %s does not fit the master key, and was not copied; restore the keyring from its backup", base.ErrDamaged, id.file())
 }
 
 // ForgetBackup records that a backup, or the keyring of a former node, was destroyed, so that reports no longer name it.
@@ -210,7 +293,7 @@ func (r *Ring) ForgetBackup(name string) error {
 }
 
 // Restore adds the files of a backup that the keyring lacks or that are damaged in it, and returns their number. It leaves
-// out the keys that the ledger has shredded, and removes those that the backup marks as shredded.
+// out the keys that the ledger has shredded, and takes those marks of the backup that it may; see [Copy.Refused].
 func (r *Ring) Restore(ctx context.Context, disk fsx.Disk, name string, now time.Time) (added int, err error) {
 	from := r.backupDir(disk)
 	if err := refuseKeyBackup(from); err != nil {
@@ -235,6 +318,31 @@ func (r *Ring) Restore(ctx context.Context, disk fsx.Disk, name string, now time
 	if err != nil {
 		return 0, err
 	}
+	owner, err := ReadOwner(from)
+	if err != nil {
+		return 0, err
+	}
+	source, err := r.Source(owner)
+	if err != nil {
+		return 0, err
+	}
+	if added, err = r.restoreBatches(ctx, from, batches, under, source); err != nil {
+		return added, err
+	}
+	note, err := r.NoteRestore(name, owner, source)
+	if err != nil {
+		return added, err
+	}
+	// The backup exists and may hold keys that are shredded, so reports must name it.
+	return added, r.noteCopy(name, func(c *Copy) {
+		note(c)
+		if c.Name == "" {
+			c.Time, c.Files = now.UTC(), len(batches)
+		}
+	})
+}
+
+func (r *Ring) restoreBatches(ctx context.Context, from fsx.Dir, batches []BatchID, under []secret, source *Source) (added int, _ error) {
 	var errs []error
 	for _, id := range batches {
 		if err := ctx.Err(); err != nil {
@@ -243,7 +351,7 @@ func (r *Ring) Restore(ctx context.Context, disk fsx.Disk, name string, now time
 		b, err := r.read(from, id)
 		taken := false
 		if err == nil {
-			taken, err = r.adopt(b, under)
+			taken, err = r.adopt(b, under, source)
 		}
 		if err != nil { // the other files are still worth having
 			errs = append(errs, fmt.Errorf("from the backup: %w", err))
@@ -251,15 +359,7 @@ func (r *Ring) Restore(ctx context.Context, disk fsx.Disk, name string, now time
 			added++
 		}
 	}
-	if len(errs) > 0 {
-		return added, errors.Join(errs...)
-	}
-	// The backup exists and may hold keys that are shredded, so reports must name it.
-	return added, r.noteCopy(name, func(c *Copy) {
-		if c.Ahead = false; c.Name == "" {
-			c.Time, c.Files = now.UTC(), len(batches)
-		}
-	})
+	return added, errors.Join(errs...)
 }
 
 // restoreMaster takes over the master keys of a backup if the keyring's own file is lost or damaged.

@@ -96,6 +96,8 @@ type slot struct {
 	shredded uint64
 }
 
+func (s slot) hasKey() bool { return s.key != wrapped{} }
+
 // batch is a file of the keyring. A key's place in it is the last byte of its id.
 type batch struct {
 	id    BatchID
@@ -131,17 +133,34 @@ func parseBatch(vault record.VaultID, id BatchID, text []byte) (*batch, error) {
 	}
 	b := &batch{id: id, slots: make([]slot, len(all)-1)}
 	for i, line := range all[1:] {
-		words := strings.Split(line, " ")
-		ok := len(words) == 3 && words[0] == id.key(i).String()
-		if ok && words[1] == "shredded" {
-			b.slots[i].shredded, _ = strconv.ParseUint(words[2], 10, 63)
-			ok = b.slots[i].shredded != 0
-		} else if ok {
-			b.slots[i].key, ok = parseWrapped(words[1], words[2])
-		}
-		if !ok {
+		b.slots[i] = parseSlot(id.key(i), line)
+		if b.slots[i] == (slot{}) {
 			return nil, fmt.Errorf("line %d is not that of data key %v", i+2, id.key(i))
 		}
 	}
 	return b, nil
+}
+
+// parseSlot returns the zero value for a damaged line.
+func parseSlot(id encryption.KeyID, line string) slot {
+	words := strings.Split(line, " ")
+	if len(words) != 3 || words[0] != id.String() {
+		return slot{}
+	}
+	if seq, err := strconv.ParseUint(words[2], 10, 63); err == nil && words[1] == "shredded" {
+		return slot{shredded: seq}
+	}
+	if key, ok := parseWrapped(words[1], words[2]); ok {
+		return slot{key: key}
+	}
+	return slot{}
+}
+
+// slotsIn returns the intact lines of another file of the batch, which may be damaged or missing.
+func (b *batch) slotsIn(text []byte) []slot {
+	slots, theirs := make([]slot, len(b.slots)), lines(text)[1:]
+	for i := range min(len(slots), len(theirs)) {
+		slots[i] = parseSlot(b.id.key(i), theirs[i])
+	}
+	return slots
 }

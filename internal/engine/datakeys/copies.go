@@ -24,6 +24,28 @@ type Copy struct {
 	Continuous bool `json:"continuous,omitempty"`
 	// Ahead says that the backup marks keys as shredded which this keyring still has.
 	Ahead bool `json:"ahead,omitempty"`
+	// Writer is the copy that made this note. Foreign says that another one owns the backup, and Shared that several write to it.
+	Writer  Writer `json:"writer,omitzero"`
+	Foreign bool   `json:"foreign,omitempty"`
+	Shared  bool   `json:"shared,omitempty"`
+	// Seen is the owner's root at the last restore from the backup, and Refused is [Source.Refused] of that restore.
+	Seen    string `json:"seen,omitempty"`
+	Refused string `json:"refused,omitempty"`
+}
+
+// Warnings returns what an operator must do about a backup.
+func (c Copy) Warnings() (warnings []string) {
+	backup := "the keyring backup " + c.Name
+	if c.Ahead {
+		warnings = append(warnings, backup+` marks keys as shredded that this keyring still has; run "graven keyring restore" with it to erase them here too`)
+	}
+	if c.Refused != "" {
+		warnings = append(warnings, backup+": "+c.Refused+`; if it is another copy's backup, run "graven keyring forget" with it`)
+	}
+	if c.Shared {
+		warnings = append(warnings, backup+" is also that of another copy of this vault, so no new shred reaches it; "+TakeOverAdvice)
+	}
+	return warnings
 }
 
 // Finder searches a key backup, which may be in a bucket or outside a tenant's sandbox.
@@ -56,8 +78,18 @@ func (r *Ring) Copies() []Copy {
 	copies, served := readCopies(r.Dir), r.served.Load()
 	for i := range copies {
 		copies[i].Continuous = served != nil && *served == copies[i].Name
+		copies[i].Foreign = copies[i].Foreign || r.isInherited(copies[i])
 	}
 	return copies
+}
+
+// isInherited reports whether a note dates from before the vault's folder was copied or adopted.
+func (r *Ring) isInherited(c Copy) bool {
+	if c.Writer.Line == "" || r.Ledger == nil {
+		return false
+	}
+	me, err := r.Ledger.History()
+	return err == nil && !me.is(c.Writer)
 }
 
 // Copy returns what is known of one backup, or the zero value.
@@ -146,14 +178,18 @@ func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
 		where, there = fmt.Sprintf(" on node %q", node), " there"
 	}
 	for _, c := range copies {
-		advice := "back up to it again"
-		if c.Continuous {
-			advice = "the server removes them within seconds if it can reach the backup, so run this again"
-		} else if strings.HasSuffix(c.Name, "#"+c.ID) {
-			advice = "it vanished from that folder; mount it again"
+		orDestroy := `, or destroy it and run "graven keyring forget"`
+		advice := "back up to it again" + orDestroy
+		switch {
+		case strings.HasSuffix(c.Name, "#"+c.ID):
+			advice = "it vanished from that folder; mount it again" + orDestroy
+		case c.Foreign, c.Shared:
+			advice = "another copy of this vault uses it; " + TakeOverAdvice
+		case c.Continuous:
+			advice = "the server removes them within seconds if it can reach the backup, so run this again" + orDestroy
 		}
 		if c.Shredded < seq {
-			pending = append(pending, fmt.Sprintf(`the keyring backup %s of %s%s may have the keys; %s, or destroy it and run "graven keyring forget"%s`,
+			pending = append(pending, fmt.Sprintf("the keyring backup %s of %s%s may have the keys; %s%s",
 				c.Name, c.Time.Format(time.RFC3339), where, advice, there))
 		}
 	}

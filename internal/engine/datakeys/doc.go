@@ -9,8 +9,8 @@
 // # Invariants
 //
 //   - [Ring.Fresh] returns a key only after its file is durable, and in a cluster after a majority has it.
-//   - A batch is written once and then only loses keys. Whoever replaces a copy of it keeps the shred marks of both
-//     files and of the ledger.
+//   - A shred mark without a record destroys a key only if authority.go allows it.
+//   - Only the [Owner] of a backup removes keys from it, or puts back those that a foreign mark has removed.
 //   - The ledger decides what is shredded. The ring never returns or imports a key that the ledger has shredded, even
 //     if a crash or an old copy has left it in a file.
 //   - A master key is never replaced while a file that needs it remains.

@@ -6,32 +6,28 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"strconv"
-	"strings"
 
 	"graven/internal/engine/base"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
 
-// merge removes from b every key that the ledger has shredded, or that another file of the same batch marks as
-// shredded. The intact lines of a damaged file count too. It reports whether b has changed.
-func (r *Ring) merge(b *batch, other []byte) (changed bool, err error) {
-	theirs := lines(other)[1:]
+// merge removes from b every key that the ledger has shredded, and those whose marks in another file of the batch it may
+// take. It reports whether b has changed.
+func (r *Ring) merge(b *batch, other []byte, from *Source) (changed bool, err error) {
+	theirs := b.slotsIn(other)
 	for i, s := range b.slots {
 		id := b.id.key(i)
-		if s.shredded == 0 && i < len(theirs) {
-			text, marked := strings.CutPrefix(theirs[i], id.String()+" shredded ")
-			if seq, err := strconv.ParseUint(text, 10, 63); marked && err == nil {
-				s.shredded = seq
-			}
-		}
 		erased, err := r.Shredded(id)
 		if err != nil {
 			return false, err
 		}
 		if erased != nil {
 			s.shredded = erased.Seq
+		} else if s.hasKey() && theirs[i].shredded != 0 {
+			if s.shredded, err = r.judge(id, theirs[i].shredded, from); err != nil {
+				return false, err
+			}
 		}
 		if s.shredded != b.slots[i].shredded {
 			b.slots[i], changed = slot{shredded: s.shredded}, true
@@ -40,38 +36,31 @@ func (r *Ring) merge(b *batch, other []byte) (changed bool, err error) {
 	return changed, nil
 }
 
-// mergeCopy merges the marks of the ledger, of the keyring's own file and of another file into a copy of a batch. ahead
-// reports that the copy lacks a key which this keyring still hands out.
-func (r *Ring) mergeCopy(b *batch, other []byte) (ahead bool, err error) {
-	own, err := r.read(r.Dir, b.id)
-	if err != nil && !unusable(err) {
-		return false, err
-	}
-	if _, err := r.merge(b, other); err != nil || own == nil || slices.Equal(own.marks(), b.marks()) {
-		return false, err
-	}
-	if _, err := r.merge(own, nil); err != nil {
-		return false, err
-	}
-	if _, err := r.merge(b, own.encode(r.Vault)); err != nil {
-		return false, err
-	}
-	return r.merge(own, b.encode(r.Vault))
-}
-
-// MergeCopy returns a batch's text for a backup, without the keys that the ledger, this keyring or the replaced text
-// know as shredded. It needs no secret. ahead reports that the result lacks a key which this keyring still hands out.
-func (r *Ring) MergeCopy(id BatchID, text, replaced []byte) (merged []byte, ahead bool, err error) {
-	b, err := parseBatch(r.Vault, id, text)
+// judge returns a mark without a record if it may destroy its key, and otherwise 0.
+func (r *Ring) judge(id encryption.KeyID, mark uint64, from *Source) (uint64, error) {
+	facts, err := r.markFacts(id, mark)
 	if err != nil {
-		return nil, false, fmt.Errorf("%w: %v", base.ErrDamaged, err)
+		return 0, err
 	}
-	ahead, err = r.mergeCopy(b, replaced)
-	return b.encode(r.Vault), ahead, err
+	if reason := facts.refusal(from); reason != "" {
+		from.refuse(id, reason)
+		return 0, nil
+	}
+	r.marksTaken.Add(1)
+	return mark, nil
 }
 
-// TakeMarks destroys the keys that a copy of a batch marks as shredded. The copy may be damaged, or under an unknown key.
-func (r *Ring) TakeMarks(id BatchID, text []byte) error {
+// MarksTaken returns a number that changes whenever the keyring gets a shred mark from elsewhere.
+func (r *Ring) MarksTaken() uint64 { return r.marksTaken.Load() }
+
+// isForeign reports whether a mark of this keyring has destroyed a key without authority.
+func (r *Ring) isForeign(id encryption.KeyID, mark uint64) (bool, error) {
+	facts, err := r.markFacts(id, mark)
+	return !facts.Explained(), err
+}
+
+// TakeMarks takes only the shred marks of a copy of a batch. The copy may be damaged, or under an unknown key.
+func (r *Ring) TakeMarks(id BatchID, text []byte, from *Source) error {
 	r.files.Lock()
 	defer r.files.Unlock()
 	own, err := r.read(r.Dir, id)
@@ -80,10 +69,10 @@ func (r *Ring) TakeMarks(id BatchID, text []byte) error {
 	} else if err != nil {
 		return err
 	}
-	return r.takeMarks(own, text)
+	return r.takeMarks(own, text, from)
 }
 
-// TakeShreds destroys the keys that the ledger of another copy of the vault has shredded.
+// TakeShreds takes the shreds of a longer copy of the ledger as marks. The error matches [base.ErrConflict] if any is refused.
 func (r *Ring) TakeShreds(of *Ring) error {
 	r.files.Lock()
 	defer r.files.Unlock()
@@ -91,18 +80,23 @@ func (r *Ring) TakeShreds(of *Ring) error {
 	if err != nil {
 		return err
 	}
+	var from Source
 	for _, id := range batches {
-		b, err := r.read(r.Dir, id)
-		changed := false
-		if err == nil {
-			changed, err = of.merge(b, nil)
+		own, err := r.read(r.Dir, id)
+		if err != nil {
+			return err
 		}
+		later := &batch{id, slices.Clone(own.slots)}
+		changed, err := of.merge(later, nil, &from)
 		if changed {
-			err = r.write(b)
+			err = r.takeMarks(own, later.encode(r.Vault), &from)
 		}
 		if err != nil {
 			return err
 		}
+	}
+	if refused := from.Refused(); refused != "" {
+		return fmt.Errorf("%w: the newest backup: %s", base.ErrConflict, refused)
 	}
 	return nil
 }
@@ -126,8 +120,8 @@ func (r *Ring) Marked(id BatchID) (keys []encryption.KeyID, _ error) {
 }
 
 // takeMarks leaves the keyring's own file durable, with the marks of another.
-func (r *Ring) takeMarks(own *batch, other []byte) error {
-	changed, err := r.merge(own, other)
+func (r *Ring) takeMarks(own *batch, other []byte, from *Source) error {
+	changed, err := r.merge(own, other, from)
 	if err != nil {
 		return err
 	}
@@ -146,14 +140,6 @@ func (r *Ring) uncache(b *batch) {
 			delete(r.cache, b.id.key(i))
 		}
 	}
-}
-
-func (b *batch) marks() []uint64 {
-	marks := make([]uint64, len(b.slots))
-	for i, s := range b.slots {
-		marks[i] = s.shredded
-	}
-	return marks
 }
 
 // RenewMaster gives a keyring whose master file is lost or damaged a new one. The caller then imports the batches in

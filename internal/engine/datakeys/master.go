@@ -208,7 +208,7 @@ func (r *Ring) Rotate(external func(record.VaultID) ([32]byte, error)) error {
 	for _, id := range batches {
 		b, err := r.read(r.Dir, id)
 		if err == nil {
-			err = r.store(b, masters)
+			err = r.store(b, masters, &Source{})
 		}
 		if err != nil {
 			return err

@@ -130,25 +130,29 @@ func (r *Ring) Export(id BatchID) ([]byte, error) {
 	return append(transport[:], b.encode(r.Vault)...), nil
 }
 
-// Import makes a batch from [Ring.Export] durable in this keyring. A batch that is here already only gains shred marks.
+// Import makes a batch from [Ring.Export] durable in this keyring.
 func (r *Ring) Import(id BatchID, exported []byte) error {
-	n := len(secret{})
-	if len(exported) < n {
-		return fmt.Errorf("%w: a batch of data keys has only %d bytes", base.ErrInvalid, len(exported))
-	}
-	b, err := parseBatch(r.Vault, id, exported[n:])
-	if err != nil {
-		return fmt.Errorf("%w: a batch of data keys: %v", base.ErrInvalid, err)
-	}
-	r.files.Lock()
-	defer r.files.Unlock()
-	_, err = r.adopt(b, []secret{secret(exported)})
+	_, err := r.ImportFrom(&Source{}, id, exported)
 	return err
 }
 
-// adopt stores a batch from elsewhere, unless the keyring has an intact file for it. A key that either file marks as
-// shredded stays so.
-func (r *Ring) adopt(b *batch, under []secret) (added bool, err error) {
+// ImportFrom is [Ring.Import] for a known source. It reports whether the keyring has gained keys.
+func (r *Ring) ImportFrom(from *Source, id BatchID, exported []byte) (added bool, err error) {
+	n := len(secret{})
+	if len(exported) < n {
+		return false, fmt.Errorf("%w: a batch of data keys has only %d bytes", base.ErrInvalid, len(exported))
+	}
+	b, err := parseBatch(r.Vault, id, exported[n:])
+	if err != nil {
+		return false, fmt.Errorf("%w: a batch of data keys: %v", base.ErrInvalid, err)
+	}
+	r.files.Lock()
+	defer r.files.Unlock()
+	return r.adopt(b, []secret{secret(exported)}, from)
+}
+
+// adopt stores a batch from elsewhere, unless the keyring has all that it needs of it. It then takes only marks.
+func (r *Ring) adopt(b *batch, under []secret, from *Source) (added bool, err error) {
 	own, err := r.read(r.Dir, b.id)
 	switch {
 	case err == nil:
@@ -157,13 +161,29 @@ func (r *Ring) adopt(b *batch, under []secret) (added bool, err error) {
 			return false, err
 		}
 		intact := own.fits(masters)
-		if err := r.takeMarks(own, b.encode(r.Vault)); err != nil || intact {
+		if err := r.takeMarks(own, b.encode(r.Vault), from); err != nil {
+			return false, err
+		}
+		revives, err := r.revives(b, own)
+		if complete := intact && !revives; err != nil || complete {
 			return false, err
 		}
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, base.ErrDamaged):
 		return false, err
 	}
-	return true, r.store(b, under)
+	return true, r.store(b, under, from)
+}
+
+// revives reports whether b has a key that a foreign mark has destroyed in the keyring's own file.
+func (r *Ring) revives(b, own *batch) (bool, error) {
+	for i := range min(len(b.slots), len(own.slots)) {
+		if mark := own.slots[i].shredded; mark != 0 && b.slots[i].hasKey() {
+			if foreign, err := r.isForeign(b.id.key(i), mark); err != nil || foreign {
+				return foreign, err
+			}
+		}
+	}
+	return false, nil
 }
 
 // fits reports whether every key of the batch is intact under one of the master keys.

@@ -28,13 +28,17 @@ type Config struct {
 	Options base.Options // for the master key; Rotate changes them under the files lock
 	// Shredded returns the record that shredded a key in the newest state of the ledger, or nil.
 	Shredded func(encryption.KeyID) (*retention.ErasedError, error)
+	// Ledger may be nil for a ring that exchanges nothing with other copies.
+	Ledger Ledger
 }
 
 // Ring is the keyring of one vault on one machine. It is safe for concurrent use, and reads no file until it must.
 type Ring struct {
 	Config
-	peers  atomic.Pointer[Peers]
-	served atomic.Pointer[string] // the name of the backup that is [Copy.Continuous]
+	peers      atomic.Pointer[Peers]
+	served     atomic.Pointer[string] // the name of the backup that is [Copy.Continuous]
+	takeOver   atomic.Pointer[string] // see [Ring.TakeOver]
+	marksTaken atomic.Uint64
 	// Finder is set by a server that has a key backup.
 	Finder atomic.Pointer[Finder]
 
@@ -159,9 +163,9 @@ func (r *Ring) parse(id BatchID, text []byte) (*batch, error) {
 	return b, nil
 }
 
-// store writes a batch whose keys are under one of the given master keys. It wraps them under the ring's own, and
-// leaves out those that the ledger or the replaced file know as shredded.
-func (r *Ring) store(b *batch, under []secret) error {
+// store writes a batch whose keys are under one of the given master keys, and wraps them under the ring's own. The intact
+// lines of the replaced file take precedence, except for foreign marks.
+func (r *Ring) store(b *batch, under []secret, from *Source) error {
 	masters, err := r.loadMasters(true)
 	if err != nil {
 		return err
@@ -170,23 +174,41 @@ func (r *Ring) store(b *batch, under []secret) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if _, err := r.merge(b, replaced); err != nil {
+	if _, err := r.merge(b, nil, from); err != nil {
 		return err
 	}
-	own := &batch{id: b.id, slots: make([]slot, len(b.slots))}
-	for i, s := range b.slots {
-		id := b.id.key(i)
-		if own.slots[i].shredded = s.shredded; s.shredded != 0 {
-			continue
+	own := &batch{b.id, b.slotsIn(replaced)}
+	for i, theirs := range b.slots {
+		if own.slots[i], err = r.fill(b.id.key(i), own.slots[i], theirs, masters, under); err != nil {
+			return err
 		}
-		plain, ok := s.key.unwrap(under, id)
-		if !ok {
-			return unfit(id)
-		}
-		own.slots[i].key = wrap(masters[0], id, plain)
+	}
+	if _, err := r.merge(own, b.encode(r.Vault), from); err != nil {
+		return err
 	}
 	r.counted = 0
 	return r.write(own)
+}
+
+// fill returns one line for [Ring.store].
+func (r *Ring) fill(id encryption.KeyID, own, theirs slot, masters, under []secret) (slot, error) {
+	if own.shredded != 0 {
+		if foreign, err := r.isForeign(id, own.shredded); err != nil || !foreign {
+			return own, err
+		}
+	}
+	plain, ok := own.key.unwrap(masters, id)
+	if !ok {
+		plain, ok = theirs.key.unwrap(under, id)
+	}
+	switch {
+	case ok:
+		return slot{key: wrap(masters[0], id, plain)}, nil
+	case theirs.shredded == 0:
+		return own, unfit(id)
+	}
+	r.marksTaken.Add(1)
+	return theirs, nil
 }
 
 func (r *Ring) write(b *batch) error {

@@ -15,6 +15,7 @@ import (
 type suspectBatches struct {
 	sync.Mutex
 	listed bool
+	asOf   uint64 // the list is made again when this changes
 	ids    []datakeys.BatchID
 }
 
@@ -24,7 +25,7 @@ func (k *DataKeys) PseudonymKey() (encryption.KeyID, error) { return k.pseudonym
 // CountAbsent sums what count returns for each file that the keyring lacks. It forgets a file whose count is 0, so it
 // costs nothing once the keyring is complete. It opens no file of the keyring.
 func (k *DataKeys) CountAbsent(count func(datakeys.BatchID) (int, error)) (sum int, err error) {
-	return k.absent.sum(k.listAbsent, func(id datakeys.BatchID) (int, error) {
+	return k.absent.sum(0, k.listAbsent, func(id datakeys.BatchID) (int, error) {
 		if there, err := k.ledger.Dir.Exists(id.Path()); err != nil || there {
 			return 0, err
 		}
@@ -35,7 +36,7 @@ func (k *DataKeys) CountAbsent(count func(datakeys.BatchID) (int, error)) (sum i
 // CountMarked sums what count returns for each key that the keyring marks as shredded. The first call reads all files of
 // the keyring, and later calls only those whose count was not 0.
 func (k *DataKeys) CountMarked(count func(encryption.KeyID) (int, error)) (int, error) {
-	return k.marked.sum(k.Batches, func(id datakeys.BatchID) (sum int, _ error) {
+	return k.marked.sum(k.MarksTaken(), k.Batches, func(id datakeys.BatchID) (sum int, _ error) {
 		keys, err := k.Marked(id)
 		for _, key := range keys {
 			n, err := count(key)
@@ -48,14 +49,14 @@ func (k *DataKeys) CountMarked(count func(encryption.KeyID) (int, error)) (int, 
 	})
 }
 
-func (a *suspectBatches) sum(list func() ([]datakeys.BatchID, error), count func(datakeys.BatchID) (int, error)) (sum int, err error) {
+func (a *suspectBatches) sum(asOf uint64, list func() ([]datakeys.BatchID, error), count func(datakeys.BatchID) (int, error)) (sum int, err error) {
 	a.Lock()
 	defer a.Unlock()
-	if !a.listed {
+	if !a.listed || a.asOf != asOf {
 		if a.ids, err = list(); err != nil {
 			return 0, err
 		}
-		a.listed = true
+		a.listed, a.asOf = true, asOf
 	}
 	var still []datakeys.BatchID
 	for _, id := range a.ids {

@@ -58,7 +58,7 @@ const maxCurrent = 1 << 16
 // NewDataKeys returns the keyring of a ledger whose genesis is known. No file is read.
 func NewDataKeys(l *Ledger) *DataKeys {
 	k := &DataKeys{ledger: l, current: map[purpose]currentKey{}}
-	k.Ring = datakeys.New(datakeys.Config{Dir: l.Dir.Sub(datakeys.Folder), Vault: l.Genesis.Vault, Rand: l.Host.Rand, Options: l.Options, Shredded: k.shredded})
+	k.Ring = datakeys.New(datakeys.Config{Dir: l.Dir.Sub(datakeys.Folder), Vault: l.Genesis.Vault, Rand: l.Host.Rand, Options: l.Options, Shredded: k.shredded, Ledger: k})
 	return k
 }
 

@@ -3,7 +3,9 @@ package ledger
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"graven/internal/engine/base"
@@ -11,7 +13,6 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
-	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -28,21 +29,29 @@ type KeyLosses struct {
 	// be outside Dir.
 	Writes, Replica, Signer bool
 
+	knownEpochs atomic.Pointer[[]datakeys.Epoch]
+
 	mu    sync.Mutex
 	wrote *bool                       // the result of usedKeys
 	kept  map[encryption.KeyID]string // the results of keptBy
+	used  map[encryption.KeyID]uint64 // and of lastUse
 }
 
 // Losses returns the judge for the newest view.
-func (k *DataKeys) Losses() *KeyLosses {
-	l, w := k.ledger, k.ledger.View()
+func (k *DataKeys) Losses() *KeyLosses { return k.lossesAt(k.ledger.View()) }
+
+func (k *DataKeys) lossesAt(w *View) *KeyLosses {
+	l, last := k.ledger, k.losses.Load()
 	now := l.Host.Now()
-	if last := k.losses.Load(); last != nil && last.Log.Next() == w.Size() && now.Sub(last.Now).Abs() < time.Second {
+	if last != nil && last.Log.Next() == w.Size() && now.Sub(last.Now).Abs() < time.Second {
 		return last
 	}
 	j := &KeyLosses{
 		Log: w.Facts(), Epoch: w.epoch, Dir: l.Dir, Ring: k.Ring, Now: now,
-		Writes: l.ReadOnly == "" && l.owner.Standalone(), Replica: l.owner.Replica(), Signer: l.Options.Signer != nil,
+		Writes: l.ReadOnly == "" && l.owner.Standalone(), Replica: l.inCluster(), Signer: l.Options.Signer != nil,
+	}
+	if last != nil {
+		j.knownEpochs.Store(last.knownEpochs.Load())
 	}
 	k.losses.Store(j)
 	return j
@@ -58,20 +67,35 @@ func (j *KeyLosses) JudgeMark(id encryption.KeyID) error {
 		return err
 	}
 	_, mark := j.Ring.Peek(id)
-	if mark == 0 || PublishedSince(j.Dir, j.Log.Next(), mark) {
+	if mark == 0 {
 		return nil
 	}
-	rule, err := j.keptBy(id)
-	switch {
-	case err != nil:
+	facts, err := j.markFacts(id, mark)
+	if err != nil || facts.Explained() {
 		return err
-	case rule != "":
+	}
+	rule := facts.Rule
+	if rule != "" {
 		rule = ", and " + rule
-	case j.mayLack(mark):
-		return nil
 	}
 	return fmt.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; run "graven keyring restore" with a backup `+
 		`that has the key, or "graven keyring write-off" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule)
+}
+
+func (j *KeyLosses) markFacts(id encryption.KeyID, seq uint64) (facts datakeys.MarkFacts, err error) {
+	if facts.Used, err = j.Unrecorded(id); err != nil || !facts.Used {
+		return facts, err
+	}
+	if PublishedSince(j.Dir, j.Log.Next(), seq) { // this log's rules are out of date
+		facts.Later = true
+		return facts, nil
+	}
+	facts.Passive, facts.Later = j.isPassive(), seq >= j.Log.Next() && j.mayContinue()
+	if facts.Rule, err = j.keptBy(id); err != nil {
+		return facts, err
+	}
+	facts.Lost, err = j.mayHaveLost(id, seq)
+	return facts, err
 }
 
 // Unrecorded reports whether the log uses a key that is marked as shredded, and has neither its shred nor its write-off.
@@ -84,16 +108,58 @@ func (j *KeyLosses) Unrecorded(id encryption.KeyID) (bool, error) {
 	return loss != retention.LostShred, err
 }
 
-// mayLack reports whether the vault may have had a record with some number that is not in the log.
-func (j *KeyLosses) mayLack(seq uint64) bool {
-	switch {
-	case j.Epoch > 0:
-		return true
-	case seq < j.Log.Next(), j.Writes:
+// adoptionRecords is how many records an adoption may write before its epoch begins: an authority, and its commit line.
+const adoptionRecords = 2
+
+// mayHaveLost reports whether an adoption may have given up a record that shredded a key. Such a record has no authority
+// over values that were written after the adoption.
+func (j *KeyLosses) mayHaveLost(id encryption.KeyID, seq uint64) (bool, error) {
+	if j.Epoch == 0 {
+		return false, nil
+	}
+	epochs, err := j.epochs()
+	if err != nil {
+		return false, err
+	}
+	used, err := j.lastUse(id)
+	return slices.ContainsFunc(epochs, func(e datakeys.Epoch) bool { return used < e.Start && e.Start <= seq+adoptionRecords }), err
+}
+
+// lastUse returns the newest record with a value under a key.
+func (j *KeyLosses) lastUse(id encryption.KeyID) (uint64, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if seq, known := j.used[id]; known {
+		return seq, nil
+	}
+	key, marker, err := retain.MarkerOf(j.Log, id)
+	if err != nil {
+		return 0, err
+	}
+	if j.used == nil {
+		j.used = map[encryption.KeyID]uint64{}
+	}
+	for u, err := range retain.Uses(j.Log, key) {
+		if err == nil {
+			j.used[id] = u.Seq
+		}
+		return u.Seq, err
+	}
+	return marker.Seq, nil
+}
+
+// mayContinue reports whether the vault may have records after the end of the log.
+func (j *KeyLosses) mayContinue() bool {
+	if j.Writes {
 		return false
 	}
 	closedAt, clean := vaultdir.ReadClean(j.Dir)
 	return !clean || closedAt != j.Log.Next() || j.Replica || j.isMirror() || !j.isWritersFolder()
+}
+
+func (j *KeyLosses) isPassive() bool {
+	_, restored, _ := vaultdir.ReadRestored(j.Dir) // a startup reports a mark that cannot be read
+	return restored || j.isMirror()
 }
 
 // keptBy returns a rule that keeps a value under a key, or "".
@@ -183,14 +249,6 @@ func (j *KeyLosses) usedKeys() (bool, error) {
 			last = max(last, f.Seq)
 		}
 	}
-	for seq := last; seq < j.Log.Next(); seq++ {
-		line, err := j.Log.Line(seq)
-		if err != nil {
-			return false, err
-		}
-		if rec, err := record.Parse(line); err == nil && rec.Kind == record.KindCommit {
-			return rec.Body.(*record.Commit).Epoch == j.Epoch, nil
-		}
-	}
-	return false, nil
+	epoch, _, err := commitOf(j.Log, last)
+	return epoch == j.Epoch, err
 }

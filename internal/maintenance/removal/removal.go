@@ -74,6 +74,9 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 	if report.Warnings, err = releaseInArchive(ctx, v.View(), r); err != nil {
 		return nil, err
 	}
+	if v.Mirror() == "" {
+		report.Warnings = append(report.Warnings, retentionadmin.HoldWarnings(v.View())...)
+	}
 	if markers.Removed == 0 {
 		tx, err := v.Removal(r.Change)
 		if err == nil {

@@ -1,12 +1,13 @@
 package retentionadmin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -21,7 +22,7 @@ func (a *Admin) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, 
 	return a.commit(ctx, f)
 }
 
-// HoldsUnconfirmed reports whether the vault was adopted after a loss, and nobody has confirmed its holds since.
+// HoldsUnconfirmed reports whether the vault was adopted, and nobody has confirmed its holds since.
 func HoldsUnconfirmed(w *ledger.View) (bool, error) {
 	if w.Epoch() == 0 {
 		return false, nil
@@ -52,8 +53,20 @@ func (a *Admin) restoreWarnings(w *ledger.View, facts *ledger.Retention) (warnin
 		warnings = append(warnings, fmt.Sprintf(`records that this ledger lacks have shredded %d of its data keys, so clients cannot verify those erasures; `+
 			`run "graven keyring write-off --reason TEXT" once the vault is writable`, n))
 	}
-	if waits, err := HoldsUnconfirmed(w); err == nil && waits && slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.Expires() }) {
-		warnings = append(warnings, unconfirmedWarning)
+	return append(warnings, HoldWarnings(w)...)
+}
+
+// HoldWarnings returns the warning that every destroying command gives between a restore and the confirmation of its holds.
+func HoldWarnings(w *ledger.View) []string {
+	unconfirmed, err := HoldsUnconfirmed(w)
+	_, unadopted, markErr := vaultdir.ReadRestored(w.Ledger().Dir)
+	switch err = cmp.Or(err, markErr); {
+	case err != nil:
+		return []string{fmt.Sprintf("it is unknown whether a restore has lost legal holds: %v", err)}
+	case unadopted:
+		return []string{unconfirmedWarning + " once the vault is adopted"}
+	case unconfirmed:
+		return []string{unconfirmedWarning}
 	}
-	return warnings
+	return nil
 }

@@ -37,9 +37,7 @@ func (a *Admin) Warnings() (warnings []string) {
 	served := false // a running server is about to save the newest keys
 	for _, c := range v.Ledger().DataKeys.Copies() {
 		served = served || c.Continuous && c.Files > 0 && now.Now.Sub(c.Time) < 2*time.Minute
-		if c.Ahead {
-			warn(`the keyring backup %s marks keys as shredded that this keyring still has; run "graven keyring restore" with it to erase them here too`, c.Name)
-		}
+		warnings = append(warnings, c.Warnings()...)
 	}
 	switch keys, err := v.Ledger().DataKeys.Describe(); {
 	case err != nil:

@@ -34,6 +34,7 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 	if w.state, err = a.read(); err != nil {
 		return nil, err
 	}
+	w.report.Warnings = HoldWarnings(w.view)
 	// The view is fixed before the other nodes are asked, so a key that one of them makes meanwhile does not look lost.
 	silent := w.ring.Gather(ctx)
 	if err := w.find(ctx, silent); err != nil {
@@ -47,6 +48,12 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 	}
 	if err := w.searchCopies(ctx, r.Exists); err != nil {
 		return nil, err
+	}
+	if _, foreign, err := a.countUnrecorded(); err != nil {
+		return nil, err
+	} else if foreign > 0 {
+		w.warn(`%d of the data keys were shredded without this ledger's authority, and no backup was searched for them; `+
+			`"graven keyring restore" can bring them back only before the write-off`, foreign)
 	}
 	if err := w.describe(ctx); err != nil {
 		return nil, err

@@ -39,14 +39,16 @@ type batchProgress struct {
 type findings struct {
 	full       bool  // all files were compared
 	unshredded bool  // a file could not be rewritten
+	withheld   bool  // see [datakeys.Withheld]
 	problem    error // why some key is not recoverable
 }
 
 // outcome is the result for one batch.
 type outcome struct {
-	before  file  // only its tag and whether it was intact
-	unsaved error // why the keyring could not supply the batch
-	ahead   bool
+	before      file  // only its tag and whether it was intact
+	unsaved     error // why the keyring could not supply the batch
+	ahead       bool
+	differences datakeys.Differences
 }
 
 func (s *saver) saveBatches(ctx context.Context, w *ledger.View) (found findings, err error) {
@@ -77,6 +79,9 @@ func (s *saver) saveBatches(ctx context.Context, w *ledger.View) (found findings
 		if harmed = harmed || lost; o.unsaved == nil && (lost || !o.before.intact && o.before.tag != "") {
 			s.saved.Repaired++
 		}
+		if o.unsaved == nil && o.differences.Has(datakeys.PutBack) {
+			s.saved.Repaired++
+		}
 		if s.stored[ids[i]] = true; !o.before.intact && o.unsaved != nil {
 			delete(s.stored, ids[i])
 		}
@@ -99,6 +104,7 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 	found.full, s.done, s.retry = s.done == 0, w.Size(), nil
 	for i, o := range outcomes {
 		name := s.vault + "/" + batchFile(ids[i])
+		found.unshredded = found.unshredded || o.differences.Has(datakeys.Kept)
 		switch {
 		case o.unsaved != nil && o.before.tag != "" && !o.before.intact:
 			found.unshredded = true
@@ -109,12 +115,18 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 			found.problem = fmt.Errorf("%s cannot be saved: %w", name, o.unsaved)
 		case o.ahead:
 			found.problem = fmt.Errorf(`%w: %s marks keys as shredded that this keyring still has; run "graven keyring restore" with this backup to erase them here too`, graven.ErrConflict, name)
+		case o.differences.Has(datakeys.Lacking | datakeys.Spared):
+			found.problem = fmt.Errorf("%s: %w", name, o.differences.Err())
+		case o.differences.Has(datakeys.Withheld) && !o.before.intact:
+			found.problem = fmt.Errorf("%s is damaged: %w", name, o.differences.Err())
+		case o.differences.Has(datakeys.Withheld):
+			found.withheld = true
 		default:
 			continue
 		}
 		s.retry = append(s.retry, ids[i])
 	}
-	if len(s.retry) > 1 {
+	if len(s.retry) > 1 && found.problem != nil {
 		found.problem = fmt.Errorf("%w (%d files are affected)", found.problem, len(s.retry))
 	}
 	return found, nil
@@ -202,7 +214,6 @@ func (s *saver) audit(ctx context.Context) ([]datakeys.BatchID, error) {
 // refresh brings the file of a batch up to date. An intact file gets its shred marks even if the keyring lacks the batch.
 func (s *saver) refresh(w *ledger.View, id datakeys.BatchID, f *file) (o outcome, err error) {
 	o.before = file{tag: f.tag, intact: f.intact}
-	text := []byte(f.rest)
 	// Damage may have shifted the lines before the batch's header.
 	replaced := f.line + "\n" + f.rest
 	if i := strings.LastIndex(replaced, "graven-keyring "); i >= 0 {
@@ -210,19 +221,29 @@ func (s *saver) refresh(w *ledger.View, id datakeys.BatchID, f *file) (o outcome
 	} else {
 		replaced = f.rest
 	}
-	if !f.intact || !s.to.sealed(f.line) {
-		var exported []byte
-		if exported, o.unsaved = s.export(w, id); o.unsaved == nil {
-			if f.line, err = s.to.seal(exported[:transportKey]); err != nil {
-				return o, err
-			}
-			text, f.intact = exported[transportKey:], true
-		}
+	merge := func(text []byte) (merged []byte, err error) {
+		merged, o.differences, err = s.keys.MergeCopy(id, text, []byte(replaced), s.rights)
+		o.ahead = o.differences.Has(datakeys.Ahead)
+		return merged, err
 	}
 	if f.intact {
-		text, o.ahead, err = s.keys.MergeCopy(id, text, []byte(replaced))
-		f.rest = string(text)
+		merged, err := merge([]byte(f.rest))
+		f.rest = string(merged)
+		if current := s.to.sealed(f.line) && !o.differences.Has(datakeys.PutBack); err != nil || current {
+			return o, err
+		}
 	}
+	var exported []byte
+	exported, o.unsaved = s.export(w, id)
+	if exported == nil {
+		return o, nil
+	}
+	merged, err := merge(exported[transportKey:])
+	if err != nil || o.differences.Has(datakeys.Kept) { // a key that only the file has cannot be wrapped again
+		return o, err
+	}
+	f.rest, f.intact = string(merged), true
+	f.line, err = s.to.seal(exported[:transportKey])
 	return o, err
 }
 

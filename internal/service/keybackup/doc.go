@@ -9,7 +9,8 @@
 //
 // # Invariants
 //
-//   - A file is replaced only if it is still the one that was read, and keeps that file's shred marks.
+//   - A file is replaced only if it is still the one that was read.
+//   - A round begins with the place's owner file, which says whether this copy may write, and whether it may remove keys.
 //   - The vault knows of a place before a data key goes there, so erasure reports name it.
 //   - The state claims a position only after the files for it are durable.
 //   - Saving never changes the keyring's keys, and restoring never changes the place.

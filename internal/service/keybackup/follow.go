@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/archive"
+	"graven/internal/service/backupset"
 	"graven/internal/service/keybackup/recovery"
 )
 
@@ -35,6 +36,11 @@ type FollowOptions struct {
 	SameDisk func() bool
 	// Leads reports whether this node leads a vault now. If it is nil, it leads all.
 	Leads func(vault string) bool
+	// Removed lists the store's tombstones, and Tombstone reads one. Both may be nil.
+	Removed   func() ([]string, error)
+	Tombstone backupset.Tombstones
+	// NoteInArchive is [archive.Archive.NoteRemovals]. It may be nil.
+	NoteInArchive func(ctx context.Context, present []string, tombstone backupset.Tombstones) error
 }
 
 // Follower saves the keys of an open store continuously, and keeps each vault's recovery point. It is a Prometheus
@@ -48,6 +54,9 @@ type Follower struct {
 	done    chan struct{}
 
 	unopened map[string]time.Time // when a vault last failed to open
+
+	removalsNoted int       // how many tombstones the backups know of
+	removalsDue   time.Time // after a failure
 
 	mu       sync.Mutex // guards the maps, and the values' shown
 	vaults   map[string]*followed
@@ -167,6 +176,7 @@ func (f *Follower) round(ctx context.Context, last bool) {
 			f.visit(ctx, v, 0)
 		}
 	}
+	f.noteRemovals(ctx, names, last)
 }
 
 // visit does what is due for a vault. size is the number of records whose keys are wanted now.

@@ -162,7 +162,14 @@ func TestTheSamePlaceAfterANewOrigin(t *testing.T) {
 	if next.expectPoint(0, ""); next.shred("ann") == "" {
 		t.Error("the progress of the lost history counts for a new shred")
 	}
-	newFollowed(next.Vault, f.options(0), true).step(f.ctx, 0, archiveResult{size: next.Vault.View().Size()})
+	server := newFollowed(next.Vault, f.options(0), true)
+	server.step(f.ctx, 0, archiveResult{size: next.Vault.View().Size()})
+	next.expectPoint(next.Vault.View().Size(), "")
+	if !strings.Contains(next.shred("ann"), "--take-over") || f.place.marks() != 1 {
+		t.Errorf("before the take-over, the backup has %d marks; pending: %q", f.place.marks(), next.shred("ann"))
+	}
+	next.Vault.Keyring().TakeOver(f.place.String())
+	server.step(f.ctx, 0, archiveResult{size: next.Vault.View().Size()})
 	if next.expectPoint(next.Vault.View().Size(), ""); next.shred("ann") != "" || f.place.marks() != 2 {
 		t.Errorf("the backup has %d marks; pending: %q", f.place.marks(), next.shred("ann"))
 	}

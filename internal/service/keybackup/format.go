@@ -86,7 +86,7 @@ func (d vaultFiles) update(ctx context.Context, name string, change func(*file) 
 	}
 }
 
-// list returns the batches, and whether the folder has any file.
+// list returns the batches, and whether the folder has any file besides that of its owner.
 func (d vaultFiles) list(ctx context.Context) (batches map[datakeys.BatchID]bool, exists bool, err error) {
 	names, err := d.place.List(ctx, d.vault)
 	if slices.Contains(names, d.vault+"/master") {
@@ -98,7 +98,7 @@ func (d vaultFiles) list(ctx context.Context) (batches map[datakeys.BatchID]bool
 			batches[id] = true
 		}
 	}
-	return batches, len(names) > 0, err
+	return batches, slices.ContainsFunc(names, func(name string) bool { return path.Base(name) != datakeys.OwnerFile }), err
 }
 
 // position is a size of one history of a log.

@@ -48,6 +48,7 @@ type progress struct {
 func newFollowed(v *graven.Vault, o *FollowOptions, leads bool) *followed {
 	t := &followed{saver: newSaver(v, o.Place, o.Recipients), public: v, options: o, leads: leads}
 	t.continuous, t.point = true, recovery.Note{Archive: o.Archive, EverySeconds: o.Every.Seconds()}
+	t.every = o.Every
 	if o.Place != nil {
 		t.point.KeyBackup = o.Place.String()
 	}
@@ -176,10 +177,10 @@ func (t *followed) observe(ctx context.Context) error {
 	if t.point.HeldBack = st.HeldBack; st.Archive == t.point.Archive && (st.Point.Size == 0 || st.Point.in(w)) {
 		t.point.Size = st.Point.Size
 	}
-	switch err := t.note(w, st); {
+	switch err := cmp.Or(t.followOwner(ctx), t.note(w, st)); {
 	case err != nil:
 		return err
-	case !t.shredPending(w):
+	case !t.shredPending(w), t.noted().Shared:
 		t.waiting = time.Time{}
 	case t.waiting.IsZero() || st.Shreds != t.state.Shreds:
 		t.waiting, t.state.Shreds = time.Now(), st.Shreds

@@ -31,6 +31,8 @@ type Vault struct {
 	// RecoveryPoint is the size that a server last reported as recoverable from Archive, or 0.
 	RecoveryPoint uint64 `json:"recoveryPoint,omitempty"`
 	Archive       string `json:"archive,omitempty"`
+	// Removed is the record that removed the vault, or 0.
+	Removed uint64 `json:"removed,omitempty"`
 }
 
 // open reads the state, which may be missing or damaged, and compares the recovery keys with it.
@@ -40,7 +42,8 @@ func (d vaultFiles) open(ctx context.Context, ids Identities) (Vault, state, err
 	if err == nil && st.ID != "" && !ids.among(st.Recipients) {
 		err = ErrWrongKey
 	}
-	return Vault{d.vault, st.Name, st.Keys.Size, st.Point.Size, st.Archive}, st, err
+	owner, ownerErr := d.read(ctx, datakeys.OwnerFile)
+	return Vault{d.vault, st.Name, st.Keys.Size, st.Point.Size, st.Archive, ownerOf(owner).Removed}, st, cmp.Or(err, ownerErr)
 }
 
 // Vaults lists the vaults of a backup. One whose state is lost has only its id. The error is [graven.ErrNotFound] if there
@@ -87,6 +90,8 @@ type Restored struct {
 	SignableSize uint64 `json:"signableSize,omitempty"`
 	// Unprotected is the result of [Restored.CheckProtection].
 	Unprotected []string `json:"unprotected,omitempty"`
+	// RefusedMarks describes the shred marks that had no authority over this vault.
+	RefusedMarks string `json:"refusedMarks,omitempty"`
 	// Problems names the files that could not be used.
 	Problems []string `json:"problems,omitempty"`
 
@@ -112,6 +117,9 @@ func (r Restored) Lines() []string {
 	}
 	for _, origin := range r.Successors {
 		lines = append(lines, fmt.Sprintf("the vault has continued under the origin %q, so a newer backup of the ledger may exist", origin))
+	}
+	if r.RefusedMarks != "" {
+		lines = append(lines, "the key backup: "+r.RefusedMarks)
 	}
 	if r.OtherS3Key {
 		lines = append(lines, "this store has another s3.key than the key backup, so the vault's S3 access keys must be granted again")
@@ -224,6 +232,14 @@ func (r *restorer) takeBatches(ctx context.Context, batches map[datakeys.BatchID
 	if err := r.keys.RenewMaster(batches); err != nil {
 		return err
 	}
+	owner, err := r.read(ctx, datakeys.OwnerFile)
+	if err != nil {
+		return err
+	}
+	source, err := r.keys.Source(ownerOf(owner))
+	if err != nil {
+		return err
+	}
 	var mu sync.Mutex
 	g, each := errgroup.WithContext(ctx)
 	g.SetLimit(parallel)
@@ -235,29 +251,37 @@ func (r *restorer) takeBatches(ctx context.Context, batches map[datakeys.BatchID
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			return r.takeBatch(id, f)
+			return r.takeBatch(id, f, source)
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
+	r.report.RefusedMarks = source.Refused()
+	note, err := r.keys.NoteRestore(r.place.String(), ownerOf(owner), source)
+	if err != nil {
+		return err
+	}
 	// The backup may hold keys that this ledger has shredded, so reports name it until it is saved to.
-	return r.noteCopy(cmp.Or(r.state.ID, r.noted().ID, "restored"), func(c *datakeys.Copy) { c.Files = len(batches) })
+	return r.noteCopy(cmp.Or(r.state.ID, r.noted().ID, "restored"), func(c *datakeys.Copy) {
+		note(c)
+		c.Files = len(batches)
+	})
 }
 
 // takeBatch ignores the checksum, because every key is authenticated by itself.
-func (r *restorer) takeBatch(id datakeys.BatchID, f file) error {
-	lacked := r.keys.Verify(id, true) != nil
+func (r *restorer) takeBatch(id datakeys.BatchID, f file, source *datakeys.Source) error {
+	lacked := false
 	key, err := r.ids.open(f.line)
 	if err == nil {
-		err = r.keys.Import(id, append(key, f.rest...))
+		lacked, err = r.keys.ImportFrom(source, id, append(key, f.rest...))
 	}
 	if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrInvalid) {
 		if !f.intact {
 			err = graven.ErrDamaged
 		}
 		r.problem(f.name, err)
-		return r.keys.TakeMarks(id, []byte(f.rest))
+		return r.keys.TakeMarks(id, []byte(f.rest), source)
 	}
 	if err == nil && lacked {
 		r.report.Added++

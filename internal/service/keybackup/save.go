@@ -7,8 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
+	"time"
 
 	"graven"
 	"graven/internal/engine/datakeys"
@@ -40,6 +40,11 @@ func Save(ctx context.Context, v *graven.Vault, place Place, to Recipients) (Sav
 	return s.saved, err
 }
 
+// Warnings returns what the last backup to a place, or restore from it, has left for an operator to do.
+func Warnings(v *graven.Vault, place string) []string {
+	return (*vault.Vault)(v).Ledger().DataKeys.Copy(place).Warnings()
+}
+
 // saver saves one open vault. After its first round it looks only at what has changed, and at a sample of the rest.
 type saver struct {
 	vaultFiles
@@ -47,6 +52,10 @@ type saver struct {
 	keys       *ledger.DataKeys
 	to         Recipients
 	continuous bool
+	every      time.Duration // the longest pause of a continuous saver
+
+	rights       datakeys.Rights // of this round
+	watchedUntil time.Time       // see [datakeys.Request.Watching]
 
 	saved   Saved
 	state   state           // as this saver last wrote it
@@ -79,6 +88,9 @@ func (s *saver) round(ctx context.Context) error {
 		return err
 	}
 	w := s.v.View()
+	if err := s.admit(ctx); err != nil {
+		return err
+	}
 	if err := s.begin(ctx); err != nil {
 		return err
 	}
@@ -92,7 +104,10 @@ func (s *saver) round(ctx context.Context) error {
 	// A crash before this write leaves files that the state does not claim yet.
 	if err := s.changeState(ctx, func(st *state) {
 		st.see(w)
-		s.saved.DroppedRecoveryKey = slices.ContainsFunc(strings.Split(st.Recipients, ","), func(id string) bool { return !strings.Contains(s.to.ids, id) })
+		s.saved.DroppedRecoveryKey = s.dropsRecoveryKey(*st)
+		if s.rights.Sole { // whoever claimed to continue this origin was a test copy
+			delete(st.Ended, w.Head().Origin)
+		}
 		if st.Name, st.Recipients = s.v.Name(), s.to.ids; !found.unshredded {
 			st.Shreds = now
 		}
@@ -103,14 +118,14 @@ func (s *saver) round(ctx context.Context) error {
 		return err
 	}
 	s.saved.Size, s.saved.Files = s.state.Keys.Size, s.state.Files
+	if found.withheld && !s.continuous { // a server has a warning instead, and its recovery point advances
+		problem = cmp.Or(problem, datakeys.Withheld.Err())
+	}
 	return errors.Join(problem, s.note(w, s.state))
 }
 
 // begin makes sure that the place has a state, and that the vault knows of the place.
 func (s *saver) begin(ctx context.Context) error {
-	if err := s.place.Check(ctx); err != nil {
-		return err
-	}
 	var id string
 	if err := s.update(ctx, datakeys.KeyBackupState, func(f *file) error {
 		if id = stateOf(*f).ID; id == "" || f.line != s.text {
@@ -137,7 +152,7 @@ func (s *saver) begin(ctx context.Context) error {
 		return err
 	}
 	s.state.ID = id
-	return s.noteCopy(id, func(*datakeys.Copy) {})
+	return s.noteCopy(id, s.rights.Note)
 }
 
 func (s *saver) put(f *file, st state) error {

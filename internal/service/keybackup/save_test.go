@@ -121,7 +121,7 @@ func TestRoundsCostWhatChangedAndRepair(t *testing.T) {
 	}
 	f.shred("ann")
 	f.place.reads, f.place.writes = 0, 0
-	if f.Must(s.save(f.ctx)); f.place.reads > sample+7 || f.place.writes != 3 || f.place.marks() != 1 {
+	if f.Must(s.save(f.ctx)); f.place.reads > sample+8 || f.place.writes != 4 || f.place.marks() != 1 {
 		t.Errorf("a round made %d reads and %d writes", f.place.reads, f.place.writes)
 	}
 	for _, harm := range []func(name string){

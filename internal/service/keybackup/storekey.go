@@ -26,7 +26,11 @@ func (s *saver) saveStoreKey(ctx context.Context) error {
 		return fmt.Errorf("the store's file %s: %w", accesskey.FileName, err)
 	}
 	return s.update(ctx, accesskey.FileName, func(f *file) (err error) {
-		if sum := record.IDOf(key).Hex() + "\n"; !f.intact || !s.to.sealed(f.line) || f.rest != sum {
+		sum := record.IDOf(key).Hex() + "\n"
+		if f.intact && f.rest != sum && !s.rights.Sole { // the owner's access keys depend on it
+			return nil
+		}
+		if !f.intact || !s.to.sealed(f.line) || f.rest != sum {
 			f.line, err = s.to.seal(key)
 			f.rest, f.intact = sum, true
 		}

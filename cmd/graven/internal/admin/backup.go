@@ -159,6 +159,7 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 	}, backupAdvice, set)
 	if err == nil && set != nil {
 		b.noteSet(set, target)
+		b.noteRemovals(ctx, set.NoteRemovals)
 	}
 	return err
 }

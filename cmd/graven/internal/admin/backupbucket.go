@@ -10,6 +10,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
+	"graven/internal/service/backupset"
 )
 
 // openBucket reads an argument that begins with s3://, and the AWS variables. It makes no request.
@@ -39,9 +40,15 @@ func (b *backupRun) toBucket(ctx context.Context) error {
 		return bucketAdvice(err, nil)
 	}
 	b.progress = b.a.NewVaultsProgress("uploaded", b.names, func(name string) int64 { return b.info[name].LogBytes + b.info[name].BlockBytes })
-	return b.each(ctx, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
+	err = b.each(ctx, func(name string, o graven.BackupOptions) (*graven.BackupReport, error) {
 		return b.source.send(ctx, name, func(from graven.BackupSource) (*graven.BackupReport, error) { return vaults[name].Backup(ctx, from, o) })
 	}, bucketAdvice, nil)
+	if err == nil {
+		b.noteRemovals(ctx, func(present []string, tombstone backupset.Tombstones) error {
+			return b.archive.NoteRemovals(ctx, present, tombstone)
+		})
+	}
+	return err
 }
 
 const bucketAccessAdvice = "Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. \"graven manual archive-access\" lists the permissions that they need."

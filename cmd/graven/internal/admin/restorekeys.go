@@ -57,7 +57,11 @@ func openKeySource(ctx context.Context, place string, recoveryKeys []string) (k 
 	}
 	masters, _ := fs.Glob(os.DirFS(place), "*/master") // the pattern is valid
 	for _, name := range masters {
-		k.vaults = append(k.vaults, keybackup.Vault{ID: path.Dir(name)})
+		v, err := keybackup.PlainVault(place, path.Dir(name))
+		if err != nil {
+			return nil, fmt.Errorf("--key-backup: %w", err)
+		}
+		k.vaults = append(k.vaults, v)
 	}
 	if len(masters) == 0 {
 		return nil, cli.WithHint(cli.Usage("--key-backup %s holds no keyring that can be read without --recovery-key", place), advice)
@@ -141,6 +145,7 @@ func withReader(ctx context.Context, a *cli.App, o graven.Options, name string, 
 
 func (r *restoreRun) keysOf(ctx context.Context, v *graven.Vault, item map[string]any) error {
 	name, mirror := v.Name(), v.Status().Mirror != ""
+	r.tellRemoval(ctx, v, item)
 	taken, err := r.takeKeys(ctx, v, item)
 	if err != nil && !errors.Is(err, graven.ErrDamaged) { // the keys were not reached, so they must not be called missing
 		return fmt.Errorf("the ledger is verified, but its keys were not taken; correct this and repeat the command: %w", err)
@@ -175,6 +180,7 @@ func (r *restoreRun) takeKeys(ctx context.Context, v *graven.Vault, item map[str
 	}
 	if k.plain {
 		_, err := local.RestoreKeyring(ctx, v, k.place.String())
+		r.describe(name, keybackup.Warnings(v, k.place.String())...)
 		return nil, err
 	}
 	take := keybackup.Restore
@@ -238,7 +244,7 @@ func (r *restoreRun) findAbsentVaults(ctx context.Context) {
 		ids[id.String()] = true
 	}
 	for _, v := range r.keys.vaults {
-		if which := "the vault with the id " + v.ID; !ids[v.ID] && !slices.Contains(r.failed, v.Name) {
+		if which := "the vault with the id " + v.ID; !ids[v.ID] && v.Removed == 0 && !slices.Contains(r.failed, v.Name) {
 			if v.Name != "" {
 				which += " (" + v.Name + ")"
 			}

@@ -1,6 +1,7 @@
 package retentioncmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -50,13 +51,17 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 	if err != nil {
 		return err
 	}
-	return k.eachVault(ctx, func(v *graven.Vault) error {
+	err = k.eachVault(ctx, func(v *graven.Vault) error {
+		if k.takeOver {
+			v.Keyring().TakeOver(place.String())
+		}
 		saved, err := keybackup.Save(ctx, v, place, to)
 		if errors.Is(err, graven.ErrConflict) {
 			return cli.WithHint(err, "")
 		} else if err != nil {
 			return err
 		}
+		k.warn(v, keybackup.Warnings(v, place.String())...)
 		out := struct {
 			Vault  string `json:"vault"`
 			ID     string `json:"id"`
@@ -74,6 +79,38 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			}
 		})
 	})
+	return k.noteRemovals(ctx, err, func(end *retention.End) error { return keybackup.NoteRemoval(ctx, place, end) })
+}
+
+// noteRemovals follows a backup with the result failure, and calls note for each removed vault of the store. It leaves the
+// backup of another copy alone.
+func (k *keyrings) noteRemovals(ctx context.Context, failure error, note func(*retention.End) error) error {
+	names, err := target.RemovedVaults(k.a.Conf.Store)
+	if len(names) == 0 || errors.Is(failure, graven.ErrConflict) {
+		return cmp.Or(failure, err)
+	}
+	for _, name := range names {
+		end, err := target.Tombstone(ctx, k.a, name)
+		if end != nil {
+			err = note(end)
+		}
+		if err != nil {
+			failure = errors.Join(failure, fmt.Errorf("noting the removal of vault %q: %w", name, err))
+		}
+	}
+	return failure
+}
+
+func (k *keyrings) warn(v *graven.Vault, warnings ...string) {
+	for _, warning := range warnings {
+		k.a.Talk("warning: vault %s: %s", v.Name(), cli.OneLine(warning))
+	}
+}
+
+func (k *keyrings) warnIfRemoved(v *graven.Vault, saved keybackup.Vault) {
+	if saved.Removed != 0 {
+		k.warn(v, keybackup.RemovalWarning)
+	}
 }
 
 func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []string) error {
@@ -90,6 +127,7 @@ func (k *keyrings) restoreKeys(ctx context.Context, where string, keyFiles []str
 		if err != nil {
 			return notFound(err, "Give the place that --key-backup named. It has a folder for the id of each vault, which graven status shows.")
 		}
+		k.warnIfRemoved(v, r.Vault)
 		r.CheckProtection(k.a.Conf.Passphrase().Given(), k.a.Conf.MasterKey().Given())
 		return k.printRestored(v, r, k.tellInventory(ctx, v))
 	}

@@ -16,21 +16,23 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
+	"graven/internal/service/keybackup"
 	"graven/local"
 	"graven/record/retention"
 )
 
 // keyrings runs one command on the keyring of the chosen vault, or else of every vault.
 type keyrings struct {
-	a       *cli.App
-	options graven.Options
+	a        *cli.App
+	options  graven.Options
+	takeOver bool
 }
 
 // newKeyrings reads the passphrase and the master key once for all vaults. The store is opened for reading, so the
 // commands also work on mirrors, restored vaults and cluster nodes.
 func newKeyrings(ctx context.Context, a *cli.App) (*keyrings, error) {
 	o, err := target.WithKeys(ctx, a, graven.Options{LockWait: a.Conf.LockWait})
-	return &keyrings{a, target.ForReading(a, o)}, err
+	return &keyrings{a: a, options: target.ForReading(a, o)}, err
 }
 
 // with opens one vault. The store is opened once for each, so that memory does not grow with their number.
@@ -126,8 +128,17 @@ func dirCommand(a *cli.App, cmd *cobra.Command, run func(k *keyrings, ctx contex
 }
 
 func keyringBackupCommand(a *cli.App) *cobra.Command {
-	return withRecoveryKey(a, dirCommand(a, &cobra.Command{
-		Use:   "backup DIR [--recovery-key FILE]",
+	var takeOver bool
+	plain := func(k *keyrings, ctx context.Context, dir string) error {
+		k.takeOver = takeOver
+		return k.backup(ctx, dir)
+	}
+	encrypted := func(k *keyrings, ctx context.Context, place string, keyFiles []string) error {
+		k.takeOver = takeOver
+		return k.saveKeys(ctx, place, keyFiles)
+	}
+	cmd := withRecoveryKey(a, dirCommand(a, &cobra.Command{
+		Use:   "backup DIR [--recovery-key FILE] [--take-over]",
 		Short: "Back up the keyring of every vault",
 		Long: "Copy the keyring of every vault, or of --vault, to a folder in DIR that is named after the vault's id.\n" +
 			"The store can stay in use. New data keys are made as values are written, so back up the keyring after\n" +
@@ -139,7 +150,9 @@ func keyringBackupCommand(a *cli.App) *cobra.Command {
 			"With --recovery-key, the backup is the one that \"graven serve --key-backup\" keeps. It has the signing\n" +
 			"keys too, needs only the private recovery key for a restore, and DIR may be s3://BUCKET/PREFIX.",
 		Example: "  graven backup /mnt/backup/ledger\n  graven keyring backup /mnt/keys/ledger",
-	}, (*keyrings).backup), "also save the signing keys, and encrypt all keys to the public recovery key in this file", (*keyrings).saveKeys)
+	}, plain), "also save the signing keys, and encrypt all keys to the public recovery key in this file", encrypted)
+	cmd.Flags().BoolVar(&takeOver, "take-over", false, "after a recovery or a move, make this store the backup's owner, so that its shreds reach DIR and other copies are refused; never on a test copy")
+	return cmd
 }
 
 func (k *keyrings) backup(ctx context.Context, dir string) error {
@@ -159,6 +172,9 @@ func (k *keyrings) backup(ctx context.Context, dir string) error {
 			return requireNoKeys(ctx, v)
 		}
 		found = true
+		if k.takeOver {
+			v.Keyring().TakeOver(dir)
+		}
 		done, err := local.BackupKeyring(ctx, v, dir)
 		if errors.Is(err, graven.ErrConflict) {
 			return cli.WithHint(err, "")
@@ -166,12 +182,14 @@ func (k *keyrings) backup(ctx context.Context, dir string) error {
 		if err != nil {
 			return err
 		}
+		k.warn(v, keybackup.Warnings(v, dir)...)
 		unprotected = unprotected || ring.Master == byFile
 		out := map[string]any{"vault": v.Name(), "id": v.ID().String(), "backup": done.Name, "files": done.Files, "master": ring.Master}
 		return k.a.Print(out, func(w io.Writer) {
 			fmt.Fprintf(w, "ok: vault %s, %s of data keys in %s\n", v.Name(), cli.CountOf(done.Files, "file"), cli.OneLine(dir))
 		})
 	})
+	err = k.noteRemovals(ctx, err, func(end *retention.End) error { return keybackup.NotePlainRemoval(dir, end) })
 	if unprotected {
 		k.a.Talk("The master key in this backup is not protected: anyone who can read it and the ledger can read the encrypted values. " +
 			"To protect it, run graven keyring rotate with --new-master-key-file FILE or --to passphrase, and back up again.")
@@ -196,7 +214,8 @@ func keyringRestoreCommand(a *cli.App) *cobra.Command {
 		Use:   "restore DIR [--recovery-key FILE]",
 		Short: "Add the data keys of a backup to the keyring of every vault",
 		Long: "Add the files of a keyring backup that the keyring lacks, or that are damaged in it. Keys that the\n" +
-			"ledger or the backup knows as shredded stay shredded. Without --vault, every vault is restored.\n\n" +
+			"ledger has shredded stay shredded. A shred that only the backup knows applies to a restored vault or a\n" +
+			"mirror, unless a hold or a period keeps the key. Without --vault, every vault is restored.\n\n" +
 			"Run it after \"graven restore\", before or after \"graven adopt\". It also gives a mirror the keys to read\n" +
 			"encrypted values. No other process may be writing to the store.\n\n" +
 			"With --recovery-key, DIR is a key backup, and may be s3://BUCKET/PREFIX. Before \"graven adopt\", the\n" +
@@ -223,6 +242,12 @@ func (k *keyrings) restore(ctx context.Context, dir string) error {
 		if err != nil {
 			return notFound(err, "Give the directory that graven keyring backup wrote. It has a folder for the id of each vault, which graven status shows.")
 		}
+		saved, err := keybackup.PlainVault(dir, v.ID().String())
+		if err != nil {
+			return err
+		}
+		k.warnIfRemoved(v, saved)
+		k.warn(v, keybackup.Warnings(v, dir)...)
 		inv := k.tellInventory(ctx, v)
 		return k.a.Print(map[string]any{"vault": v.Name(), "id": v.ID().String(), "added": added, "inventory": inv}, func(w io.Writer) {
 			fmt.Fprintf(w, "ok: vault %s, %s of data keys added\n", v.Name(), cli.CountOf(added, "file"))

@@ -9,9 +9,11 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/keybackup"
+	"graven/record/retention"
 )
 
 // archiveOptions are the flags for continuous archiving.
@@ -83,7 +85,10 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 		follow.Leads, replica = n.Leads, n.Replica
 	}
 	if o.bucket != nil {
-		follow.Archive = o.place.String()
+		follow.Archive, follow.NoteInArchive = o.place.String(), archive.New(o.bucket, o.place, archive.Options{}).NoteRemovals
+	}
+	if removing, is := s.store.(tombstones); is {
+		follow.Tombstone, follow.Removed = removing.Tombstone, func() ([]string, error) { return target.RemovedVaults(store) }
 	}
 	keys := keybackup.Follow(s.store, follow)
 	s.handler.AddMetrics(keys)
@@ -104,4 +109,9 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	}
 	s.handler.SetArchiver(flush)
 	s.stops = append(s.stops, follower.Close)
+}
+
+// tombstones is a store or a node that can remove vaults.
+type tombstones interface {
+	Tombstone(name string) (*retention.End, error)
 }

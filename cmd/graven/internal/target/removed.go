@@ -1,0 +1,50 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+// RemovedVaults returns the names of the tombstones in a store's directory.
+func RemovedVaults(store string) (names []string, _ error) {
+	entries, err := os.ReadDir(filepath.Join(store, "removed"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		if graven.CheckName(e.Name()) == nil {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// Tombstone returns what is left of a removed vault in the store or on the server, unverified, or nil.
+func Tombstone(ctx context.Context, a *cli.App, name string) (end *retention.End, err error) {
+	if a.Conf.Server == "" {
+		s, err := OpenWith(ctx, a, graven.Options{ReadOnly: true})
+		if err != nil {
+			return nil, err
+		}
+		end, err = s.Tombstone(name)
+		return end, errors.Join(err, s.Close())
+	}
+	end = &retention.End{}
+	err = AskNode(ctx, a, http.MethodGet, "/retention/"+url.PathEscape(name)+"/end", nil, end)
+	if removed := end.Removed != 0 || end.Mirror; err == nil && removed {
+		return end, nil
+	}
+	if cli.Code(err) == cli.ExitNotFound {
+		err = nil
+	}
+	return nil, err
+}

@@ -1,0 +1,276 @@
+package datakeys
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"graven/internal/engine/base"
+)
+
+// OwnerFile names the [Owner] in a vault's folder of either kind of backup.
+const OwnerFile = "owner"
+
+// maxWriters bounds each list of an [Owner].
+const maxWriters = 64
+
+// TakeOverAdvice ends a message about a backup that this copy does not own alone.
+const TakeOverAdvice = `a test copy or a replaced server needs a backup of its own; only if this is the vault in service, run "graven keyring backup --take-over" with that backup`
+
+// Writer identifies a copy of a vault.
+type Writer struct {
+	// Line is the leaf hash of the record that began the copy's epoch, so each adoption has its own.
+	Line string `json:"line,omitempty"`
+	// Inode and Path, which is a hash, identify the vault's folder. A cluster and some hosts have neither.
+	Inode uint64 `json:"inode,omitempty,string"`
+	Path  string `json:"path,omitempty"`
+	// Passive says that the copy makes no records: it is a mirror, or awaits adoption.
+	Passive bool `json:"passive,omitempty"`
+}
+
+// sameFolder accepts a folder that was moved, and one that was put in the other's place.
+func (w Writer) sameFolder(other Writer) bool {
+	unknown := w.Path == "" || other.Path == ""
+	moved := w.Inode != 0 && w.Inode == other.Inode
+	return unknown || moved || w.Path == other.Path
+}
+
+// is reports whether w is the copy that another value once described.
+func (w Writer) is(earlier Writer) bool {
+	return w.Line == earlier.Line && w.Passive == earlier.Passive && w.sameFolder(earlier)
+}
+
+// Position is the end of a copy's log.
+type Position struct {
+	Origin string `json:"origin,omitempty"`
+	Epoch  uint64 `json:"epoch"`
+	Size   uint64 `json:"size"`
+	Root   string `json:"root,omitempty"`
+}
+
+// Epoch is a part of a log between two adoptions.
+type Epoch struct {
+	Line  string // see [Writer]
+	Start uint64 // its first record
+}
+
+// History describes this copy of the vault.
+type History struct {
+	Writer
+	Position
+	Epochs    []Epoch // by number
+	LastShred uint64
+	// Complete says that no other process or node can have continued the log.
+	Complete bool
+	// Has reports whether the log has a size with that root.
+	Has func(Position) bool
+}
+
+// Guest is a copy that adds keys to a backup which it does not own.
+type Guest struct {
+	Writer
+	Shared uint64 `json:"shared"` // how many records it has in common with the owner
+}
+
+// Owner says which copy of a vault may remove keys from a backup (docs/format.md §46). Line is empty while that is unknown.
+type Owner struct {
+	Writer
+	Position
+	Guests    []Guest  `json:"guests,omitempty"`
+	Dismissed []Writer `json:"dismissed,omitempty"`
+	Removed   uint64   `json:"removed,omitempty"` // the record that removed the vault
+}
+
+// Request is what a copy that wants to write has observed.
+type Request struct {
+	Name string // of the backup
+	// Empty says that the backup has no files, and Disputed that it has marks of another history. They matter only while
+	// the owner is unknown.
+	Empty, Disputed bool
+	// Served says that a server asks. Watching adds that it has been the sole owner until just now, so no guest has replaced it.
+	Served, Watching bool
+}
+
+// Rights say what a copy may do to a backup, besides adding files.
+type Rights struct {
+	// Sole lets it change the backup's protection, and put back keys that foreign marks have removed.
+	Sole bool
+
+	below    uint64 // the records whose shreds it may carry out
+	writer   Writer
+	owns     bool
+	shared   bool // an operator must decide between several copies
+	takeOver bool
+}
+
+// TakeOver makes the next backup under a name replace that backup's owner.
+func (r *Ring) TakeOver(name string) { r.takeOver.Store(&name) }
+
+// TookOver ends that, once the new owner is stored.
+func (r *Ring) TookOver(rights Rights) {
+	if rights.takeOver {
+		r.takeOver.Store(nil)
+	}
+}
+
+// Admit decides what this copy may do to a backup, and updates its owner, which the caller must store before any other
+// file. A refusal matches [base.ErrConflict].
+func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
+	me, err := r.Ledger.History()
+	if err != nil {
+		return Rights{}, err
+	}
+	if name := r.takeOver.Load(); name != nil && *name == q.Name {
+		o.dismissOthers(me.Writer)
+		rights := o.passTo(me)
+		rights.takeOver = true
+		return rights, nil
+	}
+	note, continues := r.Copy(q.Name), me.Has(o.Position)
+	inherits := o.Passive && me.Path != "" && me.sameFolder(o.Writer) // such as a mirror whose source was adopted
+	isOwner := me.is(o.Writer) || inherits
+	behind := me.Size < o.Size && !me.Complete
+	follows := me.Passive && (o.Line == "" || o.Line == me.Line)
+	switch {
+	case o.Line == "" && o.wasLeftBy(me, note, q), isOwner && continues:
+		if q.Watching {
+			o.dismissOthers(me.Writer)
+		}
+		return o.passTo(me), nil
+	case isOwner && behind, follows && behind:
+		return Rights{writer: me.Writer, owns: isOwner}, nil
+	case follows && continues, follows && o.Size == 0:
+		return Rights{below: o.undisputed()}, nil
+	case isOwner:
+		return Rights{}, o.refusal()
+	}
+	return o.admitGuest(me, note, q)
+}
+
+// wasLeftBy reports whether a backup without an owner is this copy's.
+func (o *Owner) wasLeftBy(me History, note Copy, q Request) bool {
+	switch {
+	case q.Empty:
+		return true
+	case q.Disputed, o.Size > 0 && !me.Has(o.Position):
+		return false
+	case note.Name != "" && !note.Foreign:
+		return true
+	}
+	wroteLast := o.Size > me.Epochs[me.Epoch].Start
+	return !me.Passive && (me.Epoch == 0 || wroteLast)
+}
+
+func (o *Owner) passTo(me History) Rights {
+	o.Writer, o.Position, o.Removed = me.Writer, me.Position, 0
+	o.Guests = slices.DeleteFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
+	sole := len(o.Guests) == 0
+	return Rights{Sole: sole, below: o.undisputed(), writer: me.Writer, owns: true, shared: !sole}
+}
+
+// undisputed returns how many records all writers have in common.
+func (o *Owner) undisputed() uint64 {
+	size := uint64(math.MaxUint64)
+	for _, g := range o.Guests {
+		size = min(size, g.Shared)
+	}
+	return size
+}
+
+func (o *Owner) dismissOthers(me Writer) {
+	all := append(o.Dismissed, o.Writer)
+	for _, g := range o.Guests {
+		all = append(all, g.Writer)
+	}
+	all = slices.DeleteFunc(all, func(w Writer) bool { return w.Line == "" || me.is(w) })
+	o.Guests, o.Dismissed = nil, all[max(0, len(all)-maxWriters):]
+}
+
+// admitGuest admits a copy that may be the owner's successor. Nothing tells that from a test copy, so it destroys nothing.
+func (o *Owner) admitGuest(me History, note Copy, q Request) (Rights, error) {
+	known := slices.ContainsFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
+	if !known {
+		guest := Guest{me.Writer, o.sharedWith(me)}
+		// A command can fail in front of its user. A server must go on saving new keys.
+		wouldDestroy := !q.Served && me.LastShred != 0 && me.LastShred >= guest.Shared
+		if wouldDestroy || len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
+			return Rights{}, o.refusal()
+		}
+		o.Guests = append(o.Guests, guest)
+	}
+	return Rights{below: o.undisputed(), shared: true}, nil
+}
+
+func (o *Owner) mayBeSucceededBy(me History, note Copy) bool {
+	switch {
+	case slices.ContainsFunc(o.Dismissed, me.is):
+		return false
+	case o.Line == "":
+		return true
+	case o.Line == me.Line: // a folder that was copied, or moved to another disk
+		return me.Has(o.Position)
+	case me.Epoch == 0:
+		return false
+	case note.Seen != "": // an owner that has written since the restore is alive
+		return note.Seen == o.Root
+	}
+	return me.Epoch >= o.Epoch
+}
+
+// epochIn returns the number of the owner's epoch if a history has it, or -1.
+func (o *Owner) epochIn(me History) int {
+	return slices.IndexFunc(me.Epochs, func(e Epoch) bool { return e.Line == o.Line })
+}
+
+func (o *Owner) sharedWith(me History) uint64 {
+	if o.Line == me.Line {
+		return o.Size
+	}
+	next := max(o.epochIn(me), 0) + 1
+	return me.Epochs[min(next, len(me.Epochs)-1)].Start
+}
+
+// isForeignTo reports whether the owner can be seen to be neither this copy nor one that it continues.
+func (o *Owner) isForeignTo(me History) bool {
+	switch {
+	case o.Line == "":
+		return false
+	case o.Line != me.Line:
+		return o.epochIn(me) < 0
+	case me.Passive:
+		return o.Size <= me.Size && !me.Has(o.Position)
+	}
+	return !me.Has(o.Position) || !me.sameFolder(o.Writer)
+}
+
+func (o *Owner) refusal() error {
+	which := ""
+	if o.Line != "" {
+		which = fmt.Sprintf(" (origin %.200q, epoch %d, size %d)", o.Origin, o.Epoch, o.Size)
+	}
+	return fmt.Errorf("%w: the backup belongs to another copy of this vault%s, so nothing was written; %s", base.ErrConflict, which, TakeOverAdvice)
+}
+
+// ErrProtection refuses a writer that is not [Rights.Sole].
+var ErrProtection = fmt.Errorf("%w: another copy of this vault uses the backup, under another master key or recovery key, so nothing was written; %s",
+	base.ErrConflict, TakeOverAdvice)
+
+// Note records in what is known of a backup that this copy has written to it.
+func (g Rights) Note(c *Copy) {
+	c.Writer, c.Foreign, c.Shared, c.Refused = g.writer, !g.owns, g.shared, ""
+}
+
+// NoteRestore returns the change to what is known of a backup, after a restore from it.
+func (r *Ring) NoteRestore(name string, o Owner, from *Source) (func(*Copy), error) {
+	me, err := r.Ledger.History()
+	if err != nil {
+		return nil, err
+	}
+	owns := me.is(o.Writer) && !from.foreign
+	if o.Line == "" {
+		owns = o.wasLeftBy(me, r.Copy(name), Request{Disputed: len(from.refused) > 0})
+	}
+	return func(c *Copy) {
+		c.Writer, c.Foreign, c.Seen, c.Refused, c.Ahead = me.Writer, !owns, o.Root, from.Refused(), false
+	}, nil
+}

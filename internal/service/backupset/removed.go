@@ -1,0 +1,76 @@
+package backupset
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+
+	"graven/internal/fsx"
+	"graven/record/retention"
+)
+
+// Removal says that a vault of a backup was removed from its store later. Nothing in it is verified.
+type Removal struct {
+	ID  string
+	Seq uint64 // of the record; 0 for a mirror that lacked it
+}
+
+// Tombstones returns what is left of a removed vault, or nil, as [graven.Store.Tombstone] does.
+type Tombstones func(name string) (*retention.End, error)
+
+// RemovalPrefix and a vault's name are the path of its [Removal]. No vault's name begins with an underscore.
+const RemovalPrefix = Others + "/_removed-"
+
+const removalLine = "graven-removed 1 %s %d\n"
+
+// Text returns the contents of the file.
+func (r Removal) Text() []byte { return fmt.Appendf(nil, removalLine, r.ID, r.Seq) }
+
+// ReadRemoval reads what [Removal.Text] returns.
+func ReadRemoval(file io.Reader) (*Removal, error) {
+	var r Removal
+	if _, err := fmt.Fscanf(io.LimitReader(file, 256), removalLine, &r.ID, &r.Seq); err != nil {
+		return nil, fmt.Errorf("the note of its removal cannot be read: %w", err)
+	}
+	return &r, nil
+}
+
+// Removal returns the note of a vault's removal, or nil.
+func (f *Folder) Removal(name string) (*Removal, error) {
+	file, err := f.files().Open(RemovalPrefix + name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return ReadRemoval(io.NewSectionReader(file, 0, 256))
+}
+
+// NoteRemovals writes a note for each vault of the list that is not among present, and has a tombstone.
+func (w *Writer) NoteRemovals(present []string, tombstone Tombstones) error {
+	files := fsx.NewDir(w.disk, fsx.Rules{{Pattern: RemovalPrefix + "*", Verbs: fsx.Replace}})
+	return w.List.EachRemoved(present, tombstone, func(name string, r Removal) error {
+		return files.Replace(RemovalPrefix+name, r.Text())
+	})
+}
+
+// EachRemoved calls note for each vault of the list that is not among present, and has a tombstone.
+func (l List) EachRemoved(present []string, tombstone Tombstones, note func(name string, r Removal) error) error {
+	var errs []error
+	for _, name := range l {
+		if slices.Contains(present, name) {
+			continue
+		}
+		end, err := tombstone(name)
+		if err == nil && end != nil {
+			err = note(name, Removal{end.ID, end.Removed})
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("noting whether vault %q was removed: %w", name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
