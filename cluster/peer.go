@@ -55,6 +55,7 @@ import (
 //	GET  /vaults/{vault}/keyring/{batch}        one of them, exported; see keyring.go
 //	PUT  /vaults/{vault}/keyring/{batch}        the same, for the peer's keyring
 //	GET  /vaults/{vault}/shredded?seq=          shredState: waits briefly until the peer has that record
+//	GET  /vaults/{vault}/drafts?pseudonym=      the unfinished uploads of a data subject
 //	POST /vaults/{vault}/snapshots              make a snapshot, as the leader; its record
 //	PUT  /vaults/{vault}/snapshots?seq=         keep the snapshot of that record
 //	DELETE /vaults/{vault}/snapshots?number=&seq=   drop one

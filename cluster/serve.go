@@ -88,6 +88,7 @@ func (n *Node) Handler(who func(*http.Request) groups.NodeID) http.Handler {
 	vault("GET /vaults/{vault}/keyring/{batch}", serveBatch)
 	vault("PUT /vaults/{vault}/keyring/{batch}", serveTakeBatch)
 	vault("GET /vaults/{vault}/shredded", n.serveShredded)
+	vault("GET /vaults/{vault}/drafts", serveDrafts)
 	vault("POST /vaults/{vault}/snapshots", serveMakeSnapshot)
 	vault("PUT /vaults/{vault}/snapshots", serveKeepSnapshot)
 	vault("DELETE /vaults/{vault}/snapshots", serveDropSnapshot)

@@ -21,7 +21,8 @@ const (
 	OfKey ScopeKind = "key"
 	// OfVersion selects one version of one key; see [VersionScope].
 	OfVersion ScopeKind = "version"
-	// OfDataSubject selects the encrypted values of one data subject. The ledger stores it as [OfPseudonym].
+	// OfDataSubject selects the encrypted values of one data subject. A hold or an extension also keeps the versions
+	// that a later binding gives to the subject. The ledger stores it as [OfPseudonym].
 	OfDataSubject ScopeKind = "data-subject"
 	// OfPseudonym selects the same by the subject's pseudonym, which is a keyed hash of its name in 32 hex digits.
 	OfPseudonym ScopeKind = "pseudonym"

@@ -97,6 +97,10 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 	if err != nil {
 		return p, err
 	}
+	inherited, err := r.inheritedRules(u)
+	if err != nil {
+		return p, err
+	}
 	for _, u.Op = range selected {
 		if p.Kind != ObjectMeta { // metadata is filed as its object is
 			if key, err = r.dataKey(u.Op.Enc); err != nil {
@@ -117,6 +121,7 @@ func (r *Reader) Protection(u Use) (Protection, error) {
 		})
 		p.Rules = slices.Compact(p.Rules)
 	}
+	p.Rules = inherit(p.Rules, inherited)
 	return p, nil
 }
 

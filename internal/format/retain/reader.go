@@ -16,8 +16,8 @@ type Reader struct {
 	log     Log
 	classes Classes
 	holds   map[retention.Scope][]hold // by their scopes without dates
-	// prefixes are the held key prefixes.
-	prefixes []string
+	// prefixes are the held key prefixes, and subjects the held pseudonyms.
+	prefixes, subjects []string
 	// used has the prefixes of extensions and events, up to the kind of their scope, under which a fact exists.
 	used map[string]bool
 	// behind is the history of [ClockBehindKey], from the newest version to the oldest.
@@ -37,6 +37,7 @@ type Reader struct {
 	recorded bool
 	keys     map[string]dataKey // by their names
 	written  written            // of the record that was looked up last
+	finder   *finder            // nil if the log has no [Lookups]
 }
 
 type hold struct {
@@ -47,6 +48,7 @@ type hold struct {
 // NewReader reads the holds of a log. classes are those that are in force at its end.
 func NewReader(log Log, classes Classes) (*Reader, error) {
 	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]hold{}, used: map[string]bool{}, keys: map[string]dataKey{}}
+	r.finder = newFinder(log)
 	if err := r.readHolds(); err != nil {
 		return nil, err
 	}
@@ -114,6 +116,9 @@ func (r *Reader) addHold(f Fact) error {
 	if s.Kind == retention.OfPrefix && r.holds[s] == nil {
 		r.prefixes = append(r.prefixes, s.Value)
 	}
+	if s.Kind == retention.OfPseudonym {
+		r.subjects = append(r.subjects, s.Value)
+	}
 	r.perKey = r.perKey || byKey(s.Kind) || !dates.IsZero()
 	r.holds[s] = append(r.holds[s], hold{rule, dates})
 	return nil
@@ -160,14 +165,9 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 		return nil, err
 	}
 	for i, f := range facts {
-		n, err := NoteOf(r.log, f)
-		if err != nil {
+		if rules, err = r.appendExtension(rules, f, scopes[i]); err != nil {
 			return nil, err
 		}
-		rules = append(rules, retention.Rule{
-			Kind: retention.ByExtension, Scope: scopes[i], Until: n.Until, Seq: f.Seq,
-			Text: fmt.Sprintf("record %d keeps %v until %s", f.Seq, scopes[i], timeText(n.Until)),
-		})
 	}
 	scopes, key := r.classes.Scopes(&u, false), u.userKey()
 	for _, prefix := range r.prefixes {
@@ -176,13 +176,27 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 		}
 	}
 	for _, s := range scopes {
-		for _, h := range r.holds[s] {
-			if h.dates.Contains(u.Time) {
-				rules = append(rules, h.Rule)
-			}
+		rules = r.appendHolds(rules, s, u.Time)
+	}
+	owners, err := r.ownerRules(u)
+	return append(rules, owners...), err
+}
+
+func (r *Reader) appendExtension(rules []retention.Rule, f Fact, s retention.Scope) ([]retention.Rule, error) {
+	n, err := NoteOf(r.log, f)
+	return append(rules, retention.Rule{
+		Kind: retention.ByExtension, Scope: s, Until: n.Until, Seq: f.Seq,
+		Text: fmt.Sprintf("record %d keeps %v until %s", f.Seq, s, timeText(n.Until)),
+	}), err
+}
+
+func (r *Reader) appendHolds(rules []retention.Rule, s retention.Scope, written time.Time) []retention.Rule {
+	for _, h := range r.holds[s] {
+		if h.dates.Contains(written) {
+			rules = append(rules, h.Rule)
 		}
 	}
-	return rules, nil
+	return rules
 }
 
 // timeText rounds up, so that a value is free at the time that it shows.
@@ -277,7 +291,7 @@ func (r *Reader) Obstacles(b DataKey, from uint64, now time.Time) ([]retention.R
 		if err != nil {
 			return nil, err
 		}
-		if found = AppendBinding(found, p.Rules, now); !r.perKey && len(r.stamping) == 0 {
+		if found = AppendBinding(found, p.Rules, now); r.recorded && !r.perKey && len(r.stamping) == 0 {
 			break // the same rules cover all values, and by the host's clock the newest is kept longest
 		}
 	}

@@ -32,6 +32,7 @@ func Destroys(ops []record.Op) bool {
 // VaultLog is the [Log] of a vault.
 type VaultLog interface {
 	Log
+	Lookups
 	Tables
 	Users
 	Versions
@@ -107,6 +108,7 @@ type watchedLog struct {
 	ctx   context.Context
 	seed  maphash.Seed
 	keys  map[uint64]bool // by their hashes; a collision only outdates the verdict
+	under map[string]bool // prefixes of stored keys
 	users bool            // some are not facts
 	stamp string          // the highest key of a time stamp that a search has reached
 }
@@ -139,8 +141,26 @@ func (w *watchedLog) Versions(key []byte, upTo uint64) iter.Seq2[Version, error]
 	}
 }
 
-// watch notes the name of a hidden version, or the id of an artifact that no later record may repeat.
+// watch notes a stored key, the name of a hidden version, or the id of an artifact that no later record may repeat.
 func (w *watchedLog) watch(name []byte) { w.keys[maphash.Bytes(w.seed, name)], w.users = true, true }
+
+// watchAll notes a prefix of stored keys under which no later record may write.
+func (w *watchedLog) watchAll(prefix []byte) {
+	if w.under == nil {
+		w.under = map[string]bool{}
+	}
+	w.under[string(prefix)], w.users = true, true
+}
+
+// watches reports whether a stored key or one of its prefixes was noted.
+func (w *watchedLog) watches(key []byte) bool {
+	for n := 1; len(w.under) > 0 && n <= len(key); n++ {
+		if w.under[string(key[:n])] {
+			return true
+		}
+	}
+	return w.keys[maphash.Bytes(w.seed, key)]
+}
 
 func (w *watchedLog) FirstFact(prefix, from string) (Fact, error) {
 	f, err := w.VaultLog.FirstFact(prefix, from)
@@ -155,6 +175,9 @@ func (w *watchedLog) FirstFact(prefix, from string) (Fact, error) {
 // couldKeep reports whether a later op could keep a value that was judged. Every fact could, unless it is named here.
 func (w *watchedLog) couldKeep(op record.Op) bool {
 	if id := (&Use{Op: &op}).Artifact(); w.users && op.HasValue() && w.keys[maphash.Bytes(w.seed, id[:])] {
+		return true
+	}
+	if w.users && op.Kind.WritesKey() && w.watches(op.StoredKey()) {
 		return true
 	}
 	if !IsInput(&op) {

@@ -10,6 +10,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/appendonly"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/retain"
 	"graven/record"
@@ -24,6 +25,7 @@ type keepSurvey struct {
 	ctx       context.Context
 	view      *ledger.View
 	log       retain.Log
+	described map[uint64]bool // the records that addDescribing has added
 	classes   retain.Classes
 	appraiser *retain.Appraiser
 	keeps     map[string]backupwire.Keep
@@ -39,7 +41,7 @@ func keepsOf(ctx context.Context, w *ledger.View, now time.Time, since uint64) (
 	if err != nil {
 		return nil, false, err
 	}
-	s := &keepSurvey{ctx: ctx, view: w, log: w.Facts(), classes: facts.Classes, keeps: map[string]backupwire.Keep{}}
+	s := &keepSurvey{ctx: ctx, view: w, log: w.Facts(), classes: facts.Classes, keeps: map[string]backupwire.Keep{}, described: map[uint64]bool{}}
 	reader, err := retain.NewReader(s.log, facts.Classes)
 	if err == nil {
 		now, err = reader.Now(now)
@@ -55,12 +57,56 @@ func keepsOf(ctx context.Context, w *ledger.View, now time.Time, since uint64) (
 	if whole {
 		return s.keeps, true, s.addRecords(1, w.Seq())
 	}
+	return s.addSince(since, keys)
+}
+
+// addSince adds the records from one on, and the earlier values that they or the new rules of some keys keep.
+func (s *keepSurvey) addSince(since uint64, keys map[string]bool) (keeps map[string]backupwire.Keep, whole bool, err error) {
+	for u, err := range retain.Values(s.log, s.view.Ledger().Genesis.Class, nil, since, s.view.Seq()) {
+		if err = errors.Join(err, s.ctx.Err()); err != nil {
+			return nil, false, err
+		}
+		if s.appraiser.KeepsSubjects() && appendonly.Defines(u.Op) { // a new subject column gives earlier rows their owners
+			return s.keeps, true, s.addRecords(1, s.view.Seq())
+		}
+		if err := errors.Join(s.addValue(u), s.addKeptBy(u, since, keys)); err != nil {
+			return nil, false, err
+		}
+	}
 	for key := range keys {
 		if err := s.addVersions(key, since); err != nil {
 			return nil, false, err
 		}
 	}
-	return s.keeps, false, s.addRecords(since, w.Seq())
+	return s.keeps, false, nil
+}
+
+// addKeptBy adds the earlier metadata that a new version keeps. It adds the key to keys if the version may show whose
+// the earlier ones are.
+func (s *keepSurvey) addKeptBy(u retain.Use, since uint64, keys map[string]bool) error {
+	if retain.KindOf(u.Op) != retain.KeyVersion || u.Op.N == 1 {
+		return nil
+	}
+	standing, err := s.appraiser.Standing(u)
+	if err != nil || len(standing.Rules) == 0 {
+		return err
+	}
+	if standing.Pseudonym != "" && s.appraiser.KeepsSubjects() {
+		keys[string(u.Op.Key)] = true
+	}
+	return s.addDescribing(u, since)
+}
+
+// addDescribing adds the tags and the file metadata of a version that were written before a record.
+func (s *keepSurvey) addDescribing(version retain.Use, before uint64) error {
+	values, err := s.appraiser.Describing(version)
+	for _, u := range values {
+		if err == nil && u.Seq < before && !s.described[u.Seq] {
+			s.described[u.Seq] = true
+			err = s.addRecords(u.Seq, u.Seq)
+		}
+	}
+	return err
 }
 
 // changes returns the keys that got an extension or a hold from a record on. whole is set if another rule has changed.
@@ -126,13 +172,24 @@ func (s *keepSurvey) addVersions(key string, before uint64) error {
 			return nil
 		}
 		if err == nil && e.Seq < before { // a delete may have a companion
-			err = s.addRecords(e.Seq, e.Seq)
+			err = s.addVersion(e, before)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (s *keepSurvey) addVersion(e ledger.Entry, before uint64) error {
+	if err := s.addRecords(e.Seq, e.Seq); err != nil || !e.Live {
+		return err
+	}
+	u, err := s.view.UseOf(e)
+	if err != nil {
+		return err
+	}
+	return s.addDescribing(u, before)
 }
 
 func (s *keepSurvey) addRecords(from, to uint64) error {

@@ -10,6 +10,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // maxReadable bounds the versions that a report names one by one. It counts the others.
@@ -36,28 +37,38 @@ func (p *plan) noteWritten(u retain.Use) {
 	p.written[k][u.Seq] = true
 }
 
-// readable names the other versions of the subject's keys and rows, and the reasons for their changes, unless they are
-// erased. An error must not prevent an erasure, so it becomes a warning too.
-func (p *plan) readable(ctx context.Context) []string {
-	warnings, more, err := p.findReadable(ctx)
-	if more > 0 {
-		warnings = append(warnings, fmt.Sprintf("%d more versions of the subject's keys and rows stay readable", more))
-	}
-	if err != nil {
-		warnings = append(warnings, fmt.Sprintf("other versions of the subject's keys and rows may stay readable, because the search for them failed: %v", err))
-	}
-	return warnings
+// remains is what an erasure leaves of its subject.
+type remains struct {
+	found []string // warnings about what the vault has, or may have
+	more  int      // versions beyond maxReadable
+	clear bool     // some version was written in clear text, even if it has been disposed of since
+	notes []string // warnings about what is elsewhere, or of an unknown subject
 }
 
-func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, err error) {
+// readable names the other versions of the subject's keys and rows, and the reasons for their changes, unless they are
+// erased. An error must not prevent an erasure, so it becomes a warning too.
+func (p *plan) readable(ctx context.Context, r *remains) {
+	err := p.findReadable(ctx, r)
+	if r.more > 0 {
+		r.found = append(r.found, fmt.Sprintf("%d more versions of the subject's keys and rows stay readable", r.more))
+	}
+	if err != nil {
+		r.found = append(r.found, fmt.Sprintf("other versions of the subject's keys and rows may stay readable, because the search for them failed: %v", err))
+	}
+	if r.clear {
+		r.notes = append(r.notes, retain.ClearCopies)
+	}
+}
+
+func (p *plan) findReadable(ctx context.Context, r *remains) error {
 	records, err := p.records(ctx)
 	if err != nil {
-		return nil, 0, err
+		return err
 	}
 	for _, seq := range slices.Backward(records) {
 		for u, err := range retain.Values(p.view.Facts(), p.view.Ledger().Genesis.Class, nil, seq, seq) {
 			if err = errors.Join(err, ctx.Err()); err != nil {
-				return warnings, more, err
+				return err
 			}
 			if covered := p.written[spacedKey{u.Op.Space, string(u.Op.Key)}]; covered == nil && !u.Op.IsReason() || covered[seq] {
 				continue
@@ -65,21 +76,22 @@ func (p *plan) findReadable(ctx context.Context) (warnings []string, more int, e
 			if u.Op.IsReason() && p.explained[seq] {
 				continue
 			}
+			r.clear = r.clear || u.Op.Enc == ""
 			switch why, err := p.whyReadable(u); {
 			case err != nil:
-				return warnings, more, err
+				return err
 			case why == "":
-			case len(warnings) == maxReadable:
-				more++
+			case len(r.found) == maxReadable:
+				r.more++
 			case retain.KindOf(u.Op) == retain.Row:
 				why += `; the same goes for earlier copies of it under other keys`
 				fallthrough
 			default:
-				warnings = append(warnings, fmt.Sprintf("record %d wrote %s %s", seq, valueName(u.Op), why))
+				r.found = append(r.found, fmt.Sprintf("record %d wrote %s %s", seq, valueName(u.Op), why))
 			}
 		}
 	}
-	return warnings, more, nil
+	return nil
 }
 
 // records returns, in order, those that wrote or deleted one of the subject's keys.
@@ -102,8 +114,8 @@ func (p *plan) whyReadable(u retain.Use) (string, error) {
 	if err != nil || value.Shredded {
 		return "", err
 	}
-	switch disposed, err := p.view.Disposed(u); {
-	case err != nil || disposed != nil:
+	switch where, err := p.view.Locate(u); {
+	case err != nil || where.State == retention.Erased:
 		return "", err
 	case u.Op.Enc == "":
 		return "without encryption, so that version cannot be shredded", nil

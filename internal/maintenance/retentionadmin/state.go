@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
 
 // state is the retention of a vault at one moment.
 type state struct {
+	vault  *vault.Vault
 	view   *ledger.View
 	facts  *ledger.Retention
 	reader *retain.Reader
@@ -20,7 +22,7 @@ type state struct {
 func (a *Admin) read() (*state, error) { return a.readAt(a.vault.View()) }
 
 func (a *Admin) readAt(w *ledger.View) (s *state, err error) {
-	s = &state{view: w}
+	s = &state{vault: a.vault, view: w}
 	if s.facts, err = s.view.Retention(); err != nil {
 		return nil, err
 	}

@@ -32,10 +32,10 @@ func (a *Admin) HasSubject(ctx context.Context, subject string) (bool, error) {
 	case err != nil || len(p.report.Shredded)+len(p.report.Blocked) > 0:
 		return err == nil, err
 	}
-	return len(p.remaining(ctx, subject)) > 0, nil
+	return len(p.search(ctx, subject).found) > 0, nil
 }
 
-var errReadable = errors.New("but keys name it in their subject segment")
+var errReadable = errors.New("but the vault has other data of it")
 
 // unknownSubject returns the error for a subject without a data key.
 func (p *plan) unknownSubject(ctx context.Context, subject string) error {
@@ -44,28 +44,47 @@ func (p *plan) unknownSubject(ctx context.Context, subject string) error {
 	if p.lostAt != 0 {
 		err = fmt.Errorf("%w since record %d; %s", err, p.lostAt, p.report.Warnings[0])
 	}
-	warnings := p.remaining(ctx, subject)
-	if len(warnings) == 0 {
-		return err
+	r := p.search(ctx, subject)
+	if len(r.found) > most {
+		r.found = append(r.found[:most], "and more")
 	}
-	if len(warnings) > most {
-		warnings = append(warnings[:most], "and more")
+	if len(r.found) > 0 {
+		err = fmt.Errorf("%w, %w: %s", err, errReadable, strings.Join(r.found, "; "))
 	}
-	return fmt.Errorf("%w, %w: %s", err, errReadable, strings.Join(warnings, "; "))
+	if len(r.notes) > 0 {
+		err = fmt.Errorf("%w; %s", err, strings.Join(r.notes, "; "))
+	}
+	return err
 }
 
-// remaining is [plan.readable], with the keys that have the subject in a bound segment.
+// remaining returns the warnings about all that an erasure leaves of a subject.
 func (p *plan) remaining(ctx context.Context, subject string) []string {
+	if subject == "" {
+		return nil
+	}
+	r := p.search(ctx, subject)
+	return slices.Concat(r.found, r.notes)
+}
+
+// search is [plan.readable], with the keys that have the subject in a bound segment, and with its unfinished uploads.
+func (p *plan) search(ctx context.Context, subject string) (r remains) {
+	var first []string
+	for _, drafts := range p.vault.DraftsOf(ctx, p.report.Pseudonym) {
+		uploads, doubts := drafts.Warnings()
+		first, r.notes = append(first, uploads...), append(r.notes, doubts...)
+	}
 	for _, b := range p.facts.Bindings() {
-		if b.SubjectSegment == 0 || subject == "" || strings.Contains(subject, "/") {
+		if b.SubjectSegment == 0 || strings.Contains(subject, "/") {
 			continue
 		}
 		folder := b.Scope.Value[:strings.LastIndexByte(b.Scope.Value, '/')+1]
 		if err := p.noteSegments(ctx, b, folder, spellings(subject)); err != nil {
-			return append(p.readable(ctx), fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
+			first = append(first, fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
 		}
 	}
-	return p.readable(ctx)
+	p.readable(ctx, &r)
+	r.found = append(first, r.found...)
+	return r
 }
 
 // spellings returns the usual ways to write a subject that give its pseudonym.

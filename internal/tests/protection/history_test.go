@@ -292,6 +292,7 @@ func (h *history) bind(b retention.Binding) error {
 
 func (h *history) bindPrefix() {
 	b := retention.Binding{Class: h.anyClass(), Scope: retention.Scope{Kind: retention.OfPrefix, Value: pick(h, "a/", "a/an", "b/")}}
+	defer h.findOwners(b.Scope.Value)
 	if _, bound := h.bindings[b.Scope.Value]; bound && h.oneIn(2) {
 		h.unbind(b.Scope)
 		delete(h.bindings, b.Scope.Value)
@@ -458,5 +459,5 @@ func (h *history) add(v *value) {
 	if others := h.byDataKey()[v.dataKey]; v.encrypted() != (v.dataKey != "") || len(others) > 0 && others[0].filing != v.filing {
 		h.T.Fatalf("%v has the data key %q, which it shares with %v", v, v.dataKey, others)
 	}
-	h.values = append(h.values, v)
+	h.remember(v)
 }

@@ -42,6 +42,9 @@ type value struct {
 	dataKey string
 	text    []byte
 	gone    bool
+
+	owners  []string // the subjects that later bindings have given to it
+	awaited bool     // so does the next version of its key
 }
 
 func (v *value) String() string {
@@ -105,7 +108,10 @@ func (h hold) covers(v *value) bool {
 	case retention.OfTable:
 		return v.table != nil && slices.Contains(v.table.names, h.scope.Value)
 	case retention.OfDataSubject:
-		return v.subject == h.scope.Value
+		if v.table != nil && v.table.personal {
+			return personOf(v.row) == h.scope.Value
+		}
+		return v.subject == h.scope.Value || slices.Contains(v.owners, h.scope.Value)
 	}
 	return v.key == h.scope.Value
 }
@@ -175,6 +181,30 @@ func (m *model) warns(key string, f filing) bool {
 	}
 	was := versions[0]
 	return classes[f.class].keep < classes[was.class].keep || was.encrypted() && !f.encrypted() || was.subject != "" && was.subject != f.subject
+}
+
+// findOwners follows a change of a prefix's binding. A delete has no subject, even if its reason has.
+func (m *model) findOwners(prefix string) {
+	for _, v := range m.values {
+		hasSubject := slices.ContainsFunc(m.versions(v.key), func(o *value) bool { return o.seq == v.seq && o.subject != "" })
+		switch b, _ := m.binding(v.key); {
+		case hasSubject, !strings.HasPrefix(v.key, prefix):
+		case b.SubjectSegment != 0:
+			v.owners = append(v.owners, strings.Split(v.key, "/")[b.SubjectSegment-1])
+		case b.RequireSubject:
+			v.awaited = true
+		}
+	}
+}
+
+// remember appends a value, which may show whose the earlier versions of its key are.
+func (m *model) remember(next *value) {
+	for _, v := range m.values {
+		if v.awaited && next.isVersionOf(v.key) {
+			v.owners, v.awaited = append(v.owners, next.subject), false
+		}
+	}
+	m.values = append(m.values, next)
 }
 
 // matters returns those whose holds cover a value, in order.

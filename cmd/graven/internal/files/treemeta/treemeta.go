@@ -21,17 +21,19 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"graven/internal/format/retain"
 )
 
 const (
 	// MediaType marks a value as a part. A key of the right form with another type is an ordinary file.
-	MediaType = "application/vnd.graven.tree+jsonl"
+	MediaType = retain.FileMetaType
 	// Marker separates the key prefix that a part describes from the part's number.
-	Marker = ".graven-meta."
+	Marker = retain.FileMetaMarker
 	// MaxNumber is the highest number of a part.
 	MaxNumber = 99_999_999
 	// MaxSize is the size limit of a part in bytes.
-	MaxSize = 4 << 20
+	MaxSize = retain.MaxFileMeta
 	// Self is the name of the entry that describes the folder itself.
 	Self = "."
 )

@@ -1,0 +1,126 @@
+package vault
+
+// A draft is not in the ledger, so no shred covers it. This file finds the drafts of a data subject for the report.
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"graven/record/retention"
+)
+
+// The file that describes an S3 upload (docs/format.md §53).
+const (
+	uploadFile    = "upload"
+	maxUploadFile = 1 << 20
+)
+
+// SubjectUpload is an unfinished multipart upload of a data subject.
+type SubjectUpload struct {
+	ID  string `json:"id"`
+	Key string `json:"key"`
+}
+
+// SubjectDrafts are those on one machine that concern a data subject.
+type SubjectDrafts struct {
+	Uploads []SubjectUpload `json:"uploads,omitempty"`
+	// Unknown names the drafts that do not say whose they are, or cannot be read.
+	Unknown []string `json:"unknown,omitempty"`
+
+	Node string `json:"-"` // empty for this machine
+	Err  error  `json:"-"` // why the machine was not searched
+}
+
+// DraftPeers are the other replicas of a vault. The log that a cluster shares may implement it.
+type DraftPeers interface {
+	// DraftsOf returns [Vault.OwnDraftsOf] of each. It waits only briefly.
+	DraftsOf(ctx context.Context, pseudonym string) []SubjectDrafts
+}
+
+// DraftsOf searches this machine and all other replicas for the drafts of a data subject.
+func (v *Vault) DraftsOf(ctx context.Context, pseudonym string) []SubjectDrafts {
+	all := []SubjectDrafts{v.OwnDraftsOf(pseudonym)}
+	if v.replica.shared == nil {
+		return all
+	}
+	if peers, can := v.replica.shared.Shared.(DraftPeers); can {
+		all = append(all, peers.DraftsOf(ctx, pseudonym)...)
+	}
+	return all
+}
+
+// OwnDraftsOf searches this machine for the drafts of a data subject.
+func (v *Vault) OwnDraftsOf(pseudonym string) (found SubjectDrafts) {
+	var names []string
+	names, found.Err = v.Drafts()
+	slices.Sort(names)
+	for _, name := range names {
+		d := &Draft{vault: v, name: name}
+		switch key, owner, err := d.upload(); {
+		case err == nil && owner == pseudonym:
+			found.Uploads = append(found.Uploads, SubjectUpload{name, key})
+		case err != nil && !errors.Is(err, retention.ErrErased) && !d.isEmpty():
+			found.Unknown = append(found.Unknown, name)
+		}
+	}
+	return found
+}
+
+func (d *Draft) isEmpty() bool {
+	files, err := d.Files()
+	return err == nil && len(files) == 0
+}
+
+// upload returns the key of the upload that a draft has, and the pseudonym of its subject or "". The binding that names
+// the subject may be newer than the upload.
+func (d *Draft) upload() (key, pseudonym string, err error) {
+	f, err := d.Open(uploadFile)
+	if err != nil {
+		return "", "", err
+	}
+	defer f.Close()
+	var upload struct {
+		V                int
+		Key, DataSubject string
+	}
+	if err := json.NewDecoder(io.NewSectionReader(f, 0, maxUploadFile)).Decode(&upload); err != nil || upload.V != 1 {
+		return "", "", fmt.Errorf("%s does not describe an upload of version 1", d.folder())
+	}
+	facts, err := d.vault.View().Retention()
+	if err != nil {
+		return "", "", err
+	}
+	if b := facts.KeyBinding([]byte(upload.Key)); b != nil {
+		upload.DataSubject = cmp.Or(upload.DataSubject, b.SubjectIn([]byte(upload.Key)))
+	}
+	if upload.DataSubject != "" {
+		pseudonym, err = d.vault.ledger.DataKeys.Pseudonym(upload.DataSubject)
+	}
+	return upload.Key, pseudonym, err
+}
+
+// Warnings returns a sentence for each upload, and doubts about what could not be examined.
+func (s *SubjectDrafts) Warnings() (uploads, doubts []string) {
+	const most = 5
+	var where string
+	if s.Node != "" {
+		where = fmt.Sprintf(" on node %q", s.Node)
+	}
+	for _, u := range s.Uploads {
+		uploads = append(uploads, fmt.Sprintf("the unfinished multipart upload %s of the key %q%s is not erased, and can still be completed; "+
+			"abort it through S3, or stop the server and delete %s/%[1]s in the vault's folder", u.ID, u.Key, where, draftFolder))
+	}
+	if n := len(s.Unknown); n > 0 {
+		doubts = append(doubts, fmt.Sprintf("%s in the vault's folder%s has drafts (%d) whose data subject is not known, such as %q; they are not erased",
+			draftFolder, where, n, s.Unknown[:min(n, most)]))
+	}
+	if s.Err != nil {
+		doubts = append(doubts, fmt.Sprintf("unfinished uploads%s were not searched for the subject: %v", where, s.Err))
+	}
+	return uploads, doubts
+}
