@@ -126,6 +126,7 @@ func (b *planner) returningPlan(c *change, items []syntax.Item) error {
 	if items == nil {
 		return nil
 	}
+	b.noteSelected(c.table)
 	r := b.sub()
 	s := &bind.Scope{NoAggs: "RETURNING", NoWindows: "RETURNING"}
 	wide := *c.table // one row of it has those of all tables
@@ -295,6 +296,9 @@ func (c *change) do(w *writer, p *Prepared, args []any) (n int, out [][]any, err
 	default:
 		done, err = c.delete(w, p, args)
 		n = len(done)
+	}
+	if err == nil && n > 0 && c.verb != "DELETE" {
+		err = p.markCopies(w, c.table)
 	}
 	if err == nil && c.returning != nil && len(done) > 0 {
 		c.given = done

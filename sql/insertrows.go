@@ -50,8 +50,6 @@ func (c *change) insert(w *writer, p *Prepared, args []any) (n int, done [][]any
 	}
 	if err = in.flush(); err == nil && in.count == 0 {
 		err = c.rules.checkDefaults(w, c.targets)
-	} else if err == nil && c.source != nil {
-		p.tellExposed(c.table)
 	}
 	return in.count, in.done, err
 }

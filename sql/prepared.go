@@ -44,6 +44,7 @@ type Prepared struct {
 	tidied   int             // what the session had tidied then
 	defined  map[string]bool // keys of definitions that it hangs on
 	decrypts map[string]bool // names of the encrypted tables that it reads
+	selects  []*tables.Table // all tables that it reads
 	params   []types.Type
 	columns  []Column
 	plan     *plan
@@ -170,6 +171,7 @@ func (p *Prepared) prepare() (err error) {
 	p.beside, p.decrypts = "", map[string]bool{}
 	b := s.planner(c, p.parsed.Text)
 	b.defined, b.Beside, b.decrypts = map[string]bool{}, &p.beside, p.decrypts
+	p.selects, b.selects = nil, &p.selects
 	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
 		b.locked = &lockedRows{}
 	}

@@ -115,6 +115,7 @@ func (b *planner) maySelect(t *tables.Table) error {
 	if t.Encrypted() && b.decrypts != nil {
 		b.decrypts[t.Name] = true
 	}
+	b.noteSelected(t)
 	return b.session.mayTable(b.Catalog, t, ActionSelect)
 }
 

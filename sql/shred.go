@@ -19,7 +19,8 @@ import (
 
 // Shred is [graven.Retention.Shred] for a vault that may have encrypted tables. The transaction that shreds also deletes
 // the current rows under the shredded keys, with their index entries. Its cost depends on those rows, and on the rows
-// that tables had before their subject columns. Rows that do not fit into that transaction are deleted just before it.
+// that tables had before their subject columns or that look like copies.
+// Rows that do not fit into that transaction are deleted just before it.
 //
 // A row stays if its table is append-only, if the vault is closed, or if a row that is not erased refers to it. No foreign key action runs. The
 // report's warnings count such rows. They are unreadable all the same, and queries leave them out.
@@ -54,11 +55,8 @@ func shredWithin(ctx context.Context, v *graven.Vault, request retention.ShredRe
 			}
 		}
 	}
-	if report != nil && request.DataSubject != "" {
-		warnings, err := earlierRows(ctx, v.View(), request.DataSubject, report)
-		if report.Warnings = append(report.Warnings, warnings...); err != nil {
-			report.Warnings = append(report.Warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
-		}
+	if request.DataSubject != "" {
+		err = addRemainingRows(ctx, v.View(), request.DataSubject, report, err)
 	}
 	return report, err
 }

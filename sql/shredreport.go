@@ -1,10 +1,13 @@
 package sql
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/record"
@@ -12,6 +15,28 @@ import (
 	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 )
+
+// addRemainingRows adds [earlierRows] to the result of a subject's erasure. Without a data key of the subject there is no
+// report, so the error names them.
+func addRemainingRows(ctx context.Context, w *graven.View, subject string, report *retention.Report, result error) error {
+	const most = 10
+	if report == nil && !errors.Is(result, graven.ErrNotFound) {
+		return result
+	}
+	into := cmp.Or(report, &retention.Report{})
+	warnings, err := earlierRows(ctx, w, subject, into)
+	if err != nil {
+		warnings = append(warnings, fmt.Sprintf("earlier versions of rows may stay readable, because the search for them failed: %v", err))
+	}
+	into.Warnings = append(into.Warnings, warnings...)
+	if report != nil || len(into.Warnings) == 0 {
+		return result
+	}
+	if last := len(into.Warnings) - 1; last > most {
+		into.Warnings = slices.Replace(into.Warnings, most, last, "and more")
+	}
+	return fmt.Errorf("%w; %s", result, strings.Join(into.Warnings, "; "))
+}
 
 // earlierRows warns of tables in the classes of an erasure that had rows before they were encrypted as they are now.
 // It also adds the subject's [readableRows] to the report.
@@ -23,7 +48,8 @@ func earlierRows(ctx context.Context, w *graven.View, subject string, report *re
 	}
 	catalogs := (&Session{db: &DB{catalogs: map[uint64]*tables.Catalog{}}}).catalogAt // all tables ask for the same ones
 	view := tables.Stored(w).In(record.SpaceSQL)
-	newest, err := newestDefinitions(view)
+	all, err := newestDefinitions(view)
+	newest := maps.Clone(all)
 	maps.DeleteFunc(newest, func(_ int64, t tableVersion) bool { return t.Subject == 0 })
 	if err != nil || len(newest) == 0 {
 		return nil, err
@@ -33,6 +59,13 @@ func earlierRows(ctx context.Context, w *graven.View, subject string, report *re
 		return nil, err
 	}
 	defer readable.addTo(report)
+	copies := &copySearch{subject, tables.NewReader(view, false), all, func(t tableVersion) (*lineage.Lineage, error) {
+		then, err := view.At(t.end)
+		if err != nil {
+			return nil, err
+		}
+		return lineage.Read(then, t.Table, catalogs)
+	}}
 	for _, identity := range slices.Sorted(maps.Keys(newest)) {
 		t := newest[identity]
 		then, err := view.At(t.end)
@@ -42,6 +75,9 @@ func earlierRows(ctx context.Context, w *graven.View, subject string, report *re
 		l, err := lineage.Read(then, t.Table, catalogs)
 		if err == nil {
 			err = readable.search(ctx, l)
+		}
+		if err == nil {
+			err = readable.searchCopies(ctx, l, copies)
 		}
 		if err != nil {
 			return warnings, err

@@ -3,6 +3,10 @@ package sql
 import (
 	"strings"
 	"testing"
+	"time"
+
+	"graven/internal/testkit/retentiontest"
+	"graven/record/retention"
 )
 
 func TestTheErasureReportNamesReadableRows(t *testing.T) {
@@ -32,5 +36,72 @@ func TestTheErasureReportNamesReadableRows(t *testing.T) {
 				t.Errorf("expected %q (%v) in:\n%s", text, want, said)
 			}
 		}
+	}
+}
+
+func TestTheErasureReportNamesCopies(t *testing.T) {
+	k := newSecretKit(t)
+	k.must(`CREATE TABLE src (id int PRIMARY KEY, who text, note text) WITH (class = 'customers', data_subject = 'who');
+		INSERT INTO src VALUES (1, 'ada', 'x'); CREATE VIEW v AS SELECT note FROM src`)
+	cases := []struct {
+		text         string
+		warns, named bool
+	}{
+		{`INSERT INTO @ SELECT 2, note FROM src`, true, true},
+		{`INSERT INTO @ SELECT 2, b FROM t0 WHERE a = 2`, true, true},
+		{`INSERT INTO @ VALUES (2, (SELECT note FROM v)); TRUNCATE @`, true, true},
+		{`UPDATE @ SET b = note FROM src; DROP TABLE @`, true, true},
+		{`INSERT INTO @ VALUES (1, '') ON CONFLICT (a) DO UPDATE SET b = (SELECT note FROM src)`, true, true},
+		{`WITH u AS (UPDATE src SET note = 'y' RETURNING note) INSERT INTO @ SELECT 2, note FROM u`, true, true},
+		{`DROP TABLE @; BEGIN; CREATE TABLE @ AS SELECT note AS b FROM src; ALTER TABLE @ ADD n serial; COMMIT`, true, true},
+		{`CREATE TEMP TABLE tmp AS SELECT note FROM src; INSERT INTO @ SELECT 2, note FROM tmp`, true, true},
+		{`ALTER TABLE @ SET (class = 'customers'); UPDATE @ SET b = note FROM src`, true, true},
+		{`BEGIN; UPDATE @ SET b = note FROM src; ROLLBACK`, true, false},
+		{`INSERT INTO @ SELECT 2, note FROM src WHERE false; DELETE FROM @ USING src`, false, false},
+		{`ALTER TABLE @ ADD who text; UPDATE @ SET who = 'ada'; DELETE FROM @`, false, true},
+		{`ALTER TABLE @ ADD who text; UPDATE @ SET who = 'bob'`, false, false},
+	}
+	for i, c := range cases {
+		k.notices = nil
+		for text := range strings.SplitSeq(`CREATE TABLE @ (a int PRIMARY KEY, b text); INSERT INTO @ VALUES (1, ''); `+c.text, "; ") {
+			k.must(strings.ReplaceAll(text, "@", "t"+itoa(i)))
+		}
+		if strings.Contains(strings.Join(k.notices, "\n"), "values that it gets from") != c.warns {
+			t.Errorf("%s\ntells %q", c.text, k.notices)
+		}
+	}
+	request := erasing("ada")
+	for _, request.DryRun = range []bool{true, false, true} {
+		report, err := Shred(t.Context(), k.vault, request)
+		k.fixture.Must(err)
+		said := strings.Join(report.Warnings, "\n")
+		for i, c := range cases {
+			if strings.Contains(said, `table "t`+itoa(i)+`"`) != c.named || strings.Count(said, "backups, archives") != 1 {
+				t.Errorf("%s\nexpected named: %v, in:\n%s", c.text, c.named, said)
+			}
+		}
+	}
+}
+
+func TestAHoldKeepsRowsFromBeforeTheSubjectColumn(t *testing.T) {
+	k := newSecretKit(t)
+	k.fixture.Class("short", "1h", retention.Governance, true)
+	for _, text := range []string{ // each write gets a data key of its own
+		`CREATE TABLE t (id int PRIMARY KEY) WITH (class = 'short')`, `INSERT INTO t VALUES (1)`, `ALTER TABLE t ADD name text`,
+		`UPDATE t SET name = 'ada'`, `INSERT INTO t VALUES (2, 'ada')`, `INSERT INTO t VALUES (3, 'bob')`, `DELETE FROM t WHERE id > 1`,
+		`ALTER TABLE t RENAME name TO who`, `ALTER TABLE t SET (data_subject = 'who')`,
+	} {
+		k.must(text)
+		k.fixture.Clock.Pass(time.Hour)
+	}
+	if _, err := Shred(t.Context(), k.vault, erasing("bob")); err == nil || !strings.Contains(err.Error(), `(id)=(3) of table "t"`) {
+		t.Errorf("erasing a subject that has only an earlier row gives %v", err)
+	}
+	_, err := k.vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfDataSubject, Value: "ada"}, retentiontest.By)
+	k.fixture.Must(err)
+	report, err := Shred(t.Context(), k.vault, retention.ShredRequest{Expired: true, Change: retentiontest.By})
+	k.fixture.Must(err)
+	if len(report.Shredded) != 1 || len(report.Blocked) != 4 {
+		t.Errorf("expected that only the row of bob expires: %+v", report)
 	}
 }

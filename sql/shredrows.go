@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/encryption"
@@ -29,6 +30,8 @@ type readableRows struct {
 	names   map[string]string          // for the beginning of a warning of the vault, a better one
 	found   []string
 	more    int
+	copies  []string // warnings about other tables
+	clear   bool     // some of those versions or copies may be in clear text
 }
 
 func newReadableRows(ctx context.Context, w *graven.View, subject string, covered []retention.KeyReport) (*readableRows, error) {
@@ -87,6 +90,16 @@ func (r *readableRows) search(ctx context.Context, l *lineage.Lineage) error {
 	return nil
 }
 
+// searchCopies looks for copies from a table, if the subject has rows in it.
+func (r *readableRows) searchCopies(ctx context.Context, l *lineage.Lineage, s *copySearch) error {
+	if !slices.ContainsFunc(l.Stages(), func(s lineage.Stage) bool { return r.erased[string(s.Table.RowPrefix(0))] != nil }) {
+		return nil
+	}
+	warnings, err := s.of(ctx, l.Table)
+	r.copies, r.clear = append(r.copies, warnings...), r.clear || len(warnings) > 0
+	return err
+}
+
 // versions examines those of one key from a record on. sameRow says that the row has an erased version under some key.
 func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, from uint64, sameRow bool) error {
 	column := t.ByNumber(t.Subject)
@@ -107,6 +120,7 @@ func (r *readableRows) versions(t *tables.Table, s lineage.Stage, key string, fr
 		if !sameRow && (subject == nil || !subjects.Same(tables.StoredText(column.Typ, subject), r.subject)) {
 			continue
 		}
+		r.clear = r.clear || !s.Table.Encrypted()
 		row := "a row"
 		if primary, _ := v.KeyText(); primary != "" { // it has been read
 			row = "the row " + primary
@@ -139,5 +153,9 @@ func (r *readableRows) addTo(report *retention.Report) {
 	}
 	if report.Warnings = append(report.Warnings, r.found...); r.more > 0 {
 		report.Warnings = append(report.Warnings, fmt.Sprintf("%d more versions of the subject's rows stay readable", r.more))
+	}
+	report.Warnings = append(report.Warnings, r.copies...)
+	if r.clear && !slices.Contains(report.Warnings, retain.ClearCopies) {
+		report.Warnings = append(report.Warnings, retain.ClearCopies)
 	}
 }

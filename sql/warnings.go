@@ -1,8 +1,6 @@
 package sql
 
 import (
-	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -55,14 +53,4 @@ func (s *Session) tellWarnings(r *tables.Reader) {
 // tellRaise passes on a server's notice that a commit has raised the oldest release of the vault.
 func (s *Session) tellRaise(notice string) {
 	s.tell("NOTICE", sqlstate.New(formatgate.RaisedState, "%s", notice))
-}
-
-// tellExposed warns if a statement that reads encrypted tables has inserted rows into one that is not.
-func (p *Prepared) tellExposed(into *tables.Table) {
-	if len(p.decrypts) == 0 || into.Encrypted() || into.Temporary() {
-		return
-	}
-	for _, from := range slices.Sorted(maps.Keys(p.decrypts)) {
-		p.session.warn(sqlstate.Warning, fmt.Sprintf("table %q is not encrypted, so values that it gets from the encrypted table %q stay in clear text and cannot be erased", into.Name, from))
-	}
 }

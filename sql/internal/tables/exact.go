@@ -149,7 +149,7 @@ func (r *Reader) Abandon(t *Table) error {
 		}
 	}
 	for key, w := range r.Writes {
-		if strings.HasPrefix(key, prefix) {
+		if strings.HasPrefix(key, prefix) && !isCopyMark(key) {
 			r.remember(key, w)
 			r.set(key, nil)
 		}
