@@ -181,7 +181,7 @@ func (j *KeyLosses) keptBy(id encryption.KeyID) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	rules, err := reader.Obstacles(key, 0, j.Now)
+	rules, err := reader.WithoutKeyring().Obstacles(key, 0, j.Now)
 	if err != nil {
 		return "", err
 	}
