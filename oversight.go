@@ -38,6 +38,12 @@ func (r *Retention) Expiry(ctx context.Context, prefix string, within time.Durat
 	return publicResult(r.engine().Expiry(ctx, prefix, within))
 }
 
+// Effect counts the stored values that an override or a release would make due, whether or not it needs an approval or is
+// allowed. Unless the rules alone show that there are none, it reads the whole log, while writes continue.
+func (r *Retention) Effect(ctx context.Context, a retention.Action) (*retention.Effect, error) {
+	return publicResult(r.engine().Effect(ctx, a))
+}
+
 // HasSubject reports whether a value of a data subject can still be read in this vault.
 func (r *Retention) HasSubject(ctx context.Context, subject string) (bool, error) {
 	return publicResult(r.engine().HasSubject(ctx, subject))

@@ -29,7 +29,25 @@ func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.
 	if q.Withdraw {
 		return r.put(ctx, "approvals", q, signedwire.Writes(retain.ApprovalKey(a), nil))
 	}
-	return r.put(ctx, "approvals", q, putsNote(named(retain.ApprovalKey(a)), retain.Note{Action: &a, Until: until, Reason: by.Reason}))
+	n := retain.Note{Action: &a, Until: until, Reason: by.Reason}
+	approval := putsNote(named(retain.ApprovalKey(a)), n)
+	if n.Expiring() {
+		return r.put(ctx, "approvals", q, approval, puts(retain.ExpiringKey))
+	}
+	return r.put(ctx, "approvals", q, approval)
+}
+
+// Effect counts the stored values that an override or a release would make due. It requires the right to read all keys,
+// and a server of release 0.4.0 or later. The answer is unverified.
+func (r *Retention) Effect(ctx context.Context, a retention.Action) (*retention.Effect, error) {
+	query, effect := url.Values{"kind": {string(a.Kind)}, "target": {a.Target}}, &retention.Effect{}
+	if a.To != "" {
+		query.Set("to", a.To)
+	}
+	if err := r.c.callJSON(ctx, http.MethodGet, "/retention/"+r.c.vault+"/effect?"+query.Encode(), nil, effect); err != nil {
+		return nil, err
+	}
+	return effect, nil
 }
 
 // Coverage implements [retention.Surveyor]. It requires the right to read all keys. The answer is unverified.

@@ -39,6 +39,10 @@ func (s *Server) retentionRoutes() []routes.Route {
 			Takes: []string{"query days: how far to look ahead, from 0 to 36500; 90 if omitted", "query prefix: count only the keys that begin with it"}, Status: "200", Gives: anyJSON,
 		},
 		{
+			Pattern: "GET /retention/{vault}/effect", Handler: answerJSON(l.getEffect), Does: "Returns {seq, now, due, later, unkept, deleted}: the tables, streams and prefixes whose stored values a change of the rules would make due. The change is given as in its approval. It may read the whole log. Requires the right to read all keys.",
+			Takes: []string{"query kind: override or release", "query target: the rule, such as class/trades", "query to: its new value; omitted for a removal"}, Status: "200", Gives: anyJSON,
+		},
+		{
 			Pattern: "GET /retention/{vault}/inventory", Handler: answerJSON(l.getInventory), Does: "Counts the data keys that are readable, locked, erased, erasedLater, writtenOff and missing. Requires the audit or admin role.",
 			Takes: []string{"query values: if true, read the whole log to count the values, and name the tables and keys that cannot be read"}, Status: "200", Gives: anyJSON,
 		},
@@ -162,4 +166,10 @@ func (l *retentionService) getExpiry(r *http.Request) (any, error) {
 	return l.survey(r, func(m *graven.Retention) (any, error) {
 		return m.Expiry(r.Context(), r.URL.Query().Get("prefix"), time.Duration(days)*24*time.Hour)
 	})
+}
+
+func (l *retentionService) getEffect(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	change := retention.Action{Kind: retention.ActionKind(q.Get("kind")), Target: q.Get("target"), To: q.Get("to")}
+	return l.survey(r, func(m *graven.Retention) (any, error) { return m.Effect(r.Context(), change) })
 }

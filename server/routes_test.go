@@ -100,6 +100,7 @@ var entries = map[string]entry{
 	"GET /retention/{vault}/end":       {right: audits, path: "/retention/VAULT/end"},
 	"GET /retention/{vault}/coverage":  {right: readAll, path: "/retention/VAULT/coverage"},
 	"GET /retention/{vault}/expiry":    {right: readAll, path: "/retention/VAULT/expiry"},
+	"GET /retention/{vault}/effect":    {right: readAll, path: "/retention/VAULT/effect?kind=release&target=hold/m"},
 	"GET /access/{vault}":              {right: audits, path: "/access/VAULT"},
 	"GET /access/{vault}/self":         {right: looks, path: "/access/VAULT/self"},
 

@@ -76,6 +76,9 @@ func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
 		if report == nil {
 			return err
 		}
+		if report.Deleted > 0 {
+			s.opts.Logger.Info("lifecycle rules deleted objects", "vault", v.Name(), "objects", report.Deleted)
+		}
 		if s.logShred(v, report.Shred); len(report.Disposed) > 0 {
 			s.opts.Logger.Info("disposed of blocks", "vault", v.Name(), "blocks", len(report.Disposed), "freed", report.Freed, "kept", len(report.Kept))
 			if warnings := report.Shred.Warnings; len(warnings) > 0 {

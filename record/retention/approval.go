@@ -95,6 +95,7 @@ type Approvals interface {
 	// SetApprovers replaces the setting, and cancels all approvals. While approvals are on, every change except adding
 	// actions must itself be approved.
 	SetApprovers(ctx context.Context, a Approvers, by Change) (uint64, error)
-	// Approve lets any other actor take an action once, before a time. The zero time withdraws the approval.
+	// Approve lets any other actor take an action once, before a time. The zero time withdraws the approval. So does
+	// revoking one of the approver's admin grants, the expiry of all of them, or removing the key that signed it.
 	Approve(ctx context.Context, a Action, until time.Time, by Change) (uint64, error)
 }

@@ -16,7 +16,13 @@ type PruneRule struct {
 	Newer int `json:"newer,omitempty"`
 	// Markers also removes an S3 delete marker once it is the only version of its key.
 	Markers bool `json:"markers,omitempty"`
+	// ExpireDays lets a disposal delete a key at the first midnight UTC after its current value has reached that age, as
+	// Expiration does in S3. The value stays until it is pruned. If it is zero, no key is deleted.
+	ExpireDays int `json:"expireDays,omitempty"`
 }
+
+// maxExpireDays is the greatest [PruneRule.ExpireDays].
+const maxExpireDays = 365 * maxYears
 
 // MaxNewer is the greatest [PruneRule.Newer], as in S3.
 const MaxNewer = 100
@@ -30,6 +36,8 @@ func (r PruneRule) Check() error {
 		return errors.New("the period of pruning cannot be unlimited; write none to switch pruning off")
 	case r.Newer < 0 || r.Newer > MaxNewer:
 		return fmt.Errorf("the number of newer versions must be from 0 to %d, but is %d", MaxNewer, r.Newer)
+	case r.ExpireDays < 0 || r.ExpireDays > maxExpireDays:
+		return fmt.Errorf("the days until a current value is deleted must be from 0 to %d, but are %d", maxExpireDays, r.ExpireDays)
 	}
 	return r.After.check()
 }
@@ -47,6 +55,9 @@ func (r PruneRule) String() string {
 	}
 	if r.Markers {
 		text += "; delete markers without versions are removed"
+	}
+	if r.ExpireDays > 0 {
+		text += "; current values are deleted after " + Period{Seconds: int64(r.ExpireDays) * day}.Words()
 	}
 	return text
 }

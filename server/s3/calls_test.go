@@ -128,7 +128,9 @@ func TestLifecycleRulesPrune(t *testing.T) {
 	c.want("404 NoSuchLifecycleConfiguration", "GET /main?lifecycle", "")
 	c.as("writer", Write, Read).want(denied, "PUT /main?lifecycle", rules)
 	for rule, outcome := range map[string]string{
-		"<Expiration><Days>1</Days></Expiration>":                                                       "501 NotImplemented",
+		"<Expiration><Days>0</Days></Expiration>":                                                       "400 InvalidArgument",
+		"<Expiration><Days>x</Days></Expiration>":                                                       "400 MalformedXML",
+		"<Expiration><Date>2040-01-01T00:00:00Z</Date></Expiration>":                                    "501 NotImplemented",
 		"<Filter><And><Prefix>a</Prefix><Tag><Key>k</Key></Tag></And></Filter>" + afterADay:             "501 NotImplemented",
 		"<Filter><ObjectSizeGreaterThan>9</ObjectSizeGreaterThan></Filter>" + afterADay:                 "501 NotImplemented",
 		"<NoncurrentVersionExpiration><NoncurrentDays>0</NoncurrentDays></NoncurrentVersionExpiration>": "400 InvalidArgument",

@@ -208,6 +208,7 @@ func (q *request) setValidators(info *object.Info) {
 func (q *request) describe(v version, s span) {
 	h := q.w.Header()
 	q.setValidators(v.Info)
+	q.announceExpiration(v.vault, v.Entry.Key, v.Entry.Seq)
 	h.Set("Content-Type", "binary/octet-stream")
 	if v.Encrypted {
 		h.Set("Cache-Control", "no-store") // a shred cannot reach a cache

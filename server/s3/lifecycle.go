@@ -24,6 +24,7 @@ type lifecycleRule struct {
 	Newer          int    `json:"newer,omitempty"`
 	Markers        bool   `json:"markers,omitempty"`
 	AbortDays      int    `json:"abortDays,omitempty"`
+	Days           int    `json:"days,omitempty"`
 }
 
 // otherXML is an element that Graven has no use for.
@@ -39,7 +40,8 @@ type filterXML struct {
 }
 
 type expirationXML struct {
-	ExpiredObjectDeleteMarker bool
+	Days                      *int
+	ExpiredObjectDeleteMarker bool       `xml:",omitempty"`
 	Others                    []otherXML `xml:",any"`
 }
 
@@ -84,6 +86,9 @@ func (x *lifecycleRuleXML) parse() (r lifecycleRule, err error) {
 		others, r.Markers = append(others, e.Others...), e.ExpiredObjectDeleteMarker
 	}
 	var days []int
+	if e := x.Expiration; e != nil && e.Days != nil {
+		r.Days, days = *e.Days, append(days, *e.Days)
+	}
 	if n := x.NoncurrentVersionExpiration; n != nil {
 		r.NoncurrentDays, r.Newer, days = n.NoncurrentDays, n.NewerNoncurrentVersions, append(days, n.NoncurrentDays)
 	}
@@ -97,9 +102,11 @@ func (x *lifecycleRuleXML) parse() (r lifecycleRule, err error) {
 	case len(r.ID) > 255:
 		return r, invalidArgument("the ID of a rule can have at most 255 bytes")
 	case i >= 0:
-		return r, notImplemented("%.40s in a lifecycle rule; a rule selects by prefix, and removes only noncurrent versions, delete markers and unfinished uploads", others[i].XMLName.Local)
+		return r, notImplemented("%.40s in a lifecycle rule; a rule selects by prefix, counts in days, and has no transitions", others[i].XMLName.Local)
 	case slices.ContainsFunc(days, func(n int) bool { return n < 1 || n > maxDays }):
 		return r, invalidArgument("a number of days must be from 1 to %d", maxDays)
+	case r.Days > 0 && r.Markers:
+		return r, malformedXML("an Expiration cannot have both Days and ExpiredObjectDeleteMarker")
 	case len(days) == 0 && !r.Markers:
 		return r, invalidRequest("the rule %.40q has no action", r.ID)
 	}
@@ -110,7 +117,7 @@ func (x *lifecycleRuleXML) parse() (r lifecycleRule, err error) {
 }
 
 func (r *lifecycleRule) pruning() retention.PruneRule {
-	return retention.PruneRule{Prefix: r.Prefix, After: retention.Period{Seconds: int64(r.NoncurrentDays) * int64(day/time.Second)}, Newer: r.Newer, Markers: r.Markers}
+	return retention.PruneRule{Prefix: r.Prefix, After: retention.Period{Seconds: int64(r.NoncurrentDays) * int64(day/time.Second)}, Newer: r.Newer, Markers: r.Markers, ExpireDays: r.Days}
 }
 
 func (r *lifecycleRule) xml() lifecycleRuleXML {
@@ -124,6 +131,9 @@ func (r *lifecycleRule) xml() lifecycleRuleXML {
 	if r.Markers {
 		x.Expiration = &expirationXML{ExpiredObjectDeleteMarker: true}
 	}
+	if r.Days > 0 {
+		x.Expiration = &expirationXML{Days: &r.Days}
+	}
 	if r.NoncurrentDays > 0 {
 		x.NoncurrentVersionExpiration = &noncurrentXML{r.NoncurrentDays, r.Newer}
 	}
@@ -136,7 +146,7 @@ func (r *lifecycleRule) xml() lifecycleRuleXML {
 // pruneRules returns what the vault's disposals are to do for some rules.
 func pruneRules(rules []lifecycleRule) (list []retention.PruneRule) {
 	for _, r := range rules {
-		if !r.Disabled && (r.NoncurrentDays > 0 || r.Markers) {
+		if !r.Disabled && (r.NoncurrentDays > 0 || r.Markers || r.Days > 0) {
 			list = append(list, r.pruning())
 		}
 	}

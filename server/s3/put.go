@@ -87,10 +87,14 @@ func (q *request) store(p *object.Put) (uint64, error) {
 		}
 		return b.Put(tx, &put)
 	})
-	if err == nil {
-		q.w.Header().Set("X-Amz-Version-Id", versionID(seq))
+	if err != nil {
+		return 0, err
 	}
-	return seq, err
+	q.w.Header().Set("X-Amz-Version-Id", versionID(seq))
+	if v, _, err := q.caller.Open(q.bucket, Write, p.Key); err == nil {
+		q.announceExpiration(v, p.Key, seq)
+	}
+	return seq, nil
 }
 
 // stage reads a value, and puts it and its digests into p. size is -1 if it is unknown. Discard p.Content afterwards.

@@ -31,17 +31,21 @@ func (c *committer) beforeRetention(g *group, r *Request) (err error) {
 		facts = false // locked puts share their groups
 	}
 	facts = facts || ending.IsRemoval(r.Ops) // it is judged like a shred
+	overseen, err := retain.HasOverseenSettings(c.ledger.FactsBefore(tip.Next), r.Ops)
+	readsBack := facts || overseen
 	switch {
+	case err != nil:
+		return err
 	case facts && !r.retention:
 		return fmt.Errorf("%w: the keys under %q in the system space belong to the vault's retention API", base.ErrDenied, retain.Prefix)
-	case facts && !c.beginsGroup():
+	case readsBack && !c.beginsGroup():
 		return errNotFirst
 	case tip.Policy.Retains():
 		if tip.Retention, err = ledger.ReadRetention(c.ledger.FactsBefore(tip.Next), tip.Retention); err != nil {
 			return err
 		}
 	}
-	if err := c.watchClock(g, r); err != nil || !facts || c.beginsGroup() {
+	if err := c.watchClock(g, r); err != nil || !readsBack || c.beginsGroup() {
 		return err
 	}
 	return errNotFirst
@@ -60,7 +64,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	}
 	tx := c.vault.forRule(r, wide, c.clock.trusted)
 	judge := func() (*ledger.Retention, error) {
-		if r.retention {
+		if r.retention || retain.HasSettings(r.Ops) {
 			r.dated = c.now()
 		}
 		tx.Dated = r.dated
@@ -129,10 +133,13 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 		}
 	}
 	flag := "--retention"
-	if feature == retain.ProtectionFeature || feature == retain.WriteOffFeature {
+	switch feature {
+	case retain.ProtectionFeature, retain.WriteOffFeature:
 		flag = "--protection"
-	} else if feature == retain.PruneFeature {
+	case retain.PruneFeature:
 		flag = "--pruning"
+	case retain.MoveFeature:
+		flag = "--moves"
 	}
 	return c.extendPolicy(g, feature, flag, classes...)
 }

@@ -18,7 +18,7 @@ const (
 // transact queues a transaction and waits for its answer. A shred or a disposal is first judged in the caller's goroutine,
 // so that other writes do not wait for a read of the log.
 func (c *committer) transact(ctx context.Context, r *Request, queued func()) (receipt *Receipt, err error) {
-	destroys := r.retention && retain.Destroys(r.Ops) && c.vault.View().Policy().Retains()
+	destroys := r.retention && r.readsWholeLog() && c.vault.View().Policy().Retains()
 	defer r.discardCopies()
 	for attempt := 1; ; attempt++ {
 		r.verdict = nil
@@ -41,6 +41,16 @@ func (c *committer) transact(ctx context.Context, r *Request, queued func()) (re
 		}
 		r.claimed.Store(false) // the committer has answered it, or has not seen it
 	}
+}
+
+// readsWholeLog reports whether the rule may have to, in order to judge a request.
+func (r *Request) readsWholeLog() bool {
+	for i := range r.Ops {
+		if retain.Closes(&r.Ops[i], r.Contents[i].bytes) {
+			return true
+		}
+	}
+	return retain.Destroys(r.Ops)
 }
 
 func (v *Vault) judgeAhead(ctx context.Context, r *Request) (*retain.Verdict, error) {

@@ -82,7 +82,7 @@ type naming struct {
 
 // breach returns one if the table had rows just before record until. Otherwise the old name never had a value.
 func (n *naming) breach(t *Table, until uint64, op int, format string, args ...any) error {
-	if used, err := n.past.Any(t.rowPrefix(), until); err != nil || !used {
+	if used, err := n.past.Any(t.RowPrefix(), until); err != nil || !used {
 		return err
 	}
 	return &Breach{t.Name, op, fmt.Sprintf(format, args...)}

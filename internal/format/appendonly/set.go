@@ -65,7 +65,7 @@ func Protected(doc []byte) *Table {
 	return nil
 }
 
-func (s Set) add(key string, t *Table) { s.byKey[key], s.byRows[t.rowPrefix()] = t, t }
+func (s Set) add(key string, t *Table) { s.byKey[key], s.byRows[t.RowPrefix()] = t, t }
 
 // Len returns the number of protected tables.
 func (s Set) Len() int { return len(s.byKey) }
@@ -155,11 +155,11 @@ func (s Set) redefine(ops []record.Op, definitions []int, src Source) (Set, erro
 			continue
 		}
 		for _, number := range t.Earlier {
-			if owner := s.byRows[(&Table{Number: number}).rowPrefix()]; owner != nil {
+			if owner := s.byRows[(&Table{Number: number}).RowPrefix()]; owner != nil {
 				return s, &Breach{owner.Name, i, fmt.Sprintf("gives its rows to the history of table %q, or gives it another number", t.Name)}
 			}
 		}
-		switch was := next.byRows[t.rowPrefix()]; {
+		switch was := next.byRows[t.RowPrefix()]; {
 		case was != nil && !leaving[t.Number]:
 			return s, &Breach{was.Name, i, fmt.Sprintf("gives its number to a second definition, of table %q", t.Name)}
 		case was != nil:

@@ -90,8 +90,8 @@ func unambiguous(object []byte, names ...string) (map[string]json.RawMessage, er
 	return members, nil
 }
 
-// rowPrefix returns what the keys of the table's rows begin with.
-func (t *Table) rowPrefix() string {
+// RowPrefix returns what the keys of the table's rows begin with.
+func (t *Table) RowPrefix() string {
 	digits := strconv.FormatInt(t.Number, 10)
 	return string(rune('a'+len(digits)-1)) + digits + " a0 "
 }

@@ -40,6 +40,16 @@ func ShredAction(pseudonym string) retention.Action {
 	return retention.Action{Kind: retention.ActionShred, Target: "subject/" + pseudonym}
 }
 
+// OverrideAction returns the action that gives a fact a note without a reason, or that deletes it if n is nil.
+func OverrideAction(key string, n *Note) retention.Action {
+	action := retention.Action{Kind: retention.ActionOverride, Target: strings.TrimPrefix(key, Prefix)}
+	if n != nil {
+		text, _ := n.Encode() // only a reason can be refused
+		action.To = string(text)
+	}
+	return action
+}
+
 // CheckAction returns an error unless an action is well formed.
 func CheckAction(a retention.Action) error {
 	kind, rest, _ := strings.Cut(a.Target, "/")
@@ -87,10 +97,16 @@ type approvals struct {
 	now    time.Time
 	usable map[retention.Action]uint64 // the record of the approval, or 0
 	listed map[encryption.KeyID]uint64 // the record that listed a data key under its subject
+
+	writer  Writer // nil for a transaction that is in a log
+	revoked string // an approver whose approval was found, but no longer counts
 }
 
-func readApprovals(log Log, actor string, now time.Time) (a *approvals, err error) {
+func readApprovals(log Log, actor string, now time.Time, writing bool) (a *approvals, err error) {
 	a = &approvals{log: log, actor: actor, now: now, usable: map[retention.Action]uint64{}, listed: map[encryption.KeyID]uint64{}}
+	if writing {
+		a.writer, _ = log.(Writer)
+	}
 	a.Approvers, a.since, err = ReadApprovers(log)
 	return a, err
 }
@@ -120,6 +136,13 @@ func (a *approvals) find(action retention.Action) (uint64, error) {
 	}
 	var approver struct{ Actor string }
 	if err := json.Unmarshal(line, &approver); err != nil || approver.Actor == a.actor {
+		return 0, err
+	}
+	if a.writer == nil {
+		return f.Seq, nil
+	}
+	if revoked, err := a.writer.Revoked(f.Seq, a.now); revoked || err != nil {
+		a.revoked = approver.Actor
 		return 0, err
 	}
 	return f.Seq, nil
@@ -152,6 +175,10 @@ func (a *approvals) refusal(action retention.Action) error {
 	if a.actor == "" || len(others) == 0 {
 		return breach("this change requires an approval, so a named actor other than its approver must make it, after one of %q has run: %s", a.Actors, command)
 	}
+	if a.revoked != "" {
+		return breach("this change requires a second actor's approval, and that of %q no longer counts, because a grant or key of theirs was revoked or has expired; "+
+			"one of %q must first run: %s", a.revoked, others, command)
+	}
 	return breach("this change requires a second actor's approval that is neither used nor expired; one of %q must first run: %s", others, command)
 }
 
@@ -165,7 +192,7 @@ func shellWord(text string) string {
 // ShredApproved returns the [*Breach] for shredding the data keys of a subject without the approval that they require.
 // The subject is empty for the keys of a former pseudonym, to which its name no longer leads.
 func (s Classes) ShredApproved(log Log, subject string, keys []DataKey, actor string, now time.Time) error {
-	a, err := readApprovals(log, actor, now)
+	a, err := readApprovals(log, actor, now, true)
 	allowed := true
 	for i := 0; i < len(keys) && allowed && err == nil; i++ {
 		allowed, err = a.allowShred(s, keys[i])

@@ -32,3 +32,36 @@ func (d Default) Lock(now time.Time) retention.Lock {
 	}
 	return retention.Lock{Mode: d.Mode, Until: now.UTC().AddDate(d.Years, 0, d.Days).Truncate(time.Millisecond)}
 }
+
+// DefaultTarget begins the target of the approval of a weaker default. It ends with MODE/PERIOD or "none". No lock has such
+// a key.
+const DefaultTarget = "lock/default:"
+
+// defaultOrNone returns the zero value for a setting that is deleted or cannot be read.
+func defaultOrNone(text []byte) Default {
+	if d, ok := ParseDefault(text); ok {
+		return d
+	}
+	return Default{}
+}
+
+func (d Default) period() retention.Period {
+	return retention.Period{Months: 12 * int64(d.Years), Seconds: 24 * 60 * 60 * int64(d.Days)}
+}
+
+func (d Default) weakens(earlier Default) bool {
+	if earlier.Mode == "" {
+		return false
+	}
+	weakerMode := d.Mode != earlier.Mode && d.Mode != retention.Compliance
+	return weakerMode || !d.period().AtLeast(earlier.period())
+}
+
+// action returns the one that makes d the default.
+func (d Default) action() retention.Action {
+	to := "none"
+	if d.Mode != "" {
+		to = string(d.Mode) + "/" + d.period().String()
+	}
+	return retention.Action{Kind: retention.ActionOverride, Target: DefaultTarget + to}
+}

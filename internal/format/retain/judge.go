@@ -56,7 +56,8 @@ type Tx struct {
 	// DataKeys is set by the vault that writes the transaction. It has the data keys of the ops in the order of their
 	// first use. The rule then leaves the markers to the vault, see [Unmarked].
 	DataKeys []DataKey
-	// New is set by the vault that writes the transaction. It must then destroy no companion of a value that is kept.
+	// New is set by the vault that writes the transaction. It must then destroy no companion of a value that is kept,
+	// and needs more approvals; see [Writer].
 	New bool
 	// Pseudonym returns that of a data subject. It is nil without the keyring, and any subject then counts as the right one.
 	Pseudonym func(subject string) (string, error)
@@ -80,6 +81,9 @@ func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
 	}
 	if encrypted && readsFacts(tx.Ops) {
 		return s, breach("a transaction with encrypted values cannot have conditions on the system space")
+	}
+	if err := s.settingsApproved(log, tx); err != nil {
+		return s, err
 	}
 	if ending.IsRemoval(tx.Ops) {
 		closed, _ := ending.Removes(&tx.Ops[0])

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
 
 	"graven/record"
 	"graven/record/retention"
@@ -36,8 +35,8 @@ func (j *factJudge) approval(c change) error {
 }
 
 // approved refuses a transaction that lacks an approval. It comes after all other checks, so that nobody is asked to
-// approve what would fail anyway. dated is the time of the record.
-func (j *factJudge) approved(dated time.Time) (err error) {
+// approve what would fail anyway.
+func (j *factJudge) approved() (err error) {
 	var a *approvals // read only if it is needed: the setting may not be durable yet when bookkeeping or a new lock is judged
 	for i := range j.tx.Ops {
 		op := &j.tx.Ops[i]
@@ -59,7 +58,7 @@ func (j *factJudge) approved(dated time.Time) (err error) {
 			continue
 		}
 		if a == nil {
-			if a, err = readApprovals(j.log, j.tx.Actor, dated); err != nil || a.IsZero() {
+			if a, err = j.tx.approvals(j.log); err != nil || a.IsZero() {
 				return err
 			}
 		}
@@ -102,17 +101,20 @@ func (j *factJudge) shredApproved(a *approvals, c change) error {
 }
 
 func (j *factJudge) overrideApproved(a *approvals, c change) (err error) {
-	action := retention.Action{Kind: retention.ActionOverride, Target: strings.TrimPrefix(c.key, Prefix)}
+	action := OverrideAction(c.key, nil)
 	var next Note
 	if c.put {
 		if next, err = j.note(c); err != nil {
 			return err
 		}
 		next.Reason = ""
-		text, _ := next.Encode() // it was parsed from its encoding
-		action.To = string(text)
+		action = OverrideAction(c.key, &next)
 	}
-	if needed, err := j.needsApproval(a, c, next); !needed || err != nil {
+	needed, err := j.needsApproval(a, c, next)
+	if !needed && err == nil {
+		needed, err = j.exposesStored(a, c, next)
+	}
+	if !needed || err != nil {
 		return err
 	}
 	if allowed, err := a.allow(action, c.last.Seq); allowed || err != nil {
@@ -138,9 +140,8 @@ func (j *factJudge) needsApproval(a *approvals, c change, next Note) (bool, erro
 	case EventPrefix:
 		hastens = slices.ContainsFunc(j.before.All(), func(c retention.Class) bool { return c.FromEvent && c.Keep.IsZero() })
 	case LifecycleKey + "/":
-		earlier, err := ReadPruneRules(j.log)
-		byClass := slices.ContainsFunc(j.before.All(), func(c retention.Class) bool { return !c.PruneAfter.IsZero() })
-		return a.required(retention.ActionShred) && (prunesSooner(next.Prune, earlier) || byClass && uncovers(next.Prune, earlier)), err
+		sooner, err := j.before.hastenedBy(j.log, next.Prune)
+		return a.required(retention.ActionShred) && sooner, err
 	case LockPrefix:
 		if c.last.Live {
 			earlier, err := NoteOf(j.log, c.last)
@@ -158,6 +159,12 @@ func expiresSooner(c, than *retention.Class) bool {
 	if c == nil || than == nil {
 		return false
 	}
-	return c.Expires() && (!than.Expires() || !c.Keep.AtLeast(than.Keep) || than.FromEvent && !c.FromEvent) ||
-		prunesSooner([]retention.PruneRule{{After: c.PruneAfter}}, []retention.PruneRule{{After: than.PruneAfter}})
+	return endsSooner(c, than) || prunesSooner([]retention.PruneRule{{After: c.PruneAfter}}, []retention.PruneRule{{After: than.PruneAfter}})
+}
+
+// endsSooner is [expiresSooner] without pruning.
+func endsSooner(c, than *retention.Class) bool {
+	startsSooner := than.FromEvent && !c.FromEvent
+	shorter := !than.Expires() || !c.Keep.AtLeast(than.Keep) || startsSooner
+	return c.Expires() && shorter
 }

@@ -60,7 +60,7 @@ func (j *factJudge) run() (Classes, error) {
 			return j.before, err
 		}
 	}
-	if err := j.approved(cmp.Or(j.tx.Dated, j.tx.Time)); err != nil {
+	if err := j.approved(); err != nil {
 		return j.before, err
 	}
 	return j.after, nil
@@ -98,7 +98,7 @@ func (j *factJudge) judge(c change) error {
 		return j.lost(c)
 	case under(DisposePrefix), c.key == DisposalKey:
 		return j.dispose(c)
-	case c.key == PruningKey && j.tx.Ops[c.op].Size == 0:
+	case c.key == PruningKey && j.tx.Ops[c.op].Size == 0, c.key == ExpiringKey && j.tx.Ops[c.op].Size == 0:
 		return nil
 	}
 	n, err := j.note(c)
@@ -142,6 +142,9 @@ func (j *factJudge) note(c change) (Note, error) {
 	}
 	if err == nil && n.Prune != nil && c.key != LifecycleKey {
 		err = errors.New("it has rules of pruning")
+	}
+	if err == nil && n.Expiring() && !j.puts(ExpiringKey) {
+		err = errors.New("a rule that deletes current values must be put with " + ExpiringKey)
 	}
 	if err = cmp.Or(err, n.checkApprovalFields(c.key)); err != nil {
 		return n, c.malformed(err)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	"graven/record"
 	"graven/record/retention"
@@ -150,15 +151,21 @@ func (a *Appraiser) cutoff(key []byte, rule retention.PruneRule) (seq uint64, er
 
 // over reports whether a period has passed since a record. It starts as that of a class does.
 func (a *Appraiser) over(seq uint64, p retention.Period) (bool, error) {
-	start, err := TimeOf(a.log, seq)
-	known := err == nil
+	start, known, err := a.startOf(seq)
+	return known && err == nil && !a.now.Before(p.End(start)), err
+}
+
+// startOf returns when the periods of a record start, if that is known yet.
+func (a *Appraiser) startOf(seq uint64) (start time.Time, known bool, err error) {
+	start, err = TimeOf(a.log, seq)
+	known = err == nil
 	if known {
 		start, known, err = a.reliableTime(seq, start)
 	}
 	if known && err == nil {
 		start, known, err = a.stampedStart(seq, start)
 	}
-	return known && err == nil && !a.now.Before(p.End(start)), err
+	return start, known, err
 }
 
 // scanFor makes the versions of some values' keys known, if the log cannot look them up and a rule applies to them.
@@ -194,6 +201,14 @@ func (j *factJudge) lifecycle(c change, n Note) error {
 		}
 	}
 	return nil
+}
+
+// hastenedBy reports whether new rules for prefixes would prune or delete some version earlier than those of a log.
+func (s Classes) hastenedBy(log Log, next []retention.PruneRule) (bool, error) {
+	earlier, err := ReadPruneRules(log)
+	byClass := slices.ContainsFunc(s.All(), func(c retention.Class) bool { return !c.PruneAfter.IsZero() })
+	leftToClass := byClass && uncovers(next, earlier)
+	return prunesSooner(next, earlier) || lapsesSooner(next, earlier) || leftToClass, err
 }
 
 // prunesSooner reports whether some version would be due earlier by new rules than by the old ones.

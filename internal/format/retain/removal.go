@@ -1,7 +1,6 @@
 package retain
 
 import (
-	"cmp"
 	"time"
 
 	"graven/record/retention"
@@ -26,7 +25,7 @@ func (j *factJudge) removal(closed uint64) error {
 	if err := j.appraise(change{}, func(now time.Time) error { return j.allExpired(closed, now) }); err != nil {
 		return err
 	}
-	a, err := readApprovals(j.log, j.tx.Actor, cmp.Or(j.tx.Dated, j.tx.Time))
+	a, err := j.tx.approvals(j.log)
 	if err != nil || !a.required(retention.ActionShred) {
 		return err
 	}

@@ -45,7 +45,9 @@ func (a *Admin) Approve(ctx context.Context, action retention.Action, until time
 	case left <= 0 || left > retention.MaxApproval+clockwatch.Tolerance:
 		return 0, invalid(fmt.Errorf("the expiry %s must be within the next %d days", until.Format(time.RFC3339), retention.MaxApproval/(24*time.Hour)))
 	default:
-		f.note(retain.ApprovalKey(action), retain.Note{Action: &action, Until: until, Reason: by.Reason}, nil)
+		n := retain.Note{Action: &action, Until: until, Reason: by.Reason}
+		markExpiring(&f.Tx, n)
+		f.note(retain.ApprovalKey(action), n, nil)
 	}
 	seq, err := a.commit(ctx, f)
 	if errors.Is(err, base.ErrNotFound) {

@@ -72,7 +72,17 @@ func SetPruneRules(tx *vault.Tx, rules []retention.PruneRule) error {
 			return invalid(err)
 		}
 	}
-	return addFact(tx, retain.LifecycleKey, &retain.Note{Prune: rules})
+	n := retain.Note{Prune: rules}
+	markExpiring(tx, n)
+	return addFact(tx, retain.LifecycleKey, &n)
+}
+
+// markExpiring adds [retain.ExpiringKey] to a transaction if one of its notes requires that.
+func markExpiring(tx *vault.Tx, n retain.Note) {
+	if n.Expiring() {
+		op, empty := record.Op{Kind: record.OpPut, Space: record.SpaceSystem, Key: []byte(retain.ExpiringKey)}, vault.Bytes(nil)
+		tx.Add(vault.ValueOp(op, empty), empty, false)
+	}
 }
 
 // RequireRules makes a transaction depend on the facts that can keep some versions. It leaves out the locks and holds of
@@ -80,6 +90,7 @@ func SetPruneRules(tx *vault.Tx, rules []retention.PruneRule) error {
 func RequireRules(tx *vault.Tx, since uint64, versions []retention.Scope) {
 	end := func(prefix string) string { return prefix[:len(prefix)-1] + "0" } // '0' follows '/'
 	ranges := [][2]string{
+		{retain.BindPrefix, end(retain.BindPrefix)}, // a binding can bring an old version under the hold of a subject
 		{retain.ClassPrefix, end(retain.ClassPrefix)},
 		{retain.HoldPrefix, retain.VersionHolds},
 		{retain.VersionHoldsEnd, end(retain.HoldPrefix)},

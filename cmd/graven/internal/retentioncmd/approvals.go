@@ -1,6 +1,7 @@
 package retentioncmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,8 @@ func approversCommand(a *cli.App) *cobra.Command {
 		Use:   "approvers (ACTOR… [--for ACTION,…] | --off) [--reason TEXT]",
 		Short: "Require a second actor's approval to release, override or shred",
 		Long: "Name the actors of whom one must approve each release of a legal hold, each override and each shred.\n" +
-			"Another actor then makes the change. Shredding what has outlived its period needs no approval.\n" +
+			"Another actor then makes the change. Shredding what has outlived its period needs no approval, so a\n" +
+			"change that makes existing data due needs one, and so does an event.\n" +
 			"Changing the approvers, dropping an action and --off must be approved too, so name more than one.\n\n" +
 			"Give the approvers their access first. Afterwards a server lets nobody else add a credential or a key\n" +
 			"under their names. With --store anyone can give any --actor, unless the policy requires that actor's\n" +
@@ -85,7 +87,8 @@ func approveCommand(a *cli.App) *cobra.Command {
 		Short: "Approve one release, override or shred by another actor",
 		Long: "Let another actor make one change that requires an approval. The message that refuses the change has\n" +
 			"this command with its arguments. It shows what you approve, and with --dry-run does only that.\n\n" +
-			"The approval covers the holds, rules or data keys that exist now, so the change uses it up.",
+			"The approval covers the holds, rules or data keys that exist now, so the change uses it up. It ends\n" +
+			"if one of your admin grants is revoked, all have expired, or the key that signed it is removed.",
 		Example: "  graven retention approve release hold/case-17 --actor carol\n" +
 			"  graven retention approve shred data-subject/c-4711 --dry-run",
 		Args: cli.Args(cobra.RangeArgs(2, 3)),
@@ -151,6 +154,7 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 		var text strings.Builder
 		fmt.Fprintf(&text, "the shredding of data subject %q:\n", subject)
 		printKeys(&text, "can go", r.Shredded)
+		printPlaces(&text, r.Places)
 		printKeys(&text, "once free", r.Blocked)
 		*action = retain.ShredAction(r.Pseudonym)
 		return strings.TrimSpace(text.String()), nil
@@ -164,17 +168,25 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 	if err := retain.CheckAction(*action); err != nil {
 		return "", cli.WithHint(cli.Usage("%w", err), "A shred has the target data-subject/SUBJECT, and a release hold/MATTER.")
 	}
-	switch action.Kind {
-	case retention.ActionShred:
+	if action.Kind == retention.ActionShred {
 		return "the shredding of the data subject with pseudonym " + strings.TrimPrefix(action.Target, "subject/"), nil
-	case retention.ActionRelease:
+	}
+	text, err := explainRule(ctx, m, *action)
+	if err != nil {
+		return "", err
+	}
+	return text + "\n" + forecastOf(ctx, m, *action).String(), nil
+}
+
+func explainRule(ctx context.Context, m retention.Manager, action retention.Action) (string, error) {
+	if action.Kind == retention.ActionRelease {
 		return explainRelease(ctx, m, retain.Prefix+action.Target)
 	}
 	o, err := m.Overview(ctx)
 	if err != nil {
 		return "", err
 	}
-	return explainOverride(o, *action)
+	return explainOverride(o, action)
 }
 
 func explainRelease(ctx context.Context, m retention.Manager, key string) (string, error) {
@@ -203,19 +215,33 @@ func explainOverride(o *retention.Overview, action retention.Action) (string, er
 		return fmt.Sprintf(change, "the approvers", o.Approvers, next.Approvers), nil
 	case fact == "class" && next.Class != nil:
 		return fmt.Sprintf(change, "class "+cli.OneLine(rest), describeClass(classNamed(o, rest)), describeClass(*next.Class)), nil
+	case fact == "lifecycle" && action.To != "":
+		return fmt.Sprintf(change, "the lifecycle rules", describeRules(o.PruneRules), describeRules(next.Prune)), nil
+	case action.Target == retain.DefaultTarget+"none":
+		return "the removal of the bucket's default retention, so that new objects get no lock", nil
+	case strings.HasPrefix(action.Target, retain.DefaultTarget):
+		return "a weaker default retention for the bucket's new objects: " + cli.OneLine(strings.Replace(value, "/", " mode for ", 1)), nil
 	case scope.Check() != nil:
 	case fact == "event":
 		return fmt.Sprintf("the event that starts the periods of %v", scope), nil
 	case fact == "bind" && action.To == "":
 		return fmt.Sprintf("the removal of the binding of %v", scope), nil
 	case fact == "bind" && next.Binding != nil:
-		return fmt.Sprintf("a weaker binding: %s (%s)", cli.OneLine(next.Binding.String()), describeClass(classNamed(o, next.Binding.Class))), nil
+		return fmt.Sprintf("this binding: %s (%s)", cli.OneLine(next.Binding.String()), describeClass(classNamed(o, next.Binding.Class))), nil
 	case fact == "lock" && action.To == "":
 		return fmt.Sprintf("the removal of the lock on %v", scope), nil
 	case fact == "lock":
 		return fmt.Sprintf("a lock on %v that ends sooner, at %s", scope, formatTime(next.Until)), nil
 	}
 	return "", cli.Usage("the value does not fit the target %q; copy both from the message that refuses the change", action.Target)
+}
+
+func describeRules(rules []retention.PruneRule) string {
+	var lines []string
+	for _, r := range rules {
+		lines = append(lines, cli.OneLine(r.String()))
+	}
+	return cmp.Or(strings.Join(lines, "\n        "), "none")
 }
 
 // askApprover completes the command in a refusal for lack of an approval. It returns other errors as they are.

@@ -3,15 +3,18 @@ package retentioncmd
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/retain"
 	"graven/internal/service/filing"
 	"graven/record"
 	"graven/record/retention"
@@ -46,11 +49,12 @@ func bindCommand(a *cli.App) *cobra.Command {
 	var b retention.Binding
 	cmd := &cobra.Command{
 		Use: "bind CLASS (--prefix PREFIX | --table TABLE | --all) [--require-subject | --subject-segment N | --subject-column COLUMN] " +
-			"[--override --reason TEXT]",
+			"[--override --reason TEXT] [--dry-run]",
 		Short: "Give a class to everything written under a prefix or into a table",
 		Long: "Bind CLASS to a key prefix or a SQL table. Every way of writing then gets the class without a flag, and\n" +
 			"a write that names another class is refused. The longest prefix decides. The table need not exist yet.\n" +
-			"Values that are already stored keep their protection.\n\n" +
+			"Values that are already stored keep their protection. An encrypted class also takes the current rows of\n" +
+			"a table, and the command says how many of them then expire.\n\n" +
 			"--subject-segment counts the parts of a key between slashes, from 1. Keys cannot be erased, so use\n" +
 			"an opaque id there.\n\n" +
 			"A binding that protects later values less than the present one requires --override. The first binding\n" +
@@ -64,6 +68,7 @@ func bindCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&b.RequireSubject, "require-subject", false, "refuse values without a data subject")
 	f.IntVar(&b.SubjectSegment, "subject-segment", 0, "take the data subject from part `N` of the key")
 	f.StringVar(&b.SubjectColumn, "subject-column", "", "take the data subject from this column of the table")
+	dryRun := f.Bool("dry-run", false, dryRunOfRule)
 	cmd.RunE = func(cmd *cobra.Command, argv []string) (err error) {
 		if b.Scope, err = o.scope(); err != nil {
 			return err
@@ -78,6 +83,9 @@ func bindCommand(a *cli.App) *cobra.Command {
 		if err := b.Check(); err != nil {
 			return cli.Usage("%w", err)
 		}
+		if *dryRun {
+			return previewBinding(cmd.Context(), a, b)
+		}
 		return withScope(cmd.Context(), a, &b.Scope, func(v target.Ledger) error {
 			return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
 				by.Override = o.override
@@ -86,6 +94,18 @@ func bindCommand(a *cli.App) *cobra.Command {
 		})
 	}
 	return cmd
+}
+
+func previewBinding(ctx context.Context, a *cli.App, b retention.Binding) error {
+	return previewRule(ctx, a, func(v target.Ledger, o *retention.Overview) (retention.Action, error) {
+		hasRules := slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.Name == b.Class })
+		if !hasRules && b.Class != defaultClass(v) {
+			return retention.Action{}, notFound(fmt.Errorf("class %q: %w", b.Class, graven.ErrNotFound), "Create the class first: graven retention set "+b.Class)
+		}
+		err := resolve(ctx, v, &b.Scope)
+		b.SubjectColumn = columnName(v.View(), b)
+		return bindAction(b), err
+	})
 }
 
 func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding, by retention.Change) (uint64, error) {
@@ -99,7 +119,9 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 		a.Talk("This binding exists, so nothing was written: %s.", cli.OneLine(b.String()))
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
+	effect := forecastOf(ctx, v.Retention(), bindAction(b))
 	seq, err := v.Retention().(retention.Binder).Bind(ctx, b, by)
+	defer effect.say(a, err)
 	class := classNamed(o, b.Class)
 	if err != nil && b.NeedsSubject() && !class.Encrypt {
 		return 0, cli.WithHint(err, "A data subject requires an encrypted class: graven retention set "+b.Class+" --encrypt")
@@ -177,7 +199,9 @@ func unbindCommand(a *cli.App) *cobra.Command {
 		}
 		return change(cmd.Context(), a, o.reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
 			by.Override = o.override
+			effect := forecastOf(ctx, m, retain.OverrideAction(retain.BindKey(s), nil))
 			seq, err := m.(retention.Binder).Unbind(ctx, s, by)
+			defer effect.say(a, err)
 			if err == nil {
 				a.Talk("The binding of %s is removed. Stored values keep their class.", cli.OneLine(s.String()))
 			}

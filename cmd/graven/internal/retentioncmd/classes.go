@@ -41,19 +41,20 @@ func retentionCommand(a *cli.App) *cobra.Command {
 
 // classFlags are the rules that retention set was given.
 type classFlags struct {
-	keep, mode, reason, pruneAfter                  string
-	encrypt, fromEvent, close, noOfficers, override bool
-	officers                                        []string
+	keep, mode, reason, pruneAfter                          string
+	encrypt, fromEvent, close, noOfficers, override, dryRun bool
+	officers                                                []string
 }
 
 func setCommand(a *cli.App) *cobra.Command {
 	var o classFlags
 	cmd := &cobra.Command{
 		Use: "set CLASS [--keep PERIOD] [--mode compliance|governance] [--encrypt] [--from-event] [--close] " +
-			"[--prune-after PERIOD] [--officer ACTOR]… [--no-officers] [--override --reason TEXT]",
+			"[--prune-after PERIOD] [--officer ACTOR]… [--no-officers] [--override --reason TEXT] [--dry-run]",
 		Short: "Create a class, or change its rules",
 		Long: "Create a retention class, or change its rules. Rules that you do not name stay as they are. The period\n" +
-			"and the mode also apply to the values that the class already has. Encryption applies to new values.\n\n" +
+			"and the mode also apply to the values that the class already has. Encryption applies to new values.\n" +
+			"The command says what existing data the change makes due, which can take a read of the whole log.\n\n" +
 			"PERIOD has whole numbers with the units y, mo, w, d, h, m (minutes) and s, such as 6y or 1y6mo. It\n" +
 			"can also be \"unlimited\", or \"none\", which is the default.\n\n" +
 			"In compliance mode, nobody can shorten the period or leave the mode. In governance mode, which is the\n" +
@@ -77,6 +78,13 @@ func setCommand(a *cli.App) *cobra.Command {
 			if o.noOfficers && len(o.officers) > 0 {
 				return cli.Usage("--officer and --no-officers cannot be used together")
 			}
+			if o.dryRun {
+				return previewRule(cmd.Context(), a, func(_ target.Ledger, rules *retention.Overview) (retention.Action, error) {
+					c := classNamed(rules, argv[0])
+					err := o.apply(cmd.Flags(), &c)
+					return classAction(c), err
+				})
+			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
 				return changeIn(cmd.Context(), a, v, o.reason, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
 					by.Override = o.override
@@ -95,6 +103,7 @@ func setCommand(a *cli.App) *cobra.Command {
 	f.StringArrayVar(&o.officers, "officer", nil, "an actor who may override governance mode; repeat it to name all of them")
 	f.BoolVar(&o.noOfficers, "no-officers", false, "let any actor override governance mode again")
 	f.BoolVar(&o.override, "override", false, "allow a change that weakens a class in governance mode")
+	f.BoolVar(&o.dryRun, "dry-run", false, dryRunOfRule)
 	reasonFlag(cmd, &o.reason)
 	return cmd
 }
@@ -154,7 +163,9 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 		a.Talk("Class %s already has these rules, so nothing was written: %s.", name, describeClass(c))
 		return 0, a.Print(map[string]bool{"unchanged": true}, func(io.Writer) {})
 	}
+	effect := forecastOf(ctx, m, classAction(c))
 	seq, err := m.SetClass(ctx, c, by)
+	defer effect.say(a, err)
 	if err != nil {
 		return 0, err
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -78,8 +77,8 @@ func tableCoverage(w target.View, name string) coverage {
 		absent := errors.Is(err, graven.ErrNotFound)
 		return coverage{known: absent, empty: true, noTable: absent}
 	}
-	rows, number := 0, strconv.FormatInt(d.Number, 10)
-	for _, err := range w.Tables().List(w.Seq(), fmt.Appendf(nil, "%c%s a0 ", 'a'+len(number)-1, number)) { // docs/format.md §19
+	rows := 0
+	for _, err := range w.Tables().List(w.Seq(), []byte(d.RowPrefix())) {
 		if err != nil {
 			return coverage{}
 		}
@@ -191,8 +190,8 @@ func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Sc
 	})
 }
 
-// previewScope prints what a scope selects, and changes nothing.
-func previewScope(ctx context.Context, a *cli.App, s retention.Scope) error {
+// previewEvent prints what the event of a scope selects and makes due, and changes nothing.
+func previewEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
 	return target.WithLedgerAt(ctx, a, "", func(v target.Ledger, _ target.View) error {
 		if err := resolve(ctx, v, &s); err != nil {
 			return err
@@ -205,8 +204,9 @@ func previewScope(ctx context.Context, a *cli.App, s retention.Scope) error {
 			c.text = "no current value"
 		}
 		c.sayDeleted(a)
-		return a.Print(map[string]any{"dry_run": true, "scope": s, "selects": c.text}, func(w io.Writer) {
-			fmt.Fprintf(w, "dry run: %s selects %s\n", cli.OneLine(s.String()), c.text)
+		f := forecastEvent(ctx, v.Retention(), s)
+		return a.Print(map[string]any{"dry_run": true, "scope": s, "selects": c.text, "effect": f.effect}, func(w io.Writer) {
+			fmt.Fprintf(w, "dry run: %s selects %s\n%v\n", cli.OneLine(s.String()), c.text, f)
 		})
 	})
 }

@@ -170,17 +170,19 @@ func eventCommand(a *cli.App) *cobra.Command {
 	}
 	scope := addScopeFlags(cmd)
 	reasonFlag(cmd, &reason)
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what is selected, and write nothing")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what is selected and what becomes due, and write nothing")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s, err := scope.required()
 		if err != nil {
 			return err
 		}
 		if dryRun {
-			return previewScope(cmd.Context(), a, s)
+			return previewEvent(cmd.Context(), a, s)
 		}
 		return changeScope(cmd.Context(), a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+			effect := forecastEvent(ctx, m, s)
 			seq, err := m.Event(ctx, s, by)
+			defer effect.say(a, err)
 			if err == nil {
 				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
 			}

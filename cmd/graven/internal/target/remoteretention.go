@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 
 	"graven"
 	"graven/client"
+	"graven/internal/maintenance/places"
 	"graven/record/anchoring"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -69,6 +71,10 @@ func (r remoteRetention) Coverage(ctx context.Context, prefix string) (*retentio
 	return answeredResult(r.remote.Coverage(ctx, prefix))
 }
 
+func (r remoteRetention) Effect(ctx context.Context, a retention.Action) (*retention.Effect, error) {
+	return answeredResult(r.remote.Effect(ctx, a))
+}
+
 func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
 	versions, err := r.remote.Show(ctx, key)
 	for _, v := range versions {
@@ -112,6 +118,12 @@ func (r remoteRetention) ConfirmClock(ctx context.Context, by retention.Change) 
 
 func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeRequest) (_ *retention.DisposeReport, err error) {
 	e := &erasure{ShredRequest: retention.ShredRequest{Expired: true, Class: request.Class, DryRun: request.DryRun, Change: request.Change}, disposes: true}
+	e.lifecycle = sync.OnceValue(func() []retention.PruneRule {
+		if o, err := r.remote.Overview(ctx); err == nil {
+			return o.PruneRules
+		}
+		return nil // no delete is signed then
+	})
 	var shredded *retention.Report
 	if r.signs && !request.DryRun { // only the last signed step of a request is reported, so the shred gets its own request
 		if shredded, err = r.Shred(ctx, e.ShredRequest); err != nil {
@@ -120,6 +132,11 @@ func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeR
 	}
 	report, err := r.remote.Dispose(e.expect(ctx), request)
 	if err == nil && shredded != nil {
+		for _, k := range shredded.Shredded {
+			report.Current += k.Current
+		}
+		(*places.Counts)(&report.Places).Add(shredded.Places...)
+		(*places.Counts)(&shredded.Places).Add(report.Shred.Places...)
 		shredded.Shredded = append(shredded.Shredded, report.Shred.Shredded...)
 		shredded.Warnings = slices.Compact(slices.Sorted(slices.Values(append(shredded.Warnings, report.Shred.Warnings...))))
 		report.Shred = shredded

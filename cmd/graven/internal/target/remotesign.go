@@ -69,7 +69,8 @@ func expectSettings(ctx context.Context, key string, stored any, off bool) conte
 type erasure struct {
 	retention.ShredRequest
 	disposes  bool
-	pseudonym string // of the first data key
+	lifecycle func() []retention.PruneRule // the proven rules of a disposal
+	pseudonym string                       // of the first data key
 	drafts    int
 }
 
@@ -89,6 +90,9 @@ func (e *erasure) allows(op record.Op) bool {
 		return true
 	case op.Kind == record.OpPut && op.Space == record.SpaceHidden: // a version that is pruned
 		return e.disposes
+	case op.Kind == record.OpDelete && op.Space == record.SpaceUser:
+		deletes := func(r retention.PruneRule) bool { return r.ExpireDays > 0 && strings.HasPrefix(key, r.Prefix) }
+		return e.disposes && slices.ContainsFunc(e.lifecycle(), deletes)
 	case !retain.IsFact(&op):
 		return false
 	case key == retain.ErasureKey, key == retain.DisposalKey:

@@ -1,0 +1,87 @@
+package retentionadmin
+
+import (
+	"cmp"
+	"context"
+
+	"graven/internal/format/retain"
+	"graven/internal/maintenance/places"
+	"graven/record/retention"
+)
+
+// Effect counts the stored values that an override or a release would make due.
+func (a *Admin) Effect(ctx context.Context, action retention.Action) (*retention.Effect, error) {
+	p, err := retain.ParseProposal(action)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	s, err := a.read()
+	if err != nil {
+		return nil, err
+	}
+	var numbers []int64
+	if p.Scope.Kind == retention.OfTable {
+		if numbers, _, err = numbersOf(s.view, p.Scope.Value); err != nil {
+			return nil, err
+		}
+	}
+	forecast, err := s.facts.Forecast(s.view.Facts().(retain.VaultLog), p, numbers, a.vault.Clock().Trusted())
+	if err != nil {
+		return nil, err
+	}
+	c := &effectCount{state: s, forecast: forecast, tally: places.NewTally(s.view)}
+	if err := c.addAll(ctx); err != nil {
+		return nil, err
+	}
+	return &retention.Effect{Seq: s.view.Seq(), Now: s.now, Due: c.due, Later: c.later, Unkept: c.unkept, Deleted: c.deleted}, nil
+}
+
+// effectCount is a [retention.Effect] under construction.
+type effectCount struct {
+	*state
+	forecast                    *retain.Forecast
+	tally                       *places.Tally
+	due, later, unkept, deleted places.Counts
+}
+
+func (c *effectCount) addAll(ctx context.Context) error {
+	if c.forecast.Harmless() {
+		return nil
+	}
+	for u, err := range retain.Values(c.view.Facts(), c.view.Ledger().Genesis.Class, nil, 1, c.view.Seq()) {
+		if err = cmp.Or(err, ctx.Err()); err == nil {
+			err = c.add(u)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *effectCount) add(u retain.Use) error {
+	switch outcome, err := c.forecast.Of(u); {
+	case err != nil:
+		return err
+	case outcome == retain.DueNow:
+		return c.tally.AddTo(&c.due, u)
+	case outcome == retain.DueLater:
+		return c.tally.AddTo(&c.later, u)
+	case outcome == retain.Unkept:
+		return c.tally.AddTo(&c.unkept, u)
+	case outcome == retain.Rewritten:
+		return c.addCurrent(&c.later, u)
+	case outcome == retain.Lapses && retain.CanLapse(&c.view.Policy().Policy, u.Op.Key, u.Op.Type):
+		return c.addCurrent(&c.deleted, u)
+	}
+	return nil
+}
+
+func (c *effectCount) addCurrent(sum *places.Counts, u retain.Use) error {
+	var one places.Counts
+	err := c.tally.AddTo(&one, u)
+	if one.Current() > 0 {
+		sum.Add(one...)
+	}
+	return err
+}
