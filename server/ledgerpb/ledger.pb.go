@@ -85,7 +85,7 @@ func (x HealthCheckResponse_ServingStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use HealthCheckResponse_ServingStatus.Descriptor instead.
 func (HealthCheckResponse_ServingStatus) EnumDescriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88, 0}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89, 0}
 }
 
 type ListVaultsRequest struct {
@@ -1528,6 +1528,7 @@ type GetRequest struct {
 	Prove         bool   `protobuf:"varint,5,opt,name=prove,proto3" json:"prove,omitempty"`
 	WithoutValue  bool   `protobuf:"varint,6,opt,name=without_value,json=withoutValue,proto3" json:"without_value,omitempty"`
 	KnownSize     uint64 `protobuf:"varint,7,opt,name=known_size,json=knownSize,proto3" json:"known_size,omitempty"`
+	Notes         bool   `protobuf:"varint,8,opt,name=notes,proto3" json:"notes,omitempty"` // answer with a note too, if the newest version has one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1611,6 +1612,13 @@ func (x *GetRequest) GetKnownSize() uint64 {
 	return 0
 }
 
+func (x *GetRequest) GetNotes() bool {
+	if x != nil {
+		return x.Notes
+	}
+	return false
+}
+
 type GetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Entry *Entry                 `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"` // none: the key is absent
@@ -1620,7 +1628,8 @@ type GetResponse struct {
 	Consistency string `protobuf:"bytes,4,opt,name=consistency,proto3" json:"consistency,omitempty"`
 	// With the proof of an encrypted value: the key, in base64, that turns the plaintext in value
 	// into the ciphertext that the proof is about.
-	ValueKey      string `protobuf:"bytes,5,opt,name=value_key,json=valueKey,proto3" json:"value_key,omitempty"`
+	ValueKey      string       `protobuf:"bytes,5,opt,name=value_key,json=valueKey,proto3" json:"value_key,omitempty"`
+	Note          *VersionNote `protobuf:"bytes,6,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1690,6 +1699,99 @@ func (x *GetResponse) GetValueKey() string {
 	return ""
 }
 
+func (x *GetResponse) GetNote() *VersionNote {
+	if x != nil {
+		return x.Note
+	}
+	return nil
+}
+
+// VersionNote describes a version whose value is not readable from the server's disk, or that was
+// deleted through S3. It is not proven.
+type VersionNote struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`    // the record that wrote the version
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // its id
+	State         string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"` // readable, evicted, erased, writtenOff, missing or unchecked; empty for a delete
+	Erased        *Erased                `protobuf:"bytes,4,opt,name=erased,proto3" json:"erased,omitempty"`
+	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`    // why it is missing or unchecked
+	Hidden        bool                   `protobuf:"varint,6,opt,name=hidden,proto3" json:"hidden,omitempty"` // it was deleted through S3
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VersionNote) Reset() {
+	*x = VersionNote{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VersionNote) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VersionNote) ProtoMessage() {}
+
+func (x *VersionNote) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VersionNote.ProtoReflect.Descriptor instead.
+func (*VersionNote) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *VersionNote) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *VersionNote) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
+func (x *VersionNote) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *VersionNote) GetErased() *Erased {
+	if x != nil {
+		return x.Erased
+	}
+	return nil
+}
+
+func (x *VersionNote) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *VersionNote) GetHidden() bool {
+	if x != nil {
+		return x.Hidden
+	}
+	return false
+}
+
 // Entry is a version of a key.
 type Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -1707,7 +1809,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1719,7 +1821,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[18]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1732,7 +1834,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{18}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Entry) GetKey() string {
@@ -1814,7 +1916,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1826,7 +1928,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[19]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1839,7 +1941,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{19}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListRequest) GetVault() string {
@@ -1932,7 +2034,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1944,7 +2046,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[20]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1957,7 +2059,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{20}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -2004,7 +2106,7 @@ type ListVersionsRequest struct {
 
 func (x *ListVersionsRequest) Reset() {
 	*x = ListVersionsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2016,7 +2118,7 @@ func (x *ListVersionsRequest) String() string {
 func (*ListVersionsRequest) ProtoMessage() {}
 
 func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[21]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2029,7 +2131,7 @@ func (x *ListVersionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsRequest.ProtoReflect.Descriptor instead.
 func (*ListVersionsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{21}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListVersionsRequest) GetVault() string {
@@ -2085,7 +2187,7 @@ type ListVersionsResponse struct {
 
 func (x *ListVersionsResponse) Reset() {
 	*x = ListVersionsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2097,7 +2199,7 @@ func (x *ListVersionsResponse) String() string {
 func (*ListVersionsResponse) ProtoMessage() {}
 
 func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[22]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2110,7 +2212,7 @@ func (x *ListVersionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListVersionsResponse.ProtoReflect.Descriptor instead.
 func (*ListVersionsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{22}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListVersionsResponse) GetVersions() []*Entry {
@@ -2150,7 +2252,7 @@ type ListRecordsRequest struct {
 
 func (x *ListRecordsRequest) Reset() {
 	*x = ListRecordsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2162,7 +2264,7 @@ func (x *ListRecordsRequest) String() string {
 func (*ListRecordsRequest) ProtoMessage() {}
 
 func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[23]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2175,7 +2277,7 @@ func (x *ListRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsRequest.ProtoReflect.Descriptor instead.
 func (*ListRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{23}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ListRecordsRequest) GetVault() string {
@@ -2232,7 +2334,7 @@ type ListRecordsResponse struct {
 
 func (x *ListRecordsResponse) Reset() {
 	*x = ListRecordsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2244,7 +2346,7 @@ func (x *ListRecordsResponse) String() string {
 func (*ListRecordsResponse) ProtoMessage() {}
 
 func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[24]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2257,7 +2359,7 @@ func (x *ListRecordsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRecordsResponse.ProtoReflect.Descriptor instead.
 func (*ListRecordsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{24}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ListRecordsResponse) GetRecords() []string {
@@ -2299,7 +2401,7 @@ type Change struct {
 
 func (x *Change) Reset() {
 	*x = Change{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2311,7 +2413,7 @@ func (x *Change) String() string {
 func (*Change) ProtoMessage() {}
 
 func (x *Change) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[25]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2324,7 +2426,7 @@ func (x *Change) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Change.ProtoReflect.Descriptor instead.
 func (*Change) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{25}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Change) GetBefore() *Entry {
@@ -2356,7 +2458,7 @@ type DiffRequest struct {
 
 func (x *DiffRequest) Reset() {
 	*x = DiffRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2470,7 @@ func (x *DiffRequest) String() string {
 func (*DiffRequest) ProtoMessage() {}
 
 func (x *DiffRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[26]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2483,7 @@ func (x *DiffRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffRequest.ProtoReflect.Descriptor instead.
 func (*DiffRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{26}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DiffRequest) GetVault() string {
@@ -2443,7 +2545,7 @@ type DiffResponse struct {
 
 func (x *DiffResponse) Reset() {
 	*x = DiffResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2455,7 +2557,7 @@ func (x *DiffResponse) String() string {
 func (*DiffResponse) ProtoMessage() {}
 
 func (x *DiffResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[27]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2468,7 +2570,7 @@ func (x *DiffResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffResponse.ProtoReflect.Descriptor instead.
 func (*DiffResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{27}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DiffResponse) GetChanges() []*Change {
@@ -2500,7 +2602,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2512,7 +2614,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[28]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2525,7 +2627,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{28}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FindRequest) GetVault() string {
@@ -2581,13 +2683,14 @@ type FindResponse struct {
 	Newest        bool                   `protobuf:"varint,6,opt,name=newest,proto3" json:"newest,omitempty"`  // the key still has this value
 	Space         uint32                 `protobuf:"varint,7,opt,name=space,proto3" json:"space,omitempty"`    // the key space, if it is not that of the users' keys
 	Summary       *FindSummary           `protobuf:"bytes,8,opt,name=summary,proto3" json:"summary,omitempty"` // in the first message, if it was requested
+	Note          *VersionNote           `protobuf:"bytes,9,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2599,7 +2702,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[29]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2612,7 +2715,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{29}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FindResponse) GetSeq() uint64 {
@@ -2671,6 +2774,13 @@ func (x *FindResponse) GetSummary() *FindSummary {
 	return nil
 }
 
+func (x *FindResponse) GetNote() *VersionNote {
+	if x != nil {
+		return x.Note
+	}
+	return nil
+}
+
 // FindSummary describes the puts and appends that were searched. It is not proven.
 type FindSummary struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -2683,7 +2793,7 @@ type FindSummary struct {
 
 func (x *FindSummary) Reset() {
 	*x = FindSummary{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2805,7 @@ func (x *FindSummary) String() string {
 func (*FindSummary) ProtoMessage() {}
 
 func (x *FindSummary) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[30]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2818,7 @@ func (x *FindSummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindSummary.ProtoReflect.Descriptor instead.
 func (*FindSummary) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{30}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *FindSummary) GetSize() uint64 {
@@ -2742,7 +2852,7 @@ type FollowRequest struct {
 
 func (x *FollowRequest) Reset() {
 	*x = FollowRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +2864,7 @@ func (x *FollowRequest) String() string {
 func (*FollowRequest) ProtoMessage() {}
 
 func (x *FollowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[31]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +2877,7 @@ func (x *FollowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowRequest.ProtoReflect.Descriptor instead.
 func (*FollowRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{31}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *FollowRequest) GetVault() string {
@@ -2799,7 +2909,7 @@ type FollowResponse struct {
 
 func (x *FollowResponse) Reset() {
 	*x = FollowResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2811,7 +2921,7 @@ func (x *FollowResponse) String() string {
 func (*FollowResponse) ProtoMessage() {}
 
 func (x *FollowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[32]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2824,7 +2934,7 @@ func (x *FollowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FollowResponse.ProtoReflect.Descriptor instead.
 func (*FollowResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{32}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *FollowResponse) GetFirst() uint64 {
@@ -2868,13 +2978,14 @@ type ProveRequest struct {
 	Cosigned  bool   `protobuf:"varint,4,opt,name=cosigned,proto3" json:"cosigned,omitempty"` // the checkpoint is to bear the vault's ML-DSA-44 cosignature too
 	// Answer with the values of the keys too, if the subject is a list, or a key at a moment.
 	Values        bool `protobuf:"varint,5,opt,name=values,proto3" json:"values,omitempty"`
+	Notes         bool `protobuf:"varint,6,opt,name=notes,proto3" json:"notes,omitempty"` // answer with notes too, if the subject is a list, a history or a key at a moment
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProveRequest) Reset() {
 	*x = ProveRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2886,7 +2997,7 @@ func (x *ProveRequest) String() string {
 func (*ProveRequest) ProtoMessage() {}
 
 func (x *ProveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[33]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2899,7 +3010,7 @@ func (x *ProveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveRequest.ProtoReflect.Descriptor instead.
 func (*ProveRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{33}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProveRequest) GetVault() string {
@@ -2937,6 +3048,13 @@ func (x *ProveRequest) GetValues() bool {
 	return false
 }
 
+func (x *ProveRequest) GetNotes() bool {
+	if x != nil {
+		return x.Notes
+	}
+	return false
+}
+
 type ProveResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Proof       string                 `protobuf:"bytes,1,opt,name=proof,proto3" json:"proof,omitempty"`
@@ -2946,13 +3064,14 @@ type ProveResponse struct {
 	Values [][]byte `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
 	// The same for encrypted values. Those that are erased, or whose key is missing, are left out.
 	Decrypted     []*DecryptedValue `protobuf:"bytes,4,rep,name=decrypted,proto3" json:"decrypted,omitempty"`
+	Notes         []*VersionNote    `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProveResponse) Reset() {
 	*x = ProveResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2964,7 +3083,7 @@ func (x *ProveResponse) String() string {
 func (*ProveResponse) ProtoMessage() {}
 
 func (x *ProveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[34]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2977,7 +3096,7 @@ func (x *ProveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveResponse.ProtoReflect.Descriptor instead.
 func (*ProveResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{34}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProveResponse) GetProof() string {
@@ -3008,6 +3127,13 @@ func (x *ProveResponse) GetDecrypted() []*DecryptedValue {
 	return nil
 }
 
+func (x *ProveResponse) GetNotes() []*VersionNote {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 // DecryptedValue is the plaintext of an encrypted value.
 type DecryptedValue struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -3019,7 +3145,7 @@ type DecryptedValue struct {
 
 func (x *DecryptedValue) Reset() {
 	*x = DecryptedValue{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3031,7 +3157,7 @@ func (x *DecryptedValue) String() string {
 func (*DecryptedValue) ProtoMessage() {}
 
 func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[35]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3044,7 +3170,7 @@ func (x *DecryptedValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecryptedValue.ProtoReflect.Descriptor instead.
 func (*DecryptedValue) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{35}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DecryptedValue) GetValue() []byte {
@@ -3071,7 +3197,7 @@ type ProveConsistencyRequest struct {
 
 func (x *ProveConsistencyRequest) Reset() {
 	*x = ProveConsistencyRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +3209,7 @@ func (x *ProveConsistencyRequest) String() string {
 func (*ProveConsistencyRequest) ProtoMessage() {}
 
 func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[36]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +3222,7 @@ func (x *ProveConsistencyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyRequest.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{36}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ProveConsistencyRequest) GetVault() string {
@@ -3122,7 +3248,7 @@ type ProveConsistencyResponse struct {
 
 func (x *ProveConsistencyResponse) Reset() {
 	*x = ProveConsistencyResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3134,7 +3260,7 @@ func (x *ProveConsistencyResponse) String() string {
 func (*ProveConsistencyResponse) ProtoMessage() {}
 
 func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[37]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3147,7 +3273,7 @@ func (x *ProveConsistencyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProveConsistencyResponse.ProtoReflect.Descriptor instead.
 func (*ProveConsistencyResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{37}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ProveConsistencyResponse) GetProofs() []string {
@@ -3166,7 +3292,7 @@ type GetStatusRequest struct {
 
 func (x *GetStatusRequest) Reset() {
 	*x = GetStatusRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3178,7 +3304,7 @@ func (x *GetStatusRequest) String() string {
 func (*GetStatusRequest) ProtoMessage() {}
 
 func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[38]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3191,7 +3317,7 @@ func (x *GetStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusRequest.ProtoReflect.Descriptor instead.
 func (*GetStatusRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{38}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetStatusRequest) GetVault() string {
@@ -3239,7 +3365,7 @@ type GetStatusResponse struct {
 
 func (x *GetStatusResponse) Reset() {
 	*x = GetStatusResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3251,7 +3377,7 @@ func (x *GetStatusResponse) String() string {
 func (*GetStatusResponse) ProtoMessage() {}
 
 func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[39]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3264,7 +3390,7 @@ func (x *GetStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStatusResponse.ProtoReflect.Descriptor instead.
 func (*GetStatusResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{39}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetStatusResponse) GetName() string {
@@ -3476,7 +3602,7 @@ type Eviction struct {
 
 func (x *Eviction) Reset() {
 	*x = Eviction{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3488,7 +3614,7 @@ func (x *Eviction) String() string {
 func (*Eviction) ProtoMessage() {}
 
 func (x *Eviction) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[40]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3501,7 +3627,7 @@ func (x *Eviction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Eviction.ProtoReflect.Descriptor instead.
 func (*Eviction) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{40}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *Eviction) GetBlocks() uint64 {
@@ -3549,7 +3675,7 @@ type RecoveryPoint struct {
 
 func (x *RecoveryPoint) Reset() {
 	*x = RecoveryPoint{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3561,7 +3687,7 @@ func (x *RecoveryPoint) String() string {
 func (*RecoveryPoint) ProtoMessage() {}
 
 func (x *RecoveryPoint) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[41]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3574,7 +3700,7 @@ func (x *RecoveryPoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryPoint.ProtoReflect.Descriptor instead.
 func (*RecoveryPoint) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{41}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *RecoveryPoint) GetSize() uint64 {
@@ -3649,7 +3775,7 @@ type Damage struct {
 
 func (x *Damage) Reset() {
 	*x = Damage{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3787,7 @@ func (x *Damage) String() string {
 func (*Damage) ProtoMessage() {}
 
 func (x *Damage) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[42]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3800,7 @@ func (x *Damage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Damage.ProtoReflect.Descriptor instead.
 func (*Damage) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{42}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Damage) GetFile() string {
@@ -3738,7 +3864,7 @@ type DamagedKey struct {
 
 func (x *DamagedKey) Reset() {
 	*x = DamagedKey{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3750,7 +3876,7 @@ func (x *DamagedKey) String() string {
 func (*DamagedKey) ProtoMessage() {}
 
 func (x *DamagedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[43]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3763,7 +3889,7 @@ func (x *DamagedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DamagedKey.ProtoReflect.Descriptor instead.
 func (*DamagedKey) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{43}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DamagedKey) GetSpace() uint32 {
@@ -3801,7 +3927,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3813,7 +3939,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[44]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3826,7 +3952,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{44}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Snapshot) GetNumber() uint64 {
@@ -3880,7 +4006,7 @@ type ListSnapshotsRequest struct {
 
 func (x *ListSnapshotsRequest) Reset() {
 	*x = ListSnapshotsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3892,7 +4018,7 @@ func (x *ListSnapshotsRequest) String() string {
 func (*ListSnapshotsRequest) ProtoMessage() {}
 
 func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[45]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3905,7 +4031,7 @@ func (x *ListSnapshotsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsRequest.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{45}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ListSnapshotsRequest) GetVault() string {
@@ -3924,7 +4050,7 @@ type ListSnapshotsResponse struct {
 
 func (x *ListSnapshotsResponse) Reset() {
 	*x = ListSnapshotsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3936,7 +4062,7 @@ func (x *ListSnapshotsResponse) String() string {
 func (*ListSnapshotsResponse) ProtoMessage() {}
 
 func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[46]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3949,7 +4075,7 @@ func (x *ListSnapshotsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListSnapshotsResponse.ProtoReflect.Descriptor instead.
 func (*ListSnapshotsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{46}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListSnapshotsResponse) GetSnapshots() []*Snapshot {
@@ -3969,7 +4095,7 @@ type CreateVaultRequest struct {
 
 func (x *CreateVaultRequest) Reset() {
 	*x = CreateVaultRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3981,7 +4107,7 @@ func (x *CreateVaultRequest) String() string {
 func (*CreateVaultRequest) ProtoMessage() {}
 
 func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[47]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3994,7 +4120,7 @@ func (x *CreateVaultRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultRequest.ProtoReflect.Descriptor instead.
 func (*CreateVaultRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{47}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *CreateVaultRequest) GetName() string {
@@ -4020,7 +4146,7 @@ type CreateVaultResponse struct {
 
 func (x *CreateVaultResponse) Reset() {
 	*x = CreateVaultResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4032,7 +4158,7 @@ func (x *CreateVaultResponse) String() string {
 func (*CreateVaultResponse) ProtoMessage() {}
 
 func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[48]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4045,7 +4171,7 @@ func (x *CreateVaultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateVaultResponse.ProtoReflect.Descriptor instead.
 func (*CreateVaultResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{48}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *CreateVaultResponse) GetVault() *Vault {
@@ -4064,7 +4190,7 @@ type CreateSnapshotRequest struct {
 
 func (x *CreateSnapshotRequest) Reset() {
 	*x = CreateSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4076,7 +4202,7 @@ func (x *CreateSnapshotRequest) String() string {
 func (*CreateSnapshotRequest) ProtoMessage() {}
 
 func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[49]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4089,7 +4215,7 @@ func (x *CreateSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{49}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CreateSnapshotRequest) GetVault() string {
@@ -4108,7 +4234,7 @@ type CreateSnapshotResponse struct {
 
 func (x *CreateSnapshotResponse) Reset() {
 	*x = CreateSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4120,7 +4246,7 @@ func (x *CreateSnapshotResponse) String() string {
 func (*CreateSnapshotResponse) ProtoMessage() {}
 
 func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[50]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4133,7 +4259,7 @@ func (x *CreateSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*CreateSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{50}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CreateSnapshotResponse) GetSnapshot() *Snapshot {
@@ -4153,7 +4279,7 @@ type DropSnapshotRequest struct {
 
 func (x *DropSnapshotRequest) Reset() {
 	*x = DropSnapshotRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4165,7 +4291,7 @@ func (x *DropSnapshotRequest) String() string {
 func (*DropSnapshotRequest) ProtoMessage() {}
 
 func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[51]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4178,7 +4304,7 @@ func (x *DropSnapshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotRequest.ProtoReflect.Descriptor instead.
 func (*DropSnapshotRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{51}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DropSnapshotRequest) GetVault() string {
@@ -4203,7 +4329,7 @@ type DropSnapshotResponse struct {
 
 func (x *DropSnapshotResponse) Reset() {
 	*x = DropSnapshotResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4215,7 +4341,7 @@ func (x *DropSnapshotResponse) String() string {
 func (*DropSnapshotResponse) ProtoMessage() {}
 
 func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[52]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4228,7 +4354,7 @@ func (x *DropSnapshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSnapshotResponse.ProtoReflect.Descriptor instead.
 func (*DropSnapshotResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{52}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
 }
 
 // Grant lets whoever shows a credential do something in a vault.
@@ -4249,7 +4375,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4261,7 +4387,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[53]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4274,7 +4400,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{53}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Grant) GetCredential() string {
@@ -4337,7 +4463,7 @@ type TableGrant struct {
 
 func (x *TableGrant) Reset() {
 	*x = TableGrant{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4349,7 +4475,7 @@ func (x *TableGrant) String() string {
 func (*TableGrant) ProtoMessage() {}
 
 func (x *TableGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[54]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4362,7 +4488,7 @@ func (x *TableGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableGrant.ProtoReflect.Descriptor instead.
 func (*TableGrant) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{54}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *TableGrant) GetTable() string {
@@ -4390,7 +4516,7 @@ type CreateGrantRequest struct {
 
 func (x *CreateGrantRequest) Reset() {
 	*x = CreateGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4402,7 +4528,7 @@ func (x *CreateGrantRequest) String() string {
 func (*CreateGrantRequest) ProtoMessage() {}
 
 func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[55]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4415,7 +4541,7 @@ func (x *CreateGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantRequest.ProtoReflect.Descriptor instead.
 func (*CreateGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{55}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *CreateGrantRequest) GetVault() string {
@@ -4442,7 +4568,7 @@ type CreateGrantResponse struct {
 
 func (x *CreateGrantResponse) Reset() {
 	*x = CreateGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4454,7 +4580,7 @@ func (x *CreateGrantResponse) String() string {
 func (*CreateGrantResponse) ProtoMessage() {}
 
 func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[56]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4467,7 +4593,7 @@ func (x *CreateGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateGrantResponse.ProtoReflect.Descriptor instead.
 func (*CreateGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{56}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CreateGrantResponse) GetGrant() *Grant {
@@ -4493,7 +4619,7 @@ type ListGrantsRequest struct {
 
 func (x *ListGrantsRequest) Reset() {
 	*x = ListGrantsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4505,7 +4631,7 @@ func (x *ListGrantsRequest) String() string {
 func (*ListGrantsRequest) ProtoMessage() {}
 
 func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[57]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4518,7 +4644,7 @@ func (x *ListGrantsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsRequest.ProtoReflect.Descriptor instead.
 func (*ListGrantsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{57}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListGrantsRequest) GetVault() string {
@@ -4537,7 +4663,7 @@ type ListGrantsResponse struct {
 
 func (x *ListGrantsResponse) Reset() {
 	*x = ListGrantsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4549,7 +4675,7 @@ func (x *ListGrantsResponse) String() string {
 func (*ListGrantsResponse) ProtoMessage() {}
 
 func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[58]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4562,7 +4688,7 @@ func (x *ListGrantsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListGrantsResponse.ProtoReflect.Descriptor instead.
 func (*ListGrantsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{58}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListGrantsResponse) GetGrants() []*Grant {
@@ -4582,7 +4708,7 @@ type RevokeGrantRequest struct {
 
 func (x *RevokeGrantRequest) Reset() {
 	*x = RevokeGrantRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4594,7 +4720,7 @@ func (x *RevokeGrantRequest) String() string {
 func (*RevokeGrantRequest) ProtoMessage() {}
 
 func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[59]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4607,7 +4733,7 @@ func (x *RevokeGrantRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantRequest.ProtoReflect.Descriptor instead.
 func (*RevokeGrantRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{59}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RevokeGrantRequest) GetVault() string {
@@ -4633,7 +4759,7 @@ type RevokeGrantResponse struct {
 
 func (x *RevokeGrantResponse) Reset() {
 	*x = RevokeGrantResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4645,7 +4771,7 @@ func (x *RevokeGrantResponse) String() string {
 func (*RevokeGrantResponse) ProtoMessage() {}
 
 func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[60]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4658,7 +4784,7 @@ func (x *RevokeGrantResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevokeGrantResponse.ProtoReflect.Descriptor instead.
 func (*RevokeGrantResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{60}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RevokeGrantResponse) GetSeq() uint64 {
@@ -4685,7 +4811,7 @@ type RetentionClass struct {
 
 func (x *RetentionClass) Reset() {
 	*x = RetentionClass{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4697,7 +4823,7 @@ func (x *RetentionClass) String() string {
 func (*RetentionClass) ProtoMessage() {}
 
 func (x *RetentionClass) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[61]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4710,7 +4836,7 @@ func (x *RetentionClass) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionClass.ProtoReflect.Descriptor instead.
 func (*RetentionClass) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{61}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *RetentionClass) GetName() string {
@@ -4780,7 +4906,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4792,7 +4918,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[62]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4805,7 +4931,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{62}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *Scope) GetKind() string {
@@ -4832,7 +4958,7 @@ type RetentionReceipt struct {
 
 func (x *RetentionReceipt) Reset() {
 	*x = RetentionReceipt{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4844,7 +4970,7 @@ func (x *RetentionReceipt) String() string {
 func (*RetentionReceipt) ProtoMessage() {}
 
 func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[63]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4857,7 +4983,7 @@ func (x *RetentionReceipt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionReceipt.ProtoReflect.Descriptor instead.
 func (*RetentionReceipt) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{63}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RetentionReceipt) GetSeq() uint64 {
@@ -4876,7 +5002,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4888,7 +5014,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[64]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4901,7 +5027,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{64}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetRetentionRequest) GetVault() string {
@@ -4925,7 +5051,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5063,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[65]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5076,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{65}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetRetentionResponse) GetClasses() []*RetentionClass {
@@ -5010,7 +5136,7 @@ type Keyring struct {
 
 func (x *Keyring) Reset() {
 	*x = Keyring{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5022,7 +5148,7 @@ func (x *Keyring) String() string {
 func (*Keyring) ProtoMessage() {}
 
 func (x *Keyring) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[66]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5035,7 +5161,7 @@ func (x *Keyring) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Keyring.ProtoReflect.Descriptor instead.
 func (*Keyring) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{66}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Keyring) GetFiles() uint64 {
@@ -5093,7 +5219,7 @@ type KeyringBackup struct {
 
 func (x *KeyringBackup) Reset() {
 	*x = KeyringBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5105,7 +5231,7 @@ func (x *KeyringBackup) String() string {
 func (*KeyringBackup) ProtoMessage() {}
 
 func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[67]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5118,7 +5244,7 @@ func (x *KeyringBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyringBackup.ProtoReflect.Descriptor instead.
 func (*KeyringBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{67}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *KeyringBackup) GetName() string {
@@ -5162,7 +5288,7 @@ type SetClassRequest struct {
 
 func (x *SetClassRequest) Reset() {
 	*x = SetClassRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5174,7 +5300,7 @@ func (x *SetClassRequest) String() string {
 func (*SetClassRequest) ProtoMessage() {}
 
 func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[68]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5187,7 +5313,7 @@ func (x *SetClassRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetClassRequest.ProtoReflect.Descriptor instead.
 func (*SetClassRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{68}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *SetClassRequest) GetVault() string {
@@ -5229,7 +5355,7 @@ type ShowRetentionRequest struct {
 
 func (x *ShowRetentionRequest) Reset() {
 	*x = ShowRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5241,7 +5367,7 @@ func (x *ShowRetentionRequest) String() string {
 func (*ShowRetentionRequest) ProtoMessage() {}
 
 func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[69]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5254,7 +5380,7 @@ func (x *ShowRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ShowRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{69}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ShowRetentionRequest) GetVault() string {
@@ -5287,7 +5413,7 @@ type ShowRetentionResponse struct {
 
 func (x *ShowRetentionResponse) Reset() {
 	*x = ShowRetentionResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5299,7 +5425,7 @@ func (x *ShowRetentionResponse) String() string {
 func (*ShowRetentionResponse) ProtoMessage() {}
 
 func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[70]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5312,7 +5438,7 @@ func (x *ShowRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShowRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ShowRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{70}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ShowRetentionResponse) GetVersions() []*RetainedVersion {
@@ -5344,7 +5470,7 @@ type RetainedVersion struct {
 
 func (x *RetainedVersion) Reset() {
 	*x = RetainedVersion{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5356,7 +5482,7 @@ func (x *RetainedVersion) String() string {
 func (*RetainedVersion) ProtoMessage() {}
 
 func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[71]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5369,7 +5495,7 @@ func (x *RetainedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainedVersion.ProtoReflect.Descriptor instead.
 func (*RetainedVersion) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{71}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RetainedVersion) GetSeq() uint64 {
@@ -5479,7 +5605,7 @@ type RetentionRule struct {
 
 func (x *RetentionRule) Reset() {
 	*x = RetentionRule{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5491,7 +5617,7 @@ func (x *RetentionRule) String() string {
 func (*RetentionRule) ProtoMessage() {}
 
 func (x *RetentionRule) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[72]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5504,7 +5630,7 @@ func (x *RetentionRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionRule.ProtoReflect.Descriptor instead.
 func (*RetentionRule) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{72}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RetentionRule) GetKind() string {
@@ -5570,7 +5696,7 @@ type Erased struct {
 
 func (x *Erased) Reset() {
 	*x = Erased{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5582,7 +5708,7 @@ func (x *Erased) String() string {
 func (*Erased) ProtoMessage() {}
 
 func (x *Erased) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[73]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5595,7 +5721,7 @@ func (x *Erased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Erased.ProtoReflect.Descriptor instead.
 func (*Erased) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{73}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *Erased) GetSeq() uint64 {
@@ -5645,7 +5771,7 @@ type ExtendRetentionRequest struct {
 
 func (x *ExtendRetentionRequest) Reset() {
 	*x = ExtendRetentionRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5657,7 +5783,7 @@ func (x *ExtendRetentionRequest) String() string {
 func (*ExtendRetentionRequest) ProtoMessage() {}
 
 func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[74]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5670,7 +5796,7 @@ func (x *ExtendRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtendRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ExtendRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{74}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ExtendRetentionRequest) GetVault() string {
@@ -5712,7 +5838,7 @@ type RecordEventRequest struct {
 
 func (x *RecordEventRequest) Reset() {
 	*x = RecordEventRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5724,7 +5850,7 @@ func (x *RecordEventRequest) String() string {
 func (*RecordEventRequest) ProtoMessage() {}
 
 func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[75]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5737,7 +5863,7 @@ func (x *RecordEventRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordEventRequest.ProtoReflect.Descriptor instead.
 func (*RecordEventRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{75}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RecordEventRequest) GetVault() string {
@@ -5773,7 +5899,7 @@ type PlaceHoldRequest struct {
 
 func (x *PlaceHoldRequest) Reset() {
 	*x = PlaceHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5785,7 +5911,7 @@ func (x *PlaceHoldRequest) String() string {
 func (*PlaceHoldRequest) ProtoMessage() {}
 
 func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[76]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5798,7 +5924,7 @@ func (x *PlaceHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceHoldRequest.ProtoReflect.Descriptor instead.
 func (*PlaceHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{76}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *PlaceHoldRequest) GetVault() string {
@@ -5841,7 +5967,7 @@ type ReleaseHoldRequest struct {
 
 func (x *ReleaseHoldRequest) Reset() {
 	*x = ReleaseHoldRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5853,7 +5979,7 @@ func (x *ReleaseHoldRequest) String() string {
 func (*ReleaseHoldRequest) ProtoMessage() {}
 
 func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[77]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5866,7 +5992,7 @@ func (x *ReleaseHoldRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseHoldRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseHoldRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{77}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *ReleaseHoldRequest) GetVault() string {
@@ -5907,7 +6033,7 @@ type ListHoldsRequest struct {
 
 func (x *ListHoldsRequest) Reset() {
 	*x = ListHoldsRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5919,7 +6045,7 @@ func (x *ListHoldsRequest) String() string {
 func (*ListHoldsRequest) ProtoMessage() {}
 
 func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[78]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5932,7 +6058,7 @@ func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
 func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{78}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *ListHoldsRequest) GetVault() string {
@@ -5958,7 +6084,7 @@ type ListHoldsResponse struct {
 
 func (x *ListHoldsResponse) Reset() {
 	*x = ListHoldsResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5970,7 +6096,7 @@ func (x *ListHoldsResponse) String() string {
 func (*ListHoldsResponse) ProtoMessage() {}
 
 func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[79]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5983,7 +6109,7 @@ func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
 func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{79}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *ListHoldsResponse) GetHolds() []*Hold {
@@ -6008,7 +6134,7 @@ type Hold struct {
 
 func (x *Hold) Reset() {
 	*x = Hold{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6020,7 +6146,7 @@ func (x *Hold) String() string {
 func (*Hold) ProtoMessage() {}
 
 func (x *Hold) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[80]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6033,7 +6159,7 @@ func (x *Hold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hold.ProtoReflect.Descriptor instead.
 func (*Hold) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{80}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Hold) GetMatter() string {
@@ -6094,7 +6220,7 @@ type ShredRequest struct {
 
 func (x *ShredRequest) Reset() {
 	*x = ShredRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6106,7 +6232,7 @@ func (x *ShredRequest) String() string {
 func (*ShredRequest) ProtoMessage() {}
 
 func (x *ShredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[81]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6119,7 +6245,7 @@ func (x *ShredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredRequest.ProtoReflect.Descriptor instead.
 func (*ShredRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{81}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *ShredRequest) GetVault() string {
@@ -6191,7 +6317,7 @@ type ShredReport struct {
 
 func (x *ShredReport) Reset() {
 	*x = ShredReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6203,7 +6329,7 @@ func (x *ShredReport) String() string {
 func (*ShredReport) ProtoMessage() {}
 
 func (x *ShredReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[82]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6216,7 +6342,7 @@ func (x *ShredReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShredReport.ProtoReflect.Descriptor instead.
 func (*ShredReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{82}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *ShredReport) GetDryRun() bool {
@@ -6311,7 +6437,7 @@ type PlaceCount struct {
 
 func (x *PlaceCount) Reset() {
 	*x = PlaceCount{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6323,7 +6449,7 @@ func (x *PlaceCount) String() string {
 func (*PlaceCount) ProtoMessage() {}
 
 func (x *PlaceCount) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[83]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6336,7 +6462,7 @@ func (x *PlaceCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlaceCount.ProtoReflect.Descriptor instead.
 func (*PlaceCount) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{83}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *PlaceCount) GetKind() string {
@@ -6398,7 +6524,7 @@ type DataKeyReport struct {
 
 func (x *DataKeyReport) Reset() {
 	*x = DataKeyReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6410,7 +6536,7 @@ func (x *DataKeyReport) String() string {
 func (*DataKeyReport) ProtoMessage() {}
 
 func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[84]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6423,7 +6549,7 @@ func (x *DataKeyReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DataKeyReport.ProtoReflect.Descriptor instead.
 func (*DataKeyReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{84}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *DataKeyReport) GetDataKey() string {
@@ -6492,7 +6618,7 @@ type ConfirmClockRequest struct {
 
 func (x *ConfirmClockRequest) Reset() {
 	*x = ConfirmClockRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6504,7 +6630,7 @@ func (x *ConfirmClockRequest) String() string {
 func (*ConfirmClockRequest) ProtoMessage() {}
 
 func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[85]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6517,7 +6643,7 @@ func (x *ConfirmClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfirmClockRequest.ProtoReflect.Descriptor instead.
 func (*ConfirmClockRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{85}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *ConfirmClockRequest) GetVault() string {
@@ -6551,7 +6677,7 @@ type RetentionError struct {
 
 func (x *RetentionError) Reset() {
 	*x = RetentionError{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6563,7 +6689,7 @@ func (x *RetentionError) String() string {
 func (*RetentionError) ProtoMessage() {}
 
 func (x *RetentionError) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[86]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6576,7 +6702,7 @@ func (x *RetentionError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionError.ProtoReflect.Descriptor instead.
 func (*RetentionError) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{86}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *RetentionError) GetReason() string {
@@ -6611,7 +6737,7 @@ type HealthCheckRequest struct {
 
 func (x *HealthCheckRequest) Reset() {
 	*x = HealthCheckRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6623,7 +6749,7 @@ func (x *HealthCheckRequest) String() string {
 func (*HealthCheckRequest) ProtoMessage() {}
 
 func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[87]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6636,7 +6762,7 @@ func (x *HealthCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckRequest.ProtoReflect.Descriptor instead.
 func (*HealthCheckRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{87}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *HealthCheckRequest) GetService() string {
@@ -6656,7 +6782,7 @@ type HealthCheckResponse struct {
 
 func (x *HealthCheckResponse) Reset() {
 	*x = HealthCheckResponse{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6668,7 +6794,7 @@ func (x *HealthCheckResponse) String() string {
 func (*HealthCheckResponse) ProtoMessage() {}
 
 func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[88]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6681,7 +6807,7 @@ func (x *HealthCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthCheckResponse.ProtoReflect.Descriptor instead.
 func (*HealthCheckResponse) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{88}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *HealthCheckResponse) GetStatus() HealthCheckResponse_ServingStatus {
@@ -6704,7 +6830,7 @@ type DisposeRequest struct {
 
 func (x *DisposeRequest) Reset() {
 	*x = DisposeRequest{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6716,7 +6842,7 @@ func (x *DisposeRequest) String() string {
 func (*DisposeRequest) ProtoMessage() {}
 
 func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[89]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6729,7 +6855,7 @@ func (x *DisposeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeRequest.ProtoReflect.Descriptor instead.
 func (*DisposeRequest) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{89}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *DisposeRequest) GetVault() string {
@@ -6781,7 +6907,7 @@ type DisposeReport struct {
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6793,7 +6919,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[90]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6806,7 +6932,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{90}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -6913,7 +7039,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6925,7 +7051,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6938,7 +7064,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -7030,7 +7156,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7042,7 +7168,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7055,7 +7181,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -7095,7 +7221,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7107,7 +7233,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7120,7 +7246,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Safeguards) GetBackup() *KnownBackup {
@@ -7177,7 +7303,7 @@ type KnownBackup struct {
 
 func (x *KnownBackup) Reset() {
 	*x = KnownBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7189,7 +7315,7 @@ func (x *KnownBackup) String() string {
 func (*KnownBackup) ProtoMessage() {}
 
 func (x *KnownBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7202,7 +7328,7 @@ func (x *KnownBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownBackup.ProtoReflect.Descriptor instead.
 func (*KnownBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *KnownBackup) GetKind() string {
@@ -7241,7 +7367,7 @@ type Attester struct {
 
 func (x *Attester) Reset() {
 	*x = Attester{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7253,7 +7379,7 @@ func (x *Attester) String() string {
 func (*Attester) ProtoMessage() {}
 
 func (x *Attester) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7266,7 +7392,7 @@ func (x *Attester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attester.ProtoReflect.Descriptor instead.
 func (*Attester) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Attester) GetKind() string {
@@ -7323,7 +7449,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7335,7 +7461,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7348,7 +7474,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Lack) GetKind() string {
@@ -7482,7 +7608,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x02At\x12\x12\n" +
 	"\x03seq\x18\x01 \x01(\x04H\x00R\x03seq\x120\n" +
 	"\x04time\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\x04timeB\x04\n" +
-	"\x02at\"\xc3\x01\n" +
+	"\x02at\"\xd9\x01\n" +
 	"\n" +
 	"GetRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x10\n" +
@@ -7492,13 +7618,22 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05prove\x18\x05 \x01(\bR\x05prove\x12#\n" +
 	"\rwithout_value\x18\x06 \x01(\bR\fwithoutValue\x12\x1d\n" +
 	"\n" +
-	"known_size\x18\a \x01(\x04R\tknownSize\"\xa0\x01\n" +
+	"known_size\x18\a \x01(\x04R\tknownSize\x12\x14\n" +
+	"\x05notes\x18\b \x01(\bR\x05notes\"\xcc\x01\n" +
 	"\vGetResponse\x12&\n" +
 	"\x05entry\x18\x01 \x01(\v2\x10.graven.v1.EntryR\x05entry\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x14\n" +
 	"\x05proof\x18\x03 \x01(\tR\x05proof\x12 \n" +
 	"\vconsistency\x18\x04 \x01(\tR\vconsistency\x12\x1b\n" +
-	"\tvalue_key\x18\x05 \x01(\tR\bvalueKey\"\xa7\x01\n" +
+	"\tvalue_key\x18\x05 \x01(\tR\bvalueKey\x12*\n" +
+	"\x04note\x18\x06 \x01(\v2\x16.graven.v1.VersionNoteR\x04note\"\xa4\x01\n" +
+	"\vVersionNote\x12\x10\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\x12\x14\n" +
+	"\x05state\x18\x03 \x01(\tR\x05state\x12)\n" +
+	"\x06erased\x18\x04 \x01(\v2\x11.graven.v1.ErasedR\x06erased\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x16\n" +
+	"\x06hidden\x18\x06 \x01(\bR\x06hidden\"\xa7\x01\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05key64\x18\x02 \x01(\fR\x05key64\x12\x10\n" +
@@ -7571,7 +7706,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"all_spaces\x18\x04 \x01(\bR\tallSpaces\x12\x18\n" +
 	"\asummary\x18\x05 \x01(\bR\asummary\x12\x18\n" +
-	"\alargest\x18\x06 \x01(\bR\alargest\"\xe8\x01\n" +
+	"\alargest\x18\x06 \x01(\bR\alargest\"\x94\x02\n" +
 	"\fFindResponse\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x0e\n" +
 	"\x02op\x18\x02 \x01(\rR\x02op\x12\x10\n" +
@@ -7580,7 +7715,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x16\n" +
 	"\x06newest\x18\x06 \x01(\bR\x06newest\x12\x14\n" +
 	"\x05space\x18\a \x01(\rR\x05space\x120\n" +
-	"\asummary\x18\b \x01(\v2\x16.graven.v1.FindSummaryR\asummary\"Y\n" +
+	"\asummary\x18\b \x01(\v2\x16.graven.v1.FindSummaryR\asummary\x12*\n" +
+	"\x04note\x18\t \x01(\v2\x16.graven.v1.VersionNoteR\x04note\"Y\n" +
 	"\vFindSummary\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\x04R\x04size\x12\x1c\n" +
 	"\tencrypted\x18\x02 \x01(\x04R\tencrypted\x12\x18\n" +
@@ -7592,19 +7728,21 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x18\n" +
 	"\arecords\x18\x02 \x03(\tR\arecords\x12\x14\n" +
 	"\x05proof\x18\x03 \x01(\tR\x05proof\x12\x12\n" +
-	"\x04edge\x18\x04 \x03(\tR\x04edge\"\x91\x01\n" +
+	"\x04edge\x18\x04 \x03(\tR\x04edge\"\xa7\x01\n" +
 	"\fProveRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1d\n" +
 	"\n" +
 	"known_size\x18\x03 \x01(\x04R\tknownSize\x12\x1a\n" +
 	"\bcosigned\x18\x04 \x01(\bR\bcosigned\x12\x16\n" +
-	"\x06values\x18\x05 \x01(\bR\x06values\"\x98\x01\n" +
+	"\x06values\x18\x05 \x01(\bR\x06values\x12\x14\n" +
+	"\x05notes\x18\x06 \x01(\bR\x05notes\"\xc6\x01\n" +
 	"\rProveResponse\x12\x14\n" +
 	"\x05proof\x18\x01 \x01(\tR\x05proof\x12 \n" +
 	"\vconsistency\x18\x02 \x01(\tR\vconsistency\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\fR\x06values\x127\n" +
-	"\tdecrypted\x18\x04 \x03(\v2\x19.graven.v1.DecryptedValueR\tdecrypted\"C\n" +
+	"\tdecrypted\x18\x04 \x03(\v2\x19.graven.v1.DecryptedValueR\tdecrypted\x12,\n" +
+	"\x05notes\x18\x05 \x03(\v2\x16.graven.v1.VersionNoteR\x05notes\"C\n" +
 	"\x0eDecryptedValue\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\fR\x05value\x12\x1b\n" +
 	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\"L\n" +
@@ -8008,7 +8146,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 97)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -8029,93 +8167,94 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*At)(nil),                             // 16: graven.v1.At
 	(*GetRequest)(nil),                     // 17: graven.v1.GetRequest
 	(*GetResponse)(nil),                    // 18: graven.v1.GetResponse
-	(*Entry)(nil),                          // 19: graven.v1.Entry
-	(*ListRequest)(nil),                    // 20: graven.v1.ListRequest
-	(*ListResponse)(nil),                   // 21: graven.v1.ListResponse
-	(*ListVersionsRequest)(nil),            // 22: graven.v1.ListVersionsRequest
-	(*ListVersionsResponse)(nil),           // 23: graven.v1.ListVersionsResponse
-	(*ListRecordsRequest)(nil),             // 24: graven.v1.ListRecordsRequest
-	(*ListRecordsResponse)(nil),            // 25: graven.v1.ListRecordsResponse
-	(*Change)(nil),                         // 26: graven.v1.Change
-	(*DiffRequest)(nil),                    // 27: graven.v1.DiffRequest
-	(*DiffResponse)(nil),                   // 28: graven.v1.DiffResponse
-	(*FindRequest)(nil),                    // 29: graven.v1.FindRequest
-	(*FindResponse)(nil),                   // 30: graven.v1.FindResponse
-	(*FindSummary)(nil),                    // 31: graven.v1.FindSummary
-	(*FollowRequest)(nil),                  // 32: graven.v1.FollowRequest
-	(*FollowResponse)(nil),                 // 33: graven.v1.FollowResponse
-	(*ProveRequest)(nil),                   // 34: graven.v1.ProveRequest
-	(*ProveResponse)(nil),                  // 35: graven.v1.ProveResponse
-	(*DecryptedValue)(nil),                 // 36: graven.v1.DecryptedValue
-	(*ProveConsistencyRequest)(nil),        // 37: graven.v1.ProveConsistencyRequest
-	(*ProveConsistencyResponse)(nil),       // 38: graven.v1.ProveConsistencyResponse
-	(*GetStatusRequest)(nil),               // 39: graven.v1.GetStatusRequest
-	(*GetStatusResponse)(nil),              // 40: graven.v1.GetStatusResponse
-	(*Eviction)(nil),                       // 41: graven.v1.Eviction
-	(*RecoveryPoint)(nil),                  // 42: graven.v1.RecoveryPoint
-	(*Damage)(nil),                         // 43: graven.v1.Damage
-	(*DamagedKey)(nil),                     // 44: graven.v1.DamagedKey
-	(*Snapshot)(nil),                       // 45: graven.v1.Snapshot
-	(*ListSnapshotsRequest)(nil),           // 46: graven.v1.ListSnapshotsRequest
-	(*ListSnapshotsResponse)(nil),          // 47: graven.v1.ListSnapshotsResponse
-	(*CreateVaultRequest)(nil),             // 48: graven.v1.CreateVaultRequest
-	(*CreateVaultResponse)(nil),            // 49: graven.v1.CreateVaultResponse
-	(*CreateSnapshotRequest)(nil),          // 50: graven.v1.CreateSnapshotRequest
-	(*CreateSnapshotResponse)(nil),         // 51: graven.v1.CreateSnapshotResponse
-	(*DropSnapshotRequest)(nil),            // 52: graven.v1.DropSnapshotRequest
-	(*DropSnapshotResponse)(nil),           // 53: graven.v1.DropSnapshotResponse
-	(*Grant)(nil),                          // 54: graven.v1.Grant
-	(*TableGrant)(nil),                     // 55: graven.v1.TableGrant
-	(*CreateGrantRequest)(nil),             // 56: graven.v1.CreateGrantRequest
-	(*CreateGrantResponse)(nil),            // 57: graven.v1.CreateGrantResponse
-	(*ListGrantsRequest)(nil),              // 58: graven.v1.ListGrantsRequest
-	(*ListGrantsResponse)(nil),             // 59: graven.v1.ListGrantsResponse
-	(*RevokeGrantRequest)(nil),             // 60: graven.v1.RevokeGrantRequest
-	(*RevokeGrantResponse)(nil),            // 61: graven.v1.RevokeGrantResponse
-	(*RetentionClass)(nil),                 // 62: graven.v1.RetentionClass
-	(*Scope)(nil),                          // 63: graven.v1.Scope
-	(*RetentionReceipt)(nil),               // 64: graven.v1.RetentionReceipt
-	(*GetRetentionRequest)(nil),            // 65: graven.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),           // 66: graven.v1.GetRetentionResponse
-	(*Keyring)(nil),                        // 67: graven.v1.Keyring
-	(*KeyringBackup)(nil),                  // 68: graven.v1.KeyringBackup
-	(*SetClassRequest)(nil),                // 69: graven.v1.SetClassRequest
-	(*ShowRetentionRequest)(nil),           // 70: graven.v1.ShowRetentionRequest
-	(*ShowRetentionResponse)(nil),          // 71: graven.v1.ShowRetentionResponse
-	(*RetainedVersion)(nil),                // 72: graven.v1.RetainedVersion
-	(*RetentionRule)(nil),                  // 73: graven.v1.RetentionRule
-	(*Erased)(nil),                         // 74: graven.v1.Erased
-	(*ExtendRetentionRequest)(nil),         // 75: graven.v1.ExtendRetentionRequest
-	(*RecordEventRequest)(nil),             // 76: graven.v1.RecordEventRequest
-	(*PlaceHoldRequest)(nil),               // 77: graven.v1.PlaceHoldRequest
-	(*ReleaseHoldRequest)(nil),             // 78: graven.v1.ReleaseHoldRequest
-	(*ListHoldsRequest)(nil),               // 79: graven.v1.ListHoldsRequest
-	(*ListHoldsResponse)(nil),              // 80: graven.v1.ListHoldsResponse
-	(*Hold)(nil),                           // 81: graven.v1.Hold
-	(*ShredRequest)(nil),                   // 82: graven.v1.ShredRequest
-	(*ShredReport)(nil),                    // 83: graven.v1.ShredReport
-	(*PlaceCount)(nil),                     // 84: graven.v1.PlaceCount
-	(*DataKeyReport)(nil),                  // 85: graven.v1.DataKeyReport
-	(*ConfirmClockRequest)(nil),            // 86: graven.v1.ConfirmClockRequest
-	(*RetentionError)(nil),                 // 87: graven.v1.RetentionError
-	(*HealthCheckRequest)(nil),             // 88: graven.v1.HealthCheckRequest
-	(*HealthCheckResponse)(nil),            // 89: graven.v1.HealthCheckResponse
-	(*DisposeRequest)(nil),                 // 90: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 91: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 92: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 93: graven.v1.PendingFile
-	(*Safeguards)(nil),                     // 94: graven.v1.Safeguards
-	(*KnownBackup)(nil),                    // 95: graven.v1.KnownBackup
-	(*Attester)(nil),                       // 96: graven.v1.Attester
-	(*Lack)(nil),                           // 97: graven.v1.Lack
-	(*timestamppb.Timestamp)(nil),          // 98: google.protobuf.Timestamp
+	(*VersionNote)(nil),                    // 19: graven.v1.VersionNote
+	(*Entry)(nil),                          // 20: graven.v1.Entry
+	(*ListRequest)(nil),                    // 21: graven.v1.ListRequest
+	(*ListResponse)(nil),                   // 22: graven.v1.ListResponse
+	(*ListVersionsRequest)(nil),            // 23: graven.v1.ListVersionsRequest
+	(*ListVersionsResponse)(nil),           // 24: graven.v1.ListVersionsResponse
+	(*ListRecordsRequest)(nil),             // 25: graven.v1.ListRecordsRequest
+	(*ListRecordsResponse)(nil),            // 26: graven.v1.ListRecordsResponse
+	(*Change)(nil),                         // 27: graven.v1.Change
+	(*DiffRequest)(nil),                    // 28: graven.v1.DiffRequest
+	(*DiffResponse)(nil),                   // 29: graven.v1.DiffResponse
+	(*FindRequest)(nil),                    // 30: graven.v1.FindRequest
+	(*FindResponse)(nil),                   // 31: graven.v1.FindResponse
+	(*FindSummary)(nil),                    // 32: graven.v1.FindSummary
+	(*FollowRequest)(nil),                  // 33: graven.v1.FollowRequest
+	(*FollowResponse)(nil),                 // 34: graven.v1.FollowResponse
+	(*ProveRequest)(nil),                   // 35: graven.v1.ProveRequest
+	(*ProveResponse)(nil),                  // 36: graven.v1.ProveResponse
+	(*DecryptedValue)(nil),                 // 37: graven.v1.DecryptedValue
+	(*ProveConsistencyRequest)(nil),        // 38: graven.v1.ProveConsistencyRequest
+	(*ProveConsistencyResponse)(nil),       // 39: graven.v1.ProveConsistencyResponse
+	(*GetStatusRequest)(nil),               // 40: graven.v1.GetStatusRequest
+	(*GetStatusResponse)(nil),              // 41: graven.v1.GetStatusResponse
+	(*Eviction)(nil),                       // 42: graven.v1.Eviction
+	(*RecoveryPoint)(nil),                  // 43: graven.v1.RecoveryPoint
+	(*Damage)(nil),                         // 44: graven.v1.Damage
+	(*DamagedKey)(nil),                     // 45: graven.v1.DamagedKey
+	(*Snapshot)(nil),                       // 46: graven.v1.Snapshot
+	(*ListSnapshotsRequest)(nil),           // 47: graven.v1.ListSnapshotsRequest
+	(*ListSnapshotsResponse)(nil),          // 48: graven.v1.ListSnapshotsResponse
+	(*CreateVaultRequest)(nil),             // 49: graven.v1.CreateVaultRequest
+	(*CreateVaultResponse)(nil),            // 50: graven.v1.CreateVaultResponse
+	(*CreateSnapshotRequest)(nil),          // 51: graven.v1.CreateSnapshotRequest
+	(*CreateSnapshotResponse)(nil),         // 52: graven.v1.CreateSnapshotResponse
+	(*DropSnapshotRequest)(nil),            // 53: graven.v1.DropSnapshotRequest
+	(*DropSnapshotResponse)(nil),           // 54: graven.v1.DropSnapshotResponse
+	(*Grant)(nil),                          // 55: graven.v1.Grant
+	(*TableGrant)(nil),                     // 56: graven.v1.TableGrant
+	(*CreateGrantRequest)(nil),             // 57: graven.v1.CreateGrantRequest
+	(*CreateGrantResponse)(nil),            // 58: graven.v1.CreateGrantResponse
+	(*ListGrantsRequest)(nil),              // 59: graven.v1.ListGrantsRequest
+	(*ListGrantsResponse)(nil),             // 60: graven.v1.ListGrantsResponse
+	(*RevokeGrantRequest)(nil),             // 61: graven.v1.RevokeGrantRequest
+	(*RevokeGrantResponse)(nil),            // 62: graven.v1.RevokeGrantResponse
+	(*RetentionClass)(nil),                 // 63: graven.v1.RetentionClass
+	(*Scope)(nil),                          // 64: graven.v1.Scope
+	(*RetentionReceipt)(nil),               // 65: graven.v1.RetentionReceipt
+	(*GetRetentionRequest)(nil),            // 66: graven.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),           // 67: graven.v1.GetRetentionResponse
+	(*Keyring)(nil),                        // 68: graven.v1.Keyring
+	(*KeyringBackup)(nil),                  // 69: graven.v1.KeyringBackup
+	(*SetClassRequest)(nil),                // 70: graven.v1.SetClassRequest
+	(*ShowRetentionRequest)(nil),           // 71: graven.v1.ShowRetentionRequest
+	(*ShowRetentionResponse)(nil),          // 72: graven.v1.ShowRetentionResponse
+	(*RetainedVersion)(nil),                // 73: graven.v1.RetainedVersion
+	(*RetentionRule)(nil),                  // 74: graven.v1.RetentionRule
+	(*Erased)(nil),                         // 75: graven.v1.Erased
+	(*ExtendRetentionRequest)(nil),         // 76: graven.v1.ExtendRetentionRequest
+	(*RecordEventRequest)(nil),             // 77: graven.v1.RecordEventRequest
+	(*PlaceHoldRequest)(nil),               // 78: graven.v1.PlaceHoldRequest
+	(*ReleaseHoldRequest)(nil),             // 79: graven.v1.ReleaseHoldRequest
+	(*ListHoldsRequest)(nil),               // 80: graven.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),              // 81: graven.v1.ListHoldsResponse
+	(*Hold)(nil),                           // 82: graven.v1.Hold
+	(*ShredRequest)(nil),                   // 83: graven.v1.ShredRequest
+	(*ShredReport)(nil),                    // 84: graven.v1.ShredReport
+	(*PlaceCount)(nil),                     // 85: graven.v1.PlaceCount
+	(*DataKeyReport)(nil),                  // 86: graven.v1.DataKeyReport
+	(*ConfirmClockRequest)(nil),            // 87: graven.v1.ConfirmClockRequest
+	(*RetentionError)(nil),                 // 88: graven.v1.RetentionError
+	(*HealthCheckRequest)(nil),             // 89: graven.v1.HealthCheckRequest
+	(*HealthCheckResponse)(nil),            // 90: graven.v1.HealthCheckResponse
+	(*DisposeRequest)(nil),                 // 91: graven.v1.DisposeRequest
+	(*DisposeReport)(nil),                  // 92: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 93: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 94: graven.v1.PendingFile
+	(*Safeguards)(nil),                     // 95: graven.v1.Safeguards
+	(*KnownBackup)(nil),                    // 96: graven.v1.KnownBackup
+	(*Attester)(nil),                       // 97: graven.v1.Attester
+	(*Lack)(nil),                           // 98: graven.v1.Lack
+	(*timestamppb.Timestamp)(nil),          // 99: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
 	6,   // 1: graven.v1.CommitRequest.ops:type_name -> graven.v1.Op
 	14,  // 2: graven.v1.CommitStreamResponse.receipt:type_name -> graven.v1.CommitResponse
 	13,  // 3: graven.v1.CommitStreamResponse.conflict:type_name -> graven.v1.Conflict
-	87,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
+	88,  // 4: graven.v1.CommitStreamResponse.retention:type_name -> graven.v1.RetentionError
 	7,   // 5: graven.v1.Op.put:type_name -> graven.v1.Put
 	8,   // 6: graven.v1.Op.delete:type_name -> graven.v1.Delete
 	9,   // 7: graven.v1.Op.append:type_name -> graven.v1.Append
@@ -8124,154 +8263,158 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	98,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	99,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	98,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	99,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
-	19,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
-	16,  // 18: graven.v1.ListRequest.at:type_name -> graven.v1.At
-	19,  // 19: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
-	19,  // 20: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
-	19,  // 21: graven.v1.Change.before:type_name -> graven.v1.Entry
-	19,  // 22: graven.v1.Change.after:type_name -> graven.v1.Entry
-	16,  // 23: graven.v1.DiffRequest.from:type_name -> graven.v1.At
-	16,  // 24: graven.v1.DiffRequest.to:type_name -> graven.v1.At
-	26,  // 25: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	98,  // 26: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
-	31,  // 27: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
-	36,  // 28: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
-	98,  // 29: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	98,  // 30: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	98,  // 31: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
-	43,  // 32: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
-	42,  // 33: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
-	41,  // 34: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
-	94,  // 35: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
-	98,  // 36: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	98,  // 37: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
-	44,  // 38: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	98,  // 39: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	45,  // 40: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 41: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	45,  // 42: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	98,  // 43: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	55,  // 44: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	54,  // 45: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	54,  // 46: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	54,  // 47: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	62,  // 48: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	98,  // 49: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	67,  // 50: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	68,  // 51: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	98,  // 52: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	62,  // 53: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	72,  // 54: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	98,  // 55: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	98,  // 56: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	73,  // 57: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	74,  // 58: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	74,  // 59: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
-	63,  // 60: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	98,  // 61: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	98,  // 62: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	63,  // 63: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	98,  // 64: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	63,  // 65: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	63,  // 66: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	63,  // 67: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	81,  // 68: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	63,  // 69: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	98,  // 70: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	98,  // 71: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	85,  // 72: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	85,  // 73: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	85,  // 74: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	85,  // 75: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	84,  // 76: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
-	73,  // 77: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	74,  // 78: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	83,  // 79: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 80: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	98,  // 81: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	83,  // 82: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	92,  // 83: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	92,  // 84: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	93,  // 85: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	84,  // 86: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	73,  // 87: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	95,  // 88: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	96,  // 89: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	97,  // 90: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	98,  // 91: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	98,  // 92: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	98,  // 93: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	1,   // 94: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 95: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 96: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 97: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	20,  // 98: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	22,  // 99: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	27,  // 100: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	29,  // 101: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	24,  // 102: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	32,  // 103: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	34,  // 104: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	37,  // 105: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	39,  // 106: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	46,  // 107: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	48,  // 108: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	50,  // 109: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	52,  // 110: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	56,  // 111: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	58,  // 112: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	60,  // 113: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	65,  // 114: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	69,  // 115: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	70,  // 116: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	75,  // 117: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	76,  // 118: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	77,  // 119: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	78,  // 120: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	79,  // 121: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	82,  // 122: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	90,  // 123: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	86,  // 124: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 125: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 126: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 127: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 128: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	21,  // 129: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	23,  // 130: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	28,  // 131: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	30,  // 132: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	25,  // 133: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	33,  // 134: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	35,  // 135: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	38,  // 136: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	40,  // 137: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	47,  // 138: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	49,  // 139: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	51,  // 140: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	53,  // 141: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	57,  // 142: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	59,  // 143: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	61,  // 144: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	66,  // 145: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	64,  // 146: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	71,  // 147: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	64,  // 148: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	64,  // 149: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	64,  // 150: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	64,  // 151: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	80,  // 152: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	83,  // 153: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	91,  // 154: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	64,  // 155: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	125, // [125:156] is the sub-list for method output_type
-	94,  // [94:125] is the sub-list for method input_type
-	94,  // [94:94] is the sub-list for extension type_name
-	94,  // [94:94] is the sub-list for extension extendee
-	0,   // [0:94] is the sub-list for field type_name
+	20,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
+	19,  // 18: graven.v1.GetResponse.note:type_name -> graven.v1.VersionNote
+	75,  // 19: graven.v1.VersionNote.erased:type_name -> graven.v1.Erased
+	16,  // 20: graven.v1.ListRequest.at:type_name -> graven.v1.At
+	20,  // 21: graven.v1.ListResponse.entries:type_name -> graven.v1.Entry
+	20,  // 22: graven.v1.ListVersionsResponse.versions:type_name -> graven.v1.Entry
+	20,  // 23: graven.v1.Change.before:type_name -> graven.v1.Entry
+	20,  // 24: graven.v1.Change.after:type_name -> graven.v1.Entry
+	16,  // 25: graven.v1.DiffRequest.from:type_name -> graven.v1.At
+	16,  // 26: graven.v1.DiffRequest.to:type_name -> graven.v1.At
+	27,  // 27: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
+	99,  // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	32,  // 29: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
+	19,  // 30: graven.v1.FindResponse.note:type_name -> graven.v1.VersionNote
+	37,  // 31: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
+	19,  // 32: graven.v1.ProveResponse.notes:type_name -> graven.v1.VersionNote
+	99,  // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	99,  // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	99,  // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	44,  // 36: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
+	43,  // 37: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
+	42,  // 38: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
+	95,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
+	99,  // 40: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	99,  // 41: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	45,  // 42: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
+	99,  // 43: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	46,  // 44: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 45: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	46,  // 46: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	99,  // 47: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	56,  // 48: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	55,  // 49: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	55,  // 50: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	55,  // 51: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	63,  // 52: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	99,  // 53: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	68,  // 54: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	69,  // 55: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	99,  // 56: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	63,  // 57: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	73,  // 58: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	99,  // 59: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	99,  // 60: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	74,  // 61: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	75,  // 62: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	75,  // 63: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
+	64,  // 64: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	99,  // 65: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	99,  // 66: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	64,  // 67: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	99,  // 68: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	64,  // 69: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	64,  // 70: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	64,  // 71: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	82,  // 72: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	64,  // 73: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	99,  // 74: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	99,  // 75: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	86,  // 76: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	86,  // 77: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	86,  // 78: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	86,  // 79: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	85,  // 80: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
+	74,  // 81: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	75,  // 82: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	84,  // 83: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 84: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	99,  // 85: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	84,  // 86: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	93,  // 87: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	93,  // 88: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	94,  // 89: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	85,  // 90: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	74,  // 91: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	96,  // 92: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	97,  // 93: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	98,  // 94: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	99,  // 95: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	99,  // 96: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	99,  // 97: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	1,   // 98: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 99: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 100: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 101: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 102: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 103: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 104: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 105: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 106: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 107: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 108: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 109: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 110: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 111: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 112: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 113: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 114: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 115: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 116: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 117: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 118: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 119: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 120: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 121: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 122: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 123: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 124: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 125: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 126: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	91,  // 127: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	87,  // 128: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 129: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 130: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 131: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 132: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 133: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 134: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 135: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 136: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 137: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 138: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 139: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 140: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 141: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 142: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 143: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 144: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 145: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 146: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 147: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 148: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 149: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 150: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 151: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 152: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 153: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 154: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 155: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 156: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	84,  // 157: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	92,  // 158: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 159: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	129, // [129:160] is the sub-list for method output_type
+	98,  // [98:129] is the sub-list for method input_type
+	98,  // [98:98] is the sub-list for extension type_name
+	98,  // [98:98] is the sub-list for extension extendee
+	0,   // [0:98] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -8306,14 +8449,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[91].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[92].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   97,
+			NumMessages:   98,
 			NumExtensions: 0,
 			NumServices:   3,
 		},
