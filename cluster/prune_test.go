@@ -64,3 +64,41 @@ func TestPrunedBytesReturnOnAllNodes(t *testing.T) {
 		l.stop()
 	})
 }
+
+// The leader makes the copies for a disposal that a follower has planned.
+func TestSurvivorsMoveOnAllNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 83, oneShard, "", "", "")
+		others := l.others(l.leader())
+		v, down := l.replica(others[0]), others[1]
+		class := retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}
+		_, err := v.Retention().SetClass(t.Context(), class, officer)
+		l.must(err)
+		for _, value := range []string{strings.Repeat("v", 50<<10), "survivor"} {
+			tx := &graven.Tx{}
+			tx.Put([]byte("key"), graven.Bytes([]byte(value)), graven.PutOptions{})
+			_, err := v.Commit(t.Context(), tx)
+			l.must(err)
+		}
+		l.stop(down)
+		time.Sleep(2 * time.Second)
+		r, err := v.Retention().Dispose(t.Context(), retention.DisposeRequest{Change: officer})
+		l.must(err)
+		if len(r.Disposed) != 1 || r.Disposed[0].Moved != 1 {
+			t.Fatalf("the report is %+v, expected one block with one survivor", r)
+		}
+		l.start(down)
+		l.replica(down)
+		l.rebuild(others[0])
+		for _, m := range l.machines {
+			l.with(m, "reading the survivor", func(_ context.Context, v *graven.Vault) error {
+				if got, err := retentiontest.Get(v.View(), "key"); string(got) != "survivor" {
+					return fmt.Errorf("it gives %d bytes and %v", len(got), err)
+				}
+				return nil
+			})
+		}
+		l.equal()
+		l.stop()
+	})
+}

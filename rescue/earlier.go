@@ -11,6 +11,7 @@ var earlier = []string{
 	"89eeb969f914b4f83009968590fff7a93b9d6d5efc0653e7e7b7b90c4c3d4931",
 	"f0868e12332f7318affdb6e5b1b8bfa645d8816c9b1113a407de617583ef136f",
 	"2b62b96c5680612229040bf295261ee09a3bd15b77a328298777600d12dab3be",
+	"940cd4434c550e46cad376e8943d49d83047ad06442a4c5c965456c0cf23a836",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

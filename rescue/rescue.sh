@@ -990,7 +990,7 @@ facts() { # KIND: prints the name, the record and the value of each fact retenti
 		esac
 	done <"$OUT/keys.txt" | sort
 }
-judge_stubs() { # a stub excuses its block only with its record; W/gone gets its artifacts, each with that record
+judge_stubs() { # a stub excuses its block only with its record; W/gone gets the artifacts that it did not move, each with that record
 	[ -s "$W/stubs" ] || return 0
 	facts dispose >"$W/disposals"
 	for one in $(sort -u "$W/stubs" | join -a 1 - "$W/disposals"); do
@@ -1005,7 +1005,10 @@ judge_stubs() { # a stub excuses its block only with its record; W/gone gets its
 		elif [ "$(head -n 1 -- "$f" | tr -d '\000')" != "graven-stub 1 sha256:$name $by sha256:$table" ] || [ "$got" != "sha256:$table" ]; then
 			bad "$f: it is not the stub that record $by names"
 		else
-			for entry in $(tail -n +4 -- "$f" | head -n -1); do say "${entry%% *} $by"; done >>"$W/gone"
+			member moved
+			say "$got" | tr ' ' '\n' >"$W/moved"
+			tail -n +4 -- "$f" | head -n -1 | cut -c1-64 | sort >"$W/table"
+			for entry in $(cut -c1-8 "$W/table" | paste -d ' ' - "$W/table" | join -v 1 - "$W/moved"); do say "${entry#* } $by"; done >>"$W/gone"
 		fi
 	done
 }

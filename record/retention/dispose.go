@@ -31,7 +31,7 @@ type DisposeReport struct {
 	Disposed []BlockReport `json:"disposed"`
 	// Kept are the blocks that stay although they hold shredded or expired values.
 	Kept []BlockReport `json:"kept"`
-	// Freed is the size of the values in Disposed, in bytes. It leaves out blocks whose removal is pending.
+	// Freed is the size of the values in Disposed, in bytes. It leaves out moved values, and blocks whose removal is pending.
 	Freed uint64 `json:"freed"`
 	// Pending are the files of disposed blocks that are still on this disk, those of earlier requests included.
 	Pending []PendingFile `json:"pending"`
@@ -68,7 +68,7 @@ const (
 type BlockReport struct {
 	Block  string  `json:"block,omitempty"` // its id; empty while it is open
 	Class  string  `json:"class"`
-	Number *uint64 `json:"number,omitempty"` // nil for the block of a chunked value
+	Number *uint64 `json:"number,omitempty"` // nil for the block of a chunked value, and for a copy
 	Values uint64  `json:"values"`
 	// Due is how many of the values are shredded or pruned, or have outlived the period of their class.
 	Due   uint64 `json:"due"`

@@ -115,3 +115,19 @@ class RetentionTest(ServerTest):
         with self.assertRaises(graven.ErasedError) as erased:
             self.ledger.get("b/1")
         self.assertEqual((erased.exception.proven, erased.exception.data_key), (True, ""))
+
+    def test_moved_value(self):
+        store = Store(type(self))
+        store.run("policy", "set", "--moves")
+        store.run("retention", "set", "secret", "--encrypt")
+        ledger = store.serve().client()
+        for name, size in ("ann", 20_000), ("bob", 10):
+            ledger.put(name, bytes(size), retention_class="secret", data_subject=name)
+        store.run("shred", "--data-subject", "ann", "--reason", "request")
+        seq = json.loads(store.run("dispose", "-o", "json"))["disposed"][0]["seq"]
+        self.assertEqual(ledger.get("bob").value, bytes(10))
+        erased = {"seq": seq, "time": "2026-01-01T00:00:00Z"}
+        claim = json.dumps({"code": "failed_precondition", "reason": "erased", "erased": erased}).encode()
+        ledger = store.client(Proxy(store, lambda request: request.command == "GET" and (410, claim)).url)
+        self.assertRaises(graven.ErasedError, ledger.open, "ann")
+        self.assertRaises(graven.VerificationError, ledger.open, "bob")

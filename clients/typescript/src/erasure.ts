@@ -1,4 +1,4 @@
-// Checks a server's claim that a value was erased (docs/format.md §25 and §28).
+// Checks a server's claim that a value was erased (docs/format.md §25, §28 and §52.4).
 import type { Stored } from "./digest.js";
 import { ErasedError, LostError, VerificationError, hasCode } from "./errors.js";
 import { SYSTEM_SPACE, list } from "./list.js";
@@ -11,7 +11,16 @@ import type { Signal } from "./waiting.js";
 const MAX_PROOFS = 4;
 const SHRED = "retention/shred/";
 const DISPOSE = "retention/dispose/";
-const DISPOSAL = /^{"v":1,"record":(0|[1-9]\d*),"from":(0|[1-9]\d*),"to":(0|[1-9]\d*),(?:"list":"(sha256:[0-9a-f]{64})",)?"table":"sha256:[0-9a-f]{64}"}$/;
+const DISPOSAL = /^{"v":[12],"record":(0|[1-9]\d*),"from":(0|[1-9]\d*),"to":(0|[1-9]\d*),(?:"list":"(sha256:[0-9a-f]{64})",)?(?:"value":"(sha256:[0-9a-f]{64})",)?"table":"sha256:[0-9a-f]{64}"(?:,"moved":"([0-9a-f]{8}(?: [0-9a-f]{8})*)")?}$/;
+
+/** Returns the fields of a disposal. There are none if it is malformed, moves the value `id`, or is that of another value's copy. */
+function disposalOf(text: string, id: string): string[] {
+  const fields = [...(DISPOSAL.exec(text) ?? [])];
+  const [list, copy, moved] = [4, 5, 6].map((i) => fields.at(i) ?? "");
+  const wellFormed = text.startsWith('{"v":1,') ? !copy && !moved : !list && !copy !== !moved;
+  const spared = copy ? copy !== id : moved.includes(id.slice("sha256:".length).slice(0, 8));
+  return wellFormed && !spared ? fields : [];
+}
 
 const factOf = ({ lost, dataKey }: ErasureClaim): string => (lost ? `retention/lost/${lost}/` : SHRED) + dataKey;
 const errorOf = ({ lost }: ErasureClaim, seq: number, proven: boolean): Error => (lost ? new LostError(seq, proven, lost === "shred") : new ErasedError(seq, proven));
@@ -43,7 +52,7 @@ async function isDisposed(session: Session, claim: ErasureClaim, seq: number, { 
   let [named, covered] = [false, false];
   for await (const { version, value } of list(session, range, {}, { signal, values: true })) {
     named ||= version.seq === claim.seq;
-    const fields = [...(DISPOSAL.exec(rawOf(value ?? "")) ?? [])];
+    const fields = disposalOf(rawOf(value ?? ""), id);
     const [, block, from, to] = fields.map(Number);
     // Ciphertext is unique, but a later record may repeat a plain value, and then refers to the earlier block.
     if (!covered && (fields[4] ?? "") === own.lists.get(id) && seq >= from && seq <= version.seq && (enc === null || (seq <= to && version.seq === claim.seq))) {
@@ -59,7 +68,7 @@ async function isDisposed(session: Session, claim: ErasureClaim, seq: number, { 
 
 /** Checks the proofs of a block's record, of the put in record `seq`, and of the put that it repeats, if any. */
 async function showsDisposal(session: Session, disposal: string, results: Result[], seq: number, { id, enc }: Stored, signal: Signal): Promise<boolean> {
-  const fields = [...(DISPOSAL.exec(disposal) ?? [])];
+  const fields = disposalOf(disposal, id);
   const [, number, from, to] = fields.map(Number);
   const puts = results.flatMap((result) => (result.kind === "op" ? [result] : []));
   const [block] = results;

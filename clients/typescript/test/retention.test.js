@@ -128,6 +128,22 @@ test("the disposal of an expired value is proven", served, async () => {
   await assert.rejects(ledger.get("expired"), { name: "ErasedError", proven: true, seq: report.disposed[0].seq });
 });
 
+test("a disposal does not excuse a value that it has moved", served, async () => {
+  const moving = await serve(await newStore());
+  await moving.command("policy", "set", "--moves");
+  await moving.command("retention", "set", "secret", "--encrypt");
+  const ledger = moving.client();
+  await ledger.put("ann", randomBytes(20_000), secret("ann"));
+  await ledger.put("bob", "survivor", secret("bob"));
+  await moving.command("shred", "--data-subject", "ann", "--reason", "request");
+  const [{ seq }] = JSON.parse(await moving.command("dispose", "-o", "json")).disposed;
+  assert.equal(text((await ledger.get("bob")).value), "survivor");
+  const claim = { code: "failed_precondition", reason: "erased", erased: { seq, time: "2026-01-01T00:00:00Z" } };
+  const refused = moving.client({ fetch: (url, init) => (url.includes("/values/") ? Response.json(claim, { status: 410 }) : fetch(url, init)) });
+  await assert.rejects(all(refused.value(await ledger.lookup("ann"))), { name: "ErasedError", proven: true });
+  await assert.rejects(all(refused.value(await ledger.lookup("bob"))), VerificationError);
+});
+
 test("a removed vault is a refusal, and no failed verification", served, async () => {
   const ended = await serve(await newStore());
   const ledger = ended.client();

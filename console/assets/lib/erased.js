@@ -8,7 +8,8 @@ import { h, recordLink, textOf, time, word } from './show.js';
 /**
  * @typedef {object} Vault What this module needs of the class in vault.js.
  * @property {(key: string) => Promise<{ seq: number, live: boolean } | null>} fact
- * @property {(seq: number) => Promise<{ record: { time: string, kind: string } }>} record
+ * @property {(seq: number) => Promise<{ record: { time: string, kind: string, count?: number, number?: number } }>} record
+ * @property {(fact: { key: Uint8Array, seq: number, value: string }) => Promise<Uint8Array>} factValue
  * @property {(record: object) => Promise<import('./facts.js').Op[]>} ops
  */
 
@@ -42,9 +43,29 @@ export const lostText = ({ seq, time: when, lost }) => [
   h('strong', {}, lost === 'shred' ? 'Erased by a lost record.' : 'Lost.'), ' Record ', recordLink(seq), ' wrote off the data key of this value on ', time(when), '.'];
 
 /**
+ * Reports whether a record has moved a version out of every block that could have held it.
+ * @param {Vault} vault
+ * @param {{ seq: number, enc?: string, value?: string }} version
+ * @param {number} seq
+ * @param {{ key?: Uint8Array, value?: string }[]} disposals the record's facts
+ */
+async function isMoved(vault, version, seq, disposals) {
+  const { kind, count, number } = (await vault.record(seq - 1)).record;
+  const followsCopy = kind === 'block' && count === 1 && typeof number !== 'number';
+  if (!followsCopy || !version.value) return false;
+  const digits = version.value.slice('sha256:'.length).slice(0, 8);
+  for (const { key = new Uint8Array(), value = '' } of disposals) {
+    const { from, to, moved = '' } = JSON.parse(textOf(await vault.factValue({ key, seq, value })) ?? '{}');
+    const inRange = from <= version.seq && (!version.enc || version.seq <= to); // only clear text can repeat an earlier value
+    if (inRange && !moved.includes(digits)) return false;
+  }
+  return true;
+}
+
+/**
  * Checks the server's claim that a record has erased a version.
  * @param {Vault} vault
- * @param {{ seq: number, enc?: string }} version
+ * @param {{ seq: number, enc?: string, value?: string }} version
  * @param {{ seq: number | string, unrecorded?: boolean }} said
  * @returns {Promise<Erasure>}
  */
@@ -55,7 +76,8 @@ export async function provenErasure(vault, version, said) {
   const shred = (await shredOf(vault, version)) ?? (await writeOffOf(vault, version));
   if (shred) return shred;
   const ops = record?.kind === 'tx' ? await vault.ops(record) : [];
-  if (record && ops.some((op) => op.op === 'put' && op.space === '00' && textOf(op.key)?.startsWith(`${factPrefix}dispose/`))) return { seq, time: record.time, disposed: true };
+  const disposals = ops.filter((op) => op.op === 'put' && op.space === '00' && textOf(op.key)?.startsWith(`${factPrefix}dispose/`));
+  if (record && disposals.length > 0 && !(await isMoved(vault, version, seq, disposals))) return { seq, time: record.time, disposed: true };
   throw new ProofError('proof', `The server says that record ${seq} erased the value of record ${version.seq}, but the log shows no such erasure.`);
 }
 

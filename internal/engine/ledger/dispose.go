@@ -152,6 +152,9 @@ func (l *Ledger) erased(d *block.Disposed) error {
 	case err != nil:
 		return err
 	case f.Seq != 0:
+		if err := l.lostCopy(w, d); err != nil {
+			return err
+		}
 		at, err := retain.TimeOf(w.Facts(), f.Seq)
 		if err != nil {
 			return err

@@ -34,6 +34,7 @@ type Replayer struct {
 
 	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
 
+	copies    []record.Block // the small copies that the last records have admitted
 	unapplied *record.Record // the first record that only a newer release can apply; see Blame
 }
 
@@ -170,6 +171,7 @@ func (r *Replayer) at(seq uint64) journal.Pos {
 // record applies one that was parsed.
 func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err error) {
 	l := r.Ledger
+	defer r.noteCopy(rec.Body)
 	if seq >= r.based && r.Edit == nil {
 		r.Edit = r.base.Edit()
 	}

@@ -247,9 +247,12 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 		return nil, fmt.Errorf("%w: record %d needs the feature %s, which its policy does not list", base.ErrDamaged, seq, retain.FeatureFor(ops))
 	}
 	log := l.FactsBefore(seq)
+	if p.Moves() && retain.Destroys(ops) { // the writer judged it before its copies, and a follower cannot read those yet
+		log = l.FactsBefore(seq - uint64(len(r.copies)))
+	}
 	next, err := ReadRetention(log, known)
 	if err == nil {
-		next, err = next.Judge(log, &retain.Tx{
+		judged := &retain.Tx{
 			Actor: tx.Actor, Class: l.ClassName(tx.Class), DefaultClass: l.Genesis.Class, Ops: ops, Wide: tx.Wide != nil, Time: at,
 			Value: func(op int) ([]byte, error) {
 				if follows {
@@ -259,7 +262,10 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 				}
 				return l.Artifact(ops[op].Value)
 			},
-		})
+		}
+		if next, err = next.Judge(log, judged); err == nil && p.Moves() {
+			err = r.judgeMoves(seq, judged)
+		}
 	}
 	switch {
 	case errors.As(err, new(*retain.Breach)):

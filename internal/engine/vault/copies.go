@@ -19,22 +19,29 @@ import (
 // errNeedsCopy makes the caller of a transaction add the copies that it lacks, and queue it again.
 var errNeedsCopy = fmt.Errorf("%w: a disposal has just pruned the same bytes; nothing was written, so try again", base.ErrBusy)
 
+// wantedCopy is a small value, and its last copy if that is disposed of.
+type wantedCopy struct {
+	block.Artifact
+	replaced record.ID
+}
+
 // uncopied returns the small values of a request whose block is disposed of at the end of a log, and that have no copy.
-func (v *Vault) uncopied(log retain.Log, r *Request) (values []block.Artifact, err error) {
-	blocks, class := v.ledger.Blocks, v.ledger.ClassName(r.class)
+func (v *Vault) uncopied(log retain.Log, r *Request) (values []wantedCopy, err error) {
+	class := v.ledger.ClassName(r.class)
 	seen := map[record.ID]bool{}
 	for _, c := range r.Contents[len(r.Ops):] {
-		seen[c.id] = true
+		seen[c.id] = seen[c.id] || c.upload.Class == class
 	}
 	for i := range r.Ops {
 		c := &r.Contents[i]
 		if c.bytes == nil || seen[c.id] || r.Contents.repeats(i) {
 			continue
 		}
+		var replaced record.ID
 		gone, err := v.smallIsGone(log, class, c.id, r.lookedFor(i))
 		if err == nil && gone {
 			seen[c.id] = true
-			gone, err = negated(blocks.HasSmallCopy(class, c.id))
+			replaced, gone, err = v.copyIsGone(log, class, c.id)
 		}
 		switch op := &r.Ops[i]; {
 		case err != nil:
@@ -43,13 +50,21 @@ func (v *Vault) uncopied(log retain.Log, r *Request) (values []block.Artifact, e
 		case retain.IsInput(op) || op.Space == record.SpaceSQL && retain.KindOf(op) == retain.Structure: // a replica reads it too early
 			return nil, fmt.Errorf("%w: the value of %q equals one that was pruned; change its text, such as its reason", base.ErrDenied, op.Key)
 		default:
-			values = append(values, block.Artifact{ID: c.id, Bytes: c.bytes})
+			values = append(values, wantedCopy{block.Artifact{ID: c.id, Bytes: c.bytes}, replaced})
 		}
 	}
 	return values, nil
 }
 
-func negated(is bool, err error) (bool, error) { return !is, err }
+// copyIsGone returns the last copy of a small value, and reports whether there is none or a record has disposed of it.
+func (v *Vault) copyIsGone(log retain.Log, class string, id record.ID) (last record.ID, gone bool, err error) {
+	last, err = v.ledger.Blocks.LastSmallCopy(class, id)
+	if err != nil || last == (record.ID{}) {
+		return last, true, err
+	}
+	f, err := log.Fact(retain.DisposeKey(last))
+	return last, f.Seq != 0, err
+}
 
 // smallIsGone reports whether a record has disposed of the numbered block with an artifact.
 func (v *Vault) smallIsGone(log retain.Log, class string, id record.ID, forgotten uint64) (bool, error) {
@@ -73,15 +88,23 @@ func (v *Vault) addCopies(ctx context.Context, r *Request) error {
 	if !w.Policy().Prunes() {
 		return nil
 	}
+	r.Contents = slices.Clip(r.Contents)
+	if err := v.copySurvivors(ctx, r); err != nil {
+		return err
+	}
 	values, err := v.uncopied(w.Facts(), r)
 	for i := 0; err == nil && i < len(values); i++ {
-		var up block.Uploaded
-		if up, err = v.ledger.Blocks.UploadSmallCopy(v.ledger.ClassName(r.class), values[i]); err == nil {
-			r.Contents = append(slices.Clip(r.Contents), Content{id: up.Whole, size: up.Size, upload: &up, vault: v, use: &block.Use{}})
-		}
-		err = errors.Join(base.MarkFull(err), ctx.Err())
+		err = v.addCopy(ctx, r, v.ledger.ClassName(r.class), values[i])
 	}
 	return err
+}
+
+func (v *Vault) addCopy(ctx context.Context, r *Request, class string, c wantedCopy) error {
+	up, err := v.ledger.Blocks.UploadSmallCopy(class, c.Artifact, c.replaced)
+	if err == nil {
+		r.Contents = append(r.Contents, Content{id: up.Whole, size: up.Size, upload: &up, vault: v, use: &block.Use{}})
+	}
+	return errors.Join(base.MarkFull(err), ctx.Err())
 }
 
 // discardCopies gives up the copies of a request. A transaction that is durable, or on its way, keeps them.
@@ -108,6 +131,9 @@ func (c *committer) refusePruned(r *Request) error {
 					"nothing was written, so send the value again", base.ErrBusy, f.Seq)}
 			}
 		}
+	}
+	if err := c.vault.refuseUncopiedMoves(r); err != nil {
+		return err
 	}
 	values, err := c.vault.uncopied(log, r)
 	if err == nil && len(values) > 0 {

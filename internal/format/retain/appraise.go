@@ -29,6 +29,8 @@ type Appraiser struct {
 	pruner
 	now     time.Time
 	assumed map[encryption.KeyID]bool
+
+	scannedTags map[string]Use // the versions of tags, by their keys; nil unless the log was scanned for them
 }
 
 // Appraiser returns one for a time from [Reader.Now]. The data keys in assumed count as shredded.
@@ -60,8 +62,8 @@ func (a *Appraiser) Standing(u Use) (Standing, error) {
 // Fate is [Appraiser.Standing], and also finds out whether the value is pruned. That can take a look at later versions.
 func (a *Appraiser) Fate(u Use) (Standing, error) {
 	s, err := a.Standing(u)
-	if err == nil && prunable(u.Op) {
-		s.Pruned, err = a.Due(u.Op.Key, u.Seq, s.Class)
+	if err == nil && a.mayPrune(u.Op) {
+		s.Pruned, err = a.pruned(u, s.Class)
 	}
 	return s, err
 }
@@ -103,7 +105,13 @@ type artifact struct {
 
 func (d *disposing) judgeNamed(i int) (err error) {
 	t, named := &d.targets[i], map[record.ID]bool{}
-	for u, err := range t.Values(d.log, d.defaultClass) {
+	whole := *t
+	whole.Moved = ""
+	for u, err := range whole.Values(d.log, d.defaultClass) {
+		if err == nil && t.Moves(u.Op.Value) {
+			named[u.Op.Value] = true
+			continue
+		}
 		var s Standing
 		if err == nil {
 			s, err = d.judge(i, u)
@@ -150,7 +158,11 @@ func (d *disposing) judgeRepeated() error {
 }
 
 func (d *disposing) judgePostponed() error {
-	if err := d.scanFor(d.postponed); err != nil {
+	tagged, err := d.scanTagged(d.postponed, d.defaultClass)
+	if err != nil {
+		return err
+	}
+	if err := d.scanFor(append(tagged, d.postponed...)); err != nil {
 		return err
 	}
 	for k, u := range d.postponed {
@@ -169,13 +181,13 @@ func (d *disposing) judge(i int, u Use) (Standing, error) {
 	switch {
 	case err != nil || s.Free() || d.refusals[i] != nil:
 		return s, err
-	case len(s.Rules) > 0 || !prunable(u.Op):
+	case len(s.Rules) > 0 || !d.mayPrune(u.Op):
 	case d.versions == nil:
 		u.Op = new(*u.Op) // the other ops of a wide transaction need not stay in memory
 		d.postponed, d.of = append(d.postponed, u), append(d.of, i)
 		return s, nil
 	default:
-		s.Pruned, err = d.Due(u.Op.Key, u.Seq, s.Class)
+		s.Pruned, err = d.pruned(u, s.Class)
 	}
 	d.refuse(i, u, s)
 	return s, err
@@ -191,10 +203,12 @@ func (d *disposing) refuse(i int, u Use, s Standing) {
 	}
 }
 
-// namesAll refuses a disposal that leaves out an artifact of its block.
+// namesAll refuses a disposal that leaves out an artifact of its block. named includes the moved values.
 func (a *Appraiser) namesAll(t *Target, named map[record.ID]bool) (*Breach, error) {
 	incomplete := breach("the disposal of block %v does not name all of its values, or names another table of contents", t.Block.ID)
-	if len(named) == 0 || t.Block.Number == nil && t.Block.Count < 2 || t.Block.Number != nil && uint64(len(named)) < t.Block.Count {
+	lacksChunk := t.List != record.ID{} && t.Block.Count < 2
+	tooFew := t.Block.Number != nil && uint64(len(named)) < t.Block.Count
+	if len(named) == 0 || lacksChunk || tooFew {
 		return incomplete, nil
 	}
 	blocks, has := a.log.(Tables)
@@ -206,7 +220,7 @@ func (a *Appraiser) namesAll(t *Target, named map[record.ID]bool) (*Breach, erro
 		return nil, err
 	}
 	if t.Block.Number == nil && len(artifacts) > 0 {
-		artifacts = artifacts[len(artifacts)-1:] // the list, which names the others
+		artifacts = artifacts[len(artifacts)-1:] // the list, which names the others, or the value of a copy
 	}
 	if table != t.Table || slices.ContainsFunc(artifacts, func(id record.ID) bool { return !named[id] }) {
 		return incomplete, nil

@@ -253,5 +253,8 @@ func (j *factJudge) target(c change, block record.ID) (Target, error) {
 	if err != nil {
 		return Target{}, c.malformed(err)
 	}
+	if d.version() > 1 && !moves(j.log) {
+		return Target{}, c.malformed("it needs the feature " + MoveFeature)
+	}
 	return TargetOf(j.log, block, d)
 }

@@ -78,3 +78,69 @@ func (d Disposal) version() int {
 	}
 	return 1
 }
+
+// Moving is a [Log] that knows whether its policy lists [MoveFeature]. Any other is judged as if it did, which only allows more.
+type Moving interface{ Moves() bool }
+
+func moves(log Log) bool {
+	m, knows := log.(Moving)
+	return !knows || m.Moves()
+}
+
+// Moves implements [Moving].
+func (w *watchedLog) Moves() bool { return moves(w.VaultLog) }
+
+// Survivor is an artifact that a disposal moves within its class.
+type Survivor struct {
+	Class string
+	ID    record.ID
+}
+
+// Survivors returns the artifacts that a transaction moves, in the order of their copies. value returns that of an op.
+// It leaves a malformed disposal for [Classes.Judge] to refuse.
+func Survivors(log VaultLog, ops []record.Op, value func(op int) ([]byte, error)) (all []Survivor, err error) {
+	for i := range ops {
+		if !IsFact(&ops[i]) || !ops[i].HasValue() {
+			continue
+		}
+		block, disposes := ParseDisposeKey(string(ops[i].Key))
+		if !disposes {
+			continue
+		}
+		text, err := value(i)
+		if err != nil {
+			return nil, err
+		}
+		if d, malformed := ParseDisposal(text); malformed == nil && d.Moved != "" {
+			if all, err = d.appendSurvivors(all, log, block); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return all, nil
+}
+
+func (d Disposal) appendSurvivors(all []Survivor, log VaultLog, block record.ID) ([]Survivor, error) {
+	t, err := TargetOf(log, block, d)
+	if err != nil {
+		return nil, err
+	}
+	artifacts, _, err := log.Table(t.Block)
+	for _, id := range artifacts {
+		if d.Moves(id) {
+			all = append(all, Survivor{t.Block.Class, id})
+		}
+	}
+	return all, err
+}
+
+// JudgeCopies is the part of the rule that needs the blocks of a transaction's own group. It returns a [*Breach] unless
+// each survivor is among the copies that are admitted with the transaction.
+func JudgeCopies(survivors []Survivor, copies map[Survivor]bool) error {
+	for _, s := range survivors {
+		if !copies[s] {
+			return breach("a disposal moves the value %v of class %s, but no copy of it is admitted", s.ID, s.Class)
+		}
+	}
+	return nil
+}

@@ -124,6 +124,9 @@ func (s *keepSurvey) changes(since uint64) (keys map[string]bool, whole bool, er
 		if err = errors.Join(err, s.ctx.Err()); err != nil {
 			return nil, false, err
 		}
+		if moved, err := s.moves(ops); moved || err != nil {
+			return nil, moved, err
+		}
 		for i := range ops {
 			if !retain.IsFact(&ops[i]) || keepsNothing(string(ops[i].Key)) {
 				continue
@@ -136,6 +139,14 @@ func (s *keepSurvey) changes(since uint64) (keys map[string]bool, whole bool, er
 		}
 	}
 	return keys, false, nil
+}
+
+// moves reports whether a transaction moves values into copies, which then need the locks and holds of those values.
+func (s *keepSurvey) moves(ops []record.Op) (bool, error) {
+	survivors, err := retain.Survivors(s.log.(retain.VaultLog), ops, func(op int) ([]byte, error) {
+		return s.view.Ledger().Artifact(ops[op].Value)
+	})
+	return len(survivors) > 0, err
 }
 
 // keepsNothing reports whether a fact leaves all periods and holds as they are.
@@ -222,8 +233,12 @@ func (s *keepSurvey) addValue(u retain.Use) error {
 		if err != nil {
 			return s.view.Ledger().Damaged(err)
 		}
-		blocks := s.view.Ledger().Blocks
-		if id, _, sealed := blocks.SealedOf(u.Class, number); !sealed || !blocks.HasStub(id) { // otherwise a copy has it
+		id, _, _ := s.view.Ledger().Blocks.SealedOf(u.Class, number)
+		disposal, err := s.view.DisposalOf(id)
+		if err != nil {
+			return err
+		}
+		if disposal.Seq == 0 { // otherwise a copy has it
 			group = numberedGroup(u.Class, number)
 		}
 	}

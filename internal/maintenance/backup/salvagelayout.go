@@ -47,6 +47,10 @@ type contents struct {
 	blocks   []*wantedBlock
 	disposed map[record.ID]uint64 // by which record
 	stay     staying
+
+	moves  []move
+	copies []*record.Block           // the small copies since the last transaction
+	moved  map[record.ID]block.Entry // the value of each copy that a move made; nil until they are known
 }
 
 func (c *contents) class(name string) *wantedClass {
@@ -68,6 +72,7 @@ func (c *contents) transaction(g *record.Genesis, seq uint64, tx *record.Tx, ops
 		c.mention(seq, m)
 	}
 	c.stay.add(ops)
+	c.noteMove(ops)
 	class := c.class(cmp.Or(tx.Class, g.Class))
 	for _, op := range ops {
 		if id, is := retain.ParseDisposeKey(string(op.Key)); is && retain.IsFact(&op) {
@@ -80,7 +85,7 @@ func (c *contents) transaction(g *record.Genesis, seq uint64, tx *record.Tx, ops
 	for _, op := range ops { // the copies of small values are admitted last
 		if op.HasValue() && op.Chunks == nil && len(class.admitted) > 0 && c.needsCopy(class, op.Value) {
 			c.admit(class, op.Value, nil, func(rec *record.Block) block.Layout {
-				return block.SmallCopyLayout(g.Vault, rec.Class, op.Value, int64(op.Size))
+				return block.SmallCopyLayout(g.Vault, rec.Class, op.Value, int64(op.Size), class.lists[op.Value])
 			})
 		}
 	}
@@ -108,10 +113,10 @@ func (c *contents) admit(class *wantedClass, last record.ID, op *record.Op, layo
 	}
 }
 
-// needsCopy reports whether a small value's block is disposed of, and the class has no copy of it yet.
+// needsCopy reports whether a small value's block is disposed of, and the class has no copy of it that is not.
 func (c *contents) needsCopy(class *wantedClass, id record.ID) bool {
-	if _, copied := class.lists[id]; copied {
-		return false
+	if last, copied := class.lists[id]; copied {
+		return c.disposed[last] != 0
 	}
 	at := uint64(slices.IndexFunc(class.list, func(e block.Entry) bool { return e.ID == id }))
 	for number := uint64(0); class.sealed[number] != nil; number++ {
@@ -126,7 +131,19 @@ func (c *contents) needsCopy(class *wantedClass, id record.ID) bool {
 
 // contents reads the intact log. Without values, it finds only the blocks of the class log, and needs no op lines.
 func (s *salvager) contents(values bool) (*contents, error) {
-	c := &contents{classes: map[string]*wantedClass{}, disposed: map[record.ID]uint64{}, stay: staying{}}
+	c, err := s.readContents(values, nil)
+	if err != nil || len(c.moves) == 0 {
+		return c, err
+	}
+	moved, err := s.movedValues(c)
+	if err != nil {
+		return nil, err
+	}
+	return s.readContents(values, moved)
+}
+
+func (s *salvager) readContents(values bool, moved map[record.ID]block.Entry) (*contents, error) {
+	c := &contents{moved: moved, classes: map[string]*wantedClass{}, disposed: map[record.ID]uint64{}, stay: staying{}}
 	err := s.walk(s.intactSize(), func(_ []byte, rec *record.Record) error {
 		for m := range logscan.Mentions(rec.Body) {
 			c.mention(rec.Seq, m)
@@ -136,7 +153,7 @@ func (s *salvager) contents(values bool) (*contents, error) {
 			if class := c.class(b.Class); b.Number != nil {
 				class.sealed[*b.Number] = b
 			} else {
-				class.admitted = append(class.admitted, b)
+				c.chunkBlock(s.genesis, class, b)
 			}
 		case *record.Tx:
 			if values {

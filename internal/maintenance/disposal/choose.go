@@ -25,7 +25,7 @@ func (s *survey) sort() ([]*surveyed, error) {
 			s.keep(b, retention.KeptShared, "another version with the same bytes or the same data key is still in use or under retention")
 		case b.shared:
 			s.keep(b, retention.KeptShared, "it also holds values that are still in use or under retention")
-		case s.couldHoldFact(b):
+		case slices.ContainsFunc(b.pruned, func(id record.ID) bool { return s.couldBeFact(b, id) }):
 			s.keep(b, retention.KeptShared, "one of its values has bytes that the vault's own records may need")
 		default:
 			if err := s.complete(b); err != nil {
@@ -41,6 +41,9 @@ func (s *survey) sort() ([]*surveyed, error) {
 func (s *survey) complete(b *surveyed) error {
 	if b.Record == 0 {
 		b.Block = record.Block{Class: b.report.Class, Number: b.report.Number, Count: b.report.Values}
+		if b.foreseen {
+			b.Block.Count-- // the log lacks the note
+		}
 		return nil
 	}
 	st, err := s.view.Ledger().Blocks.StubOf(b.Block)
@@ -69,24 +72,26 @@ func (s *survey) allowed(blocks []*surveyed, keep func(*surveyed, retention.Kept
 	return free, err
 }
 
-// couldHoldFact reports whether a block has a value that a later fact may repeat; see [retain.CouldBeFact]. It cannot tell
-// of a block that is evicted or damaged, except for the note of this disposal.
-func (s *survey) couldHoldFact(b *surveyed) bool {
+// couldBeFact reports whether a later fact may repeat a value of a block; see [retain.CouldBeFact]. It cannot tell of a
+// block that is evicted or damaged, except for the note of this disposal.
+func (s *survey) couldBeFact(b *surveyed, id record.ID) bool {
 	l := s.view.Ledger()
-	return b.report.Number != nil && b.report.Class == l.Genesis.Class && slices.ContainsFunc(b.pruned, func(id record.ID) bool {
-		ref, found, _ := l.Blocks.Lookup(b.report.Class, id)
-		if id == s.note || !found || ref.Size() == 0 {
-			return id == s.note || found
-		}
-		if start, _ := l.Blocks.ReadPart(ref, 0, len(retain.FactStart)); string(start) != retain.FactStart {
-			return false
-		}
-		value, err := l.Blocks.Read(ref, id)
-		return err == nil && retain.CouldBeFact(value)
-	})
+	if b.List != (record.ID{}) || b.report.Class != l.Genesis.Class {
+		return false
+	}
+	ref, found, _ := l.Blocks.Lookup(b.report.Class, id)
+	if id == s.note || !found || ref.Size() == 0 {
+		return id == s.note || found
+	}
+	ref = l.Blocks.Present(ref, id)
+	if start, _ := l.Blocks.ReadPart(ref, 0, len(retain.FactStart)); string(start) != retain.FactStart {
+		return false
+	}
+	value, err := l.Blocks.Read(ref, id)
+	return err == nil && retain.CouldBeFact(value)
 }
 
 func (s *survey) keep(b *surveyed, because retention.KeptBecause, text string) {
-	b.report.Because, b.report.Text = because, text
-	s.kept = append(s.kept, b.report)
+	b.report.Because, b.report.Text, b.report.Moved = because, text, 0
+	s.kept = append(s.kept, b)
 }

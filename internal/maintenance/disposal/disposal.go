@@ -9,8 +9,8 @@
 //
 // # Invariants
 //
-//   - Only whole sealed blocks go. No block is ever rewritten.
-//   - A block stays while it holds the newest version of a key outside the users' key space, such as a live SQL row.
+//   - Only whole sealed blocks go. No block is ever rewritten, but its survivors may be moved into copies.
+//   - The newest version of a key outside the users' key space stays, such as a live SQL row, unless it is pruned.
 package disposal
 
 import (
@@ -23,7 +23,6 @@ import (
 
 	"graven/internal/engine/vault"
 	"graven/internal/storage/block"
-	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -61,7 +60,7 @@ type run struct {
 	vault   *vault.Vault
 	request retention.DisposeRequest
 	assumed []encryption.KeyID // the data keys that a dry run would have shredded
-	clear   bool               // some of the disposed values are not encrypted
+	gone    []*surveyed        // the blocks that it disposed of
 	report  *retention.DisposeReport
 }
 
@@ -74,7 +73,7 @@ func (d *run) dispose(ctx context.Context) error {
 		err = d.execute(ctx, p)
 	}
 	p.describe(d.report)
-	d.clear = slices.ContainsFunc(p.free, func(b *surveyed) bool { return b.clear })
+	d.gone = p.free
 	return err
 }
 
@@ -84,19 +83,17 @@ func (d *run) finish(pending map[string]error) {
 		p := retention.PendingFile{File: file, Protected: errors.Is(pending[file], fs.ErrPermission)}
 		advice := "fix that and run this again"
 		if p.Protected {
-			advice = `stop the store's server, run "chattr -i" on the file as root if it is immutable, and run "graven dispose --store DIR" as the store's owner; ` +
-				`for a replicated tenant or a cluster node, run "graven --store DIR serve --cluster TICKET" instead until it has applied a write, ` +
-				`on one machine at a time (see "Limits" in "graven manual tenants")`
+			advice = `if the file is immutable and the store is not served as a tenant, run "chattr -i" on it as root; then run this again`
 		}
 		p.Text = fmt.Sprintf("it could not be removed: %v; %s", pending[file], advice)
 		d.report.Pending = append(d.report.Pending, p)
 	}
-	for _, b := range d.report.Disposed {
-		if id, _ := record.ParseID(b.Block); pending[block.SealedFile(id)] == nil {
-			d.report.Freed += b.Bytes
+	for _, b := range d.gone {
+		if pending[block.SealedFile(b.Block.ID)] == nil {
+			d.report.Freed += b.report.Bytes - b.survivors.bytes
 		}
 	}
-	if d.clear {
+	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.clear }) {
 		d.report.Shred.Warnings = append(d.report.Shred.Warnings, d.vault.Remains()...)
 	}
 }

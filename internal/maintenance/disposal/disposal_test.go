@@ -246,8 +246,8 @@ func TestProtectedBlocksArePending(t *testing.T) {
 	if len(r.Pending) != 6 || !r.Pending[0].Protected || r.Freed != 0 || len(f.findings()) > 0 {
 		t.Fatalf("expected 6 protected files and no damage, got %+v and %v", r, f.findings())
 	}
-	if text := r.Pending[0].Text; !strings.Contains(text, "graven dispose --store") || !strings.Contains(text, "serve --cluster") {
-		t.Errorf("the advice must cover a single machine and a replica, and is %q", text)
+	if text := r.Pending[0].Text; !strings.Contains(text, "chattr -i") {
+		t.Errorf("the advice must say how to release the file, and is %q", text)
 	}
 	f.Must(f.mismatch())
 	f.Disk = disk

@@ -99,12 +99,20 @@ func (d *run) disposeAll(ctx context.Context, p *plan) error {
 		commit: func(blocks []*surveyed) error { return d.commit(ctx, blocks) },
 		review: func(blocks []*surveyed) ([]*surveyed, error) { return d.stillFree(p, blocks) },
 	}
-	for batch := range slices.Chunk(p.free, maxBlocks) {
+	var whole, moving []*surveyed
+	for _, b := range p.free {
+		if b.report.Moved > 0 {
+			moving = append(moving, b)
+		} else {
+			whole = append(whole, b)
+		}
+	}
+	for batch := range slices.Chunk(whole, maxBlocks) {
 		if err := s.run(batch); err != nil {
 			return err
 		}
 	}
-	return nil
+	return d.moveAll(p, s, moving)
 }
 
 // stillFree judges planned blocks on the newest view.
@@ -166,7 +174,7 @@ func changed(err error) bool {
 }
 
 // isolateFacts ends the open block of the default class. The facts of a disposal keep their block for good, and small values
-// in the same block could never be pruned. If it fails, they only stay.
+// in the same block could be pruned only by moving them. If it fails, they only stay.
 func (d *run) isolateFacts(ctx context.Context) {
 	_ = d.vault.SealBlocks(ctx, []string{d.vault.Ledger().Genesis.Class})
 }

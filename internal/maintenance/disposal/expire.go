@@ -61,9 +61,16 @@ func (s *survey) addObjects(ctx context.Context) error {
 	if !s.view.Policy().Prunes() || s.view.Policy().Closed() {
 		return nil
 	}
-	for object, err := range s.view.In(record.SpaceObject).List(ledger.Query{}) {
+	bucket, err := s.isBucket()
+	if err != nil || !bucket {
+		return err
+	}
+	for object, err := range s.view.List(ledger.Query{Deleted: true}) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
+		}
+		if bytes.HasPrefix(object.Key, []byte(retain.LanePrefix)) {
+			continue
 		}
 		h, err := s.expired(slices.Clone(object.Key))
 		if err != nil {
@@ -74,6 +81,18 @@ func (s *survey) addObjects(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isBucket reports whether the vault shows a use of S3, which lists all keys however they were written. Other vaults are
+// spared the key that hides each version.
+func (s *survey) isBucket() (bool, error) {
+	for _, space := range []byte{record.SpaceObject, record.SpaceHidden, record.SpaceTags} {
+		for _, err := range s.view.In(space).List(ledger.Query{}) {
+			return true, err
+		}
+	}
+	rules, err := s.view.Facts().Fact(retain.LifecycleKey)
+	return rules.Live, err
 }
 
 // shownAs returns the due version that a value belongs to, if S3 still shows it.

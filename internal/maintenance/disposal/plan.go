@@ -29,6 +29,9 @@ func (d *run) plan(ctx context.Context) (*plan, error) {
 	if p.free, err = s.sort(); err != nil {
 		return nil, err
 	}
+	if err := d.planMoves(ctx, p); err != nil {
+		return nil, err
+	}
 	for _, b := range p.free {
 		for _, v := range b.shown { // whatever its class
 			v.selected = true
@@ -48,7 +51,10 @@ func (d *run) plan(ctx context.Context) (*plan, error) {
 
 // describe adds the plan to a report.
 func (p *plan) describe(r *retention.DisposeReport) {
-	r.Now, r.Kept = p.now, p.kept
+	r.Now = p.now
+	for _, b := range p.kept {
+		r.Kept = append(r.Kept, b.report)
+	}
 	for _, h := range slices.Concat(p.hidings, p.markers) {
 		r.Expired += uint64(len(h.versions))
 	}
@@ -67,7 +73,8 @@ func (s *survey) foreseeShred() error {
 	known, err := l.Blocks.Mentioned(l.Genesis.Class, s.note)
 	tail, _, _ := l.Blocks.Tail(l.Genesis.Class)
 	if b := s.byPlace[place{class: l.Genesis.Class, number: tail}]; b != nil && !known {
-		b.shared = true
+		b.shared, b.foreseen = true, true
+		b.survivors.add(s.note)
 		b.report.Values++
 		b.report.Bytes += s.noteSize
 	}
@@ -86,6 +93,9 @@ func deletableTables(w *ledger.View) (map[int64]bool, error) {
 
 // beforeSeal lets the rule judge open blocks too. They have no id and no table yet.
 type beforeSeal struct{ retain.VaultLog }
+
+// Moves implements [retain.Moving].
+func (l beforeSeal) Moves() bool { return l.VaultLog.(retain.Moving).Moves() }
 
 // Table implements [retain.Tables].
 func (l beforeSeal) Table(b record.Block) ([]record.ID, record.ID, error) {

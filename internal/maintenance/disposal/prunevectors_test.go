@@ -42,11 +42,12 @@ func TestPruneVectors(t *testing.T) {
 	}
 	_, err1 := chunked()
 	large, err2 := chunked()
-	small, err3 := s.UploadSmallCopy("main", block.Artifact{ID: record.IDOf(value), Bytes: value})
-	if err := errors.Join(err1, err2, err3); err != nil {
+	small, err3 := s.UploadSmallCopy("main", block.Artifact{ID: record.IDOf(value), Bytes: value}, record.ID{})
+	again, err4 := s.UploadSmallCopy("main", block.Artifact{ID: record.IDOf(value), Bytes: value}, small.Block.ID)
+	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		t.Fatal(err)
 	}
-	for name, up := range map[string]block.Uploaded{"large.blk": large, "small.blk": small} {
+	for name, up := range map[string]block.Uploaded{"large.blk": large, "small.blk": small, "small-again.blk": again} {
 		f, err := s.OpenFile(up.Block)
 		if err != nil {
 			t.Fatal(err)

@@ -27,7 +27,7 @@ type survey struct {
 	class     string      // that the request selects, or empty
 	blocks    []*surveyed // in the order of the log
 	byPlace   map[place]*surveyed
-	kept      []retention.BlockReport
+	kept      []*surveyed
 	noteSize  uint64
 	objects   []*hiding // in the order of their keys
 	tally     *places.Tally
@@ -35,11 +35,12 @@ type survey struct {
 	deletable map[int64]bool            // see deletableTables; nil unless a dry run assumes a shred
 }
 
-// place names a numbered block, or the block of a chunked value by its list.
+// place names a numbered block, the block of a chunked value by its list, or the copy of a small value.
 type place struct {
 	class  string
 	number uint64
 	list   record.ID
+	value  record.ID
 }
 
 // surveyed is one block. Its Record is 0 while it is open.
@@ -58,15 +59,15 @@ type surveyed struct {
 	pruned   []record.ID     // its values that are free only by pruning, and small enough to be facts
 	places   places.Counts   // of the values that go with it, and are not shredded
 	shown    []*shownVersion // that must be hidden before it goes
-}
 
-func (b *surveyed) free() bool {
-	return !b.gone && b.selected && b.report.Due > 0 && !b.shared && !b.open && !b.held
+	survivors survivors
+	moving    bool // the plan disposes of it despite them
+	foreseen  bool // a dry run counts the note of its shred among the values
 }
 
 // begin returns a survey without blocks.
 func (d *run) begin() (*survey, error) {
-	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}, kept: []retention.BlockReport{}}
+	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}}
 	note, _ := retain.Note{Reason: d.request.Reason}.Encode() // the commit reports a bad reason
 	s.note, s.noteSize, s.tally = record.IDOf(note), uint64(len(note)), places.NewTally(s.view)
 	facts, err := s.view.Retention()
@@ -129,7 +130,8 @@ func (s *survey) at(p place) *surveyed {
 	b := s.byPlace[p]
 	if b == nil {
 		b = &surveyed{report: retention.BlockReport{Class: p.class}}
-		if b.List = p.list; p.list == (record.ID{}) {
+		b.List, b.Value = p.list, p.value
+		if p.list == (record.ID{}) && !b.OfCopy() {
 			b.report.Number = &p.number
 		}
 		s.byPlace[p], s.blocks = b, append(s.blocks, b)
@@ -152,7 +154,7 @@ func (s *survey) addRecords(ctx context.Context, w *ledger.View, after uint64, c
 			return err
 		}
 		sealed, is := rec.Body.(*record.Block)
-		if !is || sealed.Class == record.ClassLog || block.IsSmallCopy(*sealed) || classes != nil && !classes[sealed.Class] {
+		if !is || sealed.Class == record.ClassLog || classes != nil && !classes[sealed.Class] {
 			continue
 		}
 		disposal, err := w.DisposalOf(sealed.ID)
@@ -163,14 +165,21 @@ func (s *survey) addRecords(ctx context.Context, w *ledger.View, after uint64, c
 		switch {
 		case sealed.Number != nil:
 			p.number = *sealed.Number
-		case disposal.Seq != 0:
+		case disposal.Seq != 0, block.IsSmallCopy(*sealed) && !w.Policy().Moves():
 			continue
 		default:
 			st, err := l.Blocks.StubOf(*sealed)
-			if err != nil {
-				return l.Damaged(err)
+			err = l.Damaged(err)
+			switch {
+			case errors.Is(err, base.ErrDamaged) && block.IsSmallCopy(*sealed): // the damage is on record
+				continue
+			case err != nil:
+				return err
+			case st.OfSmallCopy():
+				p.value = st.Entries[len(st.Entries)-1].ID
+			default:
+				p.list = st.Entries[len(st.Entries)-1].ID
 			}
-			p.list = st.Entries[len(st.Entries)-1].ID
 		}
 		b := s.at(p)
 		b.Record, b.Block, b.gone, b.report.Block = seq, *sealed, disposal.Seq != 0, sealed.ID.String()
@@ -178,22 +187,27 @@ func (s *survey) addRecords(ctx context.Context, w *ledger.View, after uint64, c
 	return nil
 }
 
+// blockOf returns the block that holds a value now, or nil, and the value's offset in a numbered block.
+func (s *survey) blockOf(u retain.Use) (b *surveyed, offset int64, err error) {
+	if u.Op.Chunks != nil {
+		return s.byPlace[place{class: u.Class, list: *u.Op.Chunks}], 0, nil
+	}
+	l := s.view.Ledger()
+	number, offset, err := l.Blocks.BlockOf(u.Class, u.Op.Value)
+	if err != nil {
+		return nil, 0, l.Damaged(err)
+	}
+	if b = s.at(place{class: u.Class, number: number}); !b.gone {
+		return b, offset, nil
+	}
+	return s.byPlace[place{class: u.Class, value: u.Op.Value}], 0, nil
+}
+
 // addValue adds one mention of a value to its block.
 func (s *survey) addValue(u retain.Use) error {
-	l := s.view.Ledger()
-	var b *surveyed
-	var offset int64
-	if u.Op.Chunks != nil {
-		b = s.byPlace[place{class: u.Class, list: *u.Op.Chunks}]
-	} else {
-		number, at, err := l.Blocks.BlockOf(u.Class, u.Op.Value)
-		if err != nil {
-			return l.Damaged(err)
-		}
-		b, offset = s.at(place{class: u.Class, number: number}), at
-	}
-	if b == nil || b.gone {
-		return nil
+	b, offset, err := s.blockOf(u)
+	if b == nil {
+		return err
 	}
 	standing, err := s.appraiser.Fate(u)
 	if err != nil {
@@ -208,14 +222,16 @@ func (s *survey) addValue(u retain.Use) error {
 		if u.Op.Size <= retain.MaxFact && offset >= b.next {
 			b.pruned = append(b.pruned, u.Op.Value)
 		}
-		if v := s.shownAs(u); v != nil {
-			b.shown = append(b.shown, v)
-		}
 	}
-	if standing.Free() && !standing.Shredded {
-		if err := s.tally.AddTo(&b.places, u); err != nil {
-			return err
-		}
+	if err := s.count(b, u, &standing); err != nil {
+		return err
+	}
+	stays, err := s.stays(u, &standing)
+	if err != nil {
+		return err
+	}
+	if stays {
+		b.survivors.add(u.Op.Value)
 	}
 	due := standing.Shredded || standing.Expired || standing.Pruned
 	b.selected = b.selected || due && (s.class == "" || s.class == u.Class || s.class == standing.Class)
@@ -230,22 +246,48 @@ func (s *survey) addValue(u retain.Use) error {
 		if due {
 			b.report.Due++
 		}
+		if stays {
+			b.survivors.weigh(u.Op.Size)
+		}
 	}
 	b.report.Rules = retain.AppendBinding(b.report.Rules, standing.Rules, s.now)
-	b.shared, b.clear = b.shared || !due, b.clear || u.Op.Enc == ""
+	inUse := stays && standing.Free()
+	b.shared = b.shared || !due || inUse
 	b.held = b.held || due && len(standing.Rules) > 0
 	b.open = b.open || standing.Expired && !standing.Closed && u.Op.Enc == ""
 	b.shared = b.shared || !standing.Free() && !b.held && !b.open // its data key also has values that must be kept
-	if b.shared || retain.IsUsers(u.Op) {
+	return nil
+}
+
+// count notes what the disposal of a block would do to one of its values.
+func (s *survey) count(b *surveyed, u retain.Use, standing *retain.Standing) error {
+	b.clear = b.clear || u.Op.Enc == ""
+	if standing.Shredded || !standing.Free() {
 		return nil
 	}
+	if standing.Pruned {
+		version, err := s.appraiser.VersionOf(u)
+		if err != nil {
+			return err
+		}
+		if v := s.shownAs(version); v != nil {
+			b.shown = append(b.shown, v)
+		}
+	}
+	return s.tally.AddTo(&b.places, u)
+}
+
+// stays reports whether a value must survive its block.
+func (s *survey) stays(u retain.Use, standing *retain.Standing) (bool, error) {
+	if !standing.Free() || standing.Pruned || retain.IsUsers(u.Op) {
+		return !standing.Free(), nil
+	}
 	if table, _ := retain.TableOf(u.Op); s.deletable[table] && s.assumed[standing.DataKey] {
-		return nil
+		return false, nil
 	}
 	e, err := s.view.In(u.Op.Space).Get(u.Op.Key)
 	if errors.Is(err, base.ErrNotFound) {
-		return nil
+		return false, nil
 	}
-	b.shared = e.Live && e.Seq == u.Seq
-	return err
+	return e.Live && e.Seq == u.Seq, err
 }

@@ -46,7 +46,7 @@ func TestVectors(t *testing.T) {
 		t.Errorf("a stub of version 2: %v", err)
 	}
 	if _, err := retain.ParseDisposal(vector(t, "disposal/version-2.json")); err == nil {
-		t.Error("a disposal of version 2 is accepted")
+		t.Error("a disposal of version 2 without its fields is accepted")
 	}
 }
 

@@ -190,7 +190,7 @@ func (e *Evictor) list() error {
 	e.listed = published
 	e.local = slices.DeleteFunc(append(e.local, newer...), func(c *candidate) bool {
 		gone := c.gone || e.ledger.Blocks.HasStub(c.ID)
-		if gone && c.Number != nil {
+		if c.gone && c.Number != nil { // the values of a disposed block may have copies
 			delete(e.keep, place{c.Class, *c.Number})
 		}
 		return gone
@@ -213,6 +213,9 @@ func (e *Evictor) evict(ctx context.Context, c *candidate, o Options, r *Report)
 		return nil
 	}
 	archived, err := o.Locate(ctx, c.ID)
+	if o.AllowUnlocked && archived.Location != "" && errors.Is(err, base.ErrDenied) {
+		err = nil // only its lock is unknown
+	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		r.Unarchived++
@@ -258,8 +261,21 @@ func (e *Evictor) keeps(ctx context.Context, c *candidate) (func(offset int64) b
 	if err != nil {
 		return nil, err
 	}
-	all := e.whole[st.Entries[len(st.Entries)-1].ID]
-	return func(int64) bool { return all }, nil
+	last := st.Entries[len(st.Entries)-1].ID
+	all := e.whole[last]
+	if block.IsSmallCopy(c.Block) {
+		all, err = e.copyStays(c.Class, last)
+	}
+	return func(int64) bool { return all }, err
+}
+
+// copyStays reports whether the copy of a small value must stay. Releases without moves would refuse its stub.
+func (e *Evictor) copyStays(class string, id record.ID) (bool, error) {
+	if e.whole[id] || !e.vault.View().Policy().Moves() {
+		return true, nil
+	}
+	number, offset, err := e.ledger.Blocks.BlockOf(class, id)
+	return e.keep[place{class, number}][offset], e.ledger.Damaged(err)
 }
 
 // scan reads the log up to its end for values that must stay. A later record may name a value of any earlier block.
@@ -301,7 +317,11 @@ func (e *Evictor) note(u retain.Use, gone map[place]bool) error {
 		if kept, _ := blocks.Kept(u.Class, u.Op.Value); !kept { // if in doubt, the second copy stays
 			e.copies[u.Op.Value] = true
 		}
-		return nil
+		copied, err := blocks.LastSmallCopy(u.Class, u.Op.Value)
+		if copied != (record.ID{}) {
+			e.whole[u.Op.Value] = true
+		}
+		return e.ledger.Damaged(err)
 	}
 	if e.keep[p] == nil {
 		e.keep[p] = map[int64]bool{}

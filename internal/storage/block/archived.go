@@ -209,6 +209,7 @@ func (s *removal) fetch(r *remnant, ref Ref, id record.ID) ([]byte, error) {
 // Recheck is [Store.Read] for a writer that has an artifact's bytes again, and is about to rely on the stored ones. It
 // never uses the archive: if only that has the artifact, the writer's bytes become a second copy.
 func (s *Store) Recheck(ref Ref, id record.ID, bytes func() ([]byte, error)) error {
+	ref = s.Present(ref, id)
 	_, err := s.readAt(ref, id)
 	if errors.As(err, new(away)) || s.IsHole(id) && errors.Is(err, ErrDamaged) {
 		b, err := bytes()

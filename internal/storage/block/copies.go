@@ -1,7 +1,8 @@
 package block
 
 // Equal bytes are stored once in a class, so a value that is written again after its block was disposed of would refer
-// to nothing. It gets a copy in a new chunk block (docs/format.md §52.3). A read finds that by the artifact's id.
+// to nothing. It gets a copy in a new chunk block (docs/format.md §52.3). So does a value that a disposal moves. A read
+// finds the copy by the artifact's id.
 
 import (
 	"cmp"
@@ -13,7 +14,7 @@ import (
 	"graven/record"
 )
 
-// notice is the first artifact of a large value's copy. It names the disposed block that the copy replaces. So the copy
+// notice is the first artifact of a copy that replaces a disposed chunk block, and names that block. So the copy
 // has an id of its own, and the index leads from each block of a value to the next.
 func notice(replaced record.ID) []byte {
 	return fmt.Appendf(nil, "graven-again 1 %s\n", replaced.Hex())
@@ -22,13 +23,21 @@ func notice(replaced record.ID) []byte {
 // noticeSize is the length of every notice in bytes.
 const noticeSize = 80
 
-// IsSmallCopy reports whether a block is the copy of a value without chunks. Other chunk blocks have at least a chunk
-// and a list.
+// IsSmallCopy reports whether a block is the first copy of a value without chunks. A later one also has a notice.
 func IsSmallCopy(rec record.Block) bool { return rec.Number == nil && rec.Count == 1 }
 
-// SmallCopyLayout returns the layout of the copy of a value without chunks.
-func SmallCopyLayout(vault record.VaultID, class string, id record.ID, size int64) Layout {
+// OfSmallCopy reports whether the stub is that of any copy of a value without chunks, which is then its last entry.
+func (st *Stub) OfSmallCopy() bool {
+	noticed := st.Block.Number == nil && len(st.Entries) == 2 && st.Entries[0].Size == noticeSize
+	return noticed || IsSmallCopy(st.Block)
+}
+
+// SmallCopyLayout returns the layout of the copy of a value without chunks. replaced is zero, or the disposed copy before it.
+func SmallCopyLayout(vault record.VaultID, class string, id record.ID, size int64, replaced record.ID) Layout {
 	l := Layout{Header: Header{Vault: vault, Class: class, Chunks: true}}
+	if replaced != (record.ID{}) {
+		l.Add(record.IDOf(notice(replaced)), noticeSize)
+	}
 	l.Add(id, size)
 	return l
 }
@@ -36,14 +45,20 @@ func SmallCopyLayout(vault record.VaultID, class string, id record.ID, size int6
 // Size returns the length of the sealed block in bytes.
 func (l *Layout) Size() uint64 { return uint64(l.End()) + uint64(len(l.Tail())) }
 
-// UploadSmallCopy writes a chunk block with one artifact, which then waits like any upload.
-func (s *uploads) UploadSmallCopy(class string, a Artifact) (Uploaded, error) {
+// UploadSmallCopy writes the block of a [SmallCopyLayout], which then waits like any upload.
+func (s *uploads) UploadSmallCopy(class string, a Artifact, replaced record.ID) (Uploaded, error) {
 	u, err := s.NewUpload(class, 1)
 	if err != nil {
 		return Uploaded{}, err
 	}
 	done := Uploaded{Whole: a.ID, Size: uint64(len(a.Bytes)), Class: class}
-	if err = u.frameOf(a.Bytes); err == nil {
+	if replaced != (record.ID{}) {
+		err = u.frameOf(notice(replaced))
+	}
+	if err == nil {
+		err = u.frameOf(a.Bytes)
+	}
+	if err == nil {
 		done.Block, done.Known, err = u.seal()
 	}
 	return done, errors.Join(err, u.Abort())
@@ -101,11 +116,15 @@ func (s *Store) ChunkBlocksOf(class string, list record.ID) (ids []record.ID, er
 	return ids, err
 }
 
-// HasSmallCopy reports whether a class has the copy of a value without chunks.
-func (s *Store) HasSmallCopy(class string, id record.ID) (bool, error) {
+// LastSmallCopy returns the block of the newest copy that a class has of a value without chunks, or zero. It may be disposed of.
+func (s *Store) LastSmallCopy(class string, id record.ID) (last record.ID, err error) {
 	blocks, size, err := s.chunkBlocksWith(class, id)
-	l := SmallCopyLayout(s.vault, class, id, size)
-	return slices.ContainsFunc(blocks, func(b *chunkBlock) bool { return b.size == l.Size() }), err
+	for _, b := range blocks {
+		if l := SmallCopyLayout(s.vault, class, id, size, last); b.size == l.Size() {
+			last = b.id
+		}
+	}
+	return last, err
 }
 
 // Stored returns a chunked value of a class as an upload that is known. It reports false unless the block is on this disk.
@@ -119,10 +138,10 @@ func (s *Store) Stored(class string, list, whole record.ID, size uint64) (up Upl
 		return up, false, nil
 	}
 	rec, err := s.describe(id)
-	if err != nil || IsSmallCopy(rec) {
+	if err != nil {
 		return up, false, err
 	}
 	st, err := s.StubFromBlock(rec)
-	ok = err == nil && st.Entries[len(st.Entries)-1].ID == list
+	ok = err == nil && !st.OfSmallCopy() && st.Entries[len(st.Entries)-1].ID == list
 	return Uploaded{Whole: whole, Size: size, List: list, Class: class, Block: rec, Known: true}, ok, err
 }

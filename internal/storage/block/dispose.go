@@ -17,9 +17,10 @@ import (
 
 // Disposed is the error of a read from a block that has a stub. Only the ledger can tell whether a record allows that.
 type Disposed struct {
-	Block record.ID // zero for a placeholder in an open block, see [Store.Placeholder]
-	Seq   uint64    // the record that the stub names
-	Size  int64     // of the artifact
+	Block    record.ID // zero for a placeholder in an open block, see [Store.Placeholder]
+	Seq      uint64    // the record that the stub names
+	Size     int64     // of the artifact
+	Artifact record.ID // zero unless one artifact was read
 }
 
 func (d *Disposed) Error() string {
@@ -187,6 +188,7 @@ type removal struct {
 		Admitted(id record.ID) bool
 		SealedOf(class string, number uint64) (id record.ID, count uint64, ok bool)
 		copiesOf(id record.ID) ([]Ref, error)
+		Present(ref Ref, id record.ID) Ref
 		sharedChunk(id record.ID, known []Ref) (bool, error)
 		readAt(ref Ref, id record.ID) ([]byte, error)
 	}
@@ -198,6 +200,7 @@ type removal struct {
 
 	evicting   atomic.Bool // a block was evicted since Open
 	summarized stubSummaries
+	late       lateCopies
 }
 
 // Dispose is told that a published record disposes of a block, and which table that record names. It gives the block its
@@ -317,6 +320,9 @@ func (s *removal) readElsewhere(id record.ID, gone error) ([]byte, error) {
 		case err == nil:
 			return b, nil
 		case IsDisposed(err):
+			if b := s.readArriving(err, ref); b != nil {
+				return b, nil
+			}
 			gone = laterDisposal(gone, err)
 			continue
 		}

@@ -1,6 +1,7 @@
 package block
 
 import (
+	"cmp"
 	"maps"
 
 	"graven/record"
@@ -38,7 +39,8 @@ func (s *Store) CheckDoomed(c Doomed, id record.ID) (gone error) {
 	var others []Ref
 	for _, ref := range refs {
 		if b, is := c[s.files.nameOf(s.source(ref.file))]; is && !s.holdsMore(b.Block) {
-			gone = &Disposed{Block: b.ID, Seq: b.seq, Size: ref.Size()}
+			var next error = &Disposed{Block: b.ID, Seq: b.seq, Size: ref.Size(), Artifact: id}
+			gone = laterDisposal(cmp.Or(gone, next), next)
 		} else {
 			others = append(others, ref)
 		}
@@ -47,9 +49,11 @@ func (s *Store) CheckDoomed(c Doomed, id record.ID) (gone error) {
 		return nil
 	}
 	for _, ref := range others {
-		if _, err := s.readAt(ref, id); !IsDisposed(err) {
+		_, err := s.readAt(ref, id)
+		if !IsDisposed(err) {
 			return nil
 		}
+		gone = laterDisposal(gone, err)
 	}
 	return gone
 }

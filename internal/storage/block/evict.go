@@ -107,12 +107,15 @@ func (s *removal) spansToKeep(rec record.Block, keep func(offset int64) bool) (s
 		if i == 0 {
 			offset = 0
 		}
-		if keep(offset) || rec.Number == nil && i == len(st.Entries)-1 {
+		if keep(offset) || endsWithList(rec) && i == len(st.Entries)-1 {
 			kept = append(kept, e)
 		}
 	}
 	return (&Layout{s.headerOf(rec), st.Entries}).remnant(rec, "", kept).spans, nil
 }
+
+// endsWithList reports whether a block's last artifact may be the list of a chunked value.
+func endsWithList(rec record.Block) bool { return rec.Number == nil && !IsSmallCopy(rec) }
 
 // Kept reports whether an artifact of a class can be read without the archive, and without a second copy.
 func (s *Store) Kept(class string, id record.ID) (bool, error) {
@@ -120,6 +123,7 @@ func (s *Store) Kept(class string, id record.ID) (bool, error) {
 	if err != nil || !ok {
 		return false, err
 	}
+	ref = s.Present(ref, id)
 	h, err := s.files.open(s.source(ref.file))
 	if err != nil {
 		return false, err
@@ -139,6 +143,9 @@ func (s *removal) EvictSecondCopies(keep func(record.ID) bool) (freed int64, err
 		refs, err := s.store.copiesOf(id)
 		if err != nil {
 			return freed, err
+		}
+		for i := range refs {
+			refs[i] = s.store.Present(refs[i], id)
 		}
 		needed := len(refs) == 0 || slices.ContainsFunc(refs, func(ref Ref) bool {
 			_, local := s.store.readAt(ref, id)

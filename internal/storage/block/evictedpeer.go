@@ -102,7 +102,7 @@ func VerifyPeerStub(f fsx.File, vault record.VaultID, rec record.Block, archive 
 		return err
 	}
 	for i, e := range entries {
-		list := rec.Number == nil && i == len(entries)-1
+		list := endsWithList(rec) && i == len(entries)-1
 		if (list || r.keeps(e.Offset, int(e.Size))) && ReadEntry(r, e) == nil {
 			return &Damage{File: name, Offset: e.Offset, What: "artifact", ID: e.ID, Wanted: "its bytes", Got: "others"}
 		}

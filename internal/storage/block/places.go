@@ -3,8 +3,8 @@ package block
 // A segment of the index keeps only the first chunk block of a class in which an artifact occurs. That is enough until a
 // disposal removes that block while a later one has the same bytes. This file finds the later ones:
 //
-//   - a large value's copy, by its notice
-//   - a small value's copy, by its size
+//   - a copy that replaces a chunk block, by its notice
+//   - a small value's first copy, by its size
 //   - a chunk that several values share, by its position before the list of the value that is read
 
 import (
@@ -19,6 +19,12 @@ import (
 func (s *Store) copiesOf(id record.ID) ([]Ref, error) {
 	refs, err := s.indexedCopies(id)
 	numbered := slices.ContainsFunc(refs, func(ref Ref) bool { return s.chunkBlockAt(ref) == nil })
+	hasFirstCopy := func(c *class, size uint64) bool {
+		return slices.ContainsFunc(refs, func(ref Ref) bool {
+			b := s.chunkBlockAt(ref)
+			return b != nil && b.class == c && b.size == size
+		})
+	}
 	for i := 0; err == nil && i < len(refs); i++ {
 		b := s.chunkBlockAt(refs[i])
 		if b == nil {
@@ -26,7 +32,7 @@ func (s *Store) copiesOf(id record.ID) ([]Ref, error) {
 		}
 		var more []Ref
 		more, err = s.inNextCopy(b, refs[i])
-		if l := SmallCopyLayout(s.vault, b.class.name, id, refs[i].Size()); err == nil && numbered && b.size != l.Size() {
+		if l := SmallCopyLayout(s.vault, b.class.name, id, refs[i].Size(), record.ID{}); err == nil && numbered && !hasFirstCopy(b.class, l.Size()) {
 			small, _ := s.searchTables(id, func(c *chunkBlock) bool { return c.class == b.class && c.size == l.Size() }) // a damaged block is no copy
 			more = append(more, small...)
 		}

@@ -153,8 +153,8 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 	damage := func(got string) error {
 		return &Damage{File: s.files.path(s.files.nameOf(src)), Offset: ref.off, What: "artifact", ID: id, Wanted: id.String(), Got: got}
 	}
-	if err := disposed(h.File, ref.Size()); err != nil {
-		return err
+	if st, is := h.File.(*stubFile); is {
+		return &Disposed{Block: st.id, Seq: st.seq, Size: ref.Size(), Artifact: id}
 	}
 	if r, evicted := h.File.(*remnant); evicted {
 		return r.readKept(ref, id, b)

@@ -1,4 +1,4 @@
-"""Checks a server's claim that a value was erased (docs/format.md, sections 26.4 and 28)."""
+"""Checks a server's claim that a value was erased (docs/format.md, sections 26.4, 28 and 52.4)."""
 
 from __future__ import annotations
 
@@ -21,14 +21,24 @@ from .verify.records import SYSTEM_SPACE
 _MAX_PROOFS = 4
 _DISPOSAL = c.members(
     {
-        "v": c.between(1, 1),
+        "v": c.between(1, 2),
         "record": c.integer,
         "from": c.integer,
         "to": c.integer,
         "list?": c.value_id,
+        "value?": c.value_id,
         "table": c.value_id,
+        "moved?": c.matching("[0-9a-f]{8}(?: [0-9a-f]{8})*"),
     }
 )
+
+
+def _takes(disposal: c.Fields, value: str) -> bool:
+    """Report whether a disposal is well-formed, does not move a value, and is not that of another value's copy."""
+    optional = [name for name in ("list", "value", "moved") if name in disposal]
+    forms = (["value"], ["moved"]) if disposal["v"] == 2 else ([], ["list"])
+    moved = value.removeprefix("sha256:")[:8] in disposal.get("moved", "")
+    return optional in forms and not moved and disposal.get("value", value) == value
 
 
 def _fact_of(claim: ErasureClaim) -> str:
@@ -70,7 +80,7 @@ def _is_disposed_of(session: Session, claim: ErasureClaim, seq: int, op: Op) -> 
             continue
         # Ciphertext is unique. A later record may repeat a value in clear text, and then refers to the earlier block.
         exact = not op.enc or seq <= disposal["to"] and fact.seq == claim.seq
-        same_kind = disposal.get("list") == op.fields.get("chunks")
+        same_kind = disposal.get("list") == op.fields.get("chunks") and _takes(disposal, op.id)
         if not covered and exact and same_kind and disposal["from"] <= seq <= fact.seq:
             at = seq
             if seq > disposal["to"]:
@@ -92,6 +102,7 @@ def _shows_disposal(session: Session, disposal: c.Fields, results: list[Result],
     return (
         (block.kind, block.seq, puts[0].record.seq) == ("block", disposal["record"], seq)
         and disposal["from"] <= first <= min(disposal["to"], seq)
+        and _takes(disposal, op.id)
         and (not op.enc or first == seq)
         and all((put.op.id, put.op.fields.get("chunks"), session.class_of(put.record)) == expected for put in puts)
     )

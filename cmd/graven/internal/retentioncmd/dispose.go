@@ -11,6 +11,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/record"
 	"graven/record/retention"
 )
 
@@ -24,9 +25,11 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"Every proof still verifies. Replicas, mirrors and backups remove the block when they get the record.\n\n" +
 			"A period of a class also ends for current values, and the report counts those that go. To free only\n" +
 			"old versions, give the class no period, and use graven retention set CLASS --prune-after PERIOD.\n\n" +
-			"Only whole blocks go. A block stays while one of its values is under retention or a legal hold, or is\n" +
+			"A block stays while one of its values is under retention or a legal hold, or is\n" +
 			"still in use. Unencrypted values that have expired go only after their class is closed. The report\n" +
 			"says which blocks stay, and why; the exit code is 0 all the same.\n\n" +
+			"A vault that prunes also frees a block of which a fifth or more may go: it first moves the other values\n" +
+			"into files of their own. In any other vault, graven policy set --moves allows that.\n\n" +
 			"The command reads the whole log, but a server continues to take writes meanwhile. If\n" +
 			"the vault has a time-stamp authority, it takes a stamp first, except with --dry-run.",
 		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
@@ -111,6 +114,8 @@ func printBlocks(w io.Writer, label string, list []retention.BlockReport) {
 		name := "the block of a large value"
 		if b.Number != nil {
 			name = fmt.Sprintf("block %d", *b.Number)
+		} else if b.Bytes <= record.DefaultGenesis().ValueLimit {
+			name = "the block of a single value"
 		}
 		text := fmt.Sprintf("%s of class %s, %s, %s", name, b.Class, cli.CountOf(b.Values, "value"), cli.FormatBytes(int64(b.Bytes)))
 		if b.Seq != 0 {
@@ -121,6 +126,9 @@ func printBlocks(w io.Writer, label string, list []retention.BlockReport) {
 		}
 		if field(w, label, "%s", text); b.Text != "" {
 			field(w, "", "  %s", b.Text)
+		}
+		if b.Moved > 0 {
+			field(w, "", "  except for %s, moved to other files", cli.CountOf(b.Moved, "value"))
 		}
 	}
 	if len(list) > most {

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/retain"
 	"graven/proof"
 	"graven/record"
 )
@@ -46,13 +47,13 @@ type policyChange struct {
 	once, again                       []string
 	propose                           string
 	appendOnly, retention, timestamps bool
-	protection, pruning               bool
+	protection, pruning, moves        bool
 }
 
 func policySetCommand(a *cli.App) *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--protection] [--pruning] [--timestamps] [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--protection] [--pruning] [--moves] [--timestamps] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -82,7 +83,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.pruning && !c.timestamps {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.pruning && !c.moves && !c.timestamps {
 				return cli.Usage("no change was given; usage: %s", cli.Synopsis(cmd))
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -103,6 +104,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
 	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
 	f.BoolVar(&c.pruning, "pruning", false, "as --protection, and also allow the pruning of old versions")
+	f.BoolVar(&c.moves, "moves", false, "as --pruning, and also let a disposal move the values that keep a block, and S3 expire objects")
 	f.BoolVar(&c.protection, "protection", false, "as --retention, and also allow bindings, approvals, write-offs, and holds on tables and dates")
 	f.BoolVar(&c.timestamps, "timestamps", false, "allow time stamps and anchors; this cannot be removed")
 	f.StringVar(&c.propose, "propose", "", "write the change to this file instead of applying it")
@@ -210,7 +212,9 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		if c.appendOnly {
 			a.Talk("note: the rule for append-only tables cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
 		}
-		if c.protection || c.pruning {
+		if c.moves {
+			a.Talk("note: the rule for moves cannot be removed, and releases before 0.4.0 open a vault that has it read-only")
+		} else if c.protection || c.pruning {
 			a.Talk("note: the rule for protection cannot be removed, and Graven 0.1.0 and 0.2.0 open a vault that has it read-only")
 		}
 		if c.retention {
@@ -313,10 +317,13 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureAppendOnly)
 	}
 	for _, feature := range []string{graven.FeatureRetention, graven.FeatureLocks, graven.FeatureProtection, graven.FeatureWriteOff, graven.FeaturePrune} {
-		asked := c.pruning || c.protection && feature != graven.FeaturePrune || c.retention && (feature == graven.FeatureRetention || feature == graven.FeatureLocks)
+		asked := c.moves || c.pruning || c.protection && feature != graven.FeaturePrune || c.retention && (feature == graven.FeatureRetention || feature == graven.FeatureLocks)
 		if i, there := slices.BinarySearch(doc.Features, feature); asked && !there {
 			doc.Features = slices.Insert(doc.Features, i, feature)
 		}
+	}
+	if i, there := slices.BinarySearch(doc.Features, retain.MoveFeature); c.moves && !there {
+		doc.Features = slices.Insert(doc.Features, i, retain.MoveFeature)
 	}
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureTimestamps); c.timestamps && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureTimestamps)
