@@ -198,7 +198,7 @@ func (l *Ledger) ArtifactBy(id record.ID, read func(block.Ref, record.ID) ([]byt
 	if !ok {
 		return nil, fmt.Errorf("%w: artifact %v is %w of vault %q", base.ErrDamaged, id, errNoArtifact, l.Name)
 	}
-	b, err := read(ref, id)
+	b, err := l.orMoved(read(ref, id))
 	if err != nil {
 		return nil, l.DamagedIn(readOf(id), err)
 	}
