@@ -46,20 +46,21 @@ func (r *round) erasedValue(ctx context.Context, seq uint64, tx *record.Tx, op *
 	}
 	value := retain.Use{Seq: seq, Op: op, Class: cmp.Or(tx.Class, log.class)}
 	key := classArtifact{value.Class, value.Artifact()}
-	if covered := w.past.disposed.items[key]; !covered {
+	if by := w.past.disposed.items[key]; by <= seq { // bytes that are written again need a disposal of their own
+		by = 0
 		if seq < claim.Seq && (r.o.Depth == Probe || w.facts != nil && w.Since <= claim.Seq) {
-			covered, err = log.disposed(&value, claim.Seq)
+			by, err = log.disposed(&value, claim.Seq)
 		}
 		switch {
 		case isDamagedFacts(err):
 			return r.giveUpFacts(err)
 		case err != nil:
 			return fmt.Errorf("checking the disposal of record %d: %w", claim.Seq, err)
-		case !covered:
+		case by == 0:
 			return found(Lost, "the value of record %d, key %q: %v, but no disposal in the log covers this value", seq, op.Key, claim)
 		}
 		const entrySize = 128 // an estimate
-		w.past.disposed.put(key, true, entrySize)
+		w.past.disposed.put(key, by, entrySize)
 	}
 	if r.o.Depth == Probe {
 		r.Withheld++
@@ -101,22 +102,22 @@ func (l wholeLog) Facts(prefix string) iter.Seq2[retain.Fact, error] {
 	}
 }
 
-// disposed reports whether a disposal of the value's class covers it. The search begins with the record that the server
-// has named, and usually ends there. But the server may name the disposal of equal bytes in another class.
-func (l wholeLog) disposed(value *retain.Use, named uint64) (bool, error) {
+// disposed returns the record of a later disposal that covers a value in its class, or 0. The search begins with the
+// record that the server has named. A server before 0.4.0 may name the disposal of equal bytes in another class.
+func (l wholeLog) disposed(value *retain.Use, named uint64) (uint64, error) {
 	// A repeated value is in the block of its first record, and finding that means reading records. So that comes last.
 	for _, repeated := range []bool{false, true} {
 		for f, err := range l.disposals(named) {
 			covers := false
-			if err == nil {
+			if err == nil && f.Seq > value.Seq {
 				covers, err = l.covers(f, value, repeated)
 			}
 			if covers || err != nil {
-				return covers, err
+				return f.Seq, err
 			}
 		}
 	}
-	return false, nil
+	return 0, nil
 }
 
 // disposals yields the facts that dispose of blocks, those of one record first.
@@ -139,7 +140,7 @@ func (l wholeLog) covers(f retain.Fact, value *retain.Use, repeated bool) (bool,
 		return false, err
 	}
 	d, err := retain.ParseDisposal(text)
-	if err != nil || value.Seq < d.From || (value.Seq > d.To) != repeated {
+	if err != nil || value.Seq < d.From || (value.Seq > d.To) != repeated || d.Spares(value.Op.Value) {
 		return false, err
 	}
 	t, err := retain.RecordedTarget(l, f)

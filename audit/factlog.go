@@ -25,8 +25,8 @@ type lookBack struct {
 	bundles recent[uint64, [][]byte]
 	ops     recent[uint64, []record.Op]
 	values  recent[record.ID, []byte]
-	// disposed has the values that a disposal was found to cover.
-	disposed recent[classArtifact, bool]
+	// disposed has the record of the disposal that was found to cover a value.
+	disposed recent[classArtifact, uint64]
 }
 
 // recent is a cache that starts again when it is full.

@@ -2,7 +2,6 @@ package export
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -107,8 +106,7 @@ func (m *markers) Marker(id encryption.KeyID) (retain.DataKey, error) {
 // erasures finds the records that erased values.
 type erasures struct {
 	log       *logReader
-	disposals []*disposal // read when the first is needed
-	last      *disposal   // the one that named the previous value
+	disposals map[uint64][]*disposal // by their records; read when the first is needed
 }
 
 type disposal struct {
@@ -135,11 +133,11 @@ func (e *erasures) prove(s *support, use retain.Use, erased *retention.ErasedErr
 	if err := e.log.covers(erased); err != nil {
 		return 0, err
 	}
+	if erased.Seq <= use.Seq {
+		return 0, fmt.Errorf("%w: the value is missing, and record %d accounts only for earlier ones", graven.ErrDamaged, erased.Seq)
+	}
 	if erased.DataKey != "" {
 		return erased.Seq, s.addFact(erased.Seq, retain.GoneKey(erased.Lost, erased.DataKey))
-	}
-	if err := retain.Excuse(erased, use.Seq, graven.ErrDamaged); errors.Is(err, graven.ErrDamaged) {
-		return 0, err
 	}
 	d, err := e.find(s, use, erased.Seq)
 	if err != nil {
@@ -155,39 +153,38 @@ func (e *erasures) prove(s *support, use retain.Use, erased *retention.ErasedErr
 	return d.seq, s.addFact(d.seq, d.key)
 }
 
-// find returns the disposal that names a value. If it names only another put of the same bytes in the class, which the
-// block held once for both, find adds that put to s.
-func (e *erasures) find(s *support, use retain.Use, hint uint64) (*disposal, error) {
-	if e.last != nil && e.last.Names(use) {
-		return e.last, nil
-	}
+// find returns the disposal in record by that names a value. If it names only another put of the same bytes in the
+// class, which the block held once for both, find adds that put to s. These are the two cases that a verifier accepts.
+func (e *erasures) find(s *support, use retain.Use, by uint64) (*disposal, error) {
 	if err := e.readDisposals(); err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(e.disposals, func(d *disposal) bool { return d.Names(use) }); i >= 0 {
-		e.last = e.disposals[i]
-		return e.last, nil
-	}
-	for _, hinted := range []bool{true, false} {
-		for _, d := range e.disposals {
-			if d.Block.Class != use.Class || (d.seq == hint) != hinted {
-				continue
-			}
-			if err := e.readNamed(d); err != nil {
-				return nil, err
-			}
-			if twin, found := d.named[use.Op.Value]; found {
-				return d, s.add(twin[0], twin[1])
-			}
+	for _, d := range e.disposals[by] {
+		if d.Names(use) {
+			return d, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: the value is gone, but no disposal names it", graven.ErrDamaged)
+	for _, d := range e.disposals[by] {
+		twin := use
+		twin.Seq = d.From
+		if !d.Names(twin) { // the block is of another class or kind
+			continue
+		}
+		if err := e.readNamed(d); err != nil {
+			return nil, err
+		}
+		if at, found := d.named[use.Op.Value]; found {
+			return d, s.add(at[0], at[1])
+		}
+	}
+	return nil, fmt.Errorf("%w: the value is gone, but no disposal of record %d names it", graven.ErrDamaged, by)
 }
 
 func (e *erasures) readDisposals() error {
 	if e.disposals != nil {
 		return nil
 	}
+	e.disposals = map[uint64][]*disposal{}
 	facts := e.log.view.In(record.SpaceSystem)
 	for fact, err := range facts.List(graven.Query{Prefix: []byte(retain.DisposePrefix)}) {
 		if err != nil {
@@ -205,7 +202,7 @@ func (e *erasures) readDisposals() error {
 			return err
 		}
 		if block, is := r.Parsed.Body.(*record.Block); is {
-			d.Block, e.disposals = *block, append(e.disposals, d)
+			d.Block, e.disposals[d.seq] = *block, append(e.disposals[d.seq], d)
 		}
 	}
 	return nil

@@ -107,7 +107,7 @@ func (t *trail) choose(r *layout.Record) (choices []choice, remarks layout.Remar
 			continue
 		}
 		var text []byte
-		value, err := t.view.ValueOf(op)
+		value, err := t.view.ValueAt(r.Seq, op)
 		if err == nil {
 			text, err = value.Bytes()
 		}
@@ -229,7 +229,7 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, rem
 		}
 	}
 	if op.HasValue() && s.Omitted == "" {
-		value, err := t.view.ValueOf(&op.Op)
+		value, err := t.view.ValueAt(r.Seq, &op.Op)
 		if erased, is := errors.AsType[*retention.ErasedError](err); is {
 			e.Erased, err = t.erasures.prove(t.part.support, r.Use(op, t.log.defaultClass), erased)
 			if erased.Lost != "" {
@@ -266,7 +266,7 @@ func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, rem
 func (t *trail) search(e *layout.Entry) error {
 	var text []byte
 	if e.File != "" {
-		value, err := t.view.ValueOf(e.Op)
+		value, err := t.view.ValueAt(e.Record, e.Op)
 		if err == nil {
 			text, err = value.Bytes()
 		}
@@ -296,7 +296,7 @@ func (t *trail) writeValue(e *layout.Entry, value *graven.Value) error {
 		return err
 	}
 	if key := value.Key(); key != nil {
-		stored, err := t.view.StoredValueOf(e.Op)
+		stored, err := t.view.StoredValueAt(e.Record, e.Op)
 		if err != nil {
 			return err
 		}
