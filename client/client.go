@@ -51,6 +51,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/service/retentionwire"
 	"graven/internal/util/proxy"
 	"graven/proof"
 	"graven/proof/saved"
@@ -119,7 +120,8 @@ func New(o Options) (*Client, error) {
 	l.memory = &c.memory
 	c.line = l
 	c.shared = newSharing(l, c.memory.advance)
-	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, patient(l.patience), c.shared.option())
+	noting := connect.WithInterceptors(connect.UnaryInterceptorFunc(retentionwire.CollectNotes))
+	c.api = ledgerpbconnect.NewLedgerServiceClient(l, l.url, maxAnswer, explained, noting, patient(l.patience), c.shared.option())
 	vkey, err := saved.ReadVKey(strings.NewReader(o.VKey), proof.TypeEd25519)
 	if err != nil {
 		vkey = o.VKey // NewVerifier says what is wrong with it
@@ -286,7 +288,7 @@ func (l line) send(r *http.Request) (*http.Response, error) {
 		r.Header.Set("Authorization", "Bearer "+l.token)
 	}
 	r.Header.Set("User-Agent", userAgent)
-	prefer := "graven-bound-class, graven-package-2" // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
+	prefer := "graven-bound-class, graven-package-2, graven-package-3" // a server of 0.2.0 refuses a header or parameter of Graven that it does not know
 	if head := l.known(); head.Size > 0 && l.vault != "" && r.Method != http.MethodGet {
 		prefer += fmt.Sprintf(`, graven-known="%s %d %v"`, url.QueryEscape(l.vault), head.Size, head.Root)
 	}

@@ -46,8 +46,8 @@ func (c *Client) valuesOf(ctx context.Context, seq uint64) (*storedValues, error
 }
 
 // proveDisposal checks that record by is a disposal, and that a disposed block held the value of a stream. That block may
-// have another record: if several classes had the same bytes, a server names the disposal of any one. first is the
-// server's hint at the first record with the value, or 0.
+// have another record: if several classes had the same bytes, a server before 0.4.0 names the disposal of any one.
+// first is the server's hint at the first record with the value, or 0.
 func (c *Client) proveDisposal(ctx context.Context, by, first uint64, s *stream) error {
 	own, err := c.valuesOf(ctx, s.seq)
 	if err != nil {
@@ -61,8 +61,9 @@ func (c *Client) proveDisposal(ctx context.Context, by, first uint64, s *stream)
 		}
 		named = named || it.Seq == by
 		d, err := retain.ParseDisposal(it.Content)
+		takes := err == nil && d.List == own.lists[s.id] && !d.Spares(s.id)
 		// Ciphertext is unique, but a later record may repeat a value in clear text, and then refers to the earlier block.
-		if err == nil && !covered && d.List == own.lists[s.id] && d.From <= s.seq && s.seq <= it.Seq && (s.enc == "" || s.seq <= d.To && it.Seq == by) {
+		if takes && !covered && d.From <= s.seq && s.seq <= it.Seq && (s.enc == "" || s.seq <= d.To && it.Seq == by) {
 			at := s.seq
 			if at > d.To {
 				at, earlier = first, append(earlier, d)

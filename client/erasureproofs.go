@@ -54,6 +54,9 @@ func (c *Client) checkEvidence(ctx context.Context, claim *retention.ErasedError
 	if err != nil || len(claims) < 3 || !bytes.HasPrefix(fact.Key, []byte(retain.DisposePrefix)) || fact.Value != record.IDOf([]byte(e.Disposal)) {
 		return lie(errNotRecorded)
 	}
+	if d.Spares(s.id) {
+		return lie(ErrNotDisposed)
+	}
 	sealed, _ := claims[1].(proof.RecordProven)
 	own, _ := claims[2].(proof.OpProven)
 	first, _ := claims[len(claims)-1].(proof.OpProven)

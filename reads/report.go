@@ -39,8 +39,8 @@ func View(w *graven.View) Log { return here{w} }
 type here struct{ *graven.View }
 
 // Document implements [Log].
-func (w here) Document(_ uint64, op *record.Op) ([]byte, error) {
-	value, err := w.ValueOf(op)
+func (w here) Document(seq uint64, op *record.Op) ([]byte, error) {
+	value, err := w.ValueAt(seq, op)
 	if err != nil {
 		return nil, err
 	}

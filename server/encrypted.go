@@ -73,7 +73,7 @@ func (s *Server) encryptedOps(ctx context.Context, v *graven.Vault, seq uint64) 
 		if op.Enc == "" {
 			continue
 		}
-		value, err := w.ValueOf(op)
+		value, err := w.ValueAt(seq, op)
 		if err != nil {
 			return nil, fmt.Errorf("record %d is durable, but the key of op %d cannot be read: %w", seq, i, err)
 		}

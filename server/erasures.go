@@ -20,8 +20,11 @@ import (
 	"graven/state"
 )
 
-// maxErasureProofs is in bytes. Clients read 64 KiB of an error, and JSON makes proofs longer.
-const maxErasureProofs = 40 << 10
+// These limits are in bytes. Clients read 64 KiB of an error, and JSON makes proofs longer.
+const (
+	maxErasureProofs   = 40 << 10
+	maxErasureEvidence = 52 << 10 // with the disposal, which may list what it has moved
+)
 
 // anonymousKey matches keys of the system space, and their prefixes, that name no user's key, table, matter or actor.
 var anonymousKey = regexp.MustCompile(`^((retention/)?\w*$|retention/write-|retention/(shred|lost|dispose|key|subject)/|timestamp/|grant/token)`)
@@ -59,12 +62,15 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	}
 	p, fields := erasureProver{ctx, v.View(), []byte(d.Prefix)}, map[string]any{}
 	var proofs []string
+	var text string
 	if erased.DataKey == "" {
-		proofs, fields["disposal"] = p.disposal(e)
+		proofs, text = p.disposal(e, erased.Seq)
+		fields["disposal"] = text
 	} else {
 		proofs = []string{p.shred(erased)}
 	}
-	if proofs == nil || slices.Contains(proofs, "") || len(strings.Join(proofs, "")) > maxErasureProofs {
+	size := len(strings.Join(proofs, ""))
+	if proofs == nil || slices.Contains(proofs, "") || size > maxErasureProofs || size+len(text) > maxErasureEvidence {
 		return cause
 	}
 	fields["proofs"] = proofs
@@ -156,8 +162,8 @@ func hasAnonymousPath(file string, key []byte) bool {
 }
 
 // disposal proves the disposal's put, the block's record, the put of e, and the put under the prefix that e repeats,
-// if any. It also returns the disposal's value.
-func (p erasureProver) disposal(e graven.Entry) (proofs []string, text string) {
+// if any. by is the disposal's record. It also returns the disposal's value.
+func (p erasureProver) disposal(e graven.Entry, by uint64) (proofs []string, text string) {
 	own, is := p.body(e.Seq).(*record.Tx)
 	if !is {
 		return nil, ""
@@ -185,13 +191,13 @@ func (p erasureProver) disposal(e graven.Entry) (proofs []string, text string) {
 		if err != nil || p.ctx.Err() != nil {
 			break
 		}
-		if fact.Seq < e.Seq {
+		if fact.Seq != by {
 			continue
 		}
 		value, _, _ := readValue(facts, fact)
 		d, err := retain.ParseDisposal(value)
 		named := slices.IndexFunc(puts, func(put graven.Hit) bool { return d.From <= put.Seq && put.Seq <= d.To })
-		if err != nil || d.List != list || named < 0 {
+		if err != nil || d.List != list || d.Spares(e.Value) || named < 0 {
 			continue
 		}
 		// The grant cannot see the first record, so its client assumes the usual name of the default class.

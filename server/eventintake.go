@@ -269,7 +269,7 @@ func (in *intake) earlier(id string) (seq uint64, found bool, err error) {
 		if events.StreamOf(ops[i].Key) != in.stream.Name || !ops[i].HasValue() {
 			return 0, false, errOtherEvents
 		}
-		value, err := w.ValueOf(&ops[i])
+		value, err := w.ValueAt(seq, &ops[i])
 		if errors.Is(err, graven.ErrErased) { // there is nothing to compare with, and the events must not return
 			return seq, true, nil
 		}

@@ -44,8 +44,10 @@ func (l *ledger) Find(ctx context.Context, r *connect.Request[ledgerpb.FindReque
 		if h.Op.Kind == record.OpPut {
 			out.Key, out.Key64 = splitKey(h.Op.Key)
 			now, err := w.In(h.Op.Space).Get(h.Op.Key)
-			out.Newest = err == nil && now.Value == h.Op.Value
+			out.Newest = err == nil && now.Value == h.Op.Value && !isGone(w, now)
 		}
+		where, err := w.LocateOp(h.Seq, &h.Op)
+		out.Note = noteOf(h.Seq, h.Op.Value, where, err)
 		if err := stream.Send(out); err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -136,6 +135,9 @@ func (l *ledger) Get(ctx context.Context, r *connect.Request[ledgerpb.GetRequest
 	}
 	if !absent {
 		out.Entry = entryOf(e)
+	}
+	if r.Msg.Notes {
+		out.Note = newestNote(w, key)
 	}
 	if !withValue {
 		return connect.NewResponse(out), nil
@@ -359,7 +361,10 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 		if _, err := l.vault(ctx, r.Msg.Vault, read, prefix); err != nil {
 			return nil, err
 		}
-		out.Values, out.Decrypted, err = valuesOf(w, r.Msg.Subject)
+		out.Values, out.Decrypted, err = valuesOf(w, r.Msg.Subject, retains(v))
+	}
+	if err == nil && r.Msg.Notes {
+		out.Notes, err = notesOf(w, r.Msg.Subject)
 	}
 	return connect.NewResponse(out), err
 }
@@ -370,60 +375,6 @@ func hasTables(v *graven.Vault) bool {
 		return true
 	}
 	return false
-}
-
-// valuesOf reads the values of the keys that a subject is about, as many as an answer holds.
-func valuesOf(w *graven.View, subject string) (values [][]byte, decrypted []*ledgerpb.DecryptedValue, err error) {
-	word, rest, _ := strings.Cut(subject, ":")
-	var s record.RangeSubject
-	switch word {
-	case "list":
-		s, err = record.ParseRangeSubject(rest)
-	case "past", "history":
-		var at record.Moment
-		s.Space, s.From, at, err = record.ParseSubjectAt(rest)
-		s.At, s.Time = at.At, at.Time
-	default:
-		err = fmt.Errorf("subject %q: expected a list subject, or a key at a record or time", subject)
-	}
-	if err != nil {
-		return nil, nil, invalid("values: %v", err)
-	}
-	if w, err = w.AsOf(record.Moment{At: s.At, Time: s.Time}); err != nil {
-		return nil, nil, err
-	}
-	w = w.In(s.Space)
-	entries := w.History(s.From)
-	switch word {
-	case "list":
-		entries = w.List(graven.Query{Prefix: s.Prefix, From: s.From, To: s.To, Limit: int(s.Limit), Reverse: s.Reverse})
-	case "past":
-		e, err := w.Get(s.From)
-		entries = func(yield func(graven.Entry, error) bool) { yield(e, err) }
-	}
-	size, has := uint64(0), map[record.ID]bool{}
-	for e, err := range entries {
-		if errors.Is(err, graven.ErrNotFound) {
-			break
-		}
-		if err != nil {
-			return nil, nil, err
-		}
-		if !e.Live || has[e.Value] || size+e.Size > maxValue {
-			continue
-		}
-		has[e.Value], size = true, size+e.Size
-		switch b, key, err := readValue(w, e); {
-		case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey): // a request for this value alone says why
-		case err != nil:
-			return nil, nil, err
-		case key != "":
-			decrypted = append(decrypted, &ledgerpb.DecryptedValue{Value: b, ValueKey: key})
-		default:
-			values = append(values, b)
-		}
-	}
-	return values, decrypted, nil
 }
 
 // scopeOf says what a proof shows: what all keys in it begin with, nil if it shows others
@@ -468,6 +419,8 @@ func scopeOf(subject string) (a action, prefix []byte) {
 		return prove, prefix
 	case record.SpaceSQL:
 		return read, nil // tables are for who may see all, and their keys have values in them
+	case record.SpaceHidden:
+		return read, nil // as for its ops
 	}
 	return manage, nil // grants
 }

@@ -15,7 +15,6 @@ import (
 	"unicode"
 
 	"graven"
-	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
 	"graven/record"
 	"graven/record/encryption"
@@ -129,7 +128,8 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request, v *graven.Va
 		return
 	}
 	selected, err := selectFrom(r, state, size)
-	if err == nil && selected.status == 0 && (r.Method == http.MethodGet || e.Chunks == nil) {
+	reads := r.Method == http.MethodGet || e.Chunks == nil || isGone(v.View(), e) // the read says what is missing
+	if err == nil && selected.status == 0 && reads {
 		var first int64
 		if selected.ranges != nil {
 			first = selected.ranges[0].First
@@ -252,12 +252,10 @@ func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault
 	var err error
 	downloadOf(r.Context()).release()
 	open := func(stored bool) (*graven.Value, error) {
-		read := v.View().ValueOf
 		if stored {
-			read = v.View().StoredValueOf
+			return v.View().StoredValueAt(seq, &op)
 		}
-		value, err := read(&op)
-		return value, retain.Excuse(err, seq, graven.ErrDamaged)
+		return v.View().ValueAt(seq, &op)
 	}
 	state := conditional.State{ETag: etag(op.Value), OnlyChange: func() bool { return true }}
 	if state.Modified, err = timeOfRecord(v, seq); err == nil && !op.HasValue() {
@@ -267,7 +265,7 @@ func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault
 		fail(w, err)
 		return
 	}
-	s.serveValue(w, r, v, graven.Entry{Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
+	s.serveValue(w, r, v, graven.Entry{Seq: seq, Live: true, Value: op.Value, Size: op.Size, Type: op.Type, Chunks: op.Chunks}, state, open)
 }
 
 func etag(id record.ID) string { return `"` + id.String() + `"` }

@@ -150,7 +150,7 @@ func (r *objectReader) writeTo(out io.Writer, o object, end uint64) error {
 	if o.kind == opLinesObject {
 		return r.writeOpLines(out)
 	}
-	value, err := r.view.StoredValueOf(r.by[o.id])
+	value, err := r.view.StoredValueAt(o.seq, r.by[o.id])
 	if err == nil {
 		_, err = value.WriteTo(out)
 	}

@@ -72,12 +72,10 @@ func (v *version) describe(b *object.Bucket, e graven.Entry) (err error) {
 	if v.Info, err = b.Describe(e); err != nil {
 		return err
 	}
-	if v.protection, err = b.Protection(e); err == nil && v.protection.Erased != nil {
-		err = v.protection.Erased
-	} else if err == nil && v.protection.Lost != nil {
-		err = v.protection.Lost
+	if v.protection, err = b.Protection(e); err != nil {
+		return err
 	}
-	return err
+	return b.Present(e)
 }
 
 // show records that the caller sees a version, and so many bytes of its value if that is not negative.

@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/reads"
+	"graven/record/retention"
 	"graven/server/s3/object"
 )
 
@@ -78,6 +79,7 @@ type itemXML struct {
 	Size              *int64
 	StorageClass      string `xml:",omitempty"`
 	Owner             *ownerXML
+	GravenState       retention.State `xml:",omitempty"` // only of a value that is gone
 }
 
 func (l *listing) item(item object.Item, info *object.Info, owner *ownerXML) itemXML {
@@ -136,7 +138,11 @@ func (q *request) list(b *object.Bucket, l *listing, owner *ownerXML) (result li
 		if err != nil {
 			return result, last, err
 		}
-		result.Items = append(result.Items, l.item(item, info, owner))
+		x := l.item(item, info, owner)
+		if where, err := b.Locate(item.Entry); err == nil && where.Gone() {
+			x.GravenState = where.State
+		}
+		result.Items = append(result.Items, x)
 	}
 	if more {
 		result.IsTruncated, last = true, page[len(page)-1]

@@ -275,6 +275,8 @@ func TestEncryptedObjects(t *testing.T) {
 	c.Must(err)
 	c.want("410 ObjectErased", "GET /main/large", "")
 	c.equal("sizes after the erasure", c.want("200", "GET /main", "").texts("Size"), []int{len(large), 5})
+	c.equal("states after the erasure", c.want("200", "GET /main", "").texts("GravenState"), []string{"erased", "erased"})
+	c.want("410 ObjectErased", "PUT /main/native", "hello", "If-None-Match: *")
 	c.check()
 }
 

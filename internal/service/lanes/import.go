@@ -144,7 +144,7 @@ func (im *importer) copyRecord(ctx context.Context, seq uint64) error {
 	for i := range ops {
 		op := Op{Kind: ops[i].Kind, Key: ops[i].Key, Type: ops[i].Type}
 		if ops[i].HasValue() {
-			r, err := stream(im.old.ValueOf(&ops[i]))
+			r, err := stream(im.old.ValueAt(seq, &ops[i]))
 			if err == nil {
 				op.Value, err = im.lane.Vault.Stage(ctx, r)
 			}

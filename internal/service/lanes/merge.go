@@ -239,7 +239,7 @@ func (m *merger) prepare(w Reader, seq uint64) (*change, error) {
 			c.refusal = fmt.Errorf("the device saw a record %d that home does not have; home may have been restored from a backup", n.HomeSeq)
 		}
 	}
-	return c, m.addOps(w, c, ops, n)
+	return c, m.addOps(w, c, seq, ops, n)
 }
 
 func opLines(ops []record.Op) (text string, err error) {
@@ -262,7 +262,7 @@ func hasLine(w Reader, seq uint64, id record.ID) (bool, error) {
 }
 
 // addOps turns the reads and the ops of a lane transaction into ops of home.
-func (m *merger) addOps(w Reader, c *change, ops []record.Op, n *note) error {
+func (m *merger) addOps(w Reader, c *change, seq uint64, ops []record.Op, n *note) error {
 	c.class = n.Class
 	for _, r := range n.Reads {
 		c.ops = append(c.ops, basedOp{HomeOp{Op: record.Op{Kind: record.OpIf, Key: r.Key}}, r.Base})
@@ -279,7 +279,7 @@ func (m *merger) addOps(w Reader, c *change, ops []record.Op, n *note) error {
 		case Reserved(op.Key):
 			c.partial, c.refusal = true, reservedError(op.Key)
 		default:
-			open := func() (io.Reader, error) { return stream(m.lane.ValueOf(op)) }
+			open := func() (io.Reader, error) { return stream(m.lane.ValueAt(seq, op)) }
 			plain := record.Op{Kind: op.Kind, Key: op.Key, Value: op.Value, Size: op.Size, Type: op.Type}
 			c.ops = append(c.ops, basedOp{HomeOp{plain, open}, n.Bases[i]})
 		}

@@ -73,7 +73,10 @@ func (b *Bucket) judge(e graven.Entry, cond Precondition) error {
 	if err != nil {
 		return err
 	}
-	return cond(info)
+	if err := cond(info); err != nil {
+		return cmp.Or(b.Present(e), err) // a client takes a failed If-None-Match for "it is stored"
+	}
+	return nil
 }
 
 // check evaluates a precondition, if there is one, and returns the key's newest version, which may be hidden. The result

@@ -136,8 +136,8 @@ func (w stored) Bytes(e graven.Entry) ([]byte, error) {
 }
 
 // OpBytes reads the value of an op.
-func (w stored) OpBytes(_ uint64, _ int, op *record.Op) ([]byte, error) {
-	v, err := w.ValueOf(op)
+func (w stored) OpBytes(seq uint64, _ int, op *record.Op) ([]byte, error) {
+	v, err := w.ValueAt(seq, op)
 	if err != nil {
 		return nil, err
 	}

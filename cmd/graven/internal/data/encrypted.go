@@ -32,7 +32,8 @@ func plainID(v target.Value, err error) (record.ID, error) {
 
 // unreadable reports whether a value is intact, but erased, said to be erased, or without its data key.
 func unreadable(err error) bool {
-	return errors.Is(err, graven.ErrErased) || errors.Is(err, graven.ErrNoKey) || unproven(err)
+	keyless := errors.Is(err, graven.ErrNoKey) && !errors.Is(err, graven.ErrDamaged)
+	return errors.Is(err, graven.ErrErased) || keyless || unproven(err)
 }
 
 // unproven reports whether a server calls a value erased, and that is neither verified nor trusted.

@@ -86,6 +86,9 @@ func exportCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(v target.Ledger, w target.View) error {
 				from, err := sourceDuring(treeSource{w, v}, audit.dates)
+				if err == nil {
+					err = from.followS3(start)
+				}
 				if err != nil {
 					return err
 				}

@@ -1,12 +1,14 @@
 package data
 
 import (
+	"bytes"
 	"errors"
 	"iter"
 	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/files/treemeta"
+	"graven/cmd/graven/internal/target"
 	"graven/record/retention"
 )
 
@@ -14,6 +16,11 @@ import (
 type datedSource struct {
 	treeSource
 	first uint64
+
+	// These are set by followS3.
+	hidden    target.Hidden
+	revived   []target.Revived
+	hiddenErr error // why the caller may not know them
 }
 
 // sourceDuring returns the state at the end of some dates, without the values from before them.
@@ -30,7 +37,7 @@ func sourceDuring(s treeSource, d retention.Dates) (datedSource, error) {
 	}
 	if !d.From.IsZero() {
 		if w, err := s.AtTime(d.From.Add(-time.Nanosecond)); err == nil {
-			return datedSource{s, w.Seq() + 1}, nil
+			return datedSource{treeSource: s, first: w.Seq() + 1}, nil
 		} else if !errors.Is(err, graven.ErrNotFound) {
 			return datedSource{}, err
 		}
@@ -38,8 +45,19 @@ func sourceDuring(s treeSource, d retention.Dates) (datedSource, error) {
 	return datedSource{treeSource: s}, nil
 }
 
-// List keeps older metadata, because it has the modes of newer files too.
+// List dates a revived version by the record that revived it. The query must have only a prefix.
 func (s datedSource) List(q graven.Query) iter.Seq2[graven.Entry, error] {
+	var revived []graven.Entry
+	for _, r := range s.revived {
+		if r.By >= s.first && bytes.HasPrefix(r.Key, q.Prefix) {
+			revived = append(revived, r.Entry)
+		}
+	}
+	return withRevived(s.newest(q), revived)
+}
+
+// newest keeps older metadata, because it has the modes of newer files too.
+func (s datedSource) newest(q graven.Query) iter.Seq2[graven.Entry, error] {
 	return func(yield func(graven.Entry, error) bool) {
 		for e, err := range s.treeSource.List(q) {
 			if (err != nil || e.Seq >= s.first || e.Type == treemeta.MediaType) && !yield(e, err) {

@@ -9,15 +9,12 @@ import (
 	"slices"
 	"strings"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cmd/graven/internal/target"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/retain"
 	"graven/internal/service/lanes"
 	"graven/proof/custody"
 	"graven/record"
-	"graven/record/retention"
 )
 
 // maxCounted bounds the records and ops that an export reads only for its notes. No index lists appended values.
@@ -37,7 +34,7 @@ func noteOmissions(ctx context.Context, a *cli.App, from datedSource, prefix []b
 	var counts map[string]int
 	err := noteHidden(a, from, prefix)
 	if err != nil {
-		a.Talk("note: the export may have versions that were deleted through S3; they cannot be listed: %s", cli.OneLine(err.Error()))
+		a.Talk("note: the export may have versions that were deleted through S3, or lack those that became current again; they cannot be listed: %s", cli.OneLine(err.Error()))
 	} else {
 		counts, err = countOmissions(ctx, from, prefix)
 	}
@@ -56,36 +53,6 @@ func noteOmissions(ctx context.Context, a *cli.App, from datedSource, prefix []b
 	if len(list) > 0 {
 		a.Talk("note: left out %s; %s", strings.Join(list, ", "), advice)
 	}
-}
-
-// noteHidden names the exported versions that S3 clients no longer see.
-func noteHidden(a *cli.App, from datedSource, prefix []byte) error {
-	hidden, err := target.HiddenVersions(from.View)
-	if len(hidden) == 0 {
-		return err
-	}
-	for e, err := range from.List(graven.Query{Prefix: prefix}) {
-		if err != nil {
-			return err
-		}
-		if seq, is := hidden[retention.VersionScope(e.Key, e.N).Value]; is {
-			if _, err := from.Value(e); !errors.Is(err, graven.ErrErased) && !unproven(err) { // the export has already named a pruned version
-				a.Talk("note %s: record %d deleted this version through S3; the ledger keeps it, so export and get still return it", cli.FormatKey(e.Key), seq)
-			}
-			delete(hidden, retention.VersionScope(e.Key, e.N).Value)
-		}
-	}
-	// Deleting a delete marker brings an object back for S3 clients, but not its key.
-	others := 0
-	for name, seq := range hidden {
-		if seq >= from.first && strings.HasPrefix(name, string(prefix)) {
-			others++
-		}
-	}
-	if others > 0 {
-		a.Talk("note: left out %s of earlier versions or delete markers, so S3 clients may see other objects; --audit-package has them", cli.CountOf(others, "S3 delete"))
-	}
-	return nil
 }
 
 // countOmissions counts values by their nouns. With a prefix, only the companions of its keys count.

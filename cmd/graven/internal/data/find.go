@@ -132,7 +132,8 @@ type search struct {
 
 // run prints the ops that stored a value, and counts them. size is that of its plaintext, or -1.
 func (s search) run(ctx context.Context, finder target.Finder, id record.ID, size int64) (found int, err error) {
-	uncompared := 0
+	uncompared, notes := 0, &goneNotes{a: s.out.App}
+	defer notes.end()
 	var encryptedSize uint64
 	if size >= 0 {
 		encryptedSize = uint64(size) + encryption.Overhead
@@ -155,7 +156,7 @@ func (s search) run(ctx context.Context, finder target.Finder, id record.ID, siz
 			uncompared-- // it was found by the id of its ciphertext
 		}
 		found++
-		if err := s.printHit(&h); err != nil {
+		if err := s.printHit(&h, notes); err != nil {
 			return found, err
 		}
 	}
@@ -179,7 +180,7 @@ func (s search) run(ctx context.Context, finder target.Finder, id record.ID, siz
 }
 
 // printHit prints where a value was found.
-func (s search) printHit(h *graven.Hit) error {
+func (s search) printHit(h *graven.Hit, notes *goneNotes) error {
 	op := &h.Op
 	item := map[string]any{"seq": h.Seq, "time": cli.FormatTime(h.Time), "size": op.Size}
 	what, mark := "append", " "
@@ -189,11 +190,14 @@ func (s search) printHit(h *graven.Hit) error {
 		if err != nil && !errors.Is(err, graven.ErrNotFound) {
 			return err
 		}
-		current := err == nil && now.Value == op.Value && op.Space == record.SpaceUser
+		current := err == nil && now.Value == op.Value && op.Space == record.SpaceUser && !whereabouts(s.view.Locate(now)).Gone()
 		item["key"], item["n"], item["current"] = what, op.N, current
 		if current {
 			mark = "*"
 		}
+	}
+	if where := notes.add(what, h.Seq, whereabouts(s.view.LocateOp(h.Seq, op))); where != nil {
+		item["whereabouts"] = where
 	}
 	cells := []any{h.Seq, item["time"], item["key"], item["n"], op.Size, item["current"]}
 	if s.vault != "" {

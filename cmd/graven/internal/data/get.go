@@ -50,7 +50,7 @@ func getCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			return target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
-				e, err := w.Get(key)
+				e, err := currentVersion(a, w, key)
 				if err != nil {
 					return err
 				}

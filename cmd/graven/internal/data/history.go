@@ -35,6 +35,8 @@ func historyCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("limit %d: expected at least 0", limit)
 			}
 			l := a.Listing("key", "seq", "n", "time", "actor", "deleted", "value", "size", "type")
+			notes := &goneNotes{a: a}
+			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				n, authors := 0, &authors{a: a, view: w}
 				for e, err := range w.History(key) {
@@ -42,7 +44,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 						err = cmd.Context().Err()
 					}
 					if err == nil {
-						err = printVersion(l, w, e, authors)
+						err = printVersion(l, w, e, authors, notes)
 					}
 					if err != nil {
 						return err
@@ -61,7 +63,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 }
 
 // printVersion prints one version of a key. The actor and the reason are last, so that the other columns keep their places.
-func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *authors) error {
+func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *authors, notes *goneNotes) error {
 	item, r, err := describeWithRecord(w, e)
 	var tx *record.Tx
 	if r != nil {
@@ -109,6 +111,7 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 			fmt.Fprintf(o, "%-8d %-4d %10s  %s  deleted%s\n", item.Seq, item.N, "-", item.when(), who)
 		}, item.Key, item.Seq, item.N, item.Time, name, true)
 	}
+	item.Where = notes.add(item.Key, e.Seq, whereabouts(w.Locate(e)))
 	out := struct {
 		listed
 		Actor  *string     `json:"actor,omitempty"`

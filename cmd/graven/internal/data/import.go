@@ -163,6 +163,8 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	switch {
 	case err != nil:
 		return err
+	case r.Damaged > 0:
+		return fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDamaged, cli.CountOf(r.Failed, "file"))
 	case r.Denied > 0:
 		return cli.WithHint(
 			fmt.Errorf("%w: %s could not be imported; see above", graven.ErrDenied, cli.CountOf(r.Failed, "file")),

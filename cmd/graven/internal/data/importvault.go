@@ -17,6 +17,7 @@ import (
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 // treeSource is a view as package filetree exports it.
@@ -74,14 +75,37 @@ func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
 	err := treeSource{t.v.View(), t.v}.WriteValue(w, e)
 	if errors.Is(err, graven.ErrErased) && e.Type != treemeta.MediaType {
-		gone := map[bool]string{false: " was erased", true: " is lost"}[errors.Is(err, graven.ErrWrittenOff)]
-		t.a.Warn("the value of " + cli.FormatKey(e.Key) + gone + ", but its file is still there, so an import stores it again")
+		t.warnGone(e.Key, errors.Is(err, graven.ErrWrittenOff))
 	}
 	if unproven(err) {
 		t.a.Warn("the server calls " + cli.FormatKey(e.Key) + " erased, without a proof, so an import may store it again")
 		return errors.Join(err, graven.ErrErased) // a false claim can only cause a write of what the folder has
 	}
 	return err
+}
+
+func (t treeVault) warnGone(key []byte, lost bool) {
+	gone := " was erased"
+	if lost {
+		gone = " is lost"
+	}
+	t.a.Warn("the value of " + cli.FormatKey(key) + gone + ", but its file is still there, so an import stores it again")
+}
+
+// Keeps accepts a server's claims, because a false one can only cause an error, or a write of what the folder has.
+func (t treeVault) Keeps(e graven.Entry) (bool, error) {
+	w := t.v.View()
+	switch where, err := w.Locate(e); {
+	case err != nil:
+		return false, err
+	case where.By != nil:
+		t.warnGone(e.Key, where.State == retention.WrittenOff)
+		return false, nil
+	case where.Gone(): // a new version would refer to the same block
+		return false, &target.AnsweredError{Text: "its stored value " + fateOf(where), Kind: graven.ErrDamaged}
+	}
+	hidden, err := target.IsHidden(w, e)
+	return !hidden, err
 }
 
 func (t treeVault) Stage(ctx context.Context, key []byte, r io.Reader, progress func(int)) (filetree.Content, error) {

@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/lanes"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // listed is an entry as JSON.
@@ -28,6 +29,8 @@ type listed struct {
 	PlainSize *uint64 `json:"plain_size,omitempty"`
 	// Provisional is set for a lane's write that home has not merged yet.
 	Provisional bool `json:"provisional,omitempty"`
+	// Where is set by listings unless the value is readable from the vault's disk.
+	Where *retention.Whereabouts `json:"whereabouts,omitempty"`
 }
 
 // describe is an entry with the time of its record.
@@ -88,6 +91,8 @@ func listCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			l := a.Listing("key", "seq", "n", "time", "value", "size", "type")
+			notes := &goneNotes{a: a}
+			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				for e, err := range lanes.ListData(w.List, q) {
 					if err == nil {
@@ -96,8 +101,10 @@ func listCommand(a *cli.App) *cobra.Command {
 					if err != nil {
 						return err
 					}
+					name := cli.FormatKey(e.Key)
+					where := notes.add(name, e.Seq, whereabouts(w.Locate(e)))
 					if !long && !a.JSON() && !a.CSV() {
-						if _, err := fmt.Fprintln(a.Out, cli.FormatKey(e.Key)); err != nil {
+						if _, err := fmt.Fprintln(a.Out, name); err != nil {
 							return err
 						}
 						continue
@@ -106,6 +113,7 @@ func listCommand(a *cli.App) *cobra.Command {
 					if err != nil {
 						return err
 					}
+					item.Where = where
 					if err := l.Print(item, func(o io.Writer) {
 						fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.Key)
 					}, item.Key, item.Seq, item.N, item.Time, item.ID, item.Size, item.Type); err != nil {

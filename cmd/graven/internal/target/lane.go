@@ -239,8 +239,19 @@ func (w laneView) Ops(seq uint64) ([]record.Op, error) {
 }
 
 func (w laneView) ValueOf(seq uint64, _ int, op *record.Op) (Value, error) {
-	log, _ := w.both.Source(seq)
-	return asValue(log.ValueOf(op))
+	log, seq := w.both.Source(seq)
+	return asValue(log.ValueAt(seq, op))
+}
+
+func (w laneView) Locate(e graven.Entry) (retention.Whereabouts, error) {
+	log, seq := w.both.Source(e.Seq)
+	e.Seq = seq
+	return log.Locate(e)
+}
+
+func (w laneView) LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error) {
+	log, seq := w.both.Source(seq)
+	return log.LocateOp(seq, op)
 }
 
 // StateDir returns the directory in which this machine keeps what it knows of the vault of --server.

@@ -9,7 +9,6 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/format/retain"
 	"graven/internal/service/ingest"
 	"graven/proof"
 	"graven/record"
@@ -92,6 +91,10 @@ type View interface {
 	Value(e graven.Entry) (Value, error)
 	// ValueOf opens the value of an op of a record.
 	ValueOf(seq uint64, number int, op *record.Op) (Value, error)
+	// Locate says where a version is now that Get, List or History has returned, and LocateOp one that a [Finder] has.
+	// With a server the answer is unverified.
+	Locate(e graven.Entry) (retention.Whereabouts, error)
+	LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error)
 	Prove(subject string) ([]byte, error)
 	// Tables reads the space of SQL, at this position and earlier ones.
 	Tables() changes.Source
@@ -224,8 +227,7 @@ func (w StoredView) Cosigned() (View, error)          { return asView(w.View.Cos
 func (w StoredView) Value(e graven.Entry) (Value, error) { return asValue(w.View.Value(e)) }
 
 func (w StoredView) ValueOf(seq uint64, _ int, op *record.Op) (Value, error) {
-	v, err := w.View.ValueOf(op)
-	return asValue(v, retain.Excuse(err, seq, graven.ErrDamaged))
+	return asValue(w.ValueAt(seq, op))
 }
 
 func asValue(v *graven.Value, err error) (Value, error) {

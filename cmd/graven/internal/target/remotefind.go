@@ -41,6 +41,7 @@ func (f *remoteFinder) ask(ctx context.Context, r *ledgerpb.FindRequest) (seqs [
 	}
 	f.summary = stream.Msg().Summary
 	for stream.Receive() && stream.Msg().Seq <= f.view.pos {
+		f.view.notes.Add(stream.Msg().Note)
 		seq, n := stream.Msg().Seq, len(seqs)
 		if n > 0 && seq < seqs[n-1] {
 			return nil, fmt.Errorf("%w: find named record %d after record %d", client.ErrLie, seq, seqs[n-1])

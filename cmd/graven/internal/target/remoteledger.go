@@ -17,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/steady"
 	"graven/internal/service/inspect"
+	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
 	"graven/merkle"
 	"graven/record"
@@ -36,6 +37,7 @@ type Remote struct {
 	desk   ledgerpbconnect.AdminServiceClient
 	// encrypted maps the id of each encrypted value that a proof has shown to its Enc, which a [graven.Entry] lacks.
 	encrypted sync.Map
+	notes     retentionwire.Notes             // of the versions that views have returned
 	genesis   func() (*record.Genesis, error) // proven once; nil without a signing key
 }
 

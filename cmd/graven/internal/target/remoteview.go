@@ -18,6 +18,7 @@ import (
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 // remoteView is a vault of a server at one position, of which everything that it says is
@@ -116,10 +117,10 @@ func (w *remoteView) Get(key []byte) (graven.Entry, error) {
 	if w.pos == 0 {
 		return graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
 	}
-	f, err := w.Client.Lookup(w.ctx, key, w.at())
+	f, err := w.Client.Lookup(w.notes.Collecting(w.ctx), key, w.at())
 	if w.pos == w.head.Size-1 && errors.Is(Answered(err), graven.ErrDenied) {
 		// Who may see some keys only may see them as they are now; something was written since.
-		f, err = w.Client.Lookup(w.ctx, key, record.Moment{})
+		f, err = w.Client.Lookup(w.notes.Collecting(w.ctx), key, record.Moment{})
 	}
 	if err != nil {
 		return graven.Entry{}, Answered(err)
@@ -134,7 +135,7 @@ func (w *remoteView) History(key []byte) iter.Seq2[graven.Entry, error] {
 			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
 			return
 		}
-		versions, err := w.Client.History(w.ctx, key, w.at())
+		versions, err := w.Client.History(w.notes.Collecting(w.ctx), key, w.at())
 		if err != nil {
 			yield(graven.Entry{}, Answered(err))
 			return
@@ -154,12 +155,13 @@ func (w *remoteView) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 			return
 		}
 		s := record.RangeSubject{Prefix: q.Prefix, From: q.From, To: q.To, Reverse: q.Reverse, At: w.pos, Limit: uint64(q.Limit)}
-		for it, err := range w.Client.List(w.ctx, s, client.ListOptions{}) {
+		for it, err := range w.Client.List(w.notes.Collecting(w.ctx), s, client.ListOptions{Deleted: q.Deleted}) {
 			if err != nil {
 				yield(graven.Entry{}, Answered(err))
 				return
 			}
 			v := client.VersionOf(it.Present)
+			v.Live = !it.Deleted
 			if !yield(w.entryOf(it.Key, &v), nil) {
 				return
 			}
@@ -241,6 +243,17 @@ func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, erro
 		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, graven.ErrNotFound)
 	}
 	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op))
+}
+
+// Locate implements [View].
+func (w *remoteView) Locate(e graven.Entry) (retention.Whereabouts, error) {
+	where, _ := w.notes.Of(e.Seq, e.Value)
+	return where, nil
+}
+
+// LocateOp implements [View].
+func (w *remoteView) LocateOp(seq uint64, op *record.Op) (retention.Whereabouts, error) {
+	return w.Locate(graven.Entry{Seq: seq, Value: op.Value})
 }
 
 // fetched is a value that has come as a whole.

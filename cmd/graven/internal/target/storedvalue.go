@@ -101,6 +101,6 @@ func (c OpChoice) StoredValue(w View) (*StoredValue, error) {
 		if r, remote := w.(*remoteView); remote {
 			return fetch(r.ctx, r.Client.StoredValueOf(r.ctx, c.Seq, number, op))
 		}
-		return asValue(w.(StoredView).StoredValueOf(op))
+		return asValue(w.(StoredView).StoredValueAt(c.Seq, op))
 	}}, nil
 }

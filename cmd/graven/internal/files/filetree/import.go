@@ -64,6 +64,7 @@ type ImportResult struct {
 	Skipped           int // paths of a type that is not imported, or that vanished
 	Failed            int // paths that should have been stored or deleted and were not
 	Denied            int // those of Failed that the vault policy or a grant forbids
+	Damaged           int // those of Failed whose stored value is missing
 
 	// StaleMetadata is set if Metadata was not, and the files differ from what was recorded earlier.
 	StaleMetadata bool
@@ -265,7 +266,7 @@ func (im *importer) lookup(key string) *version {
 	return &v
 }
 
-// unchanged reports whether old is the file's contents. A media type counts only if it was asked for,
+// unchanged reports whether old still has the file's contents. A media type counts only if it was asked for,
 // so that values stored without one are not written again. The file is left at its start.
 func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, error) {
 	if old == nil || im.o.Type != "" && im.o.Type != old.mediaType {
@@ -283,8 +284,14 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
 		return false, err
 	}
-	_, err := in.Seek(0, io.SeekStart)
-	return record.ID(h.Sum(nil)) == id, err
+	if _, err := in.Seek(0, io.SeekStart); err != nil || record.ID(h.Sum(nil)) != id {
+		return false, err
+	}
+	kept, err := im.vault.Keeps(old.entry())
+	if errors.Is(err, graven.ErrDamaged) {
+		im.result.Damaged++
+	}
+	return kept, err
 }
 
 // plainID hashes a value that may be encrypted, since the ledger has only the id of its ciphertext. ok is false if the

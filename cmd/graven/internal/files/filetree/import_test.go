@@ -54,6 +54,8 @@ func (v *memoryVault) WriteValue(w io.Writer, e graven.Entry) error {
 	return err
 }
 
+func (v *memoryVault) Keeps(graven.Entry) (bool, error) { return true, nil }
+
 func (v *memoryVault) Admits(context.Context, []Change) error { return nil }
 
 func (v *memoryVault) WriteOnce([]byte) bool                   { return false }

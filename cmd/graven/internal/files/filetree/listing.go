@@ -16,15 +16,20 @@ import (
 
 // version is what an import needs to know about a key.
 type version struct {
-	key       string
-	mediaType string
-	seq, size uint64
-	value     record.ID
-	deleted   bool // by this import
+	key          string
+	mediaType    string
+	seq, n, size uint64
+	value        record.ID
+	chunks       *record.ID
+	deleted      bool // by this import
 }
 
 func versionOf(e graven.Entry) version {
-	return version{key: string(e.Key), mediaType: unique.Make(e.Type).Value(), seq: e.Seq, size: e.Size, value: e.Value}
+	return version{key: string(e.Key), mediaType: unique.Make(e.Type).Value(), seq: e.Seq, n: e.N, size: e.Size, value: e.Value, chunks: e.Chunks}
+}
+
+func (v *version) entry() graven.Entry {
+	return graven.Entry{Key: []byte(v.key), Seq: v.seq, N: v.n, Live: true, Value: v.value, Size: v.size, Type: v.mediaType, Chunks: v.chunks}
 }
 
 func (v *version) isPart() bool { return treemeta.IsPart(v.key, v.mediaType) }

@@ -34,6 +34,8 @@ type Source interface {
 // Vault is a vault to import into.
 type Vault interface {
 	Reader
+	// Keeps reports whether a version is neither erased nor deleted through S3. A missing value is an error.
+	Keeps(e graven.Entry) (bool, error)
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
 	// It returns a [*RefusedError] if the vault takes no value for this key.
 	Stage(ctx context.Context, key []byte, r io.Reader, progress func(n int)) (Content, error)

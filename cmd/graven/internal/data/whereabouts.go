@@ -1,0 +1,72 @@
+package data
+
+import (
+	"fmt"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/record/retention"
+)
+
+// whereabouts takes the results of Locate. A version that cannot be located is still listed, as unchecked.
+func whereabouts(where retention.Whereabouts, err error) retention.Whereabouts {
+	if err != nil {
+		return retention.Whereabouts{State: retention.Unchecked, Cause: err.Error()}
+	}
+	return where
+}
+
+// maxGoneNotes is how many versions a listing names on standard error.
+const maxGoneNotes = 10
+
+// goneNotes says which versions of a listing have no value any more. It uses standard error, because scripts rely on
+// the columns.
+type goneNotes struct {
+	a             *cli.App
+	gone, missing int
+}
+
+// add notes a version of record seq, and returns its member for JSON, which is nil if the value is readable.
+func (g *goneNotes) add(name string, seq uint64, where retention.Whereabouts) *retention.Whereabouts {
+	if where.State == retention.Readable {
+		return nil
+	}
+	if !where.Gone() || g.a.JSON() {
+		return &where
+	}
+	g.gone++
+	if where.By == nil {
+		g.missing++
+	}
+	if g.gone <= maxGoneNotes {
+		g.a.Talk("note %s: %sthe value of record %d %s", name, g.source(), seq, fateOf(where))
+	}
+	return &where
+}
+
+// end counts the versions if there were too many to name.
+func (g *goneNotes) end() {
+	if g.gone > maxGoneNotes {
+		g.a.Talk("note: %s%d of the listed values are erased or written off, and %d missing; -o json names all", g.source(), g.gone-g.missing, g.missing)
+	}
+}
+
+// source marks a server's claim, which only a read verifies.
+func (g *goneNotes) source() string {
+	if g.a.Conf.Server != "" {
+		return "the server says that "
+	}
+	return ""
+}
+
+// fateOf ends a sentence about a value that is gone.
+func fateOf(where retention.Whereabouts) string {
+	switch {
+	case where.By == nil:
+		return "is missing: " + cli.OneLine(where.Cause)
+	case where.By.Unrecorded:
+		return "was erased by a record that this ledger lacks"
+	case where.State == retention.WrittenOff:
+		return fmt.Sprintf("was written off by record %d", where.By.Seq)
+	}
+	return fmt.Sprintf("was erased by record %d", where.By.Seq)
+}

@@ -1,0 +1,83 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/record"
+	"graven/server/ledgerpb"
+)
+
+var errNoEntries = errors.New("expected a list subject, or a key at a record or time")
+
+// entriesOf returns the versions that a subject is about, with the view at its moment and in its space.
+func entriesOf(w *graven.View, subject string) (_ *graven.View, _ iter.Seq2[graven.Entry, error], err error) {
+	word, rest, _ := strings.Cut(subject, ":")
+	var s record.RangeSubject
+	switch word {
+	case "list":
+		s, err = record.ParseRangeSubject(rest)
+	case "past", "history":
+		var at record.Moment
+		s.Space, s.From, at, err = record.ParseSubjectAt(rest)
+		s.At, s.Time = at.At, at.Time
+	default:
+		err = fmt.Errorf("subject %q: %w", subject, errNoEntries)
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w: values: %w", graven.ErrInvalid, err)
+	}
+	if w, err = w.AsOf(record.Moment{At: s.At, Time: s.Time}); err != nil {
+		return nil, nil, err
+	}
+	w = w.In(s.Space)
+	switch word {
+	case "list":
+		return w, w.List(graven.Query{Prefix: s.Prefix, From: s.From, To: s.To, Limit: int(s.Limit), Reverse: s.Reverse}), nil
+	case "past":
+		return w, func(yield func(graven.Entry, error) bool) { yield(w.Get(s.From)) }, nil
+	}
+	return w, w.History(s.From), nil
+}
+
+// valuesOf reads the values of the keys that a subject is about, as many as an answer holds. Clients match values by
+// their hashes, so bytes are left out if any of their versions here is erased. A request for one value alone says why.
+func valuesOf(w *graven.View, subject string, mayErase bool) (values [][]byte, decrypted []*ledgerpb.DecryptedValue, err error) {
+	w, entries, err := entriesOf(w, subject)
+	if err != nil {
+		return nil, nil, err
+	}
+	size, has, erased := uint64(0), map[record.ID]bool{}, map[record.ID]bool{}
+	for e, err := range entries {
+		if errors.Is(err, graven.ErrNotFound) {
+			break
+		}
+		if err != nil {
+			return nil, nil, err
+		}
+		if mayErase && has[e.Value] && isGone(w, e) {
+			erased[e.Value] = true
+		}
+		if !e.Live || has[e.Value] || size+e.Size > maxValue {
+			continue
+		}
+		has[e.Value], size = true, size+e.Size
+		switch b, key, err := readValue(w, e); {
+		case errors.Is(err, graven.ErrErased), errors.Is(err, graven.ErrNoKey):
+		case err != nil:
+			return nil, nil, err
+		case key != "":
+			decrypted = append(decrypted, &ledgerpb.DecryptedValue{Value: b, ValueKey: key})
+		default:
+			values = append(values, b)
+		}
+	}
+	if len(erased) > 0 {
+		values = slices.DeleteFunc(values, func(b []byte) bool { return erased[record.IDOf(b)] })
+	}
+	return values, decrypted, nil
+}
