@@ -78,6 +78,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	next, err := judge()
 	if err == nil && (r.retention || tip.Policy.LacksFeature(r.Ops)) {
 		before := tip.Next
+		offerMoves(r, func(feature string) error { return c.allowClasses(g, feature, next, known) })
 		if err = c.allowClasses(g, retain.FeatureFor(r.Ops), next, known); err == nil && tip.Next != before { // the classes name their records
 			next, err = judge()
 		}

@@ -34,15 +34,20 @@ func FeaturesUpTo(feature string) []string {
 
 // FeatureFor returns the feature that a transaction needs in a vault with retention.
 func FeatureFor(ops []record.Op) string {
-	var writesOff bool
+	var prunes, writesOff bool
 	for i := range ops {
 		switch op := &ops[i]; {
 		case !IsFact(op):
+		case string(op.Key) == ExpiringKey:
+			return MoveFeature
 		case string(op.Key) == PruningKey, string(op.Key) == LifecycleKey:
-			return PruneFeature
+			prunes = true
 		case string(op.Key) == WriteOffKey: // the other facts of a write-off require this one
 			writesOff = true
 		}
+	}
+	if prunes {
+		return PruneFeature
 	}
 	if writesOff {
 		return WriteOffFeature

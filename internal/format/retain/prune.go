@@ -43,7 +43,7 @@ func CouldBeFact(value []byte) bool {
 }
 
 // FactStart begins the value of every fact that has one.
-const FactStart = `{"v":1`
+const FactStart = `{"v":`
 
 // pruner is the part of an [Appraiser] that knows which versions are due.
 type pruner struct {

@@ -153,7 +153,7 @@ func (s *keepSurvey) moves(ops []record.Op) (bool, error) {
 func keepsNothing(fact string) bool {
 	return slices.ContainsFunc([]string{
 		retain.MarkerPrefix, retain.SubjectPrefix, retain.ShredPrefix, retain.ErasureKey, retain.PseudonymKey, retain.DisposePrefix, retain.DisposalKey,
-		retain.PruningKey, retain.LifecycleKey,
+		retain.PruningKey, retain.LifecycleKey, retain.ExpiringKey,
 	}, func(prefix string) bool { return strings.HasPrefix(fact, prefix) })
 }
 

@@ -19,7 +19,9 @@ const maxBlocks = 2000
 const changedMeanwhile = "it was written to, or one of its values was, during the disposal; run this again"
 
 // execute carries out a plan, and leaves in it what was done. It never adds to it.
-func (d *run) execute(ctx context.Context, p *plan) error {
+func (d *run) execute(ctx context.Context, p *plan) (err error) {
+	lapsed := p.lapsed
+	p.lapsed = nil
 	defer func() {
 		undone := func(h *hiding) bool { return !h.done }
 		p.hidings, p.markers = slices.DeleteFunc(p.hidings, undone), slices.DeleteFunc(p.markers, undone)
@@ -37,7 +39,11 @@ func (d *run) execute(ctx context.Context, p *plan) error {
 	if err := d.disposeAll(ctx, p); err != nil {
 		return err
 	}
-	return d.hideMarkers(ctx, p.markers)
+	if err := d.hideMarkers(ctx, p.markers); err != nil {
+		return err
+	}
+	p.lapsed, err = d.deleteLapsed(ctx, lapsed)
+	return err
 }
 
 // dropIf takes some blocks out of the plan, and reports them as kept.

@@ -136,7 +136,11 @@ func (s *survey) expired(key []byte) (*hiding, error) {
 		return h, nil
 	}
 	rules, err := s.appraiser.PruneRules(key, "")
-	if slices.ContainsFunc(rules, func(r retention.PruneRule) bool { return r.Markers }) {
+	if err != nil {
+		return nil, err
+	}
+	old, err := s.appraiser.Lapsed(key, shown[0].Seq)
+	if old || slices.ContainsFunc(rules, func(r retention.PruneRule) bool { return r.Markers }) {
 		h.marker = &hiding{key: key}
 		h.marker.add(shown[0], true)
 	}

@@ -17,7 +17,8 @@ type plan struct {
 	*survey
 	hidings []*hiding   // before their values go
 	free    []*surveyed // some may still be open
-	markers []*hiding   // last, because the versions under a delete marker are due only while S3 shows it
+	markers []*hiding   // after the blocks, because the versions under a delete marker are due only while S3 shows it
+	lapsed  []lapse     // after all else, so that their markers make nothing due in this run
 }
 
 func (d *run) plan(ctx context.Context) (*plan, error) {
@@ -46,12 +47,13 @@ func (d *run) plan(ctx context.Context) (*plan, error) {
 			p.markers = append(p.markers, h.marker)
 		}
 	}
-	return p, nil
+	p.lapsed, err = s.lapses(ctx)
+	return p, err
 }
 
 // describe adds the plan to a report.
 func (p *plan) describe(r *retention.DisposeReport) {
-	r.Now = p.now
+	r.Now, r.Deleted = p.now, uint64(len(p.lapsed))
 	for _, b := range p.kept {
 		r.Kept = append(r.Kept, b.report)
 	}

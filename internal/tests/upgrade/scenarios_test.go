@@ -144,8 +144,11 @@ var scenarios = map[string]scenario{
 			adopt --newest newest`,
 		needs: "retention/1", store: "keyring write-off --reason fire", use: "get a exit=3", imported: true,
 	},
-	"prune/1":  {store: "policy set --pruning", use: "put a one"},
-	"prune/2":  {store: "retention set main --prune-after 30d", use: "put a one\nretention list prints='after 30 days'"},
+	"prune/1": {store: "policy set --pruning", use: "put a one"},
+	"prune/2": { // the class switches it on where the gate allows, and is accepted without it
+		prepare: "retention set main --prune-after 30d", needs: "prune/1",
+		store: "policy set --moves --once once/", use: "put a one\nretention list prints='after 30 days'",
+	},
 	"closed/1": {store: "vault close $VAULT", use: "put a one exit=4 prints='is closed'", everyday: reading},
 	"sql/3": {
 		store: `sql "CREATE TABLE t (ends date PRIMARY KEY)"

@@ -65,9 +65,9 @@ func disposeCommand(a *cli.App) *cobra.Command {
 }
 
 func printDisposal(w io.Writer, r *retention.DisposeReport) {
-	shredded, disposed, freed := "shredded", "disposed", "%s freed in %s"
+	shredded, disposed, deleted, freed := "shredded", "disposed", "deleted", "%s freed in %s"
 	if r.DryRun {
-		shredded, disposed, freed = "to shred", "would go", "dry run: %s would be freed in %s"
+		shredded, disposed, deleted, freed = "to shred", "would go", "to delete", "dry run: %s would be freed in %s"
 	}
 	printClock(w, r.Now, r.Clock)
 	if keys := r.Shred.Shredded; len(keys) > 0 {
@@ -76,6 +76,9 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 	printBlocks(w, disposed, r.Disposed)
 	if r.Expired > 0 {
 		field(w, "expired", "%s and delete markers that S3 no longer lists", cli.CountOf(r.Expired, "old version"))
+	}
+	if r.Deleted > 0 {
+		field(w, deleted, "%s, with a delete marker, by a lifecycle rule", cli.CountOf(r.Deleted, "current object"))
 	}
 	if len(r.Shred.Shredded)+len(r.Disposed) > 0 {
 		printCurrent(w, r.Current, r.DryRun)
