@@ -57,6 +57,9 @@ type Options struct {
 	// PreferVersion1 is for a recipient that knows only version 1 of the format. The package then lacks companions and S3
 	// deletes, and says so. It has version 2 all the same if version 1 cannot select its values.
 	PreferVersion1 bool
+	// PreferVersion2 is for a recipient that does not know version 3. The package of a matter then lacks later S3 tags, and
+	// the file metadata and the versions from before a binding that no scope selects.
+	PreferVersion2 bool
 }
 
 // writer writes one package.

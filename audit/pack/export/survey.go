@@ -47,7 +47,13 @@ func (w *writer) survey() (err error) {
 			oldBasis = append(oldBasis, v)
 		}
 	}
-	s := &survey{writer: w, named: layout.Named{}}
+	s := &survey{writer: w}
+	if s.named, err = w.attach(); err != nil {
+		return err
+	}
+	if len(s.named) > 0 { // the versions have the same ranges
+		w.plan.Version, w.plan.Named = 3, maps.Clone(s.named)
+	}
 	if s.old, err = layout.NewPlan(1, w.report.Selection, oldBasis); err != nil && !errors.Is(err, layout.ErrVersion1) {
 		return err
 	}
@@ -63,7 +69,7 @@ func (w *writer) survey() (err error) {
 			return err
 		}
 	}
-	if w.report.Version = 2; (s.old != nil || suffices) && w.columns != layout.LossColumns {
+	if w.report.Version = w.plan.Version; (s.old != nil || suffices) && w.columns != layout.LossColumns {
 		w.report.Version, w.basis, s.named, w.columns = 1, oldBasis, nil, layout.BasicColumns
 	}
 	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {

@@ -20,7 +20,7 @@ func DigestOf(key []byte) Digest {
 }
 
 // Named is the keys that a verifier must know before the record that selects them: those of a data subject, whose earlier
-// versions are listed, and the receipts of lanes' conflicts that were resolved later.
+// versions are listed, and the receipts of lanes' conflicts that were resolved later. It also has each [AttachedDigest].
 type Named map[Digest]bool
 
 // Encode returns the file.

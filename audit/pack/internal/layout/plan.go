@@ -79,7 +79,7 @@ type Plan struct {
 	Scopes, Filters []retention.Scope
 	// WholeLog means that the parts have every record and every op up to the commit.
 	WholeLog bool
-	// Version is that of the format. In version 2, fill Named before the walk.
+	// Version is that of the format. From version 2 on, fill Named before the walk.
 	Version int
 	Named   Named
 	// Tally is what the search of a package for events has read so far.
@@ -348,6 +348,9 @@ func (p *Plan) omissions() (notes []string) {
 		notes = append(notes, "NOT PROVEN: that no "+companions+" of an entry is missing. Here that requires the whole log, and the receipt of each resolved conflict.")
 	default:
 		notes = append(notes, "No "+companions+" of an entry is missing.")
+	}
+	if p.Version > 2 {
+		notes = append(notes, attachedNote)
 	}
 	for _, why := range slices.Sorted(maps.Keys(p.omitted)) {
 		notes = append(notes, fmt.Sprintf("LEFT OUT, and listed in %s as %q: %d.", Omitted, why, p.omitted[why]))

@@ -61,7 +61,8 @@ func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err er
 	if p.Version == 1 {
 		return p.selectValue(r, op, s, facts)
 	}
-	kind := retain.KindOf(op)
+	kind, attached := retain.KindOf(op), s
+	attached.Kind = p.attachedKind(op, s.Kind)
 	switch change, name := changeOf(op); {
 	case change != "" && s.Kind != KindHold:
 		s = p.selectChange(r, change, name)
@@ -71,6 +72,10 @@ func (p *Plan) Select(r *Record, op *record.Op, facts Facts) (s Selected, err er
 		s, err = p.selectValue(r, op, s, facts)
 	case p.selection.Pseudonym == "" || p.seq == r.Seq:
 		s = Selected{Kind: KindUnknown, Omitted: UnknownKind}
+	}
+	if err == nil && attached.Kind != "" {
+		attached.First = s.First
+		s, err = p.selectAttached(r, op, attached, facts)
 	}
 	if s.Kind != "" {
 		p.remember(r, op, &s)

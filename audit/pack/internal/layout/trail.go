@@ -31,6 +31,10 @@ const (
 	KindLane         = "lane" // a receipt, or the resolution of a conflict
 	KindReason       = "reason"
 	KindUnknown      = "unknown" // it is always omitted
+
+	// Since version 3.
+
+	KindObjectTags = "s3-tags" // that were set after the put
 )
 
 // Why an op is left out.

@@ -10,6 +10,7 @@ import { dataKeyOf } from "./support.js";
 /** @typedef {{ kind: string, table?: Table, class?: string, tracked?: boolean, omitted?: string, accompanies?: boolean }} Selected */
 
 const [OTHER_DATE, OTHER_SUBJECT] = ["outside the dates", "not the data subject's"];
+const TAGS = "\x74";
 const CUSTODY = "application/vnd.graven.custody; key=";
 
 /** @param {string} raw */
@@ -75,10 +76,25 @@ export class Selector {
     let selected = null;
     if (change && own.kind !== "hold") selected = this.#change(tx, change[0], op.stored.slice(change[1].length));
     else if (companionKind(op)) selected = this.#companion(tx, op, own, support);
-    else if (op.op === "append" || [SYSTEM, USER, SQL].includes(op.stored[0])) selected = this.#value(tx, op, own, support);
+    else if (op.op === "append" || [SYSTEM, USER, SQL, TAGS].includes(op.stored[0])) selected = this.#value(tx, op, own, support);
     else if (!this.plan.selection.pseudonym || this.#last.seq === tx.seq) selected = { kind: "unknown", omitted: "unknown kind" };
+    const kind = this.#attachedKind(op, own.kind);
+    if (kind) selected = { ...own, kind, class: this.#filing(tx, op, kind, support).class };
     if (selected) this.#remember(tx, op, selected);
     return selected;
+  }
+
+  /**
+   * Returns the kind of an op that the package of a matter attaches (§31.10), or "".
+   * @param {Op} op
+   * @param {string} own
+   */
+  #attachedKind(op, own) {
+    const { version, selection } = this.plan;
+    if (version < 3 || !selection.hold || op.op === "append" || !this.named.has(digestOf(`version ${op.n} ${op.stored}`))) return "";
+    if (op.stored[0] === TAGS) return "s3-tags";
+    if (op.stored[0] === USER && !companionKind(op)) return "key";
+    return own === "row" ? own : "";
   }
 
   /**

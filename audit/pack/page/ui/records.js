@@ -9,7 +9,7 @@ const PAGE = 100;
 /** @type {(keyof Entry)[]} */
 const SEARCHED = ["record", "time", "actor", "action", "table", "row", "key", "sha256", "type", "class", "file", "author", "lane", "reason"];
 const KINDS = new Map(Object.entries({
-  hold: "legal hold", "s3-metadata": "S3 headers and tags", "s3-delete": "version, through S3", "s3-hold": "S3 legal hold", lock: "lock of a version",
+  hold: "legal hold", "s3-metadata": "S3 headers and tags", "s3-tags": "later S3 tags", "s3-delete": "version, through S3", "s3-hold": "S3 legal hold", lock: "lock of a version",
   custody: "chain of custody", lane: "origin in a lane", reason: "reason",
 }));
 

@@ -1,0 +1,42 @@
+package graven
+
+import (
+	"fmt"
+
+	"graven/internal/format/retain"
+	"graven/record"
+)
+
+// Relations finds what a legal hold keeps in other records than those that its scope selects. It remembers what it has
+// read, and is for one goroutine.
+type Relations struct{ reader *retain.Reader }
+
+// Relations returns those at the view's position.
+func (w *View) Relations() (*Relations, error) {
+	facts, err := w.engine().Retention()
+	if err != nil {
+		return nil, public(err)
+	}
+	reader, err := retain.NewReader(w.engine().Facts(), facts.Classes)
+	return publicResult(&Relations{reader}, err)
+}
+
+// Describing calls found for the later S3 tags and the file metadata of the version that an op of record seq has put.
+// found must not change its op.
+func (r *Relations) Describing(seq uint64, op *record.Op, found func(seq uint64, op *record.Op)) error {
+	values, err := r.reader.Describing(retain.Use{Seq: seq, Op: op})
+	for _, u := range values {
+		found(u.Seq, u.Op)
+	}
+	return public(err)
+}
+
+// Owners returns the pseudonyms of the data subjects that later bindings give to a version of a key or a row. There are
+// none for a version that was written with a subject. If the keyring or the row cannot be read, the error is [ErrNoKey].
+func (r *Relations) Owners(seq uint64, op *record.Op) ([]string, error) {
+	o, err := r.reader.OwnersOf(retain.Use{Seq: seq, Op: op})
+	if err == nil && o.Unknown {
+		return nil, fmt.Errorf(`%w: the data subject of a value of record %d is unknown, because the keyring or the value cannot be read; run "graven check"`, ErrNoKey, seq)
+	}
+	return o.Pseudonyms, public(err)
+}

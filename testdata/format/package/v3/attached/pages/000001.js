@@ -1,0 +1,6 @@
+gravenPage(1,[
+{"record":9,"op":0,"time":"2030-01-15T12:00:00.000000000Z","action":"put","kind":"key","key":"p/bob/file","version":1,"latest":true,"sha256":"81b637d8fcd2c6da6359e6963113a1170de795e4b725b84d1e0b4cfd9ec58ce9","size":3,"class":"main","file":"files/000001/9-0-p_bob_file.txt"},
+{"record":11,"op":0,"time":"2030-01-15T12:00:00.000000000Z","action":"put","kind":"key","key":"p/bob/.graven-meta.00000001","version":1,"sha256":"c4fa17f8de52a95f7bb3da14cb3b4760f6b026ee09da24316db992a1906b7b5a","size":29,"type":"application/vnd.graven.tree+jsonl","class":"main","file":"files/000001/11-0-p_bob_graven-meta.00000001.txt"},
+{"record":11,"op":1,"time":"2030-01-15T12:00:00.000000000Z","action":"put","kind":"s3-tags","key":"p/bob/file@1","version":1,"sha256":"afbf9d0f3560b0fd7795e81c42a0a79ee6b6fc67e064f77826aee642cad28d91","size":7,"type":"application/json","class":"main","file":"files/000001/11-1-p_bob_file_1.json"},
+{"record":23,"op":0,"time":"2030-01-15T12:00:00.000000000Z","actor":"officer","action":"put","kind":"hold","key":"retention/hold/file/key:p/bob/file","version":1,"latest":true,"sha256":"1a356434a23eb623c01b54ad1551597fda68aadb11c5cca4a9b9c1e1aab02c09","size":25,"type":"application/json","class":"main","file":"files/000001/23-0-retention_hold_file_key_p_bob_file.json"},
+]);
