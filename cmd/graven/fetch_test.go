@@ -293,3 +293,18 @@ func TestFetchEncryptedValuesAndReferences(t *testing.T) {
 	b.wantNoWrite(a.fetch(append(filed, "p/ann")...), cli.ExitNotFound, "your copy")
 	b.wantRun("", a.fetch(append(filed, "p/ann", "--overwrite")...), cli.ExitOK, "fetched=1 ")
 }
+
+func TestFetchAgainFilesTheCopy(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	a, b, _ := newFetchParties(t)
+	a.ok("result", "put", "scan")
+	a.serve(a.dir)
+	b.ok("", "retention", "set", "people", "--encrypt")
+	for _, flags := range [][]string{nil, {"--class", "people", "--reference"}, {"--class", "people", "--data-subject", "ann"}} {
+		b.wantRun("", a.fetch(append(flags, "scan")...), cli.ExitOK, "fetched=1 ")
+		b.wantNoWrite(a.fetch(append(flags, "scan")...), cli.ExitOK, "unchanged=1 ")
+		b.wantValue("scan", "result")
+	}
+	b.wantNoWrite(a.fetch("scan"), cli.ExitOK, "unchanged=1 ")
+}

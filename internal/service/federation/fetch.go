@@ -51,6 +51,9 @@ type Fetch struct {
 	Writer Writer
 	// Rules are that vault's. A copy that they bind to an encrypted class does not need Decrypt.
 	Rules filing.Rules
+	// Examine reports whether the copy that record seq wrote has the class and the data subject that Writer would give it.
+	// It returns the error of a read if the copy is erased or missing. It is called concurrently, and may be nil.
+	Examine func(key []byte, seq uint64) (filed bool, err error)
 
 	// Reference stores only the proof of each value.
 	Reference bool

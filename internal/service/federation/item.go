@@ -45,6 +45,8 @@ type item struct {
 	Outcome
 	at     uint64 // the position of the list that has the key; 0 for a single key
 	writes []Write
+	// keepsValue is set if the copy only moves to another class, which must not turn it into a reference.
+	keepsValue bool
 }
 
 func (it *item) discard() {
@@ -80,7 +82,7 @@ func (f *Fetch) prepare(ctx context.Context, it *item) error {
 		return err
 	}
 	last := len(chain) - 1
-	it.Reference = f.Reference || it.Version.Type == custody.ReferenceType
+	it.Reference = f.Reference && !it.keepsValue || it.Version.Type == custody.ReferenceType
 	// A reference needs the value only to connect links that encryption separates.
 	readsValue := !it.Reference || !holdings[last].Reference && custody.NeedsValue(holdings)
 	if it.Version.Enc != "" && (readsValue || last > 0) && !f.Decrypt && !f.Rules.Binding(it.As).Encrypted {
@@ -116,6 +118,10 @@ func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 		return nil, err
 	}
 	earlier, err := f.fetchedBefore(ctx, it, local)
+	filed := true
+	if earlier != nil && f.Examine != nil {
+		filed, err = f.Examine(it.As, local.Seq)
+	}
 	switch erased := errors.Is(err, graven.ErrErased) || errors.Is(err, client.ErrUnproven); {
 	case erased && !f.Overwrite: // a fetch must not bring it back unasked
 		return nil, fmt.Errorf("your copy: %w", err)
@@ -130,7 +136,10 @@ func (f *Fetch) condition(ctx context.Context, it *item) (*record.Cond, error) {
 			return nil, fromSource(err)
 		}
 		reference := local.Type == custody.ReferenceType
-		if was.Value == it.Version.Value && was.Type == it.Version.Type && (!reference || f.Reference || was.Reference) {
+		same := was.Value == it.Version.Value && was.Type == it.Version.Type
+		suffices := !reference || f.Reference || was.Reference
+		it.keepsValue = same && !reference && err == nil
+		if same && suffices && filed {
 			it.Unchanged, it.Seq, it.Reference = true, local.Seq, reference
 			return nil, nil
 		}

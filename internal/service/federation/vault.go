@@ -144,8 +144,8 @@ func (s stored) read(_ context.Context, key []byte, v proof.Version, w io.Writer
 	return value.Key(), err
 }
 
-func (s stored) readOp(_ context.Context, _ uint64, _ int, op *record.Op, w io.Writer) (*encryption.ValueKey, error) {
-	value, err := s.View().ValueOf(op)
+func (s stored) readOp(_ context.Context, seq uint64, _ int, op *record.Op, w io.Writer) (*encryption.ValueKey, error) {
+	value, err := s.View().ValueAt(seq, op)
 	if err != nil {
 		return nil, err
 	}

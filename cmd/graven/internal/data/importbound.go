@@ -20,7 +20,7 @@ func (t *treeVault) plan(o *filetree.ImportOptions) error {
 	if refusal != nil && !onlyBound {
 		return refusal
 	}
-	o.Filed = (&filingCheck{ctx: t.ctx, vault: t.v, wanted: t.filing, rules: t.rules, writeOnce: t.WriteOnce}).matches
+	o.Filed = target.FilingCheck(t.ctx, t.v, t.filing, t.rules, t.WriteOnce)
 	o.ClassOf = func(key []byte) string { return t.rules.Binding(key).Class }
 	o.NoMetadata = func(key []byte) string {
 		switch b := t.rules.Binding(key); {

@@ -152,8 +152,9 @@ func (o *options) fetch(ctx context.Context, a *cli.App, source *client.Client, 
 	}
 	rules, _ := target.Rules(ctx, l) // the vault applies them also for a caller that may not read them
 	total := &summary{a: a, single: !n.isPrefix}
+	w := writer{l, o.filing}
 	f := &federation.Fetch{
-		Source: source, Into: target.Federated(l), Writer: writer{l, o.filing}, Rules: rules,
+		Source: source, Into: target.Federated(l), Writer: w, Rules: rules, Examine: w.examiner(ctx, rules),
 		Reference: o.reference, Overwrite: o.overwrite, Decrypt: o.filing.Class != "", Report: total.add,
 	}
 	fetch := f.Key

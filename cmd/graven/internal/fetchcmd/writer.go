@@ -2,11 +2,14 @@ package fetchcmd
 
 import (
 	"context"
+	"errors"
 	"io"
+	"sync"
 
 	"graven"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/federation"
+	"graven/internal/service/filing"
 )
 
 // writer is a ledger as a [federation.Writer].
@@ -45,6 +48,32 @@ func (w writer) Admits(key []byte) error {
 	}
 	tx.Put(key, nil, graven.PutOptions{})
 	_, _, err = w.ledger.Admits(tx)
+	return err
+}
+
+// examiner returns the function for [federation.Fetch.Examine].
+func (w writer) examiner(ctx context.Context, rules filing.Rules) func(key []byte, seq uint64) (bool, error) {
+	var mu sync.Mutex
+	filed := target.FilingCheck(ctx, w.ledger, w.filing, rules, func(key []byte) bool { return errors.Is(w.Admits(key), graven.ErrDenied) })
+	return func(key []byte, seq uint64) (bool, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		err := w.gone(key)
+		return err == nil && filed(string(key), seq), err
+	}
+}
+
+// gone returns the error of a read if a key's value is erased or missing. A read verifies what a server says of that.
+func (w writer) gone(key []byte) error {
+	view := w.ledger.View()
+	e, err := view.Get(key)
+	if err != nil {
+		return err
+	}
+	where, err := view.Locate(e)
+	if where.Gone() {
+		_, err = view.Value(e)
+	}
 	return err
 }
 
