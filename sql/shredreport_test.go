@@ -105,3 +105,19 @@ func TestAHoldKeepsRowsFromBeforeTheSubjectColumn(t *testing.T) {
 		t.Errorf("expected that only the row of bob expires: %+v", report)
 	}
 }
+
+func TestTheFirstCopiesOfTwoTransactionsDoNotConflict(t *testing.T) {
+	for _, readCommitted := range []bool{false, true} {
+		k := newSecretKit(t).withPeople()
+		k.db.opts.ReadCommitted = readCommitted
+		k.must(`CREATE TABLE copied (id int PRIMARY KEY) WITH (append_only = true)`)
+		first, second := k.session("ann"), k.session("bob")
+		for _, text := range []string{`BEGIN`, `INSERT INTO copied SELECT id FROM people WHERE id = @`, `SELECT 1; COMMIT`} {
+			for i, s := range []*Session{first, second} {
+				k.Session = s
+				k.must(strings.ReplaceAll(text, "@", itoa(i+1)))
+			}
+		}
+		k.wants("2", `SELECT count(*) FROM copied`)
+	}
+}

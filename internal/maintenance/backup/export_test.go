@@ -28,3 +28,5 @@ func (m *Manifest) Equal(other *Manifest) bool { return m.equal(other) }
 var ReadManifest = readManifest
 
 var MadeAgain = madeAgain
+
+var KeepsOf = keepsOf

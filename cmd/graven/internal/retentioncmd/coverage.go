@@ -171,6 +171,13 @@ func (c coverage) say(a *cli.App, s retention.Scope) {
 	c.sayDeleted(a)
 }
 
+// sayEarlierVersions follows a hold or an extension.
+func sayEarlierVersions(a *cli.App, s retention.Scope) {
+	if inner, _ := s.Dates(); inner.Kind == retention.OfDataSubject {
+		a.Talk("That includes any versions of the subject's keys and rows from before their binding, which are not counted here.")
+	}
+}
+
 // changeScope is [change] for a command that selects values, and then says what they are.
 func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, fn changeFunc) error {
 	return withScope(ctx, a, s, func(v target.Ledger) error {

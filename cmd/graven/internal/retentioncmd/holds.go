@@ -80,6 +80,7 @@ func placeCommand(a *cli.App) *cobra.Command {
 			seq, err := m.PlaceHold(ctx, argv[0], *s, by)
 			if err == nil {
 				a.Talk("The legal hold %q covers %s until it is released.", argv[0], cli.OneLine(s.String()))
+				sayEarlierVersions(a, *s)
 			}
 			return seq, err
 		})

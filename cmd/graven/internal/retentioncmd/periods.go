@@ -138,6 +138,7 @@ func extendCommand(a *cli.App) *cobra.Command {
 			seq, err := m.Extend(ctx, s, end, by)
 			if err == nil {
 				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
+				sayEarlierVersions(a, s)
 			}
 			return seq, err
 		})

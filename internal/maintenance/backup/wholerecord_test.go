@@ -1,0 +1,48 @@
+package backup_test
+
+import (
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/engine/ledger"
+	"graven/internal/maintenance/backup"
+	"graven/internal/testkit/retentiontest"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Each value is large, so it has a block of its own.
+func TestALaterHoldLocksTheWholeRecord(t *testing.T) {
+	t.Parallel()
+	f := retentiontest.New(t, graven.Options{})
+	f.Class("main", "none", retention.Governance, false)
+	put := func(space byte, key, text, mediaType string) {
+		c, err := f.Vault.StageBytes(t.Context(), []byte(text+strings.Repeat(" ", 300_000)), "")
+		f.Must(err)
+		tx := &graven.Tx{}
+		tx.In(space)
+		tx.Put([]byte(key), c, graven.PutOptions{Type: mediaType})
+		_, err = f.Vault.Commit(t.Context(), tx)
+		f.Must(err)
+	}
+	put(record.SpaceUser, "file", "held", "")
+	put(record.SpaceUser, "other", "free", "")
+	put(record.SpaceUser, ".graven-meta.00000001", `{"name":"file","type":"file"}`, "application/vnd.graven.tree+jsonl")
+	put(record.SpaceTags, "file@1", `{"v":1}`, "application/json")
+	placed, err := f.Vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfKey, Value: "file"}, retentiontest.By)
+	f.Must(err)
+	for _, since := range []uint64{0, placed} {
+		keeps, whole, err := backup.KeepsOf(t.Context(), (*ledger.View)(f.Vault.View()), f.Clock.Now(), since)
+		f.Must(err)
+		held := 0
+		for _, keep := range keeps {
+			if keep.Hold {
+				held++
+			}
+		}
+		if held != 3 || whole != (since == 0) {
+			t.Errorf("since record %d: %v, from the whole log: %v", since, keeps, whole)
+		}
+	}
+}
