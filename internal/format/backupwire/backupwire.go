@@ -69,6 +69,8 @@ type ArchiveFile struct {
 	Group string `json:"group,omitempty"`
 	// Was is set for the stub of a block that was open once. It is the name that the block had then.
 	Was string `json:"was,omitempty"`
+	// Evicted is set for a block that the vault has evicted. It is the location in its stub, up to the vault's folder.
+	Evicted string `json:"evicted,omitempty"`
 }
 
 // End ends a response.

@@ -66,6 +66,8 @@ type sender struct {
 
 	plan     *backupPlan
 	manifest *Manifest
+
+	evictedTo map[record.ID]string // for an archive; set with its head
 }
 
 func (t *sender) before() *Held { return t.held }

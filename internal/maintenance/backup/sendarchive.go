@@ -46,6 +46,9 @@ func (t *sender) archiveHead() (*backupwire.ArchiveHead, error) {
 		since = t.held.earlier.head.Size
 	}
 	var err error
+	if t.evictedTo, err = t.plan.v.Ledger().Blocks.EvictedTo(); err != nil {
+		return nil, err
+	}
 	h.Keeps, h.Survey, err = keepsOf(t.ctx, t.plan.v.View(), m.time, since)
 	if t.held.partial != nil && errors.Is(base.WrapDamage(err), base.ErrDamaged) {
 		h.Survey, h.Unsurveyed, err = false, err.Error(), nil
@@ -65,6 +68,9 @@ func (t *sender) archiveFile(f *planned) (*backupwire.ArchiveFile, error) {
 			a.Was = OpenBlockName(f.block.Class, *f.block.Number)
 		}
 		return a, nil
+	}
+	if f.block != nil {
+		a.Evicted = t.evictedTo[f.block.ID]
 	}
 	if _, known := t.held.earlier.File(f.Name); known && !t.held.lacks[f.Name] {
 		return a, nil

@@ -164,6 +164,9 @@ func (p *pass) verify(part part) (intact bool, err error) {
 		return c.intact, nil
 	}
 	lock, err := p.bucket.Lock(p.ctx, p.dir.full(part.Object))
+	if err == nil {
+		lock, err = lock.readBack(part.Lock, p.dir.full(part.Object))
+	}
 	if err != nil {
 		return true, p.refused(err)
 	}
@@ -171,6 +174,12 @@ func (p *pass) verify(part part) (intact bool, err error) {
 	defer p.shared.Unlock()
 	p.actual[part.Object] = lock
 	return true, nil
+}
+
+// readBack fails if a part of the lock that the index notes could not be read back.
+func (l Lock) readBack(noted Lock, o Object) (Lock, error) {
+	l.DateUnread, l.HoldUnread = l.DateUnread && !noted.Until.IsZero(), l.HoldUnread && noted.Hold
+	return l, l.Unread(o)
 }
 
 // noteRepairs names the files that the audit has missed, and that the new backup has.

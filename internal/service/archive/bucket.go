@@ -50,6 +50,25 @@ type Lock struct {
 	Mode  retention.Mode `json:"mode,omitempty"`
 	Until time.Time      `json:"until,omitzero"`
 	Hold  bool           `json:"hold,omitempty"`
+
+	// These say what [Bucket.Lock] was not permitted to read. An index never has them.
+	DateUnread bool `json:"date_unread,omitempty"`
+	HoldUnread bool `json:"hold_unread,omitempty"`
+}
+
+// Unread returns nil if all of the lock of an object is known. Otherwise the error is [graven.ErrDenied].
+func (l Lock) Unread(o Object) error {
+	var rights []string
+	if l.DateUnread {
+		rights = append(rights, "s3:GetObjectRetention")
+	}
+	if l.HoldUnread {
+		rights = append(rights, "s3:GetObjectLegalHold")
+	}
+	if len(rights) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%w: reading the lock of %s requires %s", graven.ErrDenied, o.Key, strings.Join(rights, " and "))
 }
 
 // Locking is how a bucket is set up for Object Lock.
@@ -97,7 +116,7 @@ type Bucket interface {
 
 	// Locking returns the bucket's settings for Object Lock.
 	Locking(ctx context.Context) (Locking, error)
-	// Lock returns the lock that a version has now.
+	// Lock returns the lock that a version has now. See [Lock.Unread] before you take any part of it for absent.
 	Lock(ctx context.Context, o Object) (Lock, error)
 	// Retain sets the mode and date of a lock. Replacing a lock in governance mode with one in compliance mode requires
 	// override.

@@ -51,7 +51,15 @@ func newFixtureWith(t testing.TB, records uint64) *fixture {
 	}}, base.Options{})
 	f.Must(err)
 	f.Must(created.Close())
-	f.Store, err = graven.Open(ctx, f.Host(), graven.Options{SnapshotCommits: -1, SnapshotEvery: -1})
+	host := f.Host()
+	host.Archive = func(location string, p []byte, offset int64) error {
+		l, err := archive.ParseLocation(location)
+		if err != nil {
+			return err
+		}
+		return archive.ReadAt(ctx, f.bucket, l, p, offset)
+	}
+	f.Store, err = graven.Open(ctx, host, graven.Options{SnapshotCommits: -1, SnapshotEvery: -1})
 	f.Must(err)
 	t.Cleanup(func() { _ = f.Store.Close() })
 	f.Vault, err = f.Store.Vault(ctx, "main")
@@ -137,7 +145,7 @@ func (f *fixture) restore(from archive.Objects, before time.Time) (size uint64, 
 		}
 	}})
 	if err != nil {
-		return 0, err
+		return 0, files.Explain(ctx, err, f.Clock.Now())
 	}
 	return r.Size, nil
 }

@@ -218,6 +218,7 @@ func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous boo
 	if keep := f.options.KeepEarlier; keep != nil {
 		v.archived.KeepEarlier = func() bool { return keep(v.vault) }
 	}
+	v.archived.othersEvict = f.options.After != nil && f.options.Replica != nil
 	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
 	for _, note := range report.Notes {
 		f.options.Logger.Warn(note, "archive", f.archive.place, "vault", report.Vault)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -30,8 +31,10 @@ const (
 
 // locker is the state of a pass for its locks.
 type locker struct {
-	all      backupwire.Keep // covers every value of the vault
-	settings Locking         // zero if nothing needs a lock
+	all        backupwire.Keep // covers every value of the vault
+	settings   Locking         // zero if nothing needs a lock
+	needsLocks bool
+	evicted    sync.Map // the blocks that the vault has evicted to this archive, by name
 
 	tooLong     [len(shorterLocks)]atomic.Int32 // how often the bucket has refused each
 	holdRefused atomic.Bool
@@ -47,6 +50,7 @@ func (p *pass) prepareLocks() error {
 	if now := p.now(); !p.all.Hold && !p.all.Compliance.After(now) && !p.all.Governance.After(now) && !p.last.hasFloors() {
 		return nil
 	}
+	p.needsLocks = true
 	switch p.settings, err = p.bucket.Locking(p.ctx); {
 	case err != nil:
 		p.settings = Locking{Enabled: true, Unread: true}
@@ -54,7 +58,7 @@ func (p *pass) prepareLocks() error {
 	case !p.settings.Enabled:
 		p.failure = fmt.Errorf("%w: the vault has retention periods or holds, but the bucket %q does not have Object Lock", graven.ErrDenied, p.place.Bucket)
 	case p.settings.Unread && p.listing != nil:
-		p.note("the bucket's default retention cannot be read, so the ledger's locks replace it; allow s3:GetBucketObjectLockConfiguration")
+		p.note("the bucket's default retention cannot be read, so objects are locked only after their upload; allow s3:GetBucketObjectLockConfiguration")
 	}
 	return nil
 }
@@ -66,13 +70,23 @@ func (p *pass) lockFailure() error {
 	return fmt.Errorf("%w: %w", ErrNotLocked, p.failure)
 }
 
-// wanted returns an object with the lock that it must have. The object is never protected for less time than it is now.
+// wanted returns an object with the lock that it must have.
+func (p *pass) wanted(o part, group string) part {
+	want := p.required(o, group)
+	if o.Lock.Hold && p.needsItsHold(want) {
+		want.Lock.Hold = true
+	}
+	return want
+}
+
+// required returns an object with the lock that the ledger's rules give it. The object is never protected for less time
+// than it is now.
 //
 // A version has only one date. If a lock in governance mode must end after one in compliance mode, a hold stands in for
 // it until the first has ended.
-func (p *pass) wanted(o part, group string) part {
+func (p *pass) required(o part, group string) part {
 	if !p.settings.Enabled {
-		o.Lock.Hold = false
+		o.Lock.Hold = o.Lock.Hold && p.needsLocks // a bucket that denies having Object Lock has not ended any hold
 		return o
 	}
 	keep, now, have := p.next.Keeps[group], p.now(), o.Lock
@@ -187,18 +201,12 @@ func (p *pass) raise(part *part, group string) error {
 		part.Lock.Mode, part.Lock.Until = actual.Mode, actual.Until
 	}
 	have, want := part.Lock, p.wanted(*part, group)
-	switch {
-	case !want.Lock.Hold || have.Hold:
-	case actual.Hold && slices.Contains(p.pending, part.Object):
-	case actual.Hold && want.Lock.Until.Before(have.Until):
-		err = fmt.Errorf("%w: %s keeps its longer lock in governance mode until you release its legal hold, which someone else or an interrupted backup has placed", graven.ErrDenied, o.Key)
-	case actual.Hold:
-		want.Lock.Hold = false // that hold is not the archive's to release
-	default:
-		err = p.bucket.Hold(p.ctx, o, true)
-		if part.Lock.Hold = err == nil; err != nil {
-			p.holdRefused.Store(true)
-		}
+	if want.Lock.Hold && !have.Hold {
+		err = p.placeHold(part, actual, want.Lock.Until.Before(have.Until))
+		want.Lock.Hold = part.Lock.Hold
+	}
+	if actual.DateUnread && p.overrides(have, want.Lock) { // any other change is refused by the bucket if it shortens a lock
+		return p.refused(cmp.Or(err, actual.Unread(o)))
 	}
 	// Without its hold, an object still gets a date that is no earlier than the one it has.
 	if (err == nil || !want.Lock.Until.Before(have.Until)) && (want.Lock.Mode != have.Mode || !want.Lock.Until.Equal(have.Until)) {
@@ -210,13 +218,44 @@ func (p *pass) raise(part *part, group string) error {
 	return p.refused(err)
 }
 
+// placeHold makes sure that an object has a hold. It notes the hold only if that is known to be the archive's to release.
+// standsIn says that the hold is to replace a part of the object's period.
+func (p *pass) placeHold(part *part, actual Lock, standsIn bool) error {
+	o := p.dir.full(part.Object)
+	switch {
+	case actual.Hold && slices.Contains(p.pending, part.Object):
+		part.Lock.Hold = true
+		return nil
+	case actual.Hold && standsIn:
+		return fmt.Errorf("%w: %s keeps its longer lock in governance mode until you release its legal hold, which someone else or an interrupted backup has placed", graven.ErrDenied, o.Key)
+	case actual.Hold:
+		return nil
+	case actual.HoldUnread && standsIn:
+		return actual.Unread(o)
+	}
+	if err := p.bucket.Hold(p.ctx, o, true); err != nil {
+		p.holdRefused.Store(true)
+		return err
+	}
+	if actual.HoldUnread && !slices.Contains(p.pending, part.Object) {
+		return fmt.Errorf("%w; the object is held now, but that hold may be someone else's, so no backup will release it", actual.Unread(o))
+	}
+	part.Lock.Hold = true
+	return nil
+}
+
+// overrides reports whether a change of a lock must bypass governance mode.
+func (p *pass) overrides(have, want Lock) bool {
+	return have.Mode == retention.Governance && want.Mode == retention.Compliance && have.Until.After(p.now())
+}
+
 // shorterLocks are tried, in days, if a bucket refuses a date. A policy may limit the period, and no request tells the limit.
 var shorterLocks = [...]time.Duration{36500, 10950, 3650, 1825, 365, 90, 30, 7, 1}
 
 // retain sets the mode and date of an object. If that is refused, it returns the refusal, and sets the longest of
 // shorterLocks that the bucket takes. Such a lock is renewed when half of it is left.
 func (p *pass) retain(part *part, want Lock) error {
-	override := part.Lock.Mode == retention.Governance && want.Mode == retention.Compliance && part.Lock.Until.After(p.now())
+	override := p.overrides(part.Lock, want)
 	set := func(until time.Time) error {
 		err := p.bucket.Retain(p.ctx, p.dir.full(part.Object), Lock{Mode: want.Mode, Until: until}, override)
 		if err == nil {

@@ -42,7 +42,13 @@ func (p *pass) prune(earlier *index) (err error) {
 	}
 	// In a fixed order, objects with long locks would keep all those after them.
 	rand.Shuffle(len(old), func(i, j int) { old[i], old[j] = old[j], old[i] })
-	_, err = p.delete(old)
+	// Indexes go first, so that an interruption leaves none without its layers.
+	isIndex := func(o Object) bool { return indexKey.MatchString(o.Key) }
+	rest := slices.DeleteFunc(slices.Clone(old), isIndex)
+	if _, err := p.delete(slices.DeleteFunc(old, func(o Object) bool { return !isIndex(o) })); err != nil {
+		return err
+	}
+	_, err = p.delete(rest)
 	return err
 }
 
@@ -50,17 +56,23 @@ func (p *pass) hasNewStub(earlier *index) bool {
 	return slices.ContainsFunc(p.last.Files, func(f file) bool { return strings.HasPrefix(f.Name, stubFolder) && earlier.file(f.Name) == nil })
 }
 
-// disposedObjects returns the versions of the blocks that have stubs, and the pieces from when those blocks were open.
-func (p *pass) disposedObjects() (list []Object) {
-	gone := map[string]bool{} // keys and folders
-	for _, f := range p.last.Files {
+// disposed returns the keys of the blocks that have stubs, and the folders of their pieces.
+func (x *index) disposed() map[string]bool {
+	gone := map[string]bool{}
+	for _, f := range x.Files {
 		if hash, is := strings.CutPrefix(strings.TrimSuffix(f.Name, ".stub"), stubFolder); is && len(hash) == 64 {
 			gone[sealedName(hash)], gone[lostFolder+hash+".stub"] = true, true
-			if f.Was != "" && p.last.file(f.Was) == nil {
+			if f.Was != "" && x.file(f.Was) == nil {
 				gone[pieceFolder+f.Was] = true
 			}
 		}
 	}
+	return gone
+}
+
+// disposedObjects returns the versions of the blocks that have stubs, and the pieces from when those blocks were open.
+func (p *pass) disposedObjects() (list []Object) {
+	gone := p.last.disposed()
 	for _, l := range p.listing {
 		if gone[l.Key] && p.last.file(l.Key) == nil || gone[path.Dir(l.Key)] {
 			list = append(list, l.Object)

@@ -217,6 +217,7 @@ func (p *pass) take(r *response, sent backupwire.File) (err error) {
 	if a == nil || !isOwn(sent.Name) || a.From < 0 || a.From > a.Size {
 		return unexpected("an archive cannot hold this file")
 	}
+	p.noteEvicted(sent.Name, a.Evicted)
 	f := file{Name: sent.Name, Size: a.Size, SHA256: a.SHA256, Group: a.Group, Was: a.Was}
 	if had != nil {
 		f.Group = had.Group

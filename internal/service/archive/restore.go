@@ -38,6 +38,8 @@ func (s *Saved) Reader(ctx context.Context, name string) (*Reader, error) {
 		return nil, err
 	case r.index == nil && len(r.Notes) > 0:
 		return nil, fmt.Errorf("%w: %s", ErrIndex, r.Notes[0])
+	case r.index == nil && !s.before.IsZero() && r.hasIndexes():
+		return nil, fmt.Errorf("%w: all backups of vault %q were uploaded at or after %s", ErrSuperseded, name, s.before.UTC().Format(time.RFC3339))
 	case r.index == nil:
 		return nil, fmt.Errorf("%w: the archive has no complete backup of vault %q", graven.ErrNotFound, name)
 	}

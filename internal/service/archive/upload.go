@@ -112,6 +112,10 @@ func (p *pass) stepAfter(s step, u upload, err error) step {
 	switch {
 	case s < overwriting && (isFinal(u.key) || !errors.Is(err, graven.ErrDenied)):
 		return overwriting
+	case s < withoutHold && p.settings.Unread && errors.Is(err, graven.ErrDenied): // a policy may demand a lock
+		return withoutHold
+	case s < withoutHold && p.settings.Unread:
+		return withoutLock
 	case s < withoutLock && errors.Is(err, ErrUploadAgain):
 		return s + 1
 	case s < withoutHold && p.uploaded(s, u.key, u.group, given).Lock.Hold:
@@ -125,7 +129,8 @@ func (p *pass) stepAfter(s step, u upload, err error) step {
 // uploaded returns an object with the lock that its upload sets. given is the bucket's default.
 func (p *pass) uploaded(s step, key, group string, given Lock) part {
 	o := part{Object: Object{Key: key}, Lock: given}
-	if s >= withoutLock {
+	keepsDefault := p.settings.Unread && s < withoutHold // a lock would replace the unknown default, which may be longer
+	if s >= withoutLock || keepsDefault {
 		return o
 	}
 	if o = p.wanted(o, group); s < withoutHold || !o.Lock.Hold {

@@ -39,6 +39,7 @@ type Vault struct {
 	BeforeIndex func(ctx context.Context, size uint64)
 	// KeepEarlier postpones all deletions while it returns true. It may be nil, and is set like BeforeIndex.
 	KeepEarlier func() bool
+	othersEvict bool // other replicas may have evicted any sealed block; set like BeforeIndex
 
 	mu      sync.Mutex // held during a backup; guards what follows
 	last    stored     // the newest backup
@@ -51,6 +52,7 @@ type Vault struct {
 	notes      []string           // for the next report
 
 	prunePending bool // KeepEarlier has postponed deletions
+	keptHolds    int  // see [pass.noteKeptHolds]
 }
 
 // Backup uploads what the archive lacks, brings the locks up to date, and deletes what is no longer needed. It has the
@@ -88,7 +90,8 @@ func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.B
 }
 
 // Locate returns the [Location] of a sealed block in the newest backup that v has made or read, and the lock that the
-// bucket reports for it. The error matches [fs.ErrNotExist] if that backup or the bucket lacks the block.
+// bucket reports for it. The error matches [fs.ErrNotExist] if that backup or the bucket lacks the block. If it is
+// [graven.ErrDenied], the location is valid, and it is unknown whether the block is locked.
 func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, lockedUntil time.Time, held bool, err error) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -104,7 +107,11 @@ func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, l
 	if errors.Is(err, ErrNoObject) {
 		v.audited = time.Time{} // so that the next backup uploads it again
 	}
-	return Location{v.place.Bucket, o}.String(), lock.Until, lock.Hold, err
+	held = lock.Hold && !slices.Contains(v.pending, f.Parts[0].Object) // that hold is about to go
+	if err == nil && !held && !lock.Until.After(v.now()) {
+		err = lock.Unread(o)
+	}
+	return Location{v.place.Bucket, o}.String(), lock.Until, held, err
 }
 
 // pass is one backup of a vault.
@@ -163,6 +170,7 @@ func (p *pass) run(from graven.BackupSource) error {
 		return err
 	}
 	p.noteRepairs()
+	p.noteKeptHolds()
 	earlier := p.last.index
 	if err := p.commit(); err != nil {
 		return err

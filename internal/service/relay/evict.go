@@ -170,6 +170,8 @@ func (g *guard) permit(ctx context.Context, bucket archive.Bucket, block string)
 			why = err
 		case g.Unlocked || lock.Hold || lock.Until.After(g.Now()):
 			return g.Permit(block), nil
+		case lock.Unread(o) != nil:
+			why = lock.Unread(o)
 		default:
 			why = errors.New("no lock or legal hold protects the archive's copy")
 		}

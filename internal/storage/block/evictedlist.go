@@ -86,6 +86,18 @@ func (s *removal) EvictedStubSizes() (map[record.ID]int64, error) {
 	return sizes, err
 }
 
+// EvictedTo returns the archive of each evicted block, as [Eviction] names it.
+func (s *removal) EvictedTo() (map[record.ID]string, error) {
+	all, err := s.summaries()
+	archives := make(map[record.ID]string, len(all))
+	for id, b := range all {
+		if b.archive != lostLocation {
+			archives[id] = b.archive
+		}
+	}
+	return archives, err
+}
+
 // HasEvictionMark reports whether the folder has the file that keeps release 0.1.0 from opening it.
 func (s *removal) HasEvictionMark() (bool, error) { return s.dir.Exists(evictionMark) }
 

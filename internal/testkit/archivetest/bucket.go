@@ -35,6 +35,8 @@ type Bucket struct {
 	Plain bool
 	// Settings has the default retention.
 	Settings archive.Locking
+	// HidesDates and HidesHolds withhold the permissions to read those parts of a lock.
+	HidesDates, HidesHolds bool
 	// Before is called with the name and the key of each request, and its error is the request's. After is called for
 	// a change that has been made, and its error stands for a lost reply. Either may be nil.
 	Before, After func(request, key string) error
@@ -232,6 +234,9 @@ func (b *Bucket) Delete(ctx context.Context, o archive.Object) error {
 // Locking implements [archive.Bucket].
 func (b *Bucket) Locking(ctx context.Context) (archive.Locking, error) {
 	l := b.Settings
+	if l.Unread {
+		l = archive.Locking{Unread: true}
+	}
 	l.Enabled = !b.Plain
 	return l, b.do(ctx, "Locking", "", false, func() error { return nil })
 }
@@ -239,6 +244,12 @@ func (b *Bucket) Locking(ctx context.Context) (archive.Locking, error) {
 // Lock implements [archive.Bucket].
 func (b *Bucket) Lock(ctx context.Context, o archive.Object) (l archive.Lock, err error) {
 	err = b.with(ctx, "Lock", o, false, func(v *Version) error { l = v.Lock; return nil })
+	if b.HidesDates {
+		l = archive.Lock{Hold: l.Hold, DateUnread: true}
+	}
+	if b.HidesHolds {
+		l.Hold, l.HoldUnread = false, true
+	}
 	return l, err
 }
 

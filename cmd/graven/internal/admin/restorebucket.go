@@ -78,7 +78,7 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 		r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.names)), nil, nil)
 		err := r.member(ctx, name, func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
 			files, err := reader(saved, ctx, name)
-			if errors.Is(err, graven.ErrNotFound) {
+			if errors.Is(err, graven.ErrNotFound) && !errors.Is(err, s3archive.ErrSuperseded) {
 				return r.missing(o)
 			}
 			limit := r.upTo[name]
@@ -94,6 +94,9 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 				r.rewound = append(r.rewound, name)
 			}
 			v, err := r.fromArchive(ctx, files)(o)
+			if !r.partial.salvage {
+				err = files.Explain(ctx, err, time.Now())
+			}
 			if err == nil && limit > 0 && v.Size > limit {
 				return nil, fmt.Errorf("%w: the store already has vault %q with %d records, which --up-to does not shorten", graven.ErrConflict, name, v.Size)
 			}
@@ -172,6 +175,8 @@ func bucketRestoreAdvice(err error) error {
 		return cli.WithHint(err, "Check AWS_ENDPOINT_URL and the network, and run the restore again; it resumes where it stopped.")
 	case errors.Is(err, graven.ErrDenied):
 		return cli.WithHint(err, bucketAccessAdvice)
+	case errors.Is(err, s3archive.ErrSuperseded):
+		return cli.WithHint(err, "Restore a later backup, which has the whole history, and read the earlier state with --at.")
 	case errors.Is(err, graven.ErrNotFound):
 		return cli.WithHint(err, "SOURCE must be the s3://BUCKET/PREFIX that graven backup was given.")
 	case lacksSalvagedValues(err):

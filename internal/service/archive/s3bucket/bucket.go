@@ -78,6 +78,9 @@ func (d *download) open() error {
 		in.Range = aws.String(fmt.Sprintf("bytes=%d-", d.offset))
 	}
 	out, err := d.bucket.api.GetObject(d.ctx, in)
+	if in.VersionId != nil && namesNoVersion(err) {
+		return fmt.Errorf("%s s3://%s/%s: %w", reading, d.bucket.name, d.object.Key, archive.ErrNoObject)
+	}
 	if err != nil {
 		return d.bucket.failure(d.ctx, reading, d.object.Key, err)
 	}
@@ -195,17 +198,6 @@ func (b *bucket) Locking(ctx context.Context) (l archive.Locking, err error) {
 		l.Mode, l.Years, l.Days = retention.Mode(strings.ToLower(string(d.Mode))), int(aws.ToInt32(d.Years)), int(aws.ToInt32(d.Days))
 	}
 	return l, nil
-}
-
-func (b *bucket) Lock(ctx context.Context, o archive.Object) (archive.Lock, error) {
-	out, err := b.api.HeadObject(ctx, &s3.HeadObjectInput{Bucket: &b.name, Key: &o.Key, VersionId: optional(o.Version)})
-	if err != nil {
-		return archive.Lock{}, b.failure(ctx, inspecting, o.Key, err)
-	}
-	return archive.Lock{
-		Mode:  retention.Mode(strings.ToLower(string(out.ObjectLockMode))),
-		Until: aws.ToTime(out.ObjectLockRetainUntilDate).UTC(), Hold: out.ObjectLockLegalHoldStatus == types.ObjectLockLegalHoldStatusOn,
-	}, nil
 }
 
 func (b *bucket) Retain(ctx context.Context, o archive.Object, l archive.Lock, override bool) error {

@@ -27,6 +27,12 @@ func answer(err error) (status int, code, message string) {
 	return status, code, message
 }
 
+// namesNoVersion reports whether a request for a version has failed because its id is that of another bucket.
+func namesNoVersion(err error) bool {
+	_, code, _ := answer(err)
+	return code == "InvalidArgument"
+}
+
 // failure translates an error of the SDK. It does not wrap the cause, because a broken pipe or an end of file on the
 // network must not be taken for one of this program's own files.
 func (b *bucket) failure(ctx context.Context, doing, key string, err error) error {
@@ -61,7 +67,7 @@ func (b *bucket) failure(ctx context.Context, doing, key string, err error) erro
 	case code == "NoSuchBucket":
 		return fmt.Errorf("%w: the bucket %q does not exist; create it with Object Lock enabled", graven.ErrNotFound, b.name)
 	case status == http.StatusNotFound && (code == "NoSuchKey" || code == "NoSuchVersion" || doing == inspecting),
-		doing == reading && (code == "MethodNotAllowed" || code == "InvalidArgument"): // a delete marker, or a version id of another bucket
+		doing == reading && code == "MethodNotAllowed": // a delete marker
 		return fmt.Errorf("%s: %w", what, archive.ErrNoObject)
 	case status == http.StatusPreconditionFailed, code == "PreconditionFailed":
 		return fmt.Errorf("%s: %w", what, archive.ErrExists)
