@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cluster/groups"
+	"graven/internal/fsx"
 	"graven/internal/service/health"
 )
 
@@ -75,6 +76,7 @@ func (w *watchdog) beginSpell() {
 func (w *watchdog) run() {
 	n := w.node
 	w.monitor.KeepReserve(cmp.Or(n.opts.LogBytes, 64<<20) / 8)
+	w.monitor.KeepHeadroom(min(health.Headroom, cmp.Or(n.opts.LogBytes, 64<<20)/2))
 	for n.pause(n.ctx, lookTicks*n.opts.Tick) == nil {
 		w.look()
 	}
@@ -233,12 +235,19 @@ func (w *watchdog) refusal() error {
 		return nil
 	case w.consult():
 		return w.elsewhere()
+	case w.frees(fsx.HalfClaim): // the vault refuses new data
+		return nil
 	case faults&health.Full != 0:
 		return fmt.Errorf("node %s: %w, and no other node is able to take writes; free some space and try again", w.node.opts.Self.Name, graven.ErrFull)
 	case faults&health.NoSigner != 0:
 		return fmt.Errorf("node %s: %w", w.node.opts.Self.Name, graven.ErrNoSigner)
 	}
 	return w.unavailable()
+}
+
+// frees reports whether work with at least this claim is under way, and the headroom can make up for all faults.
+func (w *watchdog) frees(least fsx.Claim) bool {
+	return w.monitor.Claim() >= least && w.monitor.Faults() == health.Full && !w.logWaits.Load()
 }
 
 // elsewhere is the error for a write that another node can take.
@@ -271,15 +280,21 @@ func (r *replica) Fit(refusal error) error {
 // graceTicks is how long a request may still take on a node that has a fault.
 const graceTicks = 10
 
+// disposalGraces is how many times as long it may take during a disposal, which reads the whole log.
+const disposalGraces = 600
+
 // guard runs a request, and ends its context if it goes on waiting while this node has a fault.
 func (w *watchdog) guard(ctx context.Context, do func(context.Context) error) error {
 	n := w.node
 	limited, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(w.spell.Load().ctx, func() {
-		if n.pause(limited, graceTicks*n.opts.Tick) == nil {
-			cancel()
+		for range disposalGraces {
+			if n.pause(limited, graceTicks*n.opts.Tick) != nil || !w.frees(fsx.FullClaim) {
+				break
+			}
 		}
+		cancel()
 	})()
 	err := do(limited)
 	switch {

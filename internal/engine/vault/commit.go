@@ -66,6 +66,7 @@ func (v *Vault) Commit(ctx context.Context, tx *Tx) (*Receipt, error) {
 	if err := v.checkEvents(tx); err != nil {
 		return nil, err
 	}
+	defer v.borrow(tx.headroomClaim())()
 	if tx = tx.explained(); tx != nil && (tx.DataSubject != "" || tx.encrypts || v.View().Policy().Retains()) {
 		return v.withLockWarning(v.replica.guarded(ctx, tx, v.commitEncrypted))
 	}
@@ -361,7 +362,7 @@ func (c *committer) place(g *group, r *Request) {
 		r.answer(nil, fmt.Errorf("vault %q: %w", c.ledger.Name, base.ErrNotLeader))
 		return
 	}
-	if err := c.sequence(g, r); errors.Is(err, errNotFirst) {
+	if err := c.sequenceIfItFits(g, r); errors.Is(err, errNotFirst) {
 		c.held = r
 	} else if err != nil {
 		// What it was judged against may not be durable yet: it hears of it

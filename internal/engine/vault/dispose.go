@@ -7,6 +7,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/fsx"
 )
 
 // SealBlocks ends the open blocks of some classes, and returns when their records are published. A replica asks
@@ -36,6 +37,7 @@ func (c *committer) refuseDisposed(g *group) {
 	if c.vault.replica.shared == nil || !g.after.Policy.Retains() || !ledger.Disposes(g.touched) {
 		return
 	}
+	c.vault.publisher.disposalEnd.Store(g.after.Next)
 	if err := c.ledger.RefuseDisposed(g.touched); err != nil {
 		c.ledger.Options.Logger.Error("disposed values stay readable until their blocks are removed", "vault", c.ledger.Name, "err", err)
 	}
@@ -45,6 +47,7 @@ func (c *committer) refuseDisposed(g *group) {
 // the write-ahead log. It returns the files that stay. Writes may have to wait for the publisher, so this goroutine removes
 // the files, and lets it run between two blocks.
 func (v *Vault) Dispose(commit func()) (pending map[string]error, err error) {
+	defer v.borrow(fsx.FullClaim)()
 	v.publisher.disposing.Add(1)
 	defer v.publisher.wake() // it may have skipped the disposal of another replica
 	defer v.publisher.disposing.Add(-1)

@@ -20,6 +20,7 @@ import (
 func (c *committer) persist(g *group) (err error) {
 	c.persisting.Lock()
 	defer c.persisting.Unlock()
+	defer c.vault.borrow(g.headroomClaim())()
 	if g.decided == nil && c.vault.replica.leads() {
 		if err := c.vault.replica.fit(nil); err != nil {
 			return err
@@ -34,6 +35,9 @@ func (c *committer) persist(g *group) (err error) {
 		return err
 	}
 	if err := c.vault.keyring.reachSigner(); err != nil {
+		return err
+	}
+	if err := c.admitGroup(g); err != nil {
 		return err
 	}
 	w := &wal.Group{

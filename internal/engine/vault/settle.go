@@ -24,6 +24,7 @@ type publisher struct {
 	dirty       chan struct{} // buffered 1: something is not published yet
 	settlerGone chan struct{} // closed when the settler has ended
 	disposing   atomic.Int32  // calls of [Vault.Dispose] that are under way
+	disposalEnd atomic.Uint64 // in a replica, the size after the newest disposal
 
 	settling  sync.Mutex               // held while settling; it guards the fields up to sealsMu
 	published atomic.Uint64            // size of the published checkpoint; it may be read without the lock
@@ -50,6 +51,7 @@ func (p *publisher) Settle() error {
 	if err := p.vault.Writable(); err != nil {
 		return err
 	}
+	defer p.vault.borrow(p.headroomClaim())()
 	view := p.ledger.View() // everything below covers at least this
 	if err := p.vault.committer.SyncLog(); err != nil {
 		return p.vault.poisoned("syncing the log", err)

@@ -41,6 +41,7 @@ type Vault struct {
 
 	damage   *damage.Register // fixed
 	affected affectedCache
+	headroom fsx.Headroom // fixed: nil unless the disk keeps one
 
 	reportRaise func() // fixed: nil unless Options.Raised asks for it
 
@@ -70,6 +71,7 @@ type component struct {
 func (v *Vault) attach(l *ledger.Ledger) {
 	p := component{v, l}
 	v.ledger = l
+	v.headroom, _ = l.Host.Disk.(fsx.Headroom)
 	if v.task = (noTask{}); v.newTask != nil {
 		v.task = v.newTask(v)
 	}
@@ -161,6 +163,7 @@ func (v *Vault) Close() error {
 	defer v.snapshots.snapping.Unlock()
 	var errs []error
 	if v.committer.wal != nil {
+		defer v.borrow(fsx.FullClaim)()
 		_ = v.ledger.Dir.DropSpare() // first, since closing needs disk space; the file holds no data
 		if v.Writable() == nil {
 			v.committer.tryWipe()
@@ -250,6 +253,9 @@ func (v *Vault) upload(ctx context.Context, r io.Reader, class string) (*block.U
 	for {
 		n, err := r.Read(buf)
 		if n > 0 {
+			if err := v.admitData(n); err != nil {
+				return nil, errors.Join(full(err), up.Abort())
+			}
 			if _, err := up.Write(buf[:n]); err != nil {
 				return nil, errors.Join(full(err), up.Abort())
 			}

@@ -23,6 +23,20 @@ func kindOf(folder *os.File) (kind, error) {
 	return kind{}, nil
 }
 
+// Space implements fsx.Sizer.
+func (d *Disk) Space() (total, free int64) {
+	folder, err := d.openFolder(".")
+	if err != nil {
+		return 0, 0
+	}
+	defer folder.Close()
+	var s unix.Statfs_t
+	if err := control(folder, func(fd int) error { return unix.Fstatfs(fd, &s) }); err != nil {
+		return 0, 0
+	}
+	return int64(s.Blocks * uint64(s.Bsize)), int64(s.Bavail * uint64(s.Bsize))
+}
+
 // renameNoReplace is renameat2(2) with RENAME_NOREPLACE. The error matches
 // errors.ErrUnsupported if the kernel or the file system lacks it.
 func (d *Disk) renameNoReplace(old, new string) error {

@@ -13,6 +13,7 @@ func (m *Monitor) watch(bytes int64, call func() error) error {
 	err := call()
 	if err != nil && errors.Is(err, fsx.ErrNoSpace) {
 		m.overflowed.Store(true)
+		m.headroom.short.Store(true)
 	}
 	return err
 }
@@ -27,18 +28,18 @@ func (d watchedDisk) Open(name string, mode fsx.Mode) (f fsx.File, err error) {
 	if mode == fsx.Read {
 		return d.Disk.Open(name, mode)
 	}
-	if err := d.m.watch(0, func() error { f, err = d.Disk.Open(name, mode); return err }); err != nil {
+	if err := d.m.allocate(name, 0, func() error { f, err = d.Disk.Open(name, mode); return err }); err != nil {
 		return nil, err
 	}
-	return &watchedFile{File: f, m: d.m}, nil
+	return &watchedFile{File: f, m: d.m, name: name}, nil
 }
 
 func (d watchedDisk) Link(old, new string) error {
-	return d.m.watch(0, func() error { return d.Disk.Link(old, new) })
+	return d.m.allocate(new, 0, func() error { return d.Disk.Link(old, new) })
 }
 
 func (d watchedDisk) Rename(old, new string) error {
-	return d.m.watch(0, func() error { return d.Disk.Rename(old, new) })
+	return d.m.allocate(new, 0, func() error { return d.Disk.Rename(old, new) })
 }
 
 func (d watchedDisk) Remove(name string) error {
@@ -46,7 +47,7 @@ func (d watchedDisk) Remove(name string) error {
 }
 
 func (d watchedDisk) Mkdir(name string, private bool) error {
-	return d.m.watch(0, func() error { return d.Disk.Mkdir(name, private) })
+	return d.m.allocate(name, 0, func() error { return d.Disk.Mkdir(name, private) })
 }
 
 func (d watchedDisk) SyncDir(name string) error {
@@ -76,12 +77,17 @@ func (d watchedDisk) RenameNew(old, new string) error {
 type watchedFile struct {
 	fsx.File
 	m        *Monitor
+	name     string
 	unsynced atomic.Int64 // bytes that the next sync has to write
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (n int, err error) {
 	f.unsynced.Add(int64(len(p)))
-	err = f.m.watch(int64(len(p)), func() error { n, err = f.File.WriteAt(p, off); return err })
+	err = f.m.allocate(f.name, int64(len(p)), func() error {
+		more, err := f.File.WriteAt(p[n:], off+int64(n))
+		n += more
+		return err
+	})
 	return n, err
 }
 
@@ -90,7 +96,7 @@ func (f *watchedFile) Truncate(size int64) error {
 }
 
 func (f *watchedFile) Reserve(off, n int64) error {
-	return f.m.watch(n, func() error { return f.File.Reserve(off, n) })
+	return f.m.allocate(f.name, n, func() error { return f.File.Reserve(off, n) })
 }
 
 func (f *watchedFile) Sync() error { return f.m.watch(f.unsynced.Swap(0), f.File.Sync) }

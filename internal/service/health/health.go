@@ -5,6 +5,8 @@
 // return. It also tests the disk with a short-lived file, but only while there is a fault or somebody asks, so an idle
 // disk stays idle.
 //
+// The wrapped disk is also an [fsx.Headroom], so that deletes and disposals work while it is full.
+//
 // Time is counted in looks, the calls of [Monitor.Look], and not by a clock. A process that is paused or starved of CPU
 // therefore does not blame its disk.
 //
@@ -96,6 +98,7 @@ type Monitor struct {
 	looks      atomic.Int64
 	calls      calls
 	reserve    reserve
+	headroom   headroom
 	overflowed atomic.Bool  // a call has failed for lack of space, and no test has followed yet
 	shortUntil atomic.Int64 // a look; see Short
 	diskFaults atomic.Uint32
@@ -134,6 +137,7 @@ func (m *Monitor) Close() {
 	m.signerTest.Stop()
 	m.work.Wait()
 	m.reserve.close()
+	m.headroom.close()
 }
 
 // Look lets one period pass, and starts the tests that are due. It does not wait.
@@ -214,6 +218,8 @@ func (m *Monitor) testDisk() {
 	if wasFull {
 		need += leastFree
 	}
+	m.headroom.mu.Lock()
+	need += m.headroom.size.Load() - m.headroom.held
 	call := m.calls.begin(0)
 	f, err := m.scratchFile("space")
 	if err == nil {
@@ -223,6 +229,7 @@ func (m *Monitor) testDisk() {
 		m.reserve.fill(m)
 	}
 	m.calls.end(call)
+	m.headroom.mu.Unlock()
 	var found Faults
 	switch {
 	case errors.Is(err, fsx.ErrNoSpace):

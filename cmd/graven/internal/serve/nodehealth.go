@@ -125,6 +125,11 @@ func openWatched(ctx context.Context, dir string, o *serveOptions, options *serv
 		_ = host.Close() // nothing depends on it
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
+	if o.part == "" {
+		monitor.KeepHeadroom(health.Headroom)
+	} else {
+		monitor.KeepHeadroom(health.Headroom / 4) // many tenants share a disk
+	}
 	options.Machine = func() server.Health {
 		// No other server could take the requests, so this one stays ready for as long as it can serve reads.
 		faults := monitor.Check()
