@@ -82,6 +82,9 @@ func Begun() (*Part, error) {
 	if err != nil {
 		return nil, err
 	}
+	if p.isJudge() {
+		return p, nil
+	}
 	if conn, err = connection(os.NewFile(controlFile, "control line")); err != nil {
 		return nil, err
 	}
@@ -221,6 +224,9 @@ func (p *Part) Confine(vaults []string) (Level, error) {
 
 // Keep is the work of a keeper, until ctx ends.
 func (p *Part) Keep(ctx context.Context, report func(error)) error {
+	if p.isJudge() {
+		return p.judge(ctx)
+	}
 	defer context.AfterFunc(ctx, func() { _ = p.up.conn.Close() })()
 	for {
 		var of Part
@@ -237,7 +243,8 @@ func (p *Part) Keep(ctx context.Context, report func(error)) error {
 		}
 		go func() {
 			runtime.LockOSThread() // for good: the thread is the tenant's
-			if err := keeper.ServeEvicting(conn, of.Folder, of.Settings[Ticket] != "", of.Contents[permitKey]); err != nil {
+			o := keeper.Options{Node: of.Settings[Ticket] != "", PermitKey: of.Contents[permitKey], Judge: judgeOf(of.Folder, report)}
+			if err := keeper.ServeWith(conn, of.Folder, o); err != nil {
 				report(fmt.Errorf("keeper of %s: %w", of.Folder, err))
 			}
 		}()

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"graven"
+	"graven/internal/keeper"
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/record"
@@ -239,6 +240,9 @@ func testEventExpiry(c *cell) {
 	c.contains(c.failsAt(c.entry, exitDenied, "shred", "--data-subject", "ada", "--reason", "request"), matter)
 	c.admin("shred", "--data-subject", "alan", "--reason", "request")
 	expect(1, "ada", "grace")
+	for i := 0; c.tenant && i < len(c.nodes); i++ {
+		must(c.t, os.WriteFile(keeper.DisposalFile(c.nodes[i].store), nil, 0o600))
+	}
 	c.admin("dispose")
 	expect(2, "ada")
 	for key, text := range ciphertexts {
@@ -252,15 +256,6 @@ func testEventExpiry(c *cell) {
 		c.at(n, "dispose")
 	}
 	expect(3)
-	if c.tenant { // a served tenant's disposed blocks stay until the operator frees them; see docs/operate/tenants.md
-		eventually(c.t, func() error {
-			if stubs, _ := filepath.Glob(c.inVault(c.entry, "blocks/disposed/*.stub")); len(stubs) == 0 {
-				return errors.New("no block is disposed of")
-			}
-			return nil
-		})
-		return
-	}
 	for _, n := range c.nodes { // each removes a block when it publishes the record
 		eventually(c.t, func() error {
 			blocks := c.blocks(n)

@@ -1,7 +1,7 @@
 package fsx
 
 // DisposalRules are those under which a disposal removes sealed blocks from a vault's folder
-// (docs/format.md §28). The keeper of a tenant's store does not know them, and so refuses.
+// (docs/format.md §28). The keeper of a tenant's store does not know them, and verifies each disposal.
 func DisposalRules() Rules {
 	return Rules{
 		{"blocks/sealed/*/*.blk", Discard},

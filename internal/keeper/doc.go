@@ -15,8 +15,9 @@
 //
 // Where it may, it also makes what is sealed immutable (chattr +i), so that nobody changes it
 // through a file that was open before, and not even root without taking that away first. It takes
-// that away only to evict a block, which needs a permit from the supervisor (permit.go), and to delete a
-// vault whose removal the operator has allowed (removal.go).
+// that away only to evict a block, which needs a permit from the supervisor (permit.go), to free a
+// block whose disposal it has had verified (dispose.go), and to delete a vault whose
+// removal the operator has allowed (removal.go).
 //
 // A message is a datagram: its first byte says what is wanted, eight bytes hold flags and
 // permissions, big-endian, and then come one or two names with a zero between them. The answer

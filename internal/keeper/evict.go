@@ -6,18 +6,11 @@ import (
 	"crypto/hmac"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"syscall"
 
 	"golang.org/x/sys/unix"
 )
-
-// ServeEvicting is [Serve], or with node [ServeNode], for a worker that evicts blocks. key is that of [Permit]. If it is
-// empty, no block can be evicted.
-func ServeEvicting(conn *net.UnixConn, folder string, node bool, key []byte) error {
-	return serveStore(conn, folder, node, key)
-}
 
 // evict removes a sealed block that has a permit and a stub.
 func (k *Keeper) evict(name, permit string) error {
@@ -32,7 +25,19 @@ func (k *Keeper) evict(name, permit string) error {
 	if err != nil {
 		return err
 	}
-	if !info.Mode().IsRegular() || info.Sys().(*syscall.Stat_t).Nlink != 1 { // its other name must stay protected
+	if info.Sys().(*syscall.Stat_t).Nlink != 1 { // its other name must stay protected
+		return syscall.EPERM
+	}
+	return k.removeSealed(name)
+}
+
+// removeSealed removes a file that may be immutable.
+func (k *Keeper) removeSealed(name string) error {
+	info, err := k.root.Lstat(name)
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
 		return syscall.EPERM
 	}
 	f, err := k.read(name)
@@ -40,7 +45,7 @@ func (k *Keeper) evict(name, permit string) error {
 		return err
 	}
 	defer f.Close()
-	if k.seal != nil {
+	if k.seal != nil && info.Sys().(*syscall.Stat_t).Nlink == 1 { // it lifts no protection from another name
 		if err := mutable(f); err != nil {
 			return err
 		}

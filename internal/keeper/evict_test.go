@@ -31,7 +31,9 @@ func sealBlock(t *testing.T, names *keeper.Names, digit string) (name, stub stri
 
 func TestEvictionNeedsAPermit(t *testing.T) {
 	key := []byte("the supervisor's")
-	names, dir, immutable := serving(t, func(c *net.UnixConn, dir string) error { return keeper.ServeEvicting(c, dir, true, key) })
+	names, dir, immutable := serving(t, func(c *net.UnixConn, dir string) error {
+		return keeper.ServeWith(c, dir, keeper.Options{Node: true, PermitKey: key})
+	})
 	removeWith := func(name string, permit func(hash string) string) error {
 		names.UsePermits(func(hash string) (string, error) { return permit(hash), nil })
 		return names.Remove(name)

@@ -28,6 +28,7 @@ const (
 	opMkdir
 	opServing // from now on requests are answered
 	opEvict   // remove a sealed block; the second name is its permit
+	opDispose // remove a file of a disposed block
 )
 
 // maxMessage is more than two names of a store have.
@@ -44,18 +45,29 @@ type Keeper struct {
 	full    map[string][]string  // log files that the next checkpoint makes immutable, of each such folder
 
 	permitKey []byte // see [Permit]; empty: no block is evicted
+	hearings  hearings
 }
 
 // Serve does what comes over a connection, until that ends. It works with the rights of the
 // folder's owner if this process may take them; then the caller must have locked the goroutine to
 // its thread, and never unlock it.
-func Serve(conn *net.UnixConn, folder string) error { return serveStore(conn, folder, false, nil) }
+func Serve(conn *net.UnixConn, folder string) error { return ServeWith(conn, folder, Options{}) }
 
 // ServeNode is [Serve] for the store of a cluster's node. It also lets the worker change the files
 // in cluster/, and move a replica to aside/ and back.
-func ServeNode(conn *net.UnixConn, folder string) error { return serveStore(conn, folder, true, nil) }
+func ServeNode(conn *net.UnixConn, folder string) error {
+	return ServeWith(conn, folder, Options{Node: true})
+}
 
-func serveStore(conn *net.UnixConn, folder string, node bool, permitKey []byte) error {
+// Options say what a keeper allows besides the rules of a store.
+type Options struct {
+	Node      bool   // see [ServeNode]
+	PermitKey []byte // see [Permit]; empty: no block is evicted
+	Judge     Judge  // nil: no block is disposed of
+}
+
+// ServeWith is [Serve] with options.
+func ServeWith(conn *net.UnixConn, folder string, o Options) error {
 	defer conn.Close()
 	info, err := os.Stat(folder)
 	if err != nil {
@@ -69,7 +81,9 @@ func serveStore(conn *net.UnixConn, folder string, node bool, permitKey []byte) 
 		return err
 	}
 	defer root.Close()
-	k := &Keeper{root: root, node: node, permitKey: permitKey, twice: map[uint64]bool{}, begun: map[string]bool{}, full: map[string][]string{}}
+	k := &Keeper{root: root, node: o.Node, permitKey: o.PermitKey, twice: map[uint64]bool{}, begun: map[string]bool{}, full: map[string][]string{}}
+	k.hearings = hearings{judge: o.Judge, verdicts: map[string]verdict{}}
+	defer k.hearings.close()
 	if canSeal(folder) {
 		k.seal = immutable
 	}
@@ -139,6 +153,8 @@ func (k *Keeper) do(message []byte) (*os.File, error) {
 		return nil, k.mkdir(name, perm)
 	case opEvict:
 		return nil, k.evict(name, other)
+	case opDispose:
+		return nil, k.dispose(name)
 	case opServing:
 		return nil, k.serve(strings.Split(name, "/"))
 	}

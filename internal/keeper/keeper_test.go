@@ -42,6 +42,11 @@ func folder(t *testing.T) string {
 // keep starts a keeper of a folder.
 func keep(t *testing.T, folder string) *keeper.Names {
 	t.Helper()
+	return keepWith(t, folder, keeper.Options{})
+}
+
+func keepWith(t *testing.T, folder string, o keeper.Options) *keeper.Names {
+	t.Helper()
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_SEQPACKET|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
@@ -59,7 +64,7 @@ func keep(t *testing.T, folder string) *keeper.Names {
 	ended := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		ended <- keeper.Serve(ends[1], folder)
+		ended <- keeper.ServeWith(ends[1], folder, o)
 	}()
 	t.Cleanup(func() {
 		ends[0].Close()

@@ -64,7 +64,7 @@ func (n *Names) Rename(old, new string) error {
 // Remove takes away a name.
 func (n *Names) Remove(name string) error {
 	_, err := n.ask(opRemove, 0, 0, name, "")
-	if err = n.evict(name, err); err != nil {
+	if err = n.removeRefused(name, err); err != nil {
 		return &fs.PathError{Op: "remove", Path: name, Err: err}
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 	"graven/internal/fsx"
 )
 
-// A keeper removes a sealed block only with a permit. The supervisor issues one when it has itself seen the block in the
+// A keeper evicts a sealed block only with a permit. The supervisor issues one when it has itself seen the block in the
 // tenant's archive. Both have a key that the worker lacks (docs/decisions/0065).
 
 // Permit returns the permit to evict the block with a hash, which is in hexadecimal.
@@ -22,8 +22,8 @@ func Permit(key []byte, hash string) string {
 // sealedBlock matches the name of a sealed block in a store's folder. Its groups are the vault's folder and the hash.
 var sealedBlock = regexp.MustCompile(`^((?:vaults|aside)/[^./][^/]*)/blocks/sealed/[0-9a-f]{2}/([0-9a-f]{64})\.blk$`)
 
-// stubRules are what an eviction needs besides the permit. No stub may go, because the supervisor protects the archive's
-// copy of every block that has one.
+// stubRules are what an eviction needs besides the permit. No stub may go before a disposal, because the supervisor protects
+// the archive's copy of every block that has one.
 var stubRules = fsx.Rules{
 	{Pattern: "blocks/evicted/*.stub", Verbs: fsx.Replace},
 	{Pattern: "blocks/evicted/reserve", Verbs: fsx.Append | fsx.Discard},

@@ -11,6 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
@@ -231,7 +232,8 @@ func (c *checker) openFirst(s Store, name string) bool {
 
 // checker is one check under way.
 type checker struct {
-	archive archiveReader
+	archive  archiveReader
+	replayed func(v *ledger.Ledger, size uint64)
 
 	ctx    context.Context
 	opts   Options

@@ -21,6 +21,9 @@ func StubFinding(id record.ID, err error) base.Finding {
 // checkStubs verifies each stub against its record. v has replayed the log up to a size; whole says that this is all
 // that the check covers.
 func (c *checker) checkStubs(v *ledger.Ledger, size uint64, whole bool) {
+	if c.replayed != nil && whole {
+		c.replayed(v, size)
+	}
 	for _, id := range v.Blocks.Stubs() {
 		st, err := v.VerifyStub(v.FactsBefore(size), id)
 		unreadable := errors.Is(err, block.ErrUnknownVersion) || errors.As(err, new(*retain.Breach))
