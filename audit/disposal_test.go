@@ -24,7 +24,7 @@ func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	must(admin.SetClass(ctx, later, officer))
 	l.setClass("people", "none")
 	l.putIn("brief", "", "a")
-	l.put("a") // the same bytes in a class that stays
+	l.put("a") // the same bytes in a class that stays do not keep the first version
 	l.putIn("brief", "", "b")
 	l.putIn("later", "", "b")
 	large := &graven.Tx{Class: "brief"}
@@ -52,8 +52,8 @@ func TestDisposalsCoverOnlyTheirValues(t *testing.T) {
 	}
 	probe := s.options(t, l.vkey, audit.Probe)
 	probe.Values = audit.AllValues
-	if r := passes(t, probe); r.Disposed != 0 || r.Withheld != 4 {
-		t.Errorf("a probe counts %d values as disposed of and %d as withheld, expected none and 4", r.Disposed, r.Withheld)
+	if r := passes(t, probe); r.Disposed != 0 || r.Withheld != 5 {
+		t.Errorf("a probe counts %d values as disposed of and %d as withheld, expected none and 5", r.Disposed, r.Withheld)
 	}
 
 	o.Values = audit.AllValues
