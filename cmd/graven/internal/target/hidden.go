@@ -105,8 +105,14 @@ func IsHidden(w View, e graven.Entry) (bool, error) {
 		_, hidden := r.notes.Of(e.Seq, e.Value)
 		return hidden, nil
 	}
-	hidden, err := HiddenVersionsOf(w, e.Key)
-	return hidden.By(e) != 0, err
+	if e.Seq >= lanes.Provisional {
+		return false, nil
+	}
+	_, err := homeOf(w).(StoredView).In(record.SpaceHidden).Get(retain.HiddenKey(e.Key, e.N))
+	if errors.Is(err, graven.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Revived is an earlier version that is the current object again.
