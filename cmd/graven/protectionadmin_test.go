@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/format/retain"
 	"graven/internal/testkit/tally"
 	"graven/record/retention"
 )
@@ -163,8 +162,7 @@ func TestAdminApprovals(t *testing.T) {
 			{"retention approvers --off", "then: nothing requires"},
 		} {
 			before := v.must("checkpoint")
-			_, command, _ := strings.Cut(v.as("alice", cli.ExitDenied, c[0]), retain.ApproveCommand)
-			command, _, _ = strings.Cut("retention approve "+strings.ReplaceAll(command, "'", ""), "\n")
+			command := approveCommandIn(v.as("alice", cli.ExitDenied, c[0]))
 			v.as("alice", cli.ExitDenied, command, "not an approver")
 			v.as("carol", cli.ExitOK, command+" --dry-run", c[1])
 			if v.must("checkpoint") != before {

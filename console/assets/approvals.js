@@ -6,7 +6,7 @@ import { authorCells, listed } from './lib/factlist.js';
 import { cut, factPrefix } from './lib/facts.js';
 import { field, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
 import { button, growing, query, start } from './lib/page.js';
-import { actionIn, explain, summary } from './lib/requests.js';
+import { actionIn, effectView, explain, summary } from './lib/requests.js';
 import { $, fill, foreign, roundUp, time, utf8 } from './lib/show.js';
 import { reportView } from './lib/shredreport.js';
 import { openVault } from './lib/vault.js';
@@ -59,7 +59,7 @@ async function offerRequests(vault) {
     asked = report ? { kind: 'shred', target: `subject/${report.pseudonym}` } : action;
     field('identify').hidden = Boolean(report) || fact !== 'subject';
     if (!field('identify').hidden) return;
-    fill($('explained'), await explain(vault, asked), report && reportView(report, 'Would be erased'));
+    fill($('explained'), await explain(vault, asked), await effectView(vault, asked), report && reportView(report, 'Would be erased'));
     field('approve').hidden = false;
   }
 

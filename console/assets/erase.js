@@ -11,7 +11,7 @@ import { openVault } from './lib/vault.js';
 /** @typedef {{ dataSubject: string, report: Report }} Preview */
 
 /** What the viewer has agreed to destroy. @param {Report} report */
-const extentOf = (report) => JSON.stringify([report.shredded, report.blocked].map((keys) => keys?.map((key) => [key.class, key.values])));
+const extentOf = (report) => JSON.stringify([report.places, [report.shredded, report.blocked].map((keys) => keys?.map((key) => [key.class, key.values]))]);
 
 start(async () => {
   const vault = await openVault();

@@ -1,7 +1,9 @@
 // The values whose retention has ended, or ends soon.
 import { ask } from './lib/api.js';
+import { retain, rightsIn } from './lib/manage.js';
 import { growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, link, number, roundUp, utc } from './lib/show.js';
+import { placesView } from './lib/places.js';
+import { $, fill, foreign, h, link, number, roundUp, utc } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 /** @typedef {{ kind: string, name: string, class: string, ended: boolean, values: number, held: number, first: string, last: string }} Group */
@@ -16,6 +18,17 @@ function place({ kind, name }) {
 /** @param {Group} group */
 const cells = (group) => [place(group), foreign(group.class), number(group.values), number(group.held), utc(roundUp(group.first)), utc(roundUp(group.last))];
 
+/** The dry run of a disposal. @param {import('./lib/manage.js').Vault} vault */
+async function planView(vault) {
+  if (!(await rightsIn(vault)).manage) return h('p', { class: 'quiet' }, 'Viewing this plan requires the admin role.');
+  const { places, deleted, expired } = await retain(vault, 'Dispose', { dryRun: true });
+  return [
+    placesView('Would be destroyed', places),
+    deleted && h('p', {}, `Current objects that a lifecycle rule would delete: ${number(deleted)}.`),
+    expired && h('p', {}, `Old versions and delete markers that S3 would no longer list: ${number(expired)}.`),
+  ];
+}
+
 start(async () => {
   const vault = await openVault();
   const asked = new URLSearchParams(['days', 'prefix'].filter((name) => query[name]).map((name) => [name, query[name]]));
@@ -27,4 +40,5 @@ start(async () => {
   const heads = ['Where', 'Class', 'Values', 'Under a hold', 'First end', 'Last end'];
   await growing($('soon'), 'Ends soon', heads, groups.filter((group) => !group.ended).map(cells).values(), 100);
   await growing($('ended'), 'Has ended', heads, groups.filter((group) => group.ended).map(cells).values(), 100);
+  fill($('plan'), await planView(vault));
 });

@@ -17,6 +17,7 @@ local('retention set notes --keep 1y --mode governance');
 local('retention set brief --keep 1s');
 local('put invoices/17.txt - --class invoices', 'seventeen');
 local('put drafts/old.txt - --class brief', 'old');
+local('retention set brief --close');
 local('put contracts/lease.txt - --type text/plain --actor dana --reason "signed by both parties"', 'the lease');
 for (const [key, person] of [['letters/1', 'c-1'], ['letters/2', 'c-1'], ['letters/3', 'c-2']]) local(`put ${key} - --class people --data-subject ${person}`, `about ${person}`);
 for (const name of ['olga', 'carol']) local(`grant ${name} --role admin --oidc "${issuer} ${name}"`);
@@ -165,6 +166,7 @@ story('the end of a period is never shown too early', async ({ page, text, login
   assert.match(await text('#kept'), new RegExp(`Kept until ${end}`));
   await visit('expiry?vault=main');
   assert.match(await text('#soon'), new RegExp(`${end}.*${end}`));
+  assert.match(await text('#plan tbody'), /^drafts\/11$/);
   assert.deepEqual(await page.evaluate(async () => {
     const { roundUp, utc } = await import(new URL('lib/show.js', document.querySelector('script[type=module]').src));
     return ['', '.000', '.000000001'].map((fraction) => utc(roundUp(`2030-12-31T23:59:59${fraction}Z`)));
@@ -184,7 +186,7 @@ story('a person is erased after a preview and an approval', async (kit) => {
   };
   await arrive(kit, 'olga', 'erase?vault=main');
   await preview('c-1');
-  assert.match(await text('#preview'), /Would be erased: 2 values.*letters\/2/);
+  assert.match(await text('#preview'), /Would be erased: 2 values.*letters\/2.*Current rows or values.*letters\/22/);
   await accessible(kit, 'erase');
   await confirm('c-2');
   assert.match(await text('#problem'), /names differ/);
@@ -221,7 +223,7 @@ story('an override is approved from the message of the command, and withdrawn', 
   await arrive(kit, 'carol', 'approvals?vault=main');
   await page.fill('#message', shorten());
   await press('Show the request');
-  assert.match(await text('#explained'), /Now.*"keep": "1y".*After the change.*"keep": "1d"/s);
+  assert.match(await text('#explained'), /Now.*"keep": "1y".*After the change.*"keep": "1d".*makes no existing data due/s);
   await press('Approve');
   await page.locator('tr', { hasText: 'class/notes' }).getByRole('button').click();
   await kit.sees('#done .good', 'Withdrawn: Weaken the rule class/notes');

@@ -2,7 +2,7 @@
 import { facts, foreign, h, link, recordLink, roundUp, time, word } from './show.js';
 
 /** @typedef {{ kind: string, seq: string, text: string }} Rule */
-/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, lost?: { seq: string }, rules?: Rule[] }} Kept */
+/** @typedef {{ seq: string, class: string, pseudonym?: string, kept?: boolean, until?: string, erased?: object, lost?: { seq: string }, rules?: Rule[], state?: string, cause?: string }} Kept */
 
 /** @param {Rule[]} rules */
 const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {}, foreign(rule.text.replace(/ \(record \d+\)$/, '')), ' (record ', recordLink(Number(rule.seq)), ')'));
@@ -10,6 +10,8 @@ const ruleList = (rules) => rules.length > 0 && rules.map((rule) => h('div', {},
 /** @param {Kept} said @param {Rule[]} holds @param {Rule[]} periods */
 function status(said, holds, periods) {
   if (said.erased) return 'Erased';
+  if (said.state === 'missing') return 'Missing: the value is gone, and no record accounts for that';
+  if (said.lost) return 'Lost: the value cannot be read';
   if (!said.kept) return 'Not kept: no rule forbids erasing it';
   if (periods.length > 0 && !said.until) return 'Kept, with no end date yet';
   const until = said.until && Date.parse(said.until) > Date.now() && time(roundUp(said.until));
@@ -28,6 +30,8 @@ export function keptView(said) {
     h('h2', {}, 'Retention of this version ', word()),
     facts({
       Status: status(said, holds, periods),
+      [said.state === 'missing' ? 'Cause' : 'Not checked']: said.cause && foreign(said.cause),
+      Stored: said.state === 'evicted' && 'only in the archive',
       'Data key': said.lost && ['written off by record ', recordLink(Number(said.lost.seq))],
       Class: foreign(said.class),
       'Data subject': said.pseudonym && ['pseudonym ', foreign(said.pseudonym)],

@@ -1,8 +1,10 @@
 // Reads a request for an approval, and says what it would allow.
+import { ask } from './api.js';
 import { approveCommand } from './approvers.js';
 import { listed } from './factlist.js';
 import { cut, factPrefix, scopeText } from './facts.js';
-import { foreign, h, pre, table, textOf } from './show.js';
+import { placesView } from './places.js';
+import { foreign, h, pre, table, textOf, word } from './show.js';
 
 /** @typedef {import('./approvers.js').Action} Action */
 
@@ -18,10 +20,15 @@ export function actionIn(message) {
   return { kind, target, ...(kind === 'override' && to?.startsWith('{') && { to }) };
 }
 
+/** It begins the target of a weaker default retention, which ends with MODE/PERIOD or "none". */
+const defaultTarget = 'lock/default:';
+
 /** An action in a few words. @param {Action} action */
 export function summary({ kind, target }) {
   const [fact, rest] = cut(target, '/');
   if (kind === 'shred') return { vault: 'Remove the entire vault, once it is closed', 'lost-keys': 'Write off the data keys that are lost' }[target] ?? `Erase the person with pseudonym ${rest}`;
+  if (target.startsWith(defaultTarget)) return `Weaken the default retention of new objects to: ${target.slice(defaultTarget.length).replace('/', ' mode for ')}`;
+  if (fact === 'event') return `Start the periods of ${scopeText(rest)}`;
   if (kind !== 'release' || fact !== 'hold') return `Weaken the rule ${target}`;
   const [matter, scope] = cut(rest, '/');
   return scope ? `Release hold ${matter} on ${scopeText(scope)}` : `Release all holds of matter ${matter}`;
@@ -43,7 +50,7 @@ function readable(text) {
  */
 export async function explain(vault, action) {
   const title = h('p', {}, h('strong', {}, foreign(summary(action))));
-  if (action.kind === 'shred') return [title];
+  if (action.kind === 'shred' || action.target.startsWith(defaultTarget) || action.target.startsWith('event/')) return [title];
   if (action.kind === 'override') {
     const fact = await vault.fact(factPrefix + action.target);
     return [title, h('div', { class: 'halves' },
@@ -57,4 +64,28 @@ export async function explain(vault, action) {
   }
   if (rows.length === 0) throw new Error('The hold in this request is not in force.');
   return [title, table('Holds that would end', ['Matter', 'Covers', 'Reason for the hold'], rows)];
+}
+
+const outcomes = {
+  due: 'Due for destruction at once',
+  later: 'Due sooner than before, when its periods and holds end',
+  unkept: 'Past its period, but not due because it is in clear text',
+  deleted: 'Deleted by the next disposal',
+};
+
+/**
+ * The existing data that an override or a release would make due, as the server counts it.
+ * @param {import('./manage.js').Vault} vault
+ * @param {Action} action
+ */
+export async function effectView(vault, action) {
+  if (action.kind === 'shred') return null;
+  try {
+    const answer = await ask('What the change makes due', null, `/retention/${vault.name}/effect?${new URLSearchParams(action)}`);
+    const effect = await answer.json();
+    const parts = Object.entries(outcomes).filter(([name]) => effect[name]).flatMap(([name, title]) => [h('h2', {}, `${title} `, word()), placesView(title, effect[name])]);
+    return parts.length > 0 ? parts : h('p', {}, 'This change makes no existing data due. ', word());
+  } catch (error) {
+    return h('p', { class: 'problem' }, 'The data that this change makes due was not counted. ', foreign(/** @type {Error} */ (error).message));
+  }
 }

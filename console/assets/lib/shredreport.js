@@ -1,9 +1,10 @@
 // The server's report of what an erasure destroys, and what it cannot.
 import { approveCommand } from './approvers.js';
+import { placesView } from './places.js';
 import { foreign, h, number, quiet, size, table, word } from './show.js';
 
 /** @typedef {{ class: string, values?: string, bytes?: string, current?: string, keys?: string[], rules?: { text: string }[], seq?: string }} DataKey */
-/** @typedef {{ pseudonym?: string, shredded?: DataKey[], blocked?: DataKey[], earlier?: DataKey[], pending?: string[], warnings?: string[] }} Report */
+/** @typedef {{ pseudonym?: string, shredded?: DataKey[], blocked?: DataKey[], earlier?: DataKey[], pending?: string[], warnings?: string[], places?: import('./places.js').Place[] }} Report */
 
 /** @param {DataKey[]} keys */
 export function countValues(keys = []) {
@@ -33,7 +34,7 @@ function section(title, keys, kept = false) {
  * @param {string} title of what is, or would be, destroyed
  */
 export const reportView = (report, title) => [
-  section(title, report.shredded), section('Must be kept', report.blocked, true),
+  section(title, report.shredded), report.places?.length && placesView(`${title}, by place`, report.places), section('Must be kept', report.blocked, true),
   report.earlier?.length && h('p', {}, 'Data of this person was already erased earlier.'),
   report.pending?.map((text) => h('p', { class: 'problem' }, 'Still to do: ', foreign(text))),
   report.warnings?.map((text) => h('p', { class: 'problem' }, text.includes(approveCommand) ? 'A second person must approve this erasure.' : ['Warning: ', foreign(text)])),

@@ -13,6 +13,11 @@ import (
 	"graven/record"
 )
 
+var _ retain.Writer = factLog{}
+
+// VaultName implements [retain.Writer].
+func (f factLog) VaultName() string { return f.ledger.Name }
+
 // FilledTables implements [retain.Writer].
 func (f factLog) FilledTables() (tables []retain.FilledTable, err error) {
 	w := f.ledger.View().In(record.SpaceSQL)

@@ -172,6 +172,10 @@ func (a *approvals) refusal(action retention.Action) error {
 	if action.To != "" {
 		command += " " + shellWord(action.To)
 	}
+	ofBucket := Prefix+action.Target == LifecycleKey || strings.HasPrefix(action.Target, DefaultTarget)
+	if ofBucket && a.writer != nil { // no command makes these changes, so none completes the message
+		command += " --vault " + a.writer.VaultName()
+	}
 	if a.actor == "" || len(others) == 0 {
 		return breach("this change requires an approval, so a named actor other than its approver must make it, after one of %q has run: %s", a.Actors, command)
 	}

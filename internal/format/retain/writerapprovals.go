@@ -17,6 +17,8 @@ import (
 
 // Writer is the [Log] of a vault that judges a new transaction.
 type Writer interface {
+	// VaultName returns the name of the vault in its store.
+	VaultName() string
 	// Revoked reports whether the actor of a record has since lost the access with which it may have been written.
 	Revoked(seq uint64, now time.Time) (bool, error)
 	// FilledTables returns the tables that have current rows.
@@ -209,7 +211,8 @@ func (s Classes) checkTableClass(a *approvals, tx *Tx, i int) error {
 	if allowed, err := a.allowBinding(b, tables[was].Seq); allowed || err != nil {
 		return err
 	}
-	return a.refusal(OverrideAction(BindKey(b.Scope), &Note{Binding: b}))
+	// SQL clients print an error's code after its text, where it must not be taken for an argument.
+	return breach("%v --vault %s # then repeat the statement", a.refusal(OverrideAction(BindKey(b.Scope), &Note{Binding: b})), a.writer.VaultName())
 }
 
 // allowBinding is [approvals.allow] for any binding of a class to a table, or to the whole vault.

@@ -1,6 +1,7 @@
 package retentiontest
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/format/retain"
+	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -27,6 +29,7 @@ func (f *Fixture) approveRefused(refusal error, by retention.Change) retention.A
 	if !asks || !errors.Is(refusal, graven.ErrDenied) {
 		f.T.Fatalf("got %v, expected a request for an approval", refusal)
 	}
+	command = strings.TrimSuffix(command, " --vault main")
 	words := append(strings.Fields(strings.ReplaceAll(command, "'", "")), "")
 	action := retention.Action{Kind: retention.ActionKind(words[0]), Target: words[1], To: words[2]}
 	_, err := f.Vault.Retention().Approve(f.T.Context(), action, f.Clock.Now().Add(24*time.Hour), by)
@@ -204,4 +207,26 @@ func TestAnApprovalEndsWithItsGrant(t *testing.T) {
 			f.Must(release())
 		})
 	}
+}
+
+func TestAnApprovalEndsWithItsKey(t *testing.T) {
+	t.Parallel()
+	f := New(t, graven.Options{})
+	replaceKey := func() retention.Change {
+		pair, err := proof.GenerateKey("carol", proof.TypeEd25519, rand.Reader)
+		f.Must(err)
+		key, err := proof.NewMessageSigner(pair.SKey)
+		f.Must(err)
+		policy, number := f.Vault.Policy()
+		policy.Actors = []record.PolicyActor{{Actor: "carol", Keys: []string{pair.VKey}}}
+		_, err = f.Vault.SetPolicy(t.Context(), policy, number)
+		f.Must(err)
+		return retention.Change{Actor: "carol", Sign: key.SignRequest}
+	}
+	release := f.heldWithApproval(replaceKey())
+	carol := replaceKey()
+	f.approveRefused(release(), carol)
+	f.Must(release())
+	replaceKey()
+	f.expectCleanCheck()
 }

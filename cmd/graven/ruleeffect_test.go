@@ -1,0 +1,91 @@
+package main
+
+import (
+	"crypto/rand"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/retain"
+	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/tally"
+	"graven/record/retention"
+	"graven/server"
+)
+
+// approveCommandIn returns the command with which a refusal ends.
+func approveCommandIn(refusal string) string {
+	_, command, _ := strings.Cut(refusal, retain.ApproveCommand)
+	command, _, _ = strings.Cut(strings.ReplaceAll(command, "'", ""), "\n")
+	command, _, _ = strings.Cut(command, " #")
+	return "retention approve " + command
+}
+
+// makesDue requires that a change's dry run, its refusal, its approval and its result all have a line.
+func (v adminVault) makesDue(change, line string) {
+	v.t.Helper()
+	v.as("alice", cli.ExitOK, change+" --dry-run", line)
+	v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, change, line)), line)
+	v.as("alice", cli.ExitOK, change, line)
+}
+
+func TestRuleChangesNameTheRowsThatExpire(t *testing.T) {
+	tally.FromCI(t)
+	setup := []string{"retention set brief --keep 1d --encrypt", "retention set clear --keep 1d", "retention set cases --keep 1y --from-event --encrypt"}
+	for _, table := range []string{"bound", "late", "altered", "waiting"} {
+		setup = append(setup, strings.ReplaceAll("sql CREATE TABLE @ (id int PRIMARY KEY, who text); INSERT INTO @ VALUES (1, 'ann'), (2, 'bob')", "@", table))
+	}
+	setup = append(setup, "sql CREATE TABLE empty (id int PRIMARY KEY); ALTER TABLE waiting SET (class = cases, data_subject = who)", "retention approvers carol")
+	inStoreAndServer(t, setup, func(v adminVault, served bool) {
+		v.as("alice", cli.ExitOK, "retention bind brief --prefix p/", "no existing data due")
+		v.as("alice", cli.ExitOK, "retention bind clear --table late", "no existing data due")
+		v.makesDue("retention set clear --encrypt", "table late: 2 current rows")
+		v.makesDue("retention event --data-subject ann", "table waiting: 1 current row")
+		v.makesDue("retention event --table waiting", "table waiting: 1 current row")
+		if !served { // that server has no SQL
+			v.as("alice", cli.ExitOK, "retention bind brief --table empty", "no existing data due")
+			v.makesDue("retention bind brief --table bound --subject-column who", "table bound: 2 current rows")
+			v.vars["SQL"] = "ALTER TABLE altered SET (class = brief); ALTER TABLE altered RENAME TO renamed"
+			v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, "sql $SQL")), "table altered: 2 current rows")
+			v.as("alice", cli.ExitOK, "sql $SQL")
+		}
+		v.as("carol", cli.ExitOK, `retention approve override lifecycle {"v":1,"prune":[{"prefix":"","after":"none","expireDays":3}]}`, "deleted after 3 days")
+		v.as("carol", cli.ExitOK, "retention approve override lock/default:governance/1d", "governance mode for 1d")
+
+		v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, "retention approvers --off")))
+		v.as("alice", cli.ExitOK, "grant revoke "+server.TokenCredential(v.vars["carol"]))
+		v.as("alice", cli.ExitDenied, "retention approvers --off", "no longer counts")
+	})
+}
+
+func TestSignedDisposalExpiresObjects(t *testing.T) {
+	t.Parallel()
+	tally.FromCI(t)
+	v := newSigningVault(t)
+	v.dir = t.TempDir()
+	v.vars["GRAVEN_STORE"] = v.dir
+	disk, err := osfs.Open(v.dir)
+	cli.Must(err)
+	lastWeek := graven.Host{Disk: disk, Rand: rand.Reader, Now: func() time.Time { return time.Now().AddDate(0, 0, -7) }}
+	store, err := graven.Create(t.Context(), lastWeek, graven.CreateOptions{}, graven.Options{})
+	cli.Must(err)
+	vault, err := store.Vault(t.Context(), "main")
+	cli.Must(err)
+	tx := &graven.Tx{}
+	tx.Put([]byte("logs/a"), graven.Bytes([]byte("a")), graven.PutOptions{})
+	cli.Must(tx.SetPruneRules([]retention.PruneRule{{Prefix: "logs/", ExpireDays: 1}}))
+	_, err = vault.Commit(t.Context(), tx)
+	cli.Must(errors.Join(err, store.Close(), disk.Close()))
+	v.must("retention set other")
+	v.must("retention confirm-clock")
+	v.vars["KEY"] += ".new"
+	v.must("policy set --others refuse --key officer=" + v.must("keygen officer --out $KEY"))
+	v.serve()
+	if report := v.must("dispose -o json" + asOfficer); !strings.Contains(report, `"deleted":1`) {
+		t.Errorf("the report is %s", report)
+	}
+	v.refuses("get logs/a", "deleted")
+}
