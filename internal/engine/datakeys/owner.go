@@ -64,6 +64,16 @@ type History struct {
 	Complete bool
 	// Has reports whether the log has a size with that root.
 	Has func(Position) bool
+	// Seat is where this copy is. Exists reports whether there may be a folder at a path; it is nil if Seat is zero.
+	Seat   Seat
+	Exists func(path string) bool
+}
+
+// Seat is the place of a vault's folder.
+type Seat struct {
+	// Mounts is a hash of the machine's boot id and the mount namespace. A path means the same to all who share it.
+	Mounts string `json:"mounts"`
+	Folder string `json:"folder"`
 }
 
 // Guest is a copy that adds keys to a backup which it does not own.
@@ -76,6 +86,7 @@ type Guest struct {
 type Owner struct {
 	Writer
 	Position
+	Seat      Seat     `json:"seat,omitzero"`
 	Guests    []Guest  `json:"guests,omitempty"`
 	Dismissed []Writer `json:"dismissed,omitempty"`
 	Removed   uint64   `json:"removed,omitempty"` // the record that removed the vault
@@ -143,8 +154,20 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		return Rights{below: o.undisputed()}, nil
 	case isOwner:
 		return Rights{}, o.refusal()
+	case o.isGoneFor(me) && o.mayBeSucceededBy(me, note):
+		o.dismissOthers(me.Writer)
+		return o.passTo(me), nil
 	}
 	return o.admitGuest(me, note, q)
+}
+
+// isGoneFor reports whether a copy can see that the owner's folder is gone, or has taken its place, and has no rival.
+func (o *Owner) isGoneFor(me History) bool {
+	sameMounts := me.Seat.Mounts != "" && me.Seat.Mounts == o.Seat.Mounts
+	if !sameMounts || me.Passive || len(o.Guests) > 0 {
+		return false
+	}
+	return me.Seat.Folder == o.Seat.Folder || !me.Exists(o.Seat.Folder)
 }
 
 // wasLeftBy reports whether a backup without an owner is this copy's.
@@ -162,7 +185,7 @@ func (o *Owner) wasLeftBy(me History, note Copy, q Request) bool {
 }
 
 func (o *Owner) passTo(me History) Rights {
-	o.Writer, o.Position, o.Removed = me.Writer, me.Position, 0
+	o.Writer, o.Position, o.Seat, o.Removed = me.Writer, me.Position, me.Seat, 0
 	o.Guests = slices.DeleteFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
 	sole := len(o.Guests) == 0
 	return Rights{Sole: sole, below: o.undisputed(), writer: me.Writer, owns: true, shared: !sole}

@@ -15,6 +15,8 @@ import (
 // identifier is a disk that can tell a folder from its copies.
 type identifier interface {
 	Identify(name string) (inode uint64, path string)
+	Mounts() string
+	MayExist(path string) bool
 }
 
 // MarkFacts implements [datakeys.Ledger].
@@ -58,6 +60,9 @@ func (k *DataKeys) History() (datakeys.History, error) {
 	if disk, can := l.Host.Disk.(identifier); can && !j.Replica {
 		if inode, path := disk.Identify(vaultdir.VaultsName + "/" + l.Name); path != "" {
 			h.Inode, h.Path = inode, record.IDOf([]byte(path)).Hex()[:32]
+			if mounts := disk.Mounts(); mounts != "" {
+				h.Seat, h.Exists = datakeys.Seat{Mounts: record.IDOf([]byte(mounts)).Hex()[:32], Folder: path}, disk.MayExist
+			}
 		}
 	}
 	return h, err
