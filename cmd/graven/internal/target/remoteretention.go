@@ -124,23 +124,42 @@ func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeR
 		}
 		return nil // no delete is signed then
 	})
-	var shredded *retention.Report
-	if r.signs && !request.DryRun { // only the last signed step of a request is reported, so the shred gets its own request
-		if shredded, err = r.Shred(ctx, e.ShredRequest); err != nil {
-			return nil, err
-		}
+	if r.signs && !request.DryRun {
+		return r.disposeSigned(ctx, request, e)
 	}
+	return answeredResult(r.remote.Dispose(e.expect(ctx), request))
+}
+
+// disposeSigned makes up for a server that reports only the last signed step of a request. The shred gets a request of
+// its own, and the plan stands in for a disposal of several steps.
+func (r remoteRetention) disposeSigned(ctx context.Context, request retention.DisposeRequest, e *erasure) (*retention.DisposeReport, error) {
+	shredded, err := r.Shred(ctx, e.ShredRequest)
+	if err != nil {
+		return nil, err
+	}
+	preview := request
+	preview.DryRun = true
+	plan, _ := r.remote.Dispose(ctx, preview) // it is a read, which the server may refuse
 	report, err := r.remote.Dispose(e.expect(ctx), request)
-	if err == nil && shredded != nil {
-		for _, k := range shredded.Shredded {
-			report.Current += k.Current
-		}
-		(*places.Counts)(&report.Places).Add(shredded.Places...)
-		(*places.Counts)(&shredded.Places).Add(report.Shred.Places...)
-		shredded.Shredded = append(shredded.Shredded, report.Shred.Shredded...)
-		shredded.Warnings = slices.Compact(slices.Sorted(slices.Values(append(shredded.Warnings, report.Shred.Warnings...))))
-		report.Shred = shredded
-		e.annotate(shredded)
+	if err != nil {
+		return report, Answered(err)
 	}
-	return report, Answered(err)
+	if plan == nil {
+		e.annotate(shredded)
+	} else if e.drafts > 1 {
+		if len(report.Disposed) < len(plan.Disposed) {
+			report.Disposed, report.Freed, report.Current, report.Places = plan.Disposed, plan.Freed, plan.Current, plan.Places
+		}
+		report.Expired, report.Deleted = plan.Expired, plan.Deleted
+		shredded.Warnings = append(shredded.Warnings, `this erasure took several signatures, so the report has the figures of its plan; "graven log" shows each step`)
+	}
+	for _, k := range shredded.Shredded {
+		report.Current += k.Current
+	}
+	(*places.Counts)(&report.Places).Add(shredded.Places...)
+	(*places.Counts)(&shredded.Places).Add(report.Shred.Places...)
+	shredded.Shredded = append(shredded.Shredded, report.Shred.Shredded...)
+	shredded.Warnings = slices.Compact(slices.Sorted(slices.Values(append(shredded.Warnings, report.Shred.Warnings...))))
+	report.Shred = shredded
+	return report, nil
 }
