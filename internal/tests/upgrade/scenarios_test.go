@@ -251,6 +251,17 @@ var scenarios = map[string]scenario{
 	"archive/4": {prepare: "many-files many\nimport many", store: "backup $ARCHIVE " + archiveNote, use: fromArchive},
 
 	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
+	"sql-copy-marks/1": {
+		prepare: people + "\nretention bind people --table t\nsql 'CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 77)'",
+		needs:   "protection/1", store: "sql 'CREATE TABLE c AS SELECT * FROM t'", use: "sql 'SELECT n FROM c' prints=77", trace: "i999999999 ",
+	},
+	"package/3": {
+		prepare: s3Key + `
+			s3 PUT /a text
+			s3 PUT /a?tagging '<Tagging><TagSet><Tag><Key>owner</Key><Value>records</Value></Tag></TagSet></Tagging>'
+			hold place matter --key a --reason subpoena`,
+		needs: "retention/1", store: "export file --audit-package --hold matter", use: verifyFile,
+	},
 }
 
 func TestEveryFeatureHasAScenario(t *testing.T) {
