@@ -302,6 +302,24 @@ func TestCrashDuringAMove(t *testing.T) {
 	})
 }
 
+// A new mirror seals the block with its stub, and needs the facts in it before their copies arrive.
+func TestCrashWhileFollowingAMove(t *testing.T) {
+	tally.FromCI(t)
+	f := roomy(t, 16).pruneDaily()
+	f.crowd()
+	f.dispose(false)
+	m := f.on(fsx.NewMem())
+	m.mirror()
+	m.Disk.(*fsx.Mem).Record()
+	f.Must(f.syncTo(m))
+	eachCrash(t, m, 20, func(g *fixture, _ bool) error {
+		if err := f.syncTo(g); err != nil {
+			return err
+		}
+		return g.unsound()
+	})
+}
+
 // noCopies is a disk without space for the copies of survivors.
 type noCopies struct{ fsx.Disk }
 
