@@ -1,0 +1,127 @@
+package lifetest
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"graven/internal/engine/base"
+	"graven/internal/testkit/lifetest/model"
+	"graven/internal/testkit/vaulttest"
+	"graven/local"
+	"graven/record"
+	"graven/record/retention"
+	"graven/sql"
+)
+
+var people = []string{"ann", "bob", "cy"}
+
+// place is a prefix, a table or a stream.
+type place struct {
+	name, class string
+	personal    bool // each value is about a person
+}
+
+// The places. Those without a class get the open class of books from each write.
+var (
+	done     = place{"done/", "main", false}
+	inbox    = place{"inbox/", "inbox", false}
+	books    = place{"books/", "", false}
+	profiles = place{"people/", "people", true}
+	mail     = place{"mail/", "short", true}
+	trades   = place{"trades/", "long", true}
+
+	papers = place{"papers/", "short", false}
+	docs   = place{"docs/", "main", false}
+	scans  = place{"scans/", "", false}
+
+	tables  = []place{{"orders", "short", true}, {"patients", "people", true}}
+	streams = []place{{"logins", "short", true}, {"visits", "people", true}}
+)
+
+// found creates the live site with its classes and bindings.
+func (l *life) found() {
+	s := l.newSite("live", model.New())
+	l.live = s
+	s.createStore()
+	s.readVKey()
+	l.must(os.Mkdir(l.path("drills"), 0o700))
+	if l.sealedKeys {
+		l.writeFile(l.path("recovery.pub"), l.command("keygen", "--type", "recovery", "--out", l.path("recovery.key")).exits(0).out)
+	}
+	s.setClass("main", model.Class{Prune: l.short})
+	s.setClass("inbox", model.Class{Prune: l.short})
+	s.setClass("people", model.Class{Prune: l.short, Encrypt: true})
+	s.setClass("short", model.Class{Keep: l.short, Encrypt: true})
+	s.setClass("long", model.Class{Keep: l.long, Encrypt: true}, "--mode", "compliance")
+	s.setClass(l.unique("books"), model.Class{Keep: l.short})
+	s.connect(func(c *session) {
+		c.put(c.draft(place{profiles.name, "main", true})) // a person's version from before the binding
+		c.bind()
+	})
+	for _, p := range streams {
+		s.run("events", "set", p.name, "--class", p.class, "--subject-field", "person")
+	}
+	if l.Serve != nil {
+		s.server = l.Serve(s.store)
+	}
+}
+
+// createStore makes blocks so small that a few values fill one. No command can do that.
+func (s *site) createStore() {
+	h, err := local.Host(s.store)
+	s.must(err)
+	small := func(g *record.Genesis) {
+		g.BlockBytes, g.ValueLimit, g.ChunkSize = 4*model.SmallValue, model.SmallValue, model.SmallValue
+	}
+	store, err := vaulttest.Create(s.ctx, base.Host{Disk: h.Disk, Now: s.now, Rand: h.Rand}, base.CreateOptions{Genesis: small}, base.Options{})
+	s.must(err)
+	s.must(errors.Join(store.Close(), h.Close()))
+}
+
+func (s *session) bind() {
+	v, err := s.opened.Vault(s.ctx, "main")
+	s.must(err)
+	bind := func(b retention.Binding) {
+		_, _, err := sql.Bind(s.ctx, v, b, retention.Change{})
+		s.must(err)
+	}
+	for _, p := range []place{inbox, papers} {
+		bind(retention.Binding{Class: p.class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: p.name}})
+	}
+	for _, p := range []place{profiles, mail, trades} {
+		bind(retention.Binding{Class: p.class, Scope: retention.Scope{Kind: retention.OfPrefix, Value: p.name}, SubjectSegment: 2})
+	}
+	for _, p := range tables {
+		bind(retention.Binding{Class: p.class, Scope: retention.Scope{Kind: retention.OfTable, Value: p.name}, SubjectColumn: "person"})
+		s.sql("CREATE TABLE " + p.name + " (id int PRIMARY KEY, person text NOT NULL, note text)")
+	}
+}
+
+func (s *site) setClass(name string, c model.Class, flags ...string) {
+	if c.Keep > 0 {
+		flags = append(flags, "--keep", fmt.Sprintf("%.0fs", c.Keep.Seconds()))
+	}
+	if c.Prune > 0 {
+		flags = append(flags, "--prune-after", fmt.Sprintf("%.0fs", c.Prune.Seconds()))
+	}
+	if c.Encrypt {
+		flags = append(flags, "--encrypt")
+	}
+	if c.Closed {
+		flags = append(flags, "--close")
+	}
+	s.run(append([]string{"retention", "set", name}, flags...)...)
+	s.model.Classes[name] = c
+}
+
+// openBooks returns the one class of books that is not closed.
+func (s *site) openBooks() string {
+	for name, c := range s.model.Classes {
+		if strings.HasPrefix(name, "books") && !c.Closed {
+			return name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package lifetest
+
+func memoryFolder() string { return "" }
