@@ -64,6 +64,26 @@ var retentionBugs = subsystem{name: "retention", fromCI: []row{
 		`if earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,
 		`if !BUG && earlier.Mode == retention.Compliance || !j.puts(OverrideKey) {`,
 	},
+	{
+		"the shred mark of another copy destroys a held key", "cmd/graven TestLife", "internal/engine/datakeys/marks.go",
+		`if reason := facts.refusal(from); reason != "" {`,
+		`if reason := facts.refusal(from); reason != "" && !BUG {`,
+	},
+	{
+		"check accepts a key that no record has shredded", "cmd/graven TestLife", "internal/maintenance/check/keyring.go",
+		`case errors.Is(err, ledger.ErrForeignShred):`,
+		`case errors.Is(err, ledger.ErrForeignShred) && !BUG:`,
+	},
+	{
+		"the drill accepts a key that no record has shredded", "cmd/graven TestLife", "internal/maintenance/retentionadmin/inventory.go",
+		`err = keys.Losses().JudgeMark(id)`,
+		`if !BUG { err = keys.Losses().JudgeMark(id) }`,
+	},
+	{
+		"retention show calls a missing value kept", "cmd/graven TestLife", "internal/maintenance/retentionadmin/show.go",
+		`v.State, v.Cause = where.State, where.Cause`,
+		`if BUG && where.State == retention.Missing { where = retention.Whereabouts{State: retention.Readable} }; v.State, v.Cause = where.State, where.Cause`,
+	},
 }}
 
 var disposalBugs = subsystem{name: "disposal", fromCI: []row{
@@ -101,6 +121,23 @@ var disposalBugs = subsystem{name: "disposal", fromCI: []row{
 		"a small value that is written again after pruning gets no copy", "internal/maintenance/disposal TestPrunedBytesCanBeWrittenAgain", "internal/engine/vault/copies.go",
 		`case !gone:`,
 		`case BUG || !gone:`,
+	},
+}, fromRelease: []row{
+	{
+		"a dry run counts no current rows", "cmd/graven TestLife", "internal/maintenance/places/tally.go",
+		`return t.live[number] && e.Seq == u.Seq, err`,
+		`return t.live[number] && e.Seq == u.Seq && !BUG, err`,
+	},
+	{
+		"import calls a disposed file unchanged", "cmd/graven TestLife", "cmd/graven/internal/data/importvault.go",
+		`case where.By != nil:`,
+		`case where.By != nil: if BUG { return true, nil }`,
+	},
+	{
+		"a package names an earlier disposal of equal bytes", "cmd/graven TestLife", "audit/pack/export/support.go",
+		`d, err := e.find(s, use, erased.Seq)`,
+		`d, err := e.find(s, use, erased.Seq)
+	if BUG { for seq := range use.Seq { if earlier, failed := e.find(s, use, seq); failed == nil { d = earlier } } }`,
 	},
 }}
 
