@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -81,7 +82,8 @@ func serveLife(t *testing.T, kind deploy.Kind, program, store string) *lifetest.
 	if kind == deploy.Tenant {
 		s.Store, s.KeyID = filepath.Join(store+".deployment", "tenants", deploy.TenantName), accesskey.OwnID(deploy.TenantName)
 		secret, err := (&accesskey.Keys{Token: tenants.TokenOf(d.Token, deploy.TenantName)}).Secret(s.KeyID)
-		if err != nil {
+		mayFreeBlocks := filepath.Join(filepath.Dir(s.Store), ".dispose-"+deploy.TenantName)
+		if err := errors.Join(err, os.WriteFile(mayFreeBlocks, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		s.Secret = secret
