@@ -19,11 +19,9 @@ import (
 	"syscall"
 	"time"
 
-	"graven/internal/engine/vaultdir"
-	"graven/internal/fsx"
+	"graven"
 	"graven/internal/fsx/osfs"
 	"graven/internal/keeper"
-	"graven/internal/maintenance/check"
 )
 
 // isJudge reports whether a process was started by the keeper, for one store.
@@ -40,7 +38,7 @@ func (p *Part) judge(ctx context.Context) error {
 		return err
 	}
 	defer disk.Close()
-	stubs, err := check.Disposals(ctx, fsx.Under(disk, vaultdir.VaultsName+"/"+string(name)), string(name), time.Now)
+	stubs, err := graven.VerifyDisposals(ctx, disk, string(name), time.Now)
 	if err != nil {
 		return err
 	}

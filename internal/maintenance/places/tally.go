@@ -2,50 +2,19 @@ package places
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
-	"slices"
-	"strings"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/placecount"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/events"
 	"graven/record/retention"
 )
 
-// Counts has at most one count for each place, sorted by kind and name. The zero value is empty.
-type Counts []retention.PlaceCount
-
-// Add adds counts, except those without a place.
-func (c *Counts) Add(more ...retention.PlaceCount) {
-	for _, m := range more {
-		if m.Kind == "" {
-			continue
-		}
-		i, listed := slices.BinarySearchFunc(*c, m, func(a, b retention.PlaceCount) int {
-			return cmp.Or(strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
-		})
-		if !listed {
-			*c = slices.Insert(*c, i, m)
-			continue
-		}
-		sum := &(*c)[i]
-		sum.Values += m.Values
-		sum.Current += m.Current
-		sum.Events += m.Events
-		sum.Uncounted += m.Uncounted
-	}
-}
-
-// Current sums the current rows and values.
-func (c *Counts) Current() (n uint64) {
-	for _, place := range *c {
-		n += place.Current
-	}
-	return n
-}
+// Counts is the result of a tally.
+type Counts = placecount.List
 
 // Tally counts values that are about to be destroyed. It is for one goroutine.
 type Tally struct {

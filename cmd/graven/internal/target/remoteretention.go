@@ -9,7 +9,7 @@ import (
 
 	"graven"
 	"graven/client"
-	"graven/internal/maintenance/places"
+	"graven/internal/format/placecount"
 	"graven/record/anchoring"
 	"graven/record/retention"
 	"graven/record/stamping"
@@ -156,8 +156,8 @@ func (r remoteRetention) disposeSigned(ctx context.Context, request retention.Di
 	for _, k := range shredded.Shredded {
 		report.Current += k.Current
 	}
-	(*places.Counts)(&report.Places).Add(shredded.Places...)
-	(*places.Counts)(&shredded.Places).Add(report.Shred.Places...)
+	(*placecount.List)(&report.Places).Add(shredded.Places...)
+	(*placecount.List)(&shredded.Places).Add(report.Shred.Places...)
 	shredded.Shredded = append(shredded.Shredded, report.Shred.Shredded...)
 	shredded.Warnings = slices.Compact(slices.Sorted(slices.Values(append(shredded.Warnings, report.Shred.Warnings...))))
 	report.Shred = shredded
