@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"graven/record"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -24,16 +25,21 @@ func (r *Reader) KeepsSubjects() bool {
 	return len(r.subjects) > 0 || r.used[UntilPrefix+string(retention.OfPseudonym)]
 }
 
-// OwnersOf returns those that later bindings and subject columns give to a version of a key or a row. It finds none for
+// OwnersOf returns those that later bindings, subject columns and subject fields give to a version. It finds none for
 // a value that has a subject, and in a log without [Lookups].
 func (r *Reader) OwnersOf(u Use) (o Owners, err error) {
 	key, err := r.dataKey(u.Op.Enc)
 	if err != nil || r.finder == nil || key.hasSubject() {
 		return o, err
 	}
-	if _, isRow := TableOf(u.Op); isRow {
+	batch, noBatch := events.ParseBatch(u.Op.Key, u.Op.Type)
+	switch _, isRow := TableOf(u.Op); {
+	case isRow:
 		err = r.addRowOwners(&o, u)
-	} else if KindOf(u.Op) == KeyVersion {
+	case KindOf(u.Op) != KeyVersion:
+	case noBatch == nil:
+		err = r.addEventOwners(&o, u, batch)
+	default:
 		err = r.addKeyOwners(&o, u)
 	}
 	slices.Sort(o.Pseudonyms)

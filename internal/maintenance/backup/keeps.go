@@ -14,6 +14,7 @@ import (
 	"graven/internal/format/backupwire"
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/events"
 	"graven/record/retention"
 )
 
@@ -66,7 +67,9 @@ func (s *keepSurvey) addSince(since uint64, keys map[string]bool) (keeps map[str
 		if err = errors.Join(err, s.ctx.Err()); err != nil {
 			return nil, false, err
 		}
-		if s.appraiser.KeepsSubjects() && appendonly.Defines(u.Op) { // a new subject column gives earlier rows their owners
+		setsStream := u.Op.Space == record.SpaceSystem && bytes.HasPrefix(u.Op.Key, []byte(events.Prefix))
+		mayNameOwners := setsStream || appendonly.Defines(u.Op) // of earlier events or rows
+		if s.appraiser.KeepsSubjects() && mayNameOwners {
 			return s.keeps, true, s.addRecords(1, s.view.Seq())
 		}
 		if err := errors.Join(s.addValue(u), s.addKeptBy(u, since, keys)); err != nil {

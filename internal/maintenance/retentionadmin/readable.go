@@ -81,7 +81,7 @@ func (p *plan) findReadable(ctx context.Context, r *remains) error {
 			case err != nil:
 				return err
 			case why == "":
-			case len(r.found) == maxReadable:
+			case len(r.found) >= maxReadable:
 				r.more++
 			case retain.KindOf(u.Op) == retain.Row:
 				why += `; the same goes for earlier copies of it under other keys`

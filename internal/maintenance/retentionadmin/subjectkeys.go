@@ -82,6 +82,9 @@ func (p *plan) search(ctx context.Context, subject string) (r remains) {
 			first = append(first, fmt.Sprintf("keys of %v may stay readable, because the search for them failed: %v", b.Scope, err))
 		}
 	}
+	if err := p.earlierEvents(ctx, &r); err != nil {
+		first = append(first, fmt.Sprintf("events of the subject may stay readable, because the search for them failed: %v", err))
+	}
 	p.readable(ctx, &r)
 	r.found = append(first, r.found...)
 	return r
