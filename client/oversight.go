@@ -42,7 +42,7 @@ func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.
 func (r *Retention) Effect(ctx context.Context, a retention.Action) (*retention.Effect, error) {
 	query, effect := url.Values{"kind": {string(a.Kind)}, "target": {a.Target}}, &retention.Effect{}
 	if a.To != "" {
-		query.Set("to", a.To)
+		query.Set("value", a.To)
 	}
 	if err := r.c.callJSON(ctx, http.MethodGet, "/retention/"+r.c.vault+"/effect?"+query.Encode(), nil, effect); err != nil {
 		return nil, err

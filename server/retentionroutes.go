@@ -40,7 +40,7 @@ func (s *Server) retentionRoutes() []routes.Route {
 		},
 		{
 			Pattern: "GET /retention/{vault}/effect", Handler: answerJSON(l.getEffect), Does: "Returns {seq, now, due, later, unkept, deleted}: the tables, streams and prefixes whose stored values a change of the rules would make due. The change is given as in its approval. It may read the whole log. Requires the right to read all keys.",
-			Takes: []string{"query kind: override or release", "query target: the rule, such as class/trades", "query to: its new value; omitted for a removal"}, Status: "200", Gives: anyJSON,
+			Takes: []string{"query kind: override or release", "query target: the rule, such as class/trades", "query value: its new value; omitted for a removal"}, Status: "200", Gives: anyJSON,
 		},
 		{
 			Pattern: "GET /retention/{vault}/inventory", Handler: answerJSON(l.getInventory), Does: "Counts the data keys that are readable, locked, erased, erasedLater, writtenOff and missing. Requires the audit or admin role.",
@@ -170,6 +170,6 @@ func (l *retentionService) getExpiry(r *http.Request) (any, error) {
 
 func (l *retentionService) getEffect(r *http.Request) (any, error) {
 	q := r.URL.Query()
-	change := retention.Action{Kind: retention.ActionKind(q.Get("kind")), Target: q.Get("target"), To: q.Get("to")}
+	change := retention.Action{Kind: retention.ActionKind(q.Get("kind")), Target: q.Get("target"), To: q.Get("value")}
 	return l.survey(r, func(m *graven.Retention) (any, error) { return m.Effect(r.Context(), change) })
 }

@@ -68,7 +68,7 @@ export async function explain(vault, action) {
 
 const outcomes = {
   due: 'Due for destruction at once',
-  later: 'Due sooner than before, when its periods and holds end',
+  later: 'Due sooner than before, but not at once',
   unkept: 'Past its period, but not due because it is in clear text',
   deleted: 'Deleted by the next disposal',
 };
@@ -81,7 +81,8 @@ const outcomes = {
 export async function effectView(vault, action) {
   if (action.kind === 'shred') return null;
   try {
-    const answer = await ask('What the change makes due', null, `/retention/${vault.name}/effect?${new URLSearchParams(action)}`);
+    const query = new URLSearchParams({ kind: action.kind, target: action.target, ...(action.to ? { value: action.to } : {}) });
+    const answer = await ask('What the change makes due', null, `/retention/${vault.name}/effect?${query}`);
     const effect = await answer.json();
     const parts = Object.entries(outcomes).filter(([name]) => effect[name]).flatMap(([name, title]) => [h('h2', {}, `${title} `, word()), placesView(title, effect[name])]);
     return parts.length > 0 ? parts : h('p', {}, 'This change makes no existing data due. ', word());
