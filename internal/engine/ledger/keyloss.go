@@ -78,8 +78,12 @@ func (j *KeyLosses) JudgeMark(id encryption.KeyID) error {
 	if rule != "" {
 		rule = ", and " + rule
 	}
-	return fmt.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; run "graven keyring restore" with a backup `+
-		`that has the key, or "graven keyring write-off" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule)
+	advice := "run"
+	if facts.Later || facts.Lost {
+		advice = "if later records ended that rule and erased the value, use a newer backup of the ledger, or write the key off; otherwise run"
+	}
+	return fmt.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; %s "graven keyring restore" with a backup `+
+		`that has the key, or "graven keyring write-off" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule, advice)
 }
 
 func (j *KeyLosses) markFacts(id encryption.KeyID, seq uint64) (facts datakeys.MarkFacts, err error) {

@@ -78,7 +78,7 @@ func (r *restoreRun) drillVault(ctx context.Context, v *graven.Vault, taken []ke
 	case r.keys == nil:
 		err = loss("it has encrypted classes, and a backup of the ledger holds no data keys; name their backup with --key-backup")
 	default:
-		err = loss("the key backup lacks data keys, so a restore would lose %s; back up the keyring again", cli.CountOf(inv.Missing.Values, "value"))
+		err = loss("the key backup lacks data keys, so a restore would lose %s; back up the keyring again, and the ledger too", cli.CountOf(inv.Missing.Values, "value"))
 	}
 	return errors.Join(signingErr, err)
 }

@@ -174,7 +174,7 @@ func (c coverage) say(a *cli.App, s retention.Scope) {
 // sayEarlierVersions follows a hold or an extension.
 func sayEarlierVersions(a *cli.App, s retention.Scope) {
 	if inner, _ := s.Dates(); inner.Kind == retention.OfDataSubject {
-		a.Talk("That includes any versions of the subject's keys and rows from before their binding, which are not counted here.")
+		a.Talk("That includes any versions of the subject's keys, rows and events from before their binding, which are not counted here.")
 	}
 }
 

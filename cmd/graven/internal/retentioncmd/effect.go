@@ -65,7 +65,7 @@ func (f forecast) lines() (lines []string) {
 		places  []retention.PlaceCount
 	}{
 		{"is due for destruction at once", f.effect.Due},
-		{"becomes due sooner than before, when its periods and holds end", f.effect.Later},
+		{"becomes due sooner than before, but not at once", f.effect.Later},
 		{"is past its period; in clear text, it is due only in the blocks of a closed class", f.effect.Unkept},
 		{"gets a delete marker at the next disposal", f.effect.Deleted},
 	} {

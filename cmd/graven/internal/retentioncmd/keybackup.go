@@ -56,6 +56,9 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			v.Keyring().TakeOver(place.String())
 		}
 		saved, err := keybackup.Save(ctx, v, place, to)
+		if k.takeOver && errors.Is(err, graven.ErrConflict) {
+			return cli.WithHint(err, "The take-over is not undone: this store's shreds may have reached the backup. If it is a test copy, run the same command on the vault in service, which puts its keys back.")
+		}
 		if errors.Is(err, graven.ErrConflict) {
 			return cli.WithHint(err, "")
 		} else if err != nil {
