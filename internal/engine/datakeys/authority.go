@@ -19,7 +19,7 @@ type Ledger interface {
 type MarkFacts struct {
 	Used bool   // the ledger needs the key
 	Rule string // a hold, period or lock that keeps a value under the key
-	// Lost says that the record may be one that an adoption has given up, and Later that it may follow the ledger's end.
+	// Lost says that the record may be one that an adoption or a [Rollback] has given up, and Later that it may follow the ledger's end.
 	Lost, Later bool
 	Passive     bool // see [Writer]
 }
@@ -64,7 +64,11 @@ type Source struct {
 // Source returns the source for a backup with some owner.
 func (r *Ring) Source(o Owner) (*Source, error) {
 	me, err := r.Ledger.History()
-	return &Source{foreign: err == nil && o.isForeignTo(me)}, err
+	if err != nil {
+		return nil, err
+	}
+	rolledBack, err := r.noteRollback(me, &o)
+	return &Source{foreign: !rolledBack && o.isForeignTo(me)}, err
 }
 
 func (s *Source) refuse(id encryption.KeyID, reason string) {

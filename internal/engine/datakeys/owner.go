@@ -128,6 +128,9 @@ func (r *Ring) TookOver(rights Rights) {
 // file. A refusal matches [base.ErrConflict].
 func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 	me, err := r.Ledger.History()
+	if err == nil && me.Complete {
+		_, err = r.noteRollback(me, o)
+	}
 	if err != nil {
 		return Rights{}, err
 	}

@@ -115,9 +115,14 @@ func (j *KeyLosses) Unrecorded(id encryption.KeyID) (bool, error) {
 // adoptionRecords is how many records an adoption may write before its epoch begins: an authority, and its commit line.
 const adoptionRecords = 2
 
-// mayHaveLost reports whether an adoption may have given up a record that shredded a key. Such a record has no authority
-// over values that were written after the adoption.
+// mayHaveLost reports whether an adoption or a rollback may have given up a record that shredded a key. Such a record has
+// no authority over values that were written afterwards.
 func (j *KeyLosses) mayHaveLost(id encryption.KeyID, seq uint64) (bool, error) {
+	if lost := j.Ring.Rollback(); lost.From <= seq && seq < lost.To {
+		if used, err := j.lastUse(id); err != nil || used < lost.From {
+			return true, err
+		}
+	}
 	if j.Epoch == 0 {
 		return false, nil
 	}

@@ -248,7 +248,9 @@ func (a *Admin) countAbsent() (int, error) {
 // countErasedLater returns how many data keys only the keyring knows as shredded. It looks only after a restore.
 func (a *Admin) countErasedLater() (int, error) {
 	l := a.vault.Ledger()
-	if _, restored, err := vaultdir.ReadRestored(l.Dir); err != nil || !restored && a.vault.View().Epoch() == 0 {
+	_, restored, err := vaultdir.ReadRestored(l.Dir)
+	lostRecords := restored || a.vault.View().Epoch() > 0 || l.DataKeys.Rollback().To > 0
+	if err != nil || !lostRecords {
 		return 0, err
 	}
 	later, _, err := a.countUnrecorded()

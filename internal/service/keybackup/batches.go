@@ -81,6 +81,7 @@ func (s *saver) saveBatches(ctx context.Context, w *ledger.View) (found findings
 		}
 		if o.unsaved == nil && o.differences.Has(datakeys.PutBack) {
 			s.saved.Repaired++
+			s.saved.PutBack = true
 		}
 		if s.stored[ids[i]] = true; !o.before.intact && o.unsaved != nil {
 			delete(s.stored, ids[i])

@@ -25,6 +25,8 @@ type Saved struct {
 	SigningKeys []SigningKey `json:"signingKeys"`
 	// Repaired counts the files that were damaged, or that had vanished.
 	Repaired int `json:"repaired,omitempty"`
+	// PutBack says that some of those had lost keys to a shred that this ledger lacks.
+	PutBack bool `json:"putBack,omitempty"`
 	// DroppedRecoveryKey says that the backup was encrypted to a recovery key which is no longer given.
 	DroppedRecoveryKey bool `json:"droppedRecoveryKey,omitempty"`
 }

@@ -77,7 +77,9 @@ func (k *keyrings) saveKeys(ctx context.Context, where string, keyFiles []string
 			if saved.DroppedRecoveryKey {
 				k.a.Talk("warning: vault %s: %s", v.Name(), keybackup.DroppedKeyWarning)
 			}
-			if saved.Repaired > 0 {
+			if saved.PutBack {
+				k.warn(v, `keys that another copy had shredded are in the backup again; if those erasures are meant for this vault, repeat them with "graven shred"`)
+			} else if saved.Repaired > 0 {
 				fmt.Fprintln(w, "  the backup had lost files, which were written again")
 			}
 		})
