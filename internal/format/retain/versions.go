@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"cmp"
 	"iter"
 	"slices"
 
@@ -25,20 +26,27 @@ type Versions interface {
 // HiddenKey returns the key in [record.SpaceHidden] that hides version n of a key.
 func HiddenKey(key []byte, n uint64) []byte { return []byte(retention.VersionScope(key, n).Value) }
 
-// IsCurrent reports whether a value is the present one of its key: the newest version, or the newest that S3 shows.
+// IsCurrent reports whether a value is the present one of its key: the object that S3 shows, or without one the newest
+// version, which a get still returns.
 func IsCurrent(log Log, u Use) (bool, error) {
 	versions, can := log.(Versions)
 	if !can || u.userKey() == "" {
 		return false, nil
 	}
-	newest := true
+	var newest uint64
 	for v, err := range versions.Versions(u.Op.Key, log.Next()-1) {
-		if err != nil || v.Hidden == 0 || newest && v.Seq == u.Seq {
-			return v.Seq == u.Seq, err
+		newest = cmp.Or(newest, v.Seq)
+		switch {
+		case err != nil:
+			return false, err
+		case v.Hidden != 0:
+		case v.Live:
+			return v.Seq == u.Seq, nil
+		default:
+			return newest == u.Seq, nil
 		}
-		newest = false
 	}
-	return false, nil
+	return newest == u.Seq, nil
 }
 
 // scannedVersions has the versions of some keys, for a verifier whose log cannot look them up.

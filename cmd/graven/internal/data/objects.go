@@ -106,3 +106,14 @@ func noteHidden(a *cli.App, from datedSource, prefix []byte) error {
 	}
 	return nil
 }
+
+// adviseOnRevived completes the error of a delete that has found its key absent, if S3 has made an object of it current again.
+func adviseOnRevived(a *cli.App, v target.Ledger, key []byte, result error) error {
+	if !errors.Is(result, graven.ErrNotFound) {
+		return result
+	}
+	if _, err := currentVersion(a, v.View(), key); err == nil {
+		return cli.WithHint(result, "To give that object a new delete marker, add --if-exists.")
+	}
+	return result
+}

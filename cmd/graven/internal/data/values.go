@@ -189,7 +189,7 @@ func deleteCommand(a *cli.App) *cobra.Command {
 			}
 			return target.WithKeyValues(cmd.Context(), a, false, func(v target.Ledger) error {
 				if ifExists && id == "" && cond == nil {
-					if _, err := v.View().Get(key); errors.Is(err, graven.ErrNotFound) {
+					if _, err := currentVersion(a, v.View(), key); errors.Is(err, graven.ErrNotFound) {
 						a.Talk("%s is absent: nothing to delete", cli.FormatKey(key))
 						return nil
 					}
@@ -199,7 +199,7 @@ func deleteCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				tx.Delete(key, graven.DeleteOptions{AllowAbsent: ifExists, If: cond})
-				return commit(cmd.Context(), a, v, tx)
+				return adviseOnRevived(a, v, key, commit(cmd.Context(), a, v, tx))
 			})
 		},
 	}

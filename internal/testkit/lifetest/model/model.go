@@ -168,7 +168,9 @@ func (m *Vault) Count(versions []*Version) map[string]Count {
 	for _, v := range versions {
 		c := counts[v.Place]
 		c.Values++
-		if m.Current(v.Name) == v || len(m.Newer(v)) == 0 { // "graven get" also shows a version that S3 has deleted
+		shown := m.Current(v.Name)
+		standsIn := shown == nil && len(m.Newer(v)) == 0 // "graven get" then gives a version that S3 has deleted
+		if shown == v || standsIn {
 			c.Current++
 		}
 		if v.Kind == Batch {
