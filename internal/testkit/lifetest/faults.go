@@ -71,7 +71,7 @@ func (l *life) copyDisk(from, to fsx.Disk, folder string) {
 
 func (l *life) killServers() {
 	s := l.live
-	s.write()
+	s.destroy(erasure(pick(l, people...), true))
 	s.destroy(disposal)
 	l.logf("kill and start the servers")
 	l.must(s.server.Kill())

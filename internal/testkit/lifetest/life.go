@@ -81,8 +81,6 @@ var incidents = []step{
 	{"mirror", (*life).syncMirror},
 }
 
-var servedIncidents = []step{{"killed servers", (*life).killServers}, {"closed class", (*life).closeBooks}, {"practice restore", (*life).practise}}
-
 // SeedsForAll is how many seeds, from 0, have every incident.
 const SeedsForAll = 6
 
@@ -90,10 +88,8 @@ const SeedsForAll = 6
 func Run(t *testing.T, o Options) Counts {
 	l := newLife(t, o)
 	l.found()
-	for _, incident := range l.incidents() {
-		l.step(step{"write", (*life).writeAndProtect})
-		l.step(step{"destroy", (*life).waitAndDestroy})
-		l.step(incident)
+	for _, s := range l.script() {
+		l.step(s)
 	}
 	l.step(step{"last disposal", (*life).expireAll})
 	l.remove()
@@ -133,11 +129,20 @@ func tempDir(t *testing.T, inMemory bool) string {
 	return dir
 }
 
+// script returns the steps between the founding and the end.
+func (l *life) script() (steps []step) {
+	write, destroy := step{"write", (*life).writeAndProtect}, step{"destroy", (*life).waitAndDestroy}
+	if l.Serve != nil {
+		return []step{write, {"killed servers", (*life).killServers}, {"practice restore", (*life).practise}, {"closed class", (*life).closeBooks}}
+	}
+	for _, incident := range l.incidents() {
+		steps = append(steps, write, destroy, incident)
+	}
+	return steps
+}
+
 // incidents returns one for each round. Most lives are short, because each step verifies the whole vault.
 func (l *life) incidents() []step {
-	if l.Serve != nil {
-		return servedIncidents
-	}
 	if l.Seed < SeedsForAll {
 		return []step{incidents[2*l.Seed], incidents[2*l.Seed+1]}
 	}
