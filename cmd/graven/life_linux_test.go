@@ -15,6 +15,8 @@ import (
 	"sync"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/testkit/deploy"
 	"graven/internal/testkit/lifetest"
@@ -43,7 +45,9 @@ func TestLife(t *testing.T) {
 	for seed := first; seed < first+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			counts := lifetest.Run(t, lifeOptions(t, seed))
+			o := lifeOptions(t, seed)
+			o.TempDir = memoryFolder()
+			counts := lifetest.Run(t, o)
 			mu.Lock()
 			defer mu.Unlock()
 			lived++
@@ -58,7 +62,7 @@ func TestLife(t *testing.T) {
 func TestLifeDeployed(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	first, seeds := lifeSetting(t, "GRAVEN_SEED", 0), lifeSetting(t, "GRAVEN_SEEDS", tally.RareCases(1, 1, 3, 20))
+	first, seeds := lifeSetting(t, "GRAVEN_SEED", 1), lifeSetting(t, "GRAVEN_SEEDS", tally.RareCases(1, 1, 3, 20))
 	program := proctest.Program(t)
 	for _, kind := range []deploy.Kind{deploy.Tenant, deploy.Cluster} {
 		for seed := first; seed < first+seeds; seed++ {
@@ -106,4 +110,14 @@ func lifeSetting(t *testing.T, variable string, usual int) int {
 		t.Fatalf("%s: %v", variable, err)
 	}
 	return n
+}
+
+// memoryFolder returns a folder in memory with space for several lives, or "". It saves thousands of syncs.
+func memoryFolder() string {
+	const folder, needed = "/dev/shm", 1 << 30
+	var disk unix.Statfs_t
+	if unix.Access(folder, unix.W_OK) != nil || unix.Statfs(folder, &disk) != nil || disk.Bavail*uint64(disk.Bsize) < needed {
+		return ""
+	}
+	return folder
 }

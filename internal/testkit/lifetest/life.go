@@ -28,7 +28,8 @@ import (
 
 // Options describe one life.
 type Options struct {
-	Seed uint64
+	Seed    uint64
+	TempDir string // empty for the system's
 	// Command runs a command line in this process, and returns its exit code.
 	Command func(ctx context.Context, args []string, out, errOut io.Writer) int
 	// Serve starts a deployment for a store. The life then runs on the real clock. If it is nil, commands open the store.
@@ -97,7 +98,7 @@ func Run(t *testing.T, o Options) Counts {
 }
 
 func newLife(t *testing.T, o Options) *life {
-	l := &life{Options: o, t: t, ctx: t.Context(), dir: tempDir(t, o.Serve == nil), random: rand.New(rand.NewPCG(o.Seed, 0)), counts: Counts{}}
+	l := &life{Options: o, t: t, ctx: t.Context(), dir: tempDir(t, o.TempDir), random: rand.New(rand.NewPCG(o.Seed, 0)), counts: Counts{}}
 	l.short, l.long, l.sealedKeys = time.Second, 20*day, true
 	if o.Serve == nil {
 		l.clock, l.short, l.sealedKeys = retentiontest.NewClock(), 2*day, l.oneIn(2)
@@ -112,12 +113,8 @@ func newLife(t *testing.T, o Options) *life {
 	return l
 }
 
-// tempDir returns a folder that a tenant's gateway can pass through. One in memory saves thousands of syncs.
-func tempDir(t *testing.T, inMemory bool) string {
-	parent := ""
-	if inMemory {
-		parent = memoryFolder()
-	}
+// tempDir returns a folder that a tenant's gateway can pass through.
+func tempDir(t *testing.T, parent string) string {
 	dir, err := os.MkdirTemp(parent, "graven-life-")
 	if err == nil {
 		t.Cleanup(func() { _ = os.RemoveAll(dir) }) // a leftover fails no test

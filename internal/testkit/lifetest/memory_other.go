@@ -1,5 +1,0 @@
-//go:build !linux
-
-package lifetest
-
-func memoryFolder() string { return "" }
