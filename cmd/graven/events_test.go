@@ -359,6 +359,8 @@ func TestFollowerTellsRotatedFilesFromOthers(t *testing.T) {
 	log("w.log")
 	s.write("w.log.20270301", read("w.log")) // a backup
 	log("w.log")
+	tick := time.Now() // a coarse clock gives both files the same time
+	s.must(errors.Join(os.Chtimes(s.path("w.log.20270301"), tick, tick), os.Chtimes(s.path("w.log"), tick, tick)))
 	p = start("bob")
 	s.await(p, all)
 

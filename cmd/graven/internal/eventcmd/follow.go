@@ -119,7 +119,7 @@ func (f *follower) round(ctx context.Context) (err error) {
 		}
 	}
 	for _, l := range copiesLast(logs, live) {
-		if err := f.catchUp(ctx, l, live); l.undecodable(err) {
+		if err := f.catchUp(ctx, l, live, logs); l.undecodable(err) {
 			f.skip(l, err)
 		} else if err != nil {
 			return err
@@ -204,13 +204,15 @@ func copiesLast(logs []*logFile, live *logFile) []*logFile {
 	return append(others, copies...)
 }
 
-// catchUp reads the new lines of a rotated file. live is the log itself, or nil.
-func (f *follower) catchUp(ctx context.Context, l, live *logFile) error {
+// catchUp reads the new lines of one of the rotated files. live is the log itself, or nil.
+func (f *follower) catchUp(ctx context.Context, l, live *logFile, logs []*logFile) error {
 	finished, err := l.recognise(f.cursor.Files)
 	switch {
 	case err != nil:
 		return err
 	case l.known == nil && l.info.ModTime().Before(f.cursor.Since):
+		return nil
+	case l.known == nil && l.info.ModTime().Equal(f.cursor.Since) && f.isShortCopy(l, logs): // made in the same tick as the last write
 		return nil
 	case live != nil && live.known != nil && (l.known == live.known || l.known == nil && bytes.HasPrefix(live.head, l.head)): // a copy of the log
 		return nil
@@ -221,6 +223,13 @@ func (f *follower) catchUp(ctx context.Context, l, live *logFile) error {
 		k.Growing, k.Modified, f.unsaved = false, l.info.ModTime(), true
 	}
 	return err
+}
+
+// isShortCopy reports whether a file that is too short to match a fingerprint is the start of a file that was read.
+func (f *follower) isShortCopy(l *logFile, logs []*logFile) bool {
+	return slices.ContainsFunc(logs, func(other *logFile) bool {
+		return len(other.head) > len(l.head) && bytes.HasPrefix(other.head, l.head) && slices.ContainsFunc(f.cursor.Files, other.beginsAs)
+	})
 }
 
 // skip warns of a rotated file that cannot be decoded, unless it is older than what was read.

@@ -105,7 +105,7 @@ func (l *logFile) recognise(among []*knownFile) (finished bool, err error) {
 		return false, err
 	}
 	for _, k := range slices.SortedStableFunc(slices.Values(among), func(a, b *knownFile) int { return cmp.Compare(b.Read.Size, a.Read.Size) }) {
-		if n := min(k.Read.Size, edgeSize); n > int64(len(l.head)) || hashOf(l.head[:n]) != k.Read.Head {
+		if !l.beginsAs(k) {
 			continue
 		}
 		if l.compressed && !k.Growing && !l.info.ModTime().After(k.Modified) { // this saves decompressing it
@@ -124,6 +124,12 @@ func (l *logFile) recognise(among []*knownFile) (finished bool, err error) {
 		}
 	}
 	return false, l.seek(0)
+}
+
+// beginsAs reports whether the file has the head of a known file.
+func (l *logFile) beginsAs(k *knownFile) bool {
+	n := min(k.Read.Size, edgeSize)
+	return n <= int64(len(l.head)) && hashOf(l.head[:n]) == k.Read.Head
 }
 
 // undecodable reports whether an error comes from the file's format, and not from the system.
