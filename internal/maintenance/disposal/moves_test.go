@@ -386,7 +386,12 @@ func TestVectorsOfMoves(t *testing.T) {
 		t.Errorf("the disposal of a copy: %+v, %v", d, err)
 	}
 	for _, change := range [][2]string{
-		{`"v":2`, `"v":1`}, {`"v":2`, `"v":3`}, {"5891b5b5", "f891b5b5"}, {"5891b5b5", "e3b0c442"}, {"5891b5b5", "5891B5B5"}, {" ", ""},
+		{`"v":2`, `"v":1`},
+		{`"v":2`, `"v":3`},
+		{"5891b5b5", "f891b5b5"},
+		{"5891b5b5", "e3b0c442"},
+		{"5891b5b5", "5891B5B5"},
+		{" ", ""},
 		{`"table"`, `"value":"` + d.Table.String() + `","table"`},
 	} {
 		if _, err := retain.ParseDisposal([]byte(strings.Replace(text, change[0], change[1], 1))); err == nil {

@@ -39,7 +39,8 @@ func (l *life) withRecoveryKey(file string, args []string) []string {
 }
 
 func (l *life) readingKeys(args ...string) []string { return l.withRecoveryKey("recovery.key", args) }
-func (l *life) savingKeys(args ...string) []string  { return l.withRecoveryKey("recovery.pub", args) }
+
+func (l *life) savingKeys(args ...string) []string { return l.withRecoveryKey("recovery.pub", args) }
 
 // updateBackups backs up the ledger and the keys. Only damage may prevent that.
 func (s *site) updateBackups() {
