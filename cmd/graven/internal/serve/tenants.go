@@ -1,5 +1,7 @@
 package serve
 
+//lint:file-ignore U1000 Only other systems than Linux use noTenants.
+
 import (
 	"context"
 
