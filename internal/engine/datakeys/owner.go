@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/fsx"
 )
 
 // OwnerFile names the [Owner] in a vault's folder of either kind of backup.
@@ -16,65 +17,6 @@ const maxWriters = 64
 
 // TakeOverAdvice ends a message about a backup that this copy does not own alone.
 const TakeOverAdvice = `a test copy or a replaced server needs a backup of its own; only if this is the vault in service, run "graven keyring backup --take-over" with that backup`
-
-// Writer identifies a copy of a vault.
-type Writer struct {
-	// Line is the leaf hash of the record that began the copy's epoch, so each adoption has its own.
-	Line string `json:"line,omitempty"`
-	// Inode and Path, which is a hash, identify the vault's folder. A cluster and some hosts have neither.
-	Inode uint64 `json:"inode,omitempty,string"`
-	Path  string `json:"path,omitempty"`
-	// Passive says that the copy makes no records: it is a mirror, or awaits adoption.
-	Passive bool `json:"passive,omitempty"`
-}
-
-// sameFolder accepts a folder that was moved, and one that was put in the other's place.
-func (w Writer) sameFolder(other Writer) bool {
-	unknown := w.Path == "" || other.Path == ""
-	moved := w.Inode != 0 && w.Inode == other.Inode
-	return unknown || moved || w.Path == other.Path
-}
-
-// is reports whether w is the copy that another value once described.
-func (w Writer) is(earlier Writer) bool {
-	return w.Line == earlier.Line && w.Passive == earlier.Passive && w.sameFolder(earlier)
-}
-
-// Position is the end of a copy's log.
-type Position struct {
-	Origin string `json:"origin,omitempty"`
-	Epoch  uint64 `json:"epoch"`
-	Size   uint64 `json:"size"`
-	Root   string `json:"root,omitempty"`
-}
-
-// Epoch is a part of a log between two adoptions.
-type Epoch struct {
-	Line  string // see [Writer]
-	Start uint64 // its first record
-}
-
-// History describes this copy of the vault.
-type History struct {
-	Writer
-	Position
-	Epochs    []Epoch // by number
-	LastShred uint64
-	// Complete says that no other process or node can have continued the log.
-	Complete bool
-	// Has reports whether the log has a size with that root.
-	Has func(Position) bool
-	// Seat is where this copy is. Exists reports whether there may be a folder at a path; it is nil if Seat is zero.
-	Seat   Seat
-	Exists func(path string) bool
-}
-
-// Seat is the place of a vault's folder.
-type Seat struct {
-	// Mounts is a hash of the machine's boot id and the mount namespace. A path means the same to all who share it.
-	Mounts string `json:"mounts"`
-	Folder string `json:"folder"`
-}
 
 // Guest is a copy that adds keys to a backup which it does not own.
 type Guest struct {
@@ -146,6 +88,8 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 	behind := me.Size < o.Size && !me.Complete
 	follows := me.Passive && (o.Line == "" || o.Line == me.Line)
 	switch {
+	case isOwner && me.sees(o.Seat, fsx.Twin):
+		return Rights{}, o.refusal()
 	case o.Line == "" && o.wasLeftBy(me, note, q), isOwner && continues:
 		if q.Watching {
 			o.dismissOthers(me.Writer)
@@ -166,11 +110,14 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 
 // isGoneFor reports whether a copy can see that the owner's folder is gone, or has taken its place, and has no rival.
 func (o *Owner) isGoneFor(me History) bool {
-	sameMounts := me.Seat.Mounts != "" && me.Seat.Mounts == o.Seat.Mounts
-	if !sameMounts || me.Passive || len(o.Guests) > 0 {
+	if me.Seat.Mounts == "" || me.Passive || len(o.Guests) > 0 {
 		return false
 	}
-	return me.Seat.Folder == o.Seat.Folder || !me.Exists(o.Seat.Folder)
+	return me.Seat == o.Seat || me.sees(o.Seat, fsx.Nothing)
+}
+
+func (o *Owner) hasGuest(me History) bool {
+	return slices.ContainsFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
 }
 
 // wasLeftBy reports whether a backup without an owner is this copy's.
@@ -178,7 +125,7 @@ func (o *Owner) wasLeftBy(me History, note Copy, q Request) bool {
 	switch {
 	case q.Empty:
 		return true
-	case q.Disputed, o.Size > 0 && !me.Has(o.Position):
+	case q.Disputed, o.Size > 0 && !me.Has(o.Position), me.wasCopied(note):
 		return false
 	case note.Name != "" && !note.Foreign:
 		return true
@@ -214,9 +161,11 @@ func (o *Owner) dismissOthers(me Writer) {
 
 // admitGuest admits a copy that may be the owner's successor. Nothing tells that from a test copy, so it destroys nothing.
 func (o *Owner) admitGuest(me History, note Copy, q Request) (Rights, error) {
-	known := slices.ContainsFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
-	if !known {
+	if !o.hasGuest(me) {
 		guest := Guest{me.Writer, o.sharedWith(me)}
+		if o.Line == "" && !note.Foreign && note.Shredded > 0 { // the backup has those shreds already
+			guest.Shared = max(guest.Shared, note.Shredded+1)
+		}
 		// A command can fail in front of its user. A server must go on saving new keys.
 		wouldDestroy := !q.Served && me.LastShred != 0 && me.LastShred >= guest.Shared
 		if wouldDestroy || len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
@@ -266,7 +215,7 @@ func (o *Owner) isForeignTo(me History) bool {
 	case me.Passive:
 		return o.Size <= me.Size && !me.Has(o.Position)
 	}
-	return !me.Has(o.Position) || !me.sameFolder(o.Writer)
+	return !me.Has(o.Position) || !me.sameFolder(o.Writer) || me.sees(o.Seat, fsx.Twin)
 }
 
 func (o *Owner) refusal() error {

@@ -7,17 +7,11 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
+	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"
 )
-
-// identifier is a disk that can tell a folder from its copies.
-type identifier interface {
-	Identify(name string) (inode uint64, path string)
-	Mounts() string
-	MayExist(path string) bool
-}
 
 // MarkFacts implements [datakeys.Ledger].
 func (k *DataKeys) MarkFacts(id encryption.KeyID, seq uint64) (datakeys.MarkFacts, error) {
@@ -57,13 +51,9 @@ func (k *DataKeys) History() (datakeys.History, error) {
 		Position: datakeys.Position{Origin: head.Origin, Epoch: w.epoch, Size: w.Size(), Root: head.Root.String()},
 		Epochs:   epochs, LastShred: shred.Seq, Complete: !j.mayContinue(), Has: w.hasPosition,
 	}
-	if disk, can := l.Host.Disk.(identifier); can && !j.Replica {
-		if inode, path := disk.Identify(vaultdir.VaultsName + "/" + l.Name); path != "" {
-			h.Inode, h.Path = inode, record.IDOf([]byte(path)).Hex()[:32]
-			if mounts := disk.Mounts(); mounts != "" {
-				h.Seat, h.Exists = datakeys.Seat{Mounts: record.IDOf([]byte(mounts)).Hex()[:32], Folder: path}, disk.MayExist
-			}
-		}
+	if disk, can := fsx.As[fsx.Identifier](l.Host.Disk); can && !j.Replica {
+		h.Identify(disk, vaultdir.VaultsName+"/"+l.Name)
+		h.Founded, _ = w.TimeOf(0) // a check reports the damage
 	}
 	return h, err
 }

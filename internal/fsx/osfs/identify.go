@@ -5,20 +5,34 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
+
+	"graven/internal/fsx"
 )
 
-// Identify returns what tells a folder from its copies: its inode, or 0 where that is unknown, and its absolute path.
-func (d *Disk) Identify(name string) (inode uint64, path string) {
-	info, err := d.root.Lstat(name)
+var _ fsx.Identifier = (*Disk)(nil)
+
+// Identify implements [fsx.Identifier].
+func (d *Disk) Identify(folder string) fsx.Identity {
+	info, err := d.root.Lstat(folder)
 	if err != nil {
-		return 0, ""
+		return fsx.Identity{}
 	}
-	path, _ = filepath.Abs(filepath.Join(d.root.Name(), name)) // empty on an error
-	return inodeOf(info), path
+	path, _ := filepath.Abs(filepath.Join(d.root.Name(), folder)) // empty on an error
+	return fsx.Identity{Inode: inodeOf(info), Path: path, Created: creationOf(path), Machine: d.machine, Mounts: mounts()}
 }
 
-// Mounts names this run of the machine and the mount namespace of the process, or returns "" where they are unknown.
-func (*Disk) Mounts() string {
+// machineID reads machine-id(5), which most containers and other systems lack.
+func machineID() string {
+	const digits = 32
+	text, _ := os.ReadFile("/etc/machine-id")
+	if id := strings.TrimSpace(string(text)); len(id) == digits {
+		return id
+	}
+	return ""
+}
+
+func mounts() string {
 	boot, bootErr := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	namespace, err := os.Readlink("/proc/self/ns/mnt")
 	if bootErr != nil || err != nil {
@@ -27,8 +41,15 @@ func (*Disk) Mounts() string {
 	return string(boot) + namespace
 }
 
-// MayExist reports false only if there is certainly nothing at an absolute path.
-func (*Disk) MayExist(path string) bool {
-	_, err := os.Lstat(path)
-	return !errors.Is(err, fs.ErrNotExist)
+// OccupantOf implements [fsx.Identifier].
+func (d *Disk) OccupantOf(path, folder string) fsx.Occupant {
+	there, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fsx.Nothing
+	}
+	own, ownErr := d.root.Lstat(folder)
+	if err == nil && ownErr == nil && inodeOf(there) == inodeOf(own) && !os.SameFile(there, own) {
+		return fsx.Twin
+	}
+	return fsx.Something
 }

@@ -48,6 +48,14 @@ func (d *Disk) CopyOnWrite(folder string) (copies bool, free int64, err error) {
 // direct reports whether this process changes names itself, not through a keeper.
 func (d *Disk) direct() bool { return d.names == Names(d.root) }
 
+// MayDispose implements [fsx.Guarded].
+func (d *Disk) MayDispose() error {
+	if keeper, is := d.names.(fsx.Guarded); is {
+		return keeper.MayDispose()
+	}
+	return nil
+}
+
 // errNotPermitted is EPERM on Unix. On Windows it is ERROR_INVALID_FUNCTION, with which FAT refuses a link.
 const errNotPermitted = syscall.Errno(1)
 

@@ -32,6 +32,8 @@ type Disk struct {
 	names Names
 	syncs *syncbatch.Batcher // shared by all files; nil if the system has none
 
+	machine string // read at once, because a tenant's worker cannot once it is confined
+
 	naming sync.Mutex // held by RenameNew and HasLinks, which take several steps
 }
 
@@ -68,7 +70,7 @@ func OpenThrough(folder string, names Names) (*Disk, error) {
 	if names == nil {
 		names = root
 	}
-	return &Disk{root: root, names: names, syncs: newBatcher()}, nil
+	return &Disk{root: root, names: names, syncs: newBatcher(), machine: machineID()}, nil
 }
 
 // Close gives the folder back. Open files stay open.

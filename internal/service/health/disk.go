@@ -24,6 +24,9 @@ type watchedDisk struct {
 	m *Monitor
 }
 
+// Unwrap is for [fsx.As].
+func (d watchedDisk) Unwrap() fsx.Disk { return d.Disk }
+
 func (d watchedDisk) Open(name string, mode fsx.Mode) (f fsx.File, err error) {
 	if mode == fsx.Read {
 		return d.Disk.Open(name, mode)

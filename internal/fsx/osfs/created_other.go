@@ -1,0 +1,7 @@
+//go:build !linux
+
+package osfs
+
+import "time"
+
+func creationOf(string) time.Time { return time.Time{} }

@@ -1,0 +1,95 @@
+package keybackup
+
+import (
+	"testing"
+	"time"
+
+	"graven"
+	"graven/internal/engine/datakeys"
+	"graven/internal/engine/vault"
+	"graven/internal/fsx"
+	"graven/internal/testkit/retentiontest"
+)
+
+// placedDisk is a disk on some machine. others is what it finds at every path but its own.
+type placedDisk struct {
+	*fsx.Mem
+	id     fsx.Identity
+	others fsx.Occupant
+}
+
+func (d placedDisk) Identify(string) fsx.Identity { return d.id }
+
+func (d placedDisk) OccupantOf(path, _ string) fsx.Occupant {
+	if path == d.id.Path {
+		return fsx.Something
+	}
+	return d.others
+}
+
+// copied moves the vault to a known place, and returns a copy of its files at another.
+func (b shared) copied(id fsx.Identity, others fsx.Occupant) *fixture {
+	files := b.Disk.(*fsx.Mem)
+	b.Disk = placedDisk{Mem: files, id: fsx.Identity{Inode: 1, Path: "/live", Machine: "a", Mounts: "a", Created: b.Clock.Now()}}
+	b.Reopen()
+	b.shred("bob")
+	b.saveFrom(b.fixture, nil)
+	b.Clock.Pass(time.Hour)
+	b.Must(b.Store.Close())
+	other := *b.fixture
+	id.Created = b.Clock.Now()
+	other.Fixture = &retentiontest.Fixture{T: b.T, Disk: placedDisk{files.Clone(), id, others}, Clock: b.Clock, Options: b.Options}
+	for _, f := range []*fixture{b.fixture, &other} {
+		f.Store = must(graven.Open(b.ctx, f.Host(), f.Options))
+		f.Vault = must(f.Store.Vault(b.ctx, "main"))
+	}
+	b.T.Cleanup(func() { b.Must(other.Store.Close()) })
+	return &other
+}
+
+func TestOnlyTheOriginalFolderRemovesKeys(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		id       fsx.Identity
+		others   fsx.Occupant
+		original bool
+	}{
+		"copy":                         {id: fsx.Identity{Inode: 2, Path: "/test", Machine: "a", Mounts: "a"}},
+		"same path on another machine": {id: fsx.Identity{Inode: 2, Path: "/live", Machine: "b", Mounts: "b"}},
+		"image on another machine":     {id: fsx.Identity{Inode: 1, Path: "/live", Machine: "b", Mounts: "b"}},
+		"snapshot":                     {id: fsx.Identity{Inode: 1, Path: "/test", Machine: "a", Mounts: "a"}, others: fsx.Twin},
+		"renamed":                      {id: fsx.Identity{Inode: 1, Path: "/new", Machine: "a", Mounts: "a"}, others: fsx.Nothing, original: true},
+		"mounted in a container":       {id: fsx.Identity{Inode: 1, Path: "/data", Mounts: "c"}, original: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBothFormats(t, func(_ *testing.T, b shared) {
+				other := b.copied(c.id, c.others)
+				other.shred("ann")
+				if c.original {
+					b.saveFrom(other, nil)
+				} else {
+					b.refuses(other)
+					b.saveFrom(b.fixture, nil)
+					b.takeOver(other)
+				}
+				b.expectMarks(2)
+			})
+		})
+	}
+}
+
+func TestACopiedFolderDoesNotGetABackupWithoutAnOwner(t *testing.T) {
+	inBothFormats(t, func(_ *testing.T, b shared) {
+		other := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something)
+		b.Must((*vault.Vault)(other.Vault).Ledger().DataKeys.NoteCopy(b.place.String(), func(c *datakeys.Copy) { c.Writer, c.Foreign = datakeys.Writer{}, false })) // as 0.3.0 wrote it
+		b.swapOwner("")
+		b.saveFrom(other, nil) // that destroys nothing
+		other.shred("ann")
+		b.saveFrom(other, graven.ErrConflict)
+		b.expectMarks(1)
+		if !other.warns("--take-over") {
+			b.T.Error("the copy does not say that its shreds stay pending")
+		}
+		b.saveFrom(b.fixture, nil)
+	})
+}
