@@ -106,11 +106,14 @@ func (h *hearings) close() {
 	}
 }
 
-func (k *Keeper) allowsDisposals() bool {
+func (k *Keeper) mayDispose() error {
 	own := DisposalFile(k.root.Name())
 	_, errOwn := os.Lstat(own)
 	_, errAll := os.Lstat(filepath.Join(filepath.Dir(own), allDisposals))
-	return errOwn == nil || errAll == nil
+	if errOwn != nil && errAll != nil {
+		return errNotAllowed
+	}
+	return nil
 }
 
 // dispose removes a file of a disposed block. Without a stub there is no disposal, and the error is ENODATA.
@@ -123,8 +126,8 @@ func (k *Keeper) dispose(name string) error {
 	if info, err := k.root.Lstat(stub); err != nil || !info.Mode().IsRegular() {
 		return syscall.ENODATA
 	}
-	if !k.allowsDisposals() {
-		return errNotAllowed
+	if err := k.mayDispose(); err != nil {
+		return err
 	}
 	want, err := k.hearings.stubOf(m[1], m[2])
 	if err == nil {
@@ -157,6 +160,19 @@ func (k *Keeper) verifyStub(name, want string) error {
 	return errors.Join(f.Sync(), folder.Sync(), folder.Close())
 }
 
+// MayDispose implements fsx.Guarded.
+func (n *Names) MayDispose() error {
+	_, err := n.ask(opMayDispose, 0, 0, "", "")
+	if errors.Is(err, errNotAllowed) {
+		return n.notAllowed()
+	}
+	return err
+}
+
+func (n *Names) notAllowed() error {
+	return fmt.Errorf("%w: a tenant's blocks are freed once the operator has created the file %s on the server's machine", syscall.EPERM, DisposalFile(n.Folder))
+}
+
 // removeRefused asks again for a removal that the keeper has refused, as a disposal or else as an eviction.
 func (n *Names) removeRefused(name string, refusal error) error {
 	if !errors.Is(refusal, syscall.EPERM) || !disposable.MatchString(name) {
@@ -169,7 +185,7 @@ func (n *Names) removeRefused(name string, refusal error) error {
 		case errors.Is(err, syscall.ENODATA):
 			return n.evict(name, refusal)
 		case errors.Is(err, errNotAllowed):
-			return fmt.Errorf("%w: a tenant's blocks are freed once the operator has created the file %s on the server's machine", refusal, DisposalFile(n.Folder))
+			return n.notAllowed()
 		case errors.Is(err, errUnverified):
 			return fmt.Errorf("%w: the keeper could not verify the disposal or its stub; see the server's log, and run graven check", refusal)
 		default:

@@ -93,6 +93,17 @@ func stubOf(block string) string {
 
 func TestDisposalFreesSealedBlocks(t *testing.T) {
 	p := newPruning(t)
+	for _, allowed := range []bool{true, false} {
+		if allowed {
+			must(t, os.WriteFile(keeper.DisposalFile(p.dir), nil, 0o600))
+		}
+		plan, err := p.Vault.Retention().Dispose(t.Context(), retention.DisposeRequest{DryRun: true})
+		must(t, err, os.RemoveAll(keeper.DisposalFile(p.dir)))
+		frees, warns := plan.Freed > 0, strings.Contains(fmt.Sprint(plan.Shred.Warnings), keeper.DisposalFile(p.dir))
+		if frees != allowed || warns == allowed {
+			t.Errorf("allowed: %v, but the dry run frees %d bytes, and warns %q", allowed, plan.Freed, plan.Shred.Warnings)
+		}
+	}
 	pending := p.dispose()
 	if len(pending) != 2 || !strings.Contains(pending[0].Text, keeper.DisposalFile(p.dir)) {
 		t.Fatalf("without the operator's file: %+v", pending)

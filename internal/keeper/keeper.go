@@ -26,9 +26,10 @@ const (
 	opRename
 	opRemove
 	opMkdir
-	opServing // from now on requests are answered
-	opEvict   // remove a sealed block; the second name is its permit
-	opDispose // remove a file of a disposed block
+	opServing    // from now on requests are answered
+	opEvict      // remove a sealed block; the second name is its permit
+	opDispose    // remove a file of a disposed block
+	opMayDispose // whether the operator allows that
 )
 
 // maxMessage is more than two names of a store have.
@@ -155,6 +156,8 @@ func (k *Keeper) do(message []byte) (*os.File, error) {
 		return nil, k.evict(name, other)
 	case opDispose:
 		return nil, k.dispose(name)
+	case opMayDispose:
+		return nil, k.mayDispose()
 	case opServing:
 		return nil, k.serve(strings.Split(name, "/"))
 	}

@@ -22,6 +22,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/vault"
+	"graven/internal/fsx"
 	"graven/internal/storage/block"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -46,6 +47,7 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 	if r.DryRun {
 		err = d.dispose(ctx)
 		d.finish(nil)
+		d.foreseeRefusal()
 		return d.report, err
 	}
 	pending, unpublished := v.Dispose(func() { err = d.dispose(ctx) })
@@ -75,6 +77,18 @@ func (d *run) dispose(ctx context.Context) error {
 	p.describe(d.report)
 	d.gone = p.free
 	return err
+}
+
+// foreseeRefusal corrects the report of a dry run if the disk would not let the blocks go.
+func (d *run) foreseeRefusal() {
+	disk, guarded := fsx.As[fsx.Guarded](d.vault.Ledger().Host.Disk)
+	if !guarded || len(d.gone) == 0 {
+		return
+	}
+	if err := disk.MayDispose(); err != nil {
+		d.report.Freed = 0
+		d.report.Shred.Warnings = append(d.report.Shred.Warnings, fmt.Sprintf("the values would become unreadable, but their blocks would stay on the disk: %v", err))
+	}
 }
 
 // finish completes the report. pending are the files that could not be removed, those of earlier runs included.
