@@ -111,10 +111,28 @@ func (a *Appraiser) Due(key []byte, seq uint64, class string) (bool, error) {
 			if over, err := a.over(own.Hidden, rule.After); over || err != nil {
 				return over, err
 			}
+			if due, err := a.dueByMarker(key, own, rule); due || err != nil {
+				return due, err
+			}
 		}
 		if cutoff, err := a.cutoff(key, rule); seq < cutoff || err != nil {
 			return err == nil, err
 		}
+	}
+	return false, nil
+}
+
+// dueByMarker reports whether a version was hidden under a delete marker that is old enough, even if S3 has removed that
+// since. Otherwise the removal would restart the delay of a small value that waits for the rest of its block.
+func (a *Appraiser) dueByMarker(key []byte, own Version, rule retention.PruneRule) (bool, error) {
+	if rule.Newer > 0 || !moves(a.log) {
+		return false, nil
+	}
+	for newest, err := range a.versions.Versions(key, own.Hidden) {
+		if err != nil || newest.Live || newest.Hidden <= own.Hidden {
+			return false, err
+		}
+		return a.over(newest.Seq, rule.After)
 	}
 	return false, nil
 }

@@ -68,6 +68,36 @@ func TestMarkerGoesWithItsVersions(t *testing.T) {
 	f.expectErased("a", seq, true)
 }
 
+func TestRemovingAMarkerRestartsNoDelay(t *testing.T) {
+	f := roomy(t, 16)
+	f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
+		return tx.SetPruneRules([]retention.PruneRule{{After: retention.Period{Seconds: 10 * 86400}, Markers: true}})
+	})
+	seqs := map[string]uint64{}
+	for key, size := range map[string]int{"early": 5000, "late": 60_000, "revived": 100} {
+		seqs[key] = f.putObject(key, text(key, size), retention.Lock{})
+	}
+	mark := func(key string) uint64 {
+		delete(f.values, key)
+		return f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
+	}
+	mark("early")
+	f.hide("revived", mark("revived"))
+	f.Clock.Pass(2 * day)
+	mark("late")
+	f.Clock.Pass(9 * day)
+	if r := f.dispose(false); r.Expired != 2 || len(r.Disposed) > 0 {
+		t.Fatalf("expected a hidden version and marker in a block that stays, got %+v", r)
+	}
+	f.hide("revived", seqs["revived"]) // it was current until now
+	f.Clock.Pass(2 * day)
+	f.disposeAsPlanned()
+	for key, seq := range seqs {
+		f.expectErased(key, seq, key != "revived")
+	}
+	f.sound()
+}
+
 func TestErasureIsAboutTheVersion(t *testing.T) {
 	for _, size := range []int{900, 3000} {
 		f, value := pruning(t, false), text("same", size)

@@ -21,7 +21,8 @@ type modelVersion struct {
 	seq                     uint64
 	value                   []byte
 	written, hidden, locked time.Time
-	pruned                  bool // a disposal was allowed to free it
+	pruned                  bool      // a disposal was allowed to free it
+	marked                  time.Time // of the delete marker that was current when a client deleted it
 }
 
 // pruneModel follows a vault that prunes after a day, without the product's rule.
@@ -108,6 +109,9 @@ func (m *pruneModel) deleteVersion(key string) {
 		if v := shown[len(shown)-1-m.random.IntN(2)]; !m.protected(key, v) {
 			m.hide(key, v.seq)
 			v.hidden = m.Clock.Now()
+			if current := shown[len(shown)-1]; current != v && current.value == nil {
+				v.marked = current.written
+			}
 		}
 	}
 }
@@ -127,7 +131,7 @@ func (m *pruneModel) allow() {
 	for key, versions := range m.versions {
 		for i, v := range versions {
 			replaced := slices.ContainsFunc(versions[i+1:], func(next *modelVersion) bool { return next.hidden.IsZero() && old(next.written) })
-			v.pruned = v.pruned || (replaced || old(v.hidden)) && !m.protected(key, v)
+			v.pruned = v.pruned || (replaced || old(v.hidden) || old(v.marked)) && !m.protected(key, v)
 		}
 	}
 }
