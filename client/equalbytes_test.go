@@ -3,6 +3,8 @@ package client_test
 import (
 	"errors"
 	"fmt"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,6 +59,18 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 		s.Must(err)
 		if string(it.Key) == "p/a" && it.Content != nil {
 			t.Error("a list gives an erased version the bytes of another")
+		}
+	}
+	s.answer(func(_ http.ResponseWriter, r *http.Request) bool { // as from a client of 0.3.0
+		r.Header.Set("Prefer", "graven-bound-class")
+		return false
+	})
+	for _, key := range []string{"p/a", "p/moved"} {
+		found, err := s.c.Lookup(ctx, []byte(key), record.Moment{At: before})
+		s.Must(err)
+		_, err = s.c.Value(ctx, []byte(key), found.Version).Read(make([]byte, 1))
+		if errors.Is(err, client.ErrLie) || !strings.Contains(fmt.Sprint(err), "upgrade it") {
+			t.Errorf("an earlier client gets %v for %s", err, key)
 		}
 	}
 	for _, by := range []uint64{first, last} {

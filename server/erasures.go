@@ -9,6 +9,9 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
+	"iter"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,6 +20,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
+	"graven/server/internal/routes"
 	"graven/state"
 )
 
@@ -42,6 +46,9 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	erased, is := errors.AsType[*retention.ErasedError](cause)
 	if !is {
 		return cause
+	}
+	if erased.DataKey == "" && predatesMoves(bodyOf(ctx).request) && wentWithMove(ctx, v.View(), e, erased.Seq) {
+		return fmt.Errorf("%w: record %d erased the value, but only a client of Graven 0.4.0 or later can verify that; upgrade it", graven.ErrUnsupported, erased.Seq)
 	}
 	d, err := s.desk(ctx, v.Name())
 	if err != nil {
@@ -75,6 +82,45 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	}
 	fields["proofs"] = proofs
 	return &erasureError{cause, fields}
+}
+
+// predatesMoves reports whether a download comes from a verifying client that cannot parse a disposal of version 2, and
+// would report that the server lies.
+func predatesMoves(r *http.Request) bool {
+	q := r.URL.Query()
+	typeScript := r.UserAgent() == "node" && r.Header.Get("Range") == "bytes=0-" && q.Has("key") && q.Has("seq")
+	verifies := typeScript || r.UserAgent() == "graven-client/2" || r.UserAgent() == "graven-python"
+	return verifies && !routes.Prefers(r.Header, routes.PreferMoves)
+}
+
+// wentWithMove reports whether record by has a disposal of version 2 that may be the one of a value.
+func wentWithMove(ctx context.Context, w *graven.View, e graven.Entry, by uint64) bool {
+	for d := range disposalsOf(ctx, w, by) {
+		secondVersion := d.OfCopy() || d.Moved != ""
+		if secondVersion && e.Chunks == nil && d.From <= e.Seq && !d.Spares(e.Value) {
+			return true
+		}
+	}
+	return false
+}
+
+// disposalsOf yields the disposals of a record that can be read, with their keys.
+func disposalsOf(ctx context.Context, w *graven.View, seq uint64) iter.Seq2[retain.Disposal, []byte] {
+	return func(yield func(retain.Disposal, []byte) bool) {
+		facts := w.In(record.SpaceSystem)
+		for fact, err := range facts.List(graven.Query{Prefix: []byte(retain.DisposePrefix)}) {
+			if err != nil || ctx.Err() != nil {
+				return
+			}
+			if fact.Seq != seq {
+				continue
+			}
+			value, _, _ := readValue(facts, fact)
+			if d, err := retain.ParseDisposal(value); err == nil && !yield(d, fact.Key) {
+				return
+			}
+		}
+	}
 }
 
 // erasureProver makes proofs for a grant with a prefix. A proof is empty if it cannot be made, or would show too much.
@@ -186,28 +232,20 @@ func (p erasureProver) disposal(e graven.Entry, by uint64) (proofs []string, tex
 			}
 		}
 	}
-	facts, list := p.view.In(record.SpaceSystem), *cmp.Or(e.Chunks, &record.ID{})
-	for fact, err := range facts.List(graven.Query{Prefix: []byte(retain.DisposePrefix)}) {
-		if err != nil || p.ctx.Err() != nil {
-			break
-		}
-		if fact.Seq != by {
-			continue
-		}
-		value, _, _ := readValue(facts, fact)
-		d, err := retain.ParseDisposal(value)
+	list := *cmp.Or(e.Chunks, &record.ID{})
+	for d, key := range disposalsOf(p.ctx, p.view, by) {
 		named := slices.IndexFunc(puts, func(put graven.Hit) bool { return d.From <= put.Seq && put.Seq <= d.To })
-		if err != nil || d.List != list || d.Spares(e.Value) || named < 0 {
+		if d.List != list || d.Spares(e.Value) || named < 0 {
 			continue
 		}
 		// The grant cannot see the first record, so its client assumes the usual name of the default class.
 		if block, is := p.body(d.Record).(*record.Block); is && block.Class == cmp.Or(own.Class, record.DefaultGenesis().Class) {
 			file, _ := p.view.ProveRecord(d.Record)
-			proofs = []string{p.fact(fact.Seq, fact.Key), string(file)}
+			proofs = []string{p.fact(by, key), string(file)}
 			for _, put := range puts[:named+1] {
 				proofs = append(proofs, p.op(put.Seq, put.Number))
 			}
-			return proofs, string(value)
+			return proofs, string(d.Encode())
 		}
 	}
 	return nil, ""

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -348,6 +349,17 @@ func TestAMoveThatCannotBeMadeDropsOut(t *testing.T) {
 		}
 		f.expectErased("old", large, true)
 		f.expectErased("old", old, false)
+	}
+}
+
+func TestAVaultThatPrunesKeepsItsFormat(t *testing.T) {
+	f := roomy(t, 16)
+	policy, number := f.Vault.Policy()
+	policy.Features = slices.Sorted(slices.Values(append(policy.Features, retain.PruneFeature)))
+	_, err := f.Vault.SetPolicy(ctx, policy, number)
+	f.Must(err)
+	if f.pruneDaily().engine().View().Policy().Moves() {
+		t.Error("a rule has switched moves on")
 	}
 }
 

@@ -49,7 +49,7 @@ class Download:
 
     def _request(self) -> Generator[bytes, None, None]:
         version, size = self._version, self._version.size
-        headers = {"Range": f"bytes={self._received}-"} if size else {}
+        headers = {"Prefer": "graven-moves"} | ({"Range": f"bytes={self._received}-"} if size else {})
         with must_exist(), self._session.transport.request("GET", self._path, headers=headers) as response:
             if self._received and response.status != 206:
                 raise VerificationError(f"the server sent the whole value, not the bytes from {self._received} on")
