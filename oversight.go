@@ -44,6 +44,10 @@ func (r *Retention) Effect(ctx context.Context, a retention.Action) (*retention.
 	return publicResult(r.engine().Effect(ctx, a))
 }
 
+// BeginUpload says that the caller is receiving data whose subject it does not know yet. Until end is first called, the
+// report of each erasure warns that it has not covered that data.
+func (v *Vault) BeginUpload() (end func()) { return v.engine().BeginUpload() }
+
 // HasSubject reports whether a value of a data subject can still be read in this vault.
 func (r *Retention) HasSubject(ctx context.Context, subject string) (bool, error) {
 	return publicResult(r.engine().HasSubject(ctx, subject))

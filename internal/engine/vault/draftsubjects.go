@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 
 	"graven/record/retention"
 )
@@ -31,6 +32,8 @@ type SubjectDrafts struct {
 	Uploads []SubjectUpload `json:"uploads,omitempty"`
 	// Unknown names the drafts that do not say whose they are, or cannot be read.
 	Unknown []string `json:"unknown,omitempty"`
+	// Unclaimed counts the uploads that get their keys and subjects only with their commits.
+	Unclaimed int64 `json:"unclaimed,omitempty"`
 
 	Node string `json:"-"` // empty for this machine
 	Err  error  `json:"-"` // why the machine was not searched
@@ -54,10 +57,17 @@ func (v *Vault) DraftsOf(ctx context.Context, pseudonym string) []SubjectDrafts 
 	return all
 }
 
+// BeginUpload counts an upload among [SubjectDrafts.Unclaimed], until end is first called.
+func (v *Vault) BeginUpload() (end func()) {
+	v.unclaimed.Add(1)
+	return sync.OnceFunc(func() { v.unclaimed.Add(-1) })
+}
+
 // OwnDraftsOf searches this machine for the drafts of a data subject.
 func (v *Vault) OwnDraftsOf(pseudonym string) (found SubjectDrafts) {
 	var names []string
 	names, found.Err = v.Drafts()
+	found.Unclaimed = v.unclaimed.Load()
 	slices.Sort(names)
 	for _, name := range names {
 		d := &Draft{vault: v, name: name}
@@ -118,6 +128,10 @@ func (s *SubjectDrafts) Warnings() (uploads, doubts []string) {
 	if n := len(s.Unknown); n > 0 {
 		doubts = append(doubts, fmt.Sprintf("%s in the vault's folder%s has drafts (%d) whose data subject is not known, such as %q; they are not erased",
 			draftFolder, where, n, s.Unknown[:min(n, most)]))
+	}
+	if s.Unclaimed > 0 {
+		doubts = append(doubts, fmt.Sprintf("unfinished HTTP uploads (%d)%s are not erased, because their data subject is not known before their commit; "+
+			"run this again when they have ended, which idle ones do within an hour", s.Unclaimed, where))
 	}
 	if s.Err != nil {
 		doubts = append(doubts, fmt.Sprintf("unfinished uploads%s were not searched for the subject: %v", where, s.Err))

@@ -43,6 +43,8 @@ type Vault struct {
 	affected affectedCache
 	headroom fsx.Headroom // fixed: nil unless the disk keeps one
 
+	unclaimed atomic.Int64 // see BeginUpload
+
 	reportRaise func() // fixed: nil unless Options.Raised asks for it
 
 	mirror    string // fixed: what it is a mirror of, for people; empty: it is none

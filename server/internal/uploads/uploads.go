@@ -54,6 +54,7 @@ type Upload struct {
 	metadata string // Upload-Metadata, as the client sent it
 	request  []byte // the buffer of an uploaded request body; nil for a value
 	release  func() // returns the memory that was reserved for request; may be called twice
+	end      func() // of [graven.Vault.BeginUpload]
 
 	sending sync.Mutex    // held by the request that sends
 	staged  chan struct{} // closed when content and err are there
@@ -79,6 +80,7 @@ func (u *Set) begin(up *Upload, now time.Time) (id string, err error) {
 	if err := u.makeRoom(up.owner); err != nil {
 		return "", err
 	}
+	up.end = up.vault.BeginUpload()
 	from, to := io.Pipe()
 	up.to, up.staged, up.last, up.idle = to, make(chan struct{}), now, u.Idle
 	if up.request != nil {
@@ -187,6 +189,7 @@ var ErrEnded = fmt.Errorf("%w: the upload has ended, or the server was restarted
 
 // forget ends an upload that nobody needs.
 func (u *Set) forget(id string) {
+	u.list[id].end()
 	go u.list[id].discard()
 	delete(u.list, id)
 }
@@ -214,6 +217,7 @@ func (u *Set) Close() {
 
 // discard ends an upload. A value that a transaction has taken stays.
 func (up *Upload) discard() {
+	up.end()
 	up.to.CloseWithError(ErrEnded)
 	if <-up.staged; up.request != nil {
 		up.release()
@@ -293,6 +297,7 @@ func (up *Upload) Taken() {
 	up.mu.Lock()
 	defer up.mu.Unlock()
 	up.used = true
+	up.end()
 }
 
 // AllowReadBack lets the owner read the values that it has sent for record seq, until the upload ends.

@@ -102,6 +102,12 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	}
 	r.options = export.Options{Unsigned: p.unsigned || !p.enabled}
 	report, err := createPackage(ctx, a, dir, r, p.enabled)
+	if p.subject != "" && errors.Is(err, graven.ErrNotFound) {
+		// The erasure's error also names what the vault has of the person from before a binding.
+		if _, searched := planErasure(ctx, a, p.subject); errors.Is(searched, graven.ErrNotFound) {
+			return cli.WithHint(searched, "Data from before a binding has no subject. Export it by its prefix or table.")
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -207,23 +213,27 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 	return report, err
 }
 
+// planErasure searches for all data of a subject, and changes nothing.
+func planErasure(ctx context.Context, a *cli.App, subject string) (r *retention.Report, err error) {
+	err = target.WithLedger(ctx, a, true, func(v target.Ledger) (err error) {
+		r, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
+		return err
+	})
+	return r, err
+}
+
 // warnOfUnattributed names what an erasure of a subject would leave readable. No data key leads to those values, so an
 // access request does not find them either.
 func warnOfUnattributed(ctx context.Context, a *cli.App, subject string) {
-	err := target.WithLedger(ctx, a, true, func(v target.Ledger) error {
-		r, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
-		if err != nil {
-			return err
-		}
-		for _, text := range r.Warnings {
-			if strings.Contains(text, " readable") || strings.Contains(text, "cannot be shredded") {
-				a.Talk("warning: review this for the request too: %s", cli.OneLine(text))
-			}
-		}
-		return nil
-	})
+	r, err := planErasure(ctx, a, subject)
 	if err != nil {
 		a.Talk("warning: data from before a binding was not searched for; graven shred --dry-run names it: %s", cli.OneLine(err.Error()))
+		return
+	}
+	for _, text := range r.Warnings {
+		if strings.Contains(text, " readable") || strings.Contains(text, "cannot be shredded") {
+			a.Talk("warning: review this for the request too: %s", cli.OneLine(text))
+		}
 	}
 }
 
