@@ -47,7 +47,7 @@ func (c *Client) Retention() *Retention {
 }
 
 // Overview returns the classes, their bindings and the approvers. With the role audit it also describes the keyring.
-// The keyring and the clock are unverified.
+// The keyring, the clock and the ended approvals are unverified.
 func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 	a, err := r.reads.GetRetention(ctx, connect.NewRequest(&ledgerpb.GetRetentionRequest{Vault: r.c.vault}))
 	if err != nil {

@@ -69,7 +69,7 @@ func TestLifeDeployed(t *testing.T) {
 			t.Run(fmt.Sprint(kind, " seed ", seed), func(t *testing.T) {
 				t.Parallel()
 				if err := deploy.FindNginx(); err != nil && kind == deploy.Cluster {
-					t.Skip(err)
+					tally.Skip(t, tally.Histories, 1, err.Error())
 				}
 				o := lifeOptions(t, seed)
 				o.Serve = func(store string) *lifetest.Server { return serveLife(t, kind, program, store) }

@@ -58,6 +58,7 @@ func TestRuleChangesNameTheRowsThatExpire(t *testing.T) {
 		v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, "retention approvers --off")))
 		v.as("alice", cli.ExitOK, "grant revoke "+server.TokenCredential(v.vars["carol"]))
 		v.as("alice", cli.ExitDenied, "retention approvers --off", "no longer counts")
+		v.as("alice", cli.ExitOK, "retention list -o json", `"endedApprovals":[`)
 	})
 }
 

@@ -7,7 +7,7 @@ import { cut, factPrefix } from './lib/facts.js';
 import { field, nameList, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
 import { button, growing, query, start } from './lib/page.js';
 import { actionIn, effectView, explain, summary } from './lib/requests.js';
-import { $, fill, foreign, roundUp, time, utf8 } from './lib/show.js';
+import { $, fill, foreign, roundUp, time, utf8, word } from './lib/show.js';
 import { reportView } from './lib/shredreport.js';
 import { openVault } from './lib/vault.js';
 
@@ -33,11 +33,13 @@ async function decide(vault, action, terms) {
 
 /** @param {Vault} vault @param {boolean} approver */
 async function showApprovals(vault, approver) {
+  const ended = new Set(((await vault.saidRetention()).endedApprovals ?? []).map(Number));
   async function* rows() {
     for await (const { seq, note } of listed(vault, 'approval', await vault.facts(`${factPrefix}approval/`))) {
       const { action, until = '', reason = '' } = /** @type {{ action?: Action, until?: string, reason?: string }} */ (note);
       if (!action || Date.parse(until) < Date.now()) continue;
-      yield [foreign(summary(action)), time(roundUp(until)), foreign(reason), ...(await authorCells(vault, seq)), ...(approver ? [button('Withdraw', () => decide(vault, action, { withdraw: true }))] : [])];
+      const end = ended.has(seq) ? ['No longer counts, because its approver was revoked or the approvers have changed. ', word()] : time(roundUp(until));
+      yield [foreign(summary(action)), end, foreign(reason), ...(await authorCells(vault, seq)), ...(approver ? [button('Withdraw', () => decide(vault, action, { withdraw: true }))] : [])];
     }
   }
   await growing($('approvals'), 'Approvals', ['Allows', 'Until', 'Reason', 'Approved by', 'Time', 'Record', ...(approver ? ['Action'] : [])], rows(), 25);

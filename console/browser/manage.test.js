@@ -14,6 +14,8 @@ const local = (words, input) => sh(`graven --store office ${words}`, input);
 local('retention set people --encrypt');
 local('retention set invoices --keep 20d');
 local('retention set notes --keep 1y --mode governance');
+local('retention set scans --keep 1y --mode governance --encrypt');
+local('put old-scans/1 - --class scans', 'a scan');
 local('retention set brief --keep 1s');
 local('put invoices/17.txt - --class invoices', 'seventeen');
 local('put drafts/old.txt - --class brief', 'old');
@@ -227,6 +229,22 @@ story('an override is approved from the message of the command, and withdrawn', 
   await press('Approve');
   await page.locator('tr', { hasText: 'class/notes' }).getByRole('button').click();
   await kit.sees('#done .good', 'Withdrawn: Weaken the rule class/notes');
+  assert.match(shorten(), /requires a second actor's approval/);
+});
+
+story('an approver sees what becomes due, and that an approval has ended', async (kit) => {
+  const { page, press, text } = kit;
+  const shorten = () => remote('retention set scans --keep 1d --override --reason shorter 2>&1 || true');
+  await arrive(kit, 'carol', 'approvals?vault=main');
+  await page.fill('#message', shorten());
+  await press('Show the request');
+  assert.match(await text('#explained'), /Due sooner than before.*old-scans\//s);
+  await press('Approve');
+  const row = page.locator('tr', { hasText: 'class/scans' });
+  assert.doesNotMatch(await row.innerText(), /No longer counts/);
+  remote('retention approvers olga carol --reason renewed');
+  await page.reload();
+  assert.match(await row.innerText(), /No longer counts/);
   assert.match(shorten(), /requires a second actor's approval/);
 });
 

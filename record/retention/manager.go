@@ -85,6 +85,8 @@ type Overview struct {
 	Approvers Approvers `json:"approvers,omitzero"`
 	// PruneRules are those for prefixes, which S3 clients set as lifecycle rules.
 	PruneRules []PruneRule `json:"pruneRules,omitempty"`
+	// EndedApprovals are the records of unexpired approvals that no longer count, such as those of a revoked approver.
+	EndedApprovals []uint64 `json:"endedApprovals,omitempty"`
 }
 
 // Keyring describes the data keys of a vault on one machine.

@@ -5038,15 +5038,16 @@ func (x *GetRetentionRequest) GetVault() string {
 }
 
 type GetRetentionResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Classes       []*RetentionClass      `protobuf:"bytes,1,rep,name=classes,proto3" json:"classes,omitempty"`
-	Holds         uint64                 `protobuf:"varint,2,opt,name=holds,proto3" json:"holds,omitempty"` // how many are in force
-	Clock         string                 `protobuf:"bytes,3,opt,name=clock,proto3" json:"clock,omitempty"`  // the source of time: host
-	Now           *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=now,proto3" json:"now,omitempty"`      // against which periods are compared
-	Keyring       *Keyring               `protobuf:"bytes,5,opt,name=keyring,proto3" json:"keyring,omitempty"`
-	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Classes        []*RetentionClass      `protobuf:"bytes,1,rep,name=classes,proto3" json:"classes,omitempty"`
+	Holds          uint64                 `protobuf:"varint,2,opt,name=holds,proto3" json:"holds,omitempty"` // how many are in force
+	Clock          string                 `protobuf:"bytes,3,opt,name=clock,proto3" json:"clock,omitempty"`  // the source of time: host
+	Now            *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=now,proto3" json:"now,omitempty"`      // against which periods are compared
+	Keyring        *Keyring               `protobuf:"bytes,5,opt,name=keyring,proto3" json:"keyring,omitempty"`
+	Warnings       []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	EndedApprovals []uint64               `protobuf:"varint,7,rep,packed,name=ended_approvals,json=endedApprovals,proto3" json:"ended_approvals,omitempty"` // the records of unexpired approvals that no longer count
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetRetentionResponse) Reset() {
@@ -5117,6 +5118,13 @@ func (x *GetRetentionResponse) GetKeyring() *Keyring {
 func (x *GetRetentionResponse) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *GetRetentionResponse) GetEndedApprovals() []uint64 {
+	if x != nil {
+		return x.EndedApprovals
 	}
 	return nil
 }
@@ -7889,14 +7897,15 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x10RetentionReceipt\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\"+\n" +
 	"\x13GetRetentionRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xef\x01\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x98\x02\n" +
 	"\x14GetRetentionResponse\x123\n" +
 	"\aclasses\x18\x01 \x03(\v2\x19.graven.v1.RetentionClassR\aclasses\x12\x14\n" +
 	"\x05holds\x18\x02 \x01(\x04R\x05holds\x12\x14\n" +
 	"\x05clock\x18\x03 \x01(\tR\x05clock\x12,\n" +
 	"\x03now\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\x03now\x12,\n" +
 	"\akeyring\x18\x05 \x01(\v2\x12.graven.v1.KeyringR\akeyring\x12\x1a\n" +
-	"\bwarnings\x18\x06 \x03(\tR\bwarnings\"\xbd\x01\n" +
+	"\bwarnings\x18\x06 \x03(\tR\bwarnings\x12'\n" +
+	"\x0fended_approvals\x18\a \x03(\x04R\x0eendedApprovals\"\xbd\x01\n" +
 	"\aKeyring\x12\x14\n" +
 	"\x05files\x18\x01 \x01(\x04R\x05files\x12\x1a\n" +
 	"\bunbacked\x18\x02 \x01(\x04R\bunbacked\x12\x16\n" +

@@ -148,6 +148,35 @@ func (a *approvals) find(action retention.Action) (uint64, error) {
 	return f.Seq, nil
 }
 
+// EndedApprovals returns the records of the approvals that have not expired but no longer count, because the approvers
+// have changed or their author was revoked.
+func EndedApprovals(log Log, now time.Time) (ended []uint64, err error) {
+	const otherActor = "\x00" // no approver has this name
+	a, err := readApprovals(log, otherActor, now, true)
+	if err != nil {
+		return nil, err
+	}
+	for f, err := range log.Facts(ApprovalPrefix) {
+		var n Note
+		if err == nil && f.Live {
+			n, err = NoteOf(log, f)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if n.Action == nil || !now.Before(n.Until) {
+			continue
+		}
+		switch counts, err := a.allow(*n.Action, 0); {
+		case err != nil:
+			return nil, err
+		case !counts:
+			ended = append(ended, f.Seq)
+		}
+	}
+	return ended, nil
+}
+
 // allowShred reports whether a data key that nothing keeps may go. If its class has a period, that has ended.
 func (a *approvals) allowShred(classes Classes, key DataKey) (bool, error) {
 	if c := classes.Get(key.Class); !a.required(retention.ActionShred) || c != nil && c.Expires() {

@@ -109,6 +109,11 @@ func (a *Admin) Overview(context.Context) (*retention.Overview, error) {
 	if o.Approvers, err = a.Approvers(); err != nil {
 		return nil, err
 	}
+	if s.view.Policy().Retains() {
+		if o.EndedApprovals, err = retain.EndedApprovals(s.view.Facts(), a.vault.Clock().Now); err != nil {
+			return nil, err
+		}
+	}
 	if s.view.Policy().Prunes() {
 		if o.PruneRules, err = retain.ReadPruneRules(s.view.Facts()); err != nil {
 			return nil, err

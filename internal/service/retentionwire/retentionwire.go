@@ -79,6 +79,7 @@ func Overview(o *retention.Overview) *ledgerpb.GetRetentionResponse {
 	k := o.Keyring
 	return &ledgerpb.GetRetentionResponse{
 		Classes: Each(o.Classes, Class), Holds: uint64(o.Holds), Clock: o.Clock, Now: timestamp(o.Now), Warnings: o.Warnings,
+		EndedApprovals: o.EndedApprovals,
 		Keyring: &ledgerpb.Keyring{
 			Files: uint64(k.Files), Unbacked: uint64(k.Unbacked), Master: k.Master, Shredded: k.Shredded, Rotated: k.Rotated,
 			Backups: Each(k.Backups, func(b retention.KeyringBackup) *ledgerpb.KeyringBackup {
@@ -93,6 +94,7 @@ func FromOverview(m *ledgerpb.GetRetentionResponse) *retention.Overview {
 	k := m.GetKeyring()
 	return &retention.Overview{
 		Classes: []retention.Class{}, Holds: int(m.GetHolds()), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Warnings: m.GetWarnings(),
+		EndedApprovals: m.GetEndedApprovals(),
 		Keyring: retention.Keyring{
 			Files: int(k.GetFiles()), Unbacked: int(k.GetUnbacked()), Master: k.GetMaster(), Shredded: k.GetShredded(), Rotated: k.GetRotated(),
 			Backups: optional(k.GetBackups(), func(b *ledgerpb.KeyringBackup) retention.KeyringBackup {
