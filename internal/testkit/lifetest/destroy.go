@@ -139,6 +139,9 @@ func (s *session) observeVersion(v *model.Version, fate model.Fate, thorough boo
 	}
 	if fate != model.Stays {
 		v.Tag, v.Mode = "", 0 // its companions were free to go too
+		if s.model.Closed {   // an open vault hides a version before its metadata goes
+			v.Meta = ""
+		}
 	}
 	if state == model.Erased {
 		v.State, v.Shredded = state, decode[struct{ Erased struct{ DataKey string } }](s.life, answer.body)[0].Erased.DataKey != ""

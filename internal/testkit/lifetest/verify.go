@@ -50,7 +50,9 @@ func (s *session) compareObjects() {
 		if s.isCurrent(v) {
 			target = v.Name
 		}
-		if got := s.s3(http.MethodGet, target, "").ok(); got.body != v.Text || got.header.Get("X-Amz-Meta-Name") != v.Name {
+		got := s.s3(http.MethodGet, target, "").ok()
+		lacksMeta := v.Meta != "" && got.header.Get("X-Amz-Meta-Name") != v.Meta
+		if got.body != v.Text || lacksMeta {
 			s.t.Fatalf("S3 gives other bytes or metadata for %v: %v, %v", v, got.header, got)
 		}
 		if v.Tag == "" {

@@ -105,7 +105,8 @@ func (s *session) replace() {
 }
 
 func (s *session) upload(v *model.Version) {
-	headers := []string{"X-Amz-Meta-Name", v.Name}
+	v.Meta = v.Name
+	headers := []string{"X-Amz-Meta-Name", v.Meta}
 	if s.oneIn(3) && v.Place != inbox.name { // a lock would store its bytes with those of another class
 		v.LockedUntil = s.now().Add(7 * day).Truncate(time.Second)
 		headers = append(headers, "X-Amz-Object-Lock-Mode", "COMPLIANCE", "X-Amz-Object-Lock-Retain-Until-Date", v.LockedUntil.UTC().Format(time.RFC3339))

@@ -63,6 +63,7 @@ type Version struct {
 	Written time.Time
 
 	// The companions. Touched is when the newest was written.
+	Meta     string
 	Tag      string
 	Mode     fs.FileMode
 	Modified time.Time
@@ -159,8 +160,8 @@ func (m *Vault) Subject(v *Version) string {
 	return ""
 }
 
-// Count is what a preview says of one place.
-type Count struct{ Values, Current, Events int }
+// Count is what a preview says of one place. Uncounted are the batches whose events nobody can read.
+type Count struct{ Values, Current, Events, Uncounted int }
 
 // Count counts versions by their places.
 func (m *Vault) Count(versions []*Version) map[string]Count {
@@ -173,8 +174,10 @@ func (m *Vault) Count(versions []*Version) map[string]Count {
 		if shown == v || standsIn {
 			c.Current++
 		}
-		if v.Kind == Batch {
+		if v.Kind == Batch && v.State == Readable {
 			c.Events += strings.Count(v.Text, "\n")
+		} else if v.Kind == Batch {
+			c.Uncounted++
 		}
 		counts[v.Place] = c
 	}
