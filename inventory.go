@@ -26,7 +26,8 @@ func (r *Retention) DecryptAll(ctx context.Context) (*retention.Inventory, error
 	return publicResult(r.engine().DecryptAll(ctx))
 }
 
-// HoldsUnconfirmed reports whether the vault was adopted, and [Retention.ConfirmHolds] has not been called since.
+// HoldsUnconfirmed reports whether the vault was adopted or is known to be rolled back, and
+// [Retention.ConfirmHolds] has not been called since.
 func (w *View) HoldsUnconfirmed() (bool, error) {
 	return publicResult(retentionadmin.HoldsUnconfirmed(w.engine()))
 }

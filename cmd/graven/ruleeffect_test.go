@@ -35,7 +35,7 @@ func (v adminVault) makesDue(change, line string) {
 func TestRuleChangesNameTheRowsThatExpire(t *testing.T) {
 	tally.FromCI(t)
 	setup := []string{"retention set brief --keep 1d --encrypt", "retention set clear --keep 1d", "retention set cases --keep 1y --from-event --encrypt"}
-	for _, table := range []string{"bound", "late", "altered", "waiting"} {
+	for _, table := range []string{"bound", "late", "altered", "waiting", "moved"} {
 		setup = append(setup, strings.ReplaceAll("sql CREATE TABLE @ (id int PRIMARY KEY, who text); INSERT INTO @ VALUES (1, 'ann'), (2, 'bob')", "@", table))
 	}
 	setup = append(setup, "sql CREATE TABLE empty (id int PRIMARY KEY); ALTER TABLE waiting SET (class = cases, data_subject = who)", "retention approvers carol")
@@ -50,6 +50,10 @@ func TestRuleChangesNameTheRowsThatExpire(t *testing.T) {
 			v.makesDue("retention bind brief --table bound --subject-column who", "table bound: 2 current rows")
 			v.vars["SQL"] = "ALTER TABLE altered SET (class = brief); ALTER TABLE altered RENAME TO renamed"
 			v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, "sql $SQL")), "table altered: 2 current rows")
+			v.as("alice", cli.ExitOK, "sql $SQL")
+			v.as("alice", cli.ExitOK, "retention bind brief --table unused", "no existing data due")
+			v.vars["SQL"] = "ALTER TABLE moved RENAME TO unused"
+			v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, "sql $SQL")), "table moved: 2 current rows")
 			v.as("alice", cli.ExitOK, "sql $SQL")
 		}
 		v.as("carol", cli.ExitOK, `retention approve override lifecycle {"v":1,"prune":[{"prefix":"","after":"none","expireDays":3}]}`, "deleted after 3 days")

@@ -49,20 +49,23 @@ type Position struct {
 type Epoch struct {
 	Line  string // see [Writer]
 	Start uint64 // its first record
+	Began time.Time
 }
 
 // History describes this copy of the vault.
 type History struct {
 	Writer
 	Position
-	Epochs    []Epoch // by number
-	LastShred uint64
+	Epochs     []Epoch // by number
+	LastShred  uint64
+	ShreddedAt time.Time // the time of that record
 	// Complete says that no other process or node can have continued the log.
 	Complete bool
 	// Has reports whether the log has a size with that root.
-	Has     func(Position) bool
-	Founded time.Time // the time of the first record
-	Seat    Seat      // where this copy is
+	Has func(Position) bool
+	// SizeAt returns how many records the log had at a time, or its present size if that is unknown.
+	SizeAt func(time.Time) uint64
+	Seat   Seat // where this copy is
 
 	created  time.Time                      // of its folder
 	occupant func(path string) fsx.Occupant // nil if Seat is zero
@@ -112,5 +115,5 @@ func (h *History) wasCopied(note Copy) bool {
 	case !note.Time.IsZero():
 		return h.created.After(note.Time)
 	}
-	return h.Epoch == 0 && h.created.After(h.Founded.Add(foundingTime))
+	return h.Epoch == 0 && h.created.After(h.Epochs[0].Began.Add(foundingTime))
 }

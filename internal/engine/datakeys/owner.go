@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
@@ -28,10 +29,12 @@ type Guest struct {
 type Owner struct {
 	Writer
 	Position
-	Seat      Seat     `json:"seat,omitzero"`
-	Guests    []Guest  `json:"guests,omitempty"`
-	Dismissed []Writer `json:"dismissed,omitempty"`
-	Removed   uint64   `json:"removed,omitempty"` // the record that removed the vault
+	Seat       Seat      `json:"seat,omitzero"`
+	Created    time.Time `json:"created,omitzero"`    // of its folder
+	ShreddedAt time.Time `json:"shreddedAt,omitzero"` // see [History]
+	Guests     []Guest   `json:"guests,omitempty"`
+	Dismissed  []Writer  `json:"dismissed,omitempty"`
+	Removed    uint64    `json:"removed,omitempty"` // the record that removed the vault
 }
 
 // Request is what a copy that wants to write has observed.
@@ -48,6 +51,8 @@ type Request struct {
 type Rights struct {
 	// Sole lets it change the backup's protection, and put back keys that foreign marks have removed.
 	Sole bool
+	// Outlived says that it was the owner before, and has just dismissed its guests as test copies.
+	Outlived bool
 
 	below    uint64 // the records whose shreds it may carry out
 	writer   Writer
@@ -77,8 +82,7 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		return Rights{}, err
 	}
 	if name := r.takeOver.Load(); name != nil && *name == q.Name {
-		o.dismissOthers(me.Writer)
-		rights := o.passTo(me)
+		rights := o.passAloneTo(me)
 		rights.takeOver = true
 		return rights, nil
 	}
@@ -92,7 +96,7 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		return Rights{}, o.refusal()
 	case o.Line == "" && o.wasLeftBy(me, note, q), isOwner && continues:
 		if q.Watching {
-			o.dismissOthers(me.Writer)
+			return o.passAloneTo(me), nil
 		}
 		return o.passTo(me), nil
 	case isOwner && behind, follows && behind:
@@ -102,8 +106,7 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 	case isOwner:
 		return Rights{}, o.refusal()
 	case o.isGoneFor(me) && o.mayBeSucceededBy(me, note):
-		o.dismissOthers(me.Writer)
-		return o.passTo(me), nil
+		return o.passAloneTo(me), nil
 	}
 	return o.admitGuest(me, note, q)
 }
@@ -113,7 +116,8 @@ func (o *Owner) isGoneFor(me History) bool {
 	if me.Seat.Mounts == "" || me.Passive || len(o.Guests) > 0 {
 		return false
 	}
-	return me.Seat == o.Seat || me.sees(o.Seat, fsx.Nothing)
+	adopted := me.Line != o.Line // the original of a mere copy may only have been renamed
+	return me.Seat == o.Seat || adopted && me.sees(o.Seat, fsx.Nothing)
 }
 
 func (o *Owner) hasGuest(me History) bool {
@@ -136,9 +140,18 @@ func (o *Owner) wasLeftBy(me History, note Copy, q Request) bool {
 
 func (o *Owner) passTo(me History) Rights {
 	o.Writer, o.Position, o.Seat, o.Removed = me.Writer, me.Position, me.Seat, 0
+	o.Created, o.ShreddedAt = me.created.UTC(), me.ShreddedAt
 	o.Guests = slices.DeleteFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
 	sole := len(o.Guests) == 0
 	return Rights{Sole: sole, below: o.undisputed(), writer: me.Writer, owns: true, shared: !sole}
+}
+
+func (o *Owner) passAloneTo(me History) Rights {
+	outlived := len(o.Guests) > 0 && me.is(o.Writer) && me.Has(o.Position)
+	o.dismissOthers(me.Writer)
+	rights := o.passTo(me)
+	rights.Outlived = outlived
+	return rights
 }
 
 // undisputed returns how many records all writers have in common.
@@ -211,7 +224,8 @@ func (o *Owner) isForeignTo(me History) bool {
 	case o.Line == "":
 		return false
 	case o.Line != me.Line:
-		return o.epochIn(me) < 0
+		own := o.epochIn(me)
+		return own < 0 || o.ShreddedAt.After(me.Epochs[own+1].Began) // the adoption cannot have lost a later shred
 	case me.Passive:
 		return o.Size <= me.Size && !me.Has(o.Position)
 	}

@@ -2,6 +2,7 @@ package datakeys
 
 import (
 	"slices"
+	"time"
 )
 
 // A store that was put back with plain tools, such as tar, has no mark of a restore. Its key backup shows the loss: the
@@ -18,19 +19,27 @@ type Rollback struct {
 // Rollback returns the last one that a backup has shown, or the zero value.
 func (r *Ring) Rollback() Rollback { return readJSON[Rollback](r.Dir, rollbackFile) }
 
+// coarseClock bounds how far the times of a file system lag.
+const coarseClock = 10 * time.Millisecond
+
 // noteRollback reports whether a backup's owner is a later state of this copy, and remembers the records in between.
 func (r *Ring) noteRollback(me History, o *Owner) (bool, error) {
-	behind := o.Line == me.Line && me.Size < o.Size
-	if !behind || me.Passive || me.Path == "" || o.Path == "" {
+	if o.Line != me.Line || me.Passive || me.Path == "" || o.Path == "" || me.Has(o.Position) {
 		return false, nil
 	}
-	wasOwner := slices.ContainsFunc(r.Copies(), func(c Copy) bool { return c.Writer == o.Writer })
-	if !wasOwner && !me.is(o.Writer) {
+	lost, dated := Rollback{me.Size, o.Size}, !me.created.IsZero() && !o.Created.IsZero()
+	switch {
+	case dated && me.created.Before(o.Created): // the owner was copied from this folder, and stood in its place
+		return false, nil
+	case dated && me.created.After(o.Created): // it may have been written to since it was put back
+		lost.From = me.SizeAt(me.created.Add(coarseClock))
+	}
+	wasOwner := me.is(o.Writer) || slices.ContainsFunc(r.Copies(), func(c Copy) bool { return c.Writer == o.Writer })
+	if !wasOwner || lost.From >= lost.To {
 		return false, nil
 	}
-	lost := Rollback{me.Size, o.Size}
-	if earlier := r.Rollback(); earlier.To > me.Size {
-		lost = Rollback{earlier.From, max(earlier.To, o.Size)}
+	if earlier := r.Rollback(); earlier.To > lost.From {
+		lost = Rollback{min(earlier.From, lost.From), max(earlier.To, o.Size)}
 	}
 	return true, writeJSON(r.Dir, rollbackFile, lost)
 }

@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"fmt"
+	"time"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
@@ -49,11 +50,13 @@ func (k *DataKeys) History() (datakeys.History, error) {
 	h := datakeys.History{
 		Writer:   datakeys.Writer{Line: epochs[w.epoch].Line, Passive: j.isPassive()},
 		Position: datakeys.Position{Origin: head.Origin, Epoch: w.epoch, Size: w.Size(), Root: head.Root.String()},
-		Epochs:   epochs, LastShred: shred.Seq, Complete: !j.mayContinue(), Has: w.hasPosition,
+		Epochs:   epochs, LastShred: shred.Seq, Complete: !j.mayContinue(), Has: w.hasPosition, SizeAt: w.sizeAt,
+	}
+	if shred.Seq != 0 {
+		h.ShreddedAt, _ = w.TimeOf(shred.Seq) // damage must not keep the keys from their backup
 	}
 	if disk, can := fsx.As[fsx.Identifier](l.Host.Disk); can && !j.Replica {
 		h.Identify(disk, vaultdir.VaultsName+"/"+l.Name)
-		h.Founded, _ = w.TimeOf(0) // a check reports the damage
 	}
 	return h, err
 }
@@ -64,6 +67,13 @@ func (w *View) hasPosition(p datakeys.Position) bool {
 	}
 	root, err := merkle.RootFrom(p.Size, w.Tree())
 	return err == nil && root.String() == p.Root
+}
+
+func (w *View) sizeAt(t time.Time) uint64 {
+	if then, err := w.AtTime(t); err == nil {
+		return then.Seq() + 1
+	}
+	return w.Size()
 }
 
 // inCluster is also true if a command has opened the store of a node.
@@ -91,6 +101,11 @@ func (j *KeyLosses) epochs() ([]datakeys.Epoch, error) {
 			return nil, err
 		}
 		all = append(all, next)
+	}
+	for i := range all {
+		if all[i].Began, err = retain.TimeOf(j.Log, all[i].Start); err != nil {
+			return nil, err
+		}
 	}
 	j.knownEpochs.Store(&all)
 	return all, nil

@@ -199,13 +199,14 @@ func (s Classes) checkTableClass(a *approvals, tx *Tx, i int) error {
 	if err != nil || !s.rowsExpireSooner(d.Class, "") {
 		return err
 	}
-	if b := s.TableBinding(d.Name, d.Numbers()); b != nil && b.Class == d.Class {
-		return nil
-	}
 	tables, err := a.writer.FilledTables()
 	was := slices.IndexFunc(tables, func(t FilledTable) bool { return slices.Contains(d.Numbers(), t.Number) })
 	if err != nil || was < 0 || !s.rowsExpireSooner(d.Class, tables[was].Class) {
 		return err
+	}
+	// Only the table's earlier name counts. A binding of an unused name has needed no approval.
+	if b := s.TableBinding(tables[was].Name, tables[was].Numbers()); b != nil && b.Class == d.Class {
+		return nil
 	}
 	b := &retention.Binding{Class: d.Class, Scope: tableScope(tables[was].Name)}
 	if allowed, err := a.allowBinding(b, tables[was].Seq); allowed || err != nil {

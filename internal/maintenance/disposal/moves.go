@@ -90,6 +90,7 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 	for _, b := range moving {
 		b.moving, b.places, b.shown, b.clear = true, nil, nil, false
 		b.report.Because, b.report.Text, b.report.Rules, b.report.Moved = "", "", nil, b.survivors.count
+		b.report.Due = b.report.Values - b.report.Moved
 	}
 	p.kept = slices.DeleteFunc(p.kept, func(b *surveyed) bool { return b.moving })
 	p.free = append(p.free, moving...)

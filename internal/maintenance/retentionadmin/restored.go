@@ -22,13 +22,14 @@ func (a *Admin) ConfirmHolds(ctx context.Context, by retention.Change) (uint64, 
 	return a.commit(ctx, f)
 }
 
-// HoldsUnconfirmed reports whether the vault was adopted, and nobody has confirmed its holds since.
+// HoldsUnconfirmed reports whether the vault was adopted or is known to be rolled back, and nobody has confirmed its holds since.
 func HoldsUnconfirmed(w *ledger.View) (bool, error) {
-	if w.Epoch() == 0 {
+	lost := w.Ledger().DataKeys.Rollback()
+	if w.Epoch() == 0 && lost.To == 0 {
 		return false, nil
 	}
 	f, err := w.Facts().Fact(retain.ConfirmedKey(w.Epoch()))
-	return !f.Live, err
+	return !f.Live || f.Seq < lost.From, err
 }
 
 const unconfirmedWarning = `the vault was restored and may have lost legal holds, so scheduled expiry and disposal are off; ` +

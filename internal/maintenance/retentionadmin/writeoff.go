@@ -141,6 +141,9 @@ func (w *writeOff) searchCopies(ctx context.Context, exists func(path string) bo
 			w.warn("the keyring backup %s was not searched; if it may have the keys, restore the keyring from it", b.Name)
 		}
 	}
+	if searched != (datakeys.BatchID{}) && len(ring.Backups) == 0 && served == "" { // their list is lost with the keyring
+		w.warn(`no keyring backup was searched, because this keyring knows of none; if you have one, run "graven keyring restore" with it`)
+	}
 	former := w.ring.Former()
 	for _, name := range slices.Sorted(maps.Keys(former)) {
 		if !former[name] {

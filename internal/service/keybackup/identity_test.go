@@ -1,6 +1,7 @@
 package keybackup
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -92,4 +93,17 @@ func TestACopiedFolderDoesNotGetABackupWithoutAnOwner(t *testing.T) {
 		}
 		b.saveFrom(b.fixture, nil)
 	})
+}
+
+func TestADismissedCopyLeavesNoCheckpoint(t *testing.T) {
+	b := shared{fixture: newFixture(t)}
+	other := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something)
+	other.add("cy")
+	b.saveFrom(other, nil)
+	root := other.Vault.View().Head().Root.String()
+	had := strings.Contains(b.text(), root)
+	b.takeOver(b.fixture)
+	if !had || strings.Contains(b.text(), root) {
+		t.Errorf("expected the copy's root only before the take-over; it was there: %t", had)
+	}
 }

@@ -296,3 +296,17 @@ func TestVectorsOfOwnerAndRemoval(t *testing.T) {
 		t.Errorf("the removal is read as %+v", r)
 	}
 }
+
+func TestAShredAfterTheAdoptionIsNoLostRecord(t *testing.T) {
+	inBothFormats(t, func(_ *testing.T, b shared) {
+		successor := b.adopted()
+		b.Clock.Pass(time.Second)
+		b.shred("ann")
+		b.saveFrom(b.fixture, nil)
+		b.restoreInto(successor)
+		successor.expect("ann", nil)
+		if !successor.warns("marks were refused") {
+			b.T.Error("the successor does not name the refused mark")
+		}
+	})
+}

@@ -105,6 +105,9 @@ func (s *saver) round(ctx context.Context) error {
 	now := position{w.Size(), w.Head().Root.String()}
 	// A crash before this write leaves files that the state does not claim yet.
 	if err := s.changeState(ctx, func(st *state) {
+		if s.rights.Outlived { // the checkpoint of a test copy would make a complete restore look like a loss
+			delete(st.Checkpoints, w.Head().Origin)
+		}
 		st.see(w)
 		s.saved.DroppedRecoveryKey = s.dropsRecoveryKey(*st)
 		if s.rights.Sole { // whoever claimed to continue this origin was a test copy

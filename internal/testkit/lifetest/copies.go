@@ -96,6 +96,7 @@ func (l *life) restore(name string) *site {
 // ledger misses one if it still keeps that version, or another that may have shared its data key.
 func (s *session) observeLaterShreds() []*model.Version {
 	shredded := s.model.Where(func(v *model.Version) bool { return !v.Shredded && s.live.model.Twin(v).Shredded })
+	var lost []*model.Version
 	for _, v := range shredded {
 		state, answer := s.read(v)
 		mayMiss := slices.ContainsFunc(shredded, func(o *model.Version) bool { return o.Class == v.Class && o.Person == v.Person && s.moment().Kept(o) })
@@ -103,6 +104,9 @@ func (s *session) observeLaterShreds() []*model.Version {
 		allowed := map[model.State]bool{model.Erased: !mustMiss, model.Missing: mayMiss, model.WrittenOff: v.State == model.WrittenOff}
 		if !allowed[state] {
 			s.t.Fatalf("%v was shredded after the backup, and the restore has it as %s: %v", v, state, answer)
+		}
+		if v.State != model.Erased { // a disposal is on record, and needs no write-off
+			lost = append(lost, v)
 		}
 		v.State, v.Shredded = state, true
 		s.counts[string(state)+" in a restore"]++
@@ -112,7 +116,7 @@ func (s *session) observeLaterShreds() []*model.Version {
 			v.Tag, v.Mode = "", 0 // the live vault was free to shred these companions
 		}
 	}
-	return shredded
+	return lost
 }
 
 // newcomer writes about a new person, whom nothing protects yet.

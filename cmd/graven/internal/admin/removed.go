@@ -31,7 +31,7 @@ func (r *restoreRun) tellRemoval(ctx context.Context, v *graven.Vault, item map[
 	policy, _ := v.Policy()
 	var warning string
 	switch {
-	case v.Removed(), saved.Removed != 0, noted != nil && noted.ID == id:
+	case v.Removed(), saved.Removed != 0 && mayEndAt(v, saved.Removed), noted != nil && noted.ID == id && mayEndAt(v, noted.Seq):
 		item["removed"], warning = true, keybackup.RemovalWarning
 	case err != nil:
 		warning = "it is unknown whether the vault was removed: " + err.Error()
@@ -45,6 +45,17 @@ func (r *restoreRun) tellRemoval(ctx context.Context, v *graven.Vault, item map[
 	} else {
 		r.warnings = append(r.warnings, "vault "+name+": "+warning)
 	}
+}
+
+// mayEndAt reports whether a later record can be the removal of this history, and not only that of a test copy. seq is 0
+// if it is unknown.
+func mayEndAt(v *graven.Vault, seq uint64) bool {
+	const closing = 2 // records, with the commit line
+	earliest := v.View().Size()
+	if policy, _ := v.Policy(); !policy.Closed() {
+		earliest += closing
+	}
+	return seq == 0 || seq >= earliest
 }
 
 func (r *restoreRun) notedRemoval(ctx context.Context, name string) (*backupset.Removal, error) {

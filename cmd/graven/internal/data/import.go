@@ -114,6 +114,11 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	if err := vault.plan(&o); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
 	}
+	if o.Delete {
+		if err := vault.findUnmarked([]byte(o.Prefix)); err != nil {
+			return err
+		}
+	}
 	verb := "imported"
 	if o.DryRun {
 		verb = "would import"

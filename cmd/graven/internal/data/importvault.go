@@ -1,11 +1,13 @@
 package data
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
 	"iter"
 	"regexp"
+	"slices"
 	"strings"
 
 	"graven"
@@ -63,13 +65,16 @@ type treeVault struct {
 	ctx    context.Context
 	filing target.Filing
 	rules  filing.Rules
+	// unmarked stands for the objects whose delete markers S3 has removed. It is set only for --delete.
+	unmarked []graven.Entry
 }
 
 func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
 
 // List leaves out what home records about lanes, so that --delete never removes it.
 func (t treeVault) List(q graven.Query) iter.Seq2[graven.Entry, error] {
-	return lanes.ListData(t.v.View().List, q)
+	within := slices.DeleteFunc(slices.Clone(t.unmarked), func(e graven.Entry) bool { return !bytes.HasPrefix(e.Key, q.Prefix) })
+	return withRevived(lanes.ListData(t.v.View().List, q), within)
 }
 
 func (t treeVault) WriteValue(w io.Writer, e graven.Entry) error {
@@ -138,7 +143,8 @@ func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error)
 	}
 	for _, c := range changes {
 		if c.Value == nil {
-			tx.Delete(c.Key, graven.DeleteOptions{If: c.If})
+			_, unmarked := slices.BinarySearchFunc(t.unmarked, c.Key, func(e graven.Entry, key []byte) int { return bytes.Compare(e.Key, key) })
+			tx.Delete(c.Key, graven.DeleteOptions{If: c.If, AllowAbsent: unmarked})
 		} else {
 			tx.Put(c.Key, c.Value, graven.PutOptions{Type: c.Type, If: c.If})
 		}

@@ -1,6 +1,6 @@
 package data
 
-// This file makes get and export follow the versions that S3 clients have deleted.
+// This file makes get, export and import follow the versions that S3 clients have deleted.
 
 import (
 	"bytes"
@@ -57,6 +57,19 @@ func (s *datedSource) followS3(prefix []byte) (err error) {
 	if errors.Is(err, graven.ErrDenied) {
 		s.hiddenErr = err
 		return nil
+	}
+	return err
+}
+
+// findUnmarked lets an import delete the objects that are current again although their keys are deleted. Each gets the
+// record of its marker, which a condition must name, and no value, so that no file counts as unchanged.
+func (t *treeVault) findUnmarked(prefix []byte) error {
+	s := datedSource{treeSource: treeSource{t.v.View(), t.v}}
+	err := s.followS3(prefix)
+	for _, r := range s.revived {
+		if r.Marker != 0 {
+			t.unmarked = append(t.unmarked, graven.Entry{Key: r.Key, Seq: r.Marker, Live: true})
+		}
 	}
 	return err
 }

@@ -207,5 +207,9 @@ func TestObjectsThatAreCurrentAgain(t *testing.T) {
 		}
 		s.says("deleted this version through S3", "get", "5V")
 		s.says("imported 1 file, 0 unchanged", "import", s.folder(map[string][]byte{"1vV": []byte("2")}))
+		s.says("imported 1 file", "import", s.folder(map[string][]byte{"8vM": nil}), "--delete")
+		if out, _, err := s.try("get", "2vM"); !errors.Is(err, graven.ErrNotFound) {
+			s.Errorf("after an import with --delete, get gives %q and %v", out, err)
+		}
 	})
 }

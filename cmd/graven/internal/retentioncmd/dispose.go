@@ -84,6 +84,9 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 		printCurrent(w, r.Current, r.DryRun)
 	}
 	printPlaces(w, r.Places)
+	if keys := r.Shred.Blocked; len(keys) > 0 {
+		field(w, "blocked", "%s under %s, of which a rule keeps some; see graven shred --expired --dry-run", countValues(keys), cli.CountOf(len(keys), "data key"))
+	}
 	printBlocks(w, "stays", r.Kept)
 	for _, text := range r.Shred.Pending {
 		field(w, "pending", "%s", text)

@@ -82,7 +82,7 @@ func printVersion(w io.Writer, v retention.Version, clock string) {
 	if v.Cause != "" {
 		field(w, string(v.State), "%s", cli.OneLine(v.Cause))
 	}
-	if v.State != retention.Missing {
+	if v.State != retention.Missing && v.State != retention.WrittenOff {
 		field(w, "kept", "%s", keptText(v, clock))
 	}
 	for _, r := range v.Rules {

@@ -118,7 +118,8 @@ func IsHidden(w View, e graven.Entry) (bool, error) {
 // Revived is an earlier version that is the current object again.
 type Revived struct {
 	graven.Entry
-	By uint64 // the last record that hid a newer version
+	By     uint64 // the last record that hid a newer version
+	Marker uint64 // the record of the newest version if that is a delete, or 0
 }
 
 // Revived returns the version that S3 has made current again, or nil. With a server, the key's history proves it.
@@ -126,7 +127,7 @@ func (h Hidden) Revived(w View, key []byte) (*Revived, error) {
 	if !h.spares(key) {
 		return nil, nil
 	}
-	var by uint64
+	var by, marker uint64
 	for e, err := range w.History(key) {
 		switch {
 		case errors.Is(err, graven.ErrNotFound):
@@ -134,12 +135,15 @@ func (h Hidden) Revived(w View, key []byte) (*Revived, error) {
 		case err != nil:
 			return nil, err
 		case h.By(e) != 0:
+			if by == 0 && !e.Live {
+				marker = e.Seq
+			}
 			by = max(by, h.By(e))
 		case by == 0 || !e.Live:
 			return nil, nil
 		default:
 			e.Key = bytes.Clone(key)
-			return &Revived{e, by}, nil
+			return &Revived{e, by, marker}, nil
 		}
 	}
 	return nil, nil
