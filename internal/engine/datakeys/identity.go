@@ -5,37 +5,13 @@ package datakeys
 import (
 	"time"
 
+	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/record"
 )
 
 // Writer identifies a copy of a vault.
-type Writer struct {
-	// Line is the leaf hash of the record that began the copy's epoch, so each adoption has its own.
-	Line string `json:"line,omitempty"`
-	// Inode and Path, which is a hash, identify the vault's folder. A cluster and some hosts have neither.
-	Inode uint64 `json:"inode,omitempty,string"`
-	Path  string `json:"path,omitempty"`
-	// Machine is a hash of the machine's id, if it has one. Only that tells a disk's image from the disk.
-	Machine string `json:"machine,omitempty"`
-	// Passive says that the copy makes no records: it is a mirror, or awaits adoption.
-	Passive bool `json:"passive,omitempty"`
-}
-
-// sameFolder accepts a folder that was moved, and one that was put in the other's place, on the same machine.
-func (w Writer) sameFolder(other Writer) bool {
-	if w.Machine != "" && other.Machine != "" && w.Machine != other.Machine {
-		return false
-	}
-	unknown := w.Path == "" || other.Path == ""
-	moved := w.Inode != 0 && w.Inode == other.Inode
-	return unknown || moved || w.Path == other.Path
-}
-
-// is reports whether w is the copy that another value once described.
-func (w Writer) is(earlier Writer) bool {
-	return w.Line == earlier.Line && w.Passive == earlier.Passive && w.sameFolder(earlier)
-}
+type Writer = backupwire.Copy
 
 // Position is the end of a copy's log.
 type Position struct {
@@ -67,6 +43,7 @@ type History struct {
 	SizeAt func(time.Time) uint64
 	Seat   Seat // where this copy is
 
+	node     Writer                         // the folder of a cluster's node, which is no part of Writer
 	created  time.Time                      // of its folder
 	occupant func(path string) fsx.Occupant // nil if Seat is zero
 }
@@ -89,6 +66,13 @@ func (h *History) Identify(disk fsx.Identifier, folder string) {
 		h.Seat = Seat{Mounts: shortHash(id.Mounts), Folder: id.Path}
 		h.occupant = func(path string) fsx.Occupant { return disk.OccupantOf(path, folder) }
 	}
+}
+
+// IdentifyNode is Identify in a cluster, whose nodes are one copy.
+func (h *History) IdentifyNode(disk fsx.Identifier, folder string) {
+	var alone History
+	alone.Identify(disk, folder)
+	h.node = alone.Writer
 }
 
 func shortHash(text string) string {

@@ -87,11 +87,13 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		return rights, nil
 	}
 	note, continues := r.Copy(q.Name), me.Has(o.Position)
-	inherits := o.Passive && me.Path != "" && me.sameFolder(o.Writer) // such as a mirror whose source was adopted
-	isOwner := me.is(o.Writer) || inherits
+	inherits := o.Passive && me.Path != "" && me.SameFolder(o.Writer) // such as a mirror whose source was adopted
+	isOwner := me.Is(o.Writer) || inherits
 	behind := me.Size < o.Size && !me.Complete
 	follows := me.Passive && (o.Line == "" || o.Line == me.Line)
 	switch {
+	case isOwner && !me.node.SameFolder(note.Node): // the whole cluster may have been copied
+		return Rights{below: note.Shredded + 1, shared: true}, nil
 	case isOwner && me.sees(o.Seat, fsx.Twin):
 		return Rights{}, o.refusal()
 	case o.Line == "" && o.wasLeftBy(me, note, q), isOwner && continues:
@@ -121,7 +123,7 @@ func (o *Owner) isGoneFor(me History) bool {
 }
 
 func (o *Owner) hasGuest(me History) bool {
-	return slices.ContainsFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
+	return slices.ContainsFunc(o.Guests, func(g Guest) bool { return me.Is(g.Writer) })
 }
 
 // wasLeftBy reports whether a backup without an owner is this copy's.
@@ -141,13 +143,13 @@ func (o *Owner) wasLeftBy(me History, note Copy, q Request) bool {
 func (o *Owner) passTo(me History) Rights {
 	o.Writer, o.Position, o.Seat, o.Removed = me.Writer, me.Position, me.Seat, 0
 	o.Created, o.ShreddedAt = me.created.UTC(), me.ShreddedAt
-	o.Guests = slices.DeleteFunc(o.Guests, func(g Guest) bool { return me.is(g.Writer) })
+	o.Guests = slices.DeleteFunc(o.Guests, func(g Guest) bool { return me.Is(g.Writer) })
 	sole := len(o.Guests) == 0
 	return Rights{Sole: sole, below: o.undisputed(), writer: me.Writer, owns: true, shared: !sole}
 }
 
 func (o *Owner) passAloneTo(me History) Rights {
-	outlived := len(o.Guests) > 0 && me.is(o.Writer) && me.Has(o.Position)
+	outlived := len(o.Guests) > 0 && me.Is(o.Writer) && me.Has(o.Position)
 	o.dismissOthers(me.Writer)
 	rights := o.passTo(me)
 	rights.Outlived = outlived
@@ -168,7 +170,7 @@ func (o *Owner) dismissOthers(me Writer) {
 	for _, g := range o.Guests {
 		all = append(all, g.Writer)
 	}
-	all = slices.DeleteFunc(all, func(w Writer) bool { return w.Line == "" || me.is(w) })
+	all = slices.DeleteFunc(all, func(w Writer) bool { return w.Line == "" || me.Is(w) })
 	o.Guests, o.Dismissed = nil, all[max(0, len(all)-maxWriters):]
 }
 
@@ -191,7 +193,7 @@ func (o *Owner) admitGuest(me History, note Copy, q Request) (Rights, error) {
 
 func (o *Owner) mayBeSucceededBy(me History, note Copy) bool {
 	switch {
-	case slices.ContainsFunc(o.Dismissed, me.is):
+	case slices.ContainsFunc(o.Dismissed, me.Is):
 		return false
 	case o.Line == "":
 		return true
@@ -229,7 +231,7 @@ func (o *Owner) isForeignTo(me History) bool {
 	case me.Passive:
 		return o.Size <= me.Size && !me.Has(o.Position)
 	}
-	return !me.Has(o.Position) || !me.sameFolder(o.Writer) || me.sees(o.Seat, fsx.Twin)
+	return !me.Has(o.Position) || !me.SameFolder(o.Writer) || me.sees(o.Seat, fsx.Twin)
 }
 
 func (o *Owner) refusal() error {
@@ -247,6 +249,9 @@ var ErrProtection = fmt.Errorf("%w: another copy of this vault uses the backup, 
 // Note records in what is known of a backup that this copy has written to it.
 func (g Rights) Note(c *Copy) {
 	c.Writer, c.Foreign, c.Shared, c.Refused = g.writer, !g.owns, g.shared, ""
+	if g.takeOver {
+		c.Node = Writer{} // it becomes this folder
+	}
 }
 
 // NoteRestore returns the change to what is known of a backup, after a restore from it.
@@ -255,7 +260,7 @@ func (r *Ring) NoteRestore(name string, o Owner, from *Source) (func(*Copy), err
 	if err != nil {
 		return nil, err
 	}
-	owns := me.is(o.Writer) && !from.foreign
+	owns := me.Is(o.Writer) && !from.foreign
 	if o.Line == "" {
 		owns = o.wasLeftBy(me, r.Copy(name), Request{Disputed: len(from.refused) > 0})
 	}

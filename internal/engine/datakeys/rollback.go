@@ -34,7 +34,7 @@ func (r *Ring) noteRollback(me History, o *Owner) (bool, error) {
 	case dated && me.created.After(o.Created): // it may have been written to since it was put back
 		lost.From = me.SizeAt(me.created.Add(coarseClock))
 	}
-	wasOwner := me.is(o.Writer) || slices.ContainsFunc(r.Copies(), func(c Copy) bool { return c.Writer == o.Writer })
+	wasOwner := me.IsAt(o.Writer) || slices.ContainsFunc(r.Copies(), func(c Copy) bool { return c.Writer == o.Writer })
 	if !wasOwner || lost.From >= lost.To {
 		return false, nil
 	}

@@ -55,8 +55,11 @@ func (k *DataKeys) History() (datakeys.History, error) {
 	if shred.Seq != 0 {
 		h.ShreddedAt, _ = w.TimeOf(shred.Seq) // damage must not keep the keys from their backup
 	}
-	if disk, can := fsx.As[fsx.Identifier](l.Host.Disk); can && !j.Replica {
-		h.Identify(disk, vaultdir.VaultsName+"/"+l.Name)
+	folder := vaultdir.VaultsName + "/" + l.Name
+	if disk, can := fsx.As[fsx.Identifier](l.Host.Disk); can && j.Replica {
+		h.IdentifyNode(disk, folder)
+	} else if can {
+		h.Identify(disk, folder)
 	}
 	return h, err
 }

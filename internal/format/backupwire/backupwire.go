@@ -48,6 +48,8 @@ type ArchiveHead struct {
 	Survey bool            `json:"survey"`
 	// Unsurveyed is the damage that has kept the vault from computing Keeps. It requires [Request.Partial].
 	Unsurveyed string `json:"unsurveyed,omitempty"`
+	// Copy tells this copy of the vault from others. Releases before 0.4.0 send none.
+	Copy Copy `json:"copy,omitzero"`
 }
 
 // File precedes the bytes of a file.

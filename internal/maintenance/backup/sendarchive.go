@@ -49,6 +49,9 @@ func (t *sender) archiveHead() (*backupwire.ArchiveHead, error) {
 	if t.evictedTo, err = t.plan.v.Ledger().Blocks.EvictedTo(); err != nil {
 		return nil, err
 	}
+	if me, err := t.plan.v.Ledger().DataKeys.History(); err == nil { // damage must not stop a backup
+		h.Copy = me.Writer
+	}
 	h.Keeps, h.Survey, err = keepsOf(t.ctx, t.plan.v.View(), m.time, since)
 	if t.held.partial != nil && errors.Is(base.WrapDamage(err), base.ErrDamaged) {
 		h.Survey, h.Unsurveyed, err = false, err.Error(), nil

@@ -21,5 +21,6 @@
 //   - Only an answer of the bucket can make something damaged. No answer is [ErrUnavailable].
 //   - A failure that concerns one block or lock is reported by every backup, and keeps no record out.
 //   - A lock is never shortened, and only holds that the archive placed are released.
+//   - After an eviction, only the copy of the vault that evicted releases holds and deletes objects.
 //   - Signing keys and the keyring are never uploaded.
 package archive

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/backupwire"
 	"graven/record"
 )
 
@@ -51,7 +52,10 @@ type Vault struct {
 	unreadable unreadable         // as the last audit has found it
 	notes      []string           // for the next report
 
-	prunePending bool // KeepEarlier has postponed deletions
+	source  backupwire.Copy // of the last backup
+	claimed bool            // see [Vault.claim]
+
+	prunePending bool // KeepEarlier or [pass.mayDestroy] has postponed deletions
 	keptHolds    int  // see [pass.noteKeptHolds]
 }
 
@@ -89,7 +93,7 @@ func (v *Vault) backup(ctx context.Context, from graven.BackupSource, o graven.B
 	return p.report, err
 }
 
-// Locate returns the [Location] of a sealed block in the newest backup that v has made or read, and the lock that the
+// Locate prepares an eviction. It returns the [Location] of a sealed block in the newest backup that v has made or read, and the lock that the
 // bucket reports for it. The error matches [fs.ErrNotExist] if that backup or the bucket lacks the block. If it is
 // [graven.ErrDenied], the location is valid, and it is unknown whether the block is locked.
 func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, lockedUntil time.Time, held bool, err error) {
@@ -110,6 +114,11 @@ func (v *Vault) Locate(ctx context.Context, block record.ID) (location string, l
 	held = lock.Hold && !slices.Contains(v.pending, f.Parts[0].Object) // that hold is about to go
 	if err == nil && !held && !lock.Until.After(v.now()) {
 		err = lock.Unread(o)
+	}
+	if err == nil || errors.Is(err, graven.ErrDenied) {
+		if err := v.claim(ctx); err != nil {
+			return "", time.Time{}, false, fmt.Errorf("%w: writing %s: %v", ErrUnavailable, evictorFile, err)
+		}
 	}
 	return Location{v.place.Bucket, o}.String(), lock.Until, held, err
 }
@@ -176,6 +185,10 @@ func (p *pass) run(from graven.BackupSource) error {
 		return err
 	}
 	p.remember(p.name, p.last.longest())
+	if may, err := p.mayDestroy(earlier); !may || err != nil {
+		p.prunePending = true
+		return cmp.Or(p.tolerate(err), p.outcome())
+	}
 	if err := p.tolerate(p.release()); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package keybackup
 
 import (
+	"cmp"
 	"strings"
 	"testing"
 	"time"
@@ -38,7 +39,7 @@ func (b shared) copied(id fsx.Identity, others fsx.Occupant) *fixture {
 	b.Clock.Pass(time.Hour)
 	b.Must(b.Store.Close())
 	other := *b.fixture
-	id.Created = b.Clock.Now()
+	id.Created = cmp.Or(id.Created, b.Clock.Now())
 	other.Fixture = &retentiontest.Fixture{T: b.T, Disk: placedDisk{files.Clone(), id, others}, Clock: b.Clock, Options: b.Options}
 	for _, f := range []*fixture{b.fixture, &other} {
 		f.Store = must(graven.Open(b.ctx, f.Host(), f.Options))
@@ -82,7 +83,7 @@ func TestOnlyTheOriginalFolderRemovesKeys(t *testing.T) {
 func TestACopiedFolderDoesNotGetABackupWithoutAnOwner(t *testing.T) {
 	inBothFormats(t, func(_ *testing.T, b shared) {
 		other := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something)
-		b.Must((*vault.Vault)(other.Vault).Ledger().DataKeys.NoteCopy(b.place.String(), func(c *datakeys.Copy) { c.Writer, c.Foreign = datakeys.Writer{}, false })) // as 0.3.0 wrote it
+		b.Must(other.dataKeys().NoteCopy(b.place.String(), func(c *datakeys.Copy) { c.Writer, c.Foreign = datakeys.Writer{}, false })) // as 0.3.0 wrote it
 		b.swapOwner("")
 		b.saveFrom(other, nil) // that destroys nothing
 		other.shred("ann")
@@ -106,4 +107,38 @@ func TestADismissedCopyLeavesNoCheckpoint(t *testing.T) {
 	if !had || strings.Contains(b.text(), root) {
 		t.Errorf("expected the copy's root only before the take-over; it was there: %t", had)
 	}
+}
+
+func TestACopiedNodeRemovesNoKey(t *testing.T) {
+	inBothFormats(t, func(_ *testing.T, b shared) {
+		other := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something)
+		for _, f := range []*fixture{b.fixture, other} {
+			b.Must(f.Disk.Mkdir("cluster", true))
+		}
+		b.Clock.Pass(time.Hour)
+		b.saveFrom(b.fixture, nil)
+		note := b.dataKeys().Copy(b.place.String())
+		b.Must(other.dataKeys().NoteCopy(note.Name, func(c *datakeys.Copy) { *c = note })) // as if it was copied only now
+		other.shred("ann")
+		b.saveFrom(other, graven.ErrConflict)
+		b.saveFrom(b.fixture, nil)
+		b.expectMarks(1)
+		b.takeOver(other)
+		b.expectMarks(2)
+		if other.warns("--take-over") {
+			b.T.Error("the warning outlasts the take-over")
+		}
+	})
+}
+
+func (f *fixture) dataKeys() *datakeys.Ring { return (*vault.Vault)(f.Vault).Ledger().DataKeys.Ring }
+
+func TestTheOwnBackupOfASnapshotIsForeign(t *testing.T) {
+	inBothFormats(t, func(_ *testing.T, b shared) {
+		other := b.copied(fsx.Identity{Inode: 1, Path: "/test", Machine: "a", Created: b.Clock.Now()}, fsx.Twin)
+		other.shred("ann")
+		b.takeOver(other)
+		b.restoreInto(b.fixture)
+		b.expect("ann", nil)
+	})
 }

@@ -1,0 +1,42 @@
+package archive_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/fsx"
+	"graven/internal/testkit/retentiontest"
+	"graven/record/retention"
+)
+
+func TestOnlyTheEvictorDestroysOnlyCopies(t *testing.T) {
+	f := newFixture(t)
+	f.changed(f.Vault.Retention().SetClass(ctx, retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, by))
+	f.put("scan", "", 9000)
+	f.holdKey("scan")
+	f.backup()
+	saved := fsx.NewMem()
+	_, err := f.Store.Backup(ctx, "main", saved, graven.BackupOptions{WithKeys: true})
+	f.Must(err)
+	other := &fixture{Fixture: f.Restored(saved), bucket: f.bucket}
+	if n, err := f.evictAll(false); n != 1 || err != nil {
+		t.Fatalf("%d blocks were evicted: %v", n, err)
+	}
+	other.Adopt()
+	other.changed(other.Vault.Retention().ReleaseHold(ctx, "case", nil, by))
+	other.Put("scan", []byte("replaced"), "", "")
+	f.Clock.Pass(day)
+	_, err = other.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Change: by})
+	f.Must(err)
+	notes := fmt.Sprint(other.backup().Notes)
+	if _, err := retentiontest.Get(f.Vault.View(), "scan"); err != nil || !f.lockOf("scan").Hold || !strings.Contains(notes, "evicted-by.json") {
+		t.Fatalf("after the backup of another copy, the read gives %v, and the notes are %q", err, notes)
+	}
+	f.Must(f.bucket.Delete(ctx, f.under("evicted-by.json")[0].Object))
+	_, err = other.tryBackup(graven.BackupOptions{})
+	if left := f.holding("scan"); err != nil || len(left) > 0 {
+		t.Errorf("the successor's backup gives %v, and leaves %d copies", err, len(left))
+	}
+}
