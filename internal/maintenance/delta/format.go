@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/block"
 	"graven/merkle"
 	"graven/record"
 )
@@ -166,8 +167,10 @@ var (
 	artifactsFrame  = frameKind{"artifacts", maxFrame}
 )
 
-// blockFrame is that of a chunk block.
-func blockFrame(rec record.Block) frameKind { return frameKind{"block", int64(rec.Size)} }
+// blockFrame is that of a chunk block, or of its stub.
+func blockFrame(rec record.Block) frameKind {
+	return frameKind{"block", int64(rec.Size) + block.MaxStubLine}
+}
 
 func (k frameKind) header(length int64) string { return fmt.Sprintf("%s %d\n", k.name, length) }
 

@@ -21,6 +21,10 @@ func (r *repairer) sealed(rec record.Block) error {
 	return r.sealedFrom(rec, func(w io.Writer) error {
 		in, err := r.copy.Open(name)
 		if err != nil {
+			if text := r.rebuildCopy(rec); text != nil {
+				_, err = w.Write(text)
+				return err
+			}
 			return fmt.Errorf("the copy: %w", err)
 		}
 		_, err = io.Copy(w, io.NewSectionReader(in, 0, int64(rec.Size)))

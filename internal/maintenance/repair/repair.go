@@ -189,7 +189,8 @@ type repairer struct {
 	own    *block.Store // the vault's blocks, and the copy's, as far as they are asked for
 	theirs *block.Store
 
-	disposals disposals
+	disposals    disposals
+	sealedBlocks []record.Block // of the verified log
 
 	archive block.Archive // nil if the host has none
 	outages int           // evicted blocks that it did not return
@@ -225,6 +226,7 @@ func (r *repairer) run() error {
 		return err
 	}
 	r.meter.Reach(r.meter.log)
+	r.sealedBlocks = l.sealed
 	for _, rec := range l.sealed {
 		if err := r.ctx.Err(); err != nil {
 			return err

@@ -5,6 +5,7 @@ package block
 
 import (
 	"errors"
+	"io"
 	"sync"
 
 	"graven/record"
@@ -28,6 +29,9 @@ func (s *Store) CopiedArtifact(rec record.Block) (record.ID, error) {
 	}
 	return entries[0].ID, nil
 }
+
+// OpenFile returns the name of a numbered block in a vault's folder, before it is sealed.
+func OpenFile(class string, number uint64) string { return "blocks/" + openName(class, number) }
 
 // readArriving returns a survivor whose copy a follower has not received yet, or nil. Such a follower has sealed the
 // block with its source's stub, but keeps the open file until the disposal's record is published.
@@ -115,4 +119,10 @@ func (s *Store) Present(ref Ref, id record.ID) Ref {
 		}
 	}
 	return ref
+}
+
+func isStub(f io.ReaderAt) bool {
+	start := make([]byte, len(magicStub))
+	_, _ = f.ReadAt(start, 0) // the caller's next read reports that error
+	return string(start) == magicStub
 }

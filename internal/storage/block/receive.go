@@ -66,7 +66,7 @@ func (s *uploads) Receive(rec record.Block, from fsx.File) (up Uploaded, err err
 		return Uploaded{}, err
 	}
 	name := s.files.path(sealedName(rec.ID))
-	if uint64(size) != rec.Size {
+	if uint64(size) != rec.Size || isStub(from) { // the block of a tiny value can be as long as its stub
 		return s.receiveStub(rec, from, size)
 	}
 	if err := copyRange(f, from, size); err != nil {

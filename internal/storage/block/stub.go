@@ -20,6 +20,9 @@ import (
 
 const magicStub = "graven-stub"
 
+// MaxStubLine bounds the first line of a stub, by which it can be longer than the block of a tiny value.
+const MaxStubLine = 256
+
 // MaxStub bounds a stub in bytes.
 const MaxStub = 1 << 30
 
