@@ -3,6 +3,8 @@ package client_test
 import (
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"net/http"
 	"strings"
 	"testing"
@@ -62,7 +64,7 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 		}
 	}
 	s.answer(func(_ http.ResponseWriter, r *http.Request) bool { // as from a client of 0.3.0
-		r.Header.Set("Prefer", "graven-bound-class")
+		r.Header.Set("Prefer", "graven-bound-class, graven-package-2")
 		return false
 	})
 	for _, key := range []string{"p/a", "p/moved"} {
@@ -71,6 +73,15 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 		_, err = s.c.Value(ctx, []byte(key), found.Version).Read(make([]byte, 1))
 		if errors.Is(err, client.ErrLie) || !strings.Contains(fmt.Sprint(err), "upgrade it") {
 			t.Errorf("an earlier client gets %v for %s", err, key)
+		}
+	}
+	ops, err := s.Vault.View().Ops(first)
+	s.Must(err)
+	_, audited := s.c.ValueOf(ctx, first, len(ops)-1, &ops[len(ops)-1]).Read(make([]byte, 1))
+	_, exported := s.c.AuditPackage(ctx, client.PackageRequest{}, func(io.Reader) (fs.FS, error) { return nil, errors.New("it got a package") })
+	for _, err := range []error{audited, exported} {
+		if errors.Is(err, client.ErrLie) || !strings.Contains(fmt.Sprint(err), "upgrade this program") {
+			t.Errorf("an earlier auditor gets %v", err)
 		}
 	}
 	for _, by := range []uint64{first, last} {

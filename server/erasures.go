@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +19,6 @@ import (
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
-	"graven/server/internal/routes"
 	"graven/state"
 )
 
@@ -82,26 +80,6 @@ func (s *Server) withEvidence(ctx context.Context, v *graven.Vault, e graven.Ent
 	}
 	fields["proofs"] = proofs
 	return &erasureError{cause, fields}
-}
-
-// predatesMoves reports whether a download comes from a verifying client that cannot parse a disposal of version 2, and
-// would report that the server lies.
-func predatesMoves(r *http.Request) bool {
-	q := r.URL.Query()
-	typeScript := r.UserAgent() == "node" && r.Header.Get("Range") == "bytes=0-" && q.Has("key") && q.Has("seq")
-	verifies := typeScript || r.UserAgent() == "graven-client/2" || r.UserAgent() == "graven-python"
-	return verifies && !routes.Prefers(r.Header, routes.PreferMoves)
-}
-
-// wentWithMove reports whether record by has a disposal of version 2 that may be the one of a value.
-func wentWithMove(ctx context.Context, w *graven.View, e graven.Entry, by uint64) bool {
-	for d := range disposalsOf(ctx, w, by) {
-		secondVersion := d.OfCopy() || d.Moved != ""
-		if secondVersion && e.Chunks == nil && d.From <= e.Seq && !d.Spares(e.Value) {
-			return true
-		}
-	}
-	return false
 }
 
 // disposalsOf yields the disposals of a record that can be read, with their keys.

@@ -261,6 +261,9 @@ func (s *Server) serveOp(w http.ResponseWriter, r *http.Request, v *graven.Vault
 	if state.Modified, err = timeOfRecord(v, seq); err == nil && !op.HasValue() {
 		_, err = open(true) // says why there is none
 	}
+	if err == nil {
+		err = refuseOldAuditor(r, v.View(), seq, &op)
+	}
 	if err != nil {
 		fail(w, err)
 		return

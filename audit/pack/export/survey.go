@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"slices"
 
 	"graven"
 	"graven/audit/pack/internal/layout"
@@ -63,14 +64,18 @@ func (w *writer) survey() (err error) {
 	if s.losses, err = s.hasFact(retain.WriteOffKey); err != nil {
 		return err
 	}
+	s.findMoves()
 	suffices := s.old != nil && w.options.PreferVersion1 && (!w.plan.Bound() || len(w.plan.Filters) == 0)
 	for seq := range w.wanted.upTo(w.report.Position) {
 		if err := s.record(seq); err != nil {
 			return err
 		}
 	}
-	if w.report.Version = w.plan.Version; (s.old != nil || suffices) && w.columns != layout.LossColumns {
+	if w.report.Version = w.plan.Version; (s.old != nil || suffices) && w.columns != layout.LossColumns && !s.moved {
 		w.report.Version, w.basis, s.named, w.columns = 1, oldBasis, nil, layout.BasicColumns
+	}
+	if s.moved {
+		w.report.Version = 3
 	}
 	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
 		maps.Copy(w.plan.Named, s.named)
@@ -82,7 +87,9 @@ type survey struct {
 	*writer
 	old    *layout.Plan // of version 1; nil once it has selected differently
 	named  layout.Named
-	losses bool // the vault has a write-off
+	losses bool            // the vault has a write-off
+	moves  map[uint64]bool // the records with a disposal of version 2
+	moved  bool            // one of them has erased a selected value
 }
 
 func (s *survey) hasFact(key string) (bool, error) {
@@ -111,6 +118,34 @@ func (s *survey) widen(op *record.Op, selected *layout.Selected) error {
 	return nil
 }
 
+func (s *survey) findMoves() {
+	e := &erasures{log: s.log}
+	_ = e.readDisposals() // that fails again if the package needs a disposal
+	s.moves = map[uint64]bool{}
+	for seq, all := range e.disposals {
+		if slices.ContainsFunc(all, func(d *disposal) bool { return d.Version() > 1 }) {
+			s.moves[seq] = true
+		}
+	}
+}
+
+// noteMove finds out whether the package needs version 3, so that an earlier verifier does not take it for a forgery.
+func (s *survey) noteMove(seq uint64, op *record.Op, selected *layout.Selected) error {
+	if s.moved || len(s.moves) == 0 || selected.Kind == "" || !op.HasValue() {
+		return nil
+	}
+	if where, _ := s.view.LocateOp(seq, op); !where.Gone() { // the read of the value reports that error
+		return nil
+	}
+	_, err := s.view.ValueAt(seq, op)
+	by, erased := errors.AsType[*retention.ErasedError](err)
+	s.moved = erased && s.moves[by.Seq]
+	if s.moved && s.options.PreferVersion2 {
+		return fmt.Errorf("%w: only Graven 0.4.0 or later can verify what record %d has erased; upgrade this program", graven.ErrUnsupported, by.Seq)
+	}
+	return nil
+}
+
 func (s *survey) record(seq uint64) error {
 	if err := s.ctx.Err(); err != nil {
 		return err
@@ -124,7 +159,7 @@ func (s *survey) record(seq uint64) error {
 		op := &r.Ops[i].Op
 		selected, err := s.plan.Select(r.Record, op, facts)
 		if err == nil {
-			err = errors.Join(s.widen(op, &selected), s.follow(op, &selected))
+			err = errors.Join(s.widen(op, &selected), s.follow(op, &selected), s.noteMove(seq, op, &selected))
 		}
 		if err == nil && s.old != nil {
 			var old layout.Selected

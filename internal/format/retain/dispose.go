@@ -53,7 +53,7 @@ type disposalText struct {
 
 // Encode returns the disposal as one line of JSON.
 func (d Disposal) Encode() []byte {
-	t := disposalText{V: d.version(), Record: d.Record, From: d.From, To: d.To, Table: d.Table.String()}
+	t := disposalText{V: d.Version(), Record: d.Record, From: d.From, To: d.To, Table: d.Table.String()}
 	switch {
 	case d.List != (record.ID{}):
 		t.List = d.List.String()
@@ -253,7 +253,7 @@ func (j *factJudge) target(c change, block record.ID) (Target, error) {
 	if err != nil {
 		return Target{}, c.malformed(err)
 	}
-	if d.version() > 1 && !moves(j.log) {
+	if d.Version() > 1 && !moves(j.log) {
 		return Target{}, c.malformed("it needs the feature " + MoveFeature)
 	}
 	return TargetOf(j.log, block, d)

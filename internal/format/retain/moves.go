@@ -72,7 +72,8 @@ func (d Disposal) Spares(value record.ID) bool {
 	return d.Moves(value)
 }
 
-func (d Disposal) version() int {
+// Version returns that of the disposal's format. Releases before 0.4.0 take version 2 for a forgery.
+func (d Disposal) Version() int {
 	if d.OfCopy() || d.Moved != "" {
 		return 2
 	}

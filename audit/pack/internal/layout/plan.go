@@ -349,7 +349,7 @@ func (p *Plan) omissions() (notes []string) {
 	default:
 		notes = append(notes, "No "+companions+" of an entry is missing.")
 	}
-	if p.Version > 2 {
+	if p.Version > 2 && p.selection.Hold != "" {
 		notes = append(notes, attachedNote)
 	}
 	for _, why := range slices.Sorted(maps.Keys(p.omitted)) {

@@ -62,7 +62,7 @@ export function unchecked({ counts, selection }, { plan, unproven }, { signed, u
     plan.search && `T${NOT_PROVEN.slice(1)}`,
     !plan.complete && `That no ${filteredValue(selection)} Only a package with the whole log proves that.`,
     (plan.version === 1 || unproven) && `That no ${COMPANIONS} of an entry is missing.`,
-    plan.version > 2 && "That the later S3 tags, the file metadata and the versions from before a binding belong to the matter, and that none is missing.",
+    plan.version > 2 && selection.hold && "That the later S3 tags, the file metadata and the versions from before a binding belong to the matter, and that none is missing.",
     selection.pseudonym && "Whose pseudonym it is, and whether values that were not written for the data subject concern that person.",
     !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
     counts.stamped > 0 && !tokensChecked &&
