@@ -228,6 +228,19 @@ func TestEvidenceFiles(t *testing.T) {
 	}
 }
 
+func TestDryRunAssumesTheStampOfItsAction(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s, _ := newStampedStore(t)
+	s.ok("", "retention", "set", "brief", "--encrypt", "--keep", "1s")
+	s.ok("value", "put", "p", "--class", "brief")
+	s.ok("", "timestamp", "now")
+	time.Sleep(time.Until(stampStatusOf(s).Newest.Time.Add(2 * time.Second))) // the period ends, also by a stamp in whole seconds
+	says(s, cli.ExitOK, "1 current value", "shred", "--expired", "--dry-run")
+	says(s, cli.ExitOK, "1 current value would be destroyed", "dispose", "--dry-run")
+	says(s, cli.ExitOK, "1 current value destroyed", "dispose")
+}
+
 func TestEvidenceOfEncryptedValue(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()

@@ -43,6 +43,8 @@ type DisposeReport struct {
 	Places []PlaceCount `json:"places,omitempty"`
 	// Deleted counts the current S3 objects that a lifecycle rule gave a delete marker, or would give one.
 	Deleted uint64 `json:"deleted,omitempty"`
+	// DeletedIn counts those objects by the prefixes of their rules.
+	DeletedIn []PlaceCount `json:"deletedIn,omitempty"`
 }
 
 // PendingFile is a file that a record allows to remove, but that could not be removed.

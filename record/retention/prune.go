@@ -46,7 +46,7 @@ func (r PruneRule) Check() error {
 func (r PruneRule) String() string {
 	text := fmt.Sprintf("prefix %q: ", r.Prefix)
 	if r.After.IsZero() {
-		text += "old versions stay"
+		text += "old versions stay unless their class prunes them"
 	} else {
 		text += "old versions are pruned after " + r.After.Words()
 	}

@@ -6905,10 +6905,11 @@ type DisposeReport struct {
 	Kept          []*BlockReport         `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`    // they stay although they hold shredded or expired values
 	Freed         uint64                 `protobuf:"varint,7,opt,name=freed,proto3" json:"freed,omitempty"` // bytes of values
 	Pending       []*PendingFile         `protobuf:"bytes,8,rep,name=pending,proto3" json:"pending,omitempty"`
-	Expired       uint64                 `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`  // versions and delete markers that pruning removes from S3's listings
-	Current       uint64                 `protobuf:"varint,10,opt,name=current,proto3" json:"current,omitempty"` // current rows and values of keys that the shred and the disposal destroy
-	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`    // of all that the shred and the disposal destroy
-	Deleted       uint64                 `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"` // current S3 objects that a lifecycle rule gives a delete marker
+	Expired       uint64                 `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`                      // versions and delete markers that pruning removes from S3's listings
+	Current       uint64                 `protobuf:"varint,10,opt,name=current,proto3" json:"current,omitempty"`                     // current rows and values of keys that the shred and the disposal destroy
+	Places        []*PlaceCount          `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`                        // of all that the shred and the disposal destroy
+	Deleted       uint64                 `protobuf:"varint,12,opt,name=deleted,proto3" json:"deleted,omitempty"`                     // current S3 objects that a lifecycle rule gives a delete marker
+	DeletedIn     []*PlaceCount          `protobuf:"bytes,13,rep,name=deleted_in,json=deletedIn,proto3" json:"deleted_in,omitempty"` // those objects, by the prefixes of their rules
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7025,6 +7026,13 @@ func (x *DisposeReport) GetDeleted() uint64 {
 		return x.Deleted
 	}
 	return 0
+}
+
+func (x *DisposeReport) GetDeletedIn() []*PlaceCount {
+	if x != nil {
+		return x.DeletedIn
+	}
+	return nil
 }
 
 // BlockReport describes one block.
@@ -8049,7 +8057,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xbf\x03\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf5\x03\n" +
 	"\rDisposeReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05clock\x18\x02 \x01(\tR\x05clock\x12,\n" +
@@ -8063,7 +8071,9 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\acurrent\x18\n" +
 	" \x01(\x04R\acurrent\x12-\n" +
 	"\x06places\x18\v \x03(\v2\x15.graven.v1.PlaceCountR\x06places\x12\x18\n" +
-	"\adeleted\x18\f \x01(\x04R\adeleted\"\xa7\x02\n" +
+	"\adeleted\x18\f \x01(\x04R\adeleted\x124\n" +
+	"\n" +
+	"deleted_in\x18\r \x03(\v2\x15.graven.v1.PlaceCountR\tdeletedIn\"\xa7\x02\n" +
 	"\vBlockReport\x12\x14\n" +
 	"\x05block\x18\x01 \x01(\tR\x05block\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x1b\n" +
@@ -8350,80 +8360,81 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	93,  // 88: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
 	94,  // 89: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
 	85,  // 90: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	74,  // 91: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	96,  // 92: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	97,  // 93: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	98,  // 94: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	99,  // 95: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	99,  // 96: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	99,  // 97: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	1,   // 98: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 99: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 100: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 101: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	21,  // 102: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	23,  // 103: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	28,  // 104: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	30,  // 105: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	25,  // 106: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	33,  // 107: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	35,  // 108: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	38,  // 109: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	40,  // 110: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	47,  // 111: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	49,  // 112: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	51,  // 113: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	53,  // 114: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	57,  // 115: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	59,  // 116: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	61,  // 117: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	66,  // 118: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	70,  // 119: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	71,  // 120: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	76,  // 121: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	77,  // 122: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	78,  // 123: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	79,  // 124: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	80,  // 125: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	83,  // 126: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	91,  // 127: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	87,  // 128: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 129: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 130: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 131: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 132: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	22,  // 133: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	24,  // 134: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	29,  // 135: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	31,  // 136: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	26,  // 137: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	34,  // 138: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	36,  // 139: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	39,  // 140: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	41,  // 141: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	48,  // 142: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	50,  // 143: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	52,  // 144: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	54,  // 145: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	58,  // 146: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	60,  // 147: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	62,  // 148: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	67,  // 149: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	65,  // 150: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	72,  // 151: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	65,  // 152: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	65,  // 153: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	65,  // 154: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	65,  // 155: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	81,  // 156: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	84,  // 157: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	92,  // 158: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	65,  // 159: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	129, // [129:160] is the sub-list for method output_type
-	98,  // [98:129] is the sub-list for method input_type
-	98,  // [98:98] is the sub-list for extension type_name
-	98,  // [98:98] is the sub-list for extension extendee
-	0,   // [0:98] is the sub-list for field type_name
+	85,  // 91: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
+	74,  // 92: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	96,  // 93: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	97,  // 94: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	98,  // 95: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	99,  // 96: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	99,  // 97: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	99,  // 98: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	1,   // 99: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 100: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 101: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 102: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 103: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 104: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 105: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 106: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 107: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 108: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 109: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 110: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 111: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 112: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 113: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 114: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 115: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 116: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 117: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 118: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 119: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 120: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 121: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 122: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 123: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 124: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 125: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 126: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 127: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	91,  // 128: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	87,  // 129: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 130: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 131: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 132: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 133: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 134: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 135: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 136: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 137: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 138: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 139: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 140: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 141: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 142: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 143: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 144: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 145: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 146: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 147: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 148: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 149: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 150: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 151: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 152: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 153: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 154: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 155: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 156: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 157: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	84,  // 158: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	92,  // 159: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 160: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	130, // [130:161] is the sub-list for method output_type
+	99,  // [99:130] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }

@@ -44,6 +44,7 @@ func newOutlook(log Log, s Classes, clock time.Time) (outlook, error) {
 	}
 	final.behind, final.stamping = nil, nil // every period has got its start by then
 	const beyondAllYears = 100_000
+	r.AssumeStamp()
 	now, err := r.Now(clock)
 	return outlook{r.Appraiser(now), final.Appraiser(clock.AddDate(beyondAllYears, 0, 0))}, err
 }

@@ -71,6 +71,7 @@ type Tx struct {
 // Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or
 // one of the log.
 func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
+	unmarked := s // the markers of a rename would make its new binding look like an old one
 	s, err := s.judgeDefinitions(tx)
 	if err != nil {
 		return s, err
@@ -82,7 +83,7 @@ func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
 	if encrypted && readsFacts(tx.Ops) {
 		return s, breach("a transaction with encrypted values cannot have conditions on the system space")
 	}
-	if err := s.settingsApproved(log, tx); err != nil {
+	if err := unmarked.settingsApproved(log, tx); err != nil {
 		return s, err
 	}
 	if ending.IsRemoval(tx.Ops) {

@@ -38,6 +38,8 @@ type Reader struct {
 	keys     map[string]dataKey // by their names
 	written  written            // of the record that was looked up last
 	finder   *finder            // nil if the log has no [Lookups]
+
+	assumesStamp bool
 }
 
 type hold struct {

@@ -44,9 +44,13 @@ func (r *Reader) stampedStart(seq uint64, start time.Time) (t time.Time, known b
 	return start, true, nil
 }
 
+// AssumeStamp makes [Reader.Now] answer as if a time stamp had just been taken. That is for previews: a shred or a
+// disposal takes one first.
+func (r *Reader) AssumeStamp() { r.assumesStamp = true }
+
 // stampedNow returns the earlier of now and the newest stamp. Before the first stamp it is before all times.
 func (r *Reader) stampedNow(now time.Time) (time.Time, error) {
-	if !r.Stamped() {
+	if !r.Stamped() || r.assumesStamp {
 		return now, nil
 	}
 	f, err := r.log.Fact(stampkeys.Head)

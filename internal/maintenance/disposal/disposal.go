@@ -48,6 +48,7 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 		err = d.dispose(ctx)
 		d.finish(nil)
 		d.foreseeRefusal()
+		d.foreseeFullDisk()
 		return d.report, err
 	}
 	pending, unpublished := v.Dispose(func() { err = d.dispose(ctx) })

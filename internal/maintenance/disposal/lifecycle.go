@@ -24,6 +24,7 @@ const maxLapses = 1000
 // lapse is an object that is to get a delete marker.
 type lapse struct {
 	key    string
+	prefix string // of its rule
 	n      uint64 // the version that S3 shows as current
 	newest uint64 // the record of the key's newest version, which may be hidden
 	since  uint64 // the newest record at which it was judged
@@ -45,6 +46,7 @@ func (s *survey) lapses(ctx context.Context) (all []lapse, err error) {
 				return nil, err
 			}
 			if due {
+				l.prefix = prefix
 				all = append(all, l)
 			}
 		}
@@ -128,6 +130,7 @@ func (d *run) stillLapsed(planned []lapse) (left []lapse, err error) {
 			return nil, err
 		}
 		if due && now.n == l.n && now.newest == l.newest {
+			now.prefix = l.prefix
 			left = append(left, now)
 		}
 	}

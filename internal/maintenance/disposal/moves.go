@@ -14,6 +14,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
+	"graven/internal/fsx"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -48,6 +49,9 @@ func (v *survivors) add(id record.ID) {
 }
 
 func (v *survivors) weigh(size uint64) { v.count, v.bytes = v.count+1, v.bytes+size }
+
+// space returns the bytes that the copies take on a disk.
+func (v *survivors) space() uint64 { return v.bytes + v.count*fileOverhead }
 
 func (v *survivors) moved() retain.Moved {
 	ids := make([]record.ID, len(v.prefixes))
@@ -186,6 +190,27 @@ func (s *survey) recount(ctx context.Context, moving []*surveyed) error {
 	return nil
 }
 
+// foreseeFullDisk warns in a dry run of the first move that the free space, and what goes before it, do not cover.
+func (d *run) foreseeFullDisk() {
+	disk, knows := fsx.As[fsx.Sizer](d.vault.Ledger().Host.Disk)
+	if !knows {
+		return
+	}
+	total, free := disk.Space()
+	blocks := slices.SortedStableFunc(slices.Values(d.gone), byBytesToMove)
+	for i, b := range blocks {
+		need := int64(b.survivors.space())
+		if total > 0 && need > free {
+			d.report.Shred.Warnings = append(d.report.Shred.Warnings, fmt.Sprintf("the disk is almost full, so %d of these blocks may stay, "+
+				"unless a server's headroom has space for their live values; free %d MiB more to be sure", len(blocks)-i, (need-free)>>20+1))
+			return
+		}
+		free += int64(b.report.Bytes) - need
+	}
+}
+
+func byBytesToMove(a, b *surveyed) int { return cmp.Compare(a.survivors.bytes, b.survivors.bytes) }
+
 // cannotCopy reports whether an error may concern only the move of one block.
 func cannotCopy(err error) bool {
 	return errors.Is(err, base.ErrFull) || errors.Is(err, base.ErrDamaged) || errors.Is(err, base.ErrUnavailable)
@@ -198,7 +223,7 @@ func notMoved(err error) string {
 // moveAll disposes of the blocks with survivors. Those with the fewest bytes to copy go first, and each transaction has
 // the space of the earlier ones.
 func (d *run) moveAll(p *plan, s step[*surveyed], blocks []*surveyed) error {
-	slices.SortStableFunc(blocks, func(a, b *surveyed) int { return cmp.Compare(a.survivors.bytes, b.survivors.bytes) })
+	slices.SortStableFunc(blocks, byBytesToMove)
 	var values, bytes uint64
 	first := 0
 	for i, b := range blocks {
@@ -224,6 +249,9 @@ func (d *run) move(p *plan, s step[*surveyed], blocks []*surveyed) error {
 		return err
 	}
 	if len(blocks) == 1 {
+		if errors.Is(err, base.ErrFull) {
+			err = fmt.Errorf("they need %d MiB of free disk space: %w", blocks[0].survivors.space()>>20+1, err)
+		}
 		p.drop(blocks[0], retention.KeptShared, notMoved(err))
 		return nil
 	}

@@ -240,6 +240,72 @@ func TestEveryCopyOfTheVaultFollowsMoves(t *testing.T) {
 	}
 }
 
+// The stub of a tiny value's copy may be shorter than its block, as long, or longer.
+func TestEveryCopyOfTheVaultTakesStubsOfAnySize(t *testing.T) {
+	f := roomy(t, 512).pruneDaily()
+	f.Must(f.Store.Close())
+	log := &vaulttest.DecidedLog{}
+	r := &vaulttest.Replica{Script: &vaulttest.Script{T: t}, Log: log, Mem: f.Disk.(*fsx.Mem).Clone(), Part: &vaulttest.Part{Log: log}}
+	r.Part.All = []*vaulttest.Replica{r}
+	f.open()
+	for round := range 2 {
+		for size := 70; size < 100; size++ {
+			f.put(fmt.Sprint("tiny/", size), text(fmt.Sprint(round), size), "", "")
+		}
+		f.put("old", text(fmt.Sprint(round), 200_000), "", "")
+		f.put("old", text("new", 10), "", "")
+		f.Clock.Pass(2 * day)
+		f.disposeAsPlanned()
+	}
+	if stubs := f.files("blocks/disposed/"); len(stubs) < 30 {
+		t.Fatalf("only %d blocks were disposed of", len(stubs))
+	}
+	mirror, replica, backup := f.on(fsx.NewMem()), f.on(r.Mem), fsx.NewMem()
+	_, err := f.Store.Backup(ctx, "main", backup, graven.BackupOptions{})
+	f.Must(errors.Join(err, f.syncTo(mirror), r.Open()))
+	f.Must(r.Vault.CatchUp(ctx, elder{f.engine()}))
+	replica.use((*graven.Store)(r.Store))
+	for _, g := range []*fixture{f.withoutIndex(), mirror, replica, f.on(vaulttest.MustRestore(t, backup)).open(), f.salvaged(backup)} {
+		g.sound()
+	}
+}
+
+func TestRepairFromABackupBeforeTheMove(t *testing.T) {
+	f, whileOpen, whileSealed := roomy(t, 16).pruneDaily(), fsx.NewMem(), fsx.NewMem()
+	f.put("early", text("early", 500), "", "")
+	_, err := f.Store.Backup(ctx, "main", whileOpen, graven.BackupOptions{})
+	f.Must(err)
+	f.crowd()
+	_, err = f.Store.Backup(ctx, "main", whileSealed, graven.BackupOptions{})
+	f.Must(err)
+	f.dispose(false)
+	for key, backup := range map[string]fsx.Disk{"early": whileOpen, "kept": whileSealed} {
+		f.Must(errors.Join(f.Store.Close(), f.Disk.Remove(f.blockWith(f.values[key]))))
+		f.open().repair(backup)
+		f.sound()
+	}
+}
+
+// tightDisk says that it has some bytes free.
+type tightDisk struct {
+	fsx.Disk
+	free int64
+}
+
+func (d tightDisk) Space() (total, free int64) { return 1 << 30, d.free }
+
+func TestADryRunWarnsOfAFullDisk(t *testing.T) {
+	f := roomy(t, 16).pruneDaily()
+	f.crowd()
+	for free, warns := range map[int64]bool{1000: true, 1 << 20: false} {
+		f.Disk = tightDisk{f.Disk, free}
+		f.Reopen()
+		if said := f.dispose(true).Shred.Warnings; strings.Contains(fmt.Sprint(said), "almost full") != warns {
+			t.Errorf("with %d bytes free, the warnings are %q", free, said)
+		}
+	}
+}
+
 func TestALostSurvivorIsDamage(t *testing.T) {
 	f, backup := roomy(t, 16).pruneDaily(), fsx.NewMem()
 	f.crowd()

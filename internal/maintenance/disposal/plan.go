@@ -66,7 +66,11 @@ func (p *plan) describe(r *retention.DisposeReport) {
 		r.Current += b.places.Current()
 		destroyed.Add(b.places...)
 	}
-	r.Places = destroyed
+	var deleted places.Counts
+	for _, l := range p.lapsed {
+		deleted.Add(retention.PlaceCount{Kind: "prefix", Name: l.prefix, Values: 1, Current: 1})
+	}
+	r.Places, r.DeletedIn = destroyed, deleted
 }
 
 // foreseeShred gives a dry run's survey what the shred would have written before it: a note in the default class.

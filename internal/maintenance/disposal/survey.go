@@ -78,6 +78,9 @@ func (d *run) begin() (*survey, error) {
 	if err != nil {
 		return nil, err
 	}
+	if d.request.DryRun {
+		reader.AssumeStamp()
+	}
 	if s.now, err = reader.Now(d.vault.Clock().Trusted()); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,12 @@ func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, er
 	if p.state, err = a.read(); err != nil {
 		return nil, err
 	}
+	if r.DryRun {
+		p.reader.AssumeStamp()
+		if p.now, err = p.reader.Now(a.vault.Clock().Trusted()); err != nil {
+			return nil, err
+		}
+	}
 	p.tally, p.places = places.NewTally(p.view), map[string]places.Counts{}
 	p.report = &retention.Report{DryRun: r.DryRun, Clock: p.clock(), Now: p.now, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}}
 	if r.Expired {

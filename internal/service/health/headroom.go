@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// Headroom is the usual limit for [Monitor.KeepHeadroom], in bytes.
-	Headroom = 32 << 20
+	// Headroom is the usual limit for [Monitor.KeepHeadroom], in bytes. The survivors of a block fit into it.
+	Headroom = 64 << 20
 	// headroomShare is the greatest fraction of a disk that the headroom takes.
 	headroomShare = 16
 	// headroomPiece is the unit, in bytes, in which it is taken and released. btrfs frees only whole extents.

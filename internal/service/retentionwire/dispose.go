@@ -10,7 +10,7 @@ func DisposeReport(r *retention.DisposeReport) *ledgerpb.DisposeReport {
 	return &ledgerpb.DisposeReport{
 		DryRun: r.DryRun, Clock: r.Clock, Now: timestamp(r.Now), Shred: Report(r.Shred),
 		Disposed: Each(r.Disposed, blockReport), Kept: Each(r.Kept, blockReport), Freed: r.Freed, Expired: r.Expired, Current: r.Current,
-		Places: Each(r.Places, placeCount), Deleted: r.Deleted,
+		Places: Each(r.Places, placeCount), Deleted: r.Deleted, DeletedIn: Each(r.DeletedIn, placeCount),
 		Pending: Each(r.Pending, func(p retention.PendingFile) *ledgerpb.PendingFile {
 			return &ledgerpb.PendingFile{File: p.File, Protected: p.Protected, Text: p.Text}
 		}),
@@ -23,6 +23,7 @@ func FromDisposeReport(m *ledgerpb.DisposeReport) *retention.DisposeReport {
 		DryRun: m.GetDryRun(), Clock: m.GetClock(), Now: fromTimestamp(m.GetNow()), Shred: FromReport(m.GetShred()),
 		Disposed: Each(m.GetDisposed(), fromBlockReport), Kept: Each(m.GetKept(), fromBlockReport), Freed: m.GetFreed(),
 		Expired: m.GetExpired(), Current: m.GetCurrent(), Places: optional(m.GetPlaces(), fromPlaceCount), Deleted: m.GetDeleted(),
+		DeletedIn: optional(m.GetDeletedIn(), fromPlaceCount),
 		Pending: Each(m.GetPending(), func(p *ledgerpb.PendingFile) retention.PendingFile {
 			return retention.PendingFile{File: p.GetFile(), Protected: p.GetProtected(), Text: p.GetText()}
 		}),

@@ -9,6 +9,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/fsx/machine"
 	"graven/internal/fsx/osfs"
+	"graven/internal/testkit/lifetest/model"
 	"graven/internal/testkit/vaulttest"
 )
 
@@ -109,4 +110,9 @@ func (l *life) jumpBack() {
 	l.setClock(0)
 	s.run("retention", "confirm-clock", "--reason", "corrected")
 	s.destroy(disposal)
+}
+
+// keptByWrongClock reports whether a rule that has ended still holds by the host's clock.
+func (s *site) keptByWrongClock(v *model.Version) bool {
+	return s.clockWrong && model.Moment{Vault: s.model, Now: s.clock.Now()}.Kept(v)
 }

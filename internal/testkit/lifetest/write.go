@@ -147,7 +147,7 @@ func (s *site) addMarker(v *model.Version, seq uint64) {
 // deleteVersion hides a current version from S3, so that an older one is current again.
 func (s *session) deleteVersion() {
 	v := s.anyReadable(func(v *model.Version) bool {
-		return isPlain(v) && s.isCurrent(v) && s.model.Classes[v.Class].Keep == 0 && !s.moment().Kept(v)
+		return isPlain(v) && s.isCurrent(v) && s.model.Classes[v.Class].Keep == 0 && !s.moment().Kept(v) && !s.keptByWrongClock(v)
 	})
 	if v == nil {
 		return

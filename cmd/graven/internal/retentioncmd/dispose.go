@@ -31,7 +31,7 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"A vault that prunes also frees a block of which a fifth or more may go: it first moves the other values\n" +
 			"into files of their own. In any other vault, graven policy set --moves allows that.\n\n" +
 			"The command reads the whole log, but a server continues to take writes meanwhile. If\n" +
-			"the vault has a time-stamp authority, it takes a stamp first, except with --dry-run.",
+			"the vault has a time-stamp authority, it takes a stamp first. --dry-run only assumes one.",
 		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -79,6 +79,9 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 	}
 	if r.Deleted > 0 {
 		field(w, deleted, "%s, with a delete marker, by a lifecycle rule", cli.CountOf(r.Deleted, "current object"))
+		for _, p := range r.DeletedIn {
+			field(w, "", "  %d by the rule for the prefix %q", p.Current, p.Name)
+		}
 	}
 	if len(r.Shred.Shredded)+len(r.Disposed) > 0 {
 		printCurrent(w, r.Current, r.DryRun)

@@ -28,7 +28,7 @@ func shredCommand(a *cli.App) *cobra.Command {
 			"--expired, held keys are listed and left alone. --dry-run changes nothing, and exits with 0 even if\n" +
 			"keys are blocked.\n\n" +
 			"If the vault has a time-stamp authority, a period ends only when a stamp shows it. So the command\n" +
-			"takes a stamp first, except with --dry-run.\n\n" +
+			"takes a stamp first. --dry-run only assumes one.\n\n" +
 			"The report says what is gone, what is blocked and why, and where copies of the keys may remain. Run\n" +
 			"the command again for a subject to see what is still pending. It also names the other vaults of the\n" +
 			"store that have the subject.\n\n" +

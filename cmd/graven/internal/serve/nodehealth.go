@@ -128,7 +128,7 @@ func openWatched(ctx context.Context, dir string, o *serveOptions, options *serv
 	if o.part == "" {
 		monitor.KeepHeadroom(health.Headroom)
 	} else {
-		monitor.KeepHeadroom(health.Headroom / 4) // many tenants share a disk
+		monitor.KeepHeadroom(health.Headroom / 8) // many tenants share a disk
 	}
 	options.Machine = func() server.Health {
 		// No other server could take the requests, so this one stays ready for as long as it can serve reads.

@@ -150,7 +150,7 @@ func (r remoteRetention) disposeSigned(ctx context.Context, request retention.Di
 		if len(report.Disposed) < len(plan.Disposed) {
 			report.Disposed, report.Freed, report.Current, report.Places = plan.Disposed, plan.Freed, plan.Current, plan.Places
 		}
-		report.Expired, report.Deleted = plan.Expired, plan.Deleted
+		report.Expired, report.Deleted, report.DeletedIn = plan.Expired, plan.Deleted, plan.DeletedIn
 		shredded.Warnings = append(shredded.Warnings, `this erasure took several signatures, so the report has the figures of its plan; "graven log" shows each step`)
 	}
 	for _, k := range shredded.Shredded {
