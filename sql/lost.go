@@ -191,7 +191,10 @@ func (w *writer) lostEntries(t *tables.Table) (map[string][]lostEntry, error) {
 			}
 		}
 	}
-	w.entriesOfLost = map[int64]map[string][]lostEntry{t.Number: found}
+	if w.entriesOfLost == nil {
+		w.entriesOfLost = map[int64]map[string][]lostEntry{}
+	}
+	w.entriesOfLost[t.Number] = found
 	return found, nil
 }
 

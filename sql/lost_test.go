@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"graven/record/retention"
 	"graven/sql/sqlstate"
 )
 
@@ -56,6 +57,18 @@ func TestLostRows(t *testing.T) {
 	k.tells("4new 5new 7old", "", `SELECT string_agg(id || name, ' ' ORDER BY id) FROM people WHERE id > 3`)
 	k.tells("7|1|5", "", `SELECT id, age, graven_check('people') FROM people WHERE town = 'Ulm' AND id > 3`)
 	k.passesCheck()
+}
+
+func TestAShredDeletesLostRows(t *testing.T) {
+	t.Parallel()
+	k := newSecretKit(t).withPeople()
+	k.must(`CREATE TABLE notes (id int PRIMARY KEY REFERENCES people)`)
+	k.losing(`INSERT INTO people VALUES (4, 'cy', 'old', 'Ulm', 40), (5, 'cy', 'old', 'Ulm', 50); INSERT INTO notes VALUES (5)`)
+	_, err := Shred(t.Context(), k.vault, retention.ShredRequest{DataSubject: "cy"})
+	k.fixture.Must(err)
+	k.must(`INSERT INTO people VALUES (4, 'dee', 'new', 'Rom', 40)`)
+	k.fails(sqlstate.UniqueViolation, `INSERT INTO people VALUES (5, 'dee')`)
+	k.must(`SELECT graven_check('people'), graven_check('notes')`)
 }
 
 func TestLostRowsKeepTheirReferences(t *testing.T) {

@@ -138,7 +138,11 @@ func (e *eraser) pass(rows []doomedRow) (kept []doomedRow, err error) {
 			}
 		}
 		for _, f := range free {
-			if err := e.remove(f.table, f.key, f.before, nil); err != nil {
+			remove := e.remove
+			if e.lostAt(f.table, f.key) != nil {
+				remove = e.removeLost
+			}
+			if err := remove(f.table, f.key, f.before, nil); err != nil {
 				return nil, err
 			}
 		}
@@ -175,6 +179,10 @@ func (e *eraser) examine(d doomedRow) (row []any, stays bool, err error) {
 		return nil, false, err
 	}
 	row, err = e.row(t, d.key)
+	if isLost(err) && e.referredOnlyByKey(t) { // once it is erased, no statement can delete it
+		row = make([]any, len(t.Columns))
+		err = readKey(t, t.Primary, d.key, row)
+	}
 	if err == nil {
 		stays, err = e.isReferred(touched{table: t, key: d.key, before: row})
 	}
@@ -182,6 +190,16 @@ func (e *eraser) examine(d doomedRow) (row []any, stays bool, err error) {
 		return nil, true, nil // a row that cannot be read must not prevent the shred
 	}
 	return row, stays, err
+}
+
+// referredOnlyByKey reports whether the primary key of a row suffices to find all that refer to it.
+func (e *eraser) referredOnlyByKey(t *tables.Table) bool {
+	for _, l := range e.linksTo(t.Name) {
+		if slices.ContainsFunc(l.key.Refs, func(column int) bool { return !slices.Contains(t.Primary, column) }) {
+			return false
+		}
+	}
+	return true
 }
 
 // isReferred reports whether another row that is not erased refers to a row.
