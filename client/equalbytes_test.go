@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -88,6 +89,24 @@ func TestErasureIsAboutTheVersion(t *testing.T) {
 		s.answer(claimErased(fmt.Sprint(dated, `"seq":`, by), nil))
 		if _, err := s.download(s.c, "p/kept"); !errors.Is(err, client.ErrNotDisposed) {
 			t.Errorf("record %d as the disposal of a moved value gives %v", by, err)
+		}
+	}
+}
+
+func TestOnlyACurrentClientSwitchesMovesOn(t *testing.T) {
+	t.Parallel()
+	for _, current := range []bool{false, true} {
+		s := newRetaining(t)
+		s.answer(func(_ http.ResponseWriter, r *http.Request) bool {
+			if !current {
+				r.Header.Del("Prefer")
+			}
+			return false
+		})
+		_, err := s.c.Retention().SetClass(t.Context(), retention.Class{Name: "main", Mode: retention.Governance, PruneAfter: retention.Period{Seconds: 1}}, retention.Change{})
+		s.Must(err)
+		if policy, _ := s.Vault.Policy(); slices.Contains(policy.Features, "prune/2") != current {
+			t.Errorf("the client is current: %t, and the features are %q", current, policy.Features)
 		}
 	}
 }

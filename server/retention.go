@@ -8,9 +8,11 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
 	"graven/record/retention"
+	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
 )
 
@@ -147,6 +149,9 @@ func (l *retentionService) erase(ctx context.Context, v *graven.Vault, dryRun bo
 }
 
 func (l *retentionService) SetClass(ctx context.Context, r *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
+	if !routes.Prefers(r.Header(), routes.PreferMoves) {
+		ctx = retain.DecliningMoves(ctx)
+	}
 	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
 		class, err := retentionwire.FromClass(r.Msg.Class)
 		if err != nil {

@@ -36,12 +36,13 @@ type forwarded struct {
 	Retention bool             `json:"retention,omitempty"`
 	DataKeys  []retain.DataKey `json:"bindings,omitempty"`
 	Fence     string           `json:"fence,omitempty"`
+	NoMoves   bool             `json:"noMoves,omitempty"`
 }
 
 // forward lets the leader commit a request, and waits until this replica has it. unanswered says that this
 // call has already made an attempt, so a record that exists may be its own.
 func (rep *replication) forward(ctx context.Context, r *Request, unanswered bool) (*Receipt, error) {
-	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Fence: r.fence}
+	head := forwarded{Actor: r.actor, ID: r.id, Class: r.class, Sig: r.sig, Ops: len(r.Ops), Retention: r.retention, DataKeys: r.dataKeys, Fence: r.fence, NoMoves: r.noMoves}
 	var blocks []record.Block
 	for i := range r.Ops {
 		if r.absentOK[i] {
@@ -128,7 +129,7 @@ func (v *Vault) CommitForwarded(ctx context.Context, text []byte) (seq uint64, e
 	if err != nil {
 		return 0, err
 	}
-	r.fence = head.Fence
+	r.fence, r.noMoves = head.Fence, head.NoMoves
 	receipt, err := v.committer.transact(ctx, r, nil)
 	if err != nil {
 		return 0, err

@@ -78,7 +78,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 	next, err := judge()
 	if err == nil && (r.retention || tip.Policy.LacksFeature(r.Ops)) {
 		before := tip.Next
-		if !tip.Policy.Prunes() { // a vault that already prunes may have clients and auditors of 0.3.0
+		if !r.noMoves && !tip.Policy.Prunes() { // a vault that already prunes may have clients and auditors of 0.3.0
 			offerMoves(r, func(feature string) error { return c.allowClasses(g, feature, next, known) })
 		}
 		if err = c.allowClasses(g, retain.FeatureFor(r.Ops), next, known); err == nil && tip.Next != before { // the classes name their records

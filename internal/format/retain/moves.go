@@ -4,6 +4,7 @@ package retain
 // (docs/format.md §52.4).
 
 import (
+	"context"
 	"encoding/hex"
 	"slices"
 	"sort"
@@ -90,6 +91,17 @@ func moves(log Log) bool {
 
 // Moves implements [Moving].
 func (w *watchedLog) Moves() bool { return moves(w.VaultLog) }
+
+type declineKey struct{}
+
+// DecliningMoves returns a context in which a rule of pruning does not switch [MoveFeature] on, because its author could
+// not verify a move.
+func DecliningMoves(ctx context.Context) context.Context {
+	return context.WithValue(ctx, declineKey{}, true)
+}
+
+// DeclinesMoves reports whether a context comes from [DecliningMoves].
+func DeclinesMoves(ctx context.Context) bool { return ctx.Value(declineKey{}) != nil }
 
 // Survivor is an artifact that a disposal moves within its class.
 type Survivor struct {
