@@ -28,8 +28,6 @@ type Copy struct {
 	Writer  Writer `json:"writer,omitzero"`
 	Foreign bool   `json:"foreign,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
-	// Node is the folder in which a cluster's node made this note. In another one, the node was copied.
-	Node Writer `json:"node,omitzero"`
 	// Seen is the owner's root at the last restore from the backup, and Refused is [Source.Refused] of that restore.
 	Seen    string `json:"seen,omitempty"`
 	Refused string `json:"refused,omitempty"`
@@ -87,12 +85,11 @@ func (r *Ring) Copies() []Copy {
 
 // isInherited reports whether a note dates from before the vault's folder was copied or adopted.
 func (r *Ring) isInherited(c Copy) bool {
-	if r.Ledger == nil {
+	if c.Writer.Line == "" || r.Ledger == nil {
 		return false
 	}
 	me, err := r.Ledger.History()
-	otherWriter := c.Writer.Line != "" && !me.Is(c.Writer)
-	return err == nil && (otherWriter || !me.node.SameFolder(c.Node))
+	return err == nil && !me.is(c.Writer)
 }
 
 // Copy returns what is known of one backup, or the zero value.
@@ -120,10 +117,6 @@ func (r *Ring) noteCopy(name string, change func(*Copy)) error {
 	before := r.Copy(name)
 	now := before
 	change(&now)
-	if now.Node == (Writer{}) && r.Ledger != nil {
-		me, _ := r.Ledger.History() // a later note gets it
-		now.Node = me.node
-	}
 	if now.Name = name; now.Continuous {
 		r.served.Store(&name)
 	}

@@ -66,11 +66,14 @@ func (s *uploads) Receive(rec record.Block, from fsx.File) (up Uploaded, err err
 		return Uploaded{}, err
 	}
 	name := s.files.path(sealedName(rec.ID))
-	if uint64(size) != rec.Size || isStub(from) { // the block of a tiny value can be as long as its stub
+	if uint64(size) != rec.Size {
 		return s.receiveStub(rec, from, size)
 	}
 	if err := copyRange(f, from, size); err != nil {
 		return Uploaded{}, err
+	}
+	if isStub(f) { // the block of a tiny value can be as long as its stub; from may be a stream, which is read only once
+		return s.receiveStub(rec, f, size)
 	}
 	if err := f.Sync(); err != nil {
 		return Uploaded{}, fmt.Errorf("sync %s: %w", s.files.path(u.name), err) // only this copy is lost
