@@ -139,7 +139,8 @@ func (s *session) observeVersion(v *model.Version, fate model.Fate, thorough boo
 	}
 	if fate != model.Stays {
 		v.Tag, v.Mode = "", 0 // its companions were free to go too
-		if s.model.Closed {   // an open vault hides a version before its metadata goes
+		// Pruning hides a version before its metadata goes, if the vault is open. But the metadata may have another data key.
+		if s.model.Closed || s.model.Classes[v.Class].Encrypt {
 			v.Meta = ""
 		}
 	}

@@ -121,7 +121,8 @@ func (m Moment) ByDisposal(v *Version) Fate {
 	c := m.Classes[v.Class]
 	free := m.Prunable(v) || c.Closed && m.Expired(v)
 	needed := m.Any(func(o *Version) bool {
-		return o.Text == v.Text && o.Class == v.Class && o.State == Readable && !m.Due(o)
+		counts := o.State == Readable || m.Kept(o) // a later hold also covers the bytes of an erased version
+		return o.Text == v.Text && o.Class == v.Class && counts && !m.Due(o)
 	})
 	return max(m.ByExpiry(v), fate(free, needed || len(v.Text) <= SmallValue))
 }
