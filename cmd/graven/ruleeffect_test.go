@@ -66,6 +66,29 @@ func TestRuleChangesNameTheRowsThatExpire(t *testing.T) {
 	})
 }
 
+func TestATableInheritsNoEventUnnoticed(t *testing.T) {
+	tally.FromCI(t)
+	setup := []string{"retention set cases --keep 1y --from-event --encrypt"}
+	for _, table := range []string{"old", "renamed", "bound", "altered"} {
+		setup = append(setup, strings.ReplaceAll("sql CREATE TABLE @ (id int PRIMARY KEY, who text, other text) WITH (class = cases, data_subject = who); INSERT INTO @ VALUES (1, '@', 'old')", "@", table))
+	}
+	setup = append(setup, "retention event --table old", "retention event --data-subject old", "sql DROP TABLE old", "retention approvers carol")
+	inStoreAndServer(t, setup, func(v adminVault, served bool) {
+		if served { // that server has no SQL
+			v.as("alice", cli.ExitDenied, "retention bind cases --table bound --subject-column other", "table bound: 1 current row")
+			return
+		}
+		v.vars["SQL"] = "ALTER TABLE renamed RENAME TO old"
+		v.as("alice", cli.ExitDenied, "sql $SQL", "would start the periods")
+		v.makesDue("retention event --table renamed", "table renamed: 1 current row")
+		v.as("alice", cli.ExitOK, "sql $SQL")
+		v.makesDue("retention bind cases --table bound --subject-column other", "table bound: 1 current row")
+		v.vars["SQL"] = "ALTER TABLE altered SET (data_subject = other)"
+		v.as("carol", cli.ExitOK, approveCommandIn(v.as("alice", cli.ExitDenied, "sql $SQL")), "table altered: 1 current row")
+		v.as("alice", cli.ExitOK, "sql $SQL")
+	})
+}
+
 func TestSignedDisposalExpiresObjects(t *testing.T) {
 	t.Parallel()
 	tally.FromCI(t)

@@ -83,6 +83,9 @@ func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
 	if encrypted && readsFacts(tx.Ops) {
 		return s, breach("a transaction with encrypted values cannot have conditions on the system space")
 	}
+	if err := unmarked.refuseInheritedEvent(log, tx); err != nil {
+		return s, err
+	}
 	if err := unmarked.settingsApproved(log, tx); err != nil {
 		return s, err
 	}

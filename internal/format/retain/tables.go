@@ -139,12 +139,9 @@ func (d *Definition) Numbers() []int64 { return append(slices.Clone(d.Earlier), 
 
 // Fits refuses a table whose rows would not be stored as a binding demands.
 func (s Classes) Fits(d *Definition, b *retention.Binding) error {
-	class, column := "", ""
+	class, column := "", d.subjectColumn()
 	if s.Encrypts(b.Class) {
 		class = b.Class
-	}
-	if i := slices.IndexFunc(d.Columns, func(c appendonly.Column) bool { return c.Number == d.DataSubject }); i >= 0 {
-		column = d.Columns[i].Name
 	}
 	var has string
 	switch {

@@ -17,6 +17,7 @@ import (
 
 // Writer is the [Log] of a vault that judges a new transaction.
 type Writer interface {
+	Log
 	// VaultName returns the name of the vault in its store.
 	VaultName() string
 	// Revoked reports whether the actor of a record has since lost the access with which it may have been written.
@@ -111,11 +112,24 @@ func (s Classes) tablesToExpire(earlier Classes, w Writer) (numbers []int64, err
 			continue
 		}
 		unchanged := b == earlier.TableBinding(t.Name, t.Numbers()) && earlier.Encrypts(b.Class)
-		if !unchanged && s.rowsExpireSooner(b.Class, t.Class) {
+		newSubject := b.SubjectColumn != "" && b.SubjectColumn != t.subjectColumn()
+		sooner, err := s.hastensRows(w, t, b.Class, newSubject)
+		if err != nil {
+			return nil, err
+		}
+		if !unchanged && sooner {
 			numbers = append(numbers, t.Number)
 		}
 	}
 	return numbers, err
+}
+
+// hastensRows reports whether the rows of a table may expire sooner when they are written again in a class.
+func (s Classes) hastensRows(log Log, t FilledTable, class string, newSubject bool) (bool, error) {
+	if sooner := s.rowsExpireSooner(class, t.Class); sooner || !newSubject {
+		return sooner, nil
+	}
+	return s.subjectMayStart(log, class)
 }
 
 // rowsExpireSooner compares the classes of two tables. One in clear text has none, and its rows never expire.
@@ -201,14 +215,22 @@ func (s Classes) checkTableClass(a *approvals, tx *Tx, i int) error {
 	}
 	tables, err := a.writer.FilledTables()
 	was := slices.IndexFunc(tables, func(t FilledTable) bool { return slices.Contains(d.Numbers(), t.Number) })
-	if err != nil || was < 0 || !s.rowsExpireSooner(d.Class, tables[was].Class) {
+	if err != nil || was < 0 {
 		return err
 	}
+	newSubject := d.DataSubject != 0 && d.DataSubject != tables[was].DataSubject
+	if sooner, err := s.hastensRows(a.log, tables[was], d.Class, newSubject); err != nil || !sooner {
+		return err
+	}
+	column := "" // that the binding must name
+	if d.Class == tables[was].Class {
+		column = d.subjectColumn()
+	}
 	// Only the table's earlier name counts. A binding of an unused name has needed no approval.
-	if b := s.TableBinding(tables[was].Name, tables[was].Numbers()); b != nil && b.Class == d.Class {
+	if b := s.TableBinding(tables[was].Name, tables[was].Numbers()); b != nil && demands(b, d.Class, column) {
 		return nil
 	}
-	b := &retention.Binding{Class: d.Class, Scope: tableScope(tables[was].Name)}
+	b := &retention.Binding{Class: d.Class, Scope: tableScope(tables[was].Name), SubjectColumn: column}
 	if allowed, err := a.allowBinding(b, tables[was].Seq); allowed || err != nil {
 		return err
 	}
@@ -243,10 +265,15 @@ func (a *approvals) allowBinding(wanted *retention.Binding, seq uint64) (bool, e
 	return false, nil
 }
 
+// demands reports whether a binding has a class, and a subject column unless that is empty.
+func demands(b *retention.Binding, class, column string) bool {
+	return b.Class == class && b.SubjectColumn == cmp.Or(column, b.SubjectColumn)
+}
+
 func binds(action retention.Action, wanted *retention.Binding) bool {
 	n, _ := ParseNote([]byte(action.To)) // it is zero for a removal
 	b := n.Binding
-	if b == nil || b.Class != wanted.Class || Prefix+action.Target != BindKey(b.Scope) {
+	if b == nil || !demands(b, wanted.Class, wanted.SubjectColumn) || Prefix+action.Target != BindKey(b.Scope) {
 		return false
 	}
 	return b.Scope == wanted.Scope || b.Scope.Value == ""
