@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/record"
 	"graven/record/retention"
@@ -28,6 +29,8 @@ type Copy struct {
 	Writer  Writer `json:"writer,omitzero"`
 	Foreign bool   `json:"foreign,omitempty"`
 	Shared  bool   `json:"shared,omitempty"`
+	// CopiedNode says that the reason is [History.CopiedNode].
+	CopiedNode bool `json:"copiedNode,omitempty"`
 	// Seen is the owner's root at the last restore from the backup, and Refused is [Source.Refused] of that restore.
 	Seen    string `json:"seen,omitempty"`
 	Refused string `json:"refused,omitempty"`
@@ -42,7 +45,9 @@ func (c Copy) Warnings() (warnings []string) {
 	if c.Refused != "" {
 		warnings = append(warnings, backup+": "+c.Refused+`; if it is another copy's backup, run "graven keyring forget" with it`)
 	}
-	if c.Shared {
+	if c.CopiedNode {
+		warnings = append(warnings, "only other nodes remove shredded keys from "+backup+", because "+backupwire.CopiedNodeAdvice)
+	} else if c.Shared {
 		warnings = append(warnings, backup+" is also that of another copy of this vault, so no new shred reaches it; "+TakeOverAdvice)
 	}
 	return warnings
@@ -89,7 +94,7 @@ func (r *Ring) isInherited(c Copy) bool {
 		return false
 	}
 	me, err := r.Ledger.History()
-	return err == nil && !me.is(c.Writer)
+	return err == nil && !me.Is(c.Writer)
 }
 
 // Copy returns what is known of one backup, or the zero value.
@@ -183,6 +188,8 @@ func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
 		switch {
 		case strings.HasSuffix(c.Name, "#"+c.ID):
 			advice = "it vanished from that folder; mount it again" + orDestroy
+		case c.CopiedNode:
+			advice = "only other nodes remove them, because " + backupwire.CopiedNodeAdvice
 		case c.Foreign, c.Shared:
 			advice = "another copy of this vault uses it; " + TakeOverAdvice
 		case c.Continuous:

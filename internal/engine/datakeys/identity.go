@@ -36,14 +36,15 @@ type History struct {
 	LastShred  uint64
 	ShreddedAt time.Time // the time of that record
 	// Complete says that no other process or node can have continued the log.
-	Complete bool
+	Complete   bool
+	CopiedNode bool // see [backupwire.NodeFolderFile]
 	// Has reports whether the log has a size with that root.
 	Has func(Position) bool
 	// SizeAt returns how many records the log had at a time, or its present size if that is unknown.
 	SizeAt func(time.Time) uint64
 	Seat   Seat // where this copy is
 
-	node     Writer                         // the folder of a cluster's node, which is no part of Writer
+	fork     bool                           // see [Owner]
 	created  time.Time                      // of its folder
 	occupant func(path string) fsx.Occupant // nil if Seat is zero
 }
@@ -66,13 +67,6 @@ func (h *History) Identify(disk fsx.Identifier, folder string) {
 		h.Seat = Seat{Mounts: shortHash(id.Mounts), Folder: id.Path}
 		h.occupant = func(path string) fsx.Occupant { return disk.OccupantOf(path, folder) }
 	}
-}
-
-// IdentifyNode is Identify in a cluster, whose nodes are one copy.
-func (h *History) IdentifyNode(disk fsx.Identifier, folder string) {
-	var alone History
-	alone.Identify(disk, folder)
-	h.node = alone.Writer
 }
 
 func shortHash(text string) string {

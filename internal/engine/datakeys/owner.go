@@ -32,9 +32,11 @@ type Owner struct {
 	Seat       Seat      `json:"seat,omitzero"`
 	Created    time.Time `json:"created,omitzero"`    // of its folder
 	ShreddedAt time.Time `json:"shreddedAt,omitzero"` // see [History]
-	Guests     []Guest   `json:"guests,omitempty"`
-	Dismissed  []Writer  `json:"dismissed,omitempty"`
-	Removed    uint64    `json:"removed,omitempty"` // the record that removed the vault
+	// Fork says that the owner was copied from a vault whose backup it has not taken over.
+	Fork      bool     `json:"fork,omitempty"`
+	Guests    []Guest  `json:"guests,omitempty"`
+	Dismissed []Writer `json:"dismissed,omitempty"`
+	Removed   uint64   `json:"removed,omitempty"` // the record that removed the vault
 }
 
 // Request is what a copy that wants to write has observed.
@@ -54,11 +56,12 @@ type Rights struct {
 	// Outlived says that it was the owner before, and has just dismissed its guests as test copies.
 	Outlived bool
 
-	below    uint64 // the records whose shreds it may carry out
-	writer   Writer
-	owns     bool
-	shared   bool // an operator must decide between several copies
-	takeOver bool
+	below      uint64 // the records whose shreds it may carry out
+	writer     Writer
+	owns       bool
+	shared     bool // an operator must decide between several copies
+	takeOver   bool
+	copiedNode bool
 }
 
 // TakeOver makes the next backup under a name replace that backup's owner.
@@ -86,14 +89,17 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		rights.takeOver = true
 		return rights, nil
 	}
+	if began := o.Line == "" && q.Empty; began || o.Fork {
+		me.fork = slices.ContainsFunc(r.Copies(), func(c Copy) bool { return c.Foreign && c.Name != q.Name && c.Seen == "" })
+	}
 	note, continues := r.Copy(q.Name), me.Has(o.Position)
 	inherits := o.Passive && me.Path != "" && me.SameFolder(o.Writer) // such as a mirror whose source was adopted
 	isOwner := me.Is(o.Writer) || inherits
 	behind := me.Size < o.Size && !me.Complete
 	follows := me.Passive && (o.Line == "" || o.Line == me.Line)
 	switch {
-	case isOwner && !me.node.SameFolder(note.Node): // the whole cluster may have been copied
-		return Rights{below: note.Shredded + 1, shared: true}, nil
+	case isOwner && me.CopiedNode: // the whole cluster may have been copied
+		return Rights{below: note.Shredded + 1, shared: true, copiedNode: true}, nil
 	case isOwner && me.sees(o.Seat, fsx.Twin):
 		return Rights{}, o.refusal()
 	case o.Line == "" && o.wasLeftBy(me, note, q), isOwner && continues:
@@ -142,7 +148,7 @@ func (o *Owner) wasLeftBy(me History, note Copy, q Request) bool {
 
 func (o *Owner) passTo(me History) Rights {
 	o.Writer, o.Position, o.Seat, o.Removed = me.Writer, me.Position, me.Seat, 0
-	o.Created, o.ShreddedAt = me.created.UTC(), me.ShreddedAt
+	o.Created, o.ShreddedAt, o.Fork = me.created.UTC(), me.ShreddedAt, me.fork
 	o.Guests = slices.DeleteFunc(o.Guests, func(g Guest) bool { return me.Is(g.Writer) })
 	sole := len(o.Guests) == 0
 	return Rights{Sole: sole, below: o.undisputed(), writer: me.Writer, owns: true, shared: !sole}
@@ -227,9 +233,10 @@ func (o *Owner) isForeignTo(me History) bool {
 		return false
 	case o.Line != me.Line:
 		own := o.epochIn(me)
-		return own < 0 || o.ShreddedAt.After(me.Epochs[own+1].Began) // the adoption cannot have lost a later shred
+		return own < 0 || o.Fork || o.ShreddedAt.After(me.Epochs[own+1].Began) // the adoption cannot have lost a later shred
 	case me.Passive:
-		return o.Size <= me.Size && !me.Has(o.Position)
+		mayContinue := o.Size > me.Size && !o.Fork
+		return !mayContinue && !me.Has(o.Position)
 	}
 	return !me.Has(o.Position) || !me.SameFolder(o.Writer) || me.sees(o.Seat, fsx.Twin)
 }
@@ -249,9 +256,7 @@ var ErrProtection = fmt.Errorf("%w: another copy of this vault uses the backup, 
 // Note records in what is known of a backup that this copy has written to it.
 func (g Rights) Note(c *Copy) {
 	c.Writer, c.Foreign, c.Shared, c.Refused = g.writer, !g.owns, g.shared, ""
-	if g.takeOver {
-		c.Node = Writer{} // it becomes this folder
-	}
+	c.CopiedNode = g.copiedNode
 }
 
 // NoteRestore returns the change to what is known of a backup, after a restore from it.

@@ -34,6 +34,10 @@ func (r *Ring) noteRollback(me History, o *Owner) (bool, error) {
 	case dated && me.created.After(o.Created): // it may have been written to since it was put back
 		lost.From = me.SizeAt(me.created.Add(coarseClock))
 	}
+	inService := slices.ContainsFunc(r.Copies(), func(c Copy) bool { return !c.Foreign && c.Seen == "" && c.Time.After(me.created.Add(coarseClock)) })
+	if lost.From < me.Size && inService { // it has saved its own records since, and that backup knew of no loss
+		return false, nil
+	}
 	wasOwner := me.IsAt(o.Writer) || slices.ContainsFunc(r.Copies(), func(c Copy) bool { return c.Writer == o.Writer })
 	if !wasOwner || lost.From >= lost.To {
 		return false, nil

@@ -55,11 +55,10 @@ func (k *DataKeys) History() (datakeys.History, error) {
 	if shred.Seq != 0 {
 		h.ShreddedAt, _ = w.TimeOf(shred.Seq) // damage must not keep the keys from their backup
 	}
-	folder := vaultdir.VaultsName + "/" + l.Name
-	if disk, can := fsx.As[fsx.Identifier](l.Host.Disk); can && j.Replica {
-		h.IdentifyNode(disk, folder)
+	if disk, can := fsx.As[fsx.Identifier](l.Host.Disk); j.Replica {
+		h.CopiedNode = l.isCopiedNode()
 	} else if can {
-		h.Identify(disk, folder)
+		h.Identify(disk, vaultdir.VaultsName+"/"+l.Name)
 	}
 	return h, err
 }

@@ -117,6 +117,8 @@ type Owner interface {
 	Writable() error
 	// Damaged reports damage to the log or the blocks that a read has met.
 	Damaged(from damage.Source, err error)
+	// KnownDamage returns what has been reported and not repaired.
+	KnownDamage() []damage.Entry
 	// Repaired reports a derived file that was rebuilt while the vault was in use.
 	Repaired(f base.Finding)
 	// RecoveryStart is the first record that recovery after a crash may write again. Segments and state pages that
@@ -134,6 +136,8 @@ type scratchOwner struct{}
 func (scratchOwner) Writable() error { return base.ErrReadOnly }
 
 func (scratchOwner) Damaged(damage.Source, error) {}
+
+func (scratchOwner) KnownDamage() []damage.Entry { return nil }
 
 func (scratchOwner) Repaired(base.Finding) {}
 

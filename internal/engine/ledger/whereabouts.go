@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/retain"
@@ -95,7 +96,7 @@ func (l *Ledger) locateBytes(s stored) (retention.Whereabouts, error) {
 	case presence == block.OnDisk:
 		return retention.Whereabouts{State: retention.Readable}, nil
 	case presence == block.Archived:
-		return retention.Whereabouts{State: retention.Evicted}, nil
+		return l.locateEvicted(s)
 	}
 	// A read knows the rare cases, such as a disposal by another process or a copy on another node, and records damage.
 	v, err := l.openVersion(s, nil)
@@ -109,6 +110,24 @@ func (l *Ledger) locateBytes(s stored) (retention.Whereabouts, error) {
 		return retention.Whereabouts{State: retention.Missing, Cause: err.Error()}, nil
 	}
 	return retention.Whereabouts{State: retention.Readable}, err
+}
+
+// locateEvicted asks the archive only if damage is known, so that a listing makes no requests.
+func (l *Ledger) locateEvicted(s stored) (retention.Whereabouts, error) {
+	evicted, known := retention.Whereabouts{State: retention.Evicted}, l.owner.KnownDamage()
+	if len(known) == 0 {
+		return evicted, nil
+	}
+	homes, err := l.Blocks.Homes(s.artifact())
+	if err != nil {
+		return evicted, l.Damaged(err)
+	}
+	for _, e := range known {
+		if id, is := block.ParseEvictedFile(e.File); is && slices.Contains(homes, id) && l.Blocks.LacksObject(id) {
+			return retention.Whereabouts{State: retention.Missing, Cause: e.What}, nil
+		}
+	}
+	return evicted, nil
 }
 
 // locate returns the state that a data key gives to its values.

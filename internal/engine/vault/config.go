@@ -127,6 +127,8 @@ func (o owner) Writable() error { return o.v.Writable() }
 
 func (o owner) Damaged(from damage.Source, err error) { o.v.ReportDamage(from, err) }
 
+func (o owner) KnownDamage() []damage.Entry { return o.v.damage.List() }
+
 func (o owner) Repaired(f base.Finding) { o.v.task.Found(f) }
 
 func (o owner) RecoveryStart() uint64 { return o.v.committer.crashFrom() }

@@ -98,6 +98,7 @@ func (r *recovery) openWAL() error {
 			r.vault.ClockWatch().SetPeers(peers)
 		}
 		r.vault.replica.peers, _ = log.(formatgate.Peers)
+		r.ledger.NoteNodeFolder()
 		r.vault.replica.shared = &sharedLog{Shared: log}
 		r.vault.committer.wal = r.vault.replica.shared
 		return r.vault.replica.shared.Filed(r.vault.replica.traced)

@@ -5,7 +5,14 @@
 // one line of JSON. The fields for an archive are sent only if the request has [Request.Archive].
 package backupwire
 
-import "time"
+import (
+	"fmt"
+	"io/fs"
+	"time"
+)
+
+// ErrNoObject is the answer of an archive that lacks an object.
+var ErrNoObject = fmt.Errorf("no such object: %w", fs.ErrNotExist)
 
 // Version is that of the messages.
 const Version = 1
@@ -49,7 +56,8 @@ type ArchiveHead struct {
 	// Unsurveyed is the damage that has kept the vault from computing Keeps. It requires [Request.Partial].
 	Unsurveyed string `json:"unsurveyed,omitempty"`
 	// Copy tells this copy of the vault from others. Releases before 0.4.0 send none.
-	Copy Copy `json:"copy,omitzero"`
+	Copy       Copy `json:"copy,omitzero"`
+	CopiedNode bool `json:"copiedNode,omitempty"` // see [NodeFolderFile]
 }
 
 // File precedes the bytes of a file.

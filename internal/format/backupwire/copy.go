@@ -34,3 +34,9 @@ func (c Copy) IsAt(earlier Copy) bool {
 	elsewhere := sameMachine && c.Path != earlier.Path
 	return c.Is(earlier) && !elsewhere
 }
+
+// NodeFolderFile is where a cluster's node notes the folder of a vault, as a [Copy].
+const NodeFolderFile = "meta/host/folder"
+
+// CopiedNodeAdvice ends a message about what a node has not done, because it is in another folder than that.
+const CopiedNodeAdvice = "this node's folder was copied; only if the node is in service, delete " + NodeFolderFile + " in the vault's folder"

@@ -50,7 +50,7 @@ func (t *sender) archiveHead() (*backupwire.ArchiveHead, error) {
 		return nil, err
 	}
 	if me, err := t.plan.v.Ledger().DataKeys.History(); err == nil { // damage must not stop a backup
-		h.Copy = me.Writer
+		h.Copy, h.CopiedNode = me.Writer, me.CopiedNode
 	}
 	h.Keeps, h.Survey, err = keepsOf(t.ctx, t.plan.v.View(), m.time, since)
 	if t.held.partial != nil && errors.Is(base.WrapDamage(err), base.ErrDamaged) {

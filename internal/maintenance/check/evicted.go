@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/backupwire"
 	"graven/internal/storage/block"
 	"graven/record"
 )
@@ -34,7 +35,7 @@ func (a *archiveReader) port() block.Archive {
 			return a.last
 		}
 		a.failures++
-		if a.last = a.archive(location, p, off); a.last == nil {
+		if a.last = a.archive(location, p, off); a.last == nil || errors.Is(a.last, backupwire.ErrNoObject) { // it has answered
 			a.failures = 0
 		}
 		return a.last

@@ -116,7 +116,7 @@ func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (
 		return false, err
 	}
 	if len(live) > 0 && s.view.Ledger().Blocks.IsEvicted(b.Block.ID) {
-		b.report.Text += `; they cannot be moved while the block is evicted, so run "graven recall" to free it`
+		b.report.Text += `; they cannot be moved while the block is evicted; outside a cluster, run "graven recall" to free it`
 		return false, nil
 	}
 	err = s.complete(b)

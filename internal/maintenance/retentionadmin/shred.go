@@ -64,6 +64,9 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 			p.report.Shredded = p.report.Shredded[:done]
 		}
 		p.report.Warnings = slices.Concat(p.report.Warnings, p.remaining(ctx, r.DataSubject), a.Warnings())
+		if !r.Expired && p.view.Epoch() > 0 {
+			p.report.Warnings = append(p.report.Warnings, "keyring backups from before the vault's adoption may be unknown to this report; update or destroy those too")
+		}
 		if r.DryRun && p.reader.Stamped() {
 			p.report.Warnings = append(p.report.Warnings, "this plan assumes a new time stamp; without one, less may be destroyed")
 		}

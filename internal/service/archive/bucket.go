@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"iter"
 	"net/url"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"graven"
+	"graven/internal/format/backupwire"
 	"graven/record/retention"
 )
 
@@ -26,7 +26,7 @@ var (
 	// ErrUnavailable means that the bucket cannot be reached now.
 	ErrUnavailable = graven.ErrUnavailable
 	// ErrNoObject means that the bucket has answered, and has no such object or version.
-	ErrNoObject = fmt.Errorf("no such object: %w", fs.ErrNotExist)
+	ErrNoObject = backupwire.ErrNoObject
 	// ErrExists means that a key has an object, although [PutOptions.IfNew] was set.
 	ErrExists = errors.New("the object exists")
 )

@@ -64,6 +64,9 @@ func (p *pass) mayDestroy(earlier *index) (bool, error) {
 		for range p.evicted.Range { // by a release before 0.4.0, or before an operator deleted the object
 			return true, p.claim(p.ctx)
 		}
+	case p.copiedNode:
+		p.note("no hold was released and nothing was deleted, because the archive has evicted blocks, and %s", backupwire.CopiedNodeAdvice)
+		return false, nil
 	case !p.source.IsAt(*evictor):
 		p.note("no hold was released and nothing was deleted, because another copy of this vault has evicted blocks to this archive; "+
 			"a test copy needs an archive of its own; only if this is the vault in service, delete the object %v",

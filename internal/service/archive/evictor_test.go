@@ -40,3 +40,26 @@ func TestOnlyTheEvictorDestroysOnlyCopies(t *testing.T) {
 		t.Errorf("the successor's backup gives %v, and leaves %d copies", err, len(left))
 	}
 }
+
+func TestADeletedOnlyCopyIsMissing(t *testing.T) {
+	f, keys := newFixture(t), []string{"a", "b", "c", "d", "kept"}
+	for _, key := range keys {
+		f.put(key, "", 9000)
+	}
+	if n, err := f.evictAll(true); n != len(keys) || err != nil {
+		t.Fatalf("%d blocks were evicted: %v", n, err)
+	}
+	for _, key := range keys[:4] {
+		f.Must(f.bucket.Delete(ctx, f.holding(key)[0].Object))
+	}
+	if r, err := f.Store.Check(ctx, "main", graven.CheckOptions{}); err != nil || len(r.Findings) != 4 {
+		t.Fatalf("the check gives %+v, %v", r, err)
+	}
+	for key, want := range map[string]retention.State{"a": retention.Missing, "kept": retention.Evicted} {
+		e, err := f.Vault.View().Get([]byte(key))
+		f.Must(err)
+		if where, err := f.Vault.View().Locate(e); err != nil || where.State != want {
+			t.Errorf("%s is %+v, %v", key, where, err)
+		}
+	}
+}

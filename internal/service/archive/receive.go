@@ -206,7 +206,7 @@ func (p *pass) begin(r *response, from graven.BackupSource) (*backupwire.Archive
 		p.next.Surveyed = time.Time{} // so that the next backup reads the whole log
 		p.first(&p.failure, fmt.Errorf("%w: the periods of new values cannot be read: %s", graven.ErrDamaged, h.Unsurveyed))
 	}
-	r.total, p.source = h.Sent, h.Copy
+	r.total, p.source, p.copiedNode = h.Sent, h.Copy, h.CopiedNode
 	p.report.ID, p.report.Origin, p.report.Size, p.report.Root, p.report.Time = h.Vault, checkpoint.Origin, checkpoint.Size, checkpoint.Root, h.Time
 	return h, p.prepareLocks()
 }

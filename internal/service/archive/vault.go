@@ -129,6 +129,7 @@ type pass struct {
 	ctx        context.Context
 	options    graven.BackupOptions
 	continuous bool
+	copiedNode bool // see [backupwire.NodeFolderFile]
 	report     *graven.BackupReport
 
 	listing        []Listed                // of the vault's folder; nil unless this pass has audited it

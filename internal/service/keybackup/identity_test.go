@@ -9,6 +9,7 @@ import (
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vault"
+	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/internal/testkit/retentiontest"
 )
@@ -34,6 +35,7 @@ func (b shared) copied(id fsx.Identity, others fsx.Occupant) *fixture {
 	files := b.Disk.(*fsx.Mem)
 	b.Disk = placedDisk{Mem: files, id: fsx.Identity{Inode: 1, Path: "/live", Machine: "a", Mounts: "a", Created: b.Clock.Now()}}
 	b.Reopen()
+	(*vault.Vault)(b.Vault).Ledger().NoteNodeFolder() // it counts only in a cluster
 	b.shred("bob")
 	b.saveFrom(b.fixture, nil)
 	b.Clock.Pass(time.Hour)
@@ -117,18 +119,29 @@ func TestACopiedNodeRemovesNoKey(t *testing.T) {
 		}
 		b.Clock.Pass(time.Hour)
 		b.saveFrom(b.fixture, nil)
-		note := b.dataKeys().Copy(b.place.String())
-		b.Must(other.dataKeys().NoteCopy(note.Name, func(c *datakeys.Copy) { *c = note })) // as if it was copied only now
 		other.shred("ann")
 		b.saveFrom(other, graven.ErrConflict)
 		b.saveFrom(b.fixture, nil)
 		b.expectMarks(1)
-		b.takeOver(other)
+		warned := other.warns(backupwire.NodeFolderFile)
+		b.Must(other.Disk.Remove("vaults/main/" + backupwire.NodeFolderFile))
+		b.saveFrom(other, nil)
 		b.expectMarks(2)
-		if other.warns("--take-over") {
-			b.T.Error("the warning outlasts the take-over")
+		if !warned || other.warns("copied") {
+			b.T.Errorf("expected a warning only while the note exists; there was one: %t", warned)
 		}
 	})
+}
+
+func TestARecoveryTakesNoMarkFromTheBackupOfACopy(t *testing.T) {
+	b := shared{fixture: newFixture(t)}
+	other, own := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something), fsx.NewMem()
+	other.shred("ann")
+	must(other.Vault.Keyring().Backup(b.ctx, own, "/own"))
+	for _, f := range []*fixture{b.restored(), b.adopted()} {
+		must(f.Vault.Keyring().Restore(b.ctx, own, "/own"))
+		f.expect("ann", nil)
+	}
 }
 
 func (f *fixture) dataKeys() *datakeys.Ring { return (*vault.Vault)(f.Vault).Ledger().DataKeys.Ring }

@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/record"
 )
@@ -18,6 +19,10 @@ type Archive func(location string, p []byte, off int64) error
 
 // ErrUnavailable says that bytes of an evicted block could not be fetched. It says nothing about their state.
 var ErrUnavailable = errors.New("the archive is unavailable")
+
+// errNotArchived says that the archive lacks the object of an evicted block. Only a check or a repair calls that damage,
+// because a read may race with another node's disposal.
+var errNotArchived = errors.New("no such object")
 
 // SetArchive says how evicted blocks are read. Call it before any read. Without it they are unavailable.
 func (s *removal) SetArchive(a Archive) { s.archive = a }
@@ -102,7 +107,9 @@ func (r remote) ReadAt(p []byte, off int64) (int, error) {
 	} else if r.archive != nil {
 		err = r.archive(r.of.location, p, off)
 	}
-	if err != nil {
+	if errors.Is(err, backupwire.ErrNoObject) {
+		return 0, fmt.Errorf("%w: reading %s: %w; run graven check", ErrUnavailable, r.of.location, errNotArchived)
+	} else if err != nil {
 		return 0, fmt.Errorf("%w: reading %s: %s", ErrUnavailable, r.of.location, err.Error())
 	}
 	return len(p), nil
@@ -267,7 +274,9 @@ func (s *removal) CheckEvicted(id record.ID, progress io.Writer) error {
 			return s.checkLost(r)
 		}
 		g := &gather{spans: r.spans}
-		if err := s.download(r, io.MultiWriter(g, progress)); err != nil {
+		if err := s.download(r, io.MultiWriter(g, progress)); errors.Is(err, errNotArchived) && !s.files.stubs.has(id) {
+			return &Damage{File: r.location, What: "file", Wanted: "the block", Got: errNotArchived.Error(), InArchive: true}
+		} else if err != nil {
 			return err
 		}
 		if got := record.IDOf(g.kept); got != r.sum {
@@ -275,6 +284,14 @@ func (s *removal) CheckEvicted(id record.ID, progress io.Writer) error {
 		}
 		return nil
 	})
+}
+
+// LacksObject reports whether the archive answers that it does not have an evicted block.
+func (s *removal) LacksObject(id record.ID) bool {
+	return errors.Is(s.withRemnant(id, func(r *remnant) error {
+		_, err := remote{s.archive, r}.ReadAt(make([]byte, 1), 0)
+		return err
+	}), errNotArchived)
 }
 
 // SampleEvicted verifies the stub of an evicted block, and one artifact in the archive. pick chooses it. It returns

@@ -103,6 +103,7 @@ func listCommand(a *cli.App) *cobra.Command {
 					}
 					name := cli.FormatKey(e.Key)
 					where := notes.add(name, e.Seq, whereabouts(w.Locate(e)))
+					notes.addHidden(w, e, where)
 					if !long && !a.JSON() && !a.CSV() {
 						if _, err := fmt.Fprintln(a.Out, name); err != nil {
 							return err

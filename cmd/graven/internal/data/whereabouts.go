@@ -3,7 +3,9 @@ package data
 import (
 	"fmt"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/record/retention"
 )
 
@@ -41,6 +43,16 @@ func (g *goneNotes) add(name string, seq uint64, where retention.Whereabouts) *r
 		g.a.Talk("note %s: %sthe value of record %d %s", name, g.source(), seq, fateOf(where))
 	}
 	return &where
+}
+
+// addHidden follows the note of a key's newest version, if S3 has deleted that.
+func (g *goneNotes) addHidden(w target.View, e graven.Entry, where *retention.Whereabouts) {
+	if where == nil || !where.Gone() || g.a.JSON() || g.gone > maxGoneNotes {
+		return
+	}
+	if hidden, _ := target.IsHidden(w, e); hidden && e.N > 1 { // the listing does not depend on it
+		g.a.Talk("note %s: that version was deleted through S3, so graven get may give an earlier one", cli.FormatKey(e.Key))
+	}
 }
 
 // end counts the versions if there were too many to name.
