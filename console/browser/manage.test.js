@@ -25,6 +25,7 @@ for (const [key, person] of [['letters/1', 'c-1'], ['letters/2', 'c-1'], ['lette
 for (const name of ['olga', 'carol']) local(`grant ${name} --role admin --oidc "${issuer} ${name}"`);
 const [auditor, reader, scanner] = ['audrey --role audit --expires 3d', 'rita --role read', 'sam --role append --prefix scans/'].map((words) => local(`grant ${words}`));
 local('sql', "CREATE TABLE orders (id int PRIMARY KEY, due date); INSERT INTO orders VALUES (1, 'infinity')"); // version 3 of the tables' format
+const spare = JSON.parse(local('grant carol --role admin -o json')).credential;
 local('retention approvers olga carol');
 const served = await start('serve', '--store', 'office', '--listen', '127.0.0.1:0', '--token-file', 'token', '--drain', '0s', '--oidc-issuer', issuer, '--oidc-audience', 'graven', '--oidc-client-secret-file', 'client-secret');
 const url = served.url.replace('127.0.0.1', 'localhost');
@@ -242,7 +243,7 @@ story('an approver sees what becomes due, and that an approval has ended', async
   await press('Approve');
   const row = page.locator('tr', { hasText: 'class/scans' });
   assert.doesNotMatch(await row.innerText(), /No longer counts/);
-  remote('retention approvers olga carol --reason renewed');
+  remote(`grant revoke ${spare}`);
   await page.reload();
   assert.match(await row.innerText(), /No longer counts/);
   assert.match(shorten(), /requires a second actor's approval/);
