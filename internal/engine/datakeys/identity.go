@@ -81,17 +81,11 @@ func (h *History) sees(s Seat, what fsx.Occupant) bool {
 	return h.Seat.Mounts != "" && h.Seat.Mounts == s.Mounts && h.occupant(s.Folder) == what
 }
 
-// foundingTime bounds how long after the time of its first record a vault gets its folder.
-const foundingTime = time.Minute
-
-// wasCopied reports whether the folder is younger than a backup that it claims to have made, or else than the vault.
-// Releases before 0.4.0 have left no other evidence.
+// wasCopied reports whether the folder is younger than a backup that it claims to have made. Releases before 0.4.0 have
+// left no other evidence. A backup under another name may have moved together with the store.
 func (h *History) wasCopied(note Copy) bool {
-	switch {
-	case note.Foreign: // that was decided before
+	if note.Foreign { // that was decided before
 		return h.Epoch == 0
-	case !note.Time.IsZero():
-		return h.created.After(note.Time)
 	}
-	return h.Epoch == 0 && h.created.After(h.Epochs[0].Began.Add(foundingTime))
+	return !note.Time.IsZero() && h.created.After(note.Time)
 }

@@ -155,3 +155,12 @@ func TestTheOwnBackupOfASnapshotIsForeign(t *testing.T) {
 		b.expect("ann", nil)
 	})
 }
+
+func TestABackupWithoutAnOwnerMovesWithItsStore(t *testing.T) {
+	b := shared{newFixture(t), fsx.NewMem()}
+	moved := b.copied(fsx.Identity{Inode: 2, Path: "/new"}, fsx.Nothing)
+	b.swapOwner("")
+	moved.shred("ann")
+	must(moved.Vault.Keyring().Backup(b.ctx, b.plain, "/new-keys"))
+	b.expectMarks(2)
+}
