@@ -36,7 +36,7 @@ type lostValue struct {
 	Value string `json:"value"`
 }
 
-const salvagedAdvice = "The vault had lost values in an earlier salvage, so its backups lack them too. Add --salvage, which restores the rest and names them."
+const salvagedAdvice = "The vault had lost values, from its archive or in an earlier salvage, so its backups lack them too. Add --salvage, which restores the rest and names them."
 
 func lacksSalvagedValues(err error) bool {
 	return errors.Is(err, graven.ErrDamaged) && strings.Contains(err.Error(), block.Lost)
