@@ -81,6 +81,8 @@ func TestATableInheritsNoEventUnnoticed(t *testing.T) {
 		v.vars["SQL"] = "ALTER TABLE renamed RENAME TO old"
 		v.as("alice", cli.ExitDenied, "sql $SQL", "would start the periods")
 		v.makesDue("retention event --table renamed", "table renamed: 1 current row")
+		v.as("alice", cli.ExitDenied, "sql $SQL", "too early") // the earlier event would still count
+		v.vars["SQL"] = "ALTER TABLE renamed RENAME TO fresh"
 		v.as("alice", cli.ExitOK, "sql $SQL")
 		v.makesDue("retention bind cases --table bound --subject-column other", "table bound: 1 current row")
 		v.vars["SQL"] = "ALTER TABLE altered SET (data_subject = other)"

@@ -4,14 +4,15 @@ package retain
 // of rows that the event was not about. Only the writer applies these rules.
 
 import (
+	"math"
 	"slices"
 
 	"graven/internal/format/appendonly"
 	"graven/record/retention"
 )
 
-// refuseInheritedEvent refuses to give a table whose rows await their event the name of one that has had it. s lacks the
-// markers of the transaction.
+// refuseInheritedEvent refuses to give a table with rows a name that had its event earlier, because the earliest event
+// starts a period. s lacks the markers of the transaction.
 func (s Classes) refuseInheritedEvent(log Log, tx *Tx) error {
 	w, writes := log.(Writer)
 	if !tx.New || !writes || len(tx.TableMarkers) == 0 || !s.awaitsEvents() {
@@ -34,22 +35,27 @@ func (s Classes) refuseInheritedEvent(log Log, tx *Tx) error {
 		switch inherited, err := eventOfTable(log, name); {
 		case err != nil:
 			return err
-		case inherited != 0 && own == 0:
-			return breach(`record %d has the retention event of the name %q, which would start the periods of the rows of table %q; `+
-				`choose another name, or first run "graven retention event --table" for this table`, inherited, name, tables[i].Name)
+		case inherited < own:
+			return breach(`record %d has the retention event of the name %q, which would start the periods of the rows of table %q too early; `+
+				`choose another name`, inherited, name, tables[i].Name)
 		}
 	}
 	return nil
 }
 
-// eventOfTable returns the record of an event for one of some names, or 0.
+// eventOfTable returns the record of the earliest event for some names, or [math.MaxUint64].
 func eventOfTable(log Log, names ...string) (uint64, error) {
+	earliest := uint64(math.MaxUint64)
 	for _, name := range names {
-		if f, err := log.Fact(EventPrefix + ScopeText(tableScope(name))); err != nil || f.Live {
-			return f.Seq, err
+		f, err := log.Fact(EventPrefix + ScopeText(tableScope(name)))
+		if err != nil {
+			return 0, err
+		}
+		if f.Live {
+			earliest = min(earliest, f.Seq)
 		}
 	}
-	return 0, nil
+	return earliest, nil
 }
 
 func (s Classes) awaitsEvent(class string) bool {
