@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/duration"
 	"graven/server/internal/routes"
 )
 
@@ -66,7 +67,7 @@ func demandOf(r *http.Request) (d demand, err error) {
 		d.age = -1
 	default:
 		bound, ok := strings.CutPrefix(text, "bounded=")
-		if d.age, err = time.ParseDuration(bound); err != nil || !ok || d.age <= 0 {
+		if d.age, err = duration.Fixed(bound); err != nil || !ok || d.age <= 0 {
 			return d, invalid("%s %q: expected linearizable, eventual, or a bound such as bounded=5s", routes.ConsistencyHeader, text)
 		}
 	}

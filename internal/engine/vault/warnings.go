@@ -9,17 +9,19 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // maxWarnings bounds those of one receipt, so that they fit into the header of a response.
 const maxWarnings = 5
 
 // warnings says which values of a committed transaction have less protection than the previous version of their key, or
-// than the default class gives. A bound value has what an administrator chose, and gets none.
+// than the default class gives. A bound value has what an administrator chose, and gets a warning only for a near miss.
 func (e *encrypter) warnings(seq uint64) (list []string) {
 	if e.classes.IsZero() {
 		return nil
 	}
+	list = e.nearMisses()
 	before := e.vault.View().Predecessors(seq)
 	for i := range e.tx.ops {
 		op, f := &e.tx.ops[i], e.filings[i]
@@ -44,6 +46,41 @@ func (e *encrypter) warnings(seq uint64) (list []string) {
 		}
 	}
 	return list
+}
+
+// nearMisses names the first value that narrowly misses each encrypted binding.
+func (e *encrypter) nearMisses() (list []string) {
+	if !e.classes.EverBound() {
+		return nil
+	}
+	var named []*retention.Binding
+	for i := range e.tx.ops {
+		op, f := &e.tx.ops[i], e.filings[i]
+		b, what := e.missedBy(op)
+		if b == nil || slices.Contains(named, b) {
+			continue
+		}
+		if loss := e.classes.LossAgainst(b, f.class, f.subject != ""); loss != "" && len(list) < maxWarnings {
+			named = append(named, b)
+			list = append(list, fmt.Sprintf("%s is stored %s, because it narrowly misses the encrypted binding of %.80q", what, loss, b.Scope.Value))
+		}
+	}
+	return list
+}
+
+func (e *encrypter) missedBy(op *record.Op) (b *retention.Binding, what string) {
+	switch kind := retain.KindOf(op); {
+	case !op.HasValue():
+	case kind == retain.KeyVersion:
+		if b := e.classes.NearMiss(op.Key); b != nil {
+			return b, fmt.Sprintf("key %.80s", base.KeyText(op.Key))
+		}
+	case kind == retain.Row:
+		if b, table := e.classes.TableNearMiss(op); b != nil {
+			return b, fmt.Sprintf("table %q", table)
+		}
+	}
+	return nil, ""
 }
 
 func (e *encrypter) belowDefault(class string) string {

@@ -8,6 +8,7 @@ import (
 	"sort"
 	"strings"
 
+	"graven/internal/format/keyprefix"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -46,11 +47,13 @@ type bindings struct {
 	prefixes []boundPrefix // sorted
 	// tableClasses has the classes that tables are bound to now. The value is true if one of them needs no data subject.
 	tableClasses map[string]bool
+	looseTables  map[string][]bindingHistory // by the name in lower case, for near misses
 }
 
 type boundPrefix struct {
 	prefix  []byte
-	parent  int // the index of the longest other prefix with which this one begins, or -1
+	loose   string // for near misses
+	parent  int    // the index of the longest other prefix with which this one begins, or -1
 	history bindingHistory
 }
 
@@ -79,12 +82,14 @@ func readBindings(log Log) (bindings, error) {
 }
 
 func indexBindings(byScope map[retention.Scope]bindingHistory) bindings {
-	b := bindings{byScope: byScope, tableClasses: map[string]bool{}}
+	b := bindings{byScope: byScope, tableClasses: map[string]bool{}, looseTables: map[string][]bindingHistory{}}
 	for scope, history := range byScope {
 		if scope.Kind == retention.OfPrefix {
-			b.prefixes = append(b.prefixes, boundPrefix{prefix: []byte(scope.Value), history: history})
+			b.prefixes = append(b.prefixes, boundPrefix{prefix: []byte(scope.Value), loose: keyprefix.LoosePrefix(scope.Value), history: history})
 		} else if now := history.at(upcoming); now != nil {
 			b.tableClasses[now.Class] = b.tableClasses[now.Class] || !now.NeedsSubject()
+			loose := strings.ToLower(scope.Value)
+			b.looseTables[loose] = append(b.looseTables[loose], history)
 		}
 	}
 	slices.SortFunc(b.prefixes, func(x, y boundPrefix) int { return bytes.Compare(x.prefix, y.prefix) })

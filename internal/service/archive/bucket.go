@@ -7,7 +7,6 @@ import (
 	"io"
 	"iter"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 
 	"graven"
 	"graven/internal/format/backupwire"
+	"graven/internal/util/location"
 	"graven/record/retention"
 )
 
@@ -135,13 +135,7 @@ const scheme = "s3://"
 
 // IsURL reports whether an argument is meant as a place, and not as a path. That includes a misspelling such as
 // s3:bucket, which must not become a local folder, unless that folder already exists.
-func IsURL(text string) bool {
-	if hasScheme(text) || !strings.HasPrefix(strings.ToLower(text), "s3:") {
-		return hasScheme(text)
-	}
-	_, err := os.Stat(text)
-	return err != nil
-}
+func IsURL(text string) bool { return location.KindOf(text) == location.Bucket }
 
 func hasScheme(text string) bool { return strings.HasPrefix(strings.ToLower(text), scheme) }
 

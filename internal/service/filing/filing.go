@@ -48,6 +48,14 @@ func (r Rules) Weaker(class, than string) string { return r.classes.Weaker(class
 // Binding is [graven.View.KeyBinding].
 func (r Rules) Binding(key []byte) graven.Bound { return r.bound(r.classes.KeyBinding(key)) }
 
+// NearMiss returns an encrypted binding that would cover a key if that were spelled a little differently.
+func (r Rules) NearMiss(key []byte) graven.Bound { return r.bound(r.classes.NearMiss(key)) }
+
+// LossAgainst says what a value lacks that an encrypted binding would have given to it, or returns "".
+func (r Rules) LossAgainst(b graven.Bound, class string, hasSubject bool) string {
+	return r.classes.LossAgainst(&b.Binding, class, hasSubject)
+}
+
 // TableBinding returns the binding that a new table would get.
 func (r Rules) TableBinding(schema, name string) graven.Bound {
 	return r.bound(r.classes.TableBinding(strings.TrimPrefix(schema+"."+name, "public."), nil))

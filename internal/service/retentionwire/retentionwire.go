@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"graven/internal/format/duration"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
 )
@@ -56,8 +57,8 @@ func Class(c retention.Class) *ledgerpb.RetentionClass {
 
 // FromClass reads a class. It checks only the periods.
 func FromClass(m *ledgerpb.RetentionClass) (retention.Class, error) {
-	keep, err := retention.ParsePeriod(m.GetKeep())
-	prune, badPrune := retention.ParsePeriod(cmp.Or(m.GetPruneAfter(), "none"))
+	keep, err := duration.Period(m.GetKeep())
+	prune, badPrune := duration.Period(cmp.Or(m.GetPruneAfter(), "none"))
 	return retention.Class{
 		Name: m.GetName(), Keep: keep, FromEvent: m.GetFromEvent(), Mode: retention.Mode(m.GetMode()),
 		Encrypt: m.GetEncrypt(), Closed: m.GetClosed(), Officers: m.GetOfficers(), PruneAfter: prune,

@@ -59,9 +59,6 @@ func repairCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			if !target.IsURL(from) {
-				if err := noAddress("--from", from); err != nil {
-					return err
-				}
 				if err := cli.WantDirectory("--from", from); err != nil {
 					return cli.WithHint(err, "To repair from a .tar.zst backup, restore it into a new store first:\n"+
 						"  graven restore "+cli.Quote(cli.OneLine(from))+" --store NEWDIR\n  graven repair --from NEWDIR --store "+cli.Quote(cli.OneLine(a.Conf.Store)))

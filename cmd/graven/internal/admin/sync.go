@@ -65,7 +65,7 @@ func syncCommand(a *cli.App) *cobra.Command {
 				o.only = a.Conf.Vault
 			}
 			from, to := parseSyncEnd(argv[0]), parseSyncEnd(argv[1])
-			if err := cmp.Or(noAddress("FROM", from.dir), noAddress("TO", to.dir), from.agrees("--vault", o.only), to.agrees("--as", o.as)); err != nil {
+			if err := cmp.Or(from.agrees("--vault", o.only), to.agrees("--as", o.as)); err != nil {
 				return err
 			}
 			if err := checkSyncFlags(a, cmd, from, to, o); err != nil {
@@ -121,15 +121,6 @@ func (e *syncEnd) String() string { return e.server + e.folder + e.dir }
 func (e *syncEnd) agrees(flag, name string) error {
 	if e.vault != "" && name != "" && e.vault != name {
 		return cli.Usage("the URL names the vault %q, but %s names %q: remove one of them", e.vault, flag, name)
-	}
-	return nil
-}
-
-// noAddress refuses a directory that looks like a mistyped address. A sync would make it and report
-// success, with the only copy on the same disk.
-func noAddress(what, dir string) error {
-	if first, _, _ := strings.Cut(dir, "/"); strings.Contains(first, ":") {
-		return cli.Usage("%s %q is not a supported address: a server URL begins with https://; if it is a directory, write ./%s", what, dir, dir)
 	}
 	return nil
 }

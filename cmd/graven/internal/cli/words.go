@@ -8,34 +8,29 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/duration"
+	"graven/internal/format/keyprefix"
 	"graven/record"
 )
 
 // KeyPrefix marks a key that is not UTF-8, here and in all output.
-const KeyPrefix = "b64:"
+const KeyPrefix = keyprefix.Encoded
 
 // ParseKey reads a key from the command line.
 func ParseKey(s string) ([]byte, error) {
 	if s == "" {
 		return nil, Usage("a key must have at least one byte")
 	}
-	text, ok := strings.CutPrefix(s, KeyPrefix)
-	if !ok {
-		return []byte(s), nil
-	}
-	key, err := base64.StdEncoding.DecodeString(text)
-	if err != nil || len(key) == 0 || base64.StdEncoding.EncodeToString(key) != text {
-		return nil, Usage("key %q: %s must be followed by the base64 encoding of at least one byte", s, KeyPrefix)
-	}
-	return key, nil
+	return ParsePrefix(s)
 }
 
 // ParsePrefix reads what keys begin with, which may be nothing.
 func ParsePrefix(s string) ([]byte, error) {
-	if s == "" {
-		return nil, nil
+	prefix, err := keyprefix.Parse(s)
+	if err != nil {
+		return nil, Usage("%w", err)
 	}
-	return ParseKey(s)
+	return prefix, nil
 }
 
 // FormatKey writes a key so that ParseKey reads it back, on one line, and so
@@ -58,8 +53,8 @@ func ParseTime(at string, now time.Time) (time.Time, error) {
 	if t, err := ParseInstant(at); err == nil {
 		return t, nil
 	}
-	if d, err := ParseAgo(at); err == nil {
-		return now.Add(-d), nil
+	if t, err := duration.Before(at, now); err == nil && !t.After(now) {
+		return t, nil
 	}
 	return time.Time{}, Usage("position %q: expected a seq (1234), a time (2026-11-21T12:00:00Z), a date (2026-11-21), or an age (90m, 2h, 3d)", at)
 }
@@ -89,16 +84,9 @@ func ParseMoment(s string) (m record.Moment, rest string, ok bool) {
 	return record.Moment{Time: t}, rest, ok && err == nil && t.Year() > 0 && !t.IsZero()
 }
 
-// ParseAgo is time.ParseDuration with days.
+// ParseAgo reads a duration that is not negative.
 func ParseAgo(s string) (time.Duration, error) {
-	if days, ok := strings.CutSuffix(s, "d"); ok && AllDigits(days) {
-		n, err := strconv.Atoi(days)
-		if err != nil || n > 100_000 {
-			return 0, fmt.Errorf("days %q", days)
-		}
-		return time.Duration(n) * 24 * time.Hour, nil
-	}
-	d, err := time.ParseDuration(s)
+	d, err := duration.Fixed(s)
 	if err != nil || d < 0 {
 		return 0, fmt.Errorf("duration %q", s)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/duration"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -94,7 +95,7 @@ func approveCommand(a *cli.App) *cobra.Command {
 		Args: cli.Args(cobra.RangeArgs(2, 3)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			action := retention.Action{Kind: retention.ActionKind(argv[0]), Target: argv[1], To: strings.Join(argv[2:], "")}
-			period, err := retention.ParsePeriod(expires)
+			period, err := duration.Period(expires)
 			switch {
 			case err != nil || period.Unlimited || period.IsZero():
 				return cli.Usage("--expires %q: expected a period such as 2h or 7d", expires)

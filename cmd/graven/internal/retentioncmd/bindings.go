@@ -139,9 +139,6 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	case !c.known:
 		a.Talk("note: what is already stored keeps its old protection; see graven retention coverage")
 	}
-	if onlyKeys && strings.ContainsAny(b.Scope.Value, "*?%") {
-		a.Talk("warning: a prefix has no wildcards, so this covers only keys that begin with exactly %s", cli.FormatKey([]byte(b.Scope.Value)))
-	}
 	if b.SubjectSegment != 0 {
 		a.Talk("note: keys cannot be erased, so the subject in segment %d stays readable after a shred; use an opaque id there", b.SubjectSegment)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/duration"
 	"graven/record/retention"
 )
 
@@ -111,12 +112,12 @@ func setCommand(a *cli.App) *cobra.Command {
 // apply changes the rules of c that the command line names.
 func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error) {
 	if flags.Changed("keep") {
-		if c.Keep, err = retention.ParsePeriod(o.keep); err != nil {
+		if c.Keep, err = duration.Period(o.keep); err != nil {
 			return cli.Usage("--keep: %w", err)
 		}
 	}
 	if flags.Changed("prune-after") {
-		if c.PruneAfter, err = retention.ParsePeriod(o.pruneAfter); err != nil {
+		if c.PruneAfter, err = duration.Period(o.pruneAfter); err != nil {
 			return cli.Usage("--prune-after: %w", err)
 		}
 		if c.PruneAfter.IsZero() && !strings.EqualFold(strings.TrimSpace(o.pruneAfter), "none") {

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/duration"
 	"graven/record/retention"
 )
 
@@ -150,7 +151,7 @@ func parseEnd(text string, now time.Time) (time.Time, error) {
 	if t, err := cli.ParseInstant(text); err == nil {
 		return t, nil
 	}
-	if p, err := retention.ParsePeriod(text); err == nil && !p.Unlimited && !p.IsZero() {
+	if p, err := duration.Period(text); err == nil && !p.Unlimited && !p.IsZero() {
 		return p.End(now), nil
 	}
 	return time.Time{}, cli.Usage("--until %q: expected a date (2040-12-31), a time (2040-12-31T12:00:00Z) or a period from now (10y)", text)

@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/duration"
 	"graven/internal/format/people"
 	"graven/server"
 )
@@ -112,7 +113,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 	f.StringSliceVar(&roles, "role", nil, "roles to grant: "+strings.Join(server.Roles, ", "))
 	f.StringArrayVar(&tables, "table", nil, "allow actions on a SQL table: NAME=ACTION[,ACTION…], with "+strings.Join(server.TableActions(), ", ")+" or all")
 	f.StringVar(&prefix, "prefix", "", "limit the grant to keys with this prefix")
-	f.StringVar(&expires, "expires", "", "when the grant expires: a time, a date (end of that day, UTC) or a duration (30m, 2h, 90d)")
+	f.StringVar(&expires, "expires", "", "when the grant expires: a time, a date (end of that day, UTC) or a duration (2h, 90d, 1y)")
 	f.StringVar(&cert, "cert", "", "grant to the client certificate with this name: a host name, uri:…, dns:…, email:… or cn:…")
 	f.StringVar(&oidc, "oidc", "", `grant to the OpenID Connect identity "ISSUER SUBJECT"`)
 	for _, flag := range peopleFlags {
@@ -171,8 +172,8 @@ func printGrant(a *cli.App, g server.Grant, secret string) error {
 
 // parseExpiry reads a time to come.
 func parseExpiry(s string, now time.Time) (time.Time, error) {
-	if d, err := cli.ParseAgo(s); err == nil && d > 0 {
-		return now.Add(d), nil
+	if t, err := duration.After(s, now); err == nil && t.After(now) {
+		return t, nil
 	}
 	t, err := cli.ParseInstant(s)
 	if err != nil || !t.After(now) {
