@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"graven"
+	"graven/internal/service/safeguards"
 	"graven/server/internal/routes"
 )
 
@@ -112,7 +113,7 @@ func (m *vaultMetrics) Describe(to chan<- *prometheus.Desc) {
 	to <- evictedBlocks
 	to <- evictedBytes
 	to <- localBlockBytes
-	for _, d := range slices.Concat(stampMetrics, anchorMetrics, scheduleMetrics) {
+	for _, d := range slices.Concat(stampMetrics, anchorMetrics, scheduleMetrics, safeguards.Metrics()) {
 		to <- d
 	}
 }
@@ -141,5 +142,6 @@ func (m *vaultMetrics) Collect(to chan<- prometheus.Metric) {
 		m.s.collectStamps(ctx, to, v)
 		m.s.collectAnchors(ctx, to, v)
 		m.s.collectSchedules(to, v)
+		safeguards.Collect(to, name, m.s.assessor.own(ctx, v, st))
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"graven"
 	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
-	"graven/internal/service/keybackup/recovery"
 	"graven/proof"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -461,27 +460,6 @@ func timeOf(t time.Time) *timestamppb.Timestamp {
 		return nil
 	}
 	return timestamppb.New(t)
-}
-
-func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetStatusRequest]) (*connect.Response[ledgerpb.GetStatusResponse], error) {
-	v, err := l.vault(ctx, r.Msg.Vault, readLog, nil)
-	if err != nil {
-		return nil, err
-	}
-	st := v.Status()
-	out := &ledgerpb.GetStatusResponse{
-		Name: st.Name, Id: st.Vault, Origin: st.Origin, Size: st.Size, Published: st.Published, Height: st.Height, Epoch: st.Epoch,
-		Root: st.Root.String(), State: st.State.String(), Keys: st.Live, KeysEver: st.Keys, Versions: st.Versions, Artifacts: st.Artifacts,
-		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why,
-		ScrubStarted: timeOf(st.Scrub.Started), ScrubFinished: timeOf(st.Scrub.Finished), ScrubDone: st.Scrub.Done, Missing: st.Missing, Mirror: st.Mirror,
-		Warnings: append(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v)...), Damage: damageOf(ctx, v),
-		RecoveryPoint: recovery.PointOf(v).Message(), Eviction: evictionOf(v), Safeguards: l.s.safeguards(ctx, v, st),
-	}
-	out.Warnings = append(out.Warnings, recovery.Warnings(v)...)
-	for _, f := range st.Scrub.Findings {
-		out.Findings = append(out.Findings, f.String())
-	}
-	return connect.NewResponse(out), nil
 }
 
 func (l *ledger) ListSnapshots(ctx context.Context, r *connect.Request[ledgerpb.ListSnapshotsRequest]) (*connect.Response[ledgerpb.ListSnapshotsResponse], error) {

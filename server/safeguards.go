@@ -2,32 +2,97 @@ package server
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"graven"
 	"graven/cosign"
+	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/safeguards"
 	"graven/server/ledgerpb"
 )
 
-// leaderReportsWithin bounds how long a status waits for what the vault's leader knows of the witnesses.
-const leaderReportsWithin = 500 * time.Millisecond
+const (
+	// leaderReportsWithin bounds how long a status waits for an answer of the vault's leader.
+	leaderReportsWithin = 500 * time.Millisecond
+	// safeguardService is where a follower asks for that answer.
+	safeguardService = "safeguards"
+)
 
-// safeguards says what protects a vault, and what it lacks.
-func (s *Server) safeguards(ctx context.Context, v *graven.Vault, st graven.Status) *ledgerpb.Safeguards {
-	at := safeguards.Situation{Now: s.now(), Writable: st.Writable, Remote: true, Served: true, Cluster: s.opts.Cluster != nil}
+// assessor gathers what the server's workers have recorded, for the report on a vault's safeguards.
+type assessor struct {
+	s       *Server
+	started time.Time
+	backups atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
+}
+
+// SetBackups tells the server where to learn the progress of its continuous backups, for the status and the metrics.
+// progress is called concurrently, and must not wait for a backup.
+func (s *Server) SetBackups(progress func(*graven.Vault) recovery.Progress) {
+	s.assessor.backups.Store(&progress)
+}
+
+func (a *assessor) follows(v *graven.Vault) bool {
+	c := a.s.opts.Cosigning
+	return c != nil && !c.Contacts(v)
+}
+
+// situation returns what this process knows. It asks no other node.
+func (a *assessor) situation(ctx context.Context, v *graven.Vault, st graven.Status) safeguards.Situation {
+	s := a.s
+	at := safeguards.Situation{
+		Now: s.now(), Started: a.started, Writable: st.Writable, Remote: true, Served: true, Cluster: s.opts.Cluster != nil, Follows: a.follows(v),
+	}
 	if status, err := s.stampStatus(ctx, v); err == nil { // the status has these errors among its warnings
 		at.Stamps = status
 	}
 	if status, err := s.anchorStatus(ctx, v); err == nil {
 		at.Anchors = status
 	}
-	if c := s.opts.Cosigning; c != nil && st.Mirror == "" && v.View().Witnesses().Any() {
-		ctx, cancel := context.WithTimeout(ctx, leaderReportsWithin)
-		defer cancel()
-		at.Witnesses = c.LeaderStatus(ctx, v)
-	} else {
+	if at.Follows {
 		at.Witnesses = cosign.StatusOf(v)
+	} else {
+		at.Witnesses = s.witnessStatus(v)
 	}
-	return safeguards.Assess(v, at)
+	if progress := a.backups.Load(); progress != nil {
+		at.Backups = (*progress)(v)
+	}
+	for _, t := range s.tasks {
+		status, ours := t.status(v)
+		if ours || at.Follows {
+			at.Tasks = append(at.Tasks, safeguards.Task{Name: t.label, Every: t.every, JobStatus: status})
+		}
+	}
+	return at
+}
+
+// own returns the report of this node alone.
+func (a *assessor) own(ctx context.Context, v *graven.Vault, st graven.Status) *ledgerpb.Safeguards {
+	return safeguards.Assess(v, a.situation(ctx, v, st))
+}
+
+// withLeader returns the report for a situation. A follower adds what only the vault's leader knows.
+func (a *assessor) withLeader(ctx context.Context, v *graven.Vault, at safeguards.Situation) *ledgerpb.Safeguards {
+	if !at.Follows {
+		return safeguards.Assess(v, at)
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderReportsWithin)
+	defer cancel()
+	at.Witnesses = a.s.opts.Cosigning.LeaderStatus(ctx, v) // which older leaders answer too
+	report := safeguards.Assess(v, at)
+	if a.s.region != nil {
+		safeguards.AskLeader(ctx, a.s.region.Peers(safeguardService), v.Name(), report)
+	}
+	return report
+}
+
+// offer lets the other nodes of the region ask about the vaults that this one leads.
+func (a *assessor) offer() {
+	a.s.region.RegisterService(safeguardService, safeguards.Leader(func(ctx context.Context, name string) *ledgerpb.Safeguards {
+		v, err := a.s.store.Vault(ctx, name)
+		if err != nil || a.follows(v) {
+			return nil
+		}
+		return a.own(ctx, v, v.Status())
+	}))
 }

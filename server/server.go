@@ -174,6 +174,8 @@ type Server struct {
 	founding sync.Map // name of a vault → chan struct{}, with one place for who takes its ledger up
 	rotating sync.Map // name of a vault → chan struct{}, with one place for a rotation of its keys
 
+	assessor *assessor
+
 	tasks   []scheduledTask
 	erasing sync.Map // name of a vault → chan struct{}, with one place for a scheduled shred or disposal
 
@@ -219,6 +221,7 @@ func New(store Store, o Options) (*Server, error) {
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
 	s.contradictions.Interval = time.Minute
+	s.assessor = &assessor{s: s, started: s.now()}
 	s.s3 = newS3Gate(s)
 	s.downloads, s.downloadWait = newDownloads(o.Memory), downloadWait
 	s.offerRoutes()
@@ -248,6 +251,7 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	if s.region != nil {
 		s.offerServices()
+		s.assessor.offer()
 	}
 	return s, nil
 }

@@ -41,6 +41,8 @@ type JobStatus struct {
 	// Err is the error of the last run, or nil. Failures counts the runs that have failed.
 	Err      error
 	Failures uint64
+	// Succeeded is when a run of this process last succeeded. It is zero if none has.
+	Succeeded time.Time
 }
 
 // ScheduleOptions configure a [Schedule]. The zero value is ready to use.
@@ -260,6 +262,7 @@ func (s *Schedule) run(ctx context.Context, f *followed, job *Job, t *task) {
 			s.options.Logger.Info(job.Name+" works again", "vault", f.vault.Name())
 		}
 		t.failures, t.status.Since, t.status.Err = 0, time.Now(), nil
+		t.status.Succeeded = t.status.Since
 	}
 	t.cancel()
 	t.cancel = nil

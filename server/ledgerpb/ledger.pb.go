@@ -373,6 +373,7 @@ type CommitStreamResponse struct {
 	Retention     *RetentionError `protobuf:"bytes,5,opt,name=retention,proto3" json:"retention,omitempty"`
 	RetryAfter    string          `protobuf:"bytes,6,opt,name=retry_after,json=retryAfter,proto3" json:"retry_after,omitempty"` // seconds
 	Kind          string          `protobuf:"bytes,7,opt,name=kind,proto3" json:"kind,omitempty"`                               // as in the header Graven-Error
+	Refusal       string          `protobuf:"bytes,8,opt,name=refusal,proto3" json:"refusal,omitempty"`                         // as in the header Graven-Refusal
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,6 +453,13 @@ func (x *CommitStreamResponse) GetRetryAfter() string {
 func (x *CommitStreamResponse) GetKind() string {
 	if x != nil {
 		return x.Kind
+	}
+	return ""
+}
+
+func (x *CommitStreamResponse) GetRefusal() string {
+	if x != nil {
+		return x.Refusal
 	}
 	return ""
 }
@@ -3343,6 +3351,10 @@ type GetStatusResponse struct {
 	RecoveryPoint *RecoveryPoint         `protobuf:"bytes,26,opt,name=recovery_point,json=recoveryPoint,proto3" json:"recovery_point,omitempty"` // absent if no server has backed the vault up
 	Eviction      *Eviction              `protobuf:"bytes,27,opt,name=eviction,proto3" json:"eviction,omitempty"`                                // absent if this server has evicted no block
 	Safeguards    *Safeguards            `protobuf:"bytes,28,opt,name=safeguards,proto3" json:"safeguards,omitempty"`                            // absent if the server is too old to report them
+	Node          string                 `protobuf:"bytes,29,opt,name=node,proto3" json:"node,omitempty"`                                        // the node of a cluster that answered
+	NewestStamp   *TimeStamp             `protobuf:"bytes,30,opt,name=newest_stamp,json=newestStamp,proto3" json:"newest_stamp,omitempty"`       // absent if there is none, or if the caller may not read keys
+	// Only with the header "Graven-Oldest-Release: true" and the server's own token. It reads from every vault.
+	OldestRelease *OldestRelease `protobuf:"bytes,31,opt,name=oldest_release,json=oldestRelease,proto3" json:"oldest_release,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3569,6 +3581,27 @@ func (x *GetStatusResponse) GetEviction() *Eviction {
 func (x *GetStatusResponse) GetSafeguards() *Safeguards {
 	if x != nil {
 		return x.Safeguards
+	}
+	return nil
+}
+
+func (x *GetStatusResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *GetStatusResponse) GetNewestStamp() *TimeStamp {
+	if x != nil {
+		return x.NewestStamp
+	}
+	return nil
+}
+
+func (x *GetStatusResponse) GetOldestRelease() *OldestRelease {
+	if x != nil {
+		return x.OldestRelease
 	}
 	return nil
 }
@@ -4936,6 +4969,7 @@ func (x *Scope) GetValue() string {
 type RetentionReceipt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`
+	Warnings      []string               `protobuf:"bytes,2,rep,name=warnings,proto3" json:"warnings,omitempty"` // where the rule may not cover what its author expects
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4975,6 +5009,13 @@ func (x *RetentionReceipt) GetSeq() uint64 {
 		return x.Seq
 	}
 	return 0
+}
+
+func (x *RetentionReceipt) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 type GetRetentionRequest struct {
@@ -7210,11 +7251,12 @@ type Safeguards struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Backup *KnownBackup           `protobuf:"bytes,1,opt,name=backup,proto3" json:"backup,omitempty"` // the one with the most records; absent if none is known
 	// Each of these two is "saved", "unsaved" or "none". Signing keys that are not in the vault's files are "elsewhere".
-	SigningKeys   string      `protobuf:"bytes,2,opt,name=signing_keys,json=signingKeys,proto3" json:"signing_keys,omitempty"`
-	DataKeys      string      `protobuf:"bytes,3,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`
-	Attesters     []*Attester `protobuf:"bytes,4,rep,name=attesters,proto3" json:"attesters,omitempty"`
-	Lacks         []*Lack     `protobuf:"bytes,5,rep,name=lacks,proto3" json:"lacks,omitempty"`
-	Closed        bool        `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"` // the vault accepts no new data
+	SigningKeys   string       `protobuf:"bytes,2,opt,name=signing_keys,json=signingKeys,proto3" json:"signing_keys,omitempty"`
+	DataKeys      string       `protobuf:"bytes,3,opt,name=data_keys,json=dataKeys,proto3" json:"data_keys,omitempty"`
+	Attesters     []*Attester  `protobuf:"bytes,4,rep,name=attesters,proto3" json:"attesters,omitempty"`
+	Lacks         []*Lack      `protobuf:"bytes,5,rep,name=lacks,proto3" json:"lacks,omitempty"`
+	Closed        bool         `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"` // the vault accepts no new data
+	Checks        []*Safeguard `protobuf:"bytes,7,rep,name=checks,proto3" json:"checks,omitempty"`  // one of each kind; none from servers up to release 0.3.0
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7289,6 +7331,13 @@ func (x *Safeguards) GetClosed() bool {
 		return x.Closed
 	}
 	return false
+}
+
+func (x *Safeguards) GetChecks() []*Safeguard {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
 }
 
 // KnownBackup is a backup as it was when it was made. The server does not know whether it still exists.
@@ -7498,6 +7547,277 @@ func (x *Lack) GetCommands() []string {
 	return nil
 }
 
+// Safeguard is the state of one kind of protection.
+type Safeguard struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                  // "backup", "key_backup", "witness", "timestamp", "scrub" or "schedules"
+	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                                // "ok", "pending" (no result yet), "failing", "stale", "off" or "unknown"
+	LastSuccess   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_success,json=lastSuccess,proto3" json:"last_success,omitempty"` // absent if none is known
+	Failure       string                 `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                            // what is wrong, if it is failing or stale
+	Cause         string                 `protobuf:"bytes,5,opt,name=cause,proto3" json:"cause,omitempty"`                                // the error, which may have paths and addresses; only for the role admin
+	Stale         bool                   `protobuf:"varint,6,opt,name=stale,proto3" json:"stale,omitempty"`                               // its work is overdue, which that of a failing one may also be
+	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"`                              // how it runs, or why it is off or unknown
+	Node          string                 `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`                                  // the vault's leader, if the node that answered has asked it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Safeguard) Reset() {
+	*x = Safeguard{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Safeguard) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Safeguard) ProtoMessage() {}
+
+func (x *Safeguard) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Safeguard.ProtoReflect.Descriptor instead.
+func (*Safeguard) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
+}
+
+func (x *Safeguard) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Safeguard) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Safeguard) GetLastSuccess() *timestamppb.Timestamp {
+	if x != nil {
+		return x.LastSuccess
+	}
+	return nil
+}
+
+func (x *Safeguard) GetFailure() string {
+	if x != nil {
+		return x.Failure
+	}
+	return ""
+}
+
+func (x *Safeguard) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
+func (x *Safeguard) GetStale() bool {
+	if x != nil {
+		return x.Stale
+	}
+	return false
+}
+
+func (x *Safeguard) GetDetail() string {
+	if x != nil {
+		return x.Detail
+	}
+	return ""
+}
+
+func (x *Safeguard) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+// TimeStamp describes an RFC 3161 token over some records.
+type TimeStamp struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`
+	Hash          string                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`  // the name of the algorithm
+	From          uint64                 `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"` // the first record
+	To            uint64                 `protobuf:"varint,4,opt,name=to,proto3" json:"to,omitempty"`     // the record after the last one
+	Time          *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=time,proto3" json:"time,omitempty"`
+	Expires       *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=expires,proto3" json:"expires,omitempty"` // when the first of its certificates does
+	Url           string                 `protobuf:"bytes,7,opt,name=url,proto3" json:"url,omitempty"`
+	Authority     string                 `protobuf:"bytes,8,opt,name=authority,proto3" json:"authority,omitempty"` // the subject of its certificate
+	Seq           uint64                 `protobuf:"varint,9,opt,name=seq,proto3" json:"seq,omitempty"`            // the record that holds it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TimeStamp) Reset() {
+	*x = TimeStamp{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TimeStamp) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TimeStamp) ProtoMessage() {}
+
+func (x *TimeStamp) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TimeStamp.ProtoReflect.Descriptor instead.
+func (*TimeStamp) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
+}
+
+func (x *TimeStamp) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *TimeStamp) GetHash() string {
+	if x != nil {
+		return x.Hash
+	}
+	return ""
+}
+
+func (x *TimeStamp) GetFrom() uint64 {
+	if x != nil {
+		return x.From
+	}
+	return 0
+}
+
+func (x *TimeStamp) GetTo() uint64 {
+	if x != nil {
+		return x.To
+	}
+	return 0
+}
+
+func (x *TimeStamp) GetTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Time
+	}
+	return nil
+}
+
+func (x *TimeStamp) GetExpires() *timestamppb.Timestamp {
+	if x != nil {
+		return x.Expires
+	}
+	return nil
+}
+
+func (x *TimeStamp) GetUrl() string {
+	if x != nil {
+		return x.Url
+	}
+	return ""
+}
+
+func (x *TimeStamp) GetAuthority() string {
+	if x != nil {
+		return x.Authority
+	}
+	return ""
+}
+
+func (x *TimeStamp) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+// OldestRelease names the oldest release that can use the whole store.
+type OldestRelease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Release       string                 `protobuf:"bytes,1,opt,name=release,proto3" json:"release,omitempty"`
+	Because       []string               `protobuf:"bytes,2,rep,name=because,proto3" json:"because,omitempty"`     // the features that earlier releases lack
+	Unchecked     []string               `protobuf:"bytes,3,rep,name=unchecked,proto3" json:"unchecked,omitempty"` // what was not read, and may need a later release
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *OldestRelease) Reset() {
+	*x = OldestRelease{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *OldestRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*OldestRelease) ProtoMessage() {}
+
+func (x *OldestRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use OldestRelease.ProtoReflect.Descriptor instead.
+func (*OldestRelease) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
+}
+
+func (x *OldestRelease) GetRelease() string {
+	if x != nil {
+		return x.Release
+	}
+	return ""
+}
+
+func (x *OldestRelease) GetBecause() []string {
+	if x != nil {
+		return x.Because
+	}
+	return nil
+}
+
+func (x *OldestRelease) GetUnchecked() []string {
+	if x != nil {
+		return x.Unchecked
+	}
+	return nil
+}
+
 var File_server_ledgerpb_ledger_proto protoreflect.FileDescriptor
 
 const file_server_ledgerpb_ledger_proto_rawDesc = "" +
@@ -7524,7 +7844,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\n" +
 	"known_size\x18\x05 \x01(\x04R\tknownSize\x12\x14\n" +
 	"\x05class\x18\x06 \x01(\tR\x05class\x12!\n" +
-	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\x98\x02\n" +
+	"\fdata_subject\x18\a \x01(\tR\vdataSubject\"\xb2\x02\n" +
 	"\x14CommitStreamResponse\x123\n" +
 	"\areceipt\x18\x01 \x01(\v2\x19.graven.v1.CommitResponseR\areceipt\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\tR\x04code\x12\x18\n" +
@@ -7533,7 +7853,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\tretention\x18\x05 \x01(\v2\x19.graven.v1.RetentionErrorR\tretention\x12\x1f\n" +
 	"\vretry_after\x18\x06 \x01(\tR\n" +
 	"retryAfter\x12\x12\n" +
-	"\x04kind\x18\a \x01(\tR\x04kind\"\x84\x02\n" +
+	"\x04kind\x18\a \x01(\tR\x04kind\x12\x18\n" +
+	"\arefusal\x18\b \x01(\tR\arefusal\"\x84\x02\n" +
 	"\x02Op\x12\"\n" +
 	"\x03put\x18\x01 \x01(\v2\x0e.graven.v1.PutH\x00R\x03put\x12+\n" +
 	"\x06delete\x18\x02 \x01(\v2\x11.graven.v1.DeleteH\x00R\x06delete\x12+\n" +
@@ -7750,7 +8071,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x18ProveConsistencyResponse\x12\x16\n" +
 	"\x06proofs\x18\x01 \x03(\tR\x06proofs\"(\n" +
 	"\x10GetStatusRequest\x12\x14\n" +
-	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xb6\a\n" +
+	"\x05vault\x18\x01 \x01(\tR\x05vault\"\xc4\b\n" +
 	"\x11GetStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
@@ -7784,7 +8105,10 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\beviction\x18\x1b \x01(\v2\x13.graven.v1.EvictionR\beviction\x125\n" +
 	"\n" +
 	"safeguards\x18\x1c \x01(\v2\x15.graven.v1.SafeguardsR\n" +
-	"safeguards\"u\n" +
+	"safeguards\x12\x12\n" +
+	"\x04node\x18\x1d \x01(\tR\x04node\x127\n" +
+	"\fnewest_stamp\x18\x1e \x01(\v2\x14.graven.v1.TimeStampR\vnewestStamp\x12?\n" +
+	"\x0eoldest_release\x18\x1f \x01(\v2\x18.graven.v1.OldestReleaseR\roldestRelease\"u\n" +
 	"\bEviction\x12\x16\n" +
 	"\x06blocks\x18\x01 \x01(\x04R\x06blocks\x12\x14\n" +
 	"\x05bytes\x18\x02 \x01(\x04R\x05bytes\x12\x1f\n" +
@@ -7883,9 +8207,10 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"pruneAfter\"1\n" +
 	"\x05Scope\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value\"$\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10RetentionReceipt\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\"+\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x1a\n" +
+	"\bwarnings\x18\x02 \x03(\tR\bwarnings\"+\n" +
 	"\x13GetRetentionRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\"\x98\x02\n" +
 	"\x14GetRetentionResponse\x123\n" +
@@ -8073,7 +8398,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\vPendingFile\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x1c\n" +
 	"\tprotected\x18\x02 \x01(\bR\tprotected\x12\x12\n" +
-	"\x04text\x18\x03 \x01(\tR\x04text\"\xee\x01\n" +
+	"\x04text\x18\x03 \x01(\tR\x04text\"\x9c\x02\n" +
 	"\n" +
 	"Safeguards\x12.\n" +
 	"\x06backup\x18\x01 \x01(\v2\x16.graven.v1.KnownBackupR\x06backup\x12!\n" +
@@ -8081,7 +8406,8 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\tdata_keys\x18\x03 \x01(\tR\bdataKeys\x121\n" +
 	"\tattesters\x18\x04 \x03(\v2\x13.graven.v1.AttesterR\tattesters\x12%\n" +
 	"\x05lacks\x18\x05 \x03(\v2\x0f.graven.v1.LackR\x05lacks\x12\x16\n" +
-	"\x06closed\x18\x06 \x01(\bR\x06closed\"e\n" +
+	"\x06closed\x18\x06 \x01(\bR\x06closed\x12,\n" +
+	"\x06checks\x18\a \x03(\v2\x14.graven.v1.SafeguardR\x06checks\"e\n" +
 	"\vKnownBackup\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x04R\x04size\x12.\n" +
@@ -8096,7 +8422,30 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x04Lack\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
 	"\x04text\x18\x02 \x01(\tR\x04text\x12\x1a\n" +
-	"\bcommands\x18\x03 \x03(\tR\bcommands2\x92\b\n" +
+	"\bcommands\x18\x03 \x03(\tR\bcommands\"\xe6\x01\n" +
+	"\tSafeguard\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\x12=\n" +
+	"\flast_success\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\vlastSuccess\x12\x18\n" +
+	"\afailure\x18\x04 \x01(\tR\afailure\x12\x14\n" +
+	"\x05cause\x18\x05 \x01(\tR\x05cause\x12\x14\n" +
+	"\x05stale\x18\x06 \x01(\bR\x05stale\x12\x16\n" +
+	"\x06detail\x18\a \x01(\tR\x06detail\x12\x12\n" +
+	"\x04node\x18\b \x01(\tR\x04node\"\xff\x01\n" +
+	"\tTimeStamp\x12\x12\n" +
+	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x12\n" +
+	"\x04hash\x18\x02 \x01(\tR\x04hash\x12\x12\n" +
+	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x0e\n" +
+	"\x02to\x18\x04 \x01(\x04R\x02to\x12.\n" +
+	"\x04time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x124\n" +
+	"\aexpires\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x10\n" +
+	"\x03url\x18\a \x01(\tR\x03url\x12\x1c\n" +
+	"\tauthority\x18\b \x01(\tR\tauthority\x12\x10\n" +
+	"\x03seq\x18\t \x01(\x04R\x03seq\"a\n" +
+	"\rOldestRelease\x12\x18\n" +
+	"\arelease\x18\x01 \x01(\tR\arelease\x12\x18\n" +
+	"\abecause\x18\x02 \x03(\tR\abecause\x12\x1c\n" +
+	"\tunchecked\x18\x03 \x03(\tR\tunchecked2\x92\b\n" +
 	"\rLedgerService\x12N\n" +
 	"\n" +
 	"ListVaults\x12\x1c.graven.v1.ListVaultsRequest\x1a\x1d.graven.v1.ListVaultsResponse\"\x03\x90\x02\x01\x12=\n" +
@@ -8147,7 +8496,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 98)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -8248,7 +8597,10 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*KnownBackup)(nil),                    // 96: graven.v1.KnownBackup
 	(*Attester)(nil),                       // 97: graven.v1.Attester
 	(*Lack)(nil),                           // 98: graven.v1.Lack
-	(*timestamppb.Timestamp)(nil),          // 99: google.protobuf.Timestamp
+	(*Safeguard)(nil),                      // 99: graven.v1.Safeguard
+	(*TimeStamp)(nil),                      // 100: graven.v1.TimeStamp
+	(*OldestRelease)(nil),                  // 101: graven.v1.OldestRelease
+	(*timestamppb.Timestamp)(nil),          // 102: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
@@ -8264,9 +8616,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	99,  // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	102, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	99,  // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	102, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	20,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	19,  // 18: graven.v1.GetResponse.note:type_name -> graven.v1.VersionNote
@@ -8279,144 +8631,150 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 25: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 26: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	27,  // 27: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	99,  // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	102, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	32,  // 29: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	19,  // 30: graven.v1.FindResponse.note:type_name -> graven.v1.VersionNote
 	37,  // 31: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
 	19,  // 32: graven.v1.ProveResponse.notes:type_name -> graven.v1.VersionNote
-	99,  // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	99,  // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	99,  // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	102, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	102, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	102, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
 	44,  // 36: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
 	43,  // 37: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
 	42,  // 38: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
 	95,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
-	99,  // 40: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	99,  // 41: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
-	45,  // 42: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	99,  // 43: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
-	46,  // 44: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
-	3,   // 45: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
-	46,  // 46: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	99,  // 47: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
-	56,  // 48: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
-	55,  // 49: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
-	55,  // 50: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
-	55,  // 51: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
-	63,  // 52: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	99,  // 53: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
-	68,  // 54: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
-	69,  // 55: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	99,  // 56: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
-	63,  // 57: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
-	73,  // 58: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	99,  // 59: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	99,  // 60: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
-	74,  // 61: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
-	75,  // 62: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
-	75,  // 63: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
-	64,  // 64: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	99,  // 65: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	99,  // 66: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
-	64,  // 67: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	99,  // 68: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
-	64,  // 69: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
-	64,  // 70: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
-	64,  // 71: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
-	82,  // 72: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
-	64,  // 73: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	99,  // 74: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	99,  // 75: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
-	86,  // 76: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
-	86,  // 77: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
-	86,  // 78: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
-	86,  // 79: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
-	85,  // 80: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
-	74,  // 81: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
-	75,  // 82: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
-	84,  // 83: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
-	0,   // 84: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	99,  // 85: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	84,  // 86: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	93,  // 87: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	93,  // 88: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	94,  // 89: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	85,  // 90: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	85,  // 91: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
-	74,  // 92: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	96,  // 93: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	97,  // 94: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	98,  // 95: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	99,  // 96: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	99,  // 97: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	99,  // 98: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	1,   // 99: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 100: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 101: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 102: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	21,  // 103: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	23,  // 104: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	28,  // 105: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	30,  // 106: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	25,  // 107: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	33,  // 108: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	35,  // 109: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	38,  // 110: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	40,  // 111: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	47,  // 112: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	49,  // 113: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	51,  // 114: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	53,  // 115: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	57,  // 116: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	59,  // 117: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	61,  // 118: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	66,  // 119: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	70,  // 120: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	71,  // 121: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	76,  // 122: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	77,  // 123: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	78,  // 124: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	79,  // 125: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	80,  // 126: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	83,  // 127: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	91,  // 128: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	87,  // 129: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 130: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 131: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 132: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 133: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	22,  // 134: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	24,  // 135: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	29,  // 136: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	31,  // 137: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	26,  // 138: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	34,  // 139: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	36,  // 140: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	39,  // 141: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	41,  // 142: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	48,  // 143: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	50,  // 144: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	52,  // 145: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	54,  // 146: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	58,  // 147: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	60,  // 148: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	62,  // 149: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	67,  // 150: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	65,  // 151: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	72,  // 152: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	65,  // 153: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	65,  // 154: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	65,  // 155: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	65,  // 156: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	81,  // 157: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	84,  // 158: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	92,  // 159: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	65,  // 160: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	130, // [130:161] is the sub-list for method output_type
-	99,  // [99:130] is the sub-list for method input_type
-	99,  // [99:99] is the sub-list for extension type_name
-	99,  // [99:99] is the sub-list for extension extendee
-	0,   // [0:99] is the sub-list for field type_name
+	100, // 40: graven.v1.GetStatusResponse.newest_stamp:type_name -> graven.v1.TimeStamp
+	101, // 41: graven.v1.GetStatusResponse.oldest_release:type_name -> graven.v1.OldestRelease
+	102, // 42: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	102, // 43: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	45,  // 44: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
+	102, // 45: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	46,  // 46: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
+	3,   // 47: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
+	46,  // 48: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
+	102, // 49: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	56,  // 50: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
+	55,  // 51: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
+	55,  // 52: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
+	55,  // 53: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
+	63,  // 54: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
+	102, // 55: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	68,  // 56: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
+	69,  // 57: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
+	102, // 58: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	63,  // 59: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
+	73,  // 60: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
+	102, // 61: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	102, // 62: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	74,  // 63: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
+	75,  // 64: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
+	75,  // 65: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
+	64,  // 66: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
+	102, // 67: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	102, // 68: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	64,  // 69: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
+	102, // 70: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	64,  // 71: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
+	64,  // 72: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
+	64,  // 73: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
+	82,  // 74: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
+	64,  // 75: graven.v1.Hold.scope:type_name -> graven.v1.Scope
+	102, // 76: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	102, // 77: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	86,  // 78: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
+	86,  // 79: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
+	86,  // 80: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
+	86,  // 81: graven.v1.ShredReport.earlier:type_name -> graven.v1.DataKeyReport
+	85,  // 82: graven.v1.ShredReport.places:type_name -> graven.v1.PlaceCount
+	74,  // 83: graven.v1.DataKeyReport.rules:type_name -> graven.v1.RetentionRule
+	75,  // 84: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
+	84,  // 85: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
+	0,   // 86: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
+	102, // 87: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	84,  // 88: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	93,  // 89: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	93,  // 90: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	94,  // 91: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	85,  // 92: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	85,  // 93: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
+	74,  // 94: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	96,  // 95: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	97,  // 96: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	98,  // 97: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	99,  // 98: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
+	102, // 99: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	102, // 100: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	102, // 101: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	102, // 102: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
+	102, // 103: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
+	102, // 104: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
+	1,   // 105: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 106: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 107: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 108: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 109: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 110: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 111: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 112: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 113: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 114: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 115: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 116: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 117: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 118: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 119: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 120: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 121: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 122: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 123: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 124: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 125: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 126: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 127: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 128: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 129: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 130: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 131: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 132: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 133: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	91,  // 134: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	87,  // 135: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 136: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 137: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 138: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 139: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 140: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 141: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 142: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 143: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 144: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 145: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 146: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 147: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 148: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 149: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 150: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 151: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 152: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 153: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 154: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 155: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 156: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 157: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 158: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 159: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 160: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 161: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 162: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 163: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	84,  // 164: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	92,  // 165: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 166: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	136, // [136:167] is the sub-list for method output_type
+	105, // [105:136] is the sub-list for method input_type
+	105, // [105:105] is the sub-list for extension type_name
+	105, // [105:105] is the sub-list for extension extendee
+	0,   // [0:105] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -8458,7 +8816,7 @@ func file_server_ledgerpb_ledger_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   98,
+			NumMessages:   101,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

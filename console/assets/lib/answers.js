@@ -1,12 +1,13 @@
 // The overview's four questions about a vault. Green is only for what this browser has verified. What the server reports
 // is marked as unverified, and is at worst amber: red is for the alarms of page.js.
-import { foreign, h, link, number, time, utc, word } from './show.js';
+import { foreign, h, link, number, table, time, utc, word } from './show.js';
 
 /**
  * @typedef {{kind: string, name?: string, size?: string, time?: string, expires?: string, problem?: string}} Attester
  * @typedef {{kind: string, text: string, commands?: string[]}} Lack
+ * @typedef {{kind: string, state: string, lastSuccess?: string, failure?: string, cause?: string, detail?: string, node?: string}} Check
  * @typedef {{backup?: {kind: string, size?: string, time?: string}, signingKeys?: string, dataKeys?: string,
- *   attesters?: Attester[], lacks?: Lack[], closed?: boolean}} Safeguards
+ *   attesters?: Attester[], lacks?: Lack[], closed?: boolean, checks?: Check[]}} Safeguards
  * @typedef {{size: string, mirror?: string, notWritable?: string, findings?: string[], warnings?: string[], damage?: unknown[],
  *   scrubFinished?: string, recoveryPoint?: {size?: string, heldBack?: string}, safeguards?: Safeguards}} Status
  * @typedef {{origin: string, size: number, signatures: {name: string, checked: boolean}[]}} Checkpoint
@@ -31,6 +32,9 @@ const records = (count) => `${number(count)} ${Number(count) === 1 ? 'record' : 
 
 /** @param {Status} status @param {string} kind */
 const lacks = (status, kind) => Boolean(status.safeguards?.lacks?.some((lack) => lack.kind === kind));
+
+/** The safeguards that are failing or stale. @param {Status | undefined} status @param {string[]} kinds none for all */
+const broken = (status, ...kinds) => (status?.safeguards?.checks ?? []).filter((c) => c.failure && (kinds.length === 0 || kinds.includes(c.kind)));
 
 /** @param {string} name @param {Element} verdict @param {Status | undefined} status */
 function intact(name, verdict, status) {
@@ -59,6 +63,7 @@ function backupAnswer(status, { backup }) {
   if (lacks(status, 'backup')) return [false, 'The last known backup is old.'];
   if (lacks(status, 'key_backup')) return [false, 'The records are, but not all keys.'];
   if (status.recoveryPoint?.heldBack) return [false, 'Yes, but the continuous backup needs attention.'];
+  if (broken(status, 'backup', 'key_backup').length > 0) return [false, 'Yes, but the backup needs attention.'];
   if (!backup.size) return [true, 'A backup was made, but its date is not known.'];
   return [true, Number(backup.size) < Number(status.size) ? 'Yes, except for the newest records.' : 'Yes.'];
 }
@@ -103,7 +108,7 @@ function vouchedFor(published, status) {
   return section('Who else vouches for it?',
     verified.length > 0 && h('p', { class: 'good' }, '✓ Verified in this browser: ', foreign(verified.join(', ')), ` cosigned the first ${records(published.size)}.`),
     disputed && claim(false, 'A witness reports a different history.'),
-    status?.safeguards && verified.length === 0 && !disputed && claim(count > 0 && !lacks(status, 'attestation'), said),
+    status?.safeguards && verified.length === 0 && !disputed && claim(count > 0 && !lacks(status, 'attestation') && broken(status, 'witness', 'timestamp').length === 0, said),
     list([...attesters.map(reported), ...unlisted.map((name) => ['The checkpoint has a signature in the name of ', foreign(name), ', which this browser has not checked.'])]),
     unchecked.length > 0 && h('p', { class: 'quiet' }, 'To verify a witness\'s cosignature here, enter its verifier key on the ', link('trust', {}, 'Trust'), ' page.'),
     status ? !status.safeguards && unreported() : hidden('the server\'s report on witnesses, time stamps and anchors'));
@@ -113,6 +118,25 @@ const problems = new Map([
   ['failing', ' failed when it was last asked.'],
   ['disputes', ' reports a different history of this log. Ask its operator for the checkpoint that it has.'],
 ]);
+
+const safeguardNames = new Map([['backup', 'Backup'], ['key_backup', 'Key backup'], ['witness', 'Witness'], ['timestamp', 'Time stamp'], ['scrub', 'Scrub'], ['schedules', 'Schedules']]);
+
+/** @param {Check} check */
+const safeguardName = ({ kind }) => safeguardNames.get(kind) ?? foreign(kind);
+
+/** @param {Check} check */
+function safeguardRow(check) {
+  const failure = [check.failure, check.cause].filter(Boolean).join(': ');
+  const notes = [failure, check.detail, check.node && `reported by node ${check.node}`].filter(Boolean).join('; ');
+  return [safeguardName(check), h(check.failure ? 'mark' : 'span', {}, foreign(check.state)), check.lastSuccess ? time(check.lastSuccess) : 'none known', notes && foreign(notes)];
+}
+
+/** One row for each safeguard, as graven status has them. @param {string} name @param {Status | undefined} status */
+function safeguardTable(name, status) {
+  const checks = status?.safeguards?.checks;
+  return h('div', { class: 'safeguards' }, checks && [
+    h('h3', {}, 'Safeguards ', word()), table(`Safeguards of ${name}`, ['Safeguard', 'State', 'Last success', 'Notes'], checks.map(safeguardRow))]);
+}
 
 /** @param {Lack} lack */
 function lacking({ text, commands = [] }) {
@@ -130,6 +154,7 @@ function attention(listed, status) {
   const { attesters = [], lacks: missing = [], closed } = status.safeguards ?? {};
   const heldBack = status.recoveryPoint?.heldBack;
   const items = [
+    ...broken(status).map((check) => [safeguardName(check), ': ', foreign(`${check.failure}.`)]),
     ...(status.findings ?? []).map((finding) => ['Found in storage: ', foreign(finding.replace(/(sha256:\w{12})\w{52}/g, '$1…'))]),
     ...attesters.map((a) => problems.has(a.problem ?? '') && [attesterName(a), problems.get(a.problem ?? '')]),
     !status.mirror && readOnly,
@@ -144,10 +169,12 @@ function attention(listed, status) {
 }
 
 /**
- * Returns one element for each question.
+ * Returns one element for each question, and one for the safeguards.
  * @param {{name: string, notWritable?: string}} listed the vault as the server lists it
  * @param {Element} verdict what this browser has verified of the log
  * @param {Checkpoint} published the verified checkpoint that carries the cosignatures
  * @param {Status | undefined} status undefined if the viewer may not see it
  */
-export const answers = (listed, verdict, published, status) => [intact(listed.name, verdict, status), backedUp(status), vouchedFor(published, status), attention(listed, status)];
+export const answers = (listed, verdict, published, status) => [
+  intact(listed.name, verdict, status), backedUp(status), vouchedFor(published, status), attention(listed, status), safeguardTable(listed.name, status),
+];

@@ -34,6 +34,8 @@ type FollowOptions struct {
 	Logger     *slog.Logger
 	// SameDisk reports whether the place is on the store's file system now. It may be nil.
 	SameDisk func() bool
+	// ArchiveSameDisk reports the same of the archive. It is nil unless the archive is a folder.
+	ArchiveSameDisk func() bool
 	// Leads reports whether this node leads a vault now. If it is nil, it leads all.
 	Leads func(vault string) bool
 	// Removed lists the store's tombstones, and Tombstone reads one. Both may be nil.
@@ -49,7 +51,8 @@ type Follower struct {
 	store   archive.Store
 	options FollowOptions
 	asked   chan request
-	stuck   atomic.Bool // a caller has given up on the work that is under way
+	stuck   atomic.Bool  // a caller has given up on the work that is under way
+	listed  atomic.Int64 // when a round last listed the vaults, in Unix nanoseconds
 	stop    func()
 	done    chan struct{}
 
@@ -65,9 +68,10 @@ type Follower struct {
 
 // archiveResult is what the archive last said of a vault.
 type archiveResult struct {
-	size    uint64 // of its newest complete backup
-	failure string
-	damaged bool // a block is lost, which earlier backups may need too
+	size      uint64 // of its newest complete backup
+	failure   string
+	damaged   bool      // a block is lost, which earlier backups may need too
+	succeeded time.Time // when its last successful round ended
 }
 
 // request asks for the keys of a vault's first records.
@@ -84,6 +88,7 @@ func Follow(store archive.Store, o FollowOptions) *Follower {
 		store: store, options: o, asked: make(chan request), stop: stop, done: make(chan struct{}),
 		unopened: map[string]time.Time{}, vaults: map[string]*followed{}, archived: map[string]archiveResult{},
 	}
+	f.listed.Store(time.Now().UnixNano())
 	go func() {
 		defer close(f.done)
 		tick := time.NewTicker(min(lookEvery, o.Every))
@@ -151,6 +156,10 @@ func (f *Follower) Archived(ctx context.Context, v *graven.Vault, size uint64, e
 	}
 	f.mu.Lock()
 	result.damaged = result.damaged || err != nil && f.archived[v.Name()].damaged
+	result.succeeded = f.archived[v.Name()].succeeded
+	if err == nil {
+		result.succeeded = time.Now().UTC()
+	}
 	f.archived[v.Name()] = result
 	f.mu.Unlock()
 	f.BeforeIndex(ctx, v, 0)
@@ -161,6 +170,7 @@ func (f *Follower) round(ctx context.Context, last bool) {
 	if err != nil { // the age of the recovery point shows it if this lasts
 		return
 	}
+	f.listed.Store(time.Now().UnixNano())
 	f.mu.Lock()
 	maps.DeleteFunc(f.vaults, func(name string, _ *followed) bool { return !slices.Contains(names, name) })
 	f.mu.Unlock()

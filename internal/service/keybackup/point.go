@@ -30,12 +30,12 @@ type followed struct {
 	leads   bool
 
 	tried   time.Time
-	urgent  [2]uint64     // the newest shred and authority at that time
-	waiting time.Time     // since when the leader has not carried out a shred
-	kept    recovery.Note // in the vault's folder
-	told    recovery.Note // in the place, or tried since the last round
+	urgent  [2]uint64         // the newest shred and authority at that time
+	waiting time.Time         // since when the leader has not carried out a shred
+	kept    recovery.Progress // in the vault's folder
+	told    recovery.Note     // in the place, or tried since the last round
 	progress
-	shown progress // for the metrics
+	shown progress // for the metrics and the status
 }
 
 type progress struct {
@@ -43,18 +43,13 @@ type progress struct {
 	failure   string // of the last round
 	failures  uint64
 	succeeded time.Time
+	report    recovery.Progress // also has what earlier runs achieved
 }
 
 func newFollowed(v *graven.Vault, o *FollowOptions, leads bool) *followed {
 	t := &followed{saver: newSaver(v, o.Place, o.Recipients), public: v, options: o, leads: leads}
-	t.continuous, t.point = true, recovery.Note{Archive: o.Archive, EverySeconds: o.Every.Seconds()}
-	t.every = o.Every
-	if o.Place != nil {
-		t.point.KeyBackup = o.Place.String()
-	}
-	if p := recovery.PointOf(v); p != nil && p.Archive == o.Archive && p.KeyBackup == t.point.KeyBackup {
-		t.point.Size = p.Size
-	}
+	t.report = o.resume(v)
+	t.continuous, t.every, t.point = true, o.Every, t.report.Note
 	t.shown = t.progress
 	return t
 }
@@ -73,9 +68,10 @@ func (t *followed) step(ctx context.Context, size uint64, archived archiveResult
 		t.record(ctx, t.observe(ctx))
 		t.point.HeldBack = cmp.Or(t.failure, t.point.HeldBack)
 	}
-	if t.point != t.kept && t.point.Store(t.public) == nil { // on a full disk, the status shows an earlier point
-		t.kept = t.point
+	if sameDisk := t.options.ArchiveSameDisk; sameDisk != nil {
+		t.point.Filled, t.point.ArchiveSameDisk = t.point.Filled || archived.size > 0, sameDisk()
 	}
+	t.keepReport(archived)
 }
 
 // isDue reports whether the place must be asked now.
@@ -139,7 +135,10 @@ func (t *followed) advance(ctx context.Context, archived archiveResult) {
 	if t.failure == "" && archived.size <= t.state.Keys.Size && t.signed[authority.Number] {
 		p.Size = max(p.Size, archived.size)
 	}
-	if t.lacking || archived.damaged {
+	// A folder keeps no earlier backup, so it is of no use with a rotation whose keys are not saved.
+	folderIsAhead := t.options.ArchiveSameDisk != nil && archived.size > p.Size
+	unsavedRotation := folderIsAhead && authority.Before != nil && authority.Seq >= p.Size && !t.signed[authority.Number]
+	if t.lacking || archived.damaged || unsavedRotation {
 		p.Size = 0
 	}
 	if p.HeldBack = cmp.Or(t.failure, archived.failure); p.Archive == "" {

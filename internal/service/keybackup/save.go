@@ -39,6 +39,9 @@ const DroppedKeyWarning = "--recovery-key has changed, and an earlier recovery k
 func Save(ctx context.Context, v *graven.Vault, place Place, to Recipients) (Saved, error) {
 	s := newSaver(v, place, to)
 	err := s.save(ctx)
+	if err == nil {
+		_ = recovery.NoteKeysSaved(v) // in a read-only store, the status shows an earlier backup
+	}
 	return s.saved, err
 }
 

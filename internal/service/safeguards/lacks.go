@@ -50,16 +50,8 @@ func (a *assessment) backup() *ledgerpb.Lack {
 	}
 	lack := &ledgerpb.Lack{Kind: "backup", Text: "a backup: this store has no record of one", Commands: []string{a.command("backup DIR")}}
 	if b := a.report.Backup; b != nil {
-		w := a.vault.View()
-		if b.Size == 0 || b.Size >= w.Size() {
-			return nil
-		}
-		var oldest time.Time
-		first, err := w.At(b.Size)
-		if err == nil {
-			oldest, err = first.Time()
-		}
-		if err != nil || a.Now.Sub(oldest) < staleAfter { // the status reports damage by itself
+		oldest := a.waitingSince(b.Size)
+		if b.Size == 0 || !a.late(oldest, 0, staleAfter) {
 			return nil
 		}
 		lack.Text = fmt.Sprintf("a recent backup: this store knows of none that has the records since %s", oldest.UTC().Format(time.DateOnly))
@@ -67,7 +59,7 @@ func (a *assessment) backup() *ledgerpb.Lack {
 	if a.Cluster && a.point.Archive == "" {
 		lack.Text += "; a node knows only of the backups that were taken from it"
 	}
-	if len(a.vault.Status().Damage) > 0 {
+	if len(a.status.Damage) > 0 {
 		lack.Text += "; repair the damage first, because a backup refuses damaged files"
 	}
 	return lack

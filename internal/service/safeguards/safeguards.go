@@ -1,17 +1,22 @@
 // Package safeguards says what protects a vault from loss and from a rewritten history, and what it still lacks for
-// production. The status command and the console both show its report.
+// production. The status command, the metrics and the console all render its report.
 //
 // # Model
 //
 // A vault should have three things: a backup of its ledger, a backup of its keys, and an outside party that vouches for
 // its log. [Assess] finds the first two in this machine's notes, and the third in the ledger and among the cosignatures.
 //
+// The report also has one check for each safeguard: backup, key backup, witness, time stamp, scrub and schedules. A
+// safeguard is failing if its worker has recorded a failure, and stale if its work has waited too long, as it does when
+// the worker hangs.
+//
 // # Invariants
 //
 //   - A backup is reported only if a note says that it was completed. Copies by other tools are not known.
 //   - Nothing is said to be lacking that another process may supply without this one's knowledge.
 //   - If the vault would refuse an advised command now, the advice says what has to come first.
-//   - The report has no path, address or error text, because anyone who may read the log gets it.
+//   - What only another process knows is reported as unknown. An idle vault alone makes nothing stale.
+//   - After [HideCauses], the report has no path, address or error text, and anyone who may read the log can have it.
 package safeguards
 
 import (
@@ -26,6 +31,7 @@ import (
 	"graven/cosign"
 	"graven/internal/service/keybackup/recovery"
 	"graven/record/anchoring"
+	"graven/record/retention"
 	"graven/record/stamping"
 	"graven/server/ledgerpb"
 )
@@ -51,31 +57,40 @@ type Situation struct {
 	Served, Cluster bool
 	// Flags are added to the advised commands that work on the store, such as "--store DIR". They are quoted for a shell.
 	Flags string
+
+	// Only a server sets the remaining fields.
+	Started time.Time // of the process
+	Follows bool      // another node leads the vault
+	Backups recovery.Progress
+	Tasks   []Task
 }
 
 // Assess reports on a vault. It contacts nobody, and its cost does not grow with the log.
 func Assess(v *graven.Vault, s Situation) *ledgerpb.Safeguards {
 	policy, _ := v.Policy()
-	a := &assessment{Situation: s, vault: v, mirror: v.Status().Mirror != ""}
+	a := &assessment{Situation: s, vault: v, status: v.Status(), point: recovery.ProgressOf(v), lastBackup: recovery.LastBackup(v)}
+	a.mirror = a.status.Mirror != ""
+	a.ring, a.ringErr = v.Keyring().Describe()
 	a.report = &ledgerpb.Safeguards{Closed: policy.Closed()}
-	if p := recovery.PointOf(v); p != nil {
-		a.point = p.Note
-	}
-	if b := recovery.LastBackup(v); b != nil {
+	if b := a.lastBackup; b != nil {
 		a.report.Backup = &ledgerpb.KnownBackup{Kind: b.Kind, Size: b.Size, Time: timeOf(b.Time)}
 	}
 	a.report.SigningKeys, a.report.DataKeys = a.signingKeys(), a.dataKeys()
 	a.report.Attesters = slices.Concat(a.witnesses(), stamps(s.Stamps), anchors(s.Anchors))
-	a.report.Lacks = a.lacks()
+	a.report.Lacks, a.report.Checks = a.lacks(), a.checks()
 	return a.report
 }
 
 type assessment struct {
 	Situation
-	vault  *graven.Vault
-	mirror bool
-	point  recovery.Note
-	report *ledgerpb.Safeguards
+	vault      *graven.Vault
+	mirror     bool
+	status     graven.Status
+	point      recovery.Progress // as it is stored
+	lastBackup *recovery.Backup
+	ring       retention.Keyring
+	ringErr    error
+	report     *ledgerpb.Safeguards
 }
 
 func (a *assessment) signingKeys() string {
@@ -91,9 +106,9 @@ func (a *assessment) signingKeys() string {
 }
 
 func (a *assessment) dataKeys() string {
-	ring, err := a.vault.Keyring().Describe()
+	ring := a.ring
 	switch {
-	case err != nil: // the status warns of it
+	case a.ringErr != nil: // the status warns of it
 		return unsaved
 	case ring.Files == 0:
 		return none
@@ -101,7 +116,7 @@ func (a *assessment) dataKeys() string {
 		return saved
 	}
 	// Between two rounds of a server's key backup, the newest keys are always unsaved.
-	pause := time.Duration(a.point.EverySeconds * float64(time.Second))
+	pause := pauseOf(a.point)
 	for _, b := range ring.Backups {
 		if b.Name == a.point.KeyBackup && b.Files > 0 && a.Served && a.Now.Sub(b.Time) < pause+time.Minute {
 			return saved

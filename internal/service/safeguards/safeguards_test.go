@@ -39,7 +39,7 @@ func TestBackups(t *testing.T) {
 	expect(t, "new", lack(false), "no record of one[graven backup DIR]")
 	expect(t, "a node", lack(true), "a node knows only")
 
-	f.Must(recovery.Note{Archive: "s3://records"}.Store(f.Vault))
+	f.Must(recovery.Progress{Note: recovery.Note{Archive: "s3://records"}}.Store(f.Vault))
 	expect(t, "an archive that has finished nothing", lack(false), "no record of one")
 	expect(t, "a node whose leader may have archived", lack(true), "")
 
@@ -52,7 +52,7 @@ func TestBackups(t *testing.T) {
 	f.Clock.Pass(2 * time.Minute)
 	expect(t, "backups have stopped", lack(false), "a recent backup")
 
-	f.Must(recovery.Note{Archive: "s3://records", KeyBackup: "/keys", Size: f.Vault.View().Size()}.Store(f.Vault))
+	f.Must(recovery.Progress{Note: recovery.Note{Archive: "s3://records", KeyBackup: "/keys", Size: f.Vault.View().Size()}}.Store(f.Vault))
 	expect(t, "a recovery point from the leader", lack(true), "")
 }
 

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -14,9 +13,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/formatgate"
-	"graven/internal/service/keybackup/recovery"
-	"graven/record"
-	"graven/record/stamping"
 )
 
 func statusCommand(a *cli.App) *cobra.Command {
@@ -30,22 +26,16 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"The line \"release\" names the oldest release that can still use the whole store, and the reasons. Read it\n" +
 			"before a rollback. A server tells it only to a caller with its own token.\n\n" +
 			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
+			"Each line \"safeguard\" gives the state, the last success and the present failure of one of these:\n" +
+			"backup, key backup, witness, time stamp, scrub and schedules. Use --server if a server is running.\n\n" +
 			"The last lines say what a vault in production still lacks: a backup, a key backup, or an outside\n" +
 			"witness, time stamp or anchor. Each comes with the commands that supply it; replace the words in\n" +
 			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return target.WithOldestRelease(cmd.Context(), a, func(v target.Ledger, oldest *graven.OldestRelease) error {
-				st, err := v.Status()
-				if err != nil {
-					return err
-				}
-				a.Unverified("this status")
-				s, err := gatherStatus(cmd.Context(), v, st)
-				if err != nil {
-					return err
-				}
-				s.oldest = oldest
+			writable := func(st graven.Status) bool { return notWritable(st) == "" }
+			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
+				s := &vaultStatus{r}
 				noteOtherDamage(a)
 				return a.Print(s.json(), s.print)
 			})
@@ -53,37 +43,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 	}
 }
 
-// vaultStatus is everything that graven status shows.
-type vaultStatus struct {
-	graven.Status
-	closed   *record.Policy // nil while the vault is open
-	warnings []string
-	point    *recovery.Point
-	evicted  graven.Eviction
-	stamp    *stamping.Stamp
-	earlier  []record.Predecessor
-	lacks    []target.Lack
-	oldest   *graven.OldestRelease // nil if a server does not say
-}
-
-func gatherStatus(ctx context.Context, v target.Ledger, st graven.Status) (s *vaultStatus, err error) {
-	s = &vaultStatus{Status: st, closed: target.Closing(ctx, v)}
-	if s.warnings, err = v.Warnings(); err != nil {
-		return nil, err
-	}
-	if s.point, err = target.RecoveryPoint(v); err != nil {
-		return nil, err
-	}
-	if s.evicted, err = target.Eviction(v); err != nil {
-		return nil, err
-	}
-	s.stamp = newestStamp(ctx, v)
-	if s.earlier, err = target.Predecessors(ctx, v, st); err != nil {
-		return nil, err
-	}
-	s.lacks, err = target.Lacks(ctx, v, notWritable(st) == "")
-	return s, err
-}
+// vaultStatus renders a report as text and as JSON.
+type vaultStatus struct{ *target.Report }
 
 func (s *vaultStatus) json() map[string]any {
 	out := map[string]any{
@@ -92,49 +53,57 @@ func (s *vaultStatus) json() map[string]any {
 		"keys": s.Live, "keys_ever": s.Keys, "versions": s.Versions, "artifacts": s.Artifacts,
 		"log_bytes": s.LogBytes, "block_bytes": s.BlockBytes, "time": cli.FormatTime(s.Time),
 	}
+	out["safeguards"] = safeguardsJSON(s.Safeguards)
+	if s.Node != "" {
+		out["node"] = s.Node
+	}
 	if s.Mirror != "" {
 		out["mirror"] = s.Mirror
 	}
-	if s.closed != nil {
-		out["closed"] = map[string]any{"successor": s.closed.Successor}
+	if s.Closed != nil {
+		out["closed"] = map[string]any{"successor": s.Closed.Successor}
 	}
 	if len(s.Missing) > 0 {
 		out["missing"] = s.Missing
 	}
-	if len(s.warnings) > 0 {
-		out["warnings"] = s.warnings
+	if len(s.Warnings) > 0 {
+		out["warnings"] = s.Warnings
 	}
-	if s.point != nil {
-		out["recoveryPoint"] = s.point
+	if s.Point != nil {
+		out["recoveryPoint"] = s.Point
 	}
-	if e := s.evicted; e.Blocks > 0 {
+	if e := s.Evicted; e.Blocks > 0 {
 		out["evicted"] = map[string]any{"blocks": e.Blocks, "bytes": e.Bytes, "local_bytes": e.LocalBytes, "archives": e.Archives}
 	}
-	if s.stamp != nil {
-		out["stamp"] = s.stamp
+	if s.Stamp != nil {
+		out["stamp"] = s.Stamp
 	}
 	if len(s.Damage) > 0 {
 		out["damage"] = damageJSON(s.Damage)
 	}
-	cli.WithPredecessors(out, s.earlier)
+	cli.WithPredecessors(out, s.Predecessors)
 	out["scrub"] = scrubJSON(s.Scrub)
 	if why := notWritable(s.Status); why != "" {
 		out["not_writable"] = why
 	}
-	if s.oldest != nil {
-		out["oldest_release"] = s.oldest
+	if s.Oldest != nil {
+		out["oldest_release"] = s.Oldest
 	}
-	if s.lacks != nil {
-		out["lacks"] = s.lacks
+	if s.Lacks != nil {
+		out["lacks"] = s.Lacks
 	}
 	return out
 }
 
 func (s *vaultStatus) print(w io.Writer) {
 	s.printContents(w)
-	printOldestRelease(w, s.oldest)
+	printOldestRelease(w, s.Oldest)
 	s.printHealth(w)
-	printLacks(w, s.lacks)
+	if s.Node != "" {
+		fmt.Fprintf(w, "node       %s\n", cli.OneLine(s.Node))
+	}
+	printSafeguards(w, s.Safeguards)
+	printLacks(w, s.Lacks)
 }
 
 func (s *vaultStatus) printContents(w io.Writer) {
@@ -143,18 +112,18 @@ func (s *vaultStatus) printContents(w io.Writer) {
 	fmt.Fprintf(w, "newest     %s\nroot       %v\nstate      %v\n", cli.FormatTime(s.Time), s.Root, s.State)
 	fmt.Fprintf(w, "keys       %d now, %d ever, %d versions\n", s.Live, s.Keys, s.Versions)
 	fmt.Fprintf(w, "artifacts  %d in blocks of %s; log %s\n", s.Artifacts, cli.FormatBytes(s.BlockBytes), cli.FormatBytes(s.LogBytes))
-	if s.evicted.Blocks > 0 {
-		fmt.Fprintf(w, "evicted    %s of %s to %s; %s of blocks and stubs are local\n", cli.CountOf(s.evicted.Blocks, "block"),
-			cli.FormatBytes(s.evicted.Bytes), cli.OneLine(strings.Join(s.evicted.Archives, ", ")), cli.FormatBytes(s.evicted.LocalBytes))
+	if s.Evicted.Blocks > 0 {
+		fmt.Fprintf(w, "evicted    %s of %s to %s; %s of blocks and stubs are local\n", cli.CountOf(s.Evicted.Blocks, "block"),
+			cli.FormatBytes(s.Evicted.Bytes), cli.OneLine(strings.Join(s.Evicted.Archives, ", ")), cli.FormatBytes(s.Evicted.LocalBytes))
 	}
-	if s.stamp != nil {
-		fmt.Fprintf(w, "stamped    records 0 to %d, the newest at %s by %s\n", s.stamp.To-1, cli.FormatTime(s.stamp.Time), cli.OneLine(s.stamp.Authority))
+	if s.Stamp != nil {
+		fmt.Fprintf(w, "stamped    records 0 to %d, the newest at %s by %s\n", s.Stamp.To-1, cli.FormatTime(s.Stamp.Time), cli.OneLine(s.Stamp.Authority))
 	}
 	if s.Mirror != "" {
 		fmt.Fprintf(w, "mirror     of %s\n", cli.OneLine(s.Mirror))
 	}
-	if s.closed != nil {
-		fmt.Fprintf(w, "closed     it accepts no new data; successor: %s\n", cli.OneLine(cmp.Or(s.closed.Successor, "none")))
+	if s.Closed != nil {
+		fmt.Fprintf(w, "closed     it accepts no new data; successor: %s\n", cli.OneLine(cmp.Or(s.Closed.Successor, "none")))
 	}
 }
 
@@ -177,18 +146,18 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 	if s.Scrub.More > 0 {
 		fmt.Fprintf(w, "found      %d more; run graven check\n", s.Scrub.More)
 	}
-	cli.PrintPredecessors(w, s.earlier...)
+	cli.PrintPredecessors(w, s.Predecessors...)
 	printDamage(w, s.Damage)
 	if why := notWritable(s.Status); why != "" {
 		fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
 	}
-	for _, text := range s.warnings {
+	for _, text := range s.Warnings {
 		fmt.Fprintf(w, "warning    %s\n", cli.OneLine(text))
 	}
-	if s.point != nil {
-		fmt.Fprintf(w, "recovery point  %v\n", s.point)
-		if s.point.HeldBack != "" {
-			fmt.Fprintf(w, "held back  %s\n", cli.OneLine(s.point.HeldBack))
+	if s.Point != nil {
+		fmt.Fprintf(w, "recovery point  %v\n", s.Point)
+		if s.Point.HeldBack != "" {
+			fmt.Fprintf(w, "held back  %s\n", cli.OneLine(s.Point.HeldBack))
 		}
 	}
 }
@@ -221,16 +190,6 @@ func printLacks(w io.Writer, lacks []target.Lack) {
 			fmt.Fprintf(w, "  run      %s\n", cli.OneLine(command))
 		}
 	}
-}
-
-// newestStamp returns nil if there is no stamp, or if it cannot be read. A server may be older than time stamps or deny
-// the request, and for a local vault the reason is among its warnings.
-func newestStamp(ctx context.Context, v target.Ledger) *stamping.Stamp {
-	status, err := v.Timestamps().Status(ctx)
-	if err != nil {
-		return nil
-	}
-	return status.Newest
 }
 
 // scrubText says how far the reading of the whole vault over time has come.

@@ -92,6 +92,7 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	}
 	keys := keybackup.Follow(s.store, follow)
 	s.handler.AddMetrics(keys)
+	s.handler.SetBackups(keys.Progress)
 	if s.stops = append(s.stops, keys.Close); o.bucket == nil {
 		return
 	}

@@ -227,7 +227,10 @@ func (r *Remote) Status() (st graven.Status, err error) {
 	if err != nil {
 		return st, Answered(err)
 	}
-	m := a.Msg
+	return statusOf(a.Msg)
+}
+
+func statusOf(m *ledgerpb.GetStatusResponse) (st graven.Status, _ error) {
 	root, err1 := merkle.ParseHash(m.Root)
 	state, err2 := merkle.ParseHash(m.State)
 	st = graven.Status{

@@ -35,6 +35,10 @@ type Note struct {
 	EverySeconds float64 `json:"everySeconds"`
 	// SameDisk says that the key backup is on the file system of the store. A status has it among its warnings.
 	SameDisk bool `json:"sameDisk,omitempty"`
+	// ArchiveSameDisk says the same of an archive in a folder.
+	ArchiveSameDisk bool `json:"archiveSameDisk,omitempty"`
+	// Filled says that such an archive has held a complete backup, so an empty folder there is a disk that is not mounted.
+	Filled bool `json:"filled,omitempty"`
 }
 
 // Point is a [Note] compared with the vault's log.
@@ -63,8 +67,11 @@ func write[T comparable](dir fsx.Dir, name string, value T) error {
 	return dir.Replace(name, append(text, '\n'))
 }
 
-// Store keeps the note in the vault's folder, where other processes find it.
-func (n Note) Store(v *graven.Vault) error { return write(dirOf(v), pointFile, n) }
+// Filled returns [Note.Filled] for a vault and an archive.
+func Filled(v *graven.Vault, archive string) bool {
+	n := read[Note](dirOf(v), pointFile)
+	return n.Filled && n.Archive == archive
+}
 
 // PointOf returns the recovery point of a vault, or nil if no server has backed it up.
 func PointOf(v *graven.Vault) *Point {
@@ -79,7 +86,7 @@ func (n Note) Point(v *graven.Vault) *Point {
 	e := (*vault.Vault)(v)
 	w := e.View()
 	size := min(n.Size, w.Size()) // the server may be ahead of this reader
-	n.SameDisk = false
+	n.SameDisk, n.ArchiveSameDisk, n.Filled = false, false, false
 	p := &Point{Note: n, Behind: w.Size() - size}
 	if size > 0 {
 		p.Time, _ = w.TimeOf(size - 1) // the status reports damage by itself
@@ -109,6 +116,8 @@ func (p *Point) String() string {
 type savedKeys struct {
 	VKeys string `json:"vkeys,omitempty"` // the hash of their verifier keys, for a key backup
 	Files string `json:"files,omitempty"` // the hash of their files, for a copy of those
+	// Time is when a command last saved them.
+	Time time.Time `json:"time,omitzero"`
 }
 
 func hashOf(vkeys []string) string { return record.IDOf(fmt.Append(nil, vkeys)).Hex() }
@@ -133,6 +142,16 @@ func NoteKeyBackup(v *graven.Vault, vkeys []string) error {
 	return write(dirOf(v), keysFile, saved)
 }
 
+// NoteKeysSaved records that a command has completed a key backup.
+func NoteKeysSaved(v *graven.Vault) error {
+	saved := read[savedKeys](dirOf(v), keysFile)
+	saved.Time = (*vault.Vault)(v).Ledger().Host.Now().UTC()
+	return write(dirOf(v), keysFile, saved)
+}
+
+// KeysSaved returns when a command last saved a vault's signing keys, or the zero time.
+func KeysSaved(v *graven.Vault) time.Time { return read[savedKeys](dirOf(v), keysFile).Time }
+
 // MissesRotation reports whether a vault's authority has changed, and no key backup is known to have the keys in force.
 func MissesRotation(v *graven.Vault) bool {
 	now := (*vault.Vault)(v).View().Authority()
@@ -145,7 +164,7 @@ func BeginCopy(s *graven.Store, name string) (done func() error) {
 	files := hashOfFiles(dir)
 	return func() error {
 		saved := read[savedKeys](dir, keysFile)
-		saved.Files = files
+		saved.Files, saved.Time = files, time.Now().UTC()
 		return write(dir, keysFile, saved)
 	}
 }
@@ -156,10 +175,16 @@ const SaveAgain = `save them with "graven keyring backup PLACE --recovery-key FI
 // SameDiskWarning is the warning for [Note.SameDisk].
 const SameDiskWarning = "the key backup is on the same file system as the store, so the recovery point does not survive the loss of that disk; mount its disk, or choose another place"
 
-// Warnings says why a vault's keys may not survive the loss of its disk.
+// ArchiveSameDiskWarning is the warning for [Note.ArchiveSameDisk].
+const ArchiveSameDiskWarning = "the archive is on the same file system as the store, so it does not survive the loss of that disk; mount its disk, or choose another folder"
+
+// Warnings says why a vault's keys or its archive may not survive the loss of its disk.
 func Warnings(v *graven.Vault) []string {
-	warnings := outdated(v)
-	if read[Note](dirOf(v), pointFile).SameDisk {
+	warnings, note := outdated(v), read[Note](dirOf(v), pointFile)
+	if note.ArchiveSameDisk {
+		warnings = append(warnings, ArchiveSameDiskWarning)
+	}
+	if note.SameDisk {
 		warnings = append(warnings, SameDiskWarning)
 	}
 	if lacksDataKeys(v) && PointOf(v) != nil {

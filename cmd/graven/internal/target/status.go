@@ -1,0 +1,165 @@
+package target
+
+import (
+	"context"
+	"net/http"
+	"path/filepath"
+	"strings"
+
+	"connectrpc.com/connect"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cosign"
+	"graven/cosign/anchors"
+	"graven/internal/service/backupset"
+	"graven/internal/service/keybackup/recovery"
+	"graven/internal/service/safeguards"
+	"graven/record"
+	"graven/record/stamping"
+	"graven/server/ledgerpb"
+)
+
+// Lack is something that a vault in production should have, with the commands that supply it.
+type Lack struct {
+	Kind     string   `json:"kind"`
+	Text     string   `json:"text"`
+	Commands []string `json:"commands"`
+}
+
+// Report is everything that graven status shows. Of a server's vault, Closed and Predecessors are verified, and the rest
+// is one answer of one node.
+type Report struct {
+	graven.Status
+	Node         string         // empty without a cluster
+	Closed       *record.Policy // nil while the vault is open
+	Predecessors []record.Predecessor
+	Warnings     []string
+	Point        *recovery.Point // nil if no server has backed the vault up
+	Evicted      graven.Eviction
+	Stamp        *stamping.Stamp // the newest; nil if there is none, or if it cannot be read
+	Safeguards   []*ledgerpb.Safeguard
+	Lacks        []Lack                // nil if a server is too old to tell
+	Oldest       *graven.OldestRelease // nil if a server does not tell this caller
+}
+
+// WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
+// writes.
+func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bool, fn func(*Report) error) error {
+	finish := func(v Ledger, r *Report) (err error) {
+		a.Unverified("this status")
+		r.Closed = Closing(ctx, v)
+		if r.Predecessors, err = Predecessors(ctx, v, r.Status); err != nil {
+			return err
+		}
+		return fn(r)
+	}
+	if a.Conf.Server != "" {
+		remote, err := Dial(ctx, a)
+		if err != nil {
+			return err
+		}
+		r, err := remote.report(ctx)
+		if err != nil {
+			return err
+		}
+		return finish(remote, r)
+	}
+	return withVaultAndStore(ctx, a, true, func(s *graven.Store, v *graven.Vault) error {
+		stored := Stored{v, a}
+		r, err := stored.report(ctx, s, writable)
+		if err != nil {
+			return err
+		}
+		return finish(stored, r)
+	})
+}
+
+func (v Stored) report(ctx context.Context, s *graven.Store, writable func(graven.Status) bool) (*Report, error) {
+	oldest, err := s.OldestRelease(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := &Report{Oldest: &oldest, Point: recovery.PointOf(v.Vault)}
+	if r.Status, err = v.Status(); err != nil {
+		return nil, err
+	}
+	if r.Warnings, err = v.Warnings(); err != nil {
+		return nil, err
+	}
+	r.Evicted, _ = v.Eviction() // the rest of a status must not depend on the folder of the stubs, which a check reports
+	at := v.situation(ctx, writable(r.Status))
+	if at.Stamps != nil {
+		r.Stamp = at.Stamps.Newest
+	}
+	assessed := safeguards.Assess(v.Vault, at)
+	r.Safeguards, r.Lacks = assessed.Checks, lacksOf(assessed, safeguards.ServerFlag)
+	return r, nil
+}
+
+func (r *Remote) report(ctx context.Context) (*Report, error) {
+	request := connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()})
+	request.Header().Set(safeguards.ReleaseHeader, "true")
+	answer, err := r.api.GetStatus(ctx, request)
+	if err != nil {
+		return nil, Answered(err)
+	}
+	m, e := answer.Msg, answer.Msg.GetEviction()
+	report := &Report{
+		Node: m.Node, Warnings: m.Warnings, Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
+		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
+		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
+	}
+	if o := m.OldestRelease; o != nil {
+		report.Oldest = &graven.OldestRelease{Release: o.Release, Because: o.Because, Unchecked: o.Unchecked}
+	}
+	if len(report.Safeguards) == 0 {
+		report.Safeguards = safeguards.OfOlderServer(m)
+		r.askOlderServer(ctx, report)
+	}
+	report.Status, err = statusOf(m)
+	return report, err
+}
+
+// askOlderServer adds what a server up to release 0.3.0 tells only in other answers. It may lack or deny both routes.
+func (r *Remote) askOlderServer(ctx context.Context, report *Report) {
+	var node struct{ OldestRelease *graven.OldestRelease }
+	if err := AskNode(ctx, r.App, http.MethodGet, "/status?release=true", nil, &node); err == nil {
+		report.Oldest = node.OldestRelease
+	}
+	if stamps, err := r.Timestamps().Status(ctx); err == nil {
+		report.Stamp = stamps.Newest
+	}
+}
+
+// lacksOf puts server into the advised commands. It returns nil for nil, and an empty list if nothing is lacking.
+func lacksOf(report *ledgerpb.Safeguards, server string) []Lack {
+	if report == nil {
+		return nil
+	}
+	lacks := []Lack{}
+	for _, m := range report.Lacks {
+		lack := Lack{Kind: m.Kind, Text: m.Text, Commands: []string{}}
+		for _, command := range m.Commands {
+			lack.Commands = append(lack.Commands, strings.Replace(command, safeguards.ServerFlag, server, 1))
+		}
+		lacks = append(lacks, lack)
+	}
+	return lacks
+}
+
+func (v Stored) situation(ctx context.Context, writable bool) safeguards.Situation {
+	store := v.App.Conf.Store
+	s := safeguards.Situation{Now: v.App.Now, Witnesses: cosign.StatusOf(v.Vault), Writable: writable, Cluster: OfNoCluster(store) != nil}
+	s.Served = s.Cluster || backupset.HasWriter(store)
+	if filepath.Clean(store) != cli.DefaultStore {
+		s.Flags = "--store " + cli.Quote(store)
+	}
+	if status, err := v.Timestamps().Status(ctx); err == nil { // the status has these errors among its warnings
+		s.Stamps = status
+	}
+	if status, err := anchors.StatusOf(v.Vault.View(), s.Now); err == nil {
+		s.Anchors = status
+	}
+	return s
+}

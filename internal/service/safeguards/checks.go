@@ -1,0 +1,119 @@
+package safeguards
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"graven/server/ledgerpb"
+)
+
+// The kinds of a [ledgerpb.Safeguard], besides witness and timestamp.
+const backup, keyBackup, scrub, schedules = "backup", "key_backup", "scrub", "schedules"
+
+// The states of a [ledgerpb.Safeguard], besides failing and off.
+const working, pending, stale, unknown = "ok", "pending", "stale", "unknown"
+
+// The reasons why a safeguard is unknown or off.
+const (
+	askLeader  = "the vault's leader does this work; ask that node"
+	askServer  = "only the server knows; use --server"
+	fromSource = "a mirror relies on its source for this"
+)
+
+// check is what was found out about one safeguard. The zero value is one that works.
+type check struct {
+	state       string // unless it fails or is overdue
+	lastSuccess time.Time
+	detail      string
+	failure     string // without a path, an address or an error text
+	cause       string // with them
+	overdue     string
+}
+
+func (c check) message(kind string) *ledgerpb.Safeguard {
+	m := &ledgerpb.Safeguard{Kind: kind, State: c.state, LastSuccess: timeOf(c.lastSuccess), Detail: c.detail, Stale: c.overdue != ""}
+	m.Cause = strings.ToValidUTF8(c.cause, "\uFFFD") // it may quote another party, and the message must stay encodable
+	switch {
+	case c.failure != "" && m.Stale:
+		m.State, m.Failure = failing, c.overdue+", and "+c.failure
+	case c.failure != "":
+		m.State, m.Failure = failing, c.failure
+	case m.Stale:
+		m.State, m.Failure = stale, c.overdue
+	case c.state == "":
+		m.State = working
+	}
+	return m
+}
+
+func (a *assessment) checks() []*ledgerpb.Safeguard {
+	witnessed := a.checkWitnesses().message(witness)
+	if a.Follows {
+		witnessed.Node = a.Witnesses.Node
+	}
+	return []*ledgerpb.Safeguard{
+		a.checkBackup().message(backup), a.checkKeyBackup().message(keyBackup), witnessed,
+		a.checkStamps().message(timestamp), a.checkScrub().message(scrub), a.checkSchedules().message(schedules),
+	}
+}
+
+// waitingSince returns the time of the first record after those that are covered, or the zero time if there is none.
+func (a *assessment) waitingSince(covered uint64) time.Time {
+	w := a.vault.View()
+	if covered >= w.Size() {
+		return time.Time{}
+	}
+	var oldest time.Time
+	first, err := w.At(covered)
+	if err == nil {
+		oldest, err = first.Time()
+	}
+	if err != nil { // the record is damaged, and no younger than the newest one
+		return a.status.Time
+	}
+	return oldest
+}
+
+// late reports whether more than two intervals and a margin have passed since a time that is not zero.
+func (a *assessment) late(since time.Time, every, margin time.Duration) bool {
+	return !since.IsZero() && (a.Now.Sub(since)-margin)/2 > every
+}
+
+func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
+
+func timeText(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// HideCauses removes the error texts from a report, for a caller who does not administer the vault.
+func HideCauses(report *ledgerpb.Safeguards) {
+	for _, c := range report.Checks {
+		c.Cause = ""
+	}
+}
+
+// OfOlderServer returns the checks for the status of a server up to release 0.3.0, which has none. Such a status shows
+// some failures and successes, but never that a safeguard works now.
+func OfOlderServer(status *ledgerpb.GetStatusResponse) (checks []*ledgerpb.Safeguard) {
+	byKind := map[string]*ledgerpb.Safeguard{}
+	for _, kind := range []string{backup, keyBackup, witness, timestamp, scrub, schedules} {
+		byKind[kind] = check{state: unknown, detail: "the server is too old to say more"}.message(kind)
+		checks = append(checks, byKind[kind])
+	}
+	byKind[backup].LastSuccess, byKind[scrub].LastSuccess = status.GetSafeguards().GetBackup().GetTime(), status.ScrubFinished
+	if len(status.Damage) > 0 {
+		byKind[scrub].State, byKind[scrub].Failure = failing, knownDamage
+	}
+	for _, one := range status.GetSafeguards().GetAttesters() {
+		c := byKind[one.Kind]
+		if c == nil {
+			continue
+		}
+		if one.Time.AsTime().After(c.LastSuccess.AsTime()) {
+			c.LastSuccess = one.Time
+		}
+		if one.Problem == failing || one.Problem == disputes {
+			c.State, c.Failure = failing, "the last request failed"
+		}
+	}
+	return checks
+}

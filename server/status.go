@@ -1,0 +1,69 @@
+package server
+
+import (
+	"context"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"graven/internal/service/keybackup/recovery"
+	"graven/internal/service/safeguards"
+	"graven/server/internal/access"
+	"graven/server/ledgerpb"
+)
+
+// GetStatus has all that the status command and the console's first page report of a vault.
+func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetStatusRequest]) (*connect.Response[ledgerpb.GetStatusResponse], error) {
+	d, err := l.s.desk(ctx, r.Msg.Vault)
+	if err != nil {
+		return nil, err
+	}
+	v, err := d.vault(readLog, nil)
+	if err != nil {
+		return nil, err
+	}
+	st := v.Status()
+	at := l.s.assessor.situation(ctx, v, st)
+	out := &ledgerpb.GetStatusResponse{
+		Name: st.Name, Id: st.Vault, Origin: st.Origin, Size: st.Size, Published: st.Published, Height: st.Height, Epoch: st.Epoch,
+		Root: st.Root.String(), State: st.State.String(), Keys: st.Live, KeysEver: st.Keys, Versions: st.Versions, Artifacts: st.Artifacts,
+		LogBytes: uint64(st.LogBytes), BlockBytes: uint64(st.BlockBytes), Time: timestamppb.New(st.Time), NotWritable: st.Why,
+		ScrubStarted: timeOf(st.Scrub.Started), ScrubFinished: timeOf(st.Scrub.Finished), ScrubDone: st.Scrub.Done, Missing: st.Missing, Mirror: st.Mirror,
+		Warnings: append(l.s.warnings(ctx, v), l.s.anchorWarnings(ctx, v)...), Damage: damageOf(ctx, v),
+		RecoveryPoint: recovery.PointOf(v).Message(), Eviction: evictionOf(v), Safeguards: l.s.assessor.withLeader(ctx, v, at),
+	}
+	out.Warnings = append(out.Warnings, recovery.Warnings(v)...)
+	for _, f := range st.Scrub.Findings {
+		out.Findings = append(out.Findings, f.String())
+	}
+	if c := l.s.opts.Cluster; c != nil {
+		out.Node = c.Name()
+	}
+	may := func(a action) bool {
+		_, denied := d.May(a, d.Scope(a))
+		return denied == nil
+	}
+	if seesStamps := may(read) || may(prove); seesStamps && at.Stamps != nil {
+		out.NewestStamp = safeguards.StampMessage(at.Stamps.Newest)
+	}
+	if _, denied := d.May(access.Manage, nil); denied != nil && !d.Root {
+		safeguards.HideCauses(out.Safeguards)
+	}
+	if d.Root && r.Header().Get(safeguards.ReleaseHeader) == "true" {
+		out.OldestRelease = oldestReleaseOf(ctx, l.s.store)
+	}
+	return connect.NewResponse(out), nil
+}
+
+// oldestReleaseOf returns nil if the store cannot tell. The rest of a status does not depend on the other vaults.
+func oldestReleaseOf(ctx context.Context, store Store) *ledgerpb.OldestRelease {
+	surveyor, can := store.(releaseSurveyor)
+	if !can {
+		return nil
+	}
+	oldest, err := surveyor.OldestRelease(ctx)
+	if err != nil {
+		return nil
+	}
+	return &ledgerpb.OldestRelease{Release: oldest.Release, Because: oldest.Because, Unchecked: oldest.Unchecked}
+}
