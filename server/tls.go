@@ -30,15 +30,24 @@ var lookAgain = time.Second // less in tests
 
 // Config makes the configuration of a server that speaks TLS 1.3, and nothing older unless AllowTLS12 is set.
 func (f TLSFiles) Config() (*tls.Config, error) {
+	c, _, err := f.Reloadable()
+	return c, err
+}
+
+// Reloadable is like [TLSFiles.Config]. The function that it returns reads the files at once, even if their times and sizes
+// are unchanged. If that fails, the old ones stay in use. It is safe for concurrent use.
+func (f TLSFiles) Reloadable() (c *tls.Config, reload func() error, err error) {
 	r := &reloader{files: f}
-	now, err := r.load()
-	if err != nil {
-		return nil, err
+	if r.now, err = r.load(); err != nil {
+		return nil, nil, err
 	}
-	r.now = now
-	c := now.Clone()
+	c = r.now.Clone()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return r.current(), nil }
-	return c, nil
+	return c, func() error {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		return r.replace()
+	}, nil
 }
 
 // reloader holds what the files said when they were last read.
@@ -60,18 +69,35 @@ func (r *reloader) current() *tls.Config {
 	}
 	r.looked = time.Now()
 	if stamp := r.stamps(); stamp != r.stamp {
-		c, err := r.load()
+		err := r.replace()
 		if err == nil {
-			r.now, r.told = c, ""
 			return r.now
 		}
-		r.stamp = "" // they may become readable without a change
 		if text := err.Error(); r.files.Report != nil && text != r.told {
 			r.files.Report(fmt.Errorf("the TLS files have changed but cannot be loaded, so the old ones stay in use: %w", err))
 			r.told = text
 		}
 	}
 	return r.now
+}
+
+// replace takes the files if they are usable. The caller holds r.mu.
+func (r *reloader) replace() error {
+	c, err := r.load()
+	if err == nil && !validNow(c) && validNow(r.now) {
+		err = fmt.Errorf("TLS certificate %s has expired or is not valid yet", r.files.Cert)
+	}
+	if err != nil {
+		r.stamp = "" // they may become usable without a change
+		return err
+	}
+	r.now, r.told = c, ""
+	return nil
+}
+
+func validNow(c *tls.Config) bool {
+	leaf, now := c.Certificates[0].Leaf, time.Now()
+	return leaf != nil && !now.Before(leaf.NotBefore) && !now.After(leaf.NotAfter)
 }
 
 // stamps tells two states of the files apart.

@@ -60,6 +60,8 @@ type Supervisor struct {
 	misnamed map[string]bool // stores whose folder is called as no tenant can be; that was said
 	unused   map[string]bool // tickets without a tenant's folder, which were reported
 
+	gateway atomic.Pointer[child] // nil until it is started
+
 	tenants atomic.Int64 // how many there were at the last look
 
 	ending sync.WaitGroup // workers that are shutting down
@@ -94,6 +96,13 @@ func (s *Supervisor) drainWorkers() {
 	defer s.mu.Unlock()
 	for _, w := range s.workers {
 		w.signal(drainSignal)
+	}
+}
+
+// HangUpGateway sends SIGHUP to the gateway, which holds the TLS certificates. It may be called while [Supervisor.Serve] runs.
+func (s *Supervisor) HangUpGateway() {
+	if gateway := s.gateway.Load(); gateway != nil {
+		gateway.signal(syscall.SIGHUP)
 	}
 }
 
@@ -139,6 +148,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 	gateway := s.child("gateway", s.gate, func(l line) error {
 		return l.send(Part{Role: Gate, Heartbeat: s.timeout() / beats, Sockets: s.in("sockets"), Digest: digest[:], Token: TokenOf(s.Token, ""), HasS3: s.S3 != nil, ClientSecret: s.ClientSecret}, given(s.Listen, s.SQL, s.S3)...)
 	})
+	s.gateway.Store(gateway)
 	defer gateway.end()
 	defer s.drainWorkers()
 	for {

@@ -4,8 +4,7 @@ package main
 // and so that the help and the man pages list only those.
 //
 // A flag that has no effect gets a note on standard error. It is not an error, because scripts put
-// the same flags before every command. Variables and the settings file are meant for all commands, so
-// they get no note.
+// the same flags before every command. unusedsettings.go covers variables and the settings file.
 
 import (
 	"slices"

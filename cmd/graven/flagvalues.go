@@ -1,17 +1,13 @@
 package main
 
-// This file finds values that the parser would drop in silence: an empty flag, all but the last of a
-// repeated flag, and a misspelled variable.
+// This file finds values that the parser would drop in silence: an empty flag, and all but the last of a
+// repeated flag.
 
 import (
-	"slices"
-	"strings"
-
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/util/typo"
 )
 
 const (
@@ -33,7 +29,7 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 	last := map[*pflag.Flag]string{}
 	err := flags.ParseAll(words, func(typed *pflag.Flag, value string) error {
 		f := cli.Resolve(typed)
-		if _, isList := f.Value.(pflag.SliceValue); isList {
+		if cli.IsList(f) {
 			return nil
 		}
 		earlier, repeated := last[f]
@@ -61,27 +57,7 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 	})
 	if err == nil {
 		noteUnusedFlags(a, cmd)
-		noteUnusedVariables(a)
+		warnOfUnusedSettings(a, cmd)
 	}
 	return err
-}
-
-// noteUnusedVariables names environment variables that look like settings but are not read. Other
-// names that begin with GRAVEN_ may belong to the user's own scripts.
-func noteUnusedVariables(a *cli.App) {
-	known := append([]string{"token", "config", "trusted-group"}, cli.Settings...)
-	for _, entry := range a.Conf.Env.All() {
-		variable, value, _ := strings.Cut(entry, "=")
-		suffix, ours := strings.CutPrefix(variable, "GRAVEN_")
-		name := strings.ReplaceAll(strings.ToLower(suffix), "_", "-")
-		if !ours || value == "" || slices.Contains(known, name) {
-			continue
-		}
-		similar := slices.IndexFunc(known, func(s string) bool { return len(name) < 64 && typo.Distance(name, s) == 1 })
-		if name == "trust-first-key" {
-			a.Talk("note: %s is not read; pass --trust-first-key once instead", variable)
-		} else if similar >= 0 {
-			a.Talk("note: %s is not a setting; did you mean GRAVEN_%s?", cli.OneLine(variable), strings.ReplaceAll(strings.ToUpper(known[similar]), "-", "_"))
-		}
-	}
 }

@@ -77,8 +77,9 @@ store or the file that --config or GRAVEN_CONFIG names. For example, these three
 
   --lock-wait 5s      GRAVEN_LOCK_WAIT=5s      lock-wait = "5s"
 
-The setting for a server's --vkey is named log-key, or GRAVEN_LOG_KEY. --trust-first-key and
---trust-erasures are only flags. "graven manual commands" describes every setting.
+The flags of serve, signer, witness, mirror, audit and ingest are settings too, in tables such as
+[serve]. The setting for a server's --vkey is named log-key, or GRAVEN_LOG_KEY. See "graven manual
+settings".
 
 Every command accepts the flags below, and its help lists those that affect it. A flag that has no
 effect on a command is named in a note on standard error.`

@@ -136,12 +136,5 @@ func flagError(err error) error {
 	if !errors.As(err, &invalid) {
 		return err
 	}
-	f := invalid.GetFlag()
-	wanted, ok := map[string]string{
-		"int": "an integer", "int64": "an integer", "uint64": "a non-negative integer", "duration": "a duration such as 500ms or 2s", "bool": "true or false",
-	}[f.Value.Type()]
-	if !ok {
-		wanted = invalid.Unwrap().Error()
-	}
-	return fmt.Errorf("--%s %q: expected %s", f.Name, invalid.GetValue(), wanted)
+	return fmt.Errorf("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), cli.Expected(invalid))
 }

@@ -1,17 +1,13 @@
 package cli
 
 import (
-	"errors"
+	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/knadh/koanf/parsers/toml/v2"
 	"github.com/knadh/koanf/providers/confmap"
-	"github.com/knadh/koanf/providers/env/v2"
 	"github.com/knadh/koanf/providers/posflag"
 	"github.com/knadh/koanf/v2"
 	"github.com/spf13/cobra"
@@ -22,7 +18,8 @@ import (
 
 // Config are the settings that every command has. Each can be a flag, a
 // variable GRAVEN_<NAME>, or a line in a TOML file; the first that is given
-// counts, in this order, and else the default.
+// counts, in this order, and else the default. A service also has its own
+// flags as settings; see [App.MarkService].
 //
 //	store = "/srv/ledger"     only in a file that --config names; relative to that file
 //	vault = "main"
@@ -38,9 +35,6 @@ import (
 //	passphrase-command = []   prints the passphrase; like master-key-command, only in a file that --config names
 //	tsa-credentials = "file"  logins for time-stamp authorities
 //	anchor-token-file = "f"   the access token for the Graven server that takes anchors
-//	sql-read-committed = true for serve: SQL transactions get the isolation level that they ask for
-//	max-grant-age = "1m"      for serve: how old the grants of a node that is cut off may be
-//	shred-every = "1d"        for serve, as are dispose-every and renew-every
 //
 // Instead of a store:
 //
@@ -62,7 +56,7 @@ type Config struct {
 	// ReadFor and ReadCase are what somebody reads for: the headers Graven-Purpose and Graven-Case.
 	ReadFor  string `koanf:"read-for"`
 	ReadCase string `koanf:"read-case"`
-	// TrustFirstKey is a flag alone: nobody is to trust anew every day.
+	// TrustFirstKey is no shared setting; see trustSettings.
 	TrustFirstKey bool `koanf:"trust-first-key"`
 	// TrustErasures accepts a server's claim of an erasure that cannot be verified.
 	TrustErasures bool `koanf:"trust-erasures"`
@@ -76,6 +70,12 @@ type Config struct {
 	Env Env `koanf:"-"`
 	// File is the settings file that was read, if any.
 	File string `koanf:"-"`
+	// Applied lists the service's own flags that settings have filled.
+	Applied []AppliedSetting `koanf:"-"`
+	// Overruled has a message for each setting that was dropped because it conflicts with a flag.
+	Overruled []string `koanf:"-"`
+	// sources are in the order of precedence.
+	sources []settingSource
 	// signOfStore is the setting sign in the store's own settings file.
 	signOfStore string
 	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
@@ -107,18 +107,16 @@ type Config struct {
 	// SignerSocket is where a graven signer listens, for vaults whose keys are not in the store.
 	SignerSocket string `koanf:"signer-socket"`
 	NoColor      bool   `koanf:"no-color"`
-	// SQLReadCommitted is a flag of serve alone.
-	SQLReadCommitted bool `koanf:"sql-read-committed"`
-	// MaxGrantAge is for serve, in a cluster; 0: no bound.
-	MaxGrantAge time.Duration `koanf:"max-grant-age"`
-	// These are the intervals of serve's scheduled tasks.
-	ShredEvery   string `koanf:"shred-every"`
-	DisposeEvery string `koanf:"dispose-every"`
-	RenewEvery   string `koanf:"renew-every"`
 }
 
-// Settings are the keys that may stand in a file.
-var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "memory", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command", "tsa-credentials", "anchor-token-file", "sql-read-committed", "max-grant-age", "shred-every", "dispose-every", "renew-every"}
+// Settings are the names of the settings that every command has.
+var Settings = []string{"store", "vault", "output", "actor", "sign", "lock-wait", "memory", "no-color", "server", "token-file", "server-ca", "client-cert", "client-key", "log-key", "consistency", "read-for", "read-case", "passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command", "tsa-credentials", "anchor-token-file"}
+
+// trustSettings turn a check off, so they can be set for one service, but not for all commands at once.
+var trustSettings = []string{"trust-first-key", "trust-erasures"}
+
+// pathSettings are the global settings that are relative to the settings file.
+var pathSettings = []string{"store", "sign", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "token-file", "server-ca", "client-cert", "client-key"}
 
 // LoginFlags are the global flags for connecting and logging in to a server, each after a space.
 const LoginFlags = " token-file server-ca client-cert client-key"
@@ -181,22 +179,15 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	if err := k.Load(confmap.Provider(defaults, "."), nil); err != nil {
 		return err
 	}
-	fromEnv := env.Provider(".", env.Opt{Prefix: "GRAVEN_", EnvironFunc: c.Env.All, TransformFunc: func(name, value string) (string, any) {
-		key := strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, "GRAVEN_")), "_", "-")
-		if value == "" || !slices.Contains(Settings, key) {
-			return "", nil
-		}
-		return key, value
-	}})
-	if err := c.loadFile(k, cmd, fromEnv); err != nil {
+	if err := c.findSources(cmd); err != nil {
 		return err
 	}
-	if err := k.Load(fromEnv, nil); err != nil {
-		return Usage("environment: %w", err)
+	if service := ServiceOf(cmd); service != nil {
+		if err := c.fillFlags(cmd, service); err != nil {
+			return err
+		}
 	}
-	if c.Env.Get("GRAVEN_VAULT") != "" {
-		c.VaultSetting = "GRAVEN_VAULT"
-	}
+	c.loadGlobals(k, cmd)
 	c.VaultFlag = cmd.Flags().Changed("vault")
 	c.VaultGiven = k.Exists("vault") || c.VaultFlag
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
@@ -216,7 +207,7 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	c.otherParty = cmd.Flags().Lookup("server-vkey") != nil
 	if f := cmd.Flags(); f.Changed("store") && f.Changed("server") {
 		return Usage("--store and --server cannot be used together")
-	} else if f.Changed("store") {
+	} else if f.Changed("store") || c.servesOwnStore(cmd) {
 		Must(k.Set("server", ""))
 	}
 	if err := c.chooseSecretSources(k, cmd); err != nil {
@@ -260,81 +251,56 @@ func (c *Config) checkOutput(cmd *cobra.Command) error {
 	return outputAdvice(cmd, Usage("output %q: expected text or json", c.Output))
 }
 
-// loadFile reads the settings file: the one that was named, or the store's, if
-// there is one.
-func (c *Config) loadFile(k *koanf.Koanf, cmd *cobra.Command, fromEnv koanf.Provider) error {
-	name, _ := cmd.Flags().GetString("config")
-	if name == "" {
-		name = c.Env.Get("GRAVEN_CONFIG")
-	}
-	named := name != ""
-	if !named {
-		if IsStoreless(cmd) {
-			return nil
-		}
-		early := koanf.New(".")
-		if err := errors.Join(early.Load(fromEnv, nil), early.Load(posflag.Provider(cmd.Flags(), ".", early), nil)); err != nil {
-			return Usage("settings: %w", err)
-		}
-		if early.String("server") != "" && !cmd.Flags().Changed("store") {
-			return nil
-		}
-		name = filepath.Join(early.String("store"), configFile)
-		if _, err := os.Lstat(name); err != nil {
-			return nil // no file there, or no store: that is for opening it to say
-		}
-	}
-	// Whoever can write the store's folder must not make every command wait or swell.
-	const most = 64 << 10
-	info, err := os.Stat(name)
-	if err == nil && !info.Mode().IsRegular() {
-		return Usage("settings file %s is not a regular file", name)
-	}
-	if err == nil && info.Size() > most {
-		return Usage("settings file %s has %d bytes; the limit is %d", name, info.Size(), most)
-	}
-	f := koanf.New(".")
-	text, err := ReadText(cmd.Context(), name, most)
-	if err != nil {
-		return fmt.Errorf("settings file: %w", err)
-	}
-	values, err := toml.Parser().Unmarshal(text)
-	var located interface{ Position() (line, column int) }
-	if errors.As(err, &located) {
-		line, _ := located.Position()
-		return Usage("settings file %s: line %d: %w", name, line, err)
-	} else if err != nil {
-		return Usage("settings file %s: %w", name, err)
-	}
-	Must(f.Load(confmap.Provider(values, ""), nil))
-	for _, key := range f.Keys() {
-		if !slices.Contains(Settings, key) {
-			return Usage("settings file %s: unknown setting %q; the settings are %s", name, key, strings.Join(Settings, ", "))
-		}
-	}
-	if err := takeSecretCommands(f, name, named); err != nil {
-		return err
-	}
-	if store := f.String("store"); store != "" {
-		if !named {
-			return Usage("settings file %s: a settings file inside a store cannot set \"store\"", name)
-		}
-	}
-	for _, key := range []string{"store", "sign", "passphrase-file", "signer-socket", "master-key-file", "tsa-credentials", "anchor-token-file", "token-file", "server-ca", "client-cert", "client-key"} {
-		if path := f.String(key); path != "" && !filepath.IsAbs(path) {
-			if err := f.Set(key, filepath.Join(filepath.Dir(name), path)); err != nil {
-				return err
+// loadGlobals puts the settings that every command has into k.
+func (c *Config) loadGlobals(k *koanf.Koanf, cmd *cobra.Command) {
+	for _, s := range slices.Backward(c.sources) {
+		for name := range s.values {
+			trusts := s.scope != "" && slices.Contains(trustSettings, name)
+			if trusts || slices.Contains(Settings, name) {
+				Must(k.Set(name, s.global(name)))
 			}
 		}
+		if s.inStore && s.has("sign") {
+			c.signOfStore = k.String("sign")
+		}
 	}
-	if f.Exists("vault") {
-		c.VaultSetting = "the vault setting in " + name
+	if s := c.sourceOf("vault"); s.file != "" {
+		c.VaultSetting = "the vault setting in " + s.file
+	} else if s.has("vault") {
+		c.VaultSetting = s.origin("vault")
 	}
-	if !named {
-		c.signOfStore = f.String("sign")
+	// The flag has the parser of durations. What it refuses stays in k, and is reported with the other settings.
+	if text, ok := k.Get("lock-wait").(string); ok {
+		if f := cmd.Flag("lock-wait"); !f.Changed && f.Value.Set(text) == nil {
+			k.Delete("lock-wait")
+		}
 	}
-	c.File = name
-	return k.Merge(f)
+}
+
+// global returns the value of a setting that every command has, in the form that [Config] stores.
+func (s settingSource) global(name string) any {
+	value := s.values[name]
+	if slices.Contains(pathSettings, name) {
+		return s.resolve(fmt.Sprint(value))
+	}
+	if words, isList := value.([]any); isList && strings.HasSuffix(name, "-command") {
+		if text, err := json.Marshal(words); err == nil {
+			return string(text)
+		}
+	}
+	return value
+}
+
+// servesOwnStore reports whether serve has a store in its own settings. The setting server is then for the clients that
+// share the file.
+func (c *Config) servesOwnStore(cmd *cobra.Command) bool {
+	if cmd.Name() != "serve" || cmd.Flags().Changed("server") {
+		return false
+	}
+	return c.Origin("tenants") != "" || slices.ContainsFunc(c.sources, func(s settingSource) bool {
+		sharedVariable := s.file == "" && s.scope == ""
+		return s.has("store") && !sharedVariable
+	})
 }
 
 // CoversAllVaults reports whether a command works on every vault unless one is chosen. For such a
@@ -380,6 +346,9 @@ func (c *Config) CheckServer(cmd *cobra.Command) error {
 		if name == local || strings.HasPrefix(name, local+" ") {
 			return Usage("%s works on the files of a store: run it on the machine of %s, with --store DIR", name, c.Server)
 		}
+	}
+	if s := c.sourceOf("server"); s.inStore && !cmd.Flags().Changed("server") {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the store's own file %s sends this command to %s; if you mean that, name the file in GRAVEN_CONFIG\n", OneLine(s.file), OneLine(c.Server))
 	}
 	NoteNeedsTLS(cmd, c.Server)
 	c.Store = "" // there is none

@@ -3,9 +3,9 @@ package cli
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
 
@@ -83,37 +83,14 @@ func (a *App) OpenSource(ctx context.Context, s SecretSource) (io.ReadCloser, er
 // secretSettings are those that have a file and a command.
 var secretSettings = []string{"passphrase", "master-key"}
 
-// takeSecretCommands turns the arrays of a settings file into text. Only a file that the user has named may have a
-// command, because otherwise opening a received store would run it.
-func takeSecretCommands(file *koanf.Koanf, name string, named bool) error {
-	for _, secret := range secretSettings {
-		key := secret + "-command"
-		if file.Exists(key) && !named {
-			return Usage("settings file %s: a settings file inside a store cannot set %q, because opening the store would run it; "+
-				"remove that line, and use --%[2]s or a file outside the store with --config", name, key)
-		}
-		if list, isList := file.Get(key).([]any); isList {
-			text, err := json.Marshal(list)
-			if err != nil {
-				return Usage("settings file %s: %s: expected an array of strings", name, key)
-			}
-			Must(file.Set(key, string(text)))
-		}
-	}
-	return nil
-}
-
 // chooseSecretSources lets a secret's file and command override each other as two values of one setting would.
 func (c *Config) chooseSecretSources(k *koanf.Koanf, cmd *cobra.Command) error {
 	c.printed = &printedSecrets{by: map[SecretCommand][]byte{}}
 	rank := func(key string) int {
-		switch {
-		case cmd.Flags().Changed(key):
-			return 2
-		case c.Env.Get("GRAVEN_"+strings.ToUpper(strings.ReplaceAll(key, "-", "_"))) != "":
+		if cmd.Flags().Changed(key) {
 			return 1
 		}
-		return 0
+		return -slices.IndexFunc(c.sources, func(s settingSource) bool { return s.has(key) })
 	}
 	for _, secret := range secretSettings {
 		switch file, command := secret+"-file", secret+"-command"; {

@@ -38,7 +38,7 @@ func Commands(a *cli.App) []*cobra.Command {
 		Short: "Keep a ledger of a PostgreSQL database, or import from immudb",
 		Long:  "Bring the data of another database into the vault. The same command resumes after an interruption.",
 		Args:  cli.Args(cobra.ExactArgs(1)),
-		RunE:  func(cmd *cobra.Command, argv []string) error { return dispatch(cmd, sources, argv[0], reason) },
+		RunE:  func(cmd *cobra.Command, argv []string) error { return dispatch(a, cmd, sources, argv[0], reason) },
 	}
 	cli.WriteReasonFlag(cmd, &reason)
 	var examples []string
@@ -48,18 +48,25 @@ func Commands(a *cli.App) []*cobra.Command {
 		cmd.Flags().AddFlagSet(s.flags)
 	}
 	cmd.Example = strings.Join(examples, "\n")
-	return []*cobra.Command{cmd}
+	cli.IsPath.Mark(cmd.Flags(), "source-ca")
+	cli.IsAtPath.Mark(cmd.Flags(), "state")
+	cli.YieldTo(cmd.Flags(), "once resync slot debug-listen reason compare-every retype retire copy-missing", "compare drop-slot")
+	return []*cobra.Command{a.MarkService(cmd)}
 }
 
 // dispatch runs the source that the URL names, and refuses the flags of the others.
-func dispatch(cmd *cobra.Command, sources []source, address, reason string) (err error) {
+func dispatch(a *cli.App, cmd *cobra.Command, sources []source, address, reason string) (err error) {
 	scheme, _, _ := strings.Cut(address, "://")
 	chosen := slices.IndexFunc(sources, func(s source) bool { return slices.Contains(s.schemes, scheme) })
 	var known []string
 	for i, s := range sources {
 		known = append(known, s.schemes...)
 		s.flags.VisitAll(func(f *pflag.Flag) {
-			if f.Changed && i != chosen {
+			switch origin := a.Conf.Origin(f.Name); {
+			case !f.Changed, i == chosen:
+			case origin != "":
+				a.Talk("warning: %s has no effect unless the URL begins with %s://", cli.OneLine(origin), s.schemes[0])
+			default:
 				err = cli.Usage("--%s works only with a URL that begins with %s://", f.Name, s.schemes[0])
 			}
 		})

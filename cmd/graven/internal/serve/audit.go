@@ -85,7 +85,11 @@ func auditCommand(a *cli.App) *cobra.Command {
 	f.IntVar(&o.Workers, "workers", 4, "number of logs to audit concurrently")
 	f.Uint32Var(&o.memory, "state-memory", 64, "total memory for the replayed state of all logs, in MiB")
 	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
-	return cmd
+	cli.IsPath.Mark(f, "dir policy")
+	cli.IsAtPath.Mark(f, "vkey")
+	cli.YieldTo(f, "every", "once")
+	cli.YieldTo(f, "once", "every")
+	return a.MarkService(cmd)
 }
 
 func runAudit(ctx context.Context, a *cli.App, o *auditOptions) (err error) {

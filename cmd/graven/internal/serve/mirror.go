@@ -67,7 +67,8 @@ func mirrorCommand(a *cli.App) *cobra.Command {
 	}
 	o.add(cmd.Flags(), "127.0.0.1:7430")
 	cmd.Flags().StringVar(&list, "vaults", "", "file that lists the vaults whose values are also mirrored, as lines of NAME ORIGIN URL TOKEN-FILE")
-	return cmd
+	cli.IsPath.Mark(cmd.Flags(), "vaults")
+	return a.MarkService(cmd)
 }
 
 // readVaults reads the file of --vaults. Each server is shown its own token, and no other.

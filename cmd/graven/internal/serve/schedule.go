@@ -13,14 +13,16 @@ import (
 	"graven/server"
 )
 
-func addScheduleFlags(f *pflag.FlagSet) {
-	f.String("shred-every", "", "shred expired values at startup and then at this interval, such as 1h or 1d; see graven manual schedules")
-	f.String("dispose-every", "", "shred expired values and free their disk space at startup and then at this interval, such as 7d")
-	f.String("renew-every", "", "at startup and then at this interval, renew the time stamps if they expire within 90 days")
+// scheduleOptions are the flags for the intervals of scheduled tasks.
+type scheduleOptions struct{ shred, dispose, renew string }
+
+func (o *scheduleOptions) addFlags(f *pflag.FlagSet) {
+	f.StringVar(&o.shred, "shred-every", "", "shred expired values at startup and then at this interval, such as 1h or 1d; see graven manual schedules")
+	f.StringVar(&o.dispose, "dispose-every", "", "shred expired values and free their disk space at startup and then at this interval, such as 7d")
+	f.StringVar(&o.renew, "renew-every", "", "at startup and then at this interval, renew the time stamps if they expire within 90 days")
 }
 
-// schedulesOf reads the intervals from the settings, which include the flags.
-func schedulesOf(a *cli.App) (s server.Schedules, err error) {
+func (o *scheduleOptions) parse() (s server.Schedules, err error) {
 	parse := func(name, text string) time.Duration {
 		every, invalid := cli.ParseAgo(text)
 		if text != "" && (invalid != nil || every != 0 && every < time.Second) {
@@ -28,7 +30,7 @@ func schedulesOf(a *cli.App) (s server.Schedules, err error) {
 		}
 		return every
 	}
-	s = server.Schedules{Shred: parse("shred-every", a.Conf.ShredEvery), Dispose: parse("dispose-every", a.Conf.DisposeEvery), Renew: parse("renew-every", a.Conf.RenewEvery)}
+	s = server.Schedules{Shred: parse("shred-every", o.shred), Dispose: parse("dispose-every", o.dispose), Renew: parse("renew-every", o.renew)}
 	return s, err
 }
 

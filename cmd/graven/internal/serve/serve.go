@@ -69,6 +69,8 @@ type serveOptions struct {
 	evict         evictOptions
 	relp          relpOptions
 	schedules     server.Schedules
+	intervals     scheduleOptions
+	hangups       *hangups
 	site          site // where the store is opened
 }
 
@@ -88,21 +90,23 @@ func serveCommand(a *cli.App) *cobra.Command {
 			"  graven serve --listen :7410 --tls-cert tls.crt --tls-key tls.key --token-file token",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			defer queueLog(a)()
+			hangups, stop := catchHangups(a)
+			defer stop()
+			o.hangups = hangups
 			if err := o.checkFlags(cmd.Flags()); err != nil {
 				return err
 			}
-			if o.schedules, err = schedulesOf(a); err != nil {
+			if o.schedules, err = o.intervals.parse(); err != nil {
 				return err
 			}
-			o.maxGrantAge = a.Conf.MaxGrantAge
 			if o.maxGrantAge != 0 && o.maxGrantAge < time.Second {
 				return cli.Usage("max-grant-age %v: expected at least 1s, or 0 for no limit", o.maxGrantAge)
 			}
-			for _, note := range o.idleFlags(cmd.Flags()) {
+			for _, note := range o.idleFlags(cmd.Flags(), &a.Conf) {
 				a.Talk("note: %s", note)
 			}
-			o.readCommitted = a.Conf.SQLReadCommitted
-			defer queueLog(a)()
+			o.warnOfIdleSettings(a)
 			return serve(cmd.Context(), a, o)
 		},
 	}
@@ -130,12 +134,12 @@ func serveCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.s3Listen, "s3-listen", "", "address and port for S3 clients; each vault is a bucket; see graven manual s3")
 	f.StringSliceVar(&o.s3Domains, "s3-domain", nil, "host name under which S3 clients may name their bucket, as in BUCKET.DOMAIN; may be repeated")
 	f.DurationVar(&o.sqlTimeout, "sql-timeout", 0, "time limit for a SQL statement if its session sets no statement_timeout (0: no limit)")
-	f.Bool("sql-read-committed", false, "give SQL transactions the isolation level that they ask for, by default READ COMMITTED, instead of always SERIALIZABLE; see graven manual sql-transactions")
+	f.BoolVar(&o.readCommitted, "sql-read-committed", false, "give SQL transactions the isolation level that they ask for, by default READ COMMITTED, instead of always SERIALIZABLE; see graven manual sql-transactions")
 	f.DurationVar(&o.cosign.Timeout, "witness-timeout", 0, "how long a witness has to cosign a checkpoint; see graven witnesses (default 5s)")
 	f.StringVar(&o.url, "public-url", "", "external URL of this server, used for proof links and the console (default: the listen address)")
 	f.StringVar(&o.cluster, "cluster", "", "run as a cluster node with this ticket directory, creating the store if missing; with --tenants, a directory of tickets named after tenants; see graven cluster")
 	f.StringVar(&o.clusterListen, "cluster-listen", "", "address and port to listen on for other nodes (default: the address in the ticket)")
-	f.Duration("max-grant-age", 0, "how long a cluster node that is cut off still trusts its grants, for eventual reads and running transfers (0: no limit)")
+	f.DurationVar(&o.maxGrantAge, "max-grant-age", 0, "how long a cluster node that is cut off still trusts its grants, for eventual reads and running transfers (0: no limit)")
 	f.StringVar(&o.tenants, "tenants", "", "directory with one store per tenant, each served by its own process under /t/NAME; see graven manual tenants")
 	f.StringVar(&o.apart, "apart", "W0", "minimum isolation level for serving a tenant: W0 (own process), W1 (also sandboxed) or W2 (also immutable files)")
 	o.signIn.addFlags(f)
@@ -143,12 +147,13 @@ func serveCommand(a *cli.App) *cobra.Command {
 	o.archive.addFlags(f)
 	o.evict.addFlags(f)
 	o.relp.addFlags(f)
-	addScheduleFlags(f)
+	o.intervals.addFlags(f)
 	f.StringVar(&o.part, "part", "", "")
 	_ = f.MarkHidden("part") // for processes that --tenants starts
 	f.Float64Var(&o.rate, "rate", 0, "maximum requests, and PostgreSQL statements, per second for each caller; anonymous readers count by address (0: no limit)")
 	f.Var(&o.proxies, "trusted-proxy", "IP address or CIDR network of a reverse proxy whose X-Forwarded-For header gives the address of anonymous readers; may be repeated")
-	return cmd
+	markServeSettings(f)
+	return a.MarkService(cmd)
 }
 
 // EndWithin is how long a server that ends waits for requests that are under way.
@@ -342,8 +347,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 	}
 	if o.tls.Cert != "" {
 		o.tls.AllowTLS12 = o.tlsMinimum == "1.2"
-		o.tls.Report = func(err error) { a.Talk("%v", err) }
-		secure, err = o.tls.Config()
+		secure, err = o.hangups.loadTLS(a, o.tls)
 	}
 	return options, secure, err
 }

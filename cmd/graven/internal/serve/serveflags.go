@@ -19,14 +19,16 @@ import (
 const maxBatchBytes = 512 << 20
 
 // idleFlags returns a note for each harmless flag of serve that has no effect with the others.
-func (o *serveOptions) idleFlags(f *pflag.FlagSet) []string {
+func (o *serveOptions) idleFlags(f *pflag.FlagSet, conf *cli.Config) []string {
 	if o.part != "" {
 		return nil // the supervisor has printed them
 	}
 	tenants := o.tenants != ""
+	// The units and the image have this setting for every server.
+	limitsGrants := f.Changed("max-grant-age") && conf.Origin("max-grant-age") == ""
 	return notesWhere(map[string]bool{
 		"--s3-domain has no effect without --s3-listen":                                       f.Changed("s3-domain") && o.s3Listen == "",
-		"--max-grant-age has no effect without --cluster":                                     f.Changed("max-grant-age") && o.cluster == "",
+		"--max-grant-age has no effect without --cluster":                                     limitsGrants && o.cluster == "",
 		"--apart has no effect without --tenants":                                             f.Changed("apart") && !tenants,
 		"--worker-timeout has no effect without --tenants":                                    f.Changed("worker-timeout") && !tenants,
 		"--lock-wait has no effect with --tenants, where each worker waits 10s for its store": f.Changed("lock-wait") && tenants,

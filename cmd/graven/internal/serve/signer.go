@@ -48,6 +48,8 @@ func signerCommand(a *cli.App) *cobra.Command {
 			if socket == "" {
 				return cli.Usage("--socket FILE is missing: the signer needs a Unix socket to listen on")
 			}
+			_, stop := catchHangups(a)
+			defer stop()
 			return withSigner(cmd.Context(), a, dir, func(s *signer.Signer) error {
 				l, err := listenSocket(socket, group)
 				if err != nil {
@@ -100,7 +102,9 @@ func signerCommand(a *cli.App) *cobra.Command {
 	}
 	accept.DisableFlagsInUseLine = true
 	cmd.AddCommand(accept)
-	return cmd
+	cli.IsPath.Mark(cmd.PersistentFlags(), "dir")
+	cli.IsPath.Mark(cmd.Flags(), "socket")
+	return a.MarkService(cmd)
 }
 
 // withSigner runs fn with the signer of a folder.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
+	"slices"
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
@@ -72,9 +72,8 @@ func (tenancy) Serve(ctx context.Context, a *cli.App, o *serveOptions) error {
 	if err := sayServed(a, said); err != nil {
 		return err
 	}
-	args := append(partArgs(os.Args[1:]), "--sql-read-committed="+strconv.FormatBool(o.readCommitted), // these may come from a settings file
-		"--shred-every="+o.schedules.Shred.String(), "--dispose-every="+o.schedules.Dispose.String(), "--renew-every="+o.schedules.Renew.String(),
-		"--max-grant-age="+o.maxGrantAge.String(), "--part")
+	// The children run as other users, and restart at any time, so they do not read the settings again.
+	args := slices.Concat(partArgs(os.Args[1:]), a.Conf.AppliedArgs(), []string{"--part"})
 	secrets := &tenantSecrets{app: a}
 	s := &tenants.Supervisor{
 		Folder: o.tenants, Args: args, Token: token, Listen: f, SQL: forSQL, S3: forS3, Logger: logger(a),
@@ -89,6 +88,7 @@ func (tenancy) Serve(ctx context.Context, a *cli.App, o *serveOptions) error {
 			return p, err
 		},
 	}
+	o.hangups.handleWith(s.HangUpGateway)
 	return s.Serve(ctx)
 }
 

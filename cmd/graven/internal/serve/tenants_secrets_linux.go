@@ -15,8 +15,8 @@ import (
 // commandSettings stay in the supervisor, because a command's arguments may be credentials.
 var commandSettings = []string{"passphrase-command", "master-key-command"}
 
-// partVariables are the variables, apart from settings, that Graven, Go or the system's loader reads in a started process.
-const partVariables = "GRAVEN_CONFIG GRAVEN_TRUSTED_GROUP PATH PWD HOME TMPDIR TERM NO_COLOR TZ ZONEINFO KUBERNETES_SERVICE_HOST " +
+// partVariables are the variables that Graven, Go or the system's loader reads in a started process.
+const partVariables = "GRAVEN_TRUSTED_GROUP PATH PWD HOME TMPDIR TERM NO_COLOR TZ ZONEINFO KUBERNETES_SERVICE_HOST " +
 	"HTTP_PROXY HTTPS_PROXY NO_PROXY http_proxy https_proxy no_proxy SSL_CERT_FILE SSL_CERT_DIR LD_LIBRARY_PATH " +
 	"GOGC GOMAXPROCS GOMEMLIMIT GODEBUG GOTRACEBACK GORACE GOCOVERDIR"
 
@@ -26,9 +26,7 @@ func partEnv(all []string) []string {
 	known, kept := strings.Fields(partVariables), []string{} // nil would mean all
 	for _, entry := range all {
 		name, _, _ := strings.Cut(entry, "=")
-		setting, ours := strings.CutPrefix(name, "GRAVEN_")
-		setting = strings.ReplaceAll(strings.ToLower(setting), "_", "-")
-		if slices.Contains(known, name) || ours && slices.Contains(cli.Settings, setting) && !slices.Contains(commandSettings, setting) {
+		if slices.Contains(known, name) {
 			kept = append(kept, entry)
 		}
 	}

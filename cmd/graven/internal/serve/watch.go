@@ -33,6 +33,7 @@ type watchOptions struct {
 	listen, debug   string
 	origins         originList
 	tls             server.TLSFiles
+	hangups         *hangups
 }
 
 func (o *watchOptions) add(f *pflag.FlagSet, listen string) {
@@ -45,6 +46,7 @@ func (o *watchOptions) add(f *pflag.FlagSet, listen string) {
 	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
 	f.StringVar(&o.tls.Cert, "tls-cert", "", "PEM file with the TLS certificate; reloaded when it changes")
 	f.StringVar(&o.tls.Key, "tls-key", "", "PEM file with the certificate's private key")
+	cli.IsPath.Mark(f, "dir logs tls-cert tls-key")
 }
 
 // originList is the value of --log-origin: the key name for each origin. It implements [pflag.Value].
@@ -94,6 +96,9 @@ type watcher interface {
 
 // watch opens a watcher in its folder, and has it answer until ctx ends.
 func watch(ctx context.Context, a *cli.App, o *watchOptions, open func(graven.Host, []proof.PolicyLog, graven.Options, *slog.Logger) (watcher, error)) (err error) {
+	hangups, stop := catchHangups(a)
+	defer stop()
+	o.hangups = hangups
 	if err := o.check(); err != nil {
 		return err
 	}
@@ -146,9 +151,8 @@ func serveWatch(ctx context.Context, a *cli.App, o *watchOptions, handler http.H
 	var secure *tls.Config
 	scheme := "http"
 	if o.tls.Cert != "" {
-		o.tls.Report = func(err error) { a.Talk("%v", err) }
 		var err error
-		if secure, err = o.tls.Config(); err != nil {
+		if secure, err = o.hangups.loadTLS(a, o.tls); err != nil {
 			return err
 		}
 		scheme = "https"

@@ -36,5 +36,5 @@ func witnessCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	o.add(cmd.Flags(), "127.0.0.1:7420")
-	return cmd
+	return a.MarkService(cmd)
 }

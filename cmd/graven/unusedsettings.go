@@ -1,0 +1,110 @@
+package main
+
+// This file warns of variables and settings that have no effect. A service runs unattended, so it names all of them. Other
+// commands run in scripts that have GRAVEN_ variables of their own, so they name only the likely mistakes.
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+const (
+	// plainVariables are read by Graven, and are not flags.
+	plainVariables = "token config trusted-group anchor-token source-token key-backup-profile key-backup-kms-key s3-instance-role s3-kms-key s3-storage-class"
+	// scriptVariables belong to secret commands, to the manual's examples, and to the scripts that build and test Graven.
+	scriptVariables = "tenant url sql-address bin binary binaries all-tests big chromium clients deep deployment emulator faults-life ingest-seed " +
+		"key-devices logictest minio newest-postgres no-curl only outcomes package patterns pgbench-scale planted postgres readings " +
+		"release s3-clients screenshots seed seeds soak statements story talk tally trouble tsc versitygw"
+	// ambientSettings are set for a whole machine or container, whichever command runs there.
+	ambientSettings = "store no-color max-grant-age server log-key" + cli.LoginFlags
+)
+
+// foreignNames matches the variables of tests, and those that Kubernetes sets for a Service whose name begins with graven.
+var foreignNames = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(test|bench)-|(^|-)(service-host$|service-port($|-)|port-\d+-(tcp|udp|sctp)($|-))`)
+})
+
+func warnOfUnusedSettings(a *cli.App, cmd *cobra.Command) {
+	for _, text := range a.Conf.Overruled {
+		a.Talk("note: %s", cli.OneLine(text))
+	}
+	for _, s := range a.Conf.Given() {
+		if warning := unusedSetting(a.Conf.Env, cmd, s); warning != "" {
+			a.Talk("%s", cli.OneLine(warning))
+		}
+	}
+}
+
+// unusedSetting returns the warning for a setting, or "".
+func unusedSetting(env cli.Env, cmd *cobra.Command, s cli.GivenSetting) string {
+	service := cli.ServiceOf(cmd)
+	switch {
+	case service != nil && slices.Contains(cli.OwnSettings(service), s.Name):
+		return ""
+	case s.Scoped && !slices.Contains(cli.ScopedSettings(service), s.Name):
+		return "" // the variable is listed again under its full name
+	case s.Scoped, slices.Contains(cli.Settings, s.Name):
+		return unusedGlobal(cmd, s)
+	case listsFlag(ambientSettings, s.Name):
+		return ""
+	case s.InFile && cmd == service:
+		return noEffect(cmd, s) + "; move it to the table of the command that it is for"
+	case s.InFile, listsFlag(plainVariables, s.Name), isForeign(s.Name, env.Get(s.Origin)):
+		return ""
+	}
+	return unusedVariable(cmd, s)
+}
+
+func noEffect(cmd *cobra.Command, s cli.GivenSetting) string {
+	return "warning: " + s.Origin + " has no effect on " + cmd.CommandPath()
+}
+
+func isForeign(name, value string) bool {
+	isServiceLink := strings.HasSuffix(name, "port") && strings.Contains(value, "://")
+	return isServiceLink || listsFlag(scriptVariables, name) || foreignNames().MatchString(name)
+}
+
+// unusedGlobal judges a setting that all commands have.
+func unusedGlobal(cmd *cobra.Command, s cli.GivenSetting) string {
+	if cmd != cli.ServiceOf(cmd) || affects(cli.Resolve(cmd.Root().Flag(s.Name)), cmd) {
+		return ""
+	}
+	shared := s.InFile || listsFlag(ambientSettings, s.Name) || s.Origin == cli.Variable(cmd.Name()+"-socket")
+	if shared && !s.Scoped {
+		return ""
+	}
+	return noEffect(cmd, s)
+}
+
+// unusedVariable judges a variable that is none of the command's shared settings.
+func unusedVariable(cmd *cobra.Command, s cli.GivenSetting) string {
+	var scoped []string
+	for _, service := range cli.Services(cmd.Root()) {
+		for _, name := range cli.ScopedSettings(service) {
+			scoped = append(scoped, service.Name()+"-"+name)
+		}
+	}
+	shared, isService := cli.SharedSettings(cmd.Root()), cmd == cli.ServiceOf(cmd)
+	switch f := cmd.Flag(s.Name); {
+	case s.Name == "trust-first-key":
+		return "note: " + s.Origin + " is not read; pass --trust-first-key once instead"
+	case f != nil && f.Changed, slices.Contains(scoped, s.Name):
+		return ""
+	case f != nil && !f.Hidden && affects(f, cmd):
+		return noEffect(cmd, s) + "; pass --" + f.Name
+	case !slices.Contains(shared, s.Name):
+		if similar := cli.Similar(s.Name, slices.Concat(shared, strings.Fields(plainVariables), scoped)); similar != "" {
+			return "note: " + s.Origin + " is not a setting; did you mean " + cli.Variable(similar) + "?"
+		}
+	}
+	if isService {
+		return noEffect(cmd, s)
+	}
+	return ""
+}
