@@ -124,6 +124,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	}
 	retentioncmd.AddVaultCommands(a, subcommand(root, "vault"))
 	root.AddCommand(versionCommand(a), manCommand(a), manualCommand(a))
+	parseValues(a, root)
 	addFlagAliases(root)
 	addCompletions(a, root)
 	return root

@@ -82,6 +82,15 @@ func (c *Config) findFile(cmd *cobra.Command) (name string, inStore bool) {
 	return name, true
 }
 
+// UnreadFile returns the store's own settings file if another one was read instead, or else "".
+func (c *Config) UnreadFile() string {
+	own := filepath.Join(c.Store, configFile)
+	if _, err := os.Stat(own); err != nil || c.File == "" || Same(own, c.File) {
+		return ""
+	}
+	return own
+}
+
 // readSettings returns the levels of a file by their scope. It checks the names in the tables of all services.
 func readSettings(cmd *cobra.Command, name string, inStore bool) (map[string]settingSource, error) {
 	values, err := parseSettings(cmd.Context(), name)

@@ -69,6 +69,7 @@ type serveOptions struct {
 	evict         evictOptions
 	relp          relpOptions
 	schedules     server.Schedules
+	checkOnly     bool
 	intervals     scheduleOptions
 	hangups       *hangups
 	site          site // where the store is opened
@@ -111,6 +112,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
+	f.BoolVar(&o.checkOnly, "check", false, "validate the settings and try each destination, without serving or changing anything")
 	f.StringVar(&o.listen, "listen", "127.0.0.1:7410", "address and port to listen on; port 0 picks a free port")
 	f.StringVar(&o.debug, "debug-listen", "", "loopback address for Prometheus metrics and pprof profiles; open to all local users")
 	f.StringVar(&o.tokenFile, "token-file", "", "file with the server's own token (at least 16 bytes); must be readable only by its owner, or also by its group if root owns it")
@@ -223,6 +225,9 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 	}
 	if err := o.check(); err != nil {
 		return err
+	}
+	if o.checkOnly {
+		return checkServer(ctx, a, &o)
 	}
 	if o.tenants != "" {
 		return tenancy{}.Serve(ctx, a, &o)

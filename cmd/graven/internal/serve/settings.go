@@ -13,6 +13,7 @@ func markServeSettings(f *pflag.FlagSet) {
 	cli.StoreMaySet.Mark(f, "sql-read-committed max-grant-age shred-every dispose-every renew-every "+
 		"batch-ops batch-bytes queue cache-bytes drain rate sql-timeout witness-timeout console tls-cert tls-key")
 	cli.StoreMaySetLoopback.Mark(f, "listen sql-listen s3-listen")
+	cli.FlagOnly.Mark(f, "check") // as a setting, it would make a service exit with success
 	cli.SkipsSettings.Mark(f, "part")
 	cli.YieldTo(f, "tenants", "store")
 	// A reader's token in the operator's shell must not become the token that allows everything.
@@ -21,6 +22,9 @@ func markServeSettings(f *pflag.FlagSet) {
 
 // warnOfIdleSettings names the settings that serve reads, but that have no effect with the others.
 func (o *serveOptions) warnOfIdleSettings(a *cli.App) {
+	if file := a.Conf.UnreadFile(); file != "" && o.tenants == "" {
+		a.Talk("warning: %s has no effect, because the settings file is %s", cli.OneLine(file), cli.OneLine(a.Conf.File))
+	}
 	for _, s := range a.Conf.Given() {
 		if why := o.whyIdle(s.Name); why != "" {
 			a.Talk("warning: %s %s", cli.OneLine(s.Origin), why)

@@ -19,6 +19,11 @@ func (noTenants) Serve(context.Context, *cli.App, *serveOptions) error {
 	return cli.Usage("--tenants is supported only on Linux: run a separate server for each tenant")
 }
 
+// Check reports that refusal.
+func (n noTenants) Check(ctx context.Context, p *preflight) {
+	p.failed("tenants", n.Serve(ctx, p.app, p.options))
+}
+
 // TakePart refuses --part.
 func (noTenants) TakePart(context.Context, *cli.App, *serveOptions) error {
 	return cli.Usage("--part is supported only on Linux")

@@ -92,6 +92,24 @@ func (tenancy) Serve(ctx context.Context, a *cli.App, o *serveOptions) error {
 	return s.Serve(ctx)
 }
 
+// Check tries what the supervisor uses. It reads no tenant's vaults, because only a confined worker may.
+func (tenancy) Check(ctx context.Context, p *preflight) {
+	o := p.options
+	entries, err := os.ReadDir(o.tenants)
+	p.judge("tenants "+o.tenants, "it can be listed", err)
+	p.running = slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.IsDir() && isLocked(filepath.Join(o.tenants, e.Name())) })
+	settings, err := tenantSettings(p.app, o)
+	if err == nil {
+		_, err = openTenantBackups(ctx, o, settings)
+	}
+	if err == nil {
+		_, err = o.workers.destinations(p.app)
+	}
+	p.judge("settings of the tenants", "their directories and lists are valid", err)
+	p.report(checkSkipped, "workers", "each tenant's isolation, secrets, vaults, witnesses, time-stamp authorities, anchors and nodes; "+
+		"for one store, run graven serve --check --store DIR as its owner")
+}
+
 // listenFile listens for another process, which is given the file; until it answers, clients wait.
 func listenFile(address string) (at string, f *os.File, err error) {
 	l, err := net.Listen("tcp", address)

@@ -1,0 +1,95 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/archive"
+	"graven/internal/service/archive/s3bucket"
+)
+
+func (p *preflight) tryBackups(ctx context.Context) {
+	const folderWorks, bucketWorks = "wrote and removed a file", "it can be listed, and uploads are permitted"
+	o := &p.options.archive
+	switch subject := "archive " + o.url; {
+	case o.url == "":
+		p.report(checkSkipped, "archive", "none is set")
+	case archive.IsURL(o.url):
+		p.try(ctx, subject, bucketWorks, func(ctx context.Context) error { return tryArchiveBucket(ctx, o.place) })
+		p.report(checkSkipped, "archive locks", "the rights to read, lock and delete objects, which require a stored object")
+	default:
+		p.judge(subject, folderWorks, tryArchiveFolder(filepath.Clean(o.url)))
+	}
+	switch subject := "key-backup " + o.keys.url; {
+	case o.keys.url == "":
+		p.report(checkSkipped, "key-backup", "none is set")
+	case o.keys.place == nil:
+		p.report(checkSkipped, subject, "the settings of the tenants were refused")
+	case archive.IsURL(o.keys.url):
+		p.try(ctx, subject, bucketWorks, o.keys.tryBucket)
+	default:
+		p.judge(subject, folderWorks, tryNewFolder(o.keys.url))
+	}
+	if o.url != "" || o.keys.url != "" {
+		p.report(checkSkipped, "backup contents", "whether earlier backups there belong to this store and can be restored; see graven manual backup")
+	}
+}
+
+func tryArchiveBucket(ctx context.Context, at archive.Place) error {
+	client, err := s3bucket.FromEnv(os.Getenv)
+	if err != nil {
+		return err
+	}
+	if _, err := client.Bucket(at.Bucket).Folders(ctx, at.Prefix); err != nil {
+		return err
+	}
+	return client.TryUpload(ctx, at)
+}
+
+func (o *keyBackupOptions) tryBucket(ctx context.Context) error {
+	if err := o.place.Check(ctx); err != nil {
+		return err
+	}
+	if _, err := o.place.List(ctx, "."); err != nil {
+		return err
+	}
+	at, err := archive.ParsePlace(o.url)
+	if err != nil {
+		return err
+	}
+	client, err := s3bucket.FromEnvForKeys(os.Getenv)
+	if err != nil {
+		return err
+	}
+	return client.Files(at.Bucket).TryUpload(ctx, at.Prefix)
+}
+
+// tryArchiveFolder requires the parent, because the server takes a missing one for a disk that is not mounted.
+func tryArchiveFolder(dir string) error {
+	if _, err := os.Stat(filepath.Dir(dir)); err != nil {
+		return fmt.Errorf("its parent directory must exist: %w", err)
+	}
+	return tryNewFolder(dir)
+}
+
+// tryNewFolder writes in a folder, or in the one where the server would create it.
+func tryNewFolder(dir string) error {
+	if err := cli.WantDirectory("the folder", dir); err != nil {
+		return err
+	}
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) && dir != filepath.Dir(dir) {
+		return tryNewFolder(filepath.Dir(dir))
+	}
+	f, err := os.CreateTemp(dir, ".graven-check-")
+	if err != nil {
+		return fmt.Errorf("cannot create a file in %s: %w", dir, errors.Unwrap(err))
+	}
+	removed := os.Remove(f.Name()) // first, so that an interrupted check leaves nothing
+	_, err = f.Write(make([]byte, 4096))
+	return errors.Join(removed, err, f.Sync(), f.Close())
+}
