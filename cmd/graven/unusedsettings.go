@@ -31,7 +31,7 @@ var foreignNames = sync.OnceValue(func() *regexp.Regexp {
 })
 
 func warnOfUnusedSettings(a *cli.App, cmd *cobra.Command) {
-	for _, text := range a.Conf.Overruled {
+	for _, text := range a.Conf.Notes {
 		a.Talk("note: %s", cli.OneLine(text))
 	}
 	for _, s := range a.Conf.Given() {

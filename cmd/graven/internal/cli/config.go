@@ -72,8 +72,8 @@ type Config struct {
 	File string `koanf:"-"`
 	// Applied lists the service's own flags that settings have filled.
 	Applied []AppliedSetting `koanf:"-"`
-	// Overruled has a message for each setting that was dropped because it conflicts with a flag.
-	Overruled []string `koanf:"-"`
+	// Notes has a message for each setting that a flag has displaced, or whose path is doubtful.
+	Notes []string `koanf:"-"`
 	// sources are in the order of precedence.
 	sources []settingSource
 	// signOfStore is the setting sign in the store's own settings file.

@@ -32,12 +32,19 @@ func (a *App) MarkService(cmd *cobra.Command) *cobra.Command {
 
 // noteOrigins explains an error that names flags which the user has not typed.
 func (a *App) noteOrigins() {
-	var origins []string
+	var variables, inFile []string
 	for _, s := range a.Conf.Applied {
-		origins = append(origins, s.Origin)
+		if s.InFile {
+			inFile = append(inFile, "--"+s.Name)
+		} else {
+			variables = append(variables, s.Origin)
+		}
 	}
-	if len(origins) > 0 {
-		a.Talk("note: flags were set by %s", OneLine(strings.Join(origins, ", ")))
+	if len(inFile) > 0 {
+		a.Talk("note: %s sets %s", OneLine(a.Conf.File), strings.Join(inFile, ", "))
+	}
+	if len(variables) > 0 {
+		a.Talk("note: the environment sets %s", strings.Join(variables, ", "))
 	}
 }
 

@@ -174,6 +174,7 @@ func textOf(f *pflag.Flag, item any) (string, error) {
 // AppliedSetting is a flag of a service that a variable or the settings file has filled.
 type AppliedSetting struct {
 	Name, Origin string
+	InFile       bool
 	Values       []string
 }
 
@@ -211,7 +212,7 @@ func (c *Config) fillFlags(cmd, service *cobra.Command) error {
 		}
 		source, conflicting := c.sources[first], f.Annotations[string(yieldsTo)]
 		if i := slices.IndexFunc(conflicting, typed); i >= 0 {
-			c.Overruled = append(c.Overruled, fmt.Sprintf("%s has no effect with --%s", source.origin(name), conflicting[i]))
+			c.Notes = append(c.Notes, fmt.Sprintf("%s has no effect with --%s", source.origin(name), conflicting[i]))
 		} else if err := c.fill(cmd.Flags(), f, source); err != nil {
 			return err
 		}
@@ -232,8 +233,14 @@ func (c *Config) fill(flags *pflag.FlagSet, f *pflag.Flag, source settingSource)
 		}
 		Must(err)
 	}
-	if len(values) > 0 {
-		c.Applied = append(c.Applied, AppliedSetting{f.Name, origin, values})
+	if len(values) == 0 {
+		return nil
+	}
+	c.Applied = append(c.Applied, AppliedSetting{f.Name, origin, source.file != "", values})
+	// Once it is resolved, a path such as nas:keys no longer looks doubtful to the parser of locations.
+	written, _ := source.values[f.Name].(string)
+	if IsPath.Of(f) && written != values[0] && len(location.Warnings(written)) > 0 {
+		c.Notes = append(c.Notes, fmt.Sprintf("%s is the local path %s; begin it with ./ if you mean that", origin, values[0]))
 	}
 	return nil
 }
