@@ -14,6 +14,9 @@
 //	vaults, err := a.Begin(ctx, store, names, names)
 //	report, err := vaults["main"].Backup(ctx, archive.Source(vault), graven.BackupOptions{})
 //
+// A [Follower] makes such backups continuously. [FollowFolder] does the same for an ordinary backup folder, which has no
+// indexes and no locks.
+//
 // # Invariants
 //
 //   - An index is uploaded after all that it names. An interrupted backup leaves the earlier one valid.

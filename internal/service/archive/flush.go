@@ -42,7 +42,7 @@ func (f *Follower) flush(ctx context.Context, name string) flushed {
 	if failed != nil || v == nil {
 		return flushed{err: failed}
 	}
-	err := f.archiveVault(ctx, v, false)
+	err := f.to.archiveVault(ctx, v, false)
 	return flushed{err == nil, err}
 }
 

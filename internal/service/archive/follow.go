@@ -51,7 +51,9 @@ type FollowOptions struct {
 
 // Follower archives the vaults of an open store continuously. It is a Prometheus collector.
 type Follower struct {
-	archive *Archive
+	to      destination
+	archive *Archive // nil for a folder
+	now     func() time.Time
 	store   Store
 	options FollowOptions
 	stop    func()
@@ -64,6 +66,15 @@ type Follower struct {
 	vaults map[string]*followed
 }
 
+// destination is the part of a [Follower] that differs between a bucket and a folder.
+type destination interface {
+	// begin prepares a round for the followed vaults, and adds to failed why some cannot be archived.
+	begin(ctx context.Context, names []string, ids map[string]string, failed map[string]error)
+	// archiveVault makes a backup if one is due.
+	archiveVault(ctx context.Context, v *followed, continuous bool) error
+	String() string
+}
+
 // followed is a vault that this process archives.
 type followed struct {
 	vault     *graven.Vault // nil if it cannot be opened
@@ -72,24 +83,34 @@ type followed struct {
 	failures  uint64
 
 	since     time.Time       // when this process began to follow it
-	archived  *Vault          // nil until the archive lists it
+	archived  *Vault          // nil until a bucket lists it
 	complete  uint64          // the size of its newest backup that lacked no block
 	checked   time.Time       // when the bucket was last asked, without an error
 	inherited backupwire.Keep // of a read ledger at that time
 	failure   string          // the error that was logged last
 }
 
+// isIdle reports whether a recent backup has all records of the vault.
+func (v *followed) isIdle(now time.Time) bool {
+	return v.failure == "" && v.size == v.vault.View().Size() && now.Sub(v.checked).Abs() < idleEvery
+}
+
 // Follow starts archiving. Close the Follower before the store.
 func (a *Archive) Follow(store Store, o FollowOptions) *Follower {
+	f := &Follower{archive: a, now: a.now, store: store, options: o}
+	return f.start(toBucket{f})
+}
+
+func (f *Follower) start(to destination) *Follower {
 	ctx, stop := context.WithCancel(context.Background())
-	f := &Follower{archive: a, store: store, options: o, stop: stop, done: make(chan struct{}), flushes: make(chan flush), vaults: map[string]*followed{}}
+	f.to, f.stop, f.done, f.flushes, f.vaults = to, stop, make(chan struct{}), make(chan flush), map[string]*followed{}
 	go func() {
 		defer close(f.done)
 		for ctx.Err() == nil {
 			f.round(ctx, true)
 			select {
 			case <-ctx.Done():
-			case <-time.After(o.Every):
+			case <-time.After(f.options.Every):
 			case request := <-f.flushes:
 				request.answer <- f.flush(ctx, request.vault)
 			}
@@ -111,7 +132,7 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 	names, err := f.store.Vaults(ctx)
 	if err != nil {
 		if ctx.Err() == nil {
-			f.options.Logger.Error("archiving failed", "archive", f.archive.place, "err", err)
+			f.options.Logger.Error("archiving failed", "archive", f.to.String(), "err", err)
 		}
 		return
 	}
@@ -119,7 +140,7 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 	for _, name := range slices.Sorted(maps.Keys(f.vaults)) {
 		v, err := f.vaults[name], failed[name]
 		if err == nil {
-			err = f.archiveVault(ctx, v, continuous)
+			err = f.to.archiveVault(ctx, v, continuous)
 		}
 		if continuous && ctx.Err() != nil {
 			return
@@ -127,7 +148,7 @@ func (f *Follower) round(ctx context.Context, continuous bool) {
 		if errors.Is(err, graven.ErrRemoved) || v.vault != nil && v.vault.Removed() {
 			continue // its files may have gone during the backup
 		}
-		if continuous && v.vault == nil && errors.Is(err, graven.ErrBusy) && f.archive.now().Sub(v.since) < opensWithin {
+		if continuous && v.vault == nil && errors.Is(err, graven.ErrBusy) && f.now().Sub(v.since) < opensWithin {
 			continue
 		}
 		f.record(name, v, err)
@@ -187,29 +208,41 @@ func (f *Follower) refresh(ctx context.Context, names []string) (failed map[stri
 	}
 	f.mu.Lock()
 	maps.DeleteFunc(f.vaults, func(name string, _ *followed) bool { _, leads := open[name]; return !leads })
-	var added []string
 	for name, v := range open {
 		if f.vaults[name] == nil {
-			f.vaults[name] = &followed{since: f.archive.now()}
+			f.vaults[name] = &followed{since: f.now()}
 		}
-		if f.vaults[name].vault = v; f.vaults[name].archived == nil {
+		f.vaults[name].vault = v
+	}
+	f.mu.Unlock()
+	f.to.begin(ctx, names, ids, failed)
+	return failed
+}
+
+// toBucket is the destination of [Archive.Follow].
+type toBucket struct{ *Follower }
+
+func (f toBucket) String() string { return f.archive.place.String() }
+
+func (f toBucket) begin(ctx context.Context, names []string, ids map[string]string, failed map[string]error) {
+	var added []string
+	for name, v := range f.vaults {
+		if v.archived == nil {
 			added = append(added, name)
 		}
 	}
-	f.mu.Unlock()
 	if len(added) == 0 {
-		return failed
+		return
 	}
 	archived, err := f.archive.Begin(ctx, names, ids)
 	for _, name := range added {
 		f.vaults[name].archived, failed[name] = archived[name], errors.Join(failed[name], err)
 	}
-	return failed
 }
 
-func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous bool) error {
-	now, inherited := f.archive.now(), v.archived.inheritance().Keep
-	if continuous && v.failure == "" && v.inherited == inherited && v.size == v.vault.View().Size() && now.Sub(v.checked).Abs() < idleEvery {
+func (f toBucket) archiveVault(ctx context.Context, v *followed, continuous bool) error {
+	now, inherited := f.now(), v.archived.inheritance().Keep
+	if continuous && v.inherited == inherited && v.isIdle(now) {
 		return nil
 	}
 	if before := f.options.BeforeIndex; before != nil {
@@ -220,18 +253,26 @@ func (f *Follower) archiveVault(ctx context.Context, v *followed, continuous boo
 	}
 	v.archived.othersEvict = f.options.After != nil && f.options.Replica != nil
 	report, err := v.archived.backup(ctx, Source(v.vault), graven.BackupOptions{}, continuous)
+	if Archived(err) {
+		v.inherited = inherited
+	}
+	f.noteBackup(v, now, report, err)
+	return err
+}
+
+// noteBackup takes the result of a backup that began at a time.
+func (f *Follower) noteBackup(v *followed, began time.Time, report *graven.BackupReport, err error) {
 	for _, note := range report.Notes {
-		f.options.Logger.Warn(note, "archive", f.archive.place, "vault", report.Vault)
+		f.options.Logger.Warn(note, "archive", f.to.String(), "vault", report.Vault)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if v.size = max(v.size, report.Before); Archived(err) {
-		v.size, v.checked, v.inherited = report.Size, now, inherited
+		v.size, v.checked = report.Size, began
 	}
 	if exceptLocks(err) == nil {
 		v.complete = report.Size
 	}
-	return err
 }
 
 // record counts the result of a round. It logs a failure once, and its end.
@@ -239,7 +280,7 @@ func (f *Follower) record(name string, v *followed, err error) {
 	f.mu.Lock()
 	failure := ""
 	if err == nil {
-		v.succeeded = f.archive.now()
+		v.succeeded = f.now()
 	} else {
 		v.failures, failure = v.failures+1, err.Error()
 	}
@@ -247,9 +288,9 @@ func (f *Follower) record(name string, v *followed, err error) {
 	switch {
 	case failure == v.failure:
 	case err != nil:
-		f.options.Logger.Error("archiving failed", "archive", f.archive.place, "vault", name, "err", err)
+		f.options.Logger.Error("archiving failed", "archive", f.to.String(), "vault", name, "err", err)
 	default:
-		f.options.Logger.Info("archiving works again", "archive", f.archive.place, "vault", name, "size", v.size)
+		f.options.Logger.Info("archiving works again", "archive", f.to.String(), "vault", name, "size", v.size)
 	}
 	v.failure = failure
 }

@@ -33,7 +33,7 @@ func (f *Follower) Collect(out chan<- prometheus.Metric) {
 		}
 		w := v.vault.View()
 		add("lag_records", "Records that are not in the archive yet.", prometheus.GaugeValue, float64(w.Size()-min(v.size, w.Size())))
-		if age, err := ageOf(w, v.size, f.archive.now()); err == nil {
+		if age, err := ageOf(w, v.size, f.now()); err == nil {
 			add("lag_seconds", "Age of the oldest record that is not in the archive yet.", prometheus.GaugeValue, age.Seconds())
 		}
 	}

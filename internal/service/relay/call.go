@@ -108,7 +108,7 @@ func (x *call) next() error {
 }
 
 func (x *call) Read(p []byte) (int, error) {
-	for x.Bytes == 0 {
+	for x.Bytes <= 0 {
 		if err := x.next(); err != nil || x.Last {
 			return 0, cmp.Or(err, io.EOF)
 		}

@@ -35,6 +35,9 @@ type Server struct {
 	keys   keybackup.Place
 	memory *semaphore.Weighted
 	guard  guard
+
+	folder   archive.Folder // nil unless the archive is one
+	folderMu sync.Mutex     // one request at a time, which bounds their memory
 }
 
 // NewServer gives access to the objects under a prefix, which ends with a slash, and to all of keys. bucket and keys may be nil.
@@ -59,6 +62,9 @@ func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) {
 func (s *Server) answer(ctx context.Context, x *exchange) error {
 	if err := receive(x.in, &x.request); err != nil {
 		return fmt.Errorf("%w: the request to the supervisor is malformed", graven.ErrInvalid)
+	}
+	if x.Op == opFolder && s.folder != nil {
+		return s.useFolder(ctx, x)
 	}
 	if err := s.check(x.request); err != nil {
 		return err

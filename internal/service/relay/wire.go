@@ -39,6 +39,7 @@ const (
 	opRetain
 	opHold
 	opPermit // the key is the prefix and a block's hash
+	opFolder // a method of [archive.Folder]; see folder.go
 
 	opReadFile // this one and the later ones are for the key backup
 	opReplaceFile
@@ -79,7 +80,7 @@ func receive(r *bufio.Reader, message any) error {
 var kinds = []error{
 	archive.ErrUnavailable, archive.ErrCold, archive.ErrUploadAgain, archive.ErrNoObject, archive.ErrExists, keybackup.ErrChanged,
 	graven.ErrDenied, graven.ErrInvalid, graven.ErrUnsupported, graven.ErrNotFound, graven.ErrDamaged, graven.ErrLimit,
-	keybackup.ErrUnfit, fs.ErrNotExist, fs.ErrPermission,
+	keybackup.ErrUnfit, fs.ErrNotExist, fs.ErrPermission, archive.ErrIncomplete, graven.ErrBusy, graven.ErrRemoved, graven.ErrConflict,
 }
 
 // failure is an error with all its kinds.
@@ -105,7 +106,9 @@ func (f *failure) Error() string { return f.Text }
 
 func (f *failure) Unwrap() (errs []error) {
 	for _, i := range f.Kinds {
-		errs = append(errs, kinds[i])
+		if i >= 0 && i < len(kinds) { // a worker sends failures too
+			errs = append(errs, kinds[i])
+		}
 	}
 	return errs
 }

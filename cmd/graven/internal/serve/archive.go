@@ -1,8 +1,10 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -13,6 +15,7 @@ import (
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
 	"graven/record/retention"
 )
 
@@ -28,16 +31,19 @@ type archiveOptions struct {
 	// check sets these. In a tenant's worker, the bucket is a relay.
 	bucket archive.Bucket
 	place  archive.Place
+	dir    string // the absolute path, if the archive is a folder
+
+	folder archive.Folder // in a tenant's worker, the relay to dir
 }
 
 func (o *archiveOptions) addFlags(f *pflag.FlagSet) {
-	f.StringVar(&o.url, "archive", "", "back up continuously to s3://BUCKET/PREFIX, with the keys and the endpoint in the AWS variables; see graven manual archive")
+	f.StringVar(&o.url, "archive", "", "back up continuously to a directory on another disk, or to s3://BUCKET/PREFIX with the keys and the endpoint in the AWS variables; see graven manual archive")
 	f.DurationVar(&o.every, "archive-every", time.Minute, "with --archive or --key-backup, the pause between two backups")
 	o.keys.addFlags(f)
 }
 
 // check reads the flags and the AWS variables. A server also starts while a bucket is down.
-func (o *archiveOptions) check(f *pflag.FlagSet) (err error) {
+func (o *archiveOptions) check(f *pflag.FlagSet) error {
 	if err := o.keys.check(f, o.url); err != nil {
 		return err
 	}
@@ -49,8 +55,8 @@ func (o *archiveOptions) check(f *pflag.FlagSet) (err error) {
 	case o.every <= 0:
 		return cli.Usage("--archive-every %v: expected a duration above 0", o.every)
 	}
-	if o.place, err = archive.ParsePlace(o.url); err != nil && f.Changed("archive") {
-		return cli.Usage("--archive: %w", err)
+	if err := o.locate(f); err != nil {
+		return err
 	}
 	if f.Lookup("tenants").Value.String() != "" { // only the supervisor opens the places
 		return nil
@@ -62,7 +68,7 @@ func (o *archiveOptions) check(f *pflag.FlagSet) (err error) {
 }
 
 func (o *archiveOptions) openBucket() error {
-	if o.url == "" {
+	if o.place.Bucket == "" {
 		return nil
 	}
 	client, err := s3bucket.FromEnv(os.Getenv)
@@ -75,7 +81,7 @@ func (o *archiveOptions) openBucket() error {
 
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
 func (s *service) startArchiving(o *archiveOptions, store string) {
-	if o.bucket == nil && o.keys.place == nil {
+	if o.bucket == nil && o.dir == "" && o.keys.place == nil {
 		return
 	}
 	follow := keybackup.FollowOptions{Place: o.keys.place, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
@@ -90,19 +96,36 @@ func (s *service) startArchiving(o *archiveOptions, store string) {
 	if removing, is := s.store.(tombstones); is {
 		follow.Tombstone, follow.Removed = removing.Tombstone, func() ([]string, error) { return target.RemovedVaults(store) }
 	}
+	var sameDisk atomic.Bool
+	folder := cmp.Or(o.folder, archive.NewFolder(o.dir, "", store))
+	if o.dir != "" {
+		follow.Archive, follow.ArchiveSameDisk = folder.String(), sameDisk.Load
+	}
 	keys := keybackup.Follow(s.store, follow)
 	s.handler.AddMetrics(keys)
 	s.handler.SetBackups(keys.Progress)
-	if s.stops = append(s.stops, keys.Close); o.bucket == nil {
+	s.stops = append(s.stops, keys.Close)
+	if follow.Archive == "" {
 		return
 	}
 	if o.keys.place == nil {
 		s.log.Warn("the archive has no keys: without --key-backup, a lost disk takes the encrypted values and the signing keys with it")
 	}
-	follower := archive.New(o.bucket, o.place, archive.Options{}).Follow(s.store, archive.FollowOptions{
+	options := archive.FollowOptions{
 		Every: o.every, Logger: s.log, Leads: follow.Leads, After: o.after, BeforeIndex: keys.BeforeIndex, Archived: keys.Archived,
 		KeepEarlier: keys.KeepEarlier, Replica: replica,
-	})
+	}
+	if o.dir == "" {
+		s.addArchiver(archive.New(o.bucket, o.place, archive.Options{}).Follow(s.store, options))
+		return
+	}
+	s.addArchiver(archive.FollowFolder(folder, s.store, archive.FolderOptions{
+		FollowOptions: options, Filled: recovery.Filled, SameDisk: sameDisk.Store, Removed: follow.Removed, Tombstone: follow.Tombstone,
+	}))
+}
+
+// addArchiver connects a running archive to the server.
+func (s *service) addArchiver(follower *archive.Follower) {
 	s.handler.AddMetrics(follower)
 	flush := flusher(follower.Flush)
 	if n, ok := s.store.(*node); ok {

@@ -82,6 +82,9 @@ type service struct {
 // assemble opens the store at o.site and starts its background work. A single machine, a node and a
 // tenant's worker all get their features here. The caller closes the service.
 func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.Options) (_ *service, err error) {
+	if err := o.archive.checkFolder(a.Conf.Store); err != nil {
+		return nil, err
+	}
 	if o.store, err = target.WithKeysThrough(ctx, a, o.store, o.site.DialContext); err != nil {
 		return nil, err
 	}

@@ -35,7 +35,7 @@ func (o *serveOptions) checkEviction(f *pflag.FlagSet) error {
 	case !o.evict.above.Given && o.evict.unlocked:
 		return cli.Usage("--evict-unlocked requires --evict-above")
 	case !o.evict.above.Given:
-	case !f.Changed("archive"):
+	case !f.Changed("archive"), !archive.IsURL(o.archive.url):
 		return cli.Usage("--evict-above requires --archive s3://BUCKET/PREFIX, where the evicted blocks are kept")
 	}
 	return nil

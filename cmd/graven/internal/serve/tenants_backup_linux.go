@@ -20,6 +20,9 @@ import (
 // keyPlaceName is the entry of [tenants.Part.Contents] that names the tenant's key backup.
 const keyPlaceName tenants.Setting = "key-backup"
 
+// archiveFolderName is the entry that names the tenant's archive, if that is a folder.
+const archiveFolderName tenants.Setting = "archive"
+
 // keysOnSameDisk is an entry that exists if that backup is on the file system of the tenant's store.
 const keysOnSameDisk tenants.Setting = "key-backup-same-disk"
 
@@ -36,6 +39,9 @@ type tenantBackups struct {
 // openTenantBackups adds a directory of recovery keys to the settings, if there is one.
 func openTenantBackups(ctx context.Context, o *serveOptions, settings map[tenants.Setting]string) (b tenantBackups, err error) {
 	b.archiveOptions, b.stores = &o.archive, o.tenants
+	if err := b.checkFolder(o.tenants); err != nil {
+		return b, err
+	}
 	if err := b.openBucket(); err != nil || b.keys.url == "" {
 		return b, err
 	}
@@ -95,7 +101,7 @@ func (o *archiveOptions) placeOf(tenant string) archive.Place {
 
 // relay returns the relay of a worker, and adds what the worker must know to contents. keyFile may be empty.
 func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, contents map[tenants.Setting][]byte, e relay.Eviction) func(context.Context, io.ReadWriteCloser) {
-	if b.bucket == nil && b.keys.place == nil {
+	if b.url == "" && b.keys.place == nil {
 		return nil
 	}
 	var place keybackup.Place
@@ -116,6 +122,11 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 	}
 	server := relay.NewServer(b.bucket, b.placeOf(tenant).Prefix, place)
 	server.GuardEviction(e)
+	if b.dir != "" {
+		folder := archive.NewFolder(b.dir, tenant, filepath.Join(b.stores, tenant))
+		contents[archiveFolderName] = []byte(folder.String())
+		server.OfferFolder(folder)
+	}
 	return server.Serve
 }
 
@@ -131,7 +142,9 @@ func (p unusablePlace) Replace(context.Context, string, []byte, string) error { 
 
 // useRelay lets a worker reach its archive and its key backup through the supervisor.
 func (o *archiveOptions) useRelay(p *tenants.Part) (err error) {
-	if o.url != "" {
+	if o.dir != "" {
+		o.folder = relay.NewFolder(p.DialRelay, string(p.Contents[archiveFolderName]))
+	} else if o.url != "" {
 		o.bucket, o.place = relay.NewBucket(p.DialRelay), o.placeOf(p.Tenant)
 	}
 	if o.keys.url != "" {

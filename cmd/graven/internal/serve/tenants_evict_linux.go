@@ -38,7 +38,7 @@ func (o *evictOptions) forTenant(folder string) (e relay.Eviction, key []byte) {
 
 // useArchive lets a worker read and evict blocks through the supervisor.
 func (b *sandbox) useArchive() {
-	if b.options.archive.url == "" {
+	if b.options.archive.place.Bucket == "" {
 		return
 	}
 	evicted := relay.NewEvicted(b.DialRelay, b.options.archive.place)

@@ -1,0 +1,102 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
+)
+
+// awaitRecoveryPoint waits until a status in JSON has a current recovery point, or one that is held back with some words.
+func awaitRecoveryPoint(t *testing.T, server *proctest.Process, heldBack string, status func() string) {
+	t.Helper()
+	server.Await(t, func() error {
+		var s struct {
+			RecoveryPoint struct {
+				Size, Behind uint64
+				HeldBack     string
+			}
+		}
+		err := json.Unmarshal([]byte(status()), &s)
+		p := s.RecoveryPoint
+		reached := p.Size > 0 && p.Behind == 0 && p.HeldBack == ""
+		if heldBack != "" {
+			reached = strings.Contains(p.HeldBack, heldBack)
+		}
+		if !reached {
+			return errors.Join(err, fmt.Errorf("the recovery point is %+v", p))
+		}
+		return err
+	})
+}
+
+func TestArchiveFolder(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store, folder := filepath.Join(dir, "store"), filepath.Join(dir, "ledger")
+	mustRun(t, store, "init")
+	public := saveFile(t, "recovery.pub", mustRun(t, store, "keygen", "--type", "recovery", "--out", dir+"/recovery.key"))
+	serve := func(more ...string) []string {
+		return append([]string{
+			"serve", "--store", store, "--listen", "127.0.0.1:0", "--drain", "0s",
+			"--archive", folder, "--key-backup", dir + "/keys", "--recovery-key", public,
+		}, more...)
+	}
+	if err := os.Symlink(store, dir+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	for flag, want := range map[string]string{
+		"--archive=" + store:               "source itself",
+		"--archive=" + dir + "/link/new":   "is inside",
+		"--archive=" + dir:                 "holds a store",
+		"--key-backup=" + folder + "/keys": "overlaps",
+		"--evict-above=1GiB":               "s3://",
+		"--cluster=" + dir:                 "s3://",
+	} {
+		if code, _, stderr := runWords(t, serve(flag)...); code != cli.ExitUsage || !strings.Contains(stderr, want) {
+			t.Errorf("%s: exit code %d, %s", flag, code, stderr)
+		}
+	}
+
+	status := func() string { return mustRun(t, store, "status", "-o", "json") }
+	server, _ := startServer(t, store, serve()...)
+	awaitRecoveryPoint(t, server, "", status)
+	if got := status(); !strings.Contains(got, "the archive is on the same file system") {
+		t.Errorf("the status does not warn of the shared disk: %s", got)
+	}
+	if err := errors.Join(server.Stop(), os.RemoveAll(folder)); err != nil {
+		t.Fatal(err)
+	}
+	server, _ = startServer(t, store, serve()...)
+	awaitRecoveryPoint(t, server, "mount its disk", status)
+}
+
+func TestTenantArchiveFolder(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	dir := t.TempDir()
+	public := saveFile(t, "recovery.pub", mustRun(t, "unused", "keygen", "--type", "recovery", "--out", dir+"/recovery.key"))
+	setEnv(t, "GRAVEN_TOKEN", tenantsToken)
+	m := startTenants(t, []string{"acme"}, nil, "--archive", dir+"/ledger", "--archive-every", "1h", "--key-backup", dir+"/keys", "--recovery-key", public)
+	remote := func(args ...string) string {
+		return mustRun(t, "", append([]string{"--server", m.URL + "/t/acme", "--log-key", m.vkeys["acme"]}, args...)...)
+	}
+	m.await(t, "/t/acme/readyz", http.StatusOK)
+	awaitRecoveryPoint(t, m.cmd, "", func() string { return remote("status", "-o", "json") })
+	remote("retention", "set", "main", "--encrypt")
+	remote("put", "trade", saveFile(t, "value", "buy 100"))
+	remote("vault", "create", "books")
+	m.end(t) // only the backup at the worker's stop has these
+	out := mustRun(t, "unused", "restore", dir+"/ledger/acme", "--key-backup", dir+"/keys/acme", "--recovery-key", dir+"/recovery.key", "--vkey", m.vkeys["acme"], "--drill")
+	if !strings.Contains(out, "decrypted 1 value") || !strings.Contains(out, "passed for 2 vaults") {
+		t.Errorf("the drill says: %s", out)
+	}
+}
