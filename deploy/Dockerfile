@@ -4,11 +4,11 @@
 #   docker volume create ledger
 #   docker run --rm -v ledger:/store graven init
 #   docker run -d --name graven --read-only --cap-drop ALL --security-opt no-new-privileges --stop-timeout 60 \
-#     -p 7410:7410 -v ledger:/store -v /etc/graven:/etc/graven:ro graven
+#     -p 7410:7410 -v ledger:/store -v /etc/graven:/etc/graven:ro graven serve --config /etc/graven/graven.toml
 #
-# /etc/graven must hold tls.crt, tls.key and token. User 65532 must be able to read all
-# three, and no other user may be able to read the token. Metrics are served only on the
-# container's loopback address, so a scraper must share the container's network.
+# /etc/graven must hold a copy of deploy/graven.toml, tls.crt, tls.key and token. User 65532 must
+# be able to read them, and no other user may be able to read the token. Metrics are served only
+# on the container's loopback address, so a scraper must share the container's network.
 FROM golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
@@ -33,4 +33,5 @@ ENV GRAVEN_MAX_GRANT_AGE=1m
 VOLUME /store
 EXPOSE 7410
 ENTRYPOINT ["/graven"]
+# Without a command, the server has the defaults of deploy/graven.toml, and needs no such file.
 CMD ["serve", "--listen", ":7410", "--debug-listen", "127.0.0.1:7411", "--tls-cert", "/etc/graven/tls.crt", "--tls-key", "/etc/graven/tls.key", "--token-file", "/etc/graven/token"]

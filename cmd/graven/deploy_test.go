@@ -94,7 +94,10 @@ func TestDeployedCommands(t *testing.T) {
 			mustRun(t, store, "init")
 			setEnv(t, "GRAVEN_STORE", store)
 			pool := secrets(t, dir)
-			places := strings.NewReplacer("${CREDENTIALS_DIRECTORY}", dir, "/etc/graven", dir, "/var/lib/graven", store, ":7410", "127.0.0.1:0", ":7411", ":0")
+			places := strings.NewReplacer("/etc/graven", dir, "/var/lib/graven", store, ":7410", "127.0.0.1:0", ":7411", ":0")
+			if err := os.WriteFile(filepath.Join(dir, "graven.toml"), []byte(places.Replace(deployed(t, "graven.toml"))), 0o600); err != nil {
+				t.Fatal(err)
+			}
 			var moved []string
 			for _, arg := range args {
 				moved = append(moved, places.Replace(arg))

@@ -29,8 +29,10 @@ contents:
   - { src: "${STAGE}/LICENSE", dst: /usr/share/licenses/graven/LICENSE, type: license, expand: true, packager: rpm }
   - { dst: /usr/share/licenses/graven, type: dir, packager: rpm }
   - { dst: /etc/graven, type: dir }
+  - { src: "${STAGE}/doc/deploy/graven.toml", dst: /etc/graven/graven.toml, type: "config|noreplace", expand: true }
 
 scripts:
+  preinstall: packaging/nfpm/preinstall
   postinstall: packaging/nfpm/postinstall
   preremove: packaging/nfpm/preremove
   postremove: packaging/nfpm/postremove

@@ -137,6 +137,11 @@ priorityClassName: ""
 podAnnotations: {}
 podLabels: {}
 
+# Settings of the servers, as under [serve] in graven.toml. Use absolute paths.
+settings: {}
+#  archive: s3://records/ledger
+#  allow-origin: [https://app.example.com]
+
 # More flags for graven serve, such as --rate=100.
 extraArgs: []
 # These three apply to the servers and to the maintenance Job.

@@ -144,9 +144,20 @@ func TestClusterCanFormAndGrow(t *testing.T) {
 	}
 }
 
+func TestSettings(t *testing.T) {
+	t.Parallel()
+	r := render(t, "settings: {archive: 's3://records/a b', console: false, queue: 20000000, rate: 0.5, recovery-key: [/a, /b]}")
+	want := []string{"--archive=s3://records/a b", "--console=false", "--queue=20000000", "--rate=0.5", "--recovery-key=/a", "--recovery-key=/b"}
+	args := r.servers.Spec.Template.Spec.Containers[0].Args
+	if !slices.Equal(args[len(args)-len(want):], want) {
+		t.Errorf("the arguments are %q", args)
+	}
+}
+
 func TestBadValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"replicas: 2":                             "replicas",
+		"settings: {listen: x}":                   "set by the chart",
 		"replicaCount: 3":                         "replicaCount",
 		"fullnameOverride: 3nodes":                "fullnameOverride",
 		"store: {size: 20}":                       "size",

@@ -21,6 +21,12 @@
 {{- fail "backup.keyringClaim must not be the claim of the ledger's backup, or copies of that volume would keep shredded keys" -}}
 {{- end -}}
 {{- end -}}
+{{- $own := list "store" "listen" "public-url" "tls-cert" "tls-key" "token-file" "drain" "cluster" "cluster-listen" "sql-listen" "debug-listen" "passphrase-file" "master-key-file" -}}
+{{- range $setting, $_ := .Values.settings -}}
+{{- if has $setting $own -}}
+{{- fail (printf "settings.%s is set by the chart; use its own value in values.yaml" $setting) -}}
+{{- end -}}
+{{- end -}}
 {{- $ports := dict -}}
 {{- range $name, $port := .Values.ports -}}
 {{- $number := int $port | toString -}}

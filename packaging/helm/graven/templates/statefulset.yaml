@@ -96,6 +96,12 @@ spec:
             {{- if .Values.debug.enabled }}
             - --debug-listen=127.0.0.1:{{ int .Values.ports.debug }}
             {{- end }}
+            {{- /* As flags, a change restarts the pods. toJson writes large numbers without an exponent. */}}
+            {{- range $setting, $value := .Values.settings }}
+            {{- range kindIs "slice" $value | ternary $value (list $value) }}
+            - {{ printf "--%s=%s" $setting (kindIs "string" . | ternary . (toJson .)) | quote }}
+            {{- end }}
+            {{- end }}
             {{- range .Values.extraArgs }}
             - {{ quote . }}
             {{- end }}
