@@ -30,13 +30,13 @@ func (a *Anchors) call(ctx context.Context, method, rest string, body []byte, an
 }
 
 // callJSON sends a request once, and decodes the answer. body may be nil.
-func (c *Client) callJSON(ctx context.Context, method, path string, body []byte, answer any) error {
+func (c *Client) callJSON(ctx context.Context, method, path string, body []byte, answer any, headers ...string) error {
 	if method != http.MethodGet {
 		if err := c.CheckWrite(ctx); err != nil {
 			return err
 		}
 	}
-	response, err := c.line.ask(ctx, method, path, bytes.NewReader(body), int64(len(body)), "Content-Type", "application/json")
+	response, err := c.line.ask(ctx, method, path, bytes.NewReader(body), int64(len(body)), append(headers, "Content-Type", "application/json")...)
 	if err != nil {
 		return err
 	}

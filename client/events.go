@@ -1,11 +1,15 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
+
+	"connectrpc.com/connect"
 
 	"graven/internal/service/signedwire"
 	"graven/record"
@@ -20,27 +24,59 @@ func (c *Client) EventStreams(ctx context.Context) ([]events.Stream, error) {
 }
 
 // OpenEventStream returns how the events of a stream must be filed, and creates the stream if it is new. Unless settings is nil,
-// the stream gets those, which requires the role admin. The answer is unverified.
+// the stream gets those and keeps its rules, which requires the role admin. The answer is unverified.
 func (c *Client) OpenEventStream(ctx context.Context, name string, settings *events.Settings) (*events.Stream, error) {
-	var answer struct{ Stream events.Stream }
-	path, mediaType := "/events/"+c.vault+"/"+url.PathEscape(name), events.MediaType
-	if settings != nil {
-		mediaType = settings.Type()
-	}
-	declares := signedwire.Writes(events.Prefix+name, []byte{})
-	ctx = signedwire.ExpectOnly(ctx, func(op record.Op) bool { return declares(op) && op.Type == mediaType })
-	var err error
 	if settings == nil {
-		err = c.callJSON(ctx, http.MethodPost, path, nil, &answer)
-	} else {
-		body, _ := json.Marshal(settings) // it has only strings
-		err = c.callJSON(ctx, http.MethodPut, path, body, &answer.Stream)
+		return c.declareStream(ctx, name, nil, events.Settings{}, &events.Rules{})
 	}
-	if err == nil && (answer.Stream.Name != name || answer.Stream.Check() != nil) {
-		err = lie(fmt.Errorf("the answer does not describe the stream %q", name))
+	return c.declareStream(ctx, name, settings, *settings, nil)
+}
+
+// SetEventStream is [Client.OpenEventStream], and also replaces the stream's rules by ones of the newest version. If they ask
+// for nothing else, a stream keeps version 1 on a server or in a cluster that runs 0.3.0.
+func (c *Client) SetEventStream(ctx context.Context, name string, settings events.Settings, rules events.Rules) (*events.Stream, error) {
+	rules.Version = events.Version
+	body := map[string]any{
+		"time": settings.TimeField, "subject": settings.SubjectField, "version": rules.Version,
+		"zone": rules.Zone, "layout": rules.Layout, "year": rules.Year, "list": rules.List, "compress": rules.Compress,
 	}
+	s, err := c.declareStream(ctx, name, body, settings, &rules)
+	onlyVersion := rules == events.Rules{Version: events.Version}
+	switch {
+	case onlyVersion && connect.CodeOf(err) == connect.CodeInvalidArgument: // 0.3.0 refuses members that it does not know
+		return c.declareStream(ctx, name, settings, settings, &rules)
+	case err == nil && !onlyVersion && s.Rules != rules:
+		return nil, fmt.Errorf("%w: the server has not stored the rules of the stream %q, which require release 0.4.0", errors.ErrUnsupported, name)
+	}
+	return s, err
+}
+
+// declareStream puts a body, or without one only creates the stream. It signs only a declaration with these settings, and with
+// these rules unless they are nil. Their version is the server's choice.
+func (c *Client) declareStream(ctx context.Context, name string, body any, settings events.Settings, rules *events.Rules) (*events.Stream, error) {
+	declares := signedwire.Writes(events.Prefix+name, []byte{})
+	ctx = signedwire.ExpectOnly(ctx, func(op record.Op) bool {
+		s, r, err := events.ParseRules(op.Type)
+		expected := *cmp.Or(rules, &r)
+		expected.Version = r.Version
+		return declares(op) && err == nil && s == settings && r == expected
+	})
+	var answer struct{ Stream events.Stream }
+	method, text, into := http.MethodPost, []byte(nil), any(&answer)
+	if body != nil {
+		method, into = http.MethodPut, &answer.Stream
+		text, _ = json.Marshal(body) // it has only scalars
+	}
+	err := c.callJSON(ctx, method, "/events/"+c.vault+"/"+url.PathEscape(name), text, into, signedwire.EventsHeader, fmt.Sprint(events.Version))
 	if err != nil {
 		return nil, err
 	}
-	return &answer.Stream, nil
+	s := &answer.Stream
+	if s.Version > events.Version {
+		return nil, newerError{fmt.Errorf("stream %q has version %d", name, s.Version)}
+	}
+	if s.Name != name || s.Validate(s.Settings) != nil {
+		return nil, lie(fmt.Errorf("the answer does not describe the stream %q", name))
+	}
+	return s, nil
 }

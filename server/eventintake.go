@@ -134,7 +134,7 @@ func (s *Server) takeEvents(r *http.Request, read func(*eventMemory) (eventInput
 		return nil, err
 	}
 	in := &intake{s: s, vault: v, memory: memory, actor: d.actor(), id: r.Header.Get(routes.IdempotencyHeader)}
-	if in.stream, err = s.openStream(ctx, v, d, r.PathValue("stream"), nil); err != nil {
+	if in.stream, err = s.openStream(ctx, v, d, r, nil); err != nil {
 		return nil, err
 	}
 	in.filer = eventlog.NewFiler(in.stream, s.now())
@@ -173,7 +173,7 @@ func (in *intake) add(ctx context.Context, line []byte) error {
 		return err
 	}
 	full := in.filer.Size >= eventTxBytes || in.filer.Events >= eventTxEvents
-	if !full && len(in.filer.Batches) >= freeBatches+in.paid { // each event can begin a batch, by its hour or its data subject
+	if !full && in.filer.Len() >= freeBatches+in.paid { // each event can begin a batch, by its hour or its data subject
 		switch err := in.memory.take(batchMemory); {
 		case err == nil:
 			in.paid++
@@ -198,26 +198,26 @@ func (in *intake) commit(ctx context.Context) error {
 	if in.parts++; in.parts > 1 && in.id != "" {
 		tx.ID = fmt.Sprintf("%s#%d", in.id, in.parts)
 	}
-	seq, replayed, err := in.earlier(tx.ID)
+	batches := in.filer.Finish()
+	seq, replayed, err := in.earlier(tx.ID, batches)
 	if err == nil && !replayed {
-		seq, err = in.write(ctx, tx)
+		seq, err = in.write(ctx, tx, batches)
 	}
 	if errors.Is(err, graven.ErrConflict) && !errors.Is(err, errOtherEvents) { // a copy of the request was faster, or the settings have changed
 		err = &postponedError{err}
 	}
 	in.receipt.Add(in.filer.Counts)
 	in.receipt.Seq, in.receipt.Replayed = seq, replayed
-	in.filer = eventlog.NewFiler(in.stream, in.s.now())
+	in.filer = in.filer.Next(in.s.now())
 	return err
 }
 
-func (in *intake) write(ctx context.Context, tx *graven.Tx) (uint64, error) {
+func (in *intake) write(ctx context.Context, tx *graven.Tx, batches []eventlog.Batch) (uint64, error) {
 	if tx.ID == "" && in.s.Replicated() { // if the leader fails, the next one can say whether the transaction committed
-		key := in.filer.Batches[0].Key
+		key := batches[0].Key
 		tx.ID = events.Prefix + string(key[bytes.LastIndexByte(key, '/')+1:])
 	}
-	mediaType := in.stream.Type()
-	for _, b := range in.filer.Batches {
+	for _, b := range batches {
 		content, err := in.vault.StageBytes(ctx, b.Value, "")
 		if err != nil {
 			return 0, &postponedError{err}
@@ -226,7 +226,7 @@ func (in *intake) write(ctx context.Context, tx *graven.Tx) (uint64, error) {
 		if b.Subject != "" {
 			content = content.Encrypted("", b.Subject)
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: mediaType})
+		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
 	}
 	receipt, err := in.s.transact(ctx, in.vault, tx)
 	if err == nil {
@@ -246,7 +246,7 @@ var errOtherEvents = fmt.Errorf("%w: this %s was used for other events", graven.
 
 // earlier returns the record that already has the filer's events under an idempotency id. The keys of a repeated request
 // differ, so the vault cannot tell.
-func (in *intake) earlier(id string) (seq uint64, found bool, err error) {
+func (in *intake) earlier(id string, batches []eventlog.Batch) (seq uint64, found bool, err error) {
 	if id == "" {
 		return 0, false, nil
 	}
@@ -259,8 +259,10 @@ func (in *intake) earlier(id string) (seq uint64, found bool, err error) {
 		return 0, false, err
 	}
 	seed, difference := maphash.MakeSeed(), uint64(0)
-	sum := func(value []byte) (sum uint64) { // of the lines, in any order
-		for line := range bytes.Lines(value) {
+	sum := func(mediaType string, value []byte) (sum uint64) { // of the lines, in any order
+		_, rules, _ := events.ParseRules(mediaType)
+		lines, _ := (&events.Batch{Rules: rules}).Lines(value) // what is no batch has none
+		for line := range bytes.Lines(lines) {
 			sum += maphash.Bytes(seed, line)
 		}
 		return sum
@@ -280,10 +282,10 @@ func (in *intake) earlier(id string) (seq uint64, found bool, err error) {
 		if err != nil {
 			return 0, false, err
 		}
-		difference += sum(text)
+		difference += sum(ops[i].Type, text)
 	}
-	for _, b := range in.filer.Batches {
-		difference -= sum(b.Value)
+	for _, b := range batches {
+		difference -= sum(b.Type, b.Value)
 	}
 	if difference != 0 {
 		return 0, false, errOtherEvents

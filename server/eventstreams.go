@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/signedwire"
 	"graven/record/events"
 	"graven/server/internal/routes"
 )
@@ -23,8 +25,8 @@ func (s *Server) eventRoutes() []routes.Route {
 	return []routes.Route{
 		{Pattern: "GET /events/{vault}", Handler: answerJSON(s.listStreams), Does: "Returns {streams}: the event streams that the caller may read, with their settings.", Status: "200", Gives: anyJSON},
 		{
-			Pattern: "PUT /events/{vault}/{stream}", Handler: answerJSON(s.putStream), Does: "Replaces the settings of a stream, and returns it. The body is {time, subject}: the fields that have an event's time and its data subject. Requires the admin role.",
-			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"time", "subject"}, Status: "200", Gives: anyJSON,
+			Pattern: "PUT /events/{vault}/{stream}", Handler: answerJSON(s.putStream), Does: "Replaces the settings of a stream, and returns it. The body is {time, subject}: the fields that have an event's time and its data subject. It may also have zone, layout, year, list, compress and version (2), as in graven events set; those that it lacks are kept. Requires the admin role.",
+			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"time", "subject", "version", "zone", "layout", "year", "list", "compress"}, Status: "200", Gives: anyJSON,
 		},
 		{
 			Pattern: "POST /events/{vault}/{stream}", Handler: s.postEvents, Does: "Adds the events in the body: lines, a JSON array of objects, or a Kubernetes EventList. Returns {events, seq, warnings}, or for an empty body {stream}." + durable,
@@ -51,16 +53,48 @@ func (s *Server) streamDesk(r *http.Request, a action) (*graven.Vault, *desk, er
 	return v, d, err
 }
 
-// openStream is [eventlog.Open] under the rules of every write.
-func (s *Server) openStream(ctx context.Context, v *graven.Vault, d *desk, name string, settings *events.Settings) (stream *events.Stream, err error) {
-	if stream, err = eventlog.Find(v, name); settings == nil && !errors.Is(err, graven.ErrNotFound) {
-		return stream, err
+// openStream is [eventlog.Open] under the rules of every write. change may be nil.
+func (s *Server) openStream(ctx context.Context, v *graven.Vault, d *desk, r *http.Request, change func(*events.Stream)) (*events.Stream, error) {
+	name := r.PathValue("stream")
+	stream, err := eventlog.Find(v, name)
+	if change != nil || errors.Is(err, graven.ErrNotFound) {
+		signsOnlyVersion1 := d.author(ctx).Sign != nil && r.Header.Get(signedwire.EventsHeader) == ""
+		edit := func(stream *events.Stream, isNew bool) {
+			eventlog.Create(stream, isNew && !signsOnlyVersion1)
+			if change != nil {
+				change(stream)
+			}
+		}
+		err = s.write(ctx, v, documentWrite, func() (err error) {
+			stream, err = eventlog.Open(ctx, v, name, edit, d.author(ctx))
+			return err
+		})
 	}
-	err = s.write(ctx, v, documentWrite, func() (err error) {
-		stream, err = eventlog.Open(ctx, v, name, settings, d.author(ctx))
-		return err
-	})
-	return stream, err
+	if err != nil {
+		return nil, err
+	}
+	return stream, eventlog.CheckZone(stream.Zone)
+}
+
+// readStreamChange reads a body that replaces a stream's settings, and those of its rules that it names.
+func readStreamChange(r *http.Request) (func(*events.Stream), error) {
+	var body json.RawMessage
+	var asked events.Stream
+	err := json.NewDecoder(r.Body).Decode(&body) // see prepareBody
+	if err == nil {
+		err = json.Unmarshal(body, &asked)
+	}
+	if err != nil {
+		return nil, invalid("expected {time, subject}: %v", err)
+	}
+	return func(s *events.Stream) {
+		before := s.Version
+		_ = json.Unmarshal(body, &s.Rules) // it was read above
+		s.Settings, s.Version = asked.Settings, cmp.Or(asked.Version, before)
+		if s.Rules != (events.Rules{}) {
+			s.Version = cmp.Or(s.Version, events.Version)
+		}
+	}, nil
 }
 
 func (s *Server) putStream(r *http.Request) (any, error) {
@@ -72,11 +106,11 @@ func (s *Server) putStream(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	var settings events.Settings
-	if err := json.NewDecoder(r.Body).Decode(&settings); err != nil { // see prepareBody
-		return nil, invalid("expected {time, subject}: %v", err)
+	change, err := readStreamChange(r)
+	if err != nil {
+		return nil, err
 	}
-	stream, err := s.openStream(r.Context(), v, d, r.PathValue("stream"), &settings)
+	stream, err := s.openStream(r.Context(), v, d, r, change)
 	if err != nil {
 		return nil, err
 	}

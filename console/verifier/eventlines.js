@@ -7,7 +7,7 @@ const MAX_DEPTH = 256;
 /** An event keeps so many members. */
 const MAX_INDEXED = 512;
 export const MAX_SECONDS = 9214646400;
-const TIME_FIELDS = [
+export const TIME_FIELDS = [
   "@timestamp", "timestamp", "time", "ts", "Timestamp", "Time", "eventTime", "event_time", "requestReceivedTimestamp",
   "__REALTIME_TIMESTAMP", "timeUnixNano", "timereported", "ISODATE", "published", "created_at", "createdAt", "datetime", "date", "@t",
 ];
@@ -151,10 +151,10 @@ function someAt(value, rest, test) {
  * @param {string} digits
  * @param {number} count
  */
-const scaled = (digits, count) => BigInt(digits.slice(0, count).padEnd(count, "0"));
+export const scaled = (digits, count) => BigInt(digits.slice(0, count).padEnd(count, "0"));
 
 /** @param {string} text */
-function calendarTime(text) {
+export function calendarTime(text) {
   const m = /^(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?: ?(?:[Zz]|UTC|([+-])(\d\d)(?::?(\d\d))?))?$/.exec(text);
   if (!m) return null;
   const [year, month, day, hour, minute, second, , , zoneHours, zoneMinutes] = m.slice(1).map((part) => Number(part ?? 0));
@@ -165,7 +165,7 @@ function calendarTime(text) {
 }
 
 /** @param {string} text */
-function epochTime(text) {
+export function epochTime(text) {
   const [, whole = "", fraction = "", exponent = "0"] = /^([1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?\d+))?$/.exec(text) ?? [];
   const point = whole.length + Number(exponent);
   if (!whole || Number(exponent) < -128 || point < 9 || point > 19 || point % 3 === 2) return null;
@@ -220,19 +220,18 @@ export class EventLine {
     return this.line.includes(text) || (this.#members !== null && unescaped(this.line).includes(text));
   }
 
+  /** Whether the line is a JSON object. */
+  get isJSON() {
+    return this.#members !== null;
+  }
+
   /**
-   * Returns the event's own time in nanoseconds since 1970, or null.
-   * @param {string} field of the stream's settings, or empty
+   * Returns the first of some fields that has a value for which a test holds.
+   * @param {string[]} fields
+   * @param {(value: string) => boolean} test
    */
-  time(field) {
-    if (!this.#members) return calendarTime(this.line.replace(/^<\d+>(?:1 )?/, "").split(" ", 1)[0]);
-    const fields = field ? [field] : TIME_FIELDS;
+  firstField(fields, test) {
     const members = this.#membersFor(fields);
-    let time = /** @type {bigint | null} */ (null);
-    const read = (/** @type {string} */ value) => {
-      time = calendarTime(value) ?? epochTime(value);
-      return time !== null;
-    };
-    return fields.some((name) => someIn(members, name, read)) ? time : null;
+    return fields.find((name) => someIn(members, name, test));
   }
 }

@@ -21,6 +21,13 @@ type Batch struct {
 	Hour    time.Time // its start
 	Arrived time.Time // by the clock of the program that filed the events
 	Settings
+	Rules
+
+	// Counted is set if the key ends with [Batch.Notes], which have the remaining fields. Version 2 requires them.
+	Counted bool
+	Guesses Guesses
+	Offset  time.Duration // how far the stream's zone was ahead of UTC for these events
+	Lead    Lead          // of the first line
 }
 
 // Key returns the key of the batch. suffix tells it from others that arrived at the same time.
@@ -30,7 +37,7 @@ func (b *Batch) Key(suffix string) []byte {
 
 // ParseBatch reads the key and the media type of a batch. The error matches [ErrMisfiled] or [ErrVersion].
 func ParseBatch(key []byte, mediaType string) (b Batch, err error) {
-	if b.Settings, err = ParseType(mediaType); err != nil {
+	if b.Settings, b.Rules, err = ParseRules(mediaType); err != nil {
 		return b, fmt.Errorf("key %.200q: %w", key, err)
 	}
 	b.Stream = StreamOf(key)
@@ -42,22 +49,27 @@ func ParseBatch(key []byte, mediaType string) (b Batch, err error) {
 	if b.Stream == "" || !inRange(b.Hour) || !inRange(b.Arrived) || !bytes.Equal(b.Key(suffix), key) {
 		return b, fmt.Errorf("key %.200q: %w: expected the form events/STREAM/2027-03-01T14/20270301T142233.000000000Z-SUFFIX", key, ErrMisfiled)
 	}
+	b.parseNotes(suffix)
+	if b.Version == Version && !b.Counted {
+		return b, fmt.Errorf("key %.200q: %w: expected notes such as %s at its end", key, ErrMisfiled, noGuesses)
+	}
 	return b, nil
 }
 
 // Each calls fn with the events of the batch's value, and stops at its first error. fn must not keep the event; see
 // [Event.Clone]. An event of another hour, or a value that is not lines, is an error that matches [ErrMisfiled].
 func (b *Batch) Each(value []byte, fn func(*Event) error) error {
-	if len(value) == 0 || len(value) > MaxBatch || value[len(value)-1] != '\n' {
-		return fmt.Errorf("%w: a batch must have 1 to %d bytes, and end with a line feed", ErrMisfiled, MaxBatch)
+	lines, err := b.Lines(value)
+	if err != nil {
+		return err
 	}
 	var e Event
-	number, hour := 0, b.Hour.Unix()
-	for line := range bytes.Lines(value) {
+	number, hour, lead := 0, b.Hour.Unix(), b.Lead
+	for line := range bytes.Lines(lines) {
 		if number++; len(line) == 1 {
 			return fmt.Errorf("%w: line %d is empty", ErrMisfiled, number)
 		}
-		e.Set(line[:len(line)-1], b.TimeField, b.Arrived)
+		lead = b.Read(&e, line[:len(line)-1], lead)
 		if at := e.Time.Unix(); at < hour || at >= hour+3600 {
 			return fmt.Errorf("%w: line %d belongs to the hour %s", ErrMisfiled, number, e.Time.Format(hourLayout))
 		}

@@ -21,6 +21,12 @@ type Event struct {
 	Untimed bool
 	// Zoneless is set if the event's time has no zone, and was read as UTC.
 	Zoneless bool
+	// Local is set if the event's time has no zone, and was read with the offset of its batch.
+	Local bool
+	// Yearless is set if the event's time has no year, and got one from its arrival.
+	Yearless bool
+	// Continued is set if the event is text that has the time of the line before it.
+	Continued bool
 
 	parsed, object bool
 	// members are those of the object, so that a field is found without reading the line again. If wide is set, the object has
@@ -33,7 +39,8 @@ type Event struct {
 // maxIndexed bounds the members that an event keeps, so that its memory does not depend on its line.
 const maxIndexed = 512
 
-// Set makes e the event of a line, which it keeps. timeField is that of [Settings].
+// Set makes e the event of a line, which it keeps. timeField is that of [Settings]. It applies the rules of version 1;
+// [Batch.Read] applies those of any batch.
 func (e *Event) Set(line []byte, timeField string, arrived time.Time) {
 	*e = Event{Line: line, members: e.members[:0]}
 	if nanos, zoneless, ok := e.findTime(timeField); ok {
@@ -43,9 +50,18 @@ func (e *Event) Set(line []byte, timeField string, arrived time.Time) {
 	}
 }
 
+// SameInVersion1 reports whether [Event.Set] would give the event the time that it has.
+func (e *Event) SameInVersion1(timeField string) bool {
+	nanos, zoneless, found := e.findTime(timeField)
+	if !found || e.Untimed {
+		return !found && e.Untimed
+	}
+	return nanos == e.Time.UnixNano() && zoneless == e.Zoneless && !e.Yearless && !e.Continued
+}
+
 // Clone returns an event that stays valid when e is set again. It shares the line.
 func (e *Event) Clone() Event {
-	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless}
+	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Yearless: e.Yearless, Continued: e.Continued}
 }
 
 // IsJSON reports whether the line is a JSON object.

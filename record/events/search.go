@@ -53,6 +53,9 @@ func (q *Query) Check() error {
 	return CheckName(q.Stream)
 }
 
+// Dated reports whether the query bounds the time of an event.
+func (q *Query) Dated() bool { return !q.From.IsZero() || !q.Before.IsZero() }
+
 // Keys returns the range of keys that has every batch of the query's hours.
 func (q *Query) Keys() (from, to []byte) {
 	prefix := KeyPrefix(q.Stream)
@@ -177,8 +180,9 @@ func (s *Search) ScanContext(ctx context.Context, key []byte, mediaType string, 
 	}
 	t.Batches++
 	err = b.Each(value, func(e *Event) error {
-		if t.Events++; e.Untimed {
-			t.Untimed++
+		t.Count(e)
+		if len(s.conditions) > 0 && !e.IsJSON() {
+			t.Text++
 		}
 		selected := s.matches(ctx, e)
 		if err := ctx.Err(); err != nil || !selected {

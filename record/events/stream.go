@@ -1,6 +1,7 @@
 package events
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"regexp"
@@ -12,10 +13,13 @@ import (
 // the one that new batches must have.
 const Prefix = "events/"
 
-// MediaType is that of a batch of a stream without settings.
+// MediaType is that of a batch of version 1 without settings.
 const MediaType = typePrefix + "1"
 
-const typePrefix = "application/vnd.graven.events.v"
+const (
+	typePrefix = "application/vnd.graven.events.v"
+	mediaType2 = typePrefix + "2"
+)
 
 var (
 	// ErrMisfiled means that a key of a stream is not a batch, or that an event is in the wrong batch.
@@ -26,8 +30,7 @@ var (
 
 var (
 	streamName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	typeSyntax = regexp.MustCompile(`^` + regexp.QuoteMeta(MediaType) + `(?:; time="([^"]+)")?(?:; subject="([^"]+)")?$`)
-	laterType  = regexp.MustCompile(`^` + regexp.QuoteMeta(typePrefix) + `(?:[2-9]|[1-9][0-9]+)(?:;|$)`)
+	laterType  = regexp.MustCompile(`^` + regexp.QuoteMeta(typePrefix) + `(?:[3-9]|[1-9][0-9]+)(?:;|$)`)
 )
 
 // CheckName returns an error unless a stream may have this name.
@@ -63,45 +66,31 @@ type Settings struct {
 
 // Check returns an error unless the fields fit in a media type.
 func (s Settings) Check() error {
+	return cmp.Or(checkParameter("field", s.TimeField), checkParameter("field", s.SubjectField))
+}
+
+func checkParameter(what, value string) error {
 	const most = 100
-	for _, field := range []string{s.TimeField, s.SubjectField} {
-		if len(field) > most || !utf8.ValidString(field) || strings.ContainsFunc(field, func(r rune) bool { return r < ' ' || r == 0x7f || r == '"' || r == '\\' }) {
-			return fmt.Errorf("field %.110q: expected at most %d bytes of UTF-8 without quotes, backslashes and control characters", field, most)
-		}
+	if len(value) > most || !utf8.ValidString(value) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f || r == '"' || r == '\\' }) {
+		return fmt.Errorf("%s %.110q: expected at most %d bytes of UTF-8 without quotes, backslashes and control characters", what, value, most)
 	}
 	return nil
 }
 
-// Type returns the media type of the batches that are filed with these settings.
-func (s Settings) Type() string {
-	text := MediaType
-	if s.TimeField != "" {
-		text += `; time="` + s.TimeField + `"`
-	}
-	if s.SubjectField != "" {
-		text += `; subject="` + s.SubjectField + `"`
-	}
-	return text
-}
+// Type returns the media type of the batches of version 1 that are filed with these settings.
+func (s Settings) Type() string { return Rules{}.MediaType(s) }
 
-// ParseType reads what [Settings.Type] returns. The error matches [ErrMisfiled] or [ErrVersion].
+// ParseType returns the settings in a media type of any version. The error matches [ErrMisfiled] or [ErrVersion].
 func ParseType(mediaType string) (Settings, error) {
-	if mediaType == MediaType {
-		return Settings{}, nil
-	}
-	if m := typeSyntax.FindStringSubmatch(mediaType); m != nil {
-		return Settings{m[1], m[2]}, nil
-	}
-	if laterType.MatchString(mediaType) {
-		return Settings{}, fmt.Errorf("%w: its type is %q", ErrVersion, mediaType)
-	}
-	return Settings{}, fmt.Errorf("%w: it is not a batch of events, because its type is %q", ErrMisfiled, mediaType)
+	s, _, err := ParseRules(mediaType)
+	return s, err
 }
 
 // Stream describes a stream to its writers.
 type Stream struct {
 	Name string `json:"name"`
 	Settings
+	Rules
 	// Class is the retention class that is bound to the stream's keys, or empty.
 	Class string `json:"class,omitempty"`
 	// Unattributed is the data subject of events that name none. It is empty unless the binding requires a subject.

@@ -1,5 +1,6 @@
 package events
 
+// These are the rules of version 1, on which version 2 builds.
 // How an event's time is found decides where it must be filed, so a change to this file requires a new media type.
 
 import (
@@ -9,7 +10,8 @@ import (
 	"time"
 )
 
-// TimeFields returns the fields in which a stream without a time field looks for the time, in that order.
+// TimeFields returns the fields in which a stream without a time field looks for the time, in that order. Version 2
+// tries further fields after them.
 func TimeFields() []string { return append([]string{}, timeFields...) }
 
 var timeFields = []string{

@@ -52,7 +52,7 @@ func (w *View) anyShows(m *formatgate.Mark, entries iter.Seq2[Entry, error]) (bo
 		if err != nil {
 			return false, err
 		}
-		if !m.Covers(e.Key) {
+		if !m.Covers(e.Key) || !m.CoversType(e.Type) {
 			continue
 		}
 		if m.Test == nil {

@@ -80,7 +80,7 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 		return errEventsStay(op.Key)
 	case err != nil:
 		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add"`, base.ErrDenied, base.KeyText(op.Key), stream)
-	case op.Type != declared || !once:
+	case !fitsStream(&b, declared) || !once:
 		return fmt.Errorf("%w: the settings of the event stream %q have changed; file the events again", base.ErrConflict, stream)
 	case c.Size() > events.MaxBatch:
 		return &base.LimitError{Field: "batch of events", Value: c.Size(), Limit: events.MaxBatch}
@@ -90,16 +90,35 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 		return err
 	}
 	subject := cmp.Or(cmp.Or(c.secret, &secret{}).subject, tx.DataSubject)
+	var guesses events.Guesses
 	err = b.Each(value, func(e *events.Event) error {
+		guesses.Count(e)
 		if own := e.Subject(b.SubjectField); own != "" && !subjects.Same(own, subject) {
 			return fmt.Errorf("%w: an event is about another data subject than its batch", events.ErrMisfiled)
 		}
 		return nil
 	})
+	if err == nil && b.Counted && guesses != b.Guesses {
+		err = fmt.Errorf("%w: the counts at the end of the key are not those of its events", events.ErrMisfiled)
+	}
 	if err != nil {
 		return fmt.Errorf("%w: key %s: %w", base.ErrDenied, base.KeyText(op.Key), err)
 	}
 	return nil
+}
+
+// fitsStream reports whether a stream with a declared media type takes a batch. Compression is up to the writer. So is version 1,
+// which the programs of 0.3.0 write, unless the stream says how to read its times.
+func fitsStream(b *events.Batch, declared string) bool {
+	settings, rules, err := events.ParseRules(declared)
+	if err != nil || settings != b.Settings {
+		return false
+	}
+	if b.Version != events.Version {
+		return rules.Automatic()
+	}
+	rules.Compress = b.Compress
+	return rules == b.Rules
 }
 
 // plaintext returns the bytes of a value that is not committed yet.

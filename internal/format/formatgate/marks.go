@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"graven/record"
 )
@@ -14,6 +15,7 @@ type Mark struct {
 	Prefix string
 	Exact  bool   // Prefix is the whole key
 	Except string // a longer prefix that is left out, if it is set
+	Type   string // what the media type must begin with
 	// Test says whether a value has the feature. If it is nil, every value has.
 	Test func(value []byte) bool
 	// Unsure says that such a vault only may have the feature. To know it would take all its data, or the older release.
@@ -49,7 +51,12 @@ func (m *Mark) Covers(key []byte) bool {
 	return !m.Exact || len(key) == len(m.Prefix)
 }
 
-func (m *Mark) coversOp(op *record.Op) bool { return op.Space == m.Space && m.Covers(op.Key) }
+// CoversType reports whether the mark is about values of a media type.
+func (m *Mark) CoversType(mediaType string) bool { return strings.HasPrefix(mediaType, m.Type) }
+
+func (m *Mark) coversOp(op *record.Op) bool {
+	return op.Space == m.Space && m.Covers(op.Key) && m.CoversType(op.Type)
+}
 
 // Marked are the features that have a mark.
 var Marked = slices.DeleteFunc(append(slices.Clone(Table), LaterSQL), func(f *Feature) bool { return f.Mark == nil })

@@ -95,6 +95,7 @@ var Table = []*Feature{
 
 	marked("sql-types/1", V040, Stops, "SQL indexes with PostgreSQL's types and padding", perKey(tableWith("postgresTypes"))),
 	inPolicy("prune/2", V040, "moved values and the expiration of objects"),
+	marked("events/2", V040, Stops, "event streams of version 2", &Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v2"}),
 	marked("oidc-grants/1", V040, Limits, "grants to groups, claims and e-mail addresses", systemKeys("grant/oidc-")),
 	{Name: "member-releases/1", Since: V040, Effect: Ignored},
 	{Name: "sql-copy-marks/1", Since: V040, Effect: Ignored},

@@ -75,7 +75,7 @@ func FuzzInput(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		stream := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "user"}}
+		stream := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "user"}, Rules: events.Rules{Version: events.Version}}
 		filer := eventlog.NewFiler(stream, time.Unix(1e9, 0))
 		var split, direct, stored []string
 		err := eventlog.Split(bytes.NewReader(text), func(line []byte) error {
@@ -91,8 +91,8 @@ func FuzzInput(f *testing.F) {
 			t.Fatalf("as lines it is %q, expected %q", direct, split)
 		}
 		search, _ := events.NewSearch(events.Query{Stream: "app"})
-		for _, b := range filer.Batches {
-			err = errors.Join(err, search.Scan(b.Key, stream.Type(), b.Value, &events.Tally{}, func(e *events.Event) error {
+		for _, b := range filer.Finish() {
+			err = errors.Join(err, search.Scan(b.Key, b.Type, b.Value, &events.Tally{}, func(e *events.Event) error {
 				stored = append(stored, string(e.Line))
 				return nil
 			}))

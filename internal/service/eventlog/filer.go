@@ -3,8 +3,11 @@ package eventlog
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -18,108 +21,152 @@ const batchSize = 256<<10 - encryption.Overhead
 // Batch is a value that is ready to be put.
 type Batch struct {
 	Key, Value []byte
+	Type       string // its media type
 	Subject    string // its data subject, or empty
-}
-
-// Counts says what was filed.
-type Counts struct {
-	Events   int `json:"events"`
-	Text     int `json:"text"`     // events that are not JSON objects
-	Untimed  int `json:"untimed"`  // events without a time that could be read
-	Zoneless int `json:"zoneless"` // events whose time has no zone
-	// Unattributed are the events that name no data subject, in a stream with a field for it.
-	Unattributed int `json:"unattributed"`
-	Shared       int `json:"shared,omitempty"`   // events that name several data subjects
-	NotUTF8      int `json:"not_utf8,omitempty"` // events with bytes that are not UTF-8
-	Cut          int `json:"cut,omitempty"`      // events that have the greatest length, as the pieces of a longer line do
-}
-
-// Add adds other counts.
-func (c *Counts) Add(o Counts) {
-	c.Events += o.Events
-	c.Text += o.Text
-	c.Untimed += o.Untimed
-	c.Zoneless += o.Zoneless
-	c.Unattributed += o.Unattributed
-	c.Shared += o.Shared
-	c.NotUTF8 += o.NotUTF8
-	c.Cut += o.Cut
-}
-
-// Warnings says in sentences where events were not filed as their writer may expect.
-func (c *Counts) Warnings(s *events.Stream) (list []string) {
-	add := func(n int, what string) {
-		if n > 0 {
-			list = append(list, fmt.Sprintf("%d of %d events %s", n, c.Events, what))
-		}
-	}
-	where := fmt.Sprintf(`; name its field with "graven events set %s --time-field FIELD"`, s.Name)
-	if s.TimeField != "" {
-		where = fmt.Sprintf(" in the field %q", s.TimeField)
-	} else if c.Untimed <= c.Text {
-		where = ""
-	}
-	add(c.Text, "are not JSON objects, so only a search by time or text finds them")
-	add(c.Untimed, "count at the time of their arrival, because they have no time in the form of RFC 3339 or in epoch units"+where)
-	add(c.Zoneless, "have a time without a zone, which was read as UTC")
-	add(c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
-	add(c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
-	add(c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has them only in line_bytes")
-	add(c.Cut, "are pieces of a line that is longer than 16 MiB")
-	return list
 }
 
 // Filer sorts the events of one transaction into batches, by hour and by data subject.
 type Filer struct {
-	Batches []Batch
 	Counts
-	Size int // of all values, in bytes
+	Size int // of all lines, in bytes
 	// Expected is how many bytes will be added, if that is known. It saves copying.
 	Expected int
 
-	stream *events.Stream
-	batch  events.Batch
-	random string
-	open   map[place]int // the batch that takes further events
-	event  events.Event
+	stream       *events.Stream
+	rules        events.Batch // what all batches have in common, and the offset of the last local time
+	clock        localClock
+	lead         events.Lead // of the next line of the input
+	drafts       []*draft
+	open         map[place]*draft // the batch that takes further events
+	event, probe events.Event
 }
 
 type place struct {
 	hour    int64
 	subject string
+	offset  time.Duration
 }
 
-// NewFiler returns an empty filer for events that arrive at a time.
+// draft is a batch that is being filled.
+type draft struct {
+	place
+	lines       []byte
+	guesses     events.Guesses
+	first, next events.Lead // of its first line, and of the line after its last
+	// needsRules is set if version 1 would read the batch differently. Otherwise it gets that version, which 0.3.0 can search.
+	needsRules bool
+}
+
+// NewFiler returns an empty filer for events that arrive at a time. The stream must have passed [CheckZone].
 func NewFiler(s *events.Stream, arrived time.Time) *Filer {
 	if arrived.Unix() < 0 { // a clock that was never set
 		arrived = time.Unix(0, 0)
 	}
-	return &Filer{stream: s, batch: events.Batch{Stream: s.Name, Arrived: arrived.UTC()}, random: rand.Text()[:10], open: map[place]int{}}
+	zone, _ := loadZone(s.Zone)
+	rules := events.Batch{Stream: s.Name, Arrived: arrived.UTC(), Settings: s.Settings, Rules: s.Rules}
+	return &Filer{stream: s, rules: rules, clock: localClock{zone: zone}, open: map[place]*draft{}}
 }
+
+// Next returns an empty filer for the rest of the same input.
+func (f *Filer) Next(arrived time.Time) *Filer {
+	next := NewFiler(f.stream, arrived)
+	next.lead, next.clock = f.lead, f.clock
+	return next
+}
+
+// Lead returns what the time of the input's next line can depend on, for [Filer.Continue].
+func (f *Filer) Lead() string {
+	if f.clock.last == 0 {
+		return f.lead.String()
+	}
+	return fmt.Sprintf("%s@%d", f.lead, f.clock.last)
+}
+
+// Continue resumes the input whose filer has returned lead. With an empty lead, the next line begins a new input.
+func (f *Filer) Continue(lead string) error {
+	lead, last, _ := strings.Cut(lead, "@")
+	var badLead, badTime error
+	f.lead, badLead = events.ParseLead(lead)
+	f.clock.last, badTime = strconv.ParseInt(cmp.Or(last, "0"), 10, 64)
+	return errors.Join(badLead, badTime)
+}
+
+// Len returns the number of batches.
+func (f *Filer) Len() int { return len(f.drafts) }
 
 // Add copies an event, which must come from [Split] or [AddLines].
 func (f *Filer) Add(line []byte) {
-	e := &f.event
-	e.Set(line, f.stream.TimeField, f.batch.Arrived)
-	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField)}
+	e, lead := &f.event, f.lead
+	repeated := f.read(line)
+	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset}
 	f.Counts.Add(Counts{
 		Events: 1, Text: one(!e.IsJSON()), Untimed: one(e.Untimed), Zoneless: one(e.Zoneless),
+		Yearless: one(e.Yearless), Continued: one(e.Continued), Repeated: one(repeated),
 		Unattributed: one(at.subject == "" && f.stream.SubjectField != ""),
 		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
 		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
 	})
-	i, there := f.open[at]
-	if !there || len(f.Batches[i].Value)+len(line) >= batchSize {
-		i, f.batch.Hour = len(f.Batches), e.Time
-		f.open[at] = i
-		f.Batches = append(f.Batches, Batch{Key: f.batch.Key(fmt.Sprintf("%s%05d", f.random, i)), Subject: cmp.Or(at.subject, f.stream.Unattributed)})
+	d := f.open[at]
+	if d == nil || !f.fits(d, lead) {
+		d = &draft{place: at, needsRules: f.rules.Compress || !f.rules.Automatic()}
+		if e.Continued {
+			d.first = lead
+		}
+		f.open[at], f.drafts = d, append(f.drafts, d)
 	}
-	b := &f.Batches[i]
 	if f.Size == 0 && at.subject == "" {
-		b.Value = make([]byte, 0, min(f.Expected+1, batchSize))
+		d.lines = make([]byte, 0, min(f.Expected+1, batchSize))
 	}
-	b.Value = slices.Grow(b.Value, len(line)+1)
-	b.Value, f.Size = append(append(b.Value, line...), '\n'), f.Size+len(line)+1
+	d.lines = slices.Grow(d.lines, len(line)+1)
+	d.lines, f.Size = append(append(d.lines, line...), '\n'), f.Size+len(line)+1
+	d.next, d.needsRules = f.lead, d.needsRules || !e.SameInVersion1(f.rules.TimeField)
+	d.guesses.Count(e)
+}
+
+// read sets the event and the next lead, and reports whether the stream's zone has the event's time twice.
+func (f *Filer) read(line []byte) (repeated bool) {
+	e, lead := &f.event, f.lead
+	f.lead = f.rules.Read(e, line, lead)
+	if !e.Local {
+		return false
+	}
+	offset, repeated := f.clock.offsetOf(e.Time.Add(f.rules.Offset), f.rules.Arrived)
+	if offset != f.rules.Offset {
+		f.rules.Offset = offset
+		f.lead = f.rules.Read(e, line, lead)
+	}
+	return repeated
+}
+
+// fits reports whether a batch has space for the event, and whether a verifier, which sees only that batch, would read it alike.
+func (f *Filer) fits(d *draft, lead events.Lead) bool {
+	e := &f.event
+	switch {
+	case len(d.lines)+len(e.Line) >= batchSize:
+		return false
+	case d.next == lead, e.IsJSON():
+		return true
+	}
+	f.rules.Read(&f.probe, e.Line, d.next)
+	return !e.Continued && !f.probe.Continued
+}
+
+// Finish returns the batches, with new keys in each call.
+func (f *Filer) Finish() []Batch {
+	batches, random := make([]Batch, len(f.drafts)), rand.Text()[:10]
+	for i, d := range f.drafts {
+		b, value := f.rules, d.lines
+		b.Hour, b.Guesses, b.Offset, b.Lead = time.Unix(d.hour*3600, 0), d.guesses, d.offset, d.first
+		if !d.needsRules {
+			b.Rules = events.Rules{}
+		}
+		if b.Compress {
+			value, b.Compress = compress(d.lines)
+		}
+		key := b.Key(fmt.Sprintf("%s%05d%s", random, i, b.Notes()))
+		batches[i] = Batch{Key: key, Value: value, Type: b.MediaType(b.Settings), Subject: cmp.Or(d.subject, f.stream.Unattributed)}
+	}
+	return batches
 }
 
 // namesOthers reports whether a field has another value than subject.

@@ -28,7 +28,8 @@ const (
 // job is some neighbouring batches on their way through a search. Its results may be read once done is closed.
 type job struct {
 	batches []*proof.Present
-	size    uint64 // of their values
+	size    uint64 // about that of their lines
+	most    uint64 // the greatest size that their lines can have
 	done    chan struct{}
 	tally   events.Tally
 	matches []Match
@@ -42,13 +43,19 @@ type crowdedBatch struct {
 	value []byte
 }
 
-func (j *job) weight() int64 { return int64(min(j.size, aheadBytes)) }
+func (j *job) weight() int64 { return int64(min(j.most, aheadBytes)) }
+
+func (j *job) add(p *proof.Present) {
+	const usualRatio = 6
+	size, most := p.Size, p.Size
+	if _, rules, _ := events.ParseRules(p.Type); rules.Compress { // running the job reports a wrong type
+		size, most = usualRatio*p.Size, events.MaxRatio*p.Size
+	}
+	j.batches, j.size, j.most = append(j.batches, p), j.size+size, j.most+most
+}
 
 func (j *job) run(ctx context.Context, from Source, s *events.Search) error {
 	for _, p := range j.batches {
-		if _, err := events.ParseBatch(p.Key, p.Type); err != nil {
-			return err
-		}
 		if p.Size > events.MaxBatch+encryption.Overhead {
 			return fmt.Errorf("key %q: %w: a batch cannot have %d bytes", p.Key, events.ErrMisfiled, p.Size)
 		}
@@ -58,6 +65,9 @@ func (j *job) run(ctx context.Context, from Source, s *events.Search) error {
 		p := j.batches[read]
 		switch read++; {
 		case errors.Is(err, graven.ErrErased):
+			if _, err := events.ParseBatch(p.Key, p.Type); err != nil {
+				return err
+			}
 			j.tally.Erased++
 			continue
 		case err != nil:
@@ -116,7 +126,8 @@ func jobsOf(list iter.Seq2[*proof.Present, error]) iter.Seq2[*job, error] {
 				yield(nil, err)
 				return
 			}
-			if j.batches, j.size = append(j.batches, p), j.size+p.Size; len(j.batches) < jobBatches && j.size < jobBytes {
+			j.add(p)
+			if len(j.batches) < jobBatches && j.size < jobBytes {
 				continue
 			}
 			if !yield(j, nil) {

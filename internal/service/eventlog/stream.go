@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -41,7 +42,7 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 		return nil, err
 	}
 	s := &events.Stream{Name: name}
-	if s.Settings, err = events.ParseType(e.Type); err != nil {
+	if s.Settings, s.Rules, err = events.ParseRules(e.Type); err != nil {
 		return nil, fmt.Errorf("stream %q: %w: %w", name, graven.ErrUnsupported, err)
 	}
 	if s.SubjectField != "" && checkFiling(v, name, "") != nil {
@@ -99,44 +100,69 @@ func AddClasses(ctx context.Context, v *graven.Vault, streams []events.Stream) e
 	return nil
 }
 
-// Open returns a stream without its class. It declares a new one, and makes its keys write-once. Unless settings is nil, the
-// stream gets those. After a crash between the two records, the vault takes no event until the next call has finished.
-func Open(ctx context.Context, v *graven.Vault, name string, settings *events.Settings, by retention.Change) (*events.Stream, error) {
+// Change edits the settings and the rules of a stream. It may be called more than once. A new stream has none yet.
+type Change func(s *events.Stream, isNew bool)
+
+// Create is the [Change] that only gives a new stream the newest rules.
+func Create(s *events.Stream, isNew bool) {
+	if isNew {
+		s.Version = events.Version
+	}
+}
+
+// Open returns a stream without its class. It declares a new or changed one, and makes its keys write-once. After a crash
+// between the two records, the vault takes no event until the next call has finished.
+//
+// While a member of a cluster runs 0.3.0, a stream that asks for nothing of version 2 gets version 1.
+func Open(ctx context.Context, v *graven.Vault, name string, change Change, by retention.Change) (*events.Stream, error) {
 	if err := lanes.RefuseDirectWrite(v); err != nil {
 		return nil, err
 	}
-	var err error
+	var conflict error
+	gated := false
 	for range 16 { // other writers may do the same, or change the policy
-		var s *events.Stream
-		switch s, err = declared(v, name); {
-		case errors.Is(err, graven.ErrNotFound):
-			err = declare(ctx, v, name, settings, by, true)
-		case err != nil:
-		case settings != nil && *settings != s.Settings:
-			err = declare(ctx, v, name, settings, by, false)
+		s, err := declared(v, name)
+		isNew := errors.Is(err, graven.ErrNotFound)
+		if isNew {
+			s = &events.Stream{Name: name}
+		} else if err != nil {
+			return nil, err
+		}
+		target := *s
+		change(&target, isNew)
+		onlyNewer := s.Version != events.Version && target.Rules == events.Rules{Version: events.Version}
+		if onlyNewer && gated {
+			target.Rules = events.Rules{}
+		}
+		switch {
+		case isNew, target != *s:
+			err = declare(ctx, v, &target, by, isNew)
 		case !isWriteOnce(v, name):
 			err = makeWriteOnce(ctx, v, name)
 		default:
 			return s, nil
 		}
-		if err != nil && !errors.Is(err, graven.ErrConflict) {
+		switch {
+		case errors.Is(err, graven.ErrReadOnly) && onlyNewer && !gated:
+			gated = true
+		case errors.Is(err, graven.ErrConflict):
+			conflict = err
+		case err != nil:
 			return nil, err
 		}
 	}
-	return nil, fmt.Errorf("stream %q: %w: others keep changing it or the policy: %v", name, graven.ErrBusy, err)
+	return nil, fmt.Errorf("stream %q: %w: others keep changing it or the policy: %v", name, graven.ErrBusy, conflict)
 }
 
-func declare(ctx context.Context, v *graven.Vault, name string, settings *events.Settings, by retention.Change, isNew bool) error {
+func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retention.Change, isNew bool) error {
+	name := s.Name
 	if policy, _ := v.Policy(); policy.Closed() { // it would still take a system key
 		return fmt.Errorf("%w: %s, and accepts no new or changed stream; write to another vault", graven.ErrDenied, ending.Refusal)
 	}
-	if settings == nil {
-		settings = &events.Settings{}
-	}
-	if err := settings.Check(); err != nil {
+	if err := cmp.Or(s.Validate(s.Settings), CheckZone(s.Zone)); err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
-	if settings.SubjectField != "" {
+	if s.SubjectField != "" {
 		if err := checkFiling(v, name, "any"); err != nil {
 			return fmt.Errorf("stream %q cannot have a field for the data subject: %w", name, err)
 		}
@@ -146,7 +172,7 @@ func declare(ctx context.Context, v *graven.Vault, name string, settings *events
 		tx.ID = rand.Text() // a signature counts once, and the same settings may come again
 	}
 	tx.In(record.SpaceSystem)
-	options := graven.PutOptions{Type: settings.Type()}
+	options := graven.PutOptions{Type: s.MediaType(s.Settings)}
 	if isNew {
 		if err := checkUnused(v, name); err != nil {
 			return err

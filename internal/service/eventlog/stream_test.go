@@ -28,7 +28,12 @@ func newFixture(t *testing.T) *fixture {
 func (f *fixture) open(settings *events.Settings) {
 	f.T.Helper()
 	var err error
-	f.stream, err = eventlog.Open(f.T.Context(), f.Vault, "app", settings, retentiontest.By)
+	f.stream, err = eventlog.Open(f.T.Context(), f.Vault, "app", func(s *events.Stream, isNew bool) {
+		eventlog.Create(s, isNew)
+		if settings != nil {
+			s.Settings = *settings
+		}
+	}, retentiontest.By)
 	f.Must(err)
 }
 
@@ -37,7 +42,7 @@ func (f *fixture) file(lines ...string) []eventlog.Batch {
 	for _, line := range lines {
 		filer.Add([]byte(line))
 	}
-	return filer.Batches
+	return filer.Finish()
 }
 
 func (f *fixture) commit(batches ...eventlog.Batch) error {
@@ -49,7 +54,7 @@ func (f *fixture) commit(batches ...eventlog.Batch) error {
 		if b.Subject != "" {
 			content = content.Encrypted("", b.Subject)
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: f.stream.Type()})
+		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
 	}
 	_, err := f.Vault.Commit(f.T.Context(), tx)
 	return err
@@ -127,7 +132,7 @@ func TestOtherDataUnderThePrefixStaysWritable(t *testing.T) {
 	f.open(nil)
 	f.Put("events/calendar/today", []byte("2"), "", "")
 	f.Put("events/app", []byte("2"), "", "")
-	if _, err := eventlog.Open(t.Context(), f.Vault, "calendar", nil, retentiontest.By); !errors.Is(err, graven.ErrDenied) {
+	if _, err := eventlog.Open(t.Context(), f.Vault, "calendar", eventlog.Create, retentiontest.By); !errors.Is(err, graven.ErrDenied) {
 		t.Errorf("a stream over other data: %v", err)
 	}
 	f.Must(f.delete([]byte("events/calendar/today")))

@@ -120,16 +120,19 @@ func (s *sink) isTemporary(err error) bool {
 
 // try commits once. A named class puts the batches into blocks that expire together.
 func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
+	if err := eventlog.CheckZone(s.stream.Zone); err != nil {
+		return err
+	}
 	f := eventlog.NewFiler(s.stream, time.Now())
 	for _, line := range l.lines {
 		f.Add(line)
 	}
-	filing, mediaType := target.Filing{Class: class}, s.stream.Type()
+	filing := target.Filing{Class: class}
 	tx, err := s.ledger.Begin(id, filing)
 	if err != nil {
 		return err
 	}
-	for _, b := range f.Batches {
+	for _, b := range f.Finish() {
 		content, err := s.ledger.StageKey(ctx, bytes.NewReader(b.Value), filing, b.Key)
 		if err != nil {
 			return err
@@ -138,7 +141,7 @@ func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
 		if b.Subject != "" {
 			content = s.ledger.Encrypted(content, target.Filing{DataSubject: b.Subject})
 		}
-		tx.Put(b.Key, content, graven.PutOptions{Type: mediaType})
+		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
 	}
 	receipt, err := s.ledger.Commit(ctx, tx)
 	if used, is := errors.AsType[*graven.ConflictError](err); is && used.ID == id { // its keys differ from those of the first attempt

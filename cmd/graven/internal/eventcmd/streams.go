@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/eventlog"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -46,26 +47,47 @@ func describe(s *events.Stream) string {
 	return cli.OneLine(fmt.Sprintf("%s time=%s subject=%s class=%s", s.Name, cmp.Or(s.TimeField, "(automatic)"), cmp.Or(s.SubjectField, "(none)"), cmp.Or(s.Class, "(default)")))
 }
 
+// describeRules returns those that are not the defaults, or "".
+func describeRules(s *events.Stream) string {
+	var said []string
+	for _, rule := range [][2]string{{"zone", s.Zone}, {"layout", s.Layout}, {"year", s.Year}, {"list", s.List}} {
+		if rule[1] != "" {
+			said = append(said, fmt.Sprintf("%s=%q", rule[0], rule[1]))
+		}
+	}
+	if s.Compress {
+		said = append(said, "compress=true")
+	}
+	if s.Version != events.Version {
+		said = append(said, "rules=0.3.0")
+	}
+	return strings.Join(said, " ")
+}
+
 func setCommand(a *cli.App) *cobra.Command {
 	var asked events.Stream
 	cmd := &cobra.Command{
-		Use:   "set STREAM [--time-field FIELD] [--subject-field FIELD] [--class CLASS]",
-		Short: "Set a stream's time field, data subject or class",
+		Use:   "set STREAM [--compress] [--zone ZONE] [--time-field FIELD] [--subject-field FIELD] [--class CLASS]",
+		Short: "Set how a stream's events are read and kept",
 		Long: "Change how later events of a stream are filed, and create the stream if it is new. Stored events stay as they\n" +
-			"are. A flag that is left out keeps its setting, and an empty FIELD restores the default. A dot in FIELD leads\n" +
-			"into an object.\n\n" +
-			"Without a time field, the first of these that has a time counts:\n  " + wrap(events.TimeFields()) + "\n\n" +
+			"are. A flag that is left out keeps its setting, and an empty value restores the default. A dot in FIELD leads\n" +
+			"into an object. A stream of 0.3.0 gets the present rules for times, also without any flag.\n\n" +
+			"Common fields and forms of times need no setting. --time-layout has these directives:\n" +
+			"  %Y %y  year          %m %b  month, its name   %d  day      %a  weekday   %F  %Y-%m-%d\n" +
+			"  %H %I  hour          %p     AM or PM          %M  minute   %S  second    %T  %H:%M:%S\n" +
+			"  %f     fraction      %z     zone              %s  seconds or smaller units since 1970\n\n" +
 			"--class binds a retention class to the stream. With an encrypted class, graven dispose frees the space of\n" +
 			"expired events, and --subject-field lets graven shred erase the events of one person.",
-		Example: "  graven events set app --time-field meta.logged_at\n" +
+		Example: "  graven events set app --time-field meta.logged_at --compress\n" +
+			"  graven events set erp --zone Europe/Berlin --time-layout '%d/%m/%Y %H:%M:%S'\n" +
 			"  graven retention set audit --keep 1y --encrypt\n  graven events set app --class audit --subject-field user",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
-			asked.Name = argv[0]
+			asked.Name, asked.Version = argv[0], events.Version
 			if err := cmp.Or(checkName(asked.Name), cli.RefuseEmpty(cmd, "class")); err != nil {
 				return err
 			}
-			if err := asked.Check(); err != nil {
+			if err := cmp.Or(asked.Validate(asked.Settings), eventlog.CheckZone(asked.Zone)); err != nil {
 				return cli.Usage("%w", err)
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
@@ -73,23 +95,31 @@ func setCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				if s.Version != events.Version {
+					a.Talk("warning: the stream keeps the time rules of 0.3.0; run this command again when every server has release 0.4.0")
+				} else if rules := describeRules(s); rules != "" {
+					a.Talk("note: later events have %s", rules)
+				}
 				return a.Print(s, func(w io.Writer) { fmt.Fprintln(w, describe(s)) })
 			})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&asked.TimeField, "time-field", "", "the field that has the time of an event")
+	f.StringVar(&asked.Layout, "time-layout", "", "the form of times that are not recognised, such as '%d/%m/%Y %H:%M:%S'")
+	f.StringVar(&asked.Zone, "zone", "", "the zone of times that name none, such as Europe/Berlin, UTC or +05:30")
+	f.StringVar(&asked.Year, "year", "", "the year of times that name none, such as 2019, or 2019-07 for twelve months from July")
+	f.StringVar(&asked.List, "list-field", "", "the member of a wrapper object that has the events, or - to unwrap nothing")
+	f.BoolVar(&asked.Compress, "compress", false, "store later batches as gzip; --compress=false ends that")
 	f.StringVar(&asked.SubjectField, "subject-field", "", "the field that names the person whom an event is about; requires an encrypted class")
 	f.StringVar(&asked.Class, "class", "", "the retention class of later events")
 	return cmd
 }
 
-func wrap(words []string) string {
-	var lines []string
-	for line := range slices.Chunk(words, 7) {
-		lines = append(lines, strings.Join(line, " "))
+func replaceIf[T any](given bool, setting *T, value T) {
+	if given {
+		*setting = value
 	}
-	return strings.Join(lines, "\n  ")
 }
 
 func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream, given func(flag string) bool) (*events.Stream, error) {
@@ -113,9 +143,16 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 			a.Talk("warning: class %s is not encrypted, so the space of expired events is freed only after the class is closed", c.Name)
 		}
 	}
-	settings := s.Settings
-	if given("time-field") {
-		settings.TimeField = asked.TimeField
+	settings := *s
+	settings.Version = events.Version
+	replaceIf(given("time-field"), &settings.TimeField, asked.TimeField)
+	replaceIf(given("time-layout"), &settings.Layout, asked.Layout)
+	replaceIf(given("zone"), &settings.Zone, asked.Zone)
+	replaceIf(given("year"), &settings.Year, asked.Year)
+	replaceIf(given("list-field"), &settings.List, asked.List)
+	replaceIf(given("compress"), &settings.Compress, asked.Compress)
+	if !settings.Automatic() && settings.Rules != s.Rules && hasEvents(v, s.Name) {
+		a.Talk("note: the stream's stored events keep their times; to read a file again, add it to a new stream")
 	}
 	if given("subject-field") {
 		if asked.SubjectField != s.SubjectField && hasEvents(v, s.Name) {

@@ -17,13 +17,18 @@ import (
 	"graven/record/retention"
 )
 
-// OpenStream returns how the events of a stream must be filed, and creates a new one. Unless settings is nil, the stream gets those.
-func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, settings *events.Settings) (*events.Stream, error) {
+// OpenStream returns how the events of a stream must be filed, and creates a new one. Unless set is nil, the stream gets its
+// settings and rules.
+func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, set *events.Stream) (*events.Stream, error) {
 	if r, remote := v.(*Remote); remote {
 		if _, err := r.Begin("", Filing{}); err != nil { // it checks --actor and --sign
 			return nil, err
 		}
-		s, err := r.Client.OpenEventStream(ctx, name, settings)
+		if set != nil {
+			s, err := r.Client.SetEventStream(ctx, name, set.Settings, set.Rules)
+			return s, Answered(err)
+		}
+		s, err := r.Client.OpenEventStream(ctx, name, nil)
 		return s, Answered(err)
 	}
 	by, err := a.Change("")
@@ -31,7 +36,11 @@ func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, settings
 		return nil, err
 	}
 	vault := v.(Stored).Vault
-	s, err := eventlog.Open(ctx, vault, name, settings, by)
+	change := eventlog.Create
+	if set != nil {
+		change = func(s *events.Stream, _ bool) { s.Settings, s.Rules = set.Settings, set.Rules }
+	}
+	s, err := eventlog.Open(ctx, vault, name, change, by)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,193 @@
+// Matches a layout of a time (§54.6). Texts and layouts are raw. graven/record/events does the same in layout.go.
+import { MAX_SECONDS, epochTime, scaled } from "./eventlines.js";
+
+const MONTHS = "january february march april may june july august september october november december".split(" ");
+/** @type {Record<string, number | undefined>} */
+const ZONES = {
+  Z: 0, UT: 0, UTC: 0, GMT: 0, WET: 0, WEST: 60, BST: 60, CET: 60, CEST: 120, EET: 120, EEST: 180,
+  SAST: 120, MSK: 180, HKT: 480, SGT: 480, AWST: 480, JST: 540, KST: 540, ACST: 570, ACDT: 630,
+  AEST: 600, AEDT: 660, NZST: 720, NZDT: 780, EST: -300, EDT: -240, CDT: -300, MST: -420, MDT: -360,
+  PST: -480, PDT: -420, AKST: -540, AKDT: -480, HST: -600,
+};
+/** @type {Record<string, "month" | "day" | "hour" | "minute" | undefined>} */
+const NUMBERS = { m: "month", d: "day", e: "day", H: "hour", I: "hour", M: "minute" };
+
+/** @param {string} [c] */
+export const isWord = (c = "") => /[0-9A-Za-z]/.test(c);
+
+/**
+ * Reports whether a word ends at an offset, and is not the start of a name such as pm-1.
+ * @param {string} text
+ * @param {number} at
+ */
+export const endsWord = (text, at) => !/^[-._:]?[0-9A-Za-z]/.test(text.slice(at, at + 2));
+
+/** A time as a line has it. Nothing has checked its ranges yet. */
+export class Written {
+  /** @type {number | null} */
+  year = null;
+  month = 0;
+  day = 0;
+  hour = 0;
+  minute = 0;
+  second = 0;
+  nanos = 0n;
+  /** @type {number | null} seconds ahead of UTC */
+  offset = null;
+  /** @type {bigint | null} nanoseconds since 1970 */
+  epoch = null;
+  half = "";
+
+  /**
+   * @param {string} text
+   * @param {number} at
+   */
+  constructor(text, at) {
+    this.text = text;
+    /** The offset after what has been read. */
+    this.at = at;
+  }
+
+  /**
+   * Reads a layout, and then AM, PM or a zone if they follow.
+   * @param {string} layout
+   */
+  match(layout) {
+    if (!this.#layout(layout) || this.#take(/(?<=\d)\d/y)) return false;
+    if (!this.half) this.#optional(() => this.#halfOfDay());
+    if (this.offset === null) this.#optional(() => this.#zone());
+    return true;
+  }
+
+  /** @param {RegExp} pattern a sticky one */
+  #take(pattern) {
+    pattern.lastIndex = this.at;
+    const [found = ""] = pattern.exec(this.text) ?? [];
+    this.at += found.length;
+    return found;
+  }
+
+  /** @param {() => boolean} read */
+  #optional(read) {
+    const start = this.at;
+    this.#take(/ /y);
+    if (!read()) this.at = start;
+  }
+
+  /**
+   * @param {string} layout
+   * @returns {boolean}
+   */
+  #layout(layout) {
+    for (let i = 0; i < layout.length; i++) {
+      if (layout[i] === "%" && i + 1 < layout.length) {
+        i++;
+        if (!this.#directive(layout[i], layout.slice(i + 1))) return false;
+      } else if (layout[i] === " ") {
+        if (!this.#take(/[ \t]+/y) && layout[i - 1] !== " ") return false;
+      } else if (this.text[this.at++] !== layout[i]) return false;
+    }
+    return true;
+  }
+
+  /**
+   * @param {string} name
+   * @param {string} rest of the layout
+   * @returns {boolean}
+   */
+  #directive(name, rest) {
+    const part = NUMBERS[name];
+    if (part) return this.#number(part, /\d\d?/y);
+    switch (name) {
+      case "Y":
+        return this.#number("year", /\d{4}/y);
+      case "y":
+        if (!this.#number("year", /\d\d/y)) return false;
+        this.year = 1970 + ((Number(this.year) + 30) % 100);
+        return true;
+      case "b":
+      case "B":
+        return this.#monthName();
+      case "a":
+      case "A":
+        return this.#take(/[A-Za-z]{1,10}/y) !== "";
+      case "S":
+        if (!this.#number("second", /\d\d?/y)) return false;
+        return rest.includes("%f") || !this.#take(/[.,](?=\d)/y) || this.#fraction();
+      case "f":
+        return this.#fraction();
+      case "p":
+        return this.#halfOfDay();
+      case "z":
+      case "Z":
+        return this.#zone() || this.#take(/[A-Z]{3,5}/y) !== "";
+      case "s":
+        this.epoch = epochTime(this.#take(/\d{1,20}(?:\.\d+)?/y));
+        return this.epoch !== null;
+      case "F":
+        return this.#layout("%Y-%m-%d");
+      case "T":
+        return this.#layout("%H:%M:") && this.#directive("S", rest);
+      default:
+        return name === "%" && this.#take(/%/y) !== "";
+    }
+  }
+
+  /**
+   * @param {"year" | "month" | "day" | "hour" | "minute" | "second"} part
+   * @param {RegExp} pattern
+   */
+  #number(part, pattern) {
+    const digits = this.#take(pattern);
+    this[part] = Number(digits);
+    return digits !== "";
+  }
+
+  #monthName() {
+    const word = this.#take(/[A-Za-z]{3,10}/y).toLowerCase();
+    this.month = MONTHS.findIndex((name) => name.startsWith(word)) + 1;
+    return word !== "" && this.month > 0;
+  }
+
+  #fraction() {
+    const digits = this.#take(/\d+/y);
+    this.nanos = scaled(digits, 9);
+    return digits !== "";
+  }
+
+  #halfOfDay() {
+    this.half = endsWord(this.text, this.at + 2) ? this.#take(/[AP]M|[ap]m/y).toLowerCase() : "";
+    return this.half !== "";
+  }
+
+  #zone() {
+    const start = this.at;
+    const name = this.#take(/[A-Z]{1,5}/y);
+    const sign = ["", "UTC", "GMT"].includes(name) ? this.#take(/[+-](?=\d)/y) : "";
+    const minutes = sign ? this.#numericZone() : ZONES[name];
+    if (minutes === undefined || isWord(this.text[this.at])) {
+      this.at = start;
+      return false;
+    }
+    this.offset = minutes * (sign === "-" ? -60 : 60);
+    return true;
+  }
+
+  #numericZone() {
+    const hours = this.#take(/0\d|1[0-4]/y);
+    const minutes = Number(this.#take(/:?\d\d/y).slice(-2));
+    return hours && [0, 15, 30, 45].includes(minutes) ? Number(hours) * 60 + minutes : undefined;
+  }
+
+  /**
+   * Returns the seconds since 1970 if the time exists in a year, or null.
+   * @param {number} year
+   */
+  secondsIn(year) {
+    const hour = this.half && this.hour <= 12 ? (this.hour % 12) + (this.half === "pm" ? 12 : 0) : this.hour;
+    const date = new Date(Date.UTC(year, this.month - 1, this.day));
+    if (year < 1970 || date.getUTCMonth() !== this.month - 1 || hour > 23 || this.minute > 59 || this.second > 60) return null;
+    const seconds = date.getTime() / 1000 + hour * 3600 + this.minute * 60 + this.second - (this.offset ?? 0);
+    return seconds >= 0 && seconds < MAX_SECONDS ? seconds : null;
+  }
+}

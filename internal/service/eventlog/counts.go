@@ -1,0 +1,76 @@
+package eventlog
+
+import (
+	"fmt"
+
+	"graven/record/events"
+)
+
+// Counts says what was filed.
+type Counts struct {
+	Events   int `json:"events"`
+	Text     int `json:"text"`     // events that are not JSON objects
+	Untimed  int `json:"untimed"`  // events without a time that could be read
+	Zoneless int `json:"zoneless"` // events whose time has no zone
+	// Unattributed are the events that name no data subject, in a stream with a field for it.
+	Unattributed int `json:"unattributed"`
+	Shared       int `json:"shared,omitempty"`    // events that name several data subjects
+	NotUTF8      int `json:"not_utf8,omitempty"`  // events with bytes that are not UTF-8
+	Cut          int `json:"cut,omitempty"`       // events that have the greatest length, as the pieces of a longer line do
+	Yearless     int `json:"yearless,omitempty"`  // events whose year comes from their arrival
+	Continued    int `json:"continued,omitempty"` // events that have the time of the line before them
+	Repeated     int `json:"repeated,omitempty"`  // events whose local time occurs twice in the stream's zone
+}
+
+// Add adds other counts.
+func (c *Counts) Add(o Counts) {
+	c.Events += o.Events
+	c.Text += o.Text
+	c.Untimed += o.Untimed
+	c.Zoneless += o.Zoneless
+	c.Unattributed += o.Unattributed
+	c.Shared += o.Shared
+	c.NotUTF8 += o.NotUTF8
+	c.Cut += o.Cut
+	c.Yearless += o.Yearless
+	c.Continued += o.Continued
+	c.Repeated += o.Repeated
+}
+
+// Warnings says in sentences where events were not filed as their writer may expect.
+func (c *Counts) Warnings(s *events.Stream) (list []string) {
+	add := func(n int, what string) {
+		if n > 0 {
+			list = append(list, fmt.Sprintf("%d of %d events %s", n, c.Events, what))
+		}
+	}
+	set := func(flag string) string { return fmt.Sprintf(`"graven events set %s %s"`, s.Name, flag) }
+	add(c.Text, "are not JSON objects, so only a search by time or text finds them")
+	add(c.Untimed, "count at the time of their arrival, because they have no time "+c.whyUntimed(s))
+	add(c.Zoneless, "have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with "+set("--zone ZONE"))
+	add(c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YEAR"))
+	add(c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
+	add(c.Continued, "have no time that could be read, and take that of the line before them")
+	add(c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
+	add(c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
+	add(c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has them only in line_bytes")
+	add(c.Cut, "are pieces of a line that is longer than 16 MiB")
+	return list
+}
+
+// whyUntimed names the cause, and the setting that helps later events.
+func (c *Counts) whyUntimed(s *events.Stream) string {
+	set := `"graven events set ` + s.Name
+	layout := "describe its form with " + set + ` --time-layout LAYOUT"`
+	switch {
+	case s.Version != events.Version:
+		return "in the form of RFC 3339 or in epoch units; this stream has the rules of 0.3.0, and " + set + `" gives it newer ones`
+	case s.Layout != "":
+		return fmt.Sprintf("with the layout %q, or in another known form; check it, and for JSON also --time-field", s.Layout)
+	case s.TimeField != "":
+		return fmt.Sprintf("that could be read in the field %q; if it has one, %s", s.TimeField, layout)
+	case c.Untimed > c.Text:
+		return "that could be read in a known field; name its field with " + set + ` --time-field FIELD", and an unusual form with --time-layout`
+	}
+	return "in a known form and place, or their day and month could be swapped; " + layout
+}

@@ -1,0 +1,169 @@
+package events
+
+// This file chooses among the times of an event by the rules of version 2 (docs/format.md §54.6). It is part of the stored
+// format: a change requires a new media type.
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	daySeconds = 24 * 60 * 60
+	// Earlier times are implausible: the start of 1990, and the first number of seconds with ten digits.
+	firstCalendar, firstEpoch = 631152000, 1_000_000_000
+)
+
+// laterFields are tried after timeFields.
+var laterFields = strings.Fields(`CreationTime TimeCreated TimeCreated.SystemTime System.TimeCreated.SystemTime
+	Event.System.TimeCreated.SystemTime Event.System.TimeCreated.@SystemTime Event.System.TimeCreated.#attributes.SystemTime
+	EventTime UtcTime TimeGenerated activityDateTime createdDateTime eventTimestamp event_timestamp id.time t.$date ts.$date
+	asctime timeMillis instant.epochSecond record.time.timestamp time_iso8601 time_local start_time StartUTC EdgeStartTimestamp
+	unixTime timeStamp TimeStamp TIMESTAMP dateTime DateTime Datetime Date _time occurred_at date_create When t`)
+
+var allFields = slices.Concat(timeFields, laterFields)
+
+// utcFields are in UTC by their definition, also without a zone.
+var utcFields = []string{"CreationTime", "UtcTime"}
+
+// moment is a time that an event offers.
+type moment struct {
+	nanos              int64 // if it is zoneless, as if it were in UTC
+	yearless, zoneless bool
+}
+
+// reading collects the time of one event. The first plausible time wins, or else the first one.
+type reading struct {
+	batch *Batch
+	moment
+	found bool
+	// named is set while the stream's settings say where the time is. An implausible number counts only then.
+	named bool
+}
+
+// offer reports whether a time is plausible, which ends the search.
+func (r *reading) offer(m moment, epoch bool) bool {
+	seconds, arrived := m.nanos/1e9, r.batch.Arrived.Unix()
+	early := seconds < firstCalendar
+	if epoch {
+		early = seconds < firstEpoch
+	}
+	late := arrived >= firstEpoch && seconds > arrived+366*daySeconds // an earlier arrival shows a clock that was never set
+	plausible := !early && !late
+	counts := !epoch || r.named
+	if fallback := counts && !r.found; plausible || fallback {
+		r.moment, r.found = m, true
+	}
+	return plausible
+}
+
+// resolve checks the ranges of a time, and gives it a year if it has none.
+func (r *reading) resolve(w written) (m moment, ok bool) {
+	if w.epoch {
+		return moment{nanos: w.nanos}, true
+	}
+	if w.half != 0 && w.hour <= 12 {
+		w.hour %= 12
+		if w.half == 'p' {
+			w.hour += 12
+		}
+	}
+	if year := []byte(r.batch.Year); !w.hasYear && len(year) > 0 {
+		w.year, w.hasYear = digitsAt(year, 0, 4), true
+		if w.month < digitsAt(year, 5, 2) {
+			w.year++
+		}
+	}
+	seconds, ok := w.unix()
+	if !w.hasYear {
+		seconds, ok = w.latestUntil(r.batch.Arrived.Add(48 * time.Hour))
+	}
+	return moment{seconds*1e9 + w.nanos, !w.hasYear, !w.hasZone}, ok
+}
+
+func (w *written) unix() (seconds int64, ok bool) {
+	if w.year < 1970 || w.hour > 23 || w.minute > 59 || w.second > 60 {
+		return 0, false
+	}
+	date := time.Date(w.year, time.Month(w.month), w.day, 0, 0, 0, 0, time.UTC)
+	seconds = date.Unix() + int64(w.hour*3600+w.minute*60+w.second-w.offset)
+	return seconds, int(date.Month()) == w.month && seconds >= 0 && seconds < maxSeconds
+}
+
+// latestUntil finds the latest year in which the time exists and is not after a limit.
+func (w *written) latestUntil(limit time.Time) (seconds int64, ok bool) {
+	for back := range 9 { // leap years can be eight years apart
+		w.year = limit.Year() - back
+		if seconds, ok = w.unix(); ok && seconds <= limit.Unix() {
+			return seconds, true
+		}
+	}
+	return 0, false
+}
+
+func (r *reading) object(e *Event) {
+	read := func(value []byte) bool { return r.value(textOf(value)) }
+	if field := r.batch.TimeField; field != "" {
+		r.named = true
+		e.visit(field, read)
+		return
+	}
+	members := e.membersFor(func(name []byte) bool {
+		return slices.ContainsFunc(allFields, func(field string) bool { return leadsTo(name, field) })
+	})
+	for _, field := range allFields {
+		if visitMembers(members, field, read) {
+			r.zoneless = r.zoneless && !slices.Contains(utcFields, field)
+			return
+		}
+	}
+}
+
+// value offers the time in the content of a field.
+func (r *reading) value(text []byte) (plausible bool) {
+	if r.byLayout(text) {
+		return true
+	}
+	if nanos, zoneless, ok := parseCalendar(text); ok {
+		return r.offer(moment{nanos: nanos, zoneless: zoneless}, false)
+	}
+	if nanos, ok := parseEpoch(text); ok {
+		return r.offer(moment{nanos: nanos}, true)
+	}
+	_, plausible = r.header(text)
+	return plausible
+}
+
+// Read makes e the event of a line of the batch, and returns the lead of the next line. lead is what the call for the previous
+// line returned, or the batch's own for its first line. e keeps the line.
+func (b *Batch) Read(e *Event, line []byte, lead Lead) (next Lead) {
+	if b.Version != Version {
+		e.Set(line, b.TimeField, b.Arrived)
+		return Lead{}
+	}
+	*e = Event{Line: line, members: e.members[:0]}
+	r, indented := reading{batch: b}, isIndented(line)
+	if e.IsJSON() {
+		r.object(e)
+	} else if !indented || !lead.set {
+		r.text(line)
+	}
+	if !r.found && lead.set && !e.IsJSON() && canContinue(line) {
+		e.Time, e.Yearless, e.Zoneless, e.Continued = time.Unix(0, lead.nanos).UTC(), lead.yearless, lead.zoneless, true
+		return lead
+	}
+	local := r.zoneless && b.Zone != ""
+	if local {
+		r.nanos, r.zoneless = r.nanos-int64(b.Offset), false
+	}
+	if !r.found || r.nanos < 0 || r.nanos >= maxSeconds*1e9 {
+		e.Time, e.Untimed = b.Arrived, true
+		return Lead{}
+	}
+	e.Time, e.Yearless, e.Zoneless, e.Local = time.Unix(0, r.nanos).UTC(), r.yearless, r.zoneless, local
+	if indented || e.IsJSON() {
+		return Lead{}
+	}
+	return Lead{r.nanos, true, r.yearless, r.zoneless}
+}
