@@ -83,6 +83,23 @@ func TestServeCheck(t *testing.T) {
 	check("", cli.ExitUnavailable, "failed     vault main, witness", "failed     vault main, time-stamp", "failed     vault main, anchor")
 }
 
+func TestServeCheckTriesArchiveFolders(t *testing.T) {
+	t.Parallel()
+	s, dir := newScratchStore(t), t.TempDir()
+	s.ok("", "backup", dir+"/ours")
+	newScratchStore(t).ok("", "backup", dir+"/theirs")
+	before := contentsBelow(t, dir)
+	for folder, code := range map[string]int{
+		dir + "/new": cli.ExitOK, dir + "/ours": cli.ExitOK, dir + "/theirs": cli.ExitConflict, dir: cli.ExitConflict,
+		dir + "/no/parent": cli.ExitNotFound, s.dir + "/inside": cli.ExitUsage,
+	} {
+		says(s, code, "on the file system of the store", "serve", "--check", "--listen", "127.0.0.1:0", "--archive", folder)
+	}
+	if contentsBelow(t, dir) != before {
+		t.Error("the check changed a folder")
+	}
+}
+
 func TestServeCheckTriesUploads(t *testing.T) {
 	t.Parallel()
 	s, bucket := newScratchStore(t), newScratchStore(t)

@@ -38,7 +38,9 @@ const (
 type preflight struct {
 	app     *cli.App
 	options *serveOptions
-	running bool // another process has locked a store that this one would serve
+
+	archiveErr error // why the archive's folder does not fit the store; found while that is open
+	running    bool  // another process has locked a store that this one would serve
 
 	counts   map[string]int // of lines, by their result
 	failure  error          // the first

@@ -1,6 +1,7 @@
 package serve
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,14 +9,18 @@ import (
 	"os"
 	"path/filepath"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
+	"graven/internal/service/backupset"
+	"graven/internal/service/keybackup"
+	"graven/internal/service/keybackup/recovery"
 )
 
 func (p *preflight) tryBackups(ctx context.Context) {
 	const folderWorks, bucketWorks = "wrote and removed a file", "it can be listed, and uploads are permitted"
-	o := &p.options.archive
+	o, source := &p.options.archive, cmp.Or(p.options.tenants, p.app.Conf.Store)
 	switch subject := "archive " + o.url; {
 	case o.url == "":
 		p.report(checkSkipped, "archive", "none is set")
@@ -23,7 +28,8 @@ func (p *preflight) tryBackups(ctx context.Context) {
 		p.try(ctx, subject, bucketWorks, func(ctx context.Context) error { return tryArchiveBucket(ctx, o.place) })
 		p.report(checkSkipped, "archive locks", "the rights to read, lock and delete objects, which require a stored object")
 	default:
-		p.judge(subject, folderWorks, tryArchiveFolder(filepath.Clean(o.url)))
+		p.judge(subject, folderWorks, cmp.Or(p.archiveErr, o.tryFolder(source)))
+		p.warnOfSameDisk(subject, o.dir, source)
 	}
 	switch subject := "key-backup " + o.keys.url; {
 	case o.keys.url == "":
@@ -34,9 +40,10 @@ func (p *preflight) tryBackups(ctx context.Context) {
 		p.try(ctx, subject, bucketWorks, o.keys.tryBucket)
 	default:
 		p.judge(subject, folderWorks, tryNewFolder(o.keys.url))
+		p.warnOfSameDisk(subject, o.keys.url, source)
 	}
 	if o.url != "" || o.keys.url != "" {
-		p.report(checkSkipped, "backup contents", "whether earlier backups there belong to this store and can be restored; see graven manual backup")
+		p.report(checkSkipped, "backup contents", "whether earlier backups there have this store's history and can be restored; see graven manual backup")
 	}
 }
 
@@ -69,12 +76,38 @@ func (o *keyBackupOptions) tryBucket(ctx context.Context) error {
 	return client.Files(at.Bucket).TryUpload(ctx, at.Prefix)
 }
 
-// tryArchiveFolder requires the parent, because the server takes a missing one for a disk that is not mounted.
-func tryArchiveFolder(dir string) error {
-	if _, err := os.Stat(filepath.Dir(dir)); err != nil {
+// tryFolder requires the parent, because the server takes a missing one for a disk that is not mounted.
+func (o *archiveOptions) tryFolder(source string) error {
+	if err := o.checkFolder(source); err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Dir(o.dir)); err != nil {
 		return fmt.Errorf("its parent directory must exist: %w", err)
 	}
-	return tryNewFolder(dir)
+	return tryNewFolder(o.dir)
+}
+
+// folderAccepts returns why the server would not archive these vaults in what the folder holds now.
+func (o *archiveOptions) folderAccepts(ctx context.Context, store *graven.Store, names []string) error {
+	if o.dir == "" || len(names) == 0 {
+		return nil
+	}
+	for _, name := range names {
+		v, err := store.Vault(ctx, name) // an error has its own line
+		if err == nil && recovery.Filled(v, o.dir) && !cli.IsBackup(o.dir) {
+			return fmt.Errorf("%w: the backup that was there is gone; is its disk mounted?", graven.ErrNotFound)
+		}
+	}
+	if err := backupset.Accepts(store, o.dir, names); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (p *preflight) warnOfSameDisk(subject, dir, source string) {
+	if place, err := keybackup.Open(dir, os.Getenv); err == nil && keybackup.SameDisk(place, source) {
+		p.report(checkWarning, subject, "it is on the file system of the store, so one failed disk loses both")
+	}
 }
 
 // tryNewFolder writes in a folder, or in the one where the server would create it.

@@ -19,7 +19,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
-	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx/osfs"
 	"graven/merkle"
 	"graven/record/stamping"
@@ -33,6 +32,9 @@ func (unlockedDisk) LockShared(name string) (io.Closer, error) {
 	return nil, &graven.LockedError{Name: name}
 }
 
+// storeLock is the file that the writer of a store locks.
+const storeLock = "lock"
+
 // isLocked reports whether a process is writing to a store.
 func isLocked(store string) bool {
 	disk, err := osfs.Open(store)
@@ -40,10 +42,10 @@ func isLocked(store string) bool {
 		return false
 	}
 	defer disk.Close()
-	if _, err := disk.Stat(vaultdir.LockFile); err != nil {
+	if _, err := disk.Stat(storeLock); err != nil {
 		return false
 	}
-	lock, err := disk.LockShared(vaultdir.LockFile)
+	lock, err := disk.LockShared(storeLock)
 	if err == nil {
 		err = lock.Close()
 	}
@@ -110,10 +112,14 @@ func (c *vaultCheck) tryVaults(ctx context.Context, site *machine, options grave
 	names, err := store.Vaults(ctx)
 	for _, name := range names {
 		v, err := store.Vault(ctx, name)
-		if !c.failed("vault "+name, cmp.Or(err, tryWAL(filepath.Join(site.store, "vaults", name)))) {
+		if err == nil { // another user may have created this vault
+			err = tryNewFolder(filepath.Join(site.store, "vaults", name))
+		}
+		if !c.failed("vault "+name, err) {
 			c.tryVault(ctx, v, store.Describe(name))
 		}
 	}
+	c.archiveErr = c.options.archive.folderAccepts(ctx, store, names)
 	c.report(checkSkipped, "stored data", "recovery after a crash, and the integrity of records and values; see graven check")
 	return err
 }
@@ -132,21 +138,6 @@ func openUnlocked(ctx context.Context, site *machine, options graven.Options) (*
 		return nil, errors.Join(err, host.Close())
 	}
 	return store, nil
-}
-
-// tryWAL opens a vault's WAL for writing. That fails if another user has created the vault.
-func tryWAL(vault string) error {
-	names, _ := fs.Glob(os.DirFS(vault), "wal/*") // the pattern is valid
-	for _, name := range names {
-		f, err := os.OpenFile(filepath.Join(vault, name), os.O_WRONLY, 0)
-		if err == nil {
-			return f.Close()
-		}
-		if errors.Is(err, fs.ErrPermission) {
-			return err
-		}
-	}
-	return nil
 }
 
 func (c *vaultCheck) tryVault(ctx context.Context, v *graven.Vault, info graven.VaultInfo) {
