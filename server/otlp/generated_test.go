@@ -100,7 +100,7 @@ func agreesWithTheLibrary(t *testing.T, request []byte, isJSON bool) string {
 	}
 	expected, refusal := plainLines(request, isJSON)
 	if refusal != nil && !isJSON {
-		expected, refusal = plainLines(repaired, false)
+		expected, refusal = plainLines(withValidStrings(repaired, requestType()), false)
 	}
 	if isJSON && !json.Valid(request) { // protojson overlooks a few errors of syntax
 		expected, refusal = "", graven.ErrInvalid
@@ -114,6 +114,28 @@ func agreesWithTheLibrary(t *testing.T, request []byte, isJSON bool) string {
 		}
 	}
 	return got
+}
+
+// withValidStrings encodes a message again, with U+FFFD for the bytes of its strings that are not UTF-8.
+func withValidStrings(message []byte, of protoreflect.MessageDescriptor) (out []byte) {
+	for {
+		number, kind, size := protowire.ConsumeField(message)
+		if size < 0 {
+			return append(out, message...)
+		}
+		encoded := message[:size]
+		if known := of.Fields().ByNumber(number); known != nil && kind == protowire.BytesType {
+			_, _, head := protowire.ConsumeTag(encoded)
+			content, _ := protowire.ConsumeBytes(encoded[head:])
+			if known.Message() != nil {
+				content = withValidStrings(content, known.Message())
+			} else if known.Kind() == protoreflect.StringKind {
+				content = []byte(string(bytes.Runes(content)))
+			}
+			encoded = protowire.AppendBytes(bytes.Clone(encoded[:head]), content)
+		}
+		out, message = append(out, encoded...), message[size:]
+	}
 }
 
 func TestGeneratedRequestsAgreeWithTheLibrary(t *testing.T) {

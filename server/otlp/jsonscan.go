@@ -73,7 +73,7 @@ func unquote(quoted []byte) []byte {
 // countInvalid returns how many bytes of a text are not UTF-8.
 func countInvalid(text []byte) (n int) {
 	if !utf8.Valid(text) {
-		eachInvalid(text, func(*byte) { n++ })
+		eachInvalid(text, func(int) { n++ })
 	}
 	return n
 }

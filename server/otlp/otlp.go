@@ -15,6 +15,7 @@ package otlp
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"fmt"
 
 	logs "go.opentelemetry.io/proto/slim/otlp/logs/v1"
@@ -111,6 +112,22 @@ func Lines(request []byte, o Options) ([]byte, error) {
 		return nil
 	})
 	return text, err
+}
+
+// Response returns the answer to a request whose records were all accepted, in JSON or in protobuf. A warning that is not empty
+// becomes a partial success without rejected records, which a sender does not repeat.
+func Response(warning string, inJSON bool) []byte {
+	switch {
+	case warning == "" && inJSON:
+		return []byte("{}")
+	case warning == "":
+		return nil
+	case inJSON:
+		quoted, _ := json.Marshal(warning) // a string cannot fail
+		return fmt.Appendf(nil, `{"partialSuccess":{"errorMessage":%s}}`, quoted)
+	}
+	partial := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType), bytes.ToValidUTF8([]byte(warning), []byte("?")))
+	return protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), partial)
 }
 
 // Status returns the protobuf encoding of a google.rpc.Status, which is the body of an error.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	collector "go.opentelemetry.io/proto/slim/otlp/collector/logs/v1"
 	logs "go.opentelemetry.io/proto/slim/otlp/logs/v1"
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
@@ -53,7 +54,7 @@ func TestBothEncodingsGiveTheSameLines(t *testing.T) {
 
 func TestBrokenUnicodeCostsNoRecord(t *testing.T) {
 	broken := bytes.Replace(bytes.Replace(inProtobuf(t), []byte("BODY"), []byte("BO\xffY"), 1), []byte("KEY"), []byte("K\xffY"), 1)
-	expected := strings.NewReplacer(`line\u000aBODY`, "bGluZQpCT/9Z", "KEY", "K?Y").Replace(lines)
+	expected := strings.NewReplacer("BODY", "BO\ufffdY", "KEY", "K?Y").Replace(lines)
 	if got, err := convert(broken, false, 1<<20); got != expected || err != nil {
 		t.Errorf("protobuf gives\n%s%v", got, err)
 	}
@@ -74,6 +75,19 @@ func TestRefusals(t *testing.T) {
 	} {
 		if _, err := convert([]byte(input), true, limit); !errors.Is(err, expected) {
 			t.Errorf("%.60s gives %v, expected %v", input, err, expected)
+		}
+	}
+}
+
+func TestAWarningIsAPartialSuccess(t *testing.T) {
+	for inJSON, unmarshal := range map[bool]func([]byte, proto.Message) error{true: protojson.Unmarshal, false: proto.Unmarshal} {
+		for _, warning := range []string{"", `no subject in "usér"`} {
+			var response collector.ExportLogsServiceResponse
+			err := unmarshal(Response(warning, inJSON), &response)
+			partial := response.GetPartialSuccess()
+			if err != nil || partial.GetErrorMessage() != warning || partial.GetRejectedLogRecords() != 0 || (partial == nil) != (warning == "") {
+				t.Errorf("%q in JSON %v gives %v, %v", warning, inJSON, partial, err)
+			}
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"math"
 	"strconv"
 	"time"
+	"unicode/utf8"
 )
 
 // output writes JSON. Without a buffer it only measures, so that the buffer can be reserved before it is made.
@@ -61,9 +62,23 @@ func (o *output) object(name string, fill func()) {
 	o.enclose(start, "{}")
 }
 
-// quote writes valid UTF-8 with the escapes of the log's canonical JSON.
+// quote writes a string. A byte that is not UTF-8 becomes U+FFFD.
 func (o *output) quote(text []byte) {
 	o.put(`"`)
+	start := 0
+	if !utf8.Valid(text) {
+		eachInvalid(text, func(at int) {
+			o.escape(text[start:at])
+			o.put(string(utf8.RuneError))
+			start = at + 1
+		})
+	}
+	o.escape(text[start:])
+	o.put(`"`)
+}
+
+// escape writes valid UTF-8 with the escapes of the log's canonical JSON.
+func (o *output) escape(text []byte) {
 	start := 0
 	for i, c := range text {
 		switch {
@@ -79,7 +94,6 @@ func (o *output) quote(text []byte) {
 		start = i + 1
 	}
 	o.putBytes(text[start:])
-	o.put(`"`)
 }
 
 func (o *output) hex(data []byte) {

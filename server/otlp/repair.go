@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// repairer checks that a request in protobuf is well formed, and repairs its strings in place. Collectors pass on strings that
-// are not UTF-8, and one of them must not cost the whole request. Such a value becomes a value of bytes. In a name, a wrong
-// byte becomes a question mark.
+// repairer checks that a request in protobuf is well formed, and repairs its names in place. Collectors pass on strings that
+// are not UTF-8, and one of them must not cost the whole request. In a name, a wrong byte becomes a question mark. In a value,
+// it becomes U+FFFD when the line is written.
 type repairer struct {
 	pass
 	options  *Options
@@ -34,23 +34,22 @@ func (r *repairer) message(message []byte, of protoreflect.MessageDescriptor, de
 			case known.Kind() == protoreflect.MessageKind:
 				r.message(f.bytes, known.Message(), depth+1)
 			case known.Kind() != protoreflect.StringKind || utf8.Valid(f.bytes):
-			case of.Name() == "AnyValue" && tag(message[0]) == valueString:
-				message[0] = byte(valueBytes)
+			case of.Name() == "AnyValue":
 			default:
-				eachInvalid(f.bytes, func(c *byte) { *c = '?' })
+				eachInvalid(f.bytes, func(at int) { f.bytes[at] = '?' })
 			}
 		}
 		message = message[size:]
 	}
 }
 
-// eachInvalid calls found with the bytes of a text that are not UTF-8.
-func eachInvalid(text []byte, found func(*byte)) {
-	for len(text) > 0 {
-		r, size := utf8.DecodeRune(text)
+// eachInvalid calls found with the offset of each byte of a text that is not UTF-8.
+func eachInvalid(text []byte, found func(at int)) {
+	for at := 0; at < len(text); {
+		r, size := utf8.DecodeRune(text[at:])
 		if r == utf8.RuneError && size == 1 {
-			found(&text[0])
+			found(at)
 		}
-		text = text[size:]
+		at += size
 	}
 }

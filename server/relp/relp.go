@@ -2,7 +2,8 @@
 //
 // It has no rules of its own. The messages that have arrived on a connection become one request to an event route of an HTTP
 // handler, with the connection's client certificate. They are acknowledged after its success. After a failure the connection is
-// closed, because rsyslog drops a message that is refused, and sends one again that was not answered.
+// closed, because rsyslog drops a message that is refused, and sends one again that was not answered. Warnings about
+// a request follow the code 200 in the acknowledgement of its last message.
 package relp
 
 import (
@@ -18,6 +19,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"strings"
 	"sync"
 	"time"
 
@@ -90,7 +92,7 @@ func (r *Listener) session(ctx context.Context, plain net.Conn, shared *memory) 
 	if open.command != "open" {
 		return fmt.Errorf("%w: expected the command open", errFrame)
 	}
-	if err := r.post(ctx, conn, nil); err != nil { // a refused open loses no message
+	if _, err := r.post(ctx, conn, nil); err != nil { // a refused open loses no message
 		return errors.Join(err, answer(conn, appendResponse(nil, open.number, fmt.Sprintf("500 %.200s", err))))
 	}
 	if err := answer(conn, appendResponse(nil, open.number, "200 OK\nrelp_version=0\nrelp_software=graven\ncommands=syslog")); err != nil {
@@ -115,14 +117,17 @@ func (r *Listener) relay(ctx context.Context, conn *tls.Conn, in *bufio.Reader, 
 		if err := r.awaitFrame(ctx, conn, in); err != nil {
 			return err
 		}
-		body, answers, f, err := gather(conn, in, b)
+		body, numbers, f, err := gather(conn, in, b)
 		if err != nil { // the client repeats the messages before it
 			return err
 		}
+		var answers []byte
 		if len(body) > 0 {
-			if err := r.post(ctx, conn, body); err != nil {
+			warnings, err := r.post(ctx, conn, body)
+			if err != nil {
 				return err
 			}
+			answers = acknowledge(numbers, warnings)
 		}
 		switch f.command {
 		case "syslog":
@@ -137,31 +142,45 @@ func (r *Listener) relay(ctx context.Context, conn *tls.Conn, in *bufio.Reader, 
 	}
 }
 
+// acknowledge returns the answers to stored messages. The text after the code may have 80 bytes, so the warnings follow it in
+// full as the answer's data.
+func acknowledge(numbers []int, warnings []string) (answers []byte) {
+	for i, number := range numbers {
+		text := "200 OK"
+		if i == len(numbers)-1 && len(warnings) > 0 {
+			summary := "OK, but " + warnings[0]
+			text = "200 " + strings.ToValidUTF8(summary[:min(len(summary), 79)], "") + "\n" + strings.Join(warnings, "\n")
+		}
+		answers = appendResponse(answers, number, text)
+	}
+	return answers
+}
+
 // awaitFrame waits until a frame begins. It fails if the client loses its access meanwhile.
 func (r *Listener) awaitFrame(ctx context.Context, conn *tls.Conn, in *bufio.Reader) error {
 	for {
 		if err := peekBy(conn, in, time.Now().Add(recheckEvery)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			return err
 		}
-		if err := r.post(ctx, conn, nil); err != nil {
+		if _, err := r.post(ctx, conn, nil); err != nil {
 			return err
 		}
 	}
 }
 
-// gather reads the messages of one request, and returns them as lines, with their acknowledgements and the last frame.
-func gather(conn net.Conn, in *bufio.Reader, b *buffers) (body, answers []byte, f frame, err error) {
+// gather reads the messages of one request, and returns them as lines, with their numbers and the last frame.
+func gather(conn net.Conn, in *bufio.Reader, b *buffers) (body []byte, numbers []int, f frame, err error) {
 	f, err = readFrame(in, b)
 	until := time.Now().Add(linger)
 	for n := 1; err == nil && f.command == "syslog"; n++ {
-		answers = appendResponse(answers, f.number, "200 OK")
+		numbers = append(numbers, f.number)
 		body, err = appendLine(body, f.data, b)
 		if err != nil || n >= enoughMessages || len(body) >= enoughBytes || peekBy(conn, in, until) != nil {
 			break
 		}
 		f, err = readFrame(in, b)
 	}
-	return body, answers, f, err
+	return body, numbers, f, err
 }
 
 // peekBy waits until a time for another frame to begin, and sets the deadline for the rest of it. A TLS connection can be read
@@ -193,21 +212,23 @@ func appendLine(body, message []byte, b *buffers) ([]byte, error) {
 }
 
 // post sends lines to the stream as the client. Without lines it only checks the client's rights.
-func (r *Listener) post(ctx context.Context, conn *tls.Conn, lines []byte) error {
+func (r *Listener) post(ctx context.Context, conn *tls.Conn, lines []byte) (warnings []string, err error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, r.Path, bytes.NewReader(lines))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	state := conn.ConnectionState()
 	request.TLS, request.RemoteAddr, request.Host = &state, conn.RemoteAddr().String(), conn.LocalAddr().String()
-	request.Header.Set("Content-Type", events.MediaType)
+	request.Header.Set("Content-Type", events.MediaType+"; lines=separate") // no message continues another
 	w := &response{header: http.Header{}}
 	if r.Handler.ServeHTTP(w, request); w.status != http.StatusOK {
 		said := struct{ Message string }{w.body.String()}
 		_ = json.Unmarshal(w.body.Bytes(), &said) // a gateway answers with plain text
-		return fmt.Errorf("the stream refused with status %d: %s", w.status, said.Message)
+		return nil, fmt.Errorf("the stream refused with status %d: %s", w.status, said.Message)
 	}
-	return nil
+	var receipt struct{ Warnings []string }
+	_ = json.Unmarshal(w.body.Bytes(), &receipt) // the status alone says that the lines are stored
+	return receipt.Warnings, nil
 }
 
 // response keeps the status of an answer, and the start of its body.
@@ -226,7 +247,7 @@ func (r *response) WriteHeader(status int) {
 }
 
 func (r *response) Write(p []byte) (int, error) {
-	const most = 4 << 10
+	const most = 16 << 10
 	r.WriteHeader(http.StatusOK)
 	r.body.Write(p[:min(len(p), most-r.body.Len())])
 	return len(p), nil

@@ -45,6 +45,9 @@ func exchange(t *testing.T, withCertificate bool, text string) (answers, stored 
 		defer mu.Unlock()
 		stored += string(body)
 		w.WriteHeader(http.StatusOK)
+		if bytes.Contains(body, []byte("odd")) {
+			fmt.Fprintf(w, `{"warnings":[%q,%q]}`, strings.Repeat("é", 50), r.Header.Get("Content-Type"))
+		}
 	})}
 	r.TLS = &tls.Config{Certificates: certificates, ClientAuth: tls.VerifyClientCertIfGiven, ClientCAs: roots}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -94,5 +97,13 @@ func TestAFailureDisconnectsWithoutAnAnswer(t *testing.T) {
 	}
 	if answers, stored := exchange(t, false, frames("one")); answers+stored != "" {
 		t.Errorf("without a certificate the answers are %q, and the stream has %q", answers, stored)
+	}
+}
+
+func TestWarningsFollowTheAcknowledgement(t *testing.T) {
+	answers, _ := exchange(t, true, frames("one", "odd"))
+	text := "200 OK, but " + strings.Repeat("é", 35) + "\n" + strings.Repeat("é", 50) + "\napplication/vnd.graven.events.v1; lines=separate"
+	if !strings.Contains(answers, fmt.Sprintf("2 rsp 6 200 OK\n3 rsp %d %s\n", len(text), text)) {
+		t.Errorf("the answers are %q", answers)
 	}
 }
