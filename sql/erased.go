@@ -20,6 +20,7 @@ import (
 type leftOut struct {
 	gone    map[fate]*goneRows
 	altered altered
+	changes eventChanges
 }
 
 // goneRows are the rows of a table with one fate.
@@ -74,6 +75,7 @@ func (s *Session) tellErased() {
 	}
 	for _, table := range slices.Sorted(maps.Keys(s.erased)) {
 		s.erased[table].altered.tell(s)
+		s.erased[table].changes.tell(s)
 		for _, f := range slices.Sorted(maps.Keys(s.erased[table].gone)) {
 			s.tell(s.erased[table].gone[f].notice(table, f))
 		}

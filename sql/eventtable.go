@@ -122,6 +122,14 @@ func streamRows(s *Session, r *tables.Reader, w tables.View, q *events.Query, yi
 	return nil
 }
 
+// batchMemory bounds the memory of a value and its lines.
+func batchMemory(b *events.Batch, size int64) int64 {
+	if b.Compress {
+		return size + min(events.MaxRatio*size, events.MaxBatch)
+	}
+	return size
+}
+
 // takeMemory counts n bytes against the memory of all statements, until release is called.
 func takeMemory(room *engine.Room, n int64) (release func(), err error) {
 	if n < engine.CountedBy {
@@ -135,7 +143,7 @@ func takeMemory(room *engine.Room, n int64) (release func(), err error) {
 
 func yieldBatch(s *Session, w tables.View, e graven.Entry, b *events.Batch, yield func([]cell, error) bool) error {
 	room := &s.db.engine.Memory
-	release, err := takeMemory(room, int64(e.Size))
+	release, err := takeMemory(room, batchMemory(b, int64(e.Size)))
 	if err != nil {
 		return err
 	}
@@ -151,7 +159,7 @@ func yieldBatch(s *Session, w tables.View, e graven.Entry, b *events.Batch, yiel
 	stream, seq, key, number := is(b.Stream), is(int64(e.Seq)), is(string(e.Key)), int64(0)
 	return b.Each(value, func(event *events.Event) error {
 		number++
-		if !yield(eventRow(room, event, stream, seq, key, number), nil) {
+		if !yield(eventRow(s, event, stream, seq, key, number), nil) {
 			return errNoMoreRows
 		}
 		return nil
@@ -174,7 +182,7 @@ func hasBatches(w tables.View, key []byte) (bool, error) {
 	return false, nil
 }
 
-func eventRow(room *engine.Room, e *events.Event, stream, seq, key cell, number int64) []cell {
+func eventRow(s *Session, e *events.Event, stream, seq, key cell, number int64) []cell {
 	line, isJSON := e.Line, e.IsJSON()
 	return []cell{
 		is(types.Moment(e.Time.Truncate(time.Microsecond))), stream,
@@ -182,29 +190,10 @@ func eventRow(room *engine.Room, e *events.Event, stream, seq, key cell, number 
 			if !isJSON {
 				return nil, nil
 			}
-			return eventDocument(room, line)
+			return eventDocument(s, line)
 		},
-		func() (any, error) { return asText(line), nil }, seq, key, is(number), is(line),
+		func() (any, error) { return eventText(line), nil }, seq, key, is(number), is(line),
 	}
-}
-
-// eventDocument returns a JSON object as a jsonb, or nil if that type cannot hold it.
-func eventDocument(room *engine.Room, line []byte) (any, error) {
-	const memoryPerByte = 8 // two copies, the result, and the sorted members or the index of a deep document
-	release, err := takeMemory(room, memoryPerByte*int64(len(line)))
-	if err != nil {
-		return nil, err
-	}
-	defer release()
-	text, is := asText(line).(string)
-	if !is {
-		return nil, nil
-	}
-	value, err := types.Parse(types.Of(types.JSONB), text)
-	if err != nil { // jsonb cannot hold \u0000, or half of a surrogate pair
-		return nil, nil
-	}
-	return value, nil
 }
 
 // eventID tells the rows of the table apart, by their batches and their numbers in them.

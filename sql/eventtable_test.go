@@ -30,7 +30,7 @@ func TestEventsTable(t *testing.T) {
 	k.putEvents("app-2", 2, events.MediaType, "other\n")
 	k.putEvents("calendar", 2, "text/plain", "no stream")
 	k.wants("app|5\napp-2|1", `SELECT stream, count(*) FROM graven.events GROUP BY 1 ORDER BY 1`)
-	k.wants(`1|ann|t`+"\n"+`2|\N|t`+"\n"+`3|\N|f`+"\n"+`4|\N|t`, `SELECT number, event #>> '{user,id}', line IS NOT NULL FROM graven.events WHERE time < '2027-03-01 02:00Z' ORDER BY 1`)
+	k.wants(`1|ann|t`+"\n"+`2|\N|t`+"\n"+`3|\N|t`+"\n"+`4|\N|t`, `SELECT number, event #>> '{user,id}', line IS NOT NULL FROM graven.events WHERE time < '2027-03-01 02:00Z' ORDER BY 1`)
 	k.wants("bob", `SELECT event -> 'user' ->> 'id' FROM graven.events WHERE event @> '{"user":{"id":"bob"}}'`)
 	k.wants("1", `SELECT count(*) FROM graven.events WHERE time = '2027-03-01 01:59:59.999999Z'`)
 	k.wants("6", `SELECT count(*) FROM graven.events WHERE time BETWEEN '-infinity' AND 'infinity'`)
@@ -75,4 +75,24 @@ func numberedObjects(n int) string {
 		objects[i] = fmt.Sprintf(`{"a":%d}`, i+1)
 	}
 	return "[" + strings.Join(objects, ",") + "]"
+}
+
+func TestAnOddPartOfAnEventChangesOnlyItself(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	notices, stream := 0, ""
+	k.Notify = func(string, *sqlstate.Error) { notices++ }
+	for value, expected := range map[string]string{
+		`"a\u0000b"`: "a\ufffdb", `"\ud83d"`: "\ufffd", `"\ude00\ud83d\ud83d\ude00"`: "\ufffd\ufffd😀", "\"Zo\xeb\xff!\"": "Zo\ufffd\ufffd!",
+		`"\\u0000\u0000"`: `\u0000` + "\ufffd", `[-1e999999,1e2,true,"\"1e999"]`: `["-1e999999", 100, true, "\"1e999"]`,
+	} {
+		stream += "s"
+		k.putEvents(stream, 1, events.MediaType, `{"v":`+value+`,"user":"ann"}`+"\n")
+		k.wants("t|t", `SELECT event ->> 'v' = $2, line LIKE '%ann%' FROM graven.events WHERE stream = $1 AND event ->> 'user' = 'ann'`, stream, expected)
+	}
+	if notices != 1 {
+		t.Errorf("there were %d notices, expected one for the number", notices)
+	}
+	k.putEvents("text", 1, events.MediaType, "a\x00b\xff\n")
+	k.wants("a\ufffdb\ufffd|4", `SELECT line, length(line_bytes) FROM graven.events WHERE stream = 'text'`)
 }
