@@ -9,6 +9,8 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"slices"
+	"strings"
 
 	"graven"
 	"graven/internal/service/eventlog"
@@ -40,10 +42,12 @@ type eventReceipt struct {
 // eventInput is the events of a request that was found well formed.
 type eventInput struct {
 	size int // of all events, in bytes
-	each func(add func(line []byte) error) error
+	each func(by *eventlog.Splitter, add func(line []byte) error) error
+	// separate says that each line is a message of its own, which takes no time from the line before it.
+	separate bool
 }
 
-// postEvents takes JSON Lines, a JSON array, or a Kubernetes EventList.
+// postEvents takes what an [eventlog.Splitter] reads.
 func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 	onlyLines, decode := false, eventlog.Decode
 	switch mediaTypeOf(r) {
@@ -61,11 +65,15 @@ func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return eventInput{}, err
 		}
-		if onlyLines || eventlog.IsLines(text) {
-			return eventInput{len(text), func(add func([]byte) error) error { return eventlog.AddLines(text, add) }}, nil
+		split := (*eventlog.Splitter).Text
+		if onlyLines {
+			split = (*eventlog.Splitter).Lines
+		} else if eventlog.MaySpanLines(text) {
+			err = memory.take(len(text))
 		}
-		from := &untilCanceled{r.Context(), bytes.NewReader(text)}
-		return eventInput{len(text), func(add func([]byte) error) error { return eventlog.Split(from, add) }}, memory.take(len(text))
+		each := func(by *eventlog.Splitter, add func([]byte) error) error { return split(by, text, add) }
+		_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // a malformed one is like none
+		return eventInput{size: len(text), each: each, separate: parameters["lines"] == "separate"}, err
 	})
 	if err != nil {
 		failEvents(w, r, err)
@@ -77,15 +85,12 @@ func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 // postLogs takes an export request of OTLP/HTTP.
 func (s *Server) postLogs(w http.ResponseWriter, r *http.Request) {
 	mediaType := mediaTypeOf(r)
-	_, err := s.takeEvents(r, func(memory *eventMemory) (eventInput, error) { return readLogs(r, mediaType, memory) })
-	switch {
-	case err != nil:
+	receipt, err := s.takeEvents(r, func(memory *eventMemory) (eventInput, error) { return readLogs(r, mediaType, memory) })
+	if err != nil {
 		failEvents(w, r, err)
-	case mediaType == protobufType:
-		send(w, r, mediaType, nil)
-	default:
-		send(w, r, mediaType, []byte("{}"))
+		return
 	}
+	send(w, r, mediaType, otlp.Response(strings.Join(receipt.Warnings, ". "), mediaType != protobufType))
 }
 
 func readLogs(r *http.Request, mediaType string, memory *eventMemory) (eventInput, error) {
@@ -100,8 +105,8 @@ func readLogs(r *http.Request, mediaType string, memory *eventMemory) (eventInpu
 	if err != nil {
 		return eventInput{}, err
 	}
-	return eventInput{request.Size, func(add func([]byte) error) error {
-		return request.Each(r.Context(), func(line []byte) error { return eventlog.AddLines(line, add) })
+	return eventInput{size: request.Size, separate: true, each: func(by *eventlog.Splitter, add func([]byte) error) error {
+		return request.Each(r.Context(), func(line []byte) error { return by.Lines(line, add) })
 	}}, nil
 }
 
@@ -133,23 +138,18 @@ func (s *Server) takeEvents(r *http.Request, read func(*eventMemory) (eventInput
 	if err != nil {
 		return nil, err
 	}
-	in := &intake{s: s, vault: v, memory: memory, actor: d.actor(), id: r.Header.Get(routes.IdempotencyHeader)}
+	in := &intake{s: s, vault: v, input: input, memory: memory, actor: d.actor(), id: r.Header.Get(routes.IdempotencyHeader)}
 	if in.stream, err = s.openStream(ctx, v, d, r, nil); err != nil {
 		return nil, err
 	}
-	in.filer = eventlog.NewFiler(in.stream, s.now())
-	in.filer.Expected = input.size
-	if err := input.each(func(line []byte) error { return in.add(ctx, line) }); err != nil {
+	if err := in.store(ctx); err != nil {
 		return nil, err
 	}
-	if in.filer.Events == 0 {
+	if in.receipt.Events == 0 {
 		described := []events.Stream{*in.stream}
 		return &eventReceipt{Stream: &described[0]}, eventlog.AddClasses(ctx, v, described)
 	}
-	if err := in.commit(ctx); err != nil {
-		return nil, err
-	}
-	in.receipt.Warnings = append(in.receipt.Warnings, in.receipt.Counts.Warnings(in.stream)...)
+	in.receipt.Warnings = slices.Concat(in.receipt.Warnings, in.receipt.Counts.Warnings(in.stream))
 	_, err = s.Witnessed(ctx, v, in.receipt.Seq, 0)
 	return &in.receipt, err
 }
@@ -160,11 +160,27 @@ type intake struct {
 	vault     *graven.Vault
 	stream    *events.Stream
 	actor, id string
+	input     eventInput
 	filer     *eventlog.Filer
 	parts     int // transactions so far
 	receipt   eventReceipt
 	memory    *eventMemory
 	paid      int // batches of a transaction that are charged
+	grown     int // bytes of a transaction that are charged beyond the input's size
+}
+
+// store makes all events of the input durable.
+func (in *intake) store(ctx context.Context) error {
+	if small := in.asSharer(); small != nil {
+		return in.share(ctx, small)
+	}
+	in.filer = eventlog.NewFiler(in.stream, in.s.now())
+	in.filer.Expected = in.input.size
+	err := in.input.each(eventlog.SplitterFor(in.stream), func(line []byte) error { return in.add(ctx, line) })
+	if err != nil || in.filer.Events == 0 {
+		return err
+	}
+	return in.commit(ctx)
 }
 
 // add files an event, after it has committed the earlier ones if their transaction is full.
@@ -173,13 +189,10 @@ func (in *intake) add(ctx context.Context, line []byte) error {
 		return err
 	}
 	full := in.filer.Size >= eventTxBytes || in.filer.Events >= eventTxEvents
-	if !full && in.filer.Len() >= freeBatches+in.paid { // each event can begin a batch, by its hour or its data subject
-		switch err := in.memory.take(batchMemory); {
-		case err == nil:
-			in.paid++
-		case errors.Is(err, graven.ErrLimit): // it does not depend on other requests, so a repeated one is divided alike
-			full = true
-		default:
+	if !full && in.filer.Events > 0 {
+		err := in.charge(len(line))
+		full = errors.Is(err, graven.ErrLimit) // it does not depend on other requests, so a repeated one is divided alike
+		if err != nil && !full {
 			return err
 		}
 	}
@@ -188,31 +201,63 @@ func (in *intake) add(ctx context.Context, line []byte) error {
 			return err
 		}
 	}
-	in.filer.Add(line)
+	fileEvent(in.filer, line, in.input.separate)
 	return nil
+}
+
+// charge takes the memory for another event. It can begin a batch, by its hour or its data subject. With the members of their
+// wrapper, events can also be larger than the input.
+func (in *intake) charge(size int) error {
+	batches := max(in.filer.Len()+1-freeBatches-in.paid, 0)
+	growth := max(in.filer.Size+size-in.input.size-in.grown, 0)
+	err := in.memory.take(batches*batchMemory + growth)
+	if err == nil {
+		in.paid, in.grown = in.paid+batches, in.grown+growth
+	}
+	return err
+}
+
+func fileEvent(filer *eventlog.Filer, line []byte, beginsInput bool) {
+	if beginsInput {
+		_ = filer.Continue("") // only a lead can be malformed
+	}
+	filer.Add(line)
 }
 
 // commit writes what the filer has, and replaces it.
 func (in *intake) commit(ctx context.Context) error {
-	tx := &graven.Tx{Actor: in.actor, ID: in.id}
-	if in.parts++; in.parts > 1 && in.id != "" {
-		tx.ID = fmt.Sprintf("%s#%d", in.id, in.parts)
+	in.parts++
+	id := in.id
+	if in.parts > 1 && id != "" {
+		id = fmt.Sprintf("%s#%d", id, in.parts)
 	}
-	batches := in.filer.Finish()
-	seq, replayed, err := in.earlier(tx.ID, batches)
-	if err == nil && !replayed {
-		seq, err = in.write(ctx, tx, batches)
-	}
-	if errors.Is(err, graven.ErrConflict) && !errors.Is(err, errOtherEvents) { // a copy of the request was faster, or the settings have changed
-		err = &postponedError{err}
-	}
-	in.receipt.Add(in.filer.Counts)
-	in.receipt.Seq, in.receipt.Replayed = seq, replayed
+	batches, counts := in.filer.Finish(), in.filer.Counts
 	in.filer = in.filer.Next(in.s.now())
-	return err
+	seq, replayed, err := in.earlier(id, batches)
+	if err != nil || replayed {
+		in.receipt.Add(counts)
+		in.receipt.Seq, in.receipt.Replayed = seq, replayed
+		return err
+	}
+	return in.s.write(ctx, in.vault, dataWrite, func() error {
+		receipt, err := in.put(ctx, id, batches)
+		if err == nil {
+			in.stored(receipt, &counts)
+		}
+		return err
+	})
 }
 
-func (in *intake) write(ctx context.Context, tx *graven.Tx, batches []eventlog.Batch) (uint64, error) {
+// stored notes the request's events in a transaction that has committed.
+func (in *intake) stored(receipt *graven.Receipt, counts *eventlog.Counts) {
+	in.receipt.Add(*counts)
+	in.receipt.Seq, in.receipt.Replayed, in.receipt.Warnings = receipt.Seq, false, receipt.Warnings
+	in.s.intake.warnings.report(in.s.now(), in.vault.Name(), in.actor, in.stream, counts)
+}
+
+// put commits batches that [Server.write] has admitted.
+func (in *intake) put(ctx context.Context, id string, batches []eventlog.Batch) (*graven.Receipt, error) {
+	tx := &graven.Tx{Actor: in.actor, ID: id}
 	if tx.ID == "" && in.s.Replicated() { // if the leader fails, the next one can say whether the transaction committed
 		key := batches[0].Key
 		tx.ID = events.Prefix + string(key[bytes.LastIndexByte(key, '/')+1:])
@@ -220,7 +265,7 @@ func (in *intake) write(ctx context.Context, tx *graven.Tx, batches []eventlog.B
 	for _, b := range batches {
 		content, err := in.vault.StageBytes(ctx, b.Value, "")
 		if err != nil {
-			return 0, &postponedError{err}
+			return nil, &postponedError{err}
 		}
 		defer content.Discard() // it does nothing once the transaction has taken the value
 		if b.Subject != "" {
@@ -228,18 +273,17 @@ func (in *intake) write(ctx context.Context, tx *graven.Tx, batches []eventlog.B
 		}
 		tx.Put(b.Key, content, graven.PutOptions{Type: b.Type})
 	}
-	receipt, err := in.s.transact(ctx, in.vault, tx)
-	if err == nil {
-		in.receipt.Warnings = receipt.Warnings
-		return receipt.Seq, nil
+	receipt, err := in.vault.Commit(ctx, tx)
+	if err == nil || ctx.Err() != nil {
+		return receipt, err
 	}
-	if ctx.Err() != nil {
-		return 0, err
+	if errors.Is(err, graven.ErrConflict) { // a copy of the request was faster, or the settings have changed
+		return nil, &postponedError{err}
 	}
 	if _, unfit := in.vault.CheckFiling(tx); unfit != nil { // until an administrator binds another class
-		err = &postponedError{err}
+		return nil, &postponedError{err}
 	}
-	return 0, err
+	return nil, err
 }
 
 var errOtherEvents = fmt.Errorf("%w: this %s was used for other events", graven.ErrConflict, routes.IdempotencyHeader)

@@ -54,8 +54,10 @@ func TestEventRequests(t *testing.T) {
 		{"app", one, []string{"Content-Type", "application/x-www-form-urlencoded", "Idempotency-Key", "k"}, 200, `"replayed":false`},
 		{"app", one + "\r\n", []string{"Idempotency-Key", "k"}, 200, `"replayed":true`},
 		{"app", one + "\n" + one, []string{"Idempotency-Key", "k"}, 412, "other events"},
-		{"app", "", nil, 200, `"stream":{"name":"app"}`},
+		{"app", "", nil, 200, `"stream":{"name":"app","version":2}`},
 		{"text", "not json\n\xff", nil, 200, "2 of 2 events are not JSON"},
+		{"aws", "{\"Records\": [\n" + one + "," + one + "]}", nil, 200, `"events":2`},
+		{"aws", "SQLite format 3\x00", nil, 400, "sqlite3 -json"},
 		{"other", one, []string{"Authorization", writer}, 403, "events/app/"},
 		{"app", one, []string{"Authorization", "Bearer unknown-token-of-a-shipper"}, 401, ""},
 		{"a%20b", one, nil, 400, "stream name"},
@@ -66,7 +68,7 @@ func TestEventRequests(t *testing.T) {
 		{"app", "\x0a\x00", []string{"Content-Type", "application/x-protobuf"}, 400, "/v1/logs"},
 		{"app/v1/logs", one, []string{"Content-Type", "text/plain"}, 415, "OTLP"},
 		{"app/v1/logs", one, []string{"Content-Type", "application/json"}, 400, "resourceLogs"},
-		{"otel/v1/logs", `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"intValue":7}}]}]}]}`, []string{"Content-Type", "application/json; charset=utf-8"}, 200, "{}"},
+		{"otel/v1/logs", `{"resourceLogs":[{"scopeLogs":[{"logRecords":[{"body":{"intValue":7}}]}]}]}`, []string{"Content-Type", "application/json; charset=utf-8"}, 200, `{"partialSuccess":`},
 	} {
 		if a, said := r.do(t, http.MethodPost, "/events/main/"+c.path, strings.NewReader(c.body), c.headers...); a.StatusCode != c.status || !strings.Contains(said, c.said) {
 			t.Errorf("%s with %q: %d %s", c.path, c.headers, a.StatusCode, said)

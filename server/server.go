@@ -161,6 +161,7 @@ type Server struct {
 	rechecks  *rate.Limiter // see [Server.recentGrant]
 	catchUps  catchUps
 	failures  *rate.Limiter // of lines in the log
+	intake    *eventIntake
 
 	grantAge *grantAge // nil without a bound
 
@@ -220,6 +221,7 @@ func New(store Store, o Options) (*Server, error) {
 	s.drained, s.setDrain = context.WithCancel(context.Background())
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
+	s.intake = newEventIntake(s)
 	s.contradictions.Interval = time.Minute
 	s.assessor = &assessor{s: s, started: s.now()}
 	s.s3 = newS3Gate(s)

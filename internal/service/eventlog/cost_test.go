@@ -71,24 +71,24 @@ func TestZstdTakesItsWindowOnlyForMuchData(t *testing.T) {
 // Whatever an input is, its events make batches that a verifier accepts, and none is lost on the way.
 func FuzzInput(f *testing.F) {
 	const event = `{"time":"2027-03-01T14:00:00Z","user":["ann",7]}`
-	for _, text := range []string{event + "\ntext\r\n", "[" + event + ",\n{\n}]", `{"kind":"EventList","items":[` + event + `,1]}`, "\xef\xbb\xbf{}\r{}", "a\n\n\x00b"} {
+	for _, text := range []string{event + "\ntext\r\n", "[" + event + ",\n{\n}]", `{"kind":"EventList","items":[` + event + `,1]}`, "\xef\xbb\xbf{}\r{}", "a\n\n\x00b", `{"owner":"o","logEvents":[` + event + `]}{"a":[{},{}]}`} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		stream := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "user"}, Rules: events.Rules{Version: events.Version}}
 		filer := eventlog.NewFiler(stream, time.Unix(1e9, 0))
 		var split, direct, stored []string
-		err := eventlog.Split(bytes.NewReader(text), func(line []byte) error {
+		err := eventlog.SplitterFor(stream).Split(bytes.NewReader(text), func(line []byte) error {
 			filer.Add(line)
 			split = append(split, string(line))
 			return nil
 		})
-		_ = eventlog.AddLines(text, func(line []byte) error { // it has only the errors of this function
+		_ = eventlog.SplitterFor(stream).Text(text, func(line []byte) error { // it has only the errors of this function
 			direct = append(direct, string(line))
 			return nil
 		})
-		if eventlog.IsLines(text) && len(text) <= 4096 && !slices.Equal(split, direct) { // Split judges line ends by so many bytes
-			t.Fatalf("as lines it is %q, expected %q", direct, split)
+		if !slices.Equal(split, direct) {
+			t.Fatalf("in memory it is %q, expected %q", direct, split)
 		}
 		search, _ := events.NewSearch(events.Query{Stream: "app"})
 		for _, b := range filer.Finish() {

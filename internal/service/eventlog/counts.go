@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"cmp"
 	"fmt"
 
 	"graven/record/events"
@@ -20,6 +21,10 @@ type Counts struct {
 	Yearless     int `json:"yearless,omitempty"`  // events whose year comes from their arrival
 	Continued    int `json:"continued,omitempty"` // events that have the time of the line before them
 	Repeated     int `json:"repeated,omitempty"`  // events whose local time occurs twice in the stream's zone
+	// Lists are the events that seem to be lists of events. The first of them has its list in ListField.
+	Lists     int    `json:"lists,omitempty"`
+	ListField string `json:"list_field,omitempty"`
+	Wrappers  int    `json:"wrappers,omitempty"` // events with the members of a wrapper that some of its events lack
 }
 
 // Add adds other counts.
@@ -32,6 +37,9 @@ func (c *Counts) Add(o Counts) {
 	c.Shared += o.Shared
 	c.NotUTF8 += o.NotUTF8
 	c.Cut += o.Cut
+	c.Lists += o.Lists
+	c.ListField = cmp.Or(c.ListField, o.ListField)
+	c.Wrappers += o.Wrappers
 	c.Yearless += o.Yearless
 	c.Continued += o.Continued
 	c.Repeated += o.Repeated
@@ -39,22 +47,44 @@ func (c *Counts) Add(o Counts) {
 
 // Warnings says in sentences where events were not filed as their writer may expect.
 func (c *Counts) Warnings(s *events.Stream) (list []string) {
-	add := func(n int, what string) {
-		if n > 0 {
-			list = append(list, fmt.Sprintf("%d of %d events %s", n, c.Events, what))
+	for _, w := range c.ByReason(s) {
+		if w.Events > 0 {
+			list = append(list, w.Text)
 		}
 	}
+	return list
+}
+
+// Warning is one way in which events were not filed as their writer may expect.
+type Warning struct {
+	Reason string // a word for programs
+	Events int
+	Text   string // empty without events
+}
+
+// ByReason returns a warning for each reason, also for those without events.
+func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
+	add := func(reason string, n int, what string) {
+		w := Warning{Reason: reason, Events: n}
+		if n > 0 {
+			w.Text = fmt.Sprintf("%d of %d events %s", n, c.Events, what)
+		}
+		list = append(list, w)
+	}
 	set := func(flag string) string { return fmt.Sprintf(`"graven events set %s %s"`, s.Name, flag) }
-	add(c.Text, "are not JSON objects, so only a search by time or text finds them")
-	add(c.Untimed, "count at the time of their arrival, because they have no time "+c.whyUntimed(s))
-	add(c.Zoneless, "have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with "+set("--zone ZONE"))
-	add(c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YEAR"))
-	add(c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
-	add(c.Continued, "have no time that could be read, and take that of the line before them")
-	add(c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
-	add(c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
-	add(c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has them only in line_bytes")
-	add(c.Cut, "are pieces of a line that is longer than 16 MiB")
+	add("text", c.Text, "are not JSON objects, so only a search by time or text finds them")
+	add("untimed", c.Untimed, "count at the time of their arrival, because they have no time "+c.whyUntimed(s))
+	add("zoneless", c.Zoneless, "have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with "+set("--zone ZONE"))
+	add("yearless", c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YEAR"))
+	add("repeated", c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
+	add("continued", c.Continued, "have no time that could be read, and take that of the line before them")
+	add("unattributed", c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
+	add("shared", c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
+	add("not_utf8", c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has those letters only in line_bytes")
+	add("cut", c.Cut, "are pieces of a line that is longer than 16 MiB; if it is a list of events, name it with "+set("--list-field FIELD")+", and add it without --follow")
+	add("list", c.Lists, "seem to be lists of events, so a search may combine the fields of different ones; split later lists with "+
+		set("--list-field "+c.ListField)+`, or keep them whole with "--list-field -"`)
+	add("wrapper", c.Wrappers, "have only the other members of a list's wrapper, which could not be copied into each event of the list")
 	return list
 }
 

@@ -14,17 +14,8 @@ import (
 	"graven"
 )
 
-// unreadable are inputs that would become lines of garbage, by their first bytes.
-var unreadable = []struct{ magic, what string }{
-	{"\xff\xfe\x00\x00", "UTF-32 text; convert it to UTF-8"},
-	{"\x00\x00\xfe\xff", "UTF-32 text; convert it to UTF-8"},
-	{"PK\x03\x04", "a zip archive; unpack it"},
-	{"7z\xbc\xaf\x27\x1c", "a 7z archive; unpack it"},
-	{"\xfd7zXZ\x00", "compressed with xz; pipe it through xz -dc"},
-	{"\x04\x22\x4d\x18", "compressed with lz4; pipe it through lz4 -dc"},
-	{"LPKSHHRH", "a binary journal; pipe it through journalctl --file FILE -o json"},
-	{"ElfFile\x00", "a binary Windows event log; export it as JSON"},
-}
+// ErrBinary means that an input has a format that is not text. It matches [graven.ErrInvalid].
+var ErrBinary = fmt.Errorf("%w", graven.ErrInvalid)
 
 // headOf returns enough of an input to tell its kind. It does not wait for more than the first line of a pipe.
 func headOf(r *bufio.Reader) ([]byte, error) {
@@ -84,7 +75,7 @@ func compressionError(format string, err error) error {
 }
 
 // Decode returns an input as it was before it was compressed or saved as UTF-16. It refuses archives and binary logs with an
-// error that matches [graven.ErrInvalid].
+// error that matches [ErrBinary].
 func Decode(from io.Reader) (io.Reader, error) {
 	plain, err := Decompress(from)
 	if err != nil {
@@ -95,13 +86,8 @@ func Decode(from io.Reader) (io.Reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, kind := range unreadable {
-		if bytes.HasPrefix(head, []byte(kind.magic)) {
-			return nil, fmt.Errorf("%w: the input is %s", graven.ErrInvalid, kind.what)
-		}
-	}
-	if len(head) > 262 && string(head[257:262]) == "ustar" && head[99] == 0 {
-		return nil, fmt.Errorf("%w: the input is a tar archive; unpack it", graven.ErrInvalid)
+	if what := binaryFormat(head); what != "" {
+		return nil, fmt.Errorf("%w: the input is %s", ErrBinary, what)
 	}
 	if order, is := utf16Order(head); is {
 		return unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(r), nil

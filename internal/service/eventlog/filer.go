@@ -94,17 +94,19 @@ func (f *Filer) Continue(lead string) error {
 // Len returns the number of batches.
 func (f *Filer) Len() int { return len(f.drafts) }
 
-// Add copies an event, which must come from [Split] or [AddLines].
+// Add copies an event, which must come from a [Splitter].
 func (f *Filer) Add(line []byte) {
 	e, lead := &f.event, f.lead
 	repeated := f.read(line)
 	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset}
+	list := doubtfulList(f.stream, e)
 	f.Counts.Add(Counts{
 		Events: 1, Text: one(!e.IsJSON()), Untimed: one(e.Untimed), Zoneless: one(e.Zoneless),
 		Yearless: one(e.Yearless), Continued: one(e.Continued), Repeated: one(repeated),
 		Unattributed: one(at.subject == "" && f.stream.SubjectField != ""),
 		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
 		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
+		Lists: one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
 	})
 	d := f.open[at]
 	if d == nil || !f.fits(d, lead) {

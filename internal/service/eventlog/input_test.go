@@ -16,14 +16,18 @@ import (
 	"graven/record/events"
 )
 
+func writeLineTo(lines *strings.Builder) func([]byte) error {
+	return func(line []byte) error {
+		lines.Write(line)
+		return lines.WriteByte('\n')
+	}
+}
+
 func eventsIn(from io.Reader) (string, error) {
 	var lines strings.Builder
 	plain, err := Decode(from)
 	if err == nil {
-		err = Split(plain, func(line []byte) error {
-			lines.WriteString(string(line) + "\n")
-			return nil
-		})
+		err = SplitterFor(&events.Stream{}).Split(plain, writeLineTo(&lines))
 	}
 	return lines.String(), err
 }
@@ -69,6 +73,7 @@ func TestBadLinesAreKept(t *testing.T) {
 	for input, expected := range map[string]string{
 		"{\"a\":1}\n{\"a\":\n\xff\x00 binary\n  {\"a\": 2} \n": "",
 		"[2027-03-01] text\n[1,2]\n":                           "",
+		"PAR1 is a data centre\n":                              "",
 		"[{broken\n{\"a\":1}\n":                                "",
 		"{\nnot json\n}\n":                                     "",
 		`{"kind":"Pod","note":"EventList","items":[1]}` + "\n": "",
@@ -88,7 +93,9 @@ func TestUnreadableInputsNameTheCause(t *testing.T) {
 	packed := gzipped("first\n" + strings.Repeat("second", 100))
 	for input, cause := range map[string]string{
 		"\xff\xfe\x00\x00{\x00\x00\x00}\x00\x00\x00": "UTF-32", "PK\x03\x04\x14\x00\x00\x00\x08\x00": "zip", "\xfd7zXZ\x00\x00\x04\xe6\xd6": "xz",
-		packed[:len(packed)-12]: "gzip data is damaged or cut off", packed[:5]: "gzip",
+		packed[:len(packed)-12]: "gzip data is damaged or cut off", packed[:5]: "gzip", gzipped(packed): "compressed twice",
+		"ElfFile\x00\x00\x00": "evtx", gzipped("PAR1\x15\x04"): "Parquet", "SQLite format 3\x00": "SQLite", "\xd4\xc3\xb2\xa1\x02\x00": "pcap",
+		"\n\r\r\n\x1c\x00\x00\x00\x4d\x3c\x2b\x1a": "pcapng", "\x07\x00\x00\x00\x39\x05\x00\x00pts/0" + strings.Repeat("\x00", 371): "utmpdump",
 	} {
 		if got, err := eventsIn(strings.NewReader(input)); !errors.Is(err, graven.ErrInvalid) || !strings.Contains(err.Error(), cause) || !strings.HasPrefix("first\n", got) {
 			t.Errorf("%s gives %q, %v", cause, got, err)
@@ -103,7 +110,7 @@ func TestALineOfAnOpenPipeComesAtOnce(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return nil, Split(plain, func([]byte) error { return io.EOF })
+			return nil, SplitterFor(&events.Stream{}).Split(plain, func([]byte) error { return io.EOF })
 		}()
 		if !errors.Is(err, io.EOF) {
 			t.Errorf("%q: %v", first, err)

@@ -1,12 +1,9 @@
 package eventlog
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
-	"errors"
 	"io"
-	"iter"
 	"slices"
 
 	"graven/record/events"
@@ -14,206 +11,145 @@ import (
 
 const byteOrderMark = "\xef\xbb\xbf"
 
-// Split calls add with each event of a decoded input, as soon as it has come. add must not keep the line.
+// Splitter finds the events in an input, by the settings of a stream.
 //
-// The input is lines, unless it begins as an array of objects or as an indented object. Those are read as JSON for as long
-// as they are valid, and an object of several lines loses the white space between its tokens.
-func Split(from io.Reader, add func(line []byte) error) error {
-	r := bufio.NewReaderSize(from, 64<<10)
-	if first, _ := r.Peek(1); string(first) == byteOrderMark[:1] {
-		if head, _ := r.Peek(3); string(head) == byteOrderMark {
-			_, _ = r.Discard(3) // they are buffered
-		}
-	}
-	if !beginsAsDocument(r) {
-		return splitLines(r, add)
-	}
-	rest, err := splitDocuments(r, add)
-	if err != nil {
-		return err
-	}
-	return splitLines(rest, add)
+// An event is a line. But joined objects are an event each, and so are the elements of a list in a wrapper. Until the first line
+// of text, an input may also have arrays of objects, and objects of several lines, which lose the white space between their tokens.
+type Splitter struct{ stream events.Stream }
+
+// SplitterFor returns the splitter for the present settings of a stream.
+func SplitterFor(stream *events.Stream) *Splitter { return &Splitter{*stream} }
+
+// Split calls add with each event of a decoded input, as soon as it has come. add must not keep the line.
+func (s *Splitter) Split(from io.Reader, add func(line []byte) error) error {
+	return (&splitting{Splitter: s, in: lookahead{from: from}, add: add}).all()
 }
 
-// IsLines reports whether an input in memory can go to [AddLines], which needs no buffers. Any other needs [Split].
-func IsLines(text []byte) bool {
-	if bytes.HasPrefix(text, []byte(`{"`)) && bytes.IndexByte(text, '\n') >= 0 {
-		return true
-	}
-	special := len(text) > events.MaxEvent || bytes.HasPrefix(text, []byte(byteOrderMark)) || bytes.Contains(text, []byte("}\r{"))
-	return !special && !beginsAsDocument(bufio.NewReader(bytes.NewReader(text)))
+// Text is [Splitter.Split] for an input in memory.
+func (s *Splitter) Text(text []byte, add func(line []byte) error) error {
+	return (&splitting{Splitter: s, in: lookahead{unread: text}, add: add}).all()
 }
 
-// AddLines is [Split] for a text that is known to be lines.
-func AddLines(text []byte, add func(line []byte) error) error {
+// Lines is [Splitter.Text] for a text in which no event spans lines. add may keep the line for as long as the text is unchanged.
+func (s *Splitter) Lines(text []byte, add func(line []byte) error) error {
+	split := splitting{Splitter: s, add: add}
 	for line := range bytes.Lines(text) {
-		if err := addLine(line, add); err != nil {
+		if err := split.addLine(line); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func beginsAsDocument(r *bufio.Reader) bool {
-	var opening byte
-	for n := 1; n < 4096; n++ {
-		head, err := r.Peek(n)
-		if err != nil { // it comes again when the input is read
-			return false
-		}
-		switch c := head[n-1]; {
-		case opening == '{' && (c == '\n' || c == '\r'):
-			return true
-		case c == ' ' || c == '\t' || c == '\r' || c == '\n':
-		case opening == 0 && (c == '[' || c == '{'):
-			opening = c
-		default:
-			return opening == '[' && (c == '{' || c == ']')
-		}
-	}
-	return false
+// AddLines is [Splitter.Lines] for a stream without settings.
+func AddLines(text []byte, add func(line []byte) error) error { return new(Splitter).Lines(text, add) }
+
+// splitting is the work on one input.
+type splitting struct {
+	*Splitter
+	in      lookahead
+	add     func(line []byte) error
+	compact bytes.Buffer // has the last document of several lines
 }
 
-// bounded ends a document that is longer than any event, and keeps the error of its input.
-type bounded struct {
-	from io.Reader
-	left int
-	err  error
-}
-
-func (b *bounded) Read(p []byte) (n int, err error) {
-	if b.left <= 0 {
-		return 0, bufio.ErrTooLong
+func (s *splitting) all() error {
+	if err := s.documents(); err != nil {
+		return err
 	}
-	n, err = b.from.Read(p)
-	if b.left -= n; !errors.Is(err, io.EOF) {
-		b.err = err
-	}
-	return n, err
-}
-
-// oneLine is a JSON value. If it has several lines, it loses the white space between its tokens.
-type oneLine struct{ bytes.Buffer }
-
-// UnmarshalJSON implements [json.Unmarshaler].
-func (l *oneLine) UnmarshalJSON(value []byte) error {
-	l.Reset()
-	if bytes.ContainsAny(value, "\r\n") {
-		return json.Compact(&l.Buffer, value)
-	}
-	_, err := l.Write(value)
-	return err
-}
-
-// splitDocuments reads objects and arrays of objects, and returns the input from the first byte that is neither.
-func splitDocuments(from io.Reader, add func([]byte) error) (rest io.Reader, err error) {
-	const most = 4 * events.MaxEvent // with its indentation
-	in := &bounded{from: from, left: most}
-	d := json.NewDecoder(in)
-	var document oneLine
-	bracket := []byte("[")
-	var opened []byte // the bracket of an array that has not had an element yet
-	for inArray := false; ; in.left = most {
-		var next [1]byte
-		d.More() // it skips white space
-		_, _ = d.Buffered().Read(next[:])
-		if next[0] == '[' && !inArray || next[0] == ']' && inArray {
-			if _, err := d.Token(); err != nil {
-				break
-			}
-			if inArray, opened = !inArray, nil; inArray {
-				opened = bracket
-			}
-			continue
+	for {
+		n, _ := s.in.line()
+		if n == 0 {
+			return s.in.err
 		}
-		if next[0] != '{' && (!inArray || next[0] != ',') || d.Decode(&document) != nil {
-			break
-		}
-		opened = nil
-		if err := addLine(document.Bytes(), add); err != nil {
-			return nil, err
-		}
-	}
-	return io.MultiReader(bytes.NewReader(opened), d.Buffered(), from), in.err
-}
-
-// splitLines reads lines that end with LF or CRLF. In an input whose first lines end with CR alone, that ends lines too.
-func splitLines(from io.Reader, add func(line []byte) error) error {
-	in := &bounded{from: from, left: int(^uint(0) >> 1)}
-	s := bufio.NewScanner(in)
-	s.Buffer(nil, 2*events.MaxBatch)
-	ends, first := "\n", true
-	s.Split(func(data []byte, atEOF bool) (int, []byte, error) {
-		if first && bytes.IndexByte(data, '\n') < 0 && bytes.Contains(data, []byte("}\r{")) {
-			ends = "\r\n"
-		}
-		end := bytes.IndexAny(data, ends) + 1
-		switch {
-		case end > 0:
-		case atEOF && in.err == nil: // after an error the last line may be cut off
-			end = len(data)
-		case len(data) > events.MaxBatch:
-			end = events.MaxEvent
-		}
-		if end == 0 {
-			return 0, nil, nil
-		}
-		first = false
-		return end, data[:end], nil
-	})
-	for s.Scan() {
-		if err := addLine(s.Bytes(), add); err != nil {
+		if err := s.addLine(s.in.take(n)); err != nil {
 			return err
 		}
 	}
-	return s.Err()
 }
 
-// addLine calls add with the events of one line, which may have its line ending. A blank line has none, a Kubernetes EventList
-// has its items, and a line above [events.MaxEvent] is cut into pieces.
-func addLine(line []byte, add func([]byte) error) error {
+// addLine adds the events of one line, which may have its line ending. A blank line has none.
+func (s *splitting) addLine(line []byte) error {
 	line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r"))
 	line = bytes.TrimLeft(line, "\x00")                  // the hole in a file that was truncated under a writer without O_APPEND
 	line = bytes.TrimPrefix(line, []byte(byteOrderMark)) // of files that were joined
-	if len(bytes.Trim(line, " \t\r")) == 0 {
+	switch content := bytes.TrimLeft(line, whiteSpace); {
+	case len(content) == 0:
 		return nil
+	case content[0] != '{':
+		return s.addPieces(line)
+	case beginsWithTwoObjects(content):
+		return s.addJoined(content)
 	}
-	if items, is := itemsOf(line); is {
-		return addItems(items, add)
-	}
-	return addPieces(line, add)
+	return s.addObject(line)
 }
 
-// itemsOf returns the items of a line that is a Kubernetes EventList.
-func itemsOf(line []byte) (items iter.Seq[[]byte], is bool) {
-	if !bytes.Contains(line, []byte(`"EventList"`)) {
-		return nil, false
+// joints may separate objects on one line. GELF has NUL, and RFC 7464 the record separator.
+const joints = whiteSpace + ",\x00\x1e"
+
+func beginsWithTwoObjects(line []byte) bool {
+	if !hasObjectAfter(line, '}') {
+		return false
 	}
-	list, kind := events.Event{Line: line}, []byte("EventList")
-	for value := range list.ValuesSeq("kind") {
-		if !bytes.HasPrefix(kind, value) {
-			return nil, false
+	_, rest, first := cutObject(line)
+	_, _, second := cutObject(rest)
+	return first && second
+}
+
+// hasObjectAfter reports whether an opening brace follows a byte, even within a string. It spares most lines a closer look.
+func hasObjectAfter(line []byte, before byte) bool {
+	for {
+		at := bytes.IndexByte(line, before)
+		if at < 0 {
+			return false
 		}
-		kind = kind[len(value):]
+		line = line[at+1:]
+		if next, _ := skip(line, 0, joints); next == '{' {
+			return true
+		}
 	}
-	if len(kind) > 0 {
-		return nil, false
-	}
-	return list.ElementsSeq("items")
 }
 
-func addItems(items iter.Seq[[]byte], add func([]byte) error) error {
-	for item := range items {
-		if err := addPieces(item, add); err != nil {
+// cutObject returns the valid object at the start of a text, and what follows its joint.
+func cutObject(text []byte) (object, rest []byte, found bool) {
+	end := endOfValue(text, 0)
+	if end < 0 || text[0] != '{' || !json.Valid(text[:end]) {
+		return nil, text, false
+	}
+	return text[:end], bytes.TrimLeft(text[end:], joints), true
+}
+
+// addJoined adds each object at the start of a line, and then the rest as text.
+func (s *splitting) addJoined(line []byte) error {
+	for {
+		object, rest, found := cutObject(line)
+		if !found {
+			return s.addPieces(line)
+		}
+		if err := s.addObject(object); err != nil {
+			return err
+		}
+		line = rest
+	}
+}
+
+// addObject adds a line that may be an object, or the elements of its list.
+func (s *splitting) addObject(line []byte) error {
+	w, is := s.wrapperOf(line)
+	if !is || !json.Valid(line) {
+		return s.addPieces(line)
+	}
+	for element := range elements(w.list) {
+		if err := s.addPieces(w.event(element)); err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.addPieces(w.remainder())
 }
 
-func addPieces(line []byte, add func([]byte) error) error {
+// addPieces adds an event, in pieces if it is longer than [events.MaxEvent].
+func (s *splitting) addPieces(line []byte) error {
 	for piece := range slices.Chunk(line, events.MaxEvent) {
-		if err := add(piece); err != nil {
+		if err := s.add(piece); err != nil {
 			return err
 		}
 	}

@@ -33,11 +33,12 @@ func addCommand(a *cli.App) *cobra.Command {
 		Short: "Add events from files or standard input",
 		Long: "Add each line as an event, and create the stream if it is new. A line that is not a JSON object is kept as\n" +
 			"text. The input may also be a JSON array of objects, be UTF-16, or be compressed with gzip, zstd or bzip2.\n" +
+			"A list such as CloudTrail's Records becomes one event for each element; see --list-field of events set.\n" +
 			"Events from an open pipe are committed within a second. With --server, a pipe waits while the server is down.\n\n" +
 			"With --follow, keep reading FILE, also after it is renamed or truncated by a rotation. The position is saved\n" +
 			"with each transaction, so the same command resumes after a crash, and reads the rotated files that it has\n" +
 			"missed. Without --follow, a file that is added twice is stored twice.",
-		Example: "  graven events add app events.jsonl\n  journalctl -f -o json | graven events add system -\n" +
+		Example: "  graven events add app events.jsonl\n  journalctl -f --all -o json | graven events add system -\n" +
 			"  graven events add web /var/log/nginx/access.json --follow --server https://ledger.example.com",
 		Args: cli.Args(cobra.MinimumNArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
@@ -117,12 +118,13 @@ func addFile(ctx context.Context, s *sink, name string, pipe bool) error {
 	}
 	defer in.Close()
 	lines := make(chan []byte, 256)
+	splitter := eventlog.SplitterFor(s.stream)
 	var readErr error
 	go func() {
 		defer close(lines)
 		var plain io.Reader
 		if plain, readErr = eventlog.Decode(in); readErr == nil {
-			readErr = eventlog.Split(plain, func(line []byte) error {
+			readErr = splitter.Split(plain, func(line []byte) error {
 				lines <- bytes.Clone(line)
 				return nil
 			})

@@ -22,7 +22,7 @@ func Commands(a *cli.App, prove Prover) []*cobra.Command {
 		Long: "A stream keeps events, which are lines of JSON or of text. They are stored byte for byte, and cannot be\n" +
 			"changed or deleted; only the rules of their retention class can erase them. A stream needs no set-up.\n" +
 			"Without a subcommand, list the streams. See \"graven manual events\".",
-		Example: "  journalctl -f -o json | graven events add system -\n" +
+		Example: "  journalctl -f --all -o json | graven events add system -\n" +
 			"  graven events search app --since 2027-03-01 --until 2027-03-31 --where user=u-17 --prove march/\n" +
 			"  graven verify march/ --vkey @log.vkey",
 	}

@@ -1,0 +1,56 @@
+package server
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
+
+	"graven/internal/service/eventlog"
+	"graven/record/events"
+)
+
+// warnAgainAfter is how long the log does not repeat one warning about one stream.
+const warnAgainAfter = 10 * time.Minute
+
+// eventWarnings tells the operator about events that were not filed as expected, because few shippers show an answer.
+type eventWarnings struct {
+	logger  *slog.Logger
+	counter *prometheus.CounterVec
+	lines   *rate.Limiter // for all streams together
+
+	mu     sync.Mutex
+	logged map[warningKey]time.Time
+}
+
+type warningKey struct{ vault, stream, reason string }
+
+func newEventWarnings(logger *slog.Logger, registry prometheus.Registerer) *eventWarnings {
+	counter := prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "graven_event_warnings_total", Help: "Events that were stored with a warning, by its reason.",
+	}, []string{"vault", "stream", "reason"})
+	registry.MustRegister(counter)
+	return &eventWarnings{logger: logger, counter: counter, lines: rate.NewLimiter(failuresPerSecond, failureBurst), logged: map[warningKey]time.Time{}}
+}
+
+// report counts and logs the warnings about events that were stored.
+func (w *eventWarnings) report(now time.Time, vault, actor string, stream *events.Stream, counts *eventlog.Counts) {
+	for _, warning := range counts.ByReason(stream) {
+		w.counter.WithLabelValues(vault, stream.Name, warning.Reason).Add(float64(warning.Events)) // also 0, so that the first is an increase
+		if warning.Events > 0 && w.isDue(now, warningKey{vault, stream.Name, warning.Reason}) {
+			w.logger.Warn("stored events with a warning", "vault", vault, "stream", stream.Name, "actor", actor, "reason", warning.Reason, "warning", warning.Text)
+		}
+	}
+}
+
+func (w *eventWarnings) isDue(now time.Time, key warningKey) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if now.Sub(w.logged[key]) < warnAgainAfter || !w.lines.AllowN(now, 1) {
+		return false
+	}
+	w.logged[key] = now
+	return true
+}
