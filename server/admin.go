@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/service/ruleadvice"
 	"graven/reads"
 	"graven/record/retention"
 	"graven/server/ledgerpb"
@@ -92,9 +93,14 @@ func (l *administration) CreateGrant(ctx context.Context, r *connect.Request[led
 			return nil, err
 		}
 	}
+	old, noOld := GrantTo(v, g.Credential)
 	if g.Seq, err = control(ctx, l.s, v, func() (uint64, error) { return g.PutAs(ctx, v, by) }); err != nil {
 		return nil, err
 	}
+	if noOld == nil {
+		warnCaller(ctx, ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix))
+	}
+	warnCaller(ctx, grantWarnings(v, g)...)
 	out.Grant = grantOf(g)
 	return connect.NewResponse(out), nil
 }

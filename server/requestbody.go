@@ -32,6 +32,7 @@ func (s *Server) checked(route *routes.Rules, next http.Handler) http.Handler {
 		}
 		switch {
 		case err == nil:
+			warnCaller(r.Context(), route.Ignored(r)...)
 			next.ServeHTTP(w, r)
 		case route.Typed:
 			refuseAs(w, r, err)

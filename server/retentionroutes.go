@@ -98,6 +98,7 @@ func (l *retentionService) putBinding(r *http.Request) (any, error) {
 			if err := checkTable(l.s.classesOf(v), q.Scope); err != nil {
 				return 0, err
 			}
+			warnCaller(r.Context(), scopeWarnings(v, q.Scope)...)
 		}
 		switch {
 		case !q.Remove && by.Sign != nil: // a client cannot sign the rows of an altered table

@@ -359,8 +359,8 @@ func (s *Server) answer(w http.ResponseWriter, of *http.Request, r *graven.Recei
 	receipt := map[string]any{
 		"seq": r.Seq, "size": r.Size, "root": r.Root.String(), "time": r.Time, "replayed": r.Replayed, "checkpoint": string(r.Checkpoint),
 	}
-	if len(r.Warnings) > 0 {
-		receipt["warnings"], w.Header()[routes.WarningHeader] = r.Warnings, r.Warnings
+	if warnings := append(w.Header()[routes.WarningHeader], r.Warnings...); len(warnings) > 0 {
+		receipt["warnings"], w.Header()[routes.WarningHeader] = warnings, warnings
 	}
 	_ = json.NewEncoder(w).Encode(receipt) // who has gone finds it in the log
 }

@@ -3,7 +3,8 @@ import { ProofError, idOf } from '../verifier/index.js';
 import { change, headerValue } from './lib/api.js';
 import { field, offer, rightsIn, tell } from './lib/manage.js';
 import { ifAllowed, isLie, query, start } from './lib/page.js';
-import { foreign, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
+import { protectionOf, rulesOf } from './lib/protection.js';
+import { $, fill, h, hex, keyLink, number, size, utf8, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 const maxBytes = 256e6; // the page hashes the file in memory
@@ -73,12 +74,21 @@ start(async () => {
     const folder = value === suggested ? query.prefix ?? writing.prefix ?? '' : value;
     suggested = field('name').value = folder + (field('file').files?.[0]?.name.normalize('NFC') ?? '');
   };
+  const rules = rights.write ? await rulesOf(vault) : null;
+  const sayProtection = () => {
+    const inherits = field('replace').checked && !field('class').value.trim();
+    fill($('protection'), protectionOf(rules, field('name').value, field('class').value.trim(), field('person').value.trim()),
+      inherits && h('p', {}, 'If the existing version is encrypted or has a retention period, the new one gets its class instead.'));
+  };
+  $('form').addEventListener('input', sayProtection);
+  field('file').addEventListener('change', sayProtection);
+  sayProtection();
   offer('form', rights.write, 'Uploading requires the append or admin role.', async () => {
     const [file] = field('file').files ?? [];
     if (file.size > maxBytes) throw new Error(`${file.name} is ${size(file.size)}, and this page takes at most ${size(maxBytes)}. Use the command graven put.`);
     if (field('name').value.endsWith('/')) throw new Error('The name ends with a slash. Add the name of the file.');
     const [key, bytes] = [utf8(field('name').value), new Uint8Array(await file.arrayBuffer())];
-    if (field('replace').checked) await keepProtection(vault, key);
+    if (field('replace').checked) await keepProtection(vault, key).finally(sayProtection);
     const said = await change('PUT', `/values/${vault.name}?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}`, bytes, headersFor(file)).catch((error) => {
       throw error.kind === 'conflict' ? new Error('Nothing was stored, because this name exists. Choose another name, or allow a new version.') : error;
     });
@@ -86,8 +96,7 @@ start(async () => {
     const stored = [keyLink(key), ` is stored in record ${number(seq)}. `];
     tell(await isStored(vault, key, seq, bytes)
       ? h('p', { class: 'good' }, stored, 'This browser has verified that the ledger has exactly your file.')
-      : h('p', { class: 'doubt' }, stored, word(), ' This browser could not read it back to check that.'),
-    said.warnings?.map((/** @type {string} */ text) => h('p', { class: 'problem' }, 'Warning: ', foreign(text))));
+      : h('p', { class: 'doubt' }, stored, word(), ' This browser could not read it back to check that.'));
     field('file').value = '';
   });
 });

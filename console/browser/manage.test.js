@@ -12,6 +12,7 @@ writeFileSync('client-secret', 'the-secret\n', { mode: 0o600 });
 const vkey = sh('graven init --store office --origin ledger.example/office');
 const local = (words, input) => sh(`graven --store office ${words}`, input);
 local('retention set people --encrypt');
+local('retention bind people --prefix staff/ --subject-segment 2');
 local('retention set invoices --keep 20d');
 local('retention set notes --keep 1y --mode governance');
 local('retention set scans --keep 1y --mode governance --encrypt');
@@ -133,7 +134,7 @@ story('a document is found, held and packaged, and its hold is released only aft
   await page.fill('#reason', 'a slip');
   await press('Place the hold');
   assert.match(await text('#done .doubt'), /covers all deleted and future documents with this prefix, although no current/);
-  for (const [kind, name, expected] of [['data-subject', 'C-2', /no data of this person/], ['data-subject', 'c-2', /proves it.$/], ['table', 'order', /No current table/], ['table', 'public.Orders', /proves it.$/]]) {
+  for (const [kind, name, expected] of [['prefix', 'deeds/*', /Warning: a prefix has no wildcards/], ['data-subject', 'C-2', /no data of this person/], ['data-subject', 'c-2', /proves it.$/], ['table', 'order', /No current table/], ['table', 'public.Orders', /proves it.$/]]) {
     await page.selectOption('#kind', kind);
     await page.fill('#name', name);
     await press('Place the hold');
@@ -256,6 +257,12 @@ story('an upload is verified, and replaces nothing by accident', async (kit) => 
     await press('Upload');
   };
   await login(server, vkey, token);
+  await visit('upload?vault=main&prefix=staff/e-7/');
+  assert.match(await text('#protection'), /stored encrypted, as the data of a person. Its class people has no retention period.$/);
+  await page.fill('#name', './Staff/e-7/');
+  assert.match(await text('#protection'), /in clear text. Its class main .*narrowly misses the encrypted folder staff\//);
+  await upload('misfiled');
+  assert.match(await text('#done .problem'), /is stored in clear text, because it narrowly misses/);
   await visit('upload?vault=main&prefix=reports/');
   await page.fill('#reason', 'geprüft');
   await upload('first');

@@ -202,10 +202,8 @@ func (q *request) dispatch() (err error) {
 		return notImplemented("this %.10s request", q.r.Method)
 	}
 	o := &routes[i]
-	for name := range q.query {
-		if name != o.selector && !slices.Contains(strings.Fields(o.params), name) && !q.ignores(name) {
-			return notImplemented("the parameter %.40q in this %s request", name, o.method)
-		}
+	if err := q.checkParameters(o); err != nil {
+		return err
 	}
 	if err := checkHeaders(q.r.Header); err != nil {
 		return err
@@ -215,17 +213,6 @@ func (q *request) dispatch() (err error) {
 	}
 	q.name = o.name
 	return o.serve(q)
-}
-
-// ignores reports whether a parameter that the operation does not have is harmless. S3 leaves names that begin with "x-" to
-// clients, and ignores the options that they send for other servers. A parameter without a value selects an operation,
-// and one that a write ignored could change what it destroys.
-func (q *request) ignores(name string) bool {
-	value := q.query.Get(name)
-	if strings.HasPrefix(strings.ToLower(name), "x-") || name == "Version" && value == apiVersion {
-		return true
-	}
-	return (q.r.Method == http.MethodGet || q.r.Method == http.MethodHead) && value != "" && !slices.Contains([]string{"versionId", "uploadId", "partNumber"}, name)
 }
 
 // may reports whether the caller may do something to the request's key. An error is not a refusal.

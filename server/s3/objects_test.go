@@ -31,6 +31,9 @@ func TestPutAndGet(t *testing.T) {
 	}
 	c.equal("tags", c.want("200", "GET /main/a//../b?tagging", "").texts("Key", "Value"), "[a 1 b 2]")
 	c.equal("an overridden header", c.has("a//../b?response-content-type=a/b", "hello").header("Content-Type"), "a/b")
+	presigned := c.want("200", "PUT /main/presigned?X-Amz-Signature=0&response-content-type=a/b&trace=1", "hello")
+	c.equal("the warning", presigned.header("Graven-Warning"), `these query parameters were ignored: "trace"`)
+	c.has("presigned", "hello")
 	e, err := c.Vault.View().Get([]byte("a//../b"))
 	c.equal("the ordinary key", fmt.Sprintln(e.Seq, e.Type, e.Value, err), fmt.Sprintln(id, "text/plain", r.header("Graven-Value-Id"), nil))
 
@@ -74,6 +77,11 @@ func TestRefusals(t *testing.T) {
 		{"501 NotImplemented", "PUT /main/k?acl", "x-amz-grant-read: id=other"},
 		{"501 NotImplemented", "POST /main/k?restore"},
 		{"501 NotImplemented", "PUT /main/k?partNumber=1"},
+		{"501 NotImplemented", "PUT /main/k?trace=1"},
+		{"501 NotImplemented", "PUT /main/k?X-Amz-Signature=0&uploadid=1"},
+		{"501 NotImplemented", "PUT /main/k?X-Amz-Signature=0&If-None-Match=*"},
+		{"501 NotImplemented", "PUT /main/k?X-Amz-Signature=0&compose"},
+		{"501 NotImplemented", "DELETE /main/k?X-Amz-Signature=0&trace=1"},
 		{"501 NotImplemented", "GET /main/k?torrent"},
 		{"501 NotImplemented", "PUT /main?policy"},
 		{"501 NotImplemented", "PUT /main?replication"},

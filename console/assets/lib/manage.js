@@ -1,5 +1,5 @@
 // What the pages that change a vault share: the viewer's rights, the request, and the check of its receipt.
-import { ApiError, asciiJSON, ask, change } from './api.js';
+import { ApiError, asciiJSON, ask, change, takeWarnings } from './api.js';
 import { action } from './page.js';
 import { $, fill, foreign, h, recordLink, textOf, word } from './show.js';
 
@@ -70,9 +70,10 @@ export async function receipt(vault, seq, kind, isExpected, text) {
     : h('p', { class: 'doubt' }, text, ' ', word(), ' This browser could not confirm that in record ', recordLink(Number(seq)), '.');
 }
 
-/** Shows the outcome of a change, and brings it into view. @param {unknown[]} content */
+/** Shows the outcome of a change with the server's warnings, and brings it into view. @param {unknown[]} content */
 export function tell(...content) {
-  fill($('done'), content).scrollIntoView({ block: 'nearest' });
+  const warnings = takeWarnings().map((text) => h('p', { class: 'problem' }, 'Warning: ', foreign(text)));
+  fill($('done'), content, warnings).scrollIntoView({ block: 'nearest' });
 }
 
 /** @param {string[]} names */

@@ -110,7 +110,8 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 
 // importTree imports dir and prints the summary.
 func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions, f target.Filing) error {
-	vault := treeVault{a: a, v: v, ctx: ctx, filing: f}
+	rules, noRules := target.Rules(ctx, v) // the vault applies them also for a caller that may not read them
+	vault := treeVault{a: a, v: v, ctx: ctx, filing: f, rules: rules}
 	if err := vault.plan(&o); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
 	}
@@ -145,6 +146,11 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	defer tree.Close()
 	for _, text := range tree.Unmatched() {
 		a.Talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, cli.OneLine(dir))
+	}
+	if noRules != nil {
+		a.Talk("protection: the vault's classes and bindings apply, but this command could not read them")
+	} else if err := vault.announce(tree, dir, o); err != nil {
+		return err
 	}
 	p = a.NewProgress(verb)
 	r, err := tree.Import(ctx, vault)

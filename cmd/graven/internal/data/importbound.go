@@ -14,7 +14,6 @@ import (
 // plan refuses flags that no file could be stored with, and fills in the options that depend on classes.
 func (t *treeVault) plan(o *filetree.ImportOptions) error {
 	refusal := askFiling(t.v, "", []byte(o.Prefix), t.filing)
-	t.rules, _ = target.Rules(t.ctx, t.v) // the vault applies them also for a caller that may not read them
 	// A subject without a class may suit the files under a longer prefix.
 	onlyBound := errors.Is(refusal, graven.ErrInvalid) && t.filing.Class == "" && t.rules.EncryptsUnder(o.Prefix)
 	if refusal != nil && !onlyBound {

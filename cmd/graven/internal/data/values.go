@@ -3,8 +3,6 @@ package data
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io/fs"
 
 	"github.com/spf13/cobra"
 
@@ -53,22 +51,28 @@ func filingFlags(cmd *cobra.Command, f *target.Filing) {
 
 // stage reads a value from FILE or standard input and commits it.
 func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key []byte, f target.Filing, add func(target.Transaction, target.Content)) error {
-	in, err := a.Input(ctx, argv, i)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%w; give the value as a file or on standard input (echo TEXT | graven …)", err)
+	in := &valueInput{argv: argv, at: i}
+	defer in.close()
+	if in.isFile() { // standard input may have to answer a question first
+		if err := in.open(ctx, a); err != nil {
+			return err
+		}
 	}
-	if err != nil {
-		return err
-	}
-	defer in.Close()
 	return target.WithKeyValues(ctx, a, false, func(v target.Ledger) error {
 		if err := askFiling(v, id, key, f); err != nil {
 			return err
 		}
-		c, err := v.StageKey(ctx, in, f, key)
+		if err := confirmKey(ctx, a, v, key, f); err != nil {
+			return err
+		}
+		if err := in.open(ctx, a); err != nil {
+			return err
+		}
+		c, err := v.StageKey(ctx, in.source(a), f, key)
 		if err != nil {
 			return err
 		}
+		in.warnIfUnread(a)
 		tx, err := v.Begin(id, f)
 		if err != nil {
 			c.Discard()

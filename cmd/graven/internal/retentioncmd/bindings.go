@@ -131,7 +131,7 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
 	switch c := coverageOf(ctx, v, b.Scope); {
 	case c.noTable:
-		a.Talk("note: %s does not exist yet; it gets the class when it is created", cli.OneLine(b.Scope.String()))
+		a.Talk("warning: %s does not exist yet; it gets the class when it is created", cli.OneLine(b.Scope.String()))
 	case b.Scope.Kind == retention.OfTable && class.Encrypt:
 		a.Talk("warning: the table's current rows (%s) have the class, but earlier versions keep their old protection, and primary keys and indexed columns stay readable; see graven retention coverage", cmp.Or(c.text, "not counted"))
 	case c.known && !c.empty:

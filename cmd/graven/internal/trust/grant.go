@@ -15,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/duration"
-	"graven/internal/format/people"
 	"graven/server"
 )
 
@@ -24,7 +23,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 	var prefix, expires, cert, oidc, accessKey string
 	var s3 bool
 	cmd := &cobra.Command{
-		Use:   "grant ACTOR [--role ROLE[,ROLE…]] [--table NAME=ACTION[,ACTION…]]… [--prefix PREFIX] [--expires AGE|TIME] [--s3] | grant list | grant revoke CREDENTIAL | grant tenant-key TENANT",
+		Use:   "grant ACTOR [--role ROLE[,ROLE…]] [--table NAME=ACTION[,ACTION…]]… [--prefix PREFIX] [--expires AGE|TIME] [--s3] | grant list | grant revoke ACTOR|CREDENTIAL | grant tenant-key TENANT",
 		Short: "Grant, list and revoke access through graven serve",
 		Long: "Grant ACTOR access to the vault through graven serve, and print the access token. The token is shown\n" +
 			"only once; the vault stores only its hash. With --cert or --oidc, the actor authenticates with a\n" +
@@ -50,7 +49,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 			"  graven grant auditor --role audit --cert auditor.example.com\n" +
 			"  graven grant auditors --role audit --oidc-group \"https://login.example.com auditors\"\n" +
 			"  graven grant backup --role append,read --s3 > backup.env\n" +
-			"  graven grant list\n  graven grant revoke token:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
+			"  graven grant list\n  graven grant revoke ci\n  graven grant revoke token:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",
 		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			g := server.Grant{Actor: argv[0], Roles: roles, Prefix: prefix}
@@ -93,6 +92,10 @@ func grantCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
+				var replaced []string
+				if !s3 && token == "" {
+					replaced = replacedBy(v, g.Credential)
+				}
 				if s3 {
 					g, token, err = target.GrantAccessKey(cmd.Context(), v, g)
 				} else {
@@ -104,6 +107,8 @@ func grantCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.Warn(replaced...)
+				warnOfMissingTables(a, v, g.Tables)
 				explainCredential(a, g.Credential)
 				return printGrant(a, g, token)
 			})
@@ -129,23 +134,14 @@ func grantCommand(a *cli.App) *cobra.Command {
 		RunE:        func(cmd *cobra.Command, _ []string) error { return listGrants(cmd.Context(), a) },
 	}
 	revoke := &cobra.Command{
-		Use:   "revoke CREDENTIAL",
+		Use:   "revoke ACTOR|CREDENTIAL",
 		Short: "Revoke a grant",
-		Long:  "Revoke a grant. CREDENTIAL is the last column that graven grant list prints.",
-		Args:  cli.Args(cobra.ExactArgs(1)),
+		Long: "Revoke every grant of ACTOR in this vault, or the one of CREDENTIAL. These are the first and the last\n" +
+			"column that graven grant list prints.",
+		Args: cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) error {
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
-				seq, err := v.Revoke(cmd.Context(), argv[0])
-				if errors.Is(err, graven.ErrNotFound) && strings.HasPrefix(argv[0], people.Subject) {
-					return cli.WithHint(err, shutOutAdvice)
-				}
-				if err != nil {
-					return err
-				}
-				warnOfRemaining(a, v, argv[0])
-				return a.Print(map[string]any{"seq": seq, "credential": argv[0]}, func(w io.Writer) {
-					fmt.Fprintf(w, "ok: record %d revoked the grant for %s\n", seq, cli.OneLine(argv[0]))
-				})
+				return revokeGrants(cmd.Context(), a, v, argv[0])
 			})
 		},
 	}

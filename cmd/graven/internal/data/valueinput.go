@@ -1,0 +1,75 @@
+package data
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// valueInput is the FILE argument of put or append, or their standard input.
+type valueInput struct {
+	argv []string
+	at   int // the position of FILE in argv
+
+	reader  io.ReadCloser // nil until it is open
+	hasData bool
+}
+
+func (in *valueInput) isFile() bool { return len(in.argv) > in.at && in.argv[in.at] != "-" }
+
+// open does nothing if the input is open.
+func (in *valueInput) open(ctx context.Context, a *cli.App) (err error) {
+	if in.reader == nil {
+		in.reader, err = a.Input(ctx, in.argv, in.at)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w; give the value as a file or on standard input (echo TEXT | graven …)", err)
+	}
+	return err
+}
+
+func (in *valueInput) close() {
+	if in.reader != nil {
+		_ = in.reader.Close() // it was only read
+	}
+}
+
+// keyNamesFile reports whether the only argument is a key that is also the name of a file.
+func (in *valueInput) keyNamesFile() bool {
+	if in.at != 1 || len(in.argv) != 1 {
+		return false
+	}
+	info, err := os.Stat(in.argv[0])
+	return err == nil && !info.IsDir()
+}
+
+// source returns the value. A regular file keeps its type, by which an upload avoids a copy.
+func (in *valueInput) source(a *cli.App) io.Reader {
+	if f, ok := a.In.(*os.File); ok {
+		info, err := f.Stat()
+		in.hasData = err == nil && info.Mode().IsRegular() && info.Size() > 0
+	}
+	if in.hasData || !in.keyNamesFile() {
+		return in.reader
+	}
+	return in
+}
+
+func (in *valueInput) Read(p []byte) (int, error) {
+	n, err := in.reader.Read(p)
+	in.hasData = in.hasData || n > 0
+	return n, err
+}
+
+// warnIfUnread follows the reading of the value.
+func (in *valueInput) warnIfUnread(a *cli.App) {
+	if !in.hasData && in.keyNamesFile() {
+		a.Warn(fmt.Sprintf("standard input is empty, so the value has 0 bytes; the file %s was not read. To store it, run: graven put %[1]s %[1]s",
+			cli.Quote(in.argv[0])))
+	}
+}

@@ -1,0 +1,92 @@
+package trust
+
+// This file finds the existing grants that a command replaces or revokes.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"strings"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/format/people"
+	"graven/internal/service/ruleadvice"
+	"graven/server"
+)
+
+// replacedBy warns if a credential has a grant. Call it before the new one is written.
+func replacedBy(v target.Ledger, credential string) []string {
+	grants, _ := v.Grants() // the grant itself reports a lack of rights
+	for _, old := range grants {
+		if old.Credential == credential {
+			return []string{ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix)}
+		}
+	}
+	return nil
+}
+
+func warnOfMissingTables(a *cli.App, v target.Ledger, tables []server.TableGrant) {
+	catalog := ruleadvice.Catalog(func(prefix []byte) iter.Seq2[graven.Entry, error] {
+		w := v.View()
+		return w.Tables().List(w.Seq(), prefix)
+	})
+	for _, t := range tables {
+		a.Warn(catalog.GrantedTable(t.Table)...)
+	}
+}
+
+// credentialsOf returns those that an argument names: itself, or all of an actor.
+func credentialsOf(v target.Ledger, name string) (list []string, err error) {
+	kinds := []string{"token:", "cert:", server.S3Credential, people.Subject, people.Email, people.Claim}
+	if name == "" || slices.ContainsFunc(kinds, func(kind string) bool { return strings.HasPrefix(name, kind) }) {
+		return []string{name}, nil
+	}
+	grants, err := v.Grants()
+	for _, g := range grants {
+		if g.Actor == name || g.Credential == name {
+			list = append(list, g.Credential)
+		}
+	}
+	if err == nil && len(list) == 0 { // the argument is not repeated, because it may be a token
+		err = cli.WithHint(fmt.Errorf("%w: no grant has this actor or credential", graven.ErrNotFound), "See the grants with: graven grant list")
+	}
+	return list, err
+}
+
+// revokeGrants writes one record for each grant that name stands for.
+func revokeGrants(ctx context.Context, a *cli.App, v target.Ledger, name string) error {
+	credentials, err := credentialsOf(v, name)
+	if err != nil {
+		return err
+	}
+	for i, credential := range credentials {
+		err := revokeGrant(ctx, a, v, credential)
+		if err != nil && i > 0 {
+			return cli.WithHint(err, "These may still be in force: "+cli.OneLine(strings.Join(credentials[i:], ", ")))
+		} else if err != nil {
+			return err
+		}
+	}
+	for _, credential := range credentials {
+		warnOfRemaining(a, v, credential)
+	}
+	return nil
+}
+
+func revokeGrant(ctx context.Context, a *cli.App, v target.Ledger, credential string) error {
+	seq, err := v.Revoke(ctx, credential)
+	if errors.Is(err, graven.ErrNotFound) && strings.HasPrefix(credential, people.Subject) {
+		return cli.WithHint(err, shutOutAdvice)
+	}
+	if err != nil {
+		return err
+	}
+	return a.Print(map[string]any{"seq": seq, "credential": credential}, func(w io.Writer) {
+		fmt.Fprintf(w, "ok: record %d revoked the grant for %s\n", seq, cli.OneLine(credential))
+	})
+}

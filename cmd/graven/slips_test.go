@@ -1,0 +1,92 @@
+package main
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// warns runs a command that must succeed, with this warning or, if it is empty, with none.
+func (v adminVault) warns(line, warning string) {
+	v.t.Helper()
+	said := v.as("admin", cli.ExitOK, line, warning)
+	if strings.Contains(strings.ToLower(said), "warning:") != (warning != "") {
+		v.t.Errorf("%s: expected the warning %q in:\n%s", line, warning, said)
+	}
+}
+
+// staffFolder returns a folder named staff with one personal file.
+func staffFolder(t *testing.T) string {
+	dir := filepath.Join(t.TempDir(), "staff")
+	cli.Must(os.MkdirAll(filepath.Join(dir, "e-7"), 0o700))
+	cli.Must(os.WriteFile(filepath.Join(dir, "e-7", "letter"), []byte("private"), 0o600))
+	return dir
+}
+
+func TestSlipsInWrites(t *testing.T) {
+	setup := []string{
+		"retention bind people --prefix staff/ --subject-segment 2", "retention set plain", "retention bind plain --prefix STAFF/",
+		"retention bind people --table staff", `sql CREATE TABLE "Staff" (id int PRIMARY KEY)`,
+	}
+	inStoreAndServer(t, setup, func(v adminVault, _ bool) {
+		v.vars["STAFF"], v.vars["SQL"] = staffFolder(v.t), `INSERT INTO "Staff" VALUES (1)`
+		for _, key := range []string{"Staff/1", "./staff/1", "/staff/1", `staff\1`} {
+			v.warns("put "+key+" $FILE", "in clear text, because it narrowly misses")
+		}
+		for _, key := range []string{"staff/1", "STAFF/1", "staffing/1", "old/staff/1", "Staff/2 --class people --data-subject 2"} {
+			v.warns("put "+key+" $FILE", "")
+		}
+		v.warns("put Staff/3 $FILE --class people", "without a data subject")
+		v.warns("sql $SQL", `table "Staff" is stored in clear text`)
+		v.warns("import $STAFF", "--prefix staff/?")
+		v.warns("import $STAFF/e-7 --dry-run", "--prefix staff/e-7/?")
+		v.warns("import $STAFF --prefix staff --dry-run", "--prefix staff/?")
+		v.warns("import $STAFF --prefix public/", "")
+		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/", "protection of 1 file: clear text")
+		v.as("admin", cli.ExitOK, "import $STAFF --prefix staff/", "protection of 1 file: encrypted, with a data subject; class people")
+	})
+}
+
+func TestSlipsInGrants(t *testing.T) {
+	setup := []string{"sql CREATE SCHEMA s; CREATE TABLE s.t (id int PRIMARY KEY); CREATE VIEW w AS SELECT 1; CREATE SEQUENCE n"}
+	inStoreAndServer(t, setup, func(v adminVault, _ bool) {
+		v.warns("grant ann --table s.t=select --table s.*=insert --table w=select --table n=update --table *=select --expires 1y", "")
+		v.warns("grant bob --table t=select", `table "t" does not exist`)
+		v.warns("grant bob --role read --prefix=", "every key")
+		v.warns("grant bob --role read --prefix b64:YS8=", "stored as text")
+		v.warns("grant ann --role read --cert ann", "")
+		v.warns("grant ann --role append --cert ann", `("ann": read)`)
+		v.as("admin", cli.ExitOK, "grant revoke ann", "for token:", "for cert:dns:ann")
+		v.as("admin", cli.ExitNotFound, "grant revoke ann")
+		v.as("admin", cli.ExitOK, "grant list", "bob")
+	})
+}
+
+func TestSlipsOfPutAndStore(t *testing.T) {
+	t.Parallel()
+	store, file := filepath.Join(t.TempDir(), "store"), filepath.Join(staffFolder(t), "e-7", "letter")
+	mustRun(t, store, "init")
+	for _, c := range []struct {
+		input string
+		words []string
+		warns bool
+	}{{"", []string{file}, true}, {"v", []string{file}, false}, {"", []string{file, "-"}, false}, {"", []string{"marker"}, false}} {
+		var said strings.Builder
+		code := runFor(t.Context(), t, append([]string{"--store", store, "put"}, c.words...), strings.NewReader(c.input), io.Discard, &said)
+		if code != cli.ExitOK || strings.Contains(said.String(), "was not read") != c.warns {
+			t.Errorf("%+v: exit code %d: %s", c, code, &said)
+		}
+	}
+	cli.Must(os.WriteFile(file, []byte("store = 'ann@nas:ledger'\nlock-wait = '1d'"), 0o600))
+	fromFile := saidBeforeRunning(t, "init", "--config", file)
+	setEnv(t, "GRAVEN_STORE", "s3://bucket/ledger")
+	for _, said := range []string{fromFile, saidBeforeRunning(t, "init")} {
+		if !strings.Contains(said, "not a supported address") {
+			t.Errorf("an address in the settings: %q", said)
+		}
+	}
+}

@@ -1,0 +1,77 @@
+// Says how a file will be protected before it is stored. The vault decides again at the commit.
+import { listed } from './factlist.js';
+import { cut, factPrefix, periodText } from './facts.js';
+import { isLie } from './page.js';
+import { foreign, h } from './show.js';
+
+/** @typedef {import('./manage.js').Vault} Vault */
+/** @typedef {{ prefix: string, class: string, requireSubject?: boolean, subjectSegment?: number }} Binding */
+/** @typedef {{ encrypt?: boolean, keep?: string, fromEvent?: boolean }} Class */
+/** @typedef {{ classes: Map<string, Class>, bindings: Binding[], usual: string }} Rules */
+
+/**
+ * The proven classes and prefix bindings of a vault, or null if the viewer cannot read them.
+ * @param {Vault} vault
+ * @returns {Promise<Rules | null>}
+ */
+export async function rulesOf(vault) {
+  try {
+    const [classes, bindings] = await Promise.all([vault.facts(`${factPrefix}class/`), vault.facts(`${factPrefix}bind/`)]);
+    /** @type {Rules} */
+    const rules = { classes: new Map(), bindings: [], usual: (await vault.record(0)).record.class };
+    for await (const { name, note } of listed(vault, 'class', classes)) rules.classes.set(name, note.class ?? {});
+    for await (const { name, note } of listed(vault, 'bind', bindings)) {
+      const [kind, prefix] = cut(name, ':');
+      const { binding } = /** @type {{ binding?: Binding }} */ (note);
+      if (kind === 'prefix' && binding) rules.bindings.push({ ...binding, prefix });
+    }
+    rules.bindings.sort((a, b) => b.prefix.length - a.prefix.length);
+    return rules;
+  } catch (error) {
+    if (isLie(error)) throw error;
+    return null;
+  }
+}
+
+/** A name without the differences that a person overlooks, as in the Go package keyprefix. @param {string} name */
+function loose(name) {
+  const parts = [];
+  for (const part of name.replace(/^ +/, '').toLowerCase().split(/[/\\]/)) {
+    if (part === '..') parts.pop();
+    else if (part !== '' && part !== '.') parts.push(part);
+  }
+  return parts.join('/') + (parts.length > 0 && /[/\\]$/.test(name) ? '/' : '');
+}
+
+/** @param {Binding} [binding] */
+const loosePrefix = (binding) => loose(binding?.prefix.replace(/[*%]+$/, '') ?? '');
+
+/** @param {Class} rules */
+function periodOf({ keep = 'none', fromEvent }) {
+  if (keep === 'none') return 'no retention period';
+  return `the retention period ${periodText(String(keep))}${fromEvent ? ' after an event' : ''}`;
+}
+
+/**
+ * Describes the protection of a file, and warns if its name narrowly misses an encrypted binding.
+ * @param {Rules | null} rules
+ * @param {string} name
+ * @param {string} chosenClass
+ * @param {string} person
+ */
+export function protectionOf(rules, name, chosenClass, person) {
+  if (!rules) return [h('p', {}, 'The rules of the folder apply. This page could not read them, so it cannot say whether the file will be encrypted.')];
+  const own = rules.bindings.find(({ prefix }) => name.startsWith(prefix));
+  const className = own?.class ?? (chosenClass || rules.usual);
+  const got = rules.classes.get(className) ?? {};
+  const hasPerson = Boolean(person || own?.subjectSegment);
+  const form = got.encrypt ? `encrypted, ${hasPerson ? 'as the data of a person' : 'without a person'}` : 'in clear text';
+  const isNear = (/** @type {Binding} */ b) => loosePrefix(b).length > loosePrefix(own).length && loose(name).startsWith(loosePrefix(b));
+  const missed = rules.bindings.find((b) => rules.classes.get(b.class)?.encrypt && isNear(b));
+  const lacksPerson = !hasPerson && Boolean(missed?.requireSubject || missed?.subjectSegment);
+  const getsLess = !got.encrypt || lacksPerson;
+  return [
+    h('p', {}, 'The file will be stored ', h('strong', {}, form), '. Its class ', foreign(className), ' has ', foreign(periodOf(got)), '.'),
+    missed && getsLess && h('p', { class: 'problem' }, 'Warning: this name narrowly misses the encrypted folder ', foreign(missed.prefix), '. Check its spelling.'),
+  ];
+}

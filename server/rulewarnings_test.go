@@ -1,0 +1,49 @@
+package server_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"graven/server"
+)
+
+func TestSlipsReachTheCaller(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	const rules, bind = "POST /graven.v1.RetentionService/", "PUT /retention/main/bindings"
+	const grant = "POST " + adminAPI + "CreateGrant"
+	policy, _ := r.vault.Policy()
+	policy.AddOnce("invoices/*")
+	once, err := policy.Append(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ request, body, warning string }{
+		{"PUT /policy/main?after=0", string(once), "no wildcards"},
+		{"PUT /values/main/k?reason=late", "v", "header Graven-Reason"},
+		{"DELETE /values/main/k?Reason=late", "", "header Graven-Reason"},
+		{"PUT /values/main/k?_=1", "v", ""},
+		{rules + "SetClass", `{"vault":"main","class":{"name":"people","keep":"1y6m","mode":"governance","encrypt":true}}`, "1y6mo"},
+		{rules + "PlaceHold", `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix","value":"ä/*"}}`, `exactly "\u00e4/*"`},
+		{rules + "PlaceHold", `{"vault":"main","matter":"m","reason":"r","scope":{"kind":"prefix"}}`, "every key"},
+		{bind, `{"class":"people","scope":{"kind":"table","value":"staf"}}`, "does not exist"},
+		{bind, `{"class":"people","scope":{"kind":"prefix","value":"staff/"}}`, ""},
+		{"PUT /values/main/Staff/1", "v", "narrowly misses"},
+		{"PUT /values/main/staff/1", "v", ""},
+		{grant, `{"vault":"main","grant":{"credential":"cert:dns:ann","actor":"ann","roles":["read"]}}`, ""},
+		{grant, `{"vault":"main","grant":{"credential":"cert:dns:ann","actor":"ann","roles":["append"]}}`, "replaces"},
+		{grant, `{"vault":"main","grant":{"actor":"bob","roles":["read"],"prefix":"a/*"}}`, "no wildcards"},
+		{grant, `{"vault":"main","grant":{"actor":"bob","tables":[{"table":"sales.*","actions":["select"]}]}}`, "no tables"},
+	} {
+		method, path, _ := strings.Cut(c.request, " ")
+		answer, body := r.do(t, method, path, strings.NewReader(c.body), "Content-Type", "application/json")
+		got := answer.Header.Get("Graven-Warning")
+		if answer.StatusCode != http.StatusOK || !strings.Contains(got, c.warning) || (got == "") != (c.warning == "") {
+			t.Errorf("%s %s: status %d and warning %q, expected %q: %s", c.request, c.body, answer.StatusCode, got, c.warning, body)
+		}
+		if strings.HasPrefix(path, "/values/") && !strings.Contains(body, c.warning) {
+			t.Errorf("%s: the receipt lacks the warning: %s", c.request, body)
+		}
+	}
+}
