@@ -72,6 +72,7 @@ func (d *definer) alter(st *syntax.Alter) (err error) {
 			return err
 		}
 	}
+	d.warnOfNearMiss(old.Name, t)
 	if a.boundEncrypted, err = d.applyBinding(old, t); err != nil {
 		return err
 	}

@@ -259,6 +259,7 @@ func (d *definer) createTable(st *syntax.CreateTable) error {
 	if err := d.setOptions(t, st.Options); err != nil {
 		return err
 	}
+	d.warnOfNearMiss("", t)
 	if _, err := d.applyBinding(&tables.Table{}, t); err != nil {
 		return err
 	}

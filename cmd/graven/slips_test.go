@@ -30,10 +30,10 @@ func staffFolder(t *testing.T) string {
 func TestSlipsInWrites(t *testing.T) {
 	setup := []string{
 		"retention bind people --prefix staff/ --subject-segment 2", "retention set plain", "retention bind plain --prefix STAFF/",
-		"retention bind people --table staff", `sql CREATE TABLE "Staff" (id int PRIMARY KEY)`,
+		"retention bind people --table staff",
 	}
-	inStoreAndServer(t, setup, func(v adminVault, _ bool) {
-		v.vars["STAFF"], v.vars["SQL"] = staffFolder(v.t), `INSERT INTO "Staff" VALUES (1)`
+	inStoreAndServer(t, setup, func(v adminVault, served bool) {
+		v.vars["STAFF"], v.vars["SQL"] = staffFolder(v.t), `CREATE TABLE "Staff" (id int PRIMARY KEY)`
 		for _, key := range []string{"Staff/1", "./staff/1", "/staff/1", `staff\1`} {
 			v.warns("put "+key+" $FILE", "in clear text, because it narrowly misses")
 		}
@@ -41,7 +41,9 @@ func TestSlipsInWrites(t *testing.T) {
 			v.warns("put "+key+" $FILE", "")
 		}
 		v.warns("put Staff/3 $FILE --class people", "without a data subject")
-		v.warns("sql $SQL", `table "Staff" is stored in clear text`)
+		if !served { // this server has no SQL sessions
+			v.warns("sql $SQL", `table "Staff" narrowly misses`)
+		}
 		v.warns("import $STAFF", "--prefix staff/?")
 		v.warns("import $STAFF/e-7 --dry-run", "--prefix staff/e-7/?")
 		v.warns("import $STAFF --prefix staff --dry-run", "--prefix staff/?")

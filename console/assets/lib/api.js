@@ -74,6 +74,12 @@ function credentials() {
   };
 }
 
+/** @type {string[]} */
+let warnings = [];
+
+/** Returns the server's warnings about the last change, once. */
+export const takeWarnings = () => warnings.splice(0);
+
 /**
  * Sends a change, once, and returns the answer's JSON. It is not listed among the page's requests.
  * @param {string} method
@@ -87,6 +93,8 @@ export async function change(method, path, body, headers = { 'Content-Type': 'ap
     throw new ApiError('unavailable', `The server did not answer. ${unknown}`);
   });
   const said = await answer.json().catch(() => null);
+  const warned = answer.ok && answer.headers.get('Graven-Warning');
+  warnings = warned ? [...said?.warnings ?? [warned]] : [];
   if (answer.ok && said) return said;
   const message = said?.message ? `The server says: ${said.message}` : `The server's answer has the status ${proxyError(answer.status)}.${answer.status === 413 ? '' : ` ${unknown}`}`;
   throw Object.assign(new ApiError(said?.code, message), { kind: answer.headers.get('Graven-Error') });

@@ -56,31 +56,20 @@ func (e *encrypter) nearMisses() (list []string) {
 	var named []*retention.Binding
 	for i := range e.tx.ops {
 		op, f := &e.tx.ops[i], e.filings[i]
-		b, what := e.missedBy(op)
+		if !op.HasValue() || retain.KindOf(op) != retain.KeyVersion {
+			continue
+		}
+		b := e.classes.NearMiss(op.Key)
 		if b == nil || slices.Contains(named, b) {
 			continue
 		}
 		if loss := e.classes.LossAgainst(b, f.class, f.subject != ""); loss != "" && len(list) < maxWarnings {
 			named = append(named, b)
-			list = append(list, fmt.Sprintf("%s is stored %s, because it narrowly misses the encrypted binding of %.80q", what, loss, b.Scope.Value))
+			list = append(list, fmt.Sprintf("key %.80s is stored %s, because it narrowly misses the encrypted binding of %.80q",
+				base.KeyText(op.Key), loss, b.Scope.Value))
 		}
 	}
 	return list
-}
-
-func (e *encrypter) missedBy(op *record.Op) (b *retention.Binding, what string) {
-	switch kind := retain.KindOf(op); {
-	case !op.HasValue():
-	case kind == retain.KeyVersion:
-		if b := e.classes.NearMiss(op.Key); b != nil {
-			return b, fmt.Sprintf("key %.80s", base.KeyText(op.Key))
-		}
-	case kind == retain.Row:
-		if b, table := e.classes.TableNearMiss(op); b != nil {
-			return b, fmt.Sprintf("table %q", table)
-		}
-	}
-	return nil, ""
 }
 
 func (e *encrypter) belowDefault(class string) string {

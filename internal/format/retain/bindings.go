@@ -47,7 +47,6 @@ type bindings struct {
 	prefixes []boundPrefix // sorted
 	// tableClasses has the classes that tables are bound to now. The value is true if one of them needs no data subject.
 	tableClasses map[string]bool
-	looseTables  map[string][]bindingHistory // by the name in lower case, for near misses
 }
 
 type boundPrefix struct {
@@ -82,14 +81,12 @@ func readBindings(log Log) (bindings, error) {
 }
 
 func indexBindings(byScope map[retention.Scope]bindingHistory) bindings {
-	b := bindings{byScope: byScope, tableClasses: map[string]bool{}, looseTables: map[string][]bindingHistory{}}
+	b := bindings{byScope: byScope, tableClasses: map[string]bool{}}
 	for scope, history := range byScope {
 		if scope.Kind == retention.OfPrefix {
 			b.prefixes = append(b.prefixes, boundPrefix{prefix: []byte(scope.Value), loose: keyprefix.LoosePrefix(scope.Value), history: history})
 		} else if now := history.at(upcoming); now != nil {
 			b.tableClasses[now.Class] = b.tableClasses[now.Class] || !now.NeedsSubject()
-			loose := strings.ToLower(scope.Value)
-			b.looseTables[loose] = append(b.looseTables[loose], history)
 		}
 	}
 	slices.SortFunc(b.prefixes, func(x, y boundPrefix) int { return bytes.Compare(x.prefix, y.prefix) })

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"graven/internal/format/keyprefix"
-	"graven/record"
 	"graven/record/retention"
 )
 
@@ -29,26 +28,6 @@ func (s Classes) NearMiss(key []byte) (missed *retention.Binding) {
 		}
 	}
 	return missed
-}
-
-// TableNearMiss is [Classes.NearMiss] for a row whose table differs from a bound one only in case. It also returns the
-// name of the row's table.
-func (s Classes) TableNearMiss(op *record.Op) (missed *retention.Binding, table string) {
-	number, isRow := TableOf(op)
-	if !isRow || len(s.bound.tableClasses) == 0 {
-		return nil, ""
-	}
-	if own := s.BindingOf(op); own != nil && own.Scope.Kind == retention.OfTable {
-		return nil, ""
-	}
-	for _, name := range s.tables[number] {
-		for _, history := range s.bound.looseTables[strings.ToLower(name)] {
-			if b := history.at(upcoming); b != nil && s.Encrypts(b.Class) {
-				return b, name
-			}
-		}
-	}
-	return nil, ""
 }
 
 // LossAgainst says what a value lacks that an encrypted binding would have given to it, or returns "".
