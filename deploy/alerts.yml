@@ -61,6 +61,23 @@ groups:
           summary: "{{ $value | humanizePercentage }} of requests are failing"
           description: The method and code labels of graven_requests_total show which requests fail, and with which error.
 
+      # These two cover backup, key_backup, witness, timestamp, scrub and schedules, as graven status judges them.
+      - alert: GravenSafeguardFailing
+        expr: graven_safeguard_failing == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Safeguard {{ $labels.safeguard }} of vault {{ $labels.vault }} is failing
+          description: Run `graven status --server URL --vault {{ $labels.vault }}` against {{ $labels.instance }} to see why.
+
+      - alert: GravenSafeguardStale
+        expr: graven_safeguard_stale == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Safeguard {{ $labels.safeguard }} of vault {{ $labels.vault }} is overdue
+          description: It fails, hangs or no longer runs. `graven status --server URL --vault {{ $labels.vault }}` shows its last success.
+
       - alert: GravenRecoveryPointOld
         expr: graven_recovery_point_age_seconds > 2 * graven_recovery_point_interval_seconds + 300 and graven_key_backup_failing
         for: 5m

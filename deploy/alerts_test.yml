@@ -175,3 +175,17 @@ tests:
           - { labels: '{alertname="GravenKeyBackupFailing", vault="stuck"}', value: 1 }
           - { labels: '{alertname="GravenKeyBackupFailing", vault="hung"}', value: 1 }
           - { labels: '{alertname="GravenKeyringNotBackedUp", vault="hung"}', value: 1 }
+  # The tests of package server also give these two rules the metrics of real outages.
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x40" }
+      - { series: 'graven_safeguard_failing{vault="main", safeguard="backup"}', values: "0x10 1x20 0x8" }
+      - { series: 'graven_safeguard_failing{vault="brief", safeguard="witness"}', values: "0x25 1x5 0x8" }
+      - { series: 'graven_safeguard_stale{vault="main", safeguard="scrub"}', values: "0x10 1x20 0x8" }
+    promql_expr_test:
+      - expr: 'count by (alertname, safeguard) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="GravenSafeguardFailing", safeguard="backup"}', value: 1 }
+          - { labels: '{alertname="GravenSafeguardStale", safeguard="scrub"}', value: 1 }
+      - { expr: 'count(ALERTS)', eval_time: 33m, exp_samples: [] }

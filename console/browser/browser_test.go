@@ -7,8 +7,10 @@ package browser
 import (
 	"cmp"
 	"context"
+	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +24,7 @@ import (
 	"graven/internal/testkit/speed"
 	"graven/internal/testkit/tally"
 	"graven/local"
+	"graven/proof/tsa/tsatest"
 	"graven/record"
 )
 
@@ -50,9 +53,10 @@ func tellStories(t testing.TB) {
 		tally.Skip(t, tally.Visits, count, "it needs Node.js with npm, and chromium, or GRAVEN_CHROMIUM to name one")
 	}
 	dir := t.TempDir()
+	authority := serveAuthority(t, filepath.Join(dir, "tsa-root.pem"))
 	run := func(name string, args ...string) {
 		cmd := exec.CommandContext(t.Context(), name, args...)
-		cmd.Env = append(os.Environ(), "CHROMIUM="+chromium, "WORK="+dir, fmt.Sprint("MEASURED=", speed.Measured(t)))
+		cmd.Env = append(os.Environ(), "CHROMIUM="+chromium, "WORK="+dir, "TSA_URL="+authority, fmt.Sprint("MEASURED=", speed.Measured(t)))
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 		if err := cmd.Run(); err != nil {
 			t.Fatalf("%s %v: %v", name, args, err)
@@ -68,6 +72,17 @@ func tellStories(t testing.TB) {
 		run("node", "--test-reporter=spec", file)
 	}
 	tally.Add(t, tally.Visits, count)
+}
+
+// serveAuthority starts a time-stamp authority, writes its root certificate to a file, and returns its URL.
+func serveAuthority(t testing.TB, rootFile string) string {
+	authority := tsatest.New(time.Now)
+	if err := os.WriteFile(rootFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: authority.Root.Raw}), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	listening := httptest.NewServer(authority)
+	t.Cleanup(listening.Close)
+	return listening.URL
 }
 
 // fill makes a store with so many orders, and the record of an index segment.

@@ -151,5 +151,6 @@ func testTimestamps(c *cell) {
 		c.at(n, "prove", "k", "--stamped", "--out", file)
 		c.local(c.t, "verify", file, "--vkey", c.vkey, "--subject", "k", "--tsa-root", root)
 	}
+	c.awaitStatus("safeguard  time stamp  ok; last success")
 	c.admin("timestamp", "off")
 }

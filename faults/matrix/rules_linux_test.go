@@ -139,6 +139,7 @@ func testWitnesses(c *cell) {
 	}
 	c.admin("prove", "before", "--cosigned", "--out", c.file("proof"))
 	c.local(c.t, "verify", c.file("proof"), "--policy", file, "--subject", "before")
+	c.awaitStatus("w1 does not cosign")
 	c.admin("witnesses", "clear")
 	must(c.t, errors.Join(witnesses[1].stop(), witnesses[2].stop()))
 	c.put(c.entry, "after", "no longer waits")

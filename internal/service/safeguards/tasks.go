@@ -42,7 +42,7 @@ func (a *assessment) checkScrub() check {
 		c.state = pending
 	}
 	if len(a.status.Damage) > 0 {
-		c.failure, c.detail = knownDamage, "repair it with graven repair"
+		c.failure, c.detail = knownDamage, "repair it with graven repair --from BACKUP"
 	} else if i := slices.IndexFunc(st.Findings, func(f graven.Finding) bool { return !f.Mended }); i >= 0 {
 		c.failure, c.cause = "the last pass met a problem that it cannot repair", st.Findings[i].String()
 	}

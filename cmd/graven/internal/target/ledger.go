@@ -62,8 +62,6 @@ type Ledger interface {
 	Timestamps() stamping.Manager
 	// ProveTimed returns a proof with a time stamp or an anchor; see package [graven/proof/timed].
 	ProveTimed(ctx context.Context, subject string, o client.TimedOptions) ([]byte, error)
-	// Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
-	Warnings() ([]string, error)
 }
 
 // Filing names the retention class and the data subject of values, and the reason for writing them. Without a class or a

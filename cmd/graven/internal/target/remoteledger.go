@@ -138,15 +138,6 @@ func (r *Remote) Retention() retention.Manager {
 	return remoteRetention{r.Client.Retention(), r.App.Conf.Sign != "", r}
 }
 
-// Warnings implements [Ledger].
-func (r *Remote) Warnings() ([]string, error) {
-	a, err := r.api.GetStatus(r.ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: r.Name()}))
-	if err != nil {
-		return nil, Answered(err)
-	}
-	return a.Msg.Warnings, nil
-}
-
 // stageFile uploads a file without copying it first, and discards the upload if the file changed.
 func (r *Remote) stageFile(ctx context.Context, file *steady.Reader, all *io.SectionReader, class string) (Content, error) {
 	c, err := r.Client.StageFor(ctx, all, all.Size(), class)

@@ -39,7 +39,7 @@ func (s storedStamps) Renew(ctx context.Context, r stamping.RenewRequest, progre
 	return timestamps.New(s.v.Vault, o).Renew(ctx, r, progress)
 }
 
-// Warnings implements [Ledger].
+// Warnings returns what the vault's operator must attend to; see [graven.Vault.Warnings].
 func (v Stored) Warnings() ([]string, error) {
 	status, err := timestamps.NewReader(v.Vault.View()).Status(time.Now())
 	others := slices.Concat(v.Vault.Warnings(), v.anchorWarnings(), recovery.Warnings(v.Vault))

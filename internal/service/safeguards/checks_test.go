@@ -1,0 +1,105 @@
+package safeguards
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"graven"
+	"graven/cosign"
+	"graven/internal/service/keybackup/recovery"
+	"graven/internal/testkit/retentiontest"
+	"graven/record/stamping"
+	"graven/server/ledgerpb"
+)
+
+func statesOf(report *ledgerpb.Safeguards) string {
+	var states []string
+	for _, c := range report.Checks {
+		states = append(states, c.State)
+	}
+	return strings.Join(states, " ")
+}
+
+// justStarted is a server with every safeguard but the scrub, none of which has a result.
+func justStarted(now time.Time) Situation {
+	task := Task{Name: "shred", Every: time.Minute}
+	task.Since = now
+	return Situation{
+		Now: now, Started: now, Remote: true, Served: true, Tasks: []Task{task},
+		Backups:   recovery.Progress{Note: recovery.Note{Archive: "s3://records", KeyBackup: "/keys", EverySeconds: 60}, Since: now},
+		Witnesses: cosign.Status{Collecting: true, Witnesses: []cosign.Witness{{Name: "w"}}},
+		Stamps:    &stamping.Status{Waiting: now, Settings: stamping.Settings{Authorities: make([]stamping.Authority, 2)}},
+	}
+}
+
+func TestSafeguardsThatNeverSucceed(t *testing.T) {
+	f := retentiontest.New(t, graven.Options{})
+	s := justStarted(f.Clock.Now())
+	expect(t, "at the start", statesOf(Assess(f.Vault, s)), "pending pending pending pending off pending")
+	s.Now = s.Now.Add(72 * time.Hour)
+	expect(t, "days later", statesOf(Assess(f.Vault, s)), "stale stale stale stale off stale")
+	s.Cluster, s.Backups.Since = true, s.Now
+	expect(t, "a new leader", statesOf(Assess(f.Vault, s)), "pending pending stale stale off stale")
+
+	s.Backups.Ledger.Failure = "\xff"
+	s.Stamps.Waiting, s.Stamps.Newest, s.Stamps.Authorities = time.Time{}, &stamping.Stamp{}, []stamping.AuthorityStatus{{Error: "down"}, {}}
+	expect(t, "a fallback has stamped", statesOf(Assess(f.Vault, s)), "failing pending stale ok off stale")
+	_, err := proto.Marshal(Assess(f.Vault, s))
+	f.Must(err)
+}
+
+func TestAnArchiveThatWasTurnedOff(t *testing.T) {
+	for _, served := range []bool{false, true} {
+		f := retentiontest.New(t, graven.Options{})
+		after := func(d time.Duration) string {
+			f.Clock.Pass(d)
+			return Assess(f.Vault, Situation{Now: f.Clock.Now(), Remote: served, Served: served}).Checks[0].State
+		}
+		expect(t, "new", after(0), off)
+		f.Must(justStarted(f.Clock.Now()).Backups.Store(f.Vault))
+		f.Must(recovery.NoteBackup(f.Vault, recovery.Archived, f.Vault.View().Size()))
+		expect(t, "idle", after(2*staleAfter), working)
+		f.Put("a", nil, "", "")
+		expect(t, "a record waits", after(time.Hour), stale)
+		f.Must(recovery.NoteBackup(f.Vault, recovery.Copied, f.Vault.View().Size()))
+		f.Put("b", nil, "", "")
+		expect(t, "a timer has taken over", after(24*time.Hour), working)
+		expect(t, "the timer has stopped", after(staleAfter), stale)
+	}
+}
+
+type peer struct{ http.Handler }
+
+func (p peer) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	p.ServeHTTP(w, r)
+	return w.Result(), r.Context().Err()
+}
+
+func TestAFollowerAsksTheLeader(t *testing.T) {
+	f := retentiontest.New(t, graven.Options{})
+	s := justStarted(f.Clock.Now())
+	s.Cluster, s.Now = true, s.Now.Add(72*time.Hour)
+	leaders := Assess(f.Vault, s)
+	leaders.Checks[4].State = failing // each node has its own scrub
+	s.Follows, s.Backups.Follows, s.Witnesses.Collecting = true, true, false
+	report := Assess(f.Vault, s)
+	answers := func(r *ledgerpb.Safeguards) peer {
+		return peer{Leader(func(context.Context, string) *ledgerpb.Safeguards { return r })}
+	}
+	peers := map[string]http.RoundTripper{"old": peer{http.NotFoundHandler()}, "follower": answers(nil)}
+	AskLeader(t.Context(), peers, "main", report)
+	expect(t, "without the leader", statesOf(report), "unknown unknown unknown unknown off unknown")
+
+	peers["leader"] = answers(leaders)
+	peers["hung"] = peer{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })}
+	AskLeader(t.Context(), peers, "main", report)
+	expect(t, "with the leader", statesOf(report), "stale stale stale stale off stale")
+	expect(t, "the source", report.Checks[0].Node, "leader")
+}
