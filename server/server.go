@@ -269,7 +269,7 @@ const tenantHeader = "Graven-Tenant"
 
 // exposed are the response headers that pages of other origins may read.
 const exposed = "Accept-Ranges, Content-Digest, Content-Range, ETag, Graven-Address, Graven-Chunks, Graven-Complete, Graven-Elsewhere, Graven-Error, Graven-Node, Graven-Position, Graven-Read, " +
-	"Graven-Read-Checkpoint, Graven-Release-Raised, Graven-Seq, Graven-Upload, Graven-Value-Key, Graven-Provisional-Key, Graven-Warning, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
+	"Graven-Read-Checkpoint, Graven-Refusal, Graven-Release-Raised, Graven-Seq, Graven-Upload, Graven-Value-Key, Graven-Provisional-Key, Graven-Warning, Grpc-Message, Grpc-Status, Grpc-Status-Details-Bin, Location, Repr-Digest, Retry-After, " +
 	"Tus-Checksum-Algorithm, Tus-Extension, Tus-Resumable, Tus-Version, Upload-Expires, Upload-Length, Upload-Metadata, Upload-Offset"
 
 // lets tells a browser which pages may talk to the server. It reports whether that was all that

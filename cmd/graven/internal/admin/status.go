@@ -12,6 +12,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/format/formatgate"
 )
 
@@ -233,7 +234,7 @@ func findingsJSON(list []graven.Finding) []finding {
 // notWritable says why a vault could not be written. That status itself opened
 // it for reading only is no reason.
 func notWritable(st graven.Status) string {
-	if st.Writable || strings.HasSuffix(st.Why, "it was opened for reading") {
+	if st.Writable || errreason.IsOpenedForReading(st.Why) {
 		return ""
 	}
 	return st.Why
