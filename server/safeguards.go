@@ -2,8 +2,13 @@ package server
 
 import (
 	"context"
+	"io"
+	"net/http"
+	"net/url"
 	"sync/atomic"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"graven"
 	"graven/cosign"
@@ -17,6 +22,8 @@ const (
 	leaderReportsWithin = 500 * time.Millisecond
 	// safeguardService is where a follower asks for that answer.
 	safeguardService = "safeguards"
+	// maxSafeguards bounds it, in bytes.
+	maxSafeguards = 1 << 20
 )
 
 // assessor gathers what the server's workers have recorded, for the report on a vault's safeguards.
@@ -81,18 +88,45 @@ func (a *assessor) withLeader(ctx context.Context, v *graven.Vault, at safeguard
 	at.Witnesses = a.s.opts.Cosigning.LeaderStatus(ctx, v) // which older leaders answer too
 	report := safeguards.Assess(v, at)
 	if a.s.region != nil {
-		safeguards.AskLeader(ctx, a.s.region.Peers(safeguardService), v.Name(), report)
+		peers := map[string]safeguards.Peer{}
+		for node, peer := range a.s.region.Peers(safeguardService) {
+			peers[node] = func(ctx context.Context) *ledgerpb.Safeguards { return askForSafeguards(ctx, peer, v.Name()) }
+		}
+		safeguards.AskLeader(ctx, peers, report)
 	}
 	return report
 }
 
-// offer lets the other nodes of the region ask about the vaults that this one leads.
-func (a *assessor) offer() {
-	a.s.region.RegisterService(safeguardService, safeguards.Leader(func(ctx context.Context, name string) *ledgerpb.Safeguards {
-		v, err := a.s.store.Vault(ctx, name)
-		if err != nil || a.follows(v) {
-			return nil
-		}
-		return a.own(ctx, v, v.Status())
-	}))
+// ServeHTTP gives another node of the region the report on a vault. It answers with 204 unless this node leads the vault.
+func (a *assessor) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	v, err := a.s.store.Vault(r.Context(), r.URL.Query().Get("vault"))
+	if err != nil || a.follows(v) {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
+	body, err := proto.Marshal(a.own(r.Context(), v, v.Status()))
+	if err != nil {
+		fail(w, err)
+		return
+	}
+	_, _ = w.Write(body) // the peer may have given up
+}
+
+// askForSafeguards returns nil unless the peer answers as the vault's leader.
+func askForSafeguards(ctx context.Context, peer http.RoundTripper, vault string) *ledgerpb.Safeguards {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "/?vault="+url.QueryEscape(vault), nil)
+	if err != nil {
+		return nil
+	}
+	answer, err := peer.RoundTrip(r)
+	if err != nil {
+		return nil
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(answer.Body, maxSafeguards))
+	report := &ledgerpb.Safeguards{}
+	if err != nil || answer.StatusCode != http.StatusOK || proto.Unmarshal(body, report) != nil {
+		return nil
+	}
+	return report
 }

@@ -253,7 +253,7 @@ func New(store Store, o Options) (*Server, error) {
 	}
 	if s.region != nil {
 		s.offerServices()
-		s.assessor.offer()
+		s.region.RegisterService(safeguardService, s.assessor)
 	}
 	return s, nil
 }

@@ -84,7 +84,14 @@ func scriptSame(ts *testscript.TestScript, _ bool, args []string) {
 	}
 	ts.Check(s.(*served).vault.Publish()) // for who reads beside it
 	there := runIn(ts, append([]string{"--server", s.(*served).url}, args[1:]...)...).withoutCaveat()
-	runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).shown(ts).withoutPlace().compare(ts, there.withoutPlace())
+	runIn(ts, append([]string{"--store", args[0]}, args[1:]...)...).shown(ts).withoutPlace().withoutWorkers().compare(ts, there.withoutPlace().withoutWorkers())
+}
+
+// workerLines are the lines of a status about work of which only the server knows whether it runs.
+var workerLines = regexp.MustCompile(`(?m)^(safeguard  (scrub|schedules)) .*`)
+
+func (r ran) withoutWorkers() ran {
+	return ran{r.code, workerLines.ReplaceAllString(r.out, "$1"), r.talked}
 }
 
 // ownWords are what no two stores have in common.

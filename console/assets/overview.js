@@ -13,10 +13,16 @@ const figures = (published, status, rate) => h('p', { class: 'figures quiet' },
   `Checkpoint of ${number(published.size)} records, root hash `, short(published.root), ' · ', rate === undefined ? 'measuring the write rate…' : `${number(rate)} records/s`,
   status && [h('br', {}), 'Newest record: ', time(status.time), `. Keys, including internal ones: ${number(status.keys)}. Size: ${size(Number(status.logBytes ?? 0) + Number(status.blockBytes ?? 0))}. `, word()]);
 
+/** A part with the focus stays, except for its table: the focus is on the frame around that. */
+function replace(old, part) {
+  if (old.contains(document.activeElement)) old.querySelector('table')?.replaceWith(part.querySelector('table') ?? '');
+  else old.replaceWith(part);
+}
+
 /** Replaces the parts that have changed, so that the others keep their focus, selection and open details. */
 function refresh(body, parts) {
   if (body.children.length !== parts.length) fill(body, parts);
-  else [...body.children].forEach((old, i) => old.textContent === parts[i].textContent || old.contains(document.activeElement) || old.replaceWith(parts[i]));
+  else [...body.children].forEach((old, i) => old.textContent === parts[i].textContent || replace(old, parts[i]));
 }
 
 /** Adds the card of a vault, and keeps it up to date. One that fails leaves the others alone. */

@@ -2,8 +2,6 @@ package safeguards
 
 import (
 	"context"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -74,14 +72,6 @@ func TestAnArchiveThatWasTurnedOff(t *testing.T) {
 	}
 }
 
-type peer struct{ http.Handler }
-
-func (p peer) RoundTrip(r *http.Request) (*http.Response, error) {
-	w := httptest.NewRecorder()
-	p.ServeHTTP(w, r)
-	return w.Result(), r.Context().Err()
-}
-
 func TestAFollowerAsksTheLeader(t *testing.T) {
 	f := retentiontest.New(t, graven.Options{})
 	s := justStarted(f.Clock.Now())
@@ -90,16 +80,16 @@ func TestAFollowerAsksTheLeader(t *testing.T) {
 	leaders.Checks[4].State = failing // each node has its own scrub
 	s.Follows, s.Backups.Follows, s.Witnesses.Collecting = true, true, false
 	report := Assess(f.Vault, s)
-	answers := func(r *ledgerpb.Safeguards) peer {
-		return peer{Leader(func(context.Context, string) *ledgerpb.Safeguards { return r })}
-	}
-	peers := map[string]http.RoundTripper{"old": peer{http.NotFoundHandler()}, "follower": answers(nil)}
-	AskLeader(t.Context(), peers, "main", report)
+	peers := map[string]Peer{"follower": func(context.Context) *ledgerpb.Safeguards { return nil }}
+	AskLeader(t.Context(), peers, report)
 	expect(t, "without the leader", statesOf(report), "unknown unknown unknown unknown off unknown")
 
-	peers["leader"] = answers(leaders)
-	peers["hung"] = peer{http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() })}
-	AskLeader(t.Context(), peers, "main", report)
+	peers["leader"] = func(context.Context) *ledgerpb.Safeguards { return leaders }
+	peers["hung"] = func(ctx context.Context) *ledgerpb.Safeguards {
+		<-ctx.Done()
+		return nil
+	}
+	AskLeader(t.Context(), peers, report)
 	expect(t, "with the leader", statesOf(report), "stale stale stale stale off stale")
 	expect(t, "the source", report.Checks[0].Node, "leader")
 }

@@ -164,7 +164,7 @@ func BeginCopy(s *graven.Store, name string) (done func() error) {
 	files := hashOfFiles(dir)
 	return func() error {
 		saved := read[savedKeys](dir, keysFile)
-		saved.Files, saved.Time = files, time.Now().UTC()
+		saved.Files, saved.Time = files, (*store.Store)(s).Host().Now().UTC()
 		return write(dir, keysFile, saved)
 	}
 }
