@@ -134,7 +134,7 @@ var plainField = regexp.MustCompile(`^[\w@][\w@.:-]{0,99}$`)
 
 // doubtfulList returns the field in which an event seems to have a list of events, or "".
 func doubtfulList(stream *events.Stream, e *events.Event) string {
-	if stream.List == neverUnwrap || !hasObjectAfter(e.Line, '[') || !e.IsJSON() {
+	if stream.List == neverUnwrap || !mayBeList(e) {
 		return ""
 	}
 	path, list := longestValue(e.Line)
@@ -155,6 +155,14 @@ func doubtfulList(stream *events.Stream, e *events.Event) string {
 		return ""
 	}
 	return path
+}
+
+// mayBeList spares most events a closer look. One with a time must have several objects, in a list that begins in its first half.
+func mayBeList(e *events.Event) bool {
+	if e.Untimed {
+		return e.IsJSON() && hasObjectAfter(e.Line, '[')
+	}
+	return e.IsJSON() && hasObjectAfter(e.Line[:len(e.Line)/2], '[') && hasObjectAfter(e.Line, '}')
 }
 
 // longestValue follows the longest member with an array of objects through a few levels of a valid object.

@@ -88,7 +88,8 @@ func (in *lookahead) line() (n int, isPiece bool) {
 	for searched := 0; ; {
 		window := in.unread[:min(len(in.unread), events.MaxBatch+1)]
 		if in.lineEnds == "" {
-			in.chooseLineEnds(window[max(searched-2, 0):])
+			searched = max(searched-2, 0) // a read may have ended between two objects
+			in.chooseLineEnds(window[searched:])
 		}
 		if end := bytes.IndexAny(window[searched:], in.lineEnds); end >= 0 {
 			return searched + end + 1, false

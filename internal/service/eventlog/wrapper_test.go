@@ -71,6 +71,7 @@ func TestWrappersAndJoinedObjects(t *testing.T) {
 		{"", "<a><b>", both},
 		{"", "text\n<a>, <b>\x00", "text\n" + both},
 		{"", `<a><b>{"cut`, both + "\n" + `{"cut`},
+		{"", "<a>\r{cut", "<a>\n{cut"},
 		{"", "<a> {text}", same},
 		{"", "{\"cut\":\n<a>\n<b>", same},
 		{"", "text\n{\n\"dump\": 1\n}", same},
