@@ -117,11 +117,13 @@ func TestShipperRsyslog(t *testing.T) {
 			s := newShipperSite(t, "rsyslog", tenant)
 			host, port, _ := net.SplitHostPort(s.relp)
 			config := fmt.Sprintf("module(load=\"imuxsock\" SysSock.Use=\"off\")\ninput(type=\"imuxsock\" Socket=%q)\n", s.file("log.sock")) +
+				fmt.Sprintf(`input(type="imuxsock" Socket=%q UseSpecialParser="off" IgnoreTimestamp="off" UseSysTimeStamp="off")`+"\n", s.file("rfc5424.sock")) +
 				s.block("text", 0, `target="graven.example.com" port="2514"`, fmt.Sprintf("target=%q port=%q", host, port),
 					"/etc/graven", s.dir, "/var/spool/rsyslog", s.dir, `resumeInterval="5"`, `resumeInterval="1"`)
 			p := s.startSyslog(rsyslogd, "-n", "-i", "NONE", "-f", s.write("rsyslog.conf", config))
 			p.down = "error opening connection to remote peer"
 			s.disturb(p)
+			s.checkSyslogContent(p)
 		})
 	}
 }
@@ -130,12 +132,13 @@ func TestShipperSyslogNG(t *testing.T) {
 	t.Parallel()
 	syslogNG := findUnpacked(t, "syslog-ng")
 	s := newShipperSite(t, "syslog-ng", false)
-	config := fmt.Sprintf("@version: current\nsource s_src { unix-dgram(%q); };\n", s.file("log.sock")) +
+	config := fmt.Sprintf("@version: current\nsource s_src { unix-dgram(%q); unix-dgram(%q flags(syslog-protocol)); };\n", s.file("log.sock"), s.file("rfc5424.sock")) +
 		s.httpBlock("text", "/var/lib/syslog-ng", s.dir, "time-reopen(5)", "time-reopen(1)")
 	p := s.startSyslog(syslogNG, "--foreground", "--stderr", "--no-caps", "--cfgfile", s.write("syslog-ng.conf", config),
 		"--persist-file", s.file("persist"), "--pidfile", s.file("pid"), "--control", s.file("control"))
 	p.full, p.down = "status_code='503'", "error sending HTTP request"
 	s.disturb(p)
+	s.checkSyslogContent(p)
 }
 
 const kubernetesAuditPolicy = `apiVersion: audit.k8s.io/v1
