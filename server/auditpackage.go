@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/audit/pack"
 	"graven/audit/pack/export"
+	"graven/internal/service/eventlog"
 	"graven/reads"
 	"graven/record/events"
 	"graven/server/conditional"
@@ -182,7 +183,7 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	h.Set("Content-Type", contentType)
 	archive := newArchive(buffered, "")
 	defer archive.Abort()
-	if _, err := export.Write(ctx, v, selection, archive, options); err != nil {
+	if _, err := export.Write(eventlog.WithCensus(ctx, &s.census), v, selection, archive, options); err != nil {
 		return err
 	}
 	if err := archive.Commit(); err != nil {

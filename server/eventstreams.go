@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"slices"
 
 	"graven"
 	"graven/internal/service/eventlog"
@@ -23,7 +22,11 @@ func (s *Server) eventRoutes() []routes.Route {
 		"query timeout: ignored; Kubernetes sends it",
 	}
 	return []routes.Route{
-		{Pattern: "GET /events/{vault}", Handler: answerJSON(s.listStreams), Does: "Returns {streams}: the event streams that the caller may read, with their settings.", Status: "200", Gives: anyJSON},
+		{
+			Pattern: "GET /events/{vault}", Handler: answerJSON(s.listStreams), Does: "Returns {streams}: the event streams that the caller may read, with their settings and last arrivals.",
+			Takes:  []string{"header " + censusHeader + ": {stream, from, before}, to get instead {elsewhere}: the counts of events in other hours whose time is missing or guessed"},
+			Status: "200", Gives: anyJSON,
+		},
 		{
 			Pattern: "PUT /events/{vault}/{stream}", Handler: answerJSON(s.putStream), Does: "Replaces the settings of a stream, and returns it. The body is {time, subject}: the fields that have an event's time and its data subject. It may also have zone, layout, year, list, compress and version (2), as in graven events set; those that it lacks are kept. Requires the admin role.",
 			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"time", "subject", "version", "zone", "layout", "year", "list", "compress"}, Status: "200", Gives: anyJSON,
@@ -119,26 +122,4 @@ func (s *Server) putStream(r *http.Request) (any, error) {
 	}
 	described := []events.Stream{*stream}
 	return &described[0], eventlog.AddClasses(r.Context(), v, described)
-}
-
-// listStreams is not a recorded read, because it shows no event.
-func (s *Server) listStreams(r *http.Request) (any, error) {
-	d, err := s.desk(r.Context(), r.PathValue("vault"))
-	if err != nil {
-		return nil, err
-	}
-	v, err := d.vault(read, d.Scope(read))
-	if err != nil {
-		return nil, err
-	}
-	streams, err := eventlog.List(r.Context(), v)
-	if err != nil {
-		return nil, err
-	}
-	streams = slices.DeleteFunc(streams, func(stream events.Stream) bool {
-		_, err := d.May(read, []byte(events.KeyPrefix(stream.Name)))
-		return err != nil
-	})
-	text, _ := json.Marshal(object{"streams": append([]events.Stream{}, streams...)}) // it has only strings
-	return json.RawMessage(text), bodyOf(r.Context()).showLines(r.URL.RequestURI(), text)
 }

@@ -184,12 +184,25 @@ func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[l
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
-	return l.change(ctx, r.Msg, func(manager retention.Manager, by retention.Change) (uint64, error) {
-		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
+	var held *graven.Vault
+	scope := retentionwire.FromScope(r.Msg.Scope)
+	seq, err := l.changeVault(ctx, r.Msg, func(v *graven.Vault, by retention.Change) (uint64, error) {
+		held = v
+		manager := l.s.classesOf(v)
+		if err := checkTable(manager, scope); err != nil {
 			return 0, err
 		}
-		return manager.PlaceHold(ctx, r.Msg.Matter, retentionwire.FromScope(r.Msg.Scope), by)
+		return manager.PlaceHold(ctx, r.Msg.Matter, scope, by)
 	})
+	if err != nil {
+		return nil, err
+	}
+	warnings := l.s.census.HoldWarnings(ctx, held, scope)
+	response := connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq, Warnings: warnings})
+	for _, text := range warnings {
+		response.Header().Add(routes.WarningHeader, text)
+	}
+	return response, nil
 }
 
 func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {

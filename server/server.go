@@ -25,6 +25,7 @@ import (
 	"graven/cosign"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
+	"graven/internal/service/eventlog"
 	"graven/internal/service/signedwire"
 	"graven/reads"
 	"graven/record/retention"
@@ -140,6 +141,7 @@ type Server struct {
 	now     func() time.Time
 	pause   time.Duration
 	metrics *metrics
+	census  eventlog.Census
 	uploads *uploads.Set
 	deltas  deltaTransfers
 	exports exports
@@ -222,6 +224,7 @@ func New(store Store, o Options) (*Server, error) {
 	s.turns = make(chan struct{}, 2*runtime.GOMAXPROCS(0))
 	s.metrics, s.failures = newMetrics(s), rate.NewLimiter(failuresPerSecond, failureBurst)
 	s.intake = newEventIntake(s)
+	s.AddMetrics(arrivalMetrics{s})
 	s.contradictions.Interval = time.Minute
 	s.assessor = &assessor{s: s, started: s.now()}
 	s.s3 = newS3Gate(s)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/service/eventlog"
 	"graven/sql/engine"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/fastpath"
@@ -72,6 +73,7 @@ type DB struct {
 
 	backends  backends
 	memo      tables.Memo
+	census    eventlog.Census
 	locks     *locks.Manager
 	moves     atomic.Uint64      // commits that have changed a primary key, see Session.latest
 	limits    tables.Limits      // of one record, except in tests

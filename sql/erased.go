@@ -21,6 +21,7 @@ type leftOut struct {
 	gone    map[fate]*goneRows
 	altered altered
 	changes eventChanges
+	scans   eventScans // only of graven.events
 }
 
 // goneRows are the rows of a table with one fate.
@@ -76,6 +77,7 @@ func (s *Session) tellErased() {
 	for _, table := range slices.Sorted(maps.Keys(s.erased)) {
 		s.erased[table].altered.tell(s)
 		s.erased[table].changes.tell(s)
+		s.erased[table].scans.tell(s)
 		for _, f := range slices.Sorted(maps.Keys(s.erased[table].gone)) {
 			s.tell(s.erased[table].gone[f].notice(table, f))
 		}

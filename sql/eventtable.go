@@ -102,6 +102,7 @@ func streamRows(s *Session, r *tables.Reader, w tables.View, q *events.Query, yi
 	if string(from) >= string(to) {
 		return nil
 	}
+	scan := beginEventScan(s, q)
 	for e, err := range w.List(graven.Query{From: from, To: to, Deleted: true}) {
 		if err != nil {
 			return err
@@ -115,7 +116,7 @@ func streamRows(s *Session, r *tables.Reader, w tables.View, q *events.Query, yi
 		if err = cmp.Or(events.CheckVersion(e.Key, e.N, e.Live), err); err != nil {
 			return err
 		}
-		if err := yieldBatch(s, w, e, &b, yield); err != nil {
+		if err := yieldBatch(s, w, e, &b, scan, yield); err != nil {
 			return err
 		}
 	}
@@ -141,7 +142,7 @@ func takeMemory(room *engine.Room, n int64) (release func(), err error) {
 	return func() { room.Change(n, 0) }, nil
 }
 
-func yieldBatch(s *Session, w tables.View, e graven.Entry, b *events.Batch, yield func([]cell, error) bool) error {
+func yieldBatch(s *Session, w tables.View, e graven.Entry, b *events.Batch, scan *eventScan, yield func([]cell, error) bool) error {
 	room := &s.db.engine.Memory
 	release, err := takeMemory(room, batchMemory(b, int64(e.Size)))
 	if err != nil {
@@ -159,7 +160,7 @@ func yieldBatch(s *Session, w tables.View, e graven.Entry, b *events.Batch, yiel
 	stream, seq, key, number := is(b.Stream), is(int64(e.Seq)), is(string(e.Key)), int64(0)
 	return b.Each(value, func(event *events.Event) error {
 		number++
-		if !yield(eventRow(s, event, stream, seq, key, number), nil) {
+		if !yield(scan.count(event, eventRow(s, event, stream, seq, key, number)), nil) {
 			return errNoMoreRows
 		}
 		return nil

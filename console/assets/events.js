@@ -1,15 +1,16 @@
 // A search of an event stream (docs/format.md §54), which this browser makes itself.
 import { ProofError, bytesOf, rawOf } from '../verifier/bytes.js';
-import { MAX_BATCH, NOT_PROVEN, Search, describeSearch, spellTime } from '../verifier/events.js';
+import { MAX_BATCH, linesOf, spellTime } from '../verifier/eventbatch.js';
+import { NOT_PROVEN, Search, describeSearch } from '../verifier/events.js';
 import { leavesOf } from '../verifier/range.js';
-import { ask, asciiJSON } from './lib/api.js';
+import { ApiError, ask, asciiJSON } from './lib/api.js';
 import { provenErasure } from './lib/erased.js';
 import { histogram } from './lib/histogram.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, recordLink, recordTime, table, time, utf8, visible, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
-/** @import { Match, Query } from '../verifier/events.js' */
+/** @import { Elsewhere, Match, Query } from '../verifier/events.js' */
 /** @typedef {Awaited<ReturnType<typeof openVault>> & { name: string }} Vault */
 /** @typedef {{ key: Uint8Array, seq: number, n: number, value: string, size: number, type?: string, enc: string | undefined, op: undefined }} Version */
 /** @typedef {Match & { seq: number }} Found */
@@ -23,11 +24,24 @@ const textOfLine = (line) => new TextDecoder('utf-8', { ignoreBOM: true }).decod
 
 /**
  * @param {Vault} vault
- * @returns {Promise<{ name: string, time?: string, subject?: string, class?: string }[]>}
+ * @returns {Promise<{ name: string, time?: string, subject?: string, class?: string, last_arrival?: string }[]>}
  */
 async function saidStreams(vault) {
   const answer = await ifAllowed(ask('List of streams', ['--vault', vault.name, 'events', 'list'], `/events/${vault.name}`));
   return (await answer?.json())?.streams ?? [];
+}
+
+/**
+ * Returns the server's count of the events in other hours that may belong to those of a query, or null.
+ * @param {Vault} vault
+ * @param {Query} asked
+ * @returns {Promise<Elsewhere | null>}
+ */
+async function saidElsewhere(vault, { stream, from, before }) {
+  const more = { 'Graven-Census': asciiJSON({ stream, from, before }) };
+  const answer = await ask('Count of other hours', null, `/events/${vault.name}`, undefined, { more }).catch((error) => (error instanceof ApiError ? null : Promise.reject(error)));
+  const said = (await answer?.json())?.elsewhere;
+  return ['untimed', 'yearless', 'zoneless', 'unexamined'].every((name) => Number.isSafeInteger(said?.[name])) ? said : null;
 }
 
 /**
@@ -66,14 +80,15 @@ async function run(vault, search, at) {
   let kept = 0;
   for await (const versions of batches(vault, search, at)) {
     const values = await Promise.all(versions.map(read));
-    versions.forEach((version, i) => {
-      for (const match of search.scan({ ...version, key: rawOf(version.key) }, values[i])) {
+    for (const [i, version] of versions.entries()) {
+      const batch = { ...version, key: rawOf(version.key) };
+      for (const match of search.scan(batch, await linesOf(batch, values[i]))) {
         const second = Number(match.time / 1_000_000_000n);
         result.seconds.set(second, (result.seconds.get(second) ?? 0) + 1);
         result.complete &&= (kept += match.line.length + 100) <= keptBytes;
         if (result.complete) result.found.push({ line: rawOf(bytesOf(match.line)), time: match.time, seq: version.seq }); // a slice would keep its batch
       }
-    });
+    }
     fill($('progress'), `Read ${number(search.tally.events)} events so far.`);
   }
   fill($('progress'));
@@ -155,19 +170,19 @@ start(async () => {
   const streams = await saidStreams(vault);
   fill($('streams'), streams.map(({ name }) => h('option', { value: name })));
   if (!query.stream) {
-    const rows = streams.map((s) => [link('events', { stream: s.name }, foreign(s.name)), foreign(s.time ?? 'automatic'), foreign(s.subject ?? ''), foreign(s.class ?? '')]);
-    fill($('result'), h('h2', {}, 'Streams ', word()), table('Streams', ['Stream', 'Time field', 'Data subject', 'Class'], rows));
+    const rows = streams.map((s) => [link('events', { stream: s.name }, foreign(s.name)), foreign(s.time ?? 'automatic'), foreign(s.subject ?? ''), foreign(s.class ?? ''), foreign(s.last_arrival?.slice(0, 19).replace('T', ' ') ?? '')]);
+    fill($('result'), h('h2', {}, 'Streams ', word()), table('Streams', ['Stream', 'Time field', 'Data subject', 'Class', 'Last arrival (UTC)'], rows));
     return;
   }
   const asked = await queryOf(vault);
   const [search, at] = [new Search(asked), vault.size - 1];
   const { found, complete, seconds, disposed } = await run(vault, search, at);
-  const [first, ...more] = search.proven(at);
+  const [first, ...more] = search.proven(at, await saidElsewhere(vault, asked));
   const rows = h('div', {});
   await growing(rows, 'Events', ['Time', 'Record', 'Event'], rowsOf(found), 50);
   fill($('result'),
     h('h2', {}, `${number(search.tally.matches)} ${search.tally.matches === 1 ? 'match' : 'matches'} among `, foreign(describeSearch(asked))),
-    h('p', { class: search.tally.erased > 0 ? 'doubt' : 'good', id: 'proven' }, '✓ ', first, more.map((sentence) => ` ${sentence}`),
+    h('p', { class: more.length > 0 ? 'doubt' : 'good', id: 'proven' }, '✓ ', first, more.map((sentence) => ` ${sentence}`),
       disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
     h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
     seconds.size > 0 && histogram(seconds),

@@ -17,6 +17,8 @@ graven('retention set people --encrypt');
 graven('events set people --class people --subject-field user');
 graven('events add people -', lines.slice(0, 14).join('\n'));
 graven('shred --data-subject u-3');
+graven('events set mixed --compress');
+graven('events add mixed -', '2021-03-01T10:00:00Z text\n{"user":"u-3"}');
 // Nobody has declared this stream, so the vault takes a misfiled event.
 graven('put events/forged/2027-03-01T05/20270301T050000.000000000Z-A - --type application/vnd.graven.events.v1', `${lines[0]}\n`);
 const expected = graven('events search app --where user=u-3');
@@ -32,8 +34,11 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   await page.locator('#proven').waitFor();
   assert.match(await text('#proven'), /12 of the 12 events.*ERASED batches of these hours, which may have had matches: 1\./);
 
+  await visit('events?vault=main&stream=mixed&before=2021-04-01T00:00&where=user%3Du-3');
+  assert.match(await text('#proven.doubt'), /not JSON objects: 1\..*has the field "user".*arrived in other hours and may belong to these: 1\./);
+
   await visit(search);
-  assert.match(await text('#proven'), /86 of the 600 events/);
+  assert.match(await text('#proven.good'), /86 of the 600 events/);
   assert.deepEqual(await page.locator('.event').allTextContents(), expected.split('\n').slice(0, 50));
   assert.equal(await page.locator('main img').count(), 0);
   const bars = await page.locator('.bar title').allTextContents();

@@ -1,50 +1,44 @@
 // Searches batches of events (§54). graven/record/events does the same. Keys, lines and values are raw.
-import { need, rawOf, show } from "./bytes.js";
-import { EventLine, MAX_SECONDS } from "./eventlines.js";
+import { need, rawOf, show, textOf } from "./bytes.js";
+import { eventsOf, nanosOf, spellTime } from "./eventbatch.js";
+import { quote } from "./json.js";
 
+/** @import { Batch } from "./eventbatch.js" */
+/** @import { EventLine } from "./eventlines.js" */
 /** @typedef {{ stream: string, from?: string, before?: string, where?: string[], text?: string[] }} Query its times are as §2 spells them */
-/** @typedef {{ key: string, type?: string, n: number }} Batch a version of a key */
 /** @typedef {{ line: string, time: bigint }} Match its time is in nanoseconds since 1970 */
-
-export const MAX_BATCH = 16 << 20;
-const HOUR = 3_600_000_000_000n;
-const KEY = /^events\/[^/]+\/(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-/;
-
-/** @param {string} time as §2 spells it */
-const nanosOf = (time) => BigInt(Date.parse(`${time.slice(0, 19)}Z`)) * 1_000_000n + BigInt(time.slice(20, 29));
+/** @typedef {{ untimed: number, yearless: number, zoneless: number, unexamined: number }} Elsewhere the vault's own count of other hours */
 
 /**
- * Returns a time in nanoseconds as §2 spells it.
- * @param {bigint} nanos
+ * Returns a sentence with its number in place of #, or nothing for 0.
+ * @param {string} sentence
+ * @param {number} n
  */
-export function spellTime(nanos) {
-  const fraction = ((nanos % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
-  return `${new Date(Number((nanos - fraction) / 1_000_000n)).toISOString().slice(0, 20)}${String(fraction).padStart(9, "0")}Z`;
+const counted = (sentence, n) => (n > 0 ? [sentence.replace("#", String(n))] : []);
+
+/** @param {string[]} fields raw */
+function nameFields(fields) {
+  const distinct = [...new Set(fields)].sort();
+  const names = distinct.slice(0, 5).map((field) => quote([...(textOf(field) ?? "")].slice(0, 100).join("")));
+  return [...names, ...counted("# more", distinct.length - names.length)].join(" or ");
 }
 
-/** @param {string} time as §2 would spell it */
-function timeInKey(time) {
-  const seconds = Date.parse(`${time.slice(0, 19)}Z`) / 1000;
-  return seconds >= 0 && seconds < MAX_SECONDS && spellTime(nanosOf(time)) === time ? nanosOf(time) : null;
-}
-
-/**
- * Reads the key and the media type of a batch.
- * @param {Batch} batch
- */
-function readBatch({ key, type = "", n }) {
-  need(n === 1, "proof", `the batch ${show(key)} was replaced or deleted`);
-  need(!/^application\/vnd\.graven\.events\.v(?:[2-9]|[1-9]\d+)(?:;|$)/.test(type), "version", "a newer program has written a batch of events");
-  const settings = /^application\/vnd\.graven\.events\.v1(?:; time="([^"]+)")?(?:; subject="[^"]+")?$/.exec(type);
-  const m = KEY.exec(key) ?? [];
-  const [hour, arrived] = [timeInKey(`${m[1]}:00:00.000000000Z`), timeInKey(`${m[2]}-${m[3]}-${m[4]}T${m[5]}:${m[6]}:${m[7]}`)];
-  need(settings && hour !== null && arrived !== null, "proof", `the key ${show(key)} is in the stream, but is not a batch of events`);
-  return { hour: hour ?? 0n, arrived: arrived ?? 0n, timeField: rawOf(settings?.[1] ?? "") };
+/** @param {Elsewhere | null} elsewhere */
+function otherHours(elsewhere) {
+  if (!elsewhere) return ["NOT COUNTED: events that are filed under other hours because their time was not read. A search without dates counts them."];
+  const says = [
+    counted("NOT SEEN: events without a time of their own, which arrived in other hours and may belong to these: #.", elsewhere.untimed),
+    counted("NOT SEEN: events with a guessed year, which are filed under other hours and may belong to these: #.", elsewhere.yearless),
+    counted("NOT SEEN: events without a known zone, which are filed under nearby hours and may belong to these: #.", elsewhere.zoneless),
+    counted("NOT COUNTED: batches of other hours that were not examined for missing or guessed times: #.", elsewhere.unexamined),
+  ].flat();
+  if (says.length > 0) says.push("The count of other hours is the vault's own, and may include erased events. A search without dates reads and verifies all hours.");
+  return says;
 }
 
 /** Applies a query to batches, and counts what it has read. */
 export class Search {
-  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0 };
+  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, yearless: 0, zoneless: 0, continued: 0, text: 0 };
   /** @type {bigint | null} */
   #from;
   /** @type {bigint | null} */
@@ -60,7 +54,7 @@ export class Search {
     this.#conditions = where.map((condition) => {
       const [, field = "", negated, value] = /^([^=]*?)(!?)=(.*)$/s.exec(rawOf(condition)) ?? [];
       need(field, "format", `the condition ${show(condition)} is not FIELD=VALUE or FIELD!=VALUE`);
-      return { field, value, negated: negated === "!" };
+      return { field, value, negated: negated === "!", met: false };
     });
     this.#texts = text.map((term) => rawOf(term));
     const prefix = `events/${stream}/`;
@@ -75,26 +69,22 @@ export class Search {
   /**
    * Checks that all events of a batch are filed correctly, and yields those that match.
    * @param {Batch} batch
-   * @param {string | null} value null if it is erased
+   * @param {string | null} lines from linesOf; null if the batch is erased
    * @returns {Generator<Match>}
    */
-  *scan(batch, value) {
-    const [{ hour, arrived, timeField }, { tally }] = [readBatch(batch), this];
-    tally[value === null ? "erased" : "batches"]++;
-    if (value === null) return;
-    need(value.endsWith("\n") && value.length <= MAX_BATCH, "proof", `the batch ${show(batch.key)} is not lines`);
-    for (let at = 0, i = 0; at < value.length; i++) {
-      const line = value.slice(at, value.indexOf("\n", at));
-      at += line.length + 1;
-      const event = new EventLine(line);
-      const own = event.time(timeField);
-      const time = own ?? arrived;
-      if (!line || time < hour || time >= hour + HOUR) need(false, "proof", `line ${i + 1} of the batch ${show(batch.key)} is misfiled: it is empty, or belongs to another hour`);
+  *scan(batch, lines) {
+    const { tally } = this;
+    tally[lines === null ? "erased" : "batches"]++;
+    for (const { event, time, untimed, yearless, zoneless, continued } of eventsOf(batch, lines)) {
       tally.events++;
-      if (own === null) tally.untimed++;
+      if (untimed) tally.untimed++;
+      if (yearless) tally.yearless++;
+      if (zoneless) tally.zoneless++;
+      if (continued) tally.continued++;
+      if (this.#conditions.length > 0 && !event.isJSON) tally.text++;
       if (!this.#matches(event, time)) continue;
       tally.matches++;
-      yield { line, time };
+      yield { line: event.line, time };
     }
   }
 
@@ -103,21 +93,30 @@ export class Search {
    * @param {bigint} time
    */
   #matches(event, time) {
+    for (const condition of this.#conditions) condition.met ||= event.some(condition.field, () => true);
     if ((this.#from !== null && time < this.#from) || (this.#before !== null && time >= this.#before)) return false;
     return this.#conditions.every(({ field, value, negated }) => event.some(field, (found) => found === value) !== negated) && this.#texts.every((text) => event.contains(text));
   }
 
   /**
-   * Says in sentences what a complete search up to a record proves.
+   * Says in sentences what a complete search up to a record proves, and what it could not see.
    * @param {number} position
+   * @param {Elsewhere | null} [elsewhere] null if the vault gave no count
    */
-  proven(position) {
-    const { matches, events, erased, untimed } = this.tally;
+  proven(position, elsewhere = null) {
+    const { matches, events, erased, untimed, yearless, zoneless, continued, text } = this.tally;
+    const unknown = this.#conditions.filter(({ met }) => events > 0 && !met).map(({ field }) => field);
     return [
       `${matches} of the ${events} events that are filed under these hours up to record ${position} match, and no match is left out. ` +
         "Each batch has the hash that the log names, and holds only events of its hour.",
-      erased > 0 ? `ERASED batches of these hours, which may have had matches: ${erased}. The log records each erasure.` : [],
-      untimed > 0 ? `Events without a time of their own, which count at the time of their arrival: ${untimed}.` : [],
+      counted("ERASED batches of these hours, which may have had matches: #. The log records each erasure.", erased),
+      counted("Events without a time of their own, which count at the time of their arrival: #.", untimed),
+      counted("Events whose time has no year, which was guessed from their arrival: #.", yearless),
+      counted("Events whose time has no known zone, and was read as UTC: #.", zoneless),
+      counted("Continuation lines, which take the time of an earlier line and are matched by themselves: #.", continued),
+      counted("NOT SEEN: the fields of lines that are not JSON objects: #. Search these lines by text.", text),
+      unknown.length > 0 ? `NOT SEEN: no event of these hours has the field ${nameFields(unknown)}. Check the spelling and the case.` : [],
+      this.#from === null && this.#before === null ? [] : otherHours(elsewhere),
     ].flat();
   }
 }

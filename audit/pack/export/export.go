@@ -31,6 +31,7 @@ import (
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/page"
 	"graven/cosign/timestamps"
+	"graven/internal/service/eventlog"
 	"graven/proof/tsa"
 	"graven/record"
 )
@@ -131,7 +132,14 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 	if w.sign, err = w.signer(); err != nil {
 		return nil, err
 	}
-	return w, w.survey()
+	if err := w.survey(); err != nil {
+		return nil, err
+	}
+	if s.Events != nil && s.Events.Dated() {
+		// Trouble with other hours does not prevent the package. Its verdict then says that they were not counted.
+		w.plan.Elsewhere, _ = eventlog.CensusOf(ctx).Elsewhere(ctx, v.View, s.Events)
+	}
+	return w, nil
 }
 
 func (w *writer) signer() (func([]byte) ([]byte, error), error) {
@@ -198,6 +206,9 @@ func (w *writer) writeContents(wanted *seqSet) error {
 		}
 	}
 	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), layout.LossNotes(w.report.Counts)...)
+	if w.plan.Elsewhere != nil {
+		w.report.Notes = append(w.report.Notes, layout.CensusNote(w.plan.Elsewhere))
+	}
 	for _, p := range w.view.Predecessors() {
 		w.report.Notes = append(w.report.Notes, layout.NewOriginNote+p.String()+".")
 	}

@@ -35,9 +35,9 @@ const calls = new Map(); // the newest of each purpose
 const envelope = ({ length }) => Uint8Array.of(0, length >> 24, length >> 16, length >> 8, length);
 const typeOf = (streamed) => (streamed ? 'application/connect+json' : 'application/json');
 
-function note(what, path, body, cli, streamed) {
+function note(what, path, body, cli, streamed, more = {}) {
   const purpose = session.open()?.purpose;
-  const curl = [purpose ? ['-H', `Graven-Purpose: ${purpose}`] : [], body ? ['-H', `Content-Type: ${typeOf(streamed)}`, streamed ? ['--data-binary', '@-', '-o', '-'] : ['-d', body]].flat() : [], server + path];
+  const curl = [purpose ? ['-H', `Graven-Purpose: ${purpose}`] : [], Object.entries(more).flatMap((header) => ['-H', header.join(': ')]), body ? ['-H', `Content-Type: ${typeOf(streamed)}`, streamed ? ['--data-binary', '@-', '-o', '-'] : ['-d', body]].flat() : [], server + path];
   const input = streamed ? `printf '${octal(envelope(body))}%s' ${quote(body)} | ` : '';
   calls.set(what, () => [
     h('h2', {}, what),
@@ -101,9 +101,9 @@ export async function change(method, path, body, headers = { 'Content-Type': 'ap
 }
 
 /** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. With `once` it is never repeated. */
-export async function ask(what, cli, path, body, { streamed = false, once = false } = {}) {
-  note(what, path, body, cli, streamed);
-  const headers = { ...credentials(), ...(body && { 'Content-Type': typeOf(streamed) }) };
+export async function ask(what, cli, path, body, { streamed = false, once = false, more = {} } = {}) {
+  note(what, path, body, cli, streamed, more);
+  const headers = { ...credentials(), ...more, ...(body && { 'Content-Type': typeOf(streamed) }) };
   for (let tries = 1; ; tries++) {
     const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body: streamed ? new Blob([envelope(body), body]) : body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
       throw new ApiError('unavailable', 'The server is not responding. This page shows only what was loaded earlier.');

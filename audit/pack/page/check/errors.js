@@ -26,6 +26,13 @@ export const wrong = (name, message) => new FileError("proof", name, message);
 export const showsTampering = (error) => error instanceof ProofError && !["version", "unverified"].includes(error.code);
 
 /**
+ * Adds a file's name to the error of a check.
+ * @param {string} name
+ * @param {unknown} error
+ */
+export const inFile = (name, error) => (error instanceof ProofError ? new FileError(error.code, name, error.message) : error);
+
+/**
  * Runs a check of a file, and adds the file's name to its error.
  * @template T
  * @param {string} name
@@ -35,7 +42,7 @@ export function within(name, check) {
   try {
     return check();
   } catch (error) {
-    throw error instanceof ProofError ? new FileError(error.code, name, error.message) : error;
+    throw inFile(name, error);
   }
 }
 

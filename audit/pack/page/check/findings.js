@@ -12,6 +12,19 @@ const COMPANIONS = "S3 metadata, S3 delete, lock, custody record, lane receipt o
 const filteredValue = ({ pseudonym }) =>
   pseudonym ? "value of the data subject is missing, and no other version of its key is unlisted." : "value under a hold on a class or a data subject is missing, and no later delete of its key.";
 
+/**
+ * Returns the count of other hours that a report has for a search, or null.
+ * @param {string[]} notes
+ */
+function censusOf(notes) {
+  const n = "(0|[1-9]\\d{0,14})";
+  const form = new RegExp(`^The vault's own count of other hours: untimed ${n}, yearless ${n}, zoneless ${n}, unexamined ${n}\\.$`);
+  const found = notes.map((note) => form.exec(note)).find(Boolean);
+  if (!found) return null;
+  const [untimed, yearless, zoneless, unexamined] = found.slice(1).map(Number);
+  return { untimed, yearless, zoneless, unexamined };
+}
+
 /** @param {Selection} selection */
 export function describe({ prefix, tables = [], hold, pseudonym, from, before, events }) {
   if (events) return describeSearch(events);
@@ -28,7 +41,7 @@ export function describe({ prefix, tables = [], hold, pseudonym, from, before, e
  * @param {Selector} selector
  * @param {boolean} signed
  */
-export function proven({ selection, position, counts }, { plan, unproven, omitted }, signed) {
+export function proven({ selection, position, counts, notes }, { plan, unproven, omitted }, signed) {
   const { filtered } = plan;
   const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
   return [
@@ -36,7 +49,7 @@ export function proven({ selection, position, counts }, { plan, unproven, omitte
     `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
     "Every entry of the trail is in the log, and every file is the value that its record names.",
     plan.search && "matches.jsonl has the result. The package also contains all other events of these hours.",
-    ...(plan.search?.proven(position) ?? []),
+    ...(plan.search?.proven(position, censusOf(notes)) ?? []),
     plan.dated && "A version outside the dates is listed in omitted.jsonl without its value, and does not count as missing.",
     selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
     plan.ranges.some(({ low }) => low[0] === USER) &&

@@ -1,8 +1,9 @@
 // Walks the parts, makes every line of the trail again from the proofs, and compares it (§31.5, §31.6, §31.8).
 import { bytesOf, hex, need, orNull, rawOf, textOf } from "../../../../console/verifier/bytes.js";
+import { linesOf as linesOfBatch } from "../../../../console/verifier/eventbatch.js";
 import { SHA256 } from "../../../../console/verifier/third_party/noble.js";
 import { WIDTHS, csvColumns, csvLine, keyText, linesOf } from "./csv.js";
-import { excerpt, within, wrong } from "./errors.js";
+import { excerpt, inFile, within, wrong } from "./errors.js";
 import { padded, pageFile, valueFile } from "./names.js";
 import { openPart } from "./part.js";
 import { Remarks, explains } from "./remarks.js";
@@ -145,6 +146,7 @@ class Trail {
       if (explains(op, selected)) this.remarks.explain(op, selected, doc);
       Object.assign(entry, members);
     }
+    if (search) batch = await linesOfBatch(op, batch).catch((error) => Promise.reject(inFile(entry.file ?? file.name, error)));
     within(entry.file ?? file.name, () => {
       for (const match of search?.scan(op, batch) ?? []) this.#matches.update(bytesOf(`${match.line}\n`));
     });

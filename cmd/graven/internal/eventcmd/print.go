@@ -40,6 +40,10 @@ type printer struct {
 	counts           map[string]*valueCount
 	without          uint64 // matches that lack the field of countBy
 	seen             map[[16]byte]bool
+
+	named bool     // the shape names a field
+	unmet []string // its fields that no match has had
+	text  uint64   // matches that are not JSON objects, if named is set
 }
 
 func newPrinter(a *cli.App, s shape) *printer {
@@ -52,7 +56,31 @@ func newPrinter(a *cli.App, s shape) *printer {
 	case len(s.fields) > 0:
 		columns = s.fields
 	}
-	return &printer{shape: s, app: a, listing: a.Listing(columns...), counts: map[string]*valueCount{}, seen: map[[16]byte]bool{}}
+	p := &printer{shape: s, app: a, listing: a.Listing(columns...), counts: map[string]*valueCount{}, seen: map[[16]byte]bool{}}
+	p.unmet = slices.DeleteFunc(append([]string{s.countBy, s.unique}, s.fields...), func(field string) bool { return field == "" })
+	p.named = len(p.unmet) > 0
+	return p
+}
+
+// watchFields remembers what the fields of the shape cannot show of a match.
+func (p *printer) watchFields(m *eventlog.Match) {
+	if p.named && !m.IsJSON() {
+		p.text++
+	}
+	p.unmet = slices.DeleteFunc(p.unmet, func(field string) bool { return m.JSON(field) != nil })
+}
+
+// sayUnseen names what the fields of the shape could not show.
+func (p *printer) sayUnseen() {
+	if p.matches == 0 {
+		return
+	}
+	if p.text > 0 {
+		p.app.Talk("note: matches that are not JSON objects, and so have no fields: %d", p.text)
+	}
+	for _, field := range p.unmet {
+		p.app.Talk("note: no match has the field %q", field)
+	}
 }
 
 // isRepeat reports whether an earlier match had the same value in the field of --unique.
@@ -72,6 +100,7 @@ func (p *printer) isRepeat(m *eventlog.Match) bool {
 }
 
 func (p *printer) print(m *eventlog.Match) (err error) {
+	p.watchFields(m)
 	if p.unique != "" && p.isRepeat(m) {
 		p.repeats++
 		return nil

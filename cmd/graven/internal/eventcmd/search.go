@@ -34,7 +34,8 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 		Short: "Search a stream by time, fields and text",
 		Long: "Print the matching events as they were stored, by hour and then by batch. The command verifies the list of\n" +
 			"the batches of those hours, hashes each batch and filters it itself, also with --server. So no match can be\n" +
-			"left out, and the cost depends only on the hours. The verdict goes to standard error.\n\n" +
+			"left out. The verdict goes to standard error, and names what the search could not see: events whose time is\n" +
+			"missing or guessed, lines that are not JSON, and fields that no event has.\n\n" +
 			"All conditions must hold. A dot in FIELD leads into an object, or is part of a name, and an array matches if\n" +
 			"one of its elements does. VALUE is compared with a string, or with a number, true, false or null as it is\n" +
 			"written. FIELD!=VALUE also selects events without the field. Case counts.\n\n" +
@@ -157,18 +158,22 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 			return nil
 		}
 		if err == nil {
-			r.verdict(&tally, w.Seq())
+			r.verdict(ctx, w, &tally)
 		}
 		return err
 	})
 }
 
-func (r *searcher) verdict(t *events.Tally, position uint64) {
-	for i, text := range t.Verdict(position) {
+func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) {
+	elsewhere, err := target.EventsElsewhere(ctx, w, &r.search.Query)
+	if err != nil { // the result is verified all the same
+		r.app.Talk("warning: the events of other hours could not be counted: %s", cli.OneLine(err.Error()))
+	}
+	for i, text := range r.search.Verdict(t, w.Seq(), elsewhere) {
 		if i == 0 {
 			text = "verified: " + text
 		}
-		r.app.Talk("%s", text)
+		r.app.Talk("%s", cli.OneLine(text))
 	}
 	const syntax = "--where takes one FIELD=VALUE or FIELD!=VALUE, without spaces, wildcards or other operators"
 	if unknown := r.search.UnknownFields(); t.Events > 0 && len(unknown) > 0 {
@@ -176,6 +181,7 @@ func (r *searcher) verdict(t *events.Tally, position uint64) {
 	} else if t.Matches == 0 && slices.ContainsFunc(r.search.Where, func(c string) bool { return strings.Count(c, "=") > 1 || strings.Contains(c, "*") }) {
 		r.app.Talk("note: %s", syntax)
 	}
+	r.out.sayUnseen()
 	if r.out.repeats > 0 {
 		r.app.Talk("note: --unique left out %s", cli.CountOf(r.out.repeats, "repeat"))
 	}
@@ -205,7 +211,7 @@ func (r *searcher) follow(ctx context.Context) error {
 			return err
 		})
 		if err == nil && position == 0 {
-			r.verdict(&tally, w.Seq())
+			r.verdict(ctx, w, &tally)
 		} else if tally.Erased > 0 {
 			r.app.Talk("note: new batches that were already erased: %d", tally.Erased)
 		}

@@ -18,31 +18,6 @@ import (
 	"graven/record/retention"
 )
 
-func listCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:         "list",
-		Short:       "List the event streams and their settings",
-		Long:        "List the event streams, each with its time field, its field for the data subject, and its class.",
-		Example:     "  graven events list",
-		Args:        cli.Args(cobra.NoArgs),
-		Annotations: cli.CSVAnnotation(),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			out := a.Listing("name", "time", "subject", "class")
-			return out.End(target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
-				streams, err := target.Streams(cmd.Context(), v)
-				if err == nil && a.Conf.Server != "" {
-					a.Unverified("the list of streams")
-				}
-				for i := 0; err == nil && i < len(streams); i++ {
-					s := &streams[i]
-					err = out.Print(s, func(w io.Writer) { fmt.Fprintln(w, describe(s)) }, s.Name, s.TimeField, s.SubjectField, s.Class)
-				}
-				return err
-			}))
-		},
-	}
-}
-
 func describe(s *events.Stream) string {
 	return cli.OneLine(fmt.Sprintf("%s time=%s subject=%s class=%s", s.Name, cmp.Or(s.TimeField, "(automatic)"), cmp.Or(s.SubjectField, "(none)"), cmp.Or(s.Class, "(default)")))
 }

@@ -180,20 +180,23 @@ func sayEarlierVersions(a *cli.App, s retention.Scope) {
 
 // changeScope is [change] for a command that selects values, and then says what they are.
 func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, fn changeFunc) error {
-	return withScope(ctx, a, s, func(v target.Ledger) error {
-		return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			seq, err := fn(ctx, m, by)
-			if err == nil {
-				s, dates := s.Dates()
-				if c := coverageOf(ctx, v, s); dates.IsZero() || c.empty { // its count ignores the dates
-					c.say(a, s)
-				}
-				if !dates.IsZero() {
-					sayRecords(a, v.View(), dates)
-				}
+	return withScope(ctx, a, s, func(v target.Ledger) error { return changeScopeIn(ctx, a, v, reason, s, fn) })
+}
+
+// changeScopeIn is changeScope for an open vault and a resolved scope.
+func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, s *retention.Scope, fn changeFunc) error {
+	return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		seq, err := fn(ctx, m, by)
+		if err == nil {
+			s, dates := s.Dates()
+			if c := coverageOf(ctx, v, s); dates.IsZero() || c.empty { // its count ignores the dates
+				c.say(a, s)
 			}
-			return seq, notFound(err, scopeHint)
-		})
+			if !dates.IsZero() {
+				sayRecords(a, v.View(), dates)
+			}
+		}
+		return seq, notFound(err, scopeHint)
 	})
 }
 

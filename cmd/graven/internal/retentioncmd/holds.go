@@ -76,16 +76,24 @@ func placeCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return changeScope(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			seq, err := m.PlaceHold(ctx, argv[0], *s, by)
-			if err == nil {
-				a.Talk("The legal hold %q covers %s until it is released.", argv[0], cli.OneLine(s.String()))
-				sayEarlierVersions(a, *s)
-			}
-			return seq, err
-		})
+		return withScope(cmd.Context(), a, s, func(v target.Ledger) error { return placeHold(cmd.Context(), a, v, argv[0], reason, s) })
 	}
 	return cmd
+}
+
+func placeHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reason string, s *retention.Scope) error {
+	return changeScopeIn(ctx, a, v, reason, s, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+		seq, warnings, err := target.PlaceHold(ctx, v, matter, *s, by)
+		if err != nil {
+			return seq, err
+		}
+		a.Talk("The legal hold %q covers %s until it is released.", matter, cli.OneLine(s.String()))
+		sayEarlierVersions(a, *s)
+		for _, text := range warnings {
+			a.Talk("warning: %s", cli.OneLine(text))
+		}
+		return seq, nil
+	})
 }
 
 func releaseCommand(a *cli.App) *cobra.Command {

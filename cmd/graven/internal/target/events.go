@@ -48,15 +48,6 @@ func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, set *eve
 	return &described[0], eventlog.AddClasses(ctx, vault, described)
 }
 
-// Streams lists the event streams.
-func Streams(ctx context.Context, v Ledger) ([]events.Stream, error) {
-	if r, remote := v.(*Remote); remote {
-		list, err := r.Client.EventStreams(ctx)
-		return list, Answered(err)
-	}
-	return eventlog.List(ctx, v.(Stored).Vault)
-}
-
 // EventSource returns a view, which must be the newest one of its ledger, for searching events.
 func EventSource(w View) (eventlog.Source, error) {
 	if r, remote := w.(*remoteView); remote {

@@ -1,0 +1,194 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"graven/internal/testkit/tally"
+)
+
+// said runs a command that must succeed, and returns both of its outputs.
+func (s *eventStore) said(place []string, args ...string) (stdout, stderr string) {
+	s.t.Helper()
+	var out, errOut watchedOutput
+	if code := runOnStore(s.t, s.store, slices.Concat(args, place), &out, &errOut); code != 0 {
+		s.t.Fatalf("%q: exit code %d: %s", args, code, &errOut)
+	}
+	return out.String(), errOut.String()
+}
+
+// trueEvent is a generated line with what really happened.
+type trueEvent struct {
+	line, user string
+	at         time.Time
+	lacks      string // what the line does not say of its time: "time", "year" or "zone"
+}
+
+// mixedLog returns events of three days. Each line has its index between "id-" and a dot.
+func mixedLog(random *rand.Rand, start time.Time, n int) (log []trueEvent) {
+	forms := []struct{ line, layout, lacks string }{
+		{`{"time":"WHEN","user":"WHO","id":"ID"}`, time.RFC3339, ""},
+		{`{"id":"ID","user":"WHO","@timestamp":"WHEN"}`, "2006-01-02T15:04:05.000-0700", ""},
+		{`192.0.2.7 - WHO [WHEN] "GET /ID HTTP/1.1" 200 5`, "02/Jan/2006:15:04:05 -0700", ""},
+		{`<38>1 WHEN gate sshd 7 - - WHO ID`, time.RFC3339, ""},
+		{`level=info ts=WHEN user=WHO msg=ID`, time.RFC3339, ""},
+		{`WHEN ERROR WHO ID`, "2006-01-02 15:04:05,000", "zone"},
+		{`WHEN gate sshd[7]: WHO ID`, time.Stamp, "year"},
+		{`{"user":"WHO","id":"ID"}`, "", "time"},
+	}
+	for len(log) < n {
+		form, zone := forms[random.IntN(len(forms))], time.FixedZone("", (random.IntN(27)-12)*3600)
+		at := start.Add(time.Duration(random.IntN(72*3600)) * time.Second)
+		lines := []string{form.line}
+		if form.line[0] != '{' && random.IntN(4) == 0 {
+			lines = append(lines, "\tat shop.Cart.pay(WHO) ID")
+		}
+		for _, line := range lines {
+			user := []string{"ann", "bob"}[random.IntN(2)]
+			line = strings.NewReplacer("WHEN", at.In(zone).Format(form.layout), "WHO", user, "ID", fmt.Sprintf("id-%d.", len(log))).Replace(line)
+			log = append(log, trueEvent{line, user, at, form.lacks})
+		}
+	}
+	return log
+}
+
+// numbersAfter returns the sorted numbers that follow a pattern in a text.
+func numbersAfter(pattern, text string) (numbers []int) {
+	for _, m := range regexp.MustCompile(pattern+`(\d+)\.`).FindAllStringSubmatch(text, -1) {
+		n, _ := strconv.Atoi(m[1]) // they are digits
+		numbers = append(numbers, n)
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+// checkAgainstTruth requires that a verdict counts each event on which a result and a plain filter differ, under its cause.
+func checkAgainstTruth(t *testing.T, log []trueEvent, found []int, verdict string, selects func(trueEvent) bool) {
+	t.Helper()
+	differ, all := map[string]int{}, map[string]int{}
+	for i, e := range log {
+		all[e.lacks]++
+		if selects(e) == slices.Contains(found, i) {
+			continue
+		}
+		switch {
+		case e.lacks != "":
+			differ[e.lacks]++
+		case e.line[0] != '{' && selects(e):
+			differ["JSON"]++
+		default:
+			t.Errorf("the search is wrong about %s", e.line)
+		}
+	}
+	for cause, words := range map[string]string{"time": "time of their own", "year": "year", "zone": "zone", "JSON": "not JSON"} {
+		counted := 0
+		for _, n := range numbersAfter(words+`[^:\n]*: `, verdict) {
+			counted += n
+		}
+		if counted < differ[cause] {
+			t.Errorf("%d events differ for lack of %s, but the verdict is:\n%s", differ[cause], cause, verdict)
+		}
+		if anyHour := cause == "time" || cause == "year"; anyHour && counted != all[cause] {
+			t.Errorf("%d events lack the %s, but the verdict is:\n%s", all[cause], cause, verdict)
+		}
+	}
+}
+
+func TestMixedLogsAreFoundOrCounted(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s, random, start := newEventStore(t), rand.New(rand.NewPCG(3, 7)), time.Date(2021, 3, 1, 0, 0, 0, 0, time.UTC)
+	log := mixedLog(random, start, 600)
+	for _, e := range log {
+		s.write("input", e.line+"\n")
+	}
+	s.said(nil, "events", "set", "app", "--compress")
+	s.said(nil, "events", "add", "app", s.path("input"))
+	places, rounds := [][]string{nil, s.serve()}, 4
+	if os.Getenv("GRAVEN_RELEASE") != "" {
+		rounds = 60
+	}
+	var proofs, verdicts []string
+	for round := range rounds {
+		from := start.Add(time.Duration(random.IntN(60*3600)) * time.Second)
+		to := from.Add(time.Duration(3600+random.IntN(12*3600)) * time.Second)
+		c := []struct{ flag, sql string }{{"--text=ann", "line LIKE '%ann%'"}, {"--where=user=ann", "event ->> 'user' = 'ann'"}}[round%2]
+		place, proof, since, until := places[round/2%2], s.path(fmt.Sprint("proof", round)), from.Format(time.RFC3339), to.Format(time.RFC3339)
+		lines, said := s.said(place, "events", "search", "app", "--since", since, "--until", until, c.flag, "--prove", proof)
+		_, verdict, _ := strings.Cut(said, "verified: ")
+		verdict, _, _ = strings.Cut(verdict, "NOT PROVEN")
+		found := numbersAfter("id-", lines)
+		selects := func(e trueEvent) bool { return e.user == "ann" && !e.at.Before(from) && !e.at.After(to) }
+		checkAgainstTruth(t, log, found, verdict, selects)
+
+		rows, notice := s.said(place, "sql", "-o", "csv", fmt.Sprintf("SELECT line FROM graven.events WHERE stream = 'app' AND time BETWEEN '%s' AND '%s' AND %s", since, until, c.sql))
+		checkAgainstTruth(t, log, found, notice, selects)
+		saved, err := os.ReadFile(proof + "/matches.jsonl")
+		s.must(err)
+		if !slices.Equal(numbersAfter("id-", rows), found) || sortedLines(string(saved)) != sortedLines(lines) {
+			t.Errorf("the command finds\n%sSQL\n%sand the proof\n%s", lines, rows, saved)
+		}
+		wantParts(t, mustRun(t, s.store, "verify", proof, "--vkey", s.vkey), verdict)
+		proofs, verdicts = append(proofs, proof), append(verdicts, verdict)
+	}
+	t.Run("JavaScript", func(t *testing.T) {
+		if _, err := exec.LookPath("node"); err != nil {
+			t.Skip("the JavaScript verifier needs node")
+		}
+		node := exec.CommandContext(t.Context(), "node", append([]string{"testdata/eventverdict.mjs", s.vkey}, proofs...)...)
+		node.Stderr = t.Output()
+		out, err := node.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		pages := json.NewDecoder(bytes.NewReader(out))
+		for _, verdict := range verdicts {
+			var proven []string
+			if err := pages.Decode(&proven); err != nil {
+				t.Fatal(err)
+			}
+			wantParts(t, strings.Join(proven, "\n"), verdict)
+		}
+	})
+}
+
+func TestOnlyDoubtfulStreamsGetWarnings(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s := newEventStore(t)
+	s.said(nil, "events", "add", "tidy", s.write("input", `{"time":"2021-03-01T10:00:00Z","user":"ann"}`+"\n"+`{"time":"2021-04-01T10:00:00Z"}`+"\n"))
+	s.said(nil, "events", "add", "mixed", s.write("input", `{"user":"ann"}`+"\n"))
+	check := func(place []string, matter string) {
+		for _, command := range []string{
+			"events|search|STREAM|--until|2021-03-31|--where|user=ann",
+			"sql|SELECT event FROM graven.events WHERE stream = 'STREAM' AND time < '2021-04-01'",
+			"hold|place|" + matter + "|--reason|r|--prefix|events/STREAM/2021-03",
+			"hold|place|" + matter + "|--reason|r|--prefix|events/STREAM/|--since|2021-03-01",
+		} {
+			_, said := s.said(place, strings.Split(strings.ReplaceAll(command, "STREAM", "mixed"), "|")...)
+			wantParts(t, said, "without a time of their own")
+			_, said = s.said(place, strings.Split(strings.ReplaceAll(command, "STREAM", "tidy"), "|")...)
+			if regexp.MustCompile(`NOT (SEEN|COUNTED|held)|without a time|not examined`).MatchString(said) {
+				t.Errorf("%s says of a tidy stream: %s", command, said)
+			}
+		}
+		_, said := s.said(place, "hold", "place", matter, "--reason", "r", "--since", "2021-03-01", "--until", "2021-03-31")
+		wantParts(t, said, `stream "tidy" has batches with events of these dates that arrived at another time, and so are NOT held: 1;`)
+		_, said = s.said(place, "events", "search", "tidy", "--fields", "user,usr")
+		wantParts(t, said, `no match has the field "usr"`)
+		listed, _ := s.said(place, "events")
+		wantParts(t, listed, "tidy time=(automatic) subject=(none) class=(default)\n", "\n  last arrival 2")
+	}
+	check(nil, "local")
+	check(s.serve(), "remote")
+}
