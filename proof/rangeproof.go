@@ -114,7 +114,23 @@ func (p *RangeProof) covered(keys [][]byte) state.Range {
 // Encode returns the proof file. It fails with ErrInvalid if its parts do not fit
 // together; whether the hashes lead to the root is the Verifier's to say.
 func (p RangeProof) Encode() ([]byte, error) {
-	out := append([]byte(keyHeader), "\nclaim "...)
+	listed := make([]state.Leaf, len(p.Ops))
+	for i, line := range p.Ops {
+		var err error
+		if _, listed[i], err = opLeaf(line, nil); err != nil {
+			return nil, fmt.Errorf("%w range proof: %w", ErrInvalid, err)
+		}
+	}
+	out, err := p.appendBody(nil, listed)
+	if err != nil {
+		return nil, err
+	}
+	return appendEnd(out, p.Path, p.Checkpoint), nil
+}
+
+// appendBody appends the lines above the sum. listed has the leaf of each op line.
+func (p *RangeProof) appendBody(out []byte, listed []state.Leaf) ([]byte, error) {
+	out = append(append(out, keyHeader...), "\nclaim "...)
 	if p.Counting {
 		out = append(out, claimCount...)
 	} else {
@@ -131,7 +147,7 @@ func (p RangeProof) Encode() ([]byte, error) {
 	}
 	out = append(out, "\nsubject "...)
 	out = append(out, s.Format()...)
-	out, err := p.appendLeaves(out)
+	out, err := p.appendLeaves(out, listed)
 	if err != nil {
 		return nil, fmt.Errorf("%w range proof: %w", ErrInvalid, err)
 	}
@@ -146,7 +162,7 @@ func (p RangeProof) Encode() ([]byte, error) {
 	if p.Next != nil {
 		out = append(append(out, "\nnext "...), p.Next...)
 	}
-	return appendEnd(append(p.Around.append(out), '\n'), p.Path, p.Checkpoint), nil
+	return append(p.Around.append(out), '\n'), nil
 }
 
 // appendEnd appends the sum over all lines of a file, and its tail.
@@ -156,16 +172,8 @@ func appendEnd(out []byte, path []merkle.Hash, checkpoint []byte) []byte {
 }
 
 // appendLeaves appends the lines of the open leaves, each listed one by its op.
-func (p *RangeProof) appendLeaves(out []byte) ([]byte, error) {
-	keys := make([][]byte, len(p.Ops))
-	leaves := make([]state.Leaf, len(p.Ops))
-	for i, line := range p.Ops {
-		_, leaf, err := opLeaf(line, nil)
-		if err != nil {
-			return nil, err
-		}
-		keys[i], leaves[i] = leaf.Key, leaf
-	}
+func (p *RangeProof) appendLeaves(out []byte, leaves []state.Leaf) ([]byte, error) {
+	keys := keysOfLeaves(leaves)
 	r := p.covered(keys)
 	var before []byte
 	next := 0
@@ -191,6 +199,14 @@ func (p *RangeProof) appendLeaves(out []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%d op lines for %d leaves", len(p.Ops), next)
 	}
 	return out, nil
+}
+
+func keysOfLeaves(leaves []state.Leaf) [][]byte {
+	keys := make([][]byte, len(leaves))
+	for i := range leaves {
+		keys[i] = leaves[i].Key
+	}
+	return keys
 }
 
 // shared is how much of a line is taken from the line before it: as many bytes of
@@ -232,9 +248,16 @@ func readShared(before, text []byte) ([]byte, bool) {
 	return slices.Concat(before[:head], rest, before[uint64(len(before))-tail:]), true
 }
 
+// parsedRange is a proof with the op and the leaf of each op line, so that a line is parsed and hashed only once.
+type parsedRange struct {
+	RangeProof
+	ops    []*record.Op
+	listed []state.Leaf
+}
+
 // parseRangeProof parses a proof of a list or of a count. What it accepts,
 // Encode spells the same way.
-func parseRangeProof(file []byte) (p RangeProof, err error) {
+func parseRangeProof(file []byte) (p parsedRange, err error) {
 	r := lineReader{rest: file}
 	if err := r.header(keyHeader); err != nil {
 		return p, err
@@ -261,13 +284,16 @@ func parseRangeProof(file []byte) (p RangeProof, err error) {
 	if p.Around, err = r.around(p.Subject.Time); err != nil {
 		return p, err
 	}
-	if err := r.sum(file); err != nil {
+	body := file[:len(file)-len(r.rest)]
+	if err := r.sum(file); err != nil { // its line has only one spelling
 		return p, err
 	}
+	tail := r.rest
 	if p.Path, p.Checkpoint, err = r.tail(4 * maxSiblings); err != nil {
 		return p, err
 	}
-	if again, err := p.Encode(); err != nil || !bytes.Equal(again, file) {
+	again, err := p.appendBody(make([]byte, 0, len(body)), p.listed)
+	if err != nil || !bytes.Equal(again, body) || !bytes.Equal(appendTail(nil, p.Path, p.Checkpoint), tail) {
 		return p, fmt.Errorf("%w proof file: it is not in canonical form", ErrFormat)
 	}
 	return p, nil
@@ -287,7 +313,7 @@ func (r *lineReader) sum(file []byte) error {
 }
 
 // parseState reads the lines from `op` to `space`.
-func (p *RangeProof) parseState(r *lineReader) error {
+func (p *parsedRange) parseState(r *lineReader) error {
 	var before []byte
 	unfolded := 0
 	for {
@@ -299,11 +325,12 @@ func (p *RangeProof) parseState(r *lineReader) error {
 			if unfolded += len(line); unfolded > MaxListed {
 				return r.fail("the op lines expand to more than %d bytes", MaxListed)
 			}
-			_, leaf, err := opLeaf(line, nil)
+			op, leaf, err := opLeaf(line, nil)
 			if err != nil {
 				return r.fail("%s", err)
 			}
 			p.Ops, before = append(p.Ops, line), line
+			p.ops, p.listed = append(p.ops, &op), append(p.listed, leaf)
 			p.State.Leaves = append(p.State.Leaves, leaf)
 		} else if text, ok := r.field("leaf "); ok {
 			leaf, err := r.leaf(text)
@@ -353,16 +380,8 @@ func (v *Verifier) verifyRange(file []byte) (*Result, error) {
 
 // prove checks the range under the commit's state root. The claim is about a
 // position; 0: about now.
-func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
-	ops := make([]record.Op, len(p.Ops))
-	keys := make([][]byte, len(p.Ops))
-	for i, line := range p.Ops {
-		op, _, err := opLeaf(line, nil)
-		if err != nil {
-			return nil, fmt.Errorf("%w proof file: %w", ErrFormat, err) // it was parsed a moment ago
-		}
-		ops[i], keys[i] = op, op.StoredKey()
-	}
+func (p *parsedRange) prove(commit Commit, at uint64) (Claim, error) {
+	ops, keys := p.ops, keysOfLeaves(p.listed)
 	if s := p.Subject; s.Limit > 0 && uint64(len(ops)) > s.Limit {
 		return nil, fmt.Errorf("%w: %d keys are listed, but the limit is %d", ErrProof, len(ops), s.Limit)
 	}
@@ -385,6 +404,7 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 		return Counted{Subject: p.Subject, At: at, Live: got.Live}, nil
 	}
 	list := Listed{Subject: p.Subject, At: at, More: p.Subject.Limit > 0 && uint64(len(ops)) == p.Subject.Limit, Leaves: got.Leaves}
+	list.Entries = slices.Grow(list.Entries, len(ops))
 	for _, l := range got.Leaves {
 		if l.Seq >= commit.Seq {
 			return nil, newerLeaf(l, commit)
@@ -399,10 +419,10 @@ func (p *RangeProof) prove(commit Commit, at uint64) (Claim, error) {
 		if i == len(ops) || !bytes.Equal(keys[i], l.Key) {
 			return nil, fmt.Errorf("%w: key %x has a value but is not listed", ErrProof, l.Key)
 		}
-		if err := checkLinks(ops[i], l); err != nil {
+		if err := checkLinks(*ops[i], l); err != nil {
 			return nil, err
 		}
-		list.Entries = append(list.Entries, present(&ops[i], l, p.Ops[i]))
+		list.Entries = append(list.Entries, present(ops[i], l, p.Ops[i]))
 	}
 	if len(list.Entries) != len(ops) {
 		return nil, fmt.Errorf("%w: %d keys are listed, but the state has %d", ErrProof, len(ops), len(list.Entries))

@@ -122,9 +122,10 @@ func (b *batch) encode(vault record.VaultID) []byte {
 
 // lines returns those of a file that may have been copied with other line ends, or with a byte order mark.
 func lines(text []byte) []string {
-	text = bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff")))
-	return strings.Split(strings.ReplaceAll(string(text), "\r\n", "\n"), "\n")
+	return strings.Split(strings.ReplaceAll(string(trimFile(text)), "\r\n", "\n"), "\n")
 }
+
+func trimFile(text []byte) []byte { return bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))) }
 
 func parseBatch(vault record.VaultID, id BatchID, text []byte) (*batch, error) {
 	all := lines(text)

@@ -9,11 +9,12 @@ import (
 func (r *Ring) Peek(id encryption.KeyID) (present bool, mark uint64) {
 	r.files.Lock()
 	defer r.files.Unlock()
-	b, err := r.read(r.Dir, BatchOf(id))
-	if err != nil || int(id[15]) >= len(b.slots) {
+	file := keyFile{ring: r, id: BatchOf(id)}
+	s, err := file.slot(id)
+	if err != nil {
 		return false, 0
 	}
-	mark = b.slots[id[15]].shredded
+	mark = s.shredded
 	hasMaster, _ := r.Dir.Exists(masterFile)
 	return hasMaster && mark == 0, mark
 }

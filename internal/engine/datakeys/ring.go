@@ -54,6 +54,8 @@ type Ring struct {
 	masterSynced bool     // files
 	closed       bool     // files
 	counted      int      // files: the number of batches, or 0 if they must be listed
+	// wellFormed has the checksums of files that were parsed in full. It has no key material. Guarded by files.
+	wellFormed map[BatchID]uint32
 
 	cacheMu sync.RWMutex // taken last
 	cache   map[encryption.KeyID]*encryption.DataKey
@@ -106,19 +108,19 @@ func (r *Ring) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 func (r *Ring) load(id encryption.KeyID) (*encryption.DataKey, error) {
 	r.files.Lock()
 	defer r.files.Unlock()
+	return r.loadFrom(&keyFile{ring: r, id: BatchOf(id)}, id)
+}
+
+func (r *Ring) loadFrom(file *keyFile, id encryption.KeyID) (*encryption.DataKey, error) {
 	if erased, err := r.Shredded(id); err != nil {
 		return nil, err
 	} else if erased != nil {
 		return nil, erased
 	}
-	b, err := r.read(r.Dir, BatchOf(id))
+	s, err := file.slot(id)
 	if err != nil {
 		return nil, err
 	}
-	if int(id[15]) >= len(b.slots) {
-		return nil, fs.ErrNotExist
-	}
-	s := b.slots[id[15]]
 	if s.shredded != 0 { // by a record after the end of this copy of the ledger
 		return nil, &retention.ErasedError{Seq: s.shredded, DataKey: id.String()}
 	}
@@ -152,6 +154,10 @@ func (r *Ring) read(dir fsx.Dir, id BatchID) (*batch, error) {
 	if err != nil {
 		return nil, err
 	}
+	return r.parseFile(id, text)
+}
+
+func (r *Ring) parseFile(id BatchID, text []byte) (*batch, error) {
 	return parseVersioned(id.file(), "graven-keyring", text, func(text []byte) (*batch, error) { return r.parse(id, text) })
 }
 

@@ -23,18 +23,35 @@ func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) e
 		}
 		wanted[i] = w.ledger.locate(&entries[i])
 	}
-	return w.ledger.Blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
-		if _, encrypted := encryption.KeyIDOf(b); !ok || encrypted {
-			v, err := w.Value(entries[i])
-			if err != nil {
-				return err
-			}
-			if b, err = v.Bytes(); err != nil {
+	queue := decryptQueue{view: w, entries: entries, deliver: fn}
+	err := w.ledger.Blocks.ReadEach(wanted, func(i int, b []byte, ok bool) error {
+		_, encrypted := encryption.KeyIDOf(b)
+		if ok && encrypted && w.decryptsInBulk() {
+			return queue.add(i, b)
+		}
+		if err := queue.flush(); err != nil {
+			return err
+		}
+		if !ok || encrypted {
+			var err error
+			if b, err = w.valueBytes(entries[i]); err != nil {
 				return err
 			}
 		}
 		return fn(i, b)
 	})
+	if err != nil {
+		return err
+	}
+	return queue.flush()
+}
+
+func (w *View) valueBytes(e Entry) ([]byte, error) {
+	v, err := w.Value(e)
+	if err != nil {
+		return nil, err
+	}
+	return v.Bytes()
 }
 
 // locate finds the artifact that holds the value of an entry. It returns the zero value for

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"bytes"
 	"fmt"
 
 	"graven/internal/cache"
@@ -31,32 +32,82 @@ func (p *opPlaces) cost() int64 { return int64(4*len(p.starts)) + 200 }
 // OpLine reads the op line that wrote a version of a key, and checks it
 // against the digest that the state holds.
 func (w *View) OpLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, error) {
+	line, _, err := w.numberedOpLine(stored, seq, digest)
+	return line, err
+}
+
+// numberedOpLine is [View.OpLine], and also returns the op's number in its record.
+func (w *View) numberedOpLine(stored []byte, seq uint64, digest merkle.Hash) ([]byte, int, error) {
 	places, inline := w.ledger.locateOps(seq)
 	if len(inline) == 1 && record.OpDigest(inline[0]) == digest {
-		return inline[0], nil // the index is only needed to choose among several ops
+		return inline[0], 0, nil // the index is only needed to choose among several ops
 	}
 	ver, ok, err := w.NewestVersion(stored, seq)
 	if err != nil {
-		return nil, w.ledger.Damaged(err)
+		return nil, 0, w.ledger.Damaged(err)
 	}
 	if !ok || ver.Seq != seq {
-		return nil, fmt.Errorf("%w: the state refers to record %d for a key, but the index has no version of that key there", base.ErrDamaged, seq)
+		return nil, 0, fmt.Errorf("%w: the state refers to record %d for a key, but the index has no version of that key there", base.ErrDamaged, seq)
 	}
 	if line := w.ledger.lineAt(places, inline, int(ver.Op)); line != nil && record.OpDigest(line) == digest {
-		return line, nil
+		return line, int(ver.Op), nil
 	}
 	lines, err := w.OpLines(seq)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	if int(ver.Op) >= len(lines) {
-		return nil, fmt.Errorf("%w: record %d has %d ops, the index names op %d", base.ErrDamaged, seq, len(lines), ver.Op)
+		return nil, 0, fmt.Errorf("%w: record %d has %d ops, the index names op %d", base.ErrDamaged, seq, len(lines), ver.Op)
 	}
 	line := lines[ver.Op]
 	if got := record.OpDigest(line); got != digest {
-		return nil, fmt.Errorf("%w: op %d of record %d has digest %v, the state says %v", base.ErrDamaged, ver.Op, seq, got, digest)
+		return nil, 0, fmt.Errorf("%w: op %d of record %d has digest %v, the state says %v", base.ErrDamaged, ver.Op, seq, got, digest)
 	}
-	return line, nil
+	return line, int(ver.Op), nil
+}
+
+// OpLineReader reads the op lines of many keys. It reads ahead while they follow each other in a wide transaction.
+type OpLineReader struct {
+	view  *View
+	seq   uint64 // the record of the last line
+	op    int    // the number of that line
+	ahead []byte // the lines after it, unverified
+}
+
+// opLinesAhead is how many bytes an [OpLineReader] reads ahead.
+const opLinesAhead = 32 << 10
+
+// OpLineReader returns a reader for one goroutine.
+func (w *View) OpLineReader() *OpLineReader { return &OpLineReader{view: w} }
+
+// Line returns what [View.OpLine] does.
+func (r *OpLineReader) Line(stored []byte, seq uint64, digest merkle.Hash) ([]byte, error) {
+	line, rest, complete := bytes.Cut(r.ahead, []byte{'\n'})
+	if complete && seq == r.seq && record.OpDigest(line) == digest {
+		r.op, r.ahead = r.op+1, rest
+		return bytes.Clone(line), nil // so that one line does not keep the buffer
+	}
+	line, op, err := r.view.numberedOpLine(stored, seq, digest)
+	adjacent := err == nil && seq == r.seq && op == r.op+1
+	r.seq, r.op, r.ahead = seq, op, nil
+	if adjacent {
+		r.readAhead()
+	}
+	return line, err
+}
+
+// readAhead leaves every problem to the read of the single line.
+func (r *OpLineReader) readAhead() {
+	l := r.view.ledger
+	known, _ := l.read.Get(cache.Page{File: l.opPlaces, Off: r.seq})
+	p, wide := known.(*opPlaces)
+	if !wide || r.op+2 >= len(p.starts) {
+		return
+	}
+	start, end := p.starts[r.op+1], p.starts[len(p.starts)-1]
+	if ref, found, err := l.Blocks.LookupAny(p.lines); found && err == nil {
+		r.ahead, _ = l.Blocks.ReadPart(ref, int64(start), int(min(end-start, opLinesAhead)))
+	}
 }
 
 // locateOps returns the cached places of a wide transaction's op lines, or the unverified op lines of

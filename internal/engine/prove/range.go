@@ -127,13 +127,13 @@ func covered(w *ledger.View, s record.RangeSubject, commit uint64) (state.Range,
 // opLinesOf reads the op lines of the live leaves in a range.
 func opLinesOf(w *ledger.View, leaves []state.Leaf, r state.Range) ([][]byte, error) {
 	var ops [][]byte
-	size := 0
+	size, lines := 0, w.OpLineReader()
 	for i := range leaves {
 		l := &leaves[i]
 		if !l.Live || !r.Holds(l.Key) {
 			continue
 		}
-		line, err := w.OpLine(l.Key, l.Seq, l.Digest)
+		line, err := lines.Line(l.Key, l.Seq, l.Digest)
 		if err != nil {
 			return nil, err
 		}

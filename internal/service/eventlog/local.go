@@ -1,7 +1,9 @@
 package eventlog
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"iter"
 
@@ -38,30 +40,62 @@ func (l *local) Prove(_ context.Context, kind string, s record.RangeSubject) (pr
 	return r.Claim(), nil
 }
 
+// errStopped ends a read whose consumer has left.
+var errStopped = errors.New("the read was stopped")
+
 func (l *local) Read(ctx context.Context, list []*proof.Present) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for _, p := range list {
-			if !yield(l.read(ctx, p)) {
+		entries, failure := l.entriesOf(list)
+		done := 0
+		deliver := func(_ int, value []byte) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			done++
+			if !yield(bytes.Clone(value), nil) {
+				return errStopped
+			}
+			return nil
+		}
+		// An erased value ends a bulk read. The next read is short, because more may be erased.
+		for size := len(entries); done < len(entries); size *= 2 {
+			err := l.view.ReadValues(entries[done:min(done+size, len(entries))], deliver)
+			if err == nil {
+				continue
+			}
+			if errors.Is(err, errStopped) || !yield(nil, err) {
 				return
 			}
+			done, size = done+1, 1
+		}
+		if failure != nil {
+			yield(nil, failure)
 		}
 	}
 }
 
-func (l *local) read(ctx context.Context, p *proof.Present) ([]byte, error) {
-	if err := ctx.Err(); err != nil {
-		return nil, err
+// entriesOf returns the index entries of a list, up to the first that fails. One scan finds those that are neighbours.
+func (l *local) entriesOf(list []*proof.Present) ([]graven.Entry, error) {
+	if len(list) == 0 {
+		return nil, nil
 	}
-	e, err := l.view.Get(p.Key)
-	if err != nil {
-		return nil, err
+	entries := make([]graven.Entry, 0, len(list))
+	for e, err := range l.view.List(graven.Query{From: list[0].Key, Limit: len(list)}) {
+		p := list[len(entries)]
+		if err != nil || !bytes.Equal(e.Key, p.Key) || e.Value != p.Value {
+			break
+		}
+		entries = append(entries, e)
 	}
-	if e.Value != p.Value {
-		return nil, fmt.Errorf("%w: the index has another value than the state; run graven rebuild", graven.ErrDamaged)
+	for _, p := range list[len(entries):] {
+		e, err := l.view.Get(p.Key)
+		if err != nil {
+			return entries, err
+		}
+		if e.Value != p.Value {
+			return entries, fmt.Errorf("%w: the index has another value than the state; run graven rebuild", graven.ErrDamaged)
+		}
+		entries = append(entries, e)
 	}
-	value, err := l.view.Value(e)
-	if err != nil {
-		return nil, err
-	}
-	return value.Bytes()
+	return entries, nil
 }
