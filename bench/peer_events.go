@@ -48,7 +48,10 @@ func openGravenEvents(ctx context.Context, dir string) (*gravenEvents, error) {
 
 // PrepareEvents implements [EventSink].
 func (p *gravenEvents) PrepareEvents(from, to uint64) eventWrite {
-	body := eventLines(from, to)
+	return p.post(eventLines(from, to))
+}
+
+func (p *gravenEvents) post(body []byte) eventWrite {
 	return func(ctx context.Context) error {
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, p.node.urls[0]+"/events/main/"+eventStream, bytes.NewReader(body))
 		if err != nil {

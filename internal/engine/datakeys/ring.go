@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/record"
 	"graven/record/encryption"
@@ -100,7 +101,7 @@ func (r *Ring) Key(id encryption.KeyID) (*encryption.DataKey, error) {
 		key, err = r.load(id)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: the keyring lacks data key %v; backups and mirrors of a ledger have no keyring, so restore it from its own backup", retention.ErrNoKey, id)
+		return nil, errreason.KeyringIncomplete.Errorf("%w: the keyring lacks data key %v; backups and mirrors of a ledger have no keyring, so restore it from its own backup", retention.ErrNoKey, id)
 	}
 	return key, err
 }
@@ -144,7 +145,7 @@ func (r *Ring) loadFrom(file *keyFile, id encryption.KeyID) (*encryption.DataKey
 }
 
 func unfit(id encryption.KeyID) error {
-	return fmt.Errorf("%w: %w: data key %v in the keyring's file %s does not fit the master key; restore the keyring from its backup",
+	return errreason.KeyringIncomplete.Errorf("%w: %w: data key %v in the keyring's file %s does not fit the master key; restore the keyring from its backup",
 		base.ErrDamaged, retention.ErrNoKey, id, BatchOf(id).file())
 }
 
@@ -164,7 +165,7 @@ func (r *Ring) parseFile(id BatchID, text []byte) (*batch, error) {
 func (r *Ring) parse(id BatchID, text []byte) (*batch, error) {
 	b, err := parseBatch(r.Vault, id, text)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w: the keyring's file %s: %v; restore the keyring from its backup", base.ErrDamaged, retention.ErrNoKey, id.file(), err)
+		return nil, errreason.KeyringIncomplete.Errorf("%w: %w: the keyring's file %s: %v; restore the keyring from its backup", base.ErrDamaged, retention.ErrNoKey, id.file(), err)
 	}
 	return b, nil
 }

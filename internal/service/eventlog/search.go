@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 
 	"graven"
 	"graven/proof"
@@ -78,34 +77,6 @@ func Search(ctx context.Context, from Source, s *events.Search, found func(*Matc
 	subject := rangeOf(&s.Query)
 	subject.Limit = pageKeys
 	return scan(ctx, from, s, func(ctx context.Context) iter.Seq2[*proof.Present, error] { return batches(ctx, from, subject) }, found)
-}
-
-// SearchNew is [Search] for the batches that were written after a record. added is their number, by [CountBatches]. It reads the
-// list backwards until it has them all, so its cost depends on how late they are.
-func SearchNew(ctx context.Context, from Source, s *events.Search, after, added uint64, found func(*Match) error) (events.Tally, error) {
-	subject := rangeOf(&s.Query)
-	subject.Limit, subject.Reverse = min(added, pageKeys), true
-	var list []*proof.Present
-	for p, err := range batches(ctx, from, subject) {
-		if err != nil {
-			return events.Tally{}, Classify(err)
-		}
-		if p.Seq > after {
-			list = append(list, p)
-		}
-		if uint64(len(list)) == added {
-			break
-		}
-	}
-	return scan(ctx, from, s, func(context.Context) iter.Seq2[*proof.Present, error] {
-		return func(yield func(*proof.Present, error) bool) {
-			for _, p := range slices.Backward(list) {
-				if !yield(p, nil) {
-					return
-				}
-			}
-		}
-	}, found)
 }
 
 // Classify gives the errors of package events their kinds in package graven.

@@ -41,9 +41,6 @@ func (s *Splitter) Lines(text []byte, add func(line []byte) error) error {
 	return nil
 }
 
-// AddLines is [Splitter.Lines] for a stream without settings.
-func AddLines(text []byte, add func(line []byte) error) error { return new(Splitter).Lines(text, add) }
-
 // splitting is the work on one input.
 type splitting struct {
 	*Splitter

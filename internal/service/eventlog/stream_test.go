@@ -175,7 +175,7 @@ func TestASearchReadsEveryPageInOrder(t *testing.T) {
 	search, _ := events.NewSearch(events.Query{Stream: "app"})
 	from, _ := eventlog.Local(f.Vault.View())
 	var users string
-	_, err := eventlog.SearchNew(t.Context(), from, search, after, 2, func(m *eventlog.Match) error {
+	_, _, err := eventlog.SearchAfter(t.Context(), from, search, eventlog.Span{After: after, Batches: 2}, func(m *eventlog.Match) error {
 		users += m.Subject("user")
 		return nil
 	})

@@ -110,6 +110,7 @@ func checkFiles(a *cli.App, names []string) (pipes bool, err error) {
 
 // addFile commits the events of one input. Those before a read error or an interruption are committed too.
 func addFile(ctx context.Context, s *sink, name string, pipe bool) error {
+	s.lead = ""
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
 	in, err := openInput(reading, s.app, name)

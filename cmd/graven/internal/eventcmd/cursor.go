@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/private"
+	"graven/internal/service/eventlog"
 	"graven/internal/util/filelock"
 )
 
@@ -42,13 +43,34 @@ type knownFile struct {
 	Modified time.Time   `json:"modified"`
 	// Growing is set until the file has been read to its end after a rotation.
 	Growing bool `json:"growing,omitempty"`
+	// Trail ends where Read does. If it is empty, as in a cursor of 0.3.0, the first file with the fingerprint fills it.
+	Trail trail `json:"trail,omitempty"`
+	// Packed identifies a compressed file that has exactly what was read.
+	Packed fingerprint `json:"packed,omitzero"`
+	// Lead is [eventlog.Filer.Lead] after the file's last committed transaction.
+	Lead string `json:"lead,omitempty"`
+
+	compared comparison
+}
+
+// finish notes that no more lines are expected.
+func (k *knownFile) finish() { k.Growing, k.Trail = false, k.Trail[max(0, len(k.Trail)-1):] }
+
+func (k *knownFile) invalid() bool {
+	if k == nil || k.Read.Size <= 0 {
+		return true
+	}
+	if new(eventlog.Filer).Continue(k.Lead) != nil {
+		return true
+	}
+	return len(k.Trail) > 0 && k.Trail.end().Size != k.Read.Size
 }
 
 // maxKnown is how many files a cursor remembers.
 const maxKnown = 64
 
 func (c *cursor) valid() bool {
-	if slices.ContainsFunc(c.Files, func(k *knownFile) bool { return k == nil || k.Read.Size <= 0 }) {
+	if slices.ContainsFunc(c.Files, (*knownFile).invalid) {
 		return false
 	}
 	return c.Of != "" && (c.ID == "" || len(c.Files) > 0 && c.Start >= 0 && c.Start < c.Files[len(c.Files)-1].Read.Size)

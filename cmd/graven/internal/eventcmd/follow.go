@@ -3,7 +3,6 @@ package eventcmd
 // This file decides which files of a followed log are read, and in which order.
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io/fs"
@@ -16,6 +15,9 @@ import (
 
 const pollEvery = 200 * time.Millisecond
 
+// timeRounding is how far a compressor may round the time of a file.
+const timeRounding = 2 * time.Second
+
 // errMoved ends a round because a file was truncated or renamed under it.
 var errMoved = errors.New("the file has changed")
 
@@ -23,10 +25,12 @@ var errMoved = errors.New("the file has changed")
 type follower struct {
 	*sink
 	logNames
-	cursor  *cursorFile
-	listed  []rotated      // at the start of the round
-	unsaved bool           // the cursor has changed
-	skipped map[int64]bool // the times of the undecodable files that a warning has named
+	cursor   *cursorFile
+	listed   []rotated      // at the start of the round
+	unsaved  bool           // the cursor has changed
+	skipped  map[int64]bool // the times of the undecodable files that a warning has named
+	lastLive os.FileInfo    // the file that last had the log's name, or nil
+	deleted  *knownFile     // it was deleted while the last round read it
 }
 
 func followFile(ctx context.Context, s *sink, names logNames, cursorName string) error {
@@ -96,65 +100,36 @@ func (f *follower) round(ctx context.Context) (err error) {
 	if f.listed, err = f.rotated(); err != nil {
 		return err
 	}
-	live, err := openLog(f.path)
-	if err == nil {
-		defer live.Close()
-		err = f.recogniseLive(live)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	files := &fileSet{}
+	defer files.close()
+	if files.live, err = openLog(f.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	var logs []*logFile
-	defer func() {
-		for _, l := range logs {
-			_ = l.Close() // nothing was written to it
-		}
-	}()
-	if logs, err = f.openRotated(); err != nil {
+	if files.rotated, err = f.openRotated(); err != nil {
+		return err
+	}
+	if err := f.identify(files); err != nil {
 		return err
 	}
 	if c.ID != "" {
-		if err := f.resend(ctx, append([]*logFile{live}, logs...)); err != nil {
+		if err := f.resend(ctx, files.all()); err != nil {
 			return err
 		}
 	}
-	for _, l := range copiesLast(logs, live) {
-		if err := f.catchUp(ctx, l, live, logs); l.undecodable(err) {
+	for _, l := range files.copiesLast() {
+		if err := f.catchUp(ctx, l, files); l.undecodable(err) {
 			f.skip(l, err)
 		} else if err != nil {
 			return err
 		}
 	}
-	if live != nil {
-		if err := f.recogniseLive(live); err != nil {
-			return err
-		}
-	}
-	for _, k := range c.Files {
-		if k.Growing && (live == nil || k != live.known) {
-			f.app.Talk("warning: neither %s nor a rotated file has the lines that were read last; any that followed them in that file are MISSING from the stream", f.path)
-			k.Growing, f.unsaved = false, true
-		}
-	}
-	if c.Files = c.Files[max(0, len(c.Files)-maxKnown):]; live == nil {
+	f.reportLost(files)
+	c.Files = c.Files[max(0, len(c.Files)-maxKnown):]
+	if files.live == nil {
 		return f.settle(ctx)
 	}
-	return f.read(ctx, live)
-}
-
-// recogniseLive seeks past what was read of the log, or of a copy of it.
-func (f *follower) recogniseLive(l *logFile) error {
-	var among []*knownFile
-	for i, k := range f.cursor.Files {
-		if k.Growing || i == len(f.cursor.Files)-1 {
-			among = append(among, k)
-		}
-	}
-	shorter, err := l.recognise(among)
-	if shorter { // it was truncated, and begins as before
-		_, err = l.recognise(nil)
-	}
-	return err
+	f.lastLive = files.live.info
+	return f.read(ctx, files.live)
 }
 
 // openRotated opens the files that may have unread lines, all at once, because the next rotation renames them.
@@ -165,9 +140,8 @@ func (f *follower) openRotated() (logs []*logFile, err error) {
 			oldest = k.Modified
 		}
 	}
-	var ambiguous []*logFile
 	for _, r := range f.listed {
-		if r.info.ModTime().Before(oldest.Add(-2 * time.Second)) { // compressors round the time
+		if r.info.ModTime().Before(oldest.Add(-timeRounding)) {
 			continue
 		}
 		l, err := openLog(r.name)
@@ -177,59 +151,45 @@ func (f *follower) openRotated() (logs []*logFile, err error) {
 		if err != nil {
 			return logs, err
 		}
-		if logs = append(logs, l); r.ambiguous {
-			ambiguous = append(ambiguous, l)
-		}
+		l.ambiguous, logs = r.ambiguous, append(logs, l)
 	}
 	if now, err := f.rotated(); err != nil || !slices.EqualFunc(now, f.listed, func(a, b rotated) bool { return a.name == b.name && os.SameFile(a.info, b.info) }) {
 		return logs, errMoved
 	}
-	// Such names are rotations only if the log's own content has appeared under one.
-	if !slices.ContainsFunc(ambiguous, func(l *logFile) bool { _, err := l.recognise(f.cursor.Files); return err == nil && l.known != nil }) {
-		logs = slices.DeleteFunc(logs, func(l *logFile) bool { return slices.Contains(ambiguous, l) && l.Close() == nil })
-	}
 	return logs, nil
 }
 
-// copiesLast moves the copies of the log to the end, so that the log is read on from where the last of them ends.
-func copiesLast(logs []*logFile, live *logFile) []*logFile {
-	var others, copies []*logFile
-	for _, l := range logs {
-		if _, err := l.recognise(nil); err == nil && live != nil && bytes.HasPrefix(live.head, l.head) {
-			copies = append(copies, l)
-		} else {
-			others = append(others, l)
+// catchUp reads the new lines of one of the rotated files.
+func (f *follower) catchUp(ctx context.Context, l *logFile, files *fileSet) error {
+	if err := l.recognise(f.cursor.Files); err != nil { // again, because it may continue a file that this round has read
+		return err
+	}
+	if l.known != nil && !l.known.Growing && l.isFinished(l.known) {
+		return nil
+	}
+	if err := f.adoptShortCopy(l, files); err != nil {
+		return err
+	}
+	if f.isEarlier(l, files) || files.isCopy(l) {
+		l.known = nil
+		return nil
+	}
+	if k := files.liveKnown(); k != nil {
+		if err := files.live.checkUnchanged(); err != nil { // a copy is not recognised after a truncation
+			return err
+		}
+		if l.known == nil && k.Growing {
+			f.app.Talk("warning: %s was edited or created without a rotation of %s; it is added from its start, so lines may be stored twice", l.Name(), f.path)
 		}
 	}
-	return append(others, copies...)
-}
-
-// catchUp reads the new lines of one of the rotated files. live is the log itself, or nil.
-func (f *follower) catchUp(ctx context.Context, l, live *logFile, logs []*logFile) error {
-	finished, err := l.recognise(f.cursor.Files)
-	switch {
-	case err != nil:
+	if err := f.read(ctx, l); err != nil {
 		return err
-	case l.known == nil && l.info.ModTime().Before(f.cursor.Since):
-		return nil
-	case l.known == nil && l.info.ModTime().Equal(f.cursor.Since) && f.isShortCopy(l, logs): // made in the same tick as the last write
-		return nil
-	case live != nil && live.known != nil && (l.known == live.known || l.known == nil && bytes.HasPrefix(live.head, l.head)): // a copy of the log
-		return nil
-	case !finished:
-		err = f.read(ctx, l)
 	}
-	if k := l.known; err == nil && k != nil && (k.Growing || l.info.ModTime().After(k.Modified)) {
-		k.Growing, k.Modified, f.unsaved = false, l.info.ModTime(), true
+	if k := l.known; k != nil {
+		k.finish()
+		k.Modified, k.Packed, f.unsaved = l.info.ModTime(), l.packed, true
 	}
-	return err
-}
-
-// isShortCopy reports whether a file that is too short to match a fingerprint is the start of a file that was read.
-func (f *follower) isShortCopy(l *logFile, logs []*logFile) bool {
-	return slices.ContainsFunc(logs, func(other *logFile) bool {
-		return len(other.head) > len(l.head) && bytes.HasPrefix(other.head, l.head) && slices.ContainsFunc(f.cursor.Files, other.beginsAs)
-	})
+	return f.recogniseLive(files.live) // it may continue this file, or have had only its header
 }
 
 // skip warns of a rotated file that cannot be decoded, unless it is older than what was read.

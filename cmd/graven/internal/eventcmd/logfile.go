@@ -3,12 +3,15 @@ package eventcmd
 // This file recognises a log's content after a rotation has renamed, copied or compressed it.
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
+	"math"
 	"os"
 	"regexp"
 	"slices"
+	"time"
 
 	"graven"
 	"graven/internal/service/eventlog"
@@ -62,8 +65,20 @@ type logFile struct {
 	plain      io.Reader // the content after what is consumed
 	consumed   edges
 	head       []byte
-	known      *knownFile // nil if nothing of it was read before
+	known      *knownFile          // nil if nothing of it was read before
+	resembles  *knownFile          // it has the edges of this one, but other bytes between them
+	ambiguous  bool                // see [rotated]
+	packed     fingerprint         // of the compressed bytes
+	starts     map[int64]fileStart // by their sizes
 }
+
+// fileStart describes the first bytes of a file. It is zero if the file is shorter.
+type fileStart struct {
+	edges fingerprint
+	mark  mark
+}
+
+const anySize = math.MaxInt64
 
 var compressedName = regexp.MustCompile(`\.(gz|zst|bz2|xz|lz4|zip)$`)
 
@@ -72,7 +87,7 @@ func openLog(name string) (*logFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &logFile{File: f, compressed: compressedName.MatchString(name)}
+	l := &logFile{File: f, compressed: compressedName.MatchString(name), starts: map[int64]fileStart{}}
 	if l.info, err = f.Stat(); err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
@@ -89,41 +104,153 @@ func (l *logFile) seek(size int64) (err error) {
 		return err
 	}
 	l.consumed = edges{}
-	if l.plain, err = eventlog.Decode(io.NewSectionReader(l.File, 0, l.info.Size())); err == nil {
+	if l.plain, err = l.content(); err == nil {
 		_, err = io.CopyN(&l.consumed, l.plain, size)
 	}
 	return err
 }
 
-// recognise finds the known file whose content this one begins with, and seeks past that. finished reports that the file can have
-// no unread line.
-func (l *logFile) recognise(among []*knownFile) (finished bool, err error) {
-	if err = l.seek(0); err == nil {
-		l.head, err = io.ReadAll(io.LimitReader(l.plain, edgeSize))
+// content returns a new reader of the file's plain bytes.
+func (l *logFile) content() (io.Reader, error) {
+	if l.compressed {
+		return eventlog.Decode(io.NewSectionReader(l.File, 0, l.info.Size()))
 	}
-	if l.known = nil; err != nil {
-		return false, err
+	return io.NewSectionReader(l.File, 0, anySize), nil
+}
+
+// stored returns how many bytes of the file are in the stream.
+func (l *logFile) stored() int64 {
+	if l.known == nil {
+		return 0
 	}
-	for _, k := range slices.SortedStableFunc(slices.Values(among), func(a, b *knownFile) int { return cmp.Compare(b.Read.Size, a.Read.Size) }) {
-		if !l.beginsAs(k) {
+	return l.known.Read.Size
+}
+
+// recognise finds the longest known file whose content this one begins with.
+func (l *logFile) recognise(among []*knownFile) error {
+	l.known, l.resembles = nil, nil
+	if err := l.readHead(); err != nil {
+		return err
+	}
+	candidates := slices.DeleteFunc(slices.Clone(among), func(k *knownFile) bool { return !l.mayContinue(k) })
+	slices.SortStableFunc(candidates, func(a, b *knownFile) int { return cmp.Compare(a.Read.Size, b.Read.Size) })
+	if i := slices.IndexFunc(candidates, l.isFinished); i >= 0 {
+		l.known = candidates[i]
+		return nil
+	}
+	for i, k := range slices.Backward(candidates) {
+		if !l.compressed && k.compared.covers(l.info) {
+			l.known = k
+			return nil
+		}
+		began := time.Now()
+		start, err := l.measure(candidates[:i+1])
+		if err != nil {
+			return err
+		}
+		if start.edges != k.Read {
 			continue
 		}
-		if l.compressed && !k.Growing && !l.info.ModTime().After(k.Modified) { // this saves decompressing it
-			l.known = k
-			return true, nil
+		if len(k.Trail) == 0 {
+			k.Trail = trail{start.mark}
 		}
-		switch err := l.seek(k.Read.Size); {
-		case errors.Is(err, io.EOF): // a copy that was made before the last lines were written
-			l.known = k
-			return true, nil
+		if k.Trail.end() != start.mark {
+			l.resembles = cmp.Or(l.resembles, k)
+			continue
+		}
+		l.known, k.compared = k, comparedSince(began, l.info)
+		break
+	}
+	return nil
+}
+
+func (l *logFile) readHead() error {
+	if l.compressed {
+		raw, err := edgesAt(l.File, l.info.Size())
+		if err != nil {
+			return err
+		}
+		l.packed = raw.fingerprint()
+	}
+	content, err := l.content()
+	if err == nil {
+		l.head, err = io.ReadAll(io.LimitReader(content, edgeSize))
+	}
+	return err
+}
+
+// mayContinue makes the cheap tests of whether the file begins with a known one.
+func (l *logFile) mayContinue(k *knownFile) bool {
+	if !l.beginsAs(k) {
+		return false
+	}
+	return l.compressed || !l.lacksEdges(k)
+}
+
+// lacksEdges reports whether a plain file is seen to lack the fingerprint of a known one. A failed read shows nothing.
+func (l *logFile) lacksEdges(k *knownFile) bool {
+	now, err := edgesAt(l.File, k.Read.Size)
+	if err != nil {
+		return errors.Is(err, io.EOF)
+	}
+	return now.fingerprint() != k.Read
+}
+
+// isFinished reports whether a file that may continue a known one has not been written since that was read to its end.
+func (l *logFile) isFinished(k *knownFile) bool {
+	if l.compressed {
+		return l.packed == k.Packed
+	}
+	return !k.Growing && len(k.Trail) > 0 && l.info.Size() == k.Read.Size && l.info.ModTime().Equal(k.Modified)
+}
+
+// measure describes the file up to the size of each known one in one pass, and returns the result for the last and longest.
+func (l *logFile) measure(ascending []*knownFile) (fileStart, error) {
+	longest := ascending[len(ascending)-1].Read.Size
+	if start, measured := l.starts[longest]; measured {
+		return start, nil
+	}
+	content, err := l.content()
+	if err != nil {
+		return fileStart{}, err
+	}
+	var e edges
+	var m mark
+	for _, k := range ascending {
+		switch _, err := io.CopyN(io.MultiWriter(&e, &m), content, k.Read.Size-m.Size); {
+		case errors.Is(err, io.EOF):
+			l.starts[k.Read.Size] = fileStart{}
 		case err != nil:
-			return false, err
-		case l.consumed.fingerprint() == k.Read:
-			l.known = k
-			return false, nil
+			return fileStart{}, err
+		default:
+			l.starts[k.Read.Size] = fileStart{e.fingerprint(), m}
 		}
 	}
-	return false, l.seek(0)
+	return l.starts[longest], nil
+}
+
+// isStartOf reports whether the first size bytes of another file begin with this file's entire content.
+func (l *logFile) isStartOf(other *logFile, size int64) bool {
+	n := min(len(l.head), len(other.head))
+	if !bytes.Equal(l.head[:n], other.head[:n]) {
+		return false
+	}
+	own, ownErr := l.content()
+	theirs, err := other.content()
+	if ownErr != nil || err != nil {
+		return false
+	}
+	theirs = io.LimitReader(theirs, size)
+	a, b := make([]byte, 32<<10), make([]byte, 32<<10)
+	for {
+		n, end := own.Read(a)
+		if _, err := io.ReadFull(theirs, b[:n]); err != nil || !bytes.Equal(a[:n], b[:n]) {
+			return false
+		}
+		if end != nil {
+			return errors.Is(end, io.EOF)
+		}
+	}
 }
 
 // beginsAs reports whether the file has the head of a known file.

@@ -15,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
-	"graven/local"
 	"graven/record/events"
 )
 
@@ -24,6 +23,7 @@ type searchFlags struct {
 	events.Query
 	since, until, prove string
 	follow, unsigned    bool
+	after               uint64
 	shape
 }
 
@@ -39,6 +39,9 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 			"All conditions must hold. A dot in FIELD leads into an object, or is part of a name, and an array matches if\n" +
 			"one of its elements does. VALUE is compared with a string, or with a number, true, false or null as it is\n" +
 			"written. FIELD!=VALUE also selects events without the field. Case counts.\n\n" +
+			"--follow waits while the server restarts. To feed another system, begin with --after 0. A line on standard\n" +
+			"error, \"position: record=R events=N\", says that the first N printed events are all matches up to record R.\n" +
+			"--after R resumes there.\n\n" +
 			"--prove writes a folder that graven verify and a browser check offline. It contains ALL events of those\n" +
 			"hours in clear text. With --server it requires the role audit.",
 		Example: "  graven events search app --since 2h --where user.id=u-17 --text denied\n" +
@@ -54,8 +57,9 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 				return err
 			}
 			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape)}
-			if o.follow {
-				return r.follow(cmd.Context())
+			if resumes := cmd.Flags().Changed("after"); resumes || o.follow {
+				f := &feed{searcher: r, follows: o.follow, resumes: resumes}
+				return f.run(cmd.Context(), o.after)
 			}
 			return r.once(cmd.Context(), func(position uint64) error {
 				if o.prove == "" {
@@ -71,6 +75,7 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 	f.StringArrayVar(&o.Where, "where", nil, "only events with FIELD=VALUE, or with FIELD!=VALUE; repeatable")
 	f.StringArrayVar(&o.Text, "text", nil, "only events that contain this text; repeatable")
 	f.BoolVar(&o.follow, "follow", false, "then print matching events as they arrive")
+	f.Uint64Var(&o.after, "after", 0, "only events that were stored after this record, in the order of their records")
 	f.BoolVar(&o.count, "count", false, "print the number of matches")
 	f.StringVar(&o.countBy, "count-by", "", "print the number of matches for each value of this field")
 	f.StringSliceVar(&o.fields, "fields", nil, "print only these fields, separated by commas")
@@ -86,6 +91,7 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 		return nil, err
 	}
 	for _, pair := range [][2]string{
+		{"after", "prove"},
 		{"follow", "prove"},
 		{"follow", "count"},
 		{"follow", "count-by"},
@@ -130,6 +136,15 @@ type searcher struct {
 	out    *printer
 }
 
+// requireEvents refuses a stream without events, whose name is most likely mistyped.
+func (r *searcher) requireEvents(ctx context.Context, from eventlog.Source) error {
+	n, err := eventlog.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream})
+	if err == nil && n == 0 {
+		return cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), "Run graven events list to see the streams.")
+	}
+	return err
+}
+
 // once searches the newest position. prove is called with that position before anything is printed.
 func (r *searcher) once(ctx context.Context, prove func(position uint64) error) error {
 	return target.WithLedger(ctx, r.app, true, func(v target.Ledger) error {
@@ -138,10 +153,8 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		if err != nil {
 			return err
 		}
-		if n, err := eventlog.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream}); err != nil {
+		if err := r.requireEvents(ctx, from); err != nil {
 			return err
-		} else if n == 0 {
-			return cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), "Run graven events list to see the streams.")
 		}
 		if err := prove(w.Seq()); err != nil {
 			return err
@@ -185,78 +198,4 @@ func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) 
 	if r.out.repeats > 0 {
 		r.app.Talk("note: --unique left out %s", cli.CountOf(r.out.repeats, "repeat"))
 	}
-}
-
-// follow searches, and then each later position for what is new.
-func (r *searcher) follow(ctx context.Context) error {
-	ctx, stop := cli.UntilReaderLeaves(ctx, r.app.Out)
-	defer stop()
-	var position, batches uint64
-	step := func(w target.View) error {
-		from, err := target.EventSource(w)
-		if err != nil || w.Seq() <= position {
-			return err
-		}
-		now, err := eventlog.CountBatches(ctx, from, &r.search.Query)
-		if err != nil {
-			return err
-		}
-		var tally events.Tally
-		err = r.app.Buffered(func() (err error) {
-			if position == 0 || now < batches { // a full search names the batch that is gone
-				tally, err = eventlog.Search(ctx, from, r.search, r.out.print)
-			} else if now > batches {
-				tally, err = eventlog.SearchNew(ctx, from, r.search, position, now-batches, r.out.print)
-			}
-			return err
-		})
-		if err == nil && position == 0 {
-			r.verdict(ctx, w, &tally)
-		} else if tally.Erased > 0 {
-			r.app.Talk("note: new batches that were already erased: %d", tally.Erased)
-		}
-		position, batches = w.Seq(), now
-		return err
-	}
-	err := r.eachView(ctx, step)
-	if errors.Is(err, errEnough) {
-		return nil
-	}
-	if err != nil && ctx.Err() != nil {
-		return errors.Join(context.Cause(ctx), ctx.Err())
-	}
-	return err
-}
-
-// eachView calls step with the newest view again and again, until it fails.
-func (r *searcher) eachView(ctx context.Context, step func(target.View) error) error {
-	a := r.app
-	if a.Conf.Server != "" {
-		v, err := target.Dial(ctx, a)
-		for err == nil {
-			if err = step(v.View()); err == nil {
-				err = pause(ctx)
-			}
-			if err == nil {
-				err = v.Refresh(ctx)
-			}
-		}
-		return err
-	}
-	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
-		return err
-	}
-	o, err := target.WithKeys(ctx, a, graven.Options{ReadOnly: true})
-	if err != nil {
-		return err
-	}
-	for w, err := range local.Follow(ctx, a.Conf.Store, a.Conf.Vault, o) {
-		if err == nil {
-			err = step(target.StoredView{View: w})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -39,6 +39,8 @@ type sink struct {
 	patient bool
 	// live makes it warn when something first occurs, because the input may never end.
 	live bool
+	// lead is [eventlog.Filer.Lead] after the last transaction of the present input, and empty at its start.
+	lead string
 
 	total  eventlog.Counts
 	seq    uint64 // of the last transaction
@@ -124,6 +126,9 @@ func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
 		return err
 	}
 	f := eventlog.NewFiler(s.stream, time.Now())
+	if err := f.Continue(s.lead); err != nil {
+		return err
+	}
 	for _, line := range l.lines {
 		f.Add(line)
 	}
@@ -150,7 +155,7 @@ func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
 	if err != nil {
 		return err
 	}
-	s.seq = receipt.Seq
+	s.seq, s.lead = receipt.Seq, f.Lead()
 	if s.total.Add(f.Counts); s.live && len(s.total.Warnings(s.stream)) > s.warned {
 		s.warn()
 	}

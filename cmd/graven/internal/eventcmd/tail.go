@@ -23,12 +23,13 @@ import (
 // quietFor is how long a rotated file must be unchanged before a last line without a line feed counts as complete.
 const quietFor = time.Second
 
-// resend sends the transaction again that a crash has interrupted. A file may be nil.
+// resend sends the transaction again that a crash has interrupted.
 func (f *follower) resend(ctx context.Context, logs []*logFile) error {
 	c := f.cursor
 	last := c.Files[len(c.Files)-1]
 	for _, l := range logs {
-		if l == nil || l.seek(c.Start) != nil {
+		another := l.resembles == last && l.known != last
+		if another || l.seek(c.Start) != nil {
 			continue
 		}
 		text := make([]byte, min(last.Read.Size-c.Start, 2*events.MaxBatch+txBytes))
@@ -47,14 +48,17 @@ func (f *follower) resend(ctx context.Context, logs []*logFile) error {
 
 func (f *follower) send(ctx context.Context, text []byte) error {
 	var l lot
-	_ = eventlog.AddLines(text, func(event []byte) error { // only this function could fail
+	_ = eventlog.SplitterFor(f.stream).Lines(text, func(event []byte) error { // only this function could fail
 		l.add(event)
 		return nil
 	})
 	c := f.cursor
+	file := c.Files[len(c.Files)-1]
+	f.lead = file.Lead
 	if err := f.commit(ctx, &l, c.ID); err != nil {
 		return err
 	}
+	file.Lead = f.lead
 	c.ID, c.Start, c.Seq, c.Record, f.unsaved = "", 0, f.seq, recordHash(f.ledger, f.seq), true
 	return nil
 }
@@ -70,6 +74,9 @@ func (f *follower) settle(ctx context.Context) error {
 
 // read adds the lines of a rotated file up to its end, or those of the log itself until a rotation.
 func (f *follower) read(ctx context.Context, l *logFile) error {
+	if err := l.resume(); err != nil {
+		return err
+	}
 	in := bufio.NewReaderSize(l.plain, 64<<10)
 	var text []byte // read, and not sent yet
 	for changed, last := time.Now(), l.compressed; ; {
@@ -140,24 +147,20 @@ func (f *follower) take(ctx context.Context, l *logFile, text []byte, n int) err
 	if err != nil {
 		return err
 	}
-	if !l.compressed {
-		now, err := edgesAt(l.File, l.consumed.size)
-		if err != nil && !errors.Is(err, io.EOF) {
-			return err
-		}
-		if err != nil || now.fingerprint() != l.consumed.fingerprint() || info.Size() < l.consumed.size+int64(len(text)) {
-			return errMoved
-		}
+	if err := l.checkUnchanged(); err != nil {
+		return err
+	}
+	if !l.compressed && info.Size() < l.consumed.size+int64(len(text)) {
+		return errMoved
 	}
 	if n == 0 {
 		return nil
 	}
 	live := l.Name() == f.path && f.isLive(l)
+	if live && f.rotatedMeanwhile() { // the fingerprint of a header shows no truncation, and the round must see a copy before Since passes it
+		return errMoved
+	}
 	if l.consumed.size == 0 {
-		// No fingerprint shows a truncation yet, and the round must see a copy before Since passes it.
-		if files, err := f.rotated(); live && (err != nil || len(files) > 0 && !slices.EqualFunc(files, f.listed, func(a, b rotated) bool { return os.SameFile(a.info, b.info) })) {
-			return errMoved
-		}
 		if err := checkPlain(l.Name(), text); err != nil {
 			return err
 		}
@@ -171,12 +174,25 @@ func (f *follower) take(ctx context.Context, l *logFile, text []byte, n int) err
 	}
 	c.Start, c.ID = l.consumed.size, "events-"+rand.Text()
 	_, _ = l.consumed.Write(text[:n]) // it never fails
-	*l.known = knownFile{l.consumed.fingerprint(), info.ModTime(), true}
-	c.Files = append(slices.DeleteFunc(c.Files, func(k *knownFile) bool { return k == l.known }), l.known)
+	k := l.known
+	k.Read, k.Trail, k.Packed = l.consumed.fingerprint(), k.Trail.add(text[:n]), fingerprint{}
+	k.Modified, k.Growing = info.ModTime(), true
+	if !os.SameFile(k.compared.file, info) {
+		k.compared = comparison{}
+	}
+	c.Files = append(slices.DeleteFunc(c.Files, func(other *knownFile) bool { return other == k }), k)
 	if err := c.save(ctx); err != nil { // a crash before this line sends the transaction before it again, and after it this one
 		return err
 	}
 	return f.send(ctx, text[:n])
+}
+
+// rotatedMeanwhile reports whether there may be a rotated file that the round has not listed.
+func (f *follower) rotatedMeanwhile() bool {
+	files, err := f.rotated()
+	return err != nil || slices.ContainsFunc(files, func(r rotated) bool {
+		return !slices.ContainsFunc(f.listed, func(old rotated) bool { return os.SameFile(r.info, old.info) && r.name == old.name })
+	})
 }
 
 // checkPlain refuses a file that is not lines of bytes, by its start.
@@ -184,6 +200,9 @@ func checkPlain(name string, head []byte) error {
 	head = bytes.TrimLeft(head, "\x00")
 	head = head[:min(len(head), 512)]
 	plain, err := eventlog.Decode(bytes.NewReader(head))
+	if errors.Is(err, eventlog.ErrBinary) {
+		return fmt.Errorf("%s: %w", name, err)
+	}
 	if err == nil {
 		if decoded, _ := io.ReadAll(io.LimitReader(plain, 513)); bytes.Equal(decoded, head) { // an error makes them differ
 			return nil
@@ -217,7 +236,11 @@ func (f *follower) succeeded(l *logFile, files []rotated) bool {
 // leave ends the reading of a file that was deleted, or moved out of sight.
 func (f *follower) leave(l *logFile) {
 	if l.known != nil {
-		l.known.Growing, f.unsaved = false, true
+		l.known.finish()
+		f.unsaved = true
+	}
+	if !platform.HasName(l.File) {
+		f.deleted = l.known
 	}
 	files, _ := f.rotated() // the next round reports an error
 	if platform.HasName(l.File) && !includes(files, l) {

@@ -1,0 +1,252 @@
+package eventcmd
+
+// This file has graven events search with --follow or --after.
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/service/eventlog"
+	"graven/local"
+	"graven/record/events"
+)
+
+const (
+	// positionEvery is after how many events a long search announces its position.
+	positionEvery = 1000
+	// lastRead is how long an interrupted feed tries to finish the record that it is printing.
+	lastRead = 5 * time.Second
+)
+
+// errPaused ends a search between two records.
+var errPaused = errors.New("the search was paused")
+
+// position says that the first events of the output are all the matches up to a record.
+type position struct{ record, events uint64 }
+
+// feed prints matches by record, and says on standard error where a later run can resume.
+type feed struct {
+	*searcher
+	follows bool
+	resumes bool // without --after, the first view is searched by hour
+
+	patience  *patience
+	reached   position
+	announced position // its events have left the process
+	started   bool     // the first view is searched
+	batches   uint64   // of the query's hours in the last view
+	full      bool     // the limit is reached
+	total     events.Tally
+	doubts    int // how many kinds of doubt the last view left
+}
+
+// run prints the matches after a record.
+func (f *feed) run(ctx context.Context, after uint64) error {
+	ctx, stop := cli.UntilReaderLeaves(ctx, f.app.Out)
+	defer stop()
+	f.reached.record, f.announced.record = after, after
+	f.patience = &patience{app: f.app, stop: ctx.Done()}
+	err := f.eachView(ctx, func(w target.View) error { return f.step(ctx, w) })
+	if again := f.out.matches - f.announced.events; again > 0 {
+		f.app.Talk("note: resume with --after %d, which prints the last %s again", f.announced.record, cli.CountOf(again, "event"))
+	} else if f.started || f.announced.record > after {
+		f.app.Talk("note: resume with --after %d", f.announced.record)
+	}
+	if errors.Is(err, errEnough) {
+		return nil
+	}
+	if err != nil && ctx.Err() != nil {
+		return errors.Join(context.Cause(ctx), ctx.Err())
+	}
+	return err
+}
+
+// step prints what is new in a view.
+func (f *feed) step(ctx context.Context, w target.View) error {
+	if f.started && w.Seq() <= f.reached.record {
+		return nil
+	}
+	if w.Seq() < f.reached.record {
+		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.reached.record, graven.ErrFuture, w.Seq()),
+			"The position belongs to another vault, or this copy lacks records.")
+	}
+	from, err := f.source(ctx, w)
+	if err != nil {
+		return err
+	}
+	after := f.reached.record
+	var tally events.Tally
+	unwritten := f.app.Buffered(func() error {
+		if tally, err = f.searchView(ctx, from); err != nil {
+			return nil
+		}
+		f.reached = position{w.Seq(), f.out.matches}
+		if f.follows {
+			return nil
+		}
+		return f.out.end()
+	})
+	if unwritten != nil {
+		return unwritten
+	}
+	if err == nil {
+		f.judge(ctx, w, &tally, after)
+	}
+	f.announce(!f.started && err == nil)
+	f.started = f.started || err == nil
+	ended := err == nil || errors.Is(err, errPaused) || errors.Is(err, errEnough)
+	if f.full && ended {
+		return errEnough
+	}
+	return err
+}
+
+func (f *feed) source(ctx context.Context, w target.View) (eventlog.Source, error) {
+	from, err := target.EventSource(w)
+	if err != nil {
+		return nil, err
+	}
+	if f.follows {
+		return patientSource{from, f.patience}, nil
+	}
+	return from, f.requireEvents(ctx, from)
+}
+
+// judge gives the verdict on the first view, and says what was not seen in a later one.
+func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after uint64) {
+	f.total.Add(*t)
+	doubts, before := f.search.Doubts(&f.total, &events.Elsewhere{}), f.doubts
+	f.doubts = len(doubts)
+	if f.started {
+		if len(doubts) > before {
+			f.app.Talk("note: up to record %d: %s", w.Seq(), cli.OneLine(strings.Join(doubts, " ")))
+		}
+		if t.Erased > 0 {
+			f.app.Talk("note: new batches that were already erased: %d", t.Erased)
+		}
+		return
+	}
+	if after > 0 {
+		f.app.Talk("NOT SEARCHED: the events of records up to %d. The verdict is about the later ones.", after)
+	}
+	f.verdict(ctx, w, t)
+}
+
+func (f *feed) searchView(ctx context.Context, from eventlog.Source) (events.Tally, error) {
+	now, err := eventlog.CountBatches(ctx, from, &f.search.Query)
+	if err != nil {
+		return events.Tally{}, err
+	}
+	before, span := f.batches, eventlog.Span{After: f.reached.record, Stop: ctx.Done()}
+	f.batches = now
+	switch {
+	case !f.started && !f.resumes:
+		tally, err := eventlog.Search(ctx, from, f.search, f.out.print)
+		f.full = errors.Is(err, errEnough)
+		return tally, err
+	case f.started && now == before:
+		return events.Tally{}, nil
+	case f.started && now > before: // otherwise all keys are listed, which names a batch that is gone
+		span.Batches = now - before
+	}
+	reading, abandon := context.WithCancel(context.WithoutCancel(ctx))
+	defer abandon()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastRead, abandon) })()
+	tally, next, err := eventlog.SearchAfter(reading, from, f.search, span, func(m *eventlog.Match) error { return f.print(ctx, m) })
+	if err == nil && next > 0 {
+		f.reached, err = position{next - 1, f.out.matches}, errPaused
+	}
+	return tally, err
+}
+
+// print takes the matches by record. At the limit it waits for one more, which shows whether the last record is complete.
+func (f *feed) print(ctx context.Context, m *eventlog.Match) error {
+	if m.Seq-1 > f.reached.record {
+		f.reached = position{m.Seq - 1, f.out.matches}
+		if ctx.Err() != nil {
+			return errPaused
+		}
+	}
+	if f.full {
+		return errEnough
+	}
+	if out, buffered := f.app.Out.(*bufio.Writer); buffered && f.reached.events-f.announced.events >= positionEvery {
+		if err := out.Flush(); err != nil {
+			return err
+		}
+		f.announce(false)
+	}
+	err := f.out.print(m)
+	if errors.Is(err, errEnough) {
+		f.full, err = true, nil
+	}
+	return err
+}
+
+// announce prints the position if it has new events, or always. The output must be flushed.
+func (f *feed) announce(always bool) {
+	counts := f.out.count || f.out.countBy != ""
+	if counts && !always { // nothing is printed before the end
+		return
+	}
+	due := always || f.reached.events > f.announced.events
+	f.announced = f.reached
+	if due && !f.out.listing.Terminal {
+		f.patience.mu.Lock() // a reader may be warning
+		defer f.patience.mu.Unlock()
+		f.app.Talk("position: record=%d events=%d", f.reached.record, f.reached.events)
+	}
+}
+
+// eachView calls step with the newest view: once, or with --follow again and again until it fails.
+func (f *feed) eachView(ctx context.Context, step func(target.View) error) error {
+	a := f.app
+	if !f.follows {
+		return target.WithLedger(ctx, a, true, func(v target.Ledger) error { return step(v.View()) })
+	}
+	if a.Conf.Server != "" {
+		return f.eachRemoteView(ctx, step)
+	}
+	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
+		return err
+	}
+	o, err := target.WithKeys(ctx, a, graven.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	for w, err := range local.Follow(ctx, a.Conf.Store, a.Conf.Vault, o) {
+		if err == nil {
+			err = step(target.StoredView{View: w})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *feed) eachRemoteView(ctx context.Context, step func(target.View) error) error {
+	v, err := target.Dial(ctx, f.app)
+	if f.resumes && isOutage(err) { // a first run more likely has a wrong address
+		err = f.patience.do(ctx, func() error {
+			v, err = target.Dial(ctx, f.app)
+			return err
+		})
+	}
+	for err == nil {
+		if err = step(v.View()); err == nil {
+			err = pause(ctx)
+		}
+		if err == nil {
+			err = f.patience.do(ctx, func() error { return v.Refresh(ctx) })
+		}
+	}
+	return err
+}
