@@ -2,11 +2,11 @@ package graven
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/maintenance/retentionadmin"
@@ -195,7 +195,7 @@ func (k *Keyring) Backup(ctx context.Context, to Disk, name string) (retention.K
 	}
 	done, err := keys.Backup(ctx, to, name, now)
 	if err == nil && lacking > 0 {
-		err = fmt.Errorf("%w: the backup is incomplete, because the keyring has lost %d of its files; restore them from an earlier backup", ErrNoKey, lacking)
+		err = errreason.KeyringIncomplete.Errorf("%w: the backup is incomplete, because the keyring has lost %d of its files; restore them from an earlier backup", ErrNoKey, lacking)
 	}
 	return done, err
 }

@@ -51,6 +51,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errreason"
 	"graven/internal/service/retentionwire"
 	"graven/internal/util/proxy"
 	"graven/proof"
@@ -331,6 +332,7 @@ func (l line) ask(ctx context.Context, method, path string, body io.Reader, size
 	refused := connect.NewError(said.Code, errors.New(said.Message))
 	refused.Meta().Set("Retry-After", a.Header.Get("Retry-After"))
 	refused.Meta().Set(errorKindHeader, a.Header.Get(errorKindHeader))
+	refused.Meta().Set(errreason.Header, a.Header.Get(errreason.Header))
 	refused.Meta().Set("Sqlstate", said.State)
 	return nil, explain(&refusal{a.StatusCode, refused}, said.Reason, said.Erased, said.erasureEvidence)
 }

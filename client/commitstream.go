@@ -18,6 +18,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/server/ledgerpb"
 	"graven/server/ledgerpb/ledgerpbconnect"
@@ -173,6 +174,7 @@ func refusalOf(a *ledgerpb.CommitStreamResponse) *connect.Error {
 	}
 	e := connect.NewWireError(code, errors.New(a.Message))
 	e.Meta().Set(errorKindHeader, a.Kind)
+	e.Meta().Set(errreason.Header, a.Refusal)
 	if a.RetryAfter != "" {
 		e.Meta().Set("Retry-After", a.RetryAfter)
 	}

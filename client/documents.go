@@ -11,10 +11,10 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record"
 )
@@ -149,7 +149,7 @@ func (d *Documents) Rotate(ctx context.Context) (now *proof.Handover, warning st
 		return nil, "", err
 	}
 	text, repeated, err := d.send(ctx, http.MethodPost, d.path("keys", fmt.Sprint("?after=", before.Number)), nil)
-	if connect.CodeOf(err) == connect.CodeInvalidArgument && strings.Contains(err.Error(), `query parameter "after"`) {
+	if connect.CodeOf(err) == connect.CodeInvalidArgument && errreason.LacksConditionalRotation(err.Error()) {
 		text, err = d.sendOnce(ctx, http.MethodPost, d.path("keys", ""), nil) // an older server has no conditional rotation
 	}
 	if err != nil && (!repeated || !errors.Is(err, ErrNotInForce)) { // else the first request may have succeeded

@@ -7,6 +7,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
 	"graven/record"
@@ -129,7 +130,7 @@ func (c *Client) checkErasure(ctx context.Context, said error, s *stream) error 
 	case c.trustErasures:
 		return fmt.Errorf("the server says that %w; %w", claim, ErrUnproven)
 	case claim.Unrecorded && claim.DataKey != "":
-		return fmt.Errorf(`the server says that %s; %w, and cannot be until an admin runs "graven keyring write-off"`, claim.Error(), ErrUnproven)
+		return errreason.AwaitsWriteOff.Errorf(`the server says that %s; %w, and cannot be until an admin runs "graven keyring write-off"`, claim.Error(), ErrUnproven)
 	}
 	return fmt.Errorf("the server says that %s; %w", claim.Error(), ErrUnproven)
 }

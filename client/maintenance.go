@@ -14,6 +14,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/server/maintenance"
 )
@@ -101,6 +102,7 @@ func EventError(e *maintenance.Error) error {
 	_ = code.UnmarshalText([]byte(e.Code)) // a newer server may have other codes
 	said := connect.NewError(code, errors.New(e.Message))
 	said.Meta().Set(errorKindHeader, e.Kind)
+	said.Meta().Set(errreason.Header, e.Refusal)
 	return &refusal{http.StatusOK, said}
 }
 

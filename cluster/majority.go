@@ -20,6 +20,15 @@ type prober interface {
 	Probe(ctx context.Context, m Member) error
 }
 
+// expiring is a Network with certificates.
+type expiring interface{ Expiry() mesh.Expiry }
+
+var (
+	_ prober    = (*Mesh)(nil)
+	_ expiring  = (*Mesh)(nil)
+	_ authority = (*Mesh)(nil)
+)
+
 // probe returns nil if a node answers at an address.
 func (n *Node) probe(ctx context.Context, m Member, address string) error {
 	p, ok := n.opts.Network.(prober)
@@ -51,7 +60,7 @@ type memberReport struct {
 
 func (n *Node) ownReport() memberReport {
 	r := memberReport{Signed: n.Membership()}
-	if network, ok := n.opts.Network.(interface{ Expiry() mesh.Expiry }); ok {
+	if network, ok := n.opts.Network.(expiring); ok {
 		r.Expiry = network.Expiry()
 	}
 	return r

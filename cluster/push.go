@@ -13,6 +13,7 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/cluster/internal/layout"
+	"graven/internal/format/errreason"
 )
 
 // leaderWithin is how long a push waits for a leader: longer than it takes to replace one.
@@ -172,7 +173,7 @@ func (n *Node) pushShard(ctx context.Context, name string) (*shard, error) {
 		return nil, err
 	}
 	if n.isRemoved(name) {
-		return nil, fmt.Errorf("%w: a vault named %q was removed from this cluster, and its name cannot be used again", graven.ErrVaultExists, name)
+		return nil, errreason.NameRetired.Errorf("%w: a vault named %q was removed from this cluster, and its name cannot be used again", graven.ErrVaultExists, name)
 	}
 	if p.Moves > 0 || s.carries(name) {
 		return nil, errNoMirror(name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"graven/internal/format/errreason"
 	"graven/merkle"
 	"graven/record"
 )
@@ -101,7 +102,11 @@ type lineReader struct {
 
 // fail returns an error that names the last line read.
 func (r *lineReader) fail(format string, args ...any) error {
-	return fmt.Errorf("%w proof file: line %d: %s", ErrFormat, r.line, fmt.Sprintf(format, args...))
+	err := fmt.Errorf("%w proof file: line %d: %s", ErrFormat, r.line, fmt.Sprintf(format, args...))
+	if r.line == 1 {
+		return errreason.With(err, errreason.NotAProof)
+	}
+	return err
 }
 
 // header takes the first line, which must be wanted.

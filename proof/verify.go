@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/merkle"
 	"graven/record"
 	"graven/state"
@@ -156,7 +157,7 @@ func headerError(first []byte) error {
 			advice = "; for a file with a byte order mark, CRLF or armor, use ReadProof in package graven/proof/saved"
 		}
 	}
-	return fmt.Errorf("%w proof file: line 1: %s, expected %q or %q%s", ErrFormat, clip(first), recordHeader, keyHeader, advice)
+	return errreason.NotAProof.Errorf("%w proof file: line 1: %s, expected %q or %q%s", ErrFormat, clip(first), recordHeader, keyHeader, advice)
 }
 
 // open verifies a file's checkpoint, and begins the result with it.

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/format/errreason"
 )
 
 const (
@@ -154,16 +155,16 @@ func (l *lease) review(now time.Time) error {
 	}
 	switch {
 	case l.expired(now):
-		return fmt.Errorf("%w: your grant expired at %s; ask the vault's administrator for a new one", graven.ErrDenied, l.until.Format(time.RFC3339))
+		return errreason.NeedsGrant.Errorf("%w: your grant expired at %s; ask the vault's administrator for a new one", graven.ErrDenied, l.until.Format(time.RFC3339))
 	case nothing(err), errors.Is(err, errNobody):
-		return fmt.Errorf("%w: your grant was revoked; ask the vault's administrator for a new one", graven.ErrDenied)
+		return errreason.NeedsGrant.Errorf("%w: your grant was revoked; ask the vault's administrator for a new one", graven.ErrDenied)
 	case errors.Is(err, graven.ErrDenied):
 		return err
 	case err != nil: // a replica that is being replaced says nothing about the grant
 		return nil
 	}
 	if err := l.used.coveredBy(g, now); err != nil {
-		return fmt.Errorf("your grant was changed: %w", err)
+		return errreason.NeedsGrant.Errorf("your grant was changed: %w", err)
 	}
 	return nil
 }

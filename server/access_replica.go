@@ -5,16 +5,16 @@ package server
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/reads"
 )
 
 // errIncomplete replaces a refusal while a replica is behind or missing. Its text is the same for every credential and
 // every vault's name.
-var errIncomplete = fmt.Errorf("%w: this node is still copying a vault or catching up, and cannot check your grants; try again, or ask another node", graven.ErrBusy)
+var errIncomplete = errreason.NeedsGrant.Errorf("%w: this node is still copying a vault or catching up, and cannot check your grants; try again, or ask another node", graven.ErrBusy)
 
 // Unknown credentials make a node catch up at this rate at most.
 const rechecksPerSecond, recheckBurst = 10, 100
@@ -50,5 +50,5 @@ func (s *Server) noGrant(ctx context.Context, name string, cause error) error {
 	if s.region != nil && s.region.Incomplete() {
 		return errIncomplete
 	}
-	return fmt.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
+	return errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q", graven.ErrDenied, name)
 }

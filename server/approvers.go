@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/format/people"
 	"graven/proof"
 	"graven/record"
@@ -17,7 +18,7 @@ import (
 )
 
 func refusedForApprovals(format string, args ...any) error {
-	return &changeError{error: fmt.Errorf("%w: while approvals are on, %s", graven.ErrDenied, fmt.Sprintf(format, args...))}
+	return &changeError{error: errreason.ApprovalsOn.Errorf("%w: while approvals are on, %s", graven.ErrDenied, fmt.Sprintf(format, args...))}
 }
 
 // mayEquip decides whether the actor by may give a credential or a key to an actor, with which it writes or only reads.

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"graven"
+	"graven/internal/service/optional"
 )
 
 // Store is where a server finds its vaults: a *[graven.Store], or a node of a cluster.
@@ -72,9 +73,7 @@ func (s *Server) create(ctx context.Context, o graven.CreateOptions) (*graven.Va
 		}
 		return c.Barrier(ctx, o.Vault)
 	}
-	maker, ok := s.store.(interface {
-		CreateVault(ctx context.Context, o graven.CreateOptions) (*graven.Vault, error)
-	})
+	maker, ok := s.store.(optional.VaultCreator)
 	if !ok {
 		return nil, fmt.Errorf("%w: this server cannot create vaults", graven.ErrReadOnly)
 	}

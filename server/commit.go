@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/server/internal/filing"
@@ -141,10 +142,10 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 			ranges++
 		}
 		if ranges > maxRanges {
-			return nil, fmt.Errorf("ops[%d]: %w", i, &graven.LimitError{Field: "requireUnchanged", Value: uint64(ranges), Limit: maxRanges})
+			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, &graven.LimitError{Field: "requireUnchanged", Value: uint64(ranges), Limit: maxRanges})
 		}
 		if err := b.add(ctx, op, i == len(ops)-1 && slices.ContainsFunc(ops[:i], writes)); err != nil {
-			return nil, fmt.Errorf("ops[%d]: %w", i, err)
+			return nil, errreason.RequestOp.Errorf("ops[%d]: %w", i, err)
 		}
 	}
 	if b.tx.Len() == 0 {

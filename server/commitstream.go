@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/server/internal/routes"
 	"graven/server/ledgerpb"
@@ -176,7 +177,7 @@ func (s *commitStream) refusal(err error) *ledgerpb.CommitStreamResponse {
 		return answer
 	}
 	answer.Code, answer.Message, answer.RetryAfter = e.Code().String(), e.Message(), e.Meta().Get("Retry-After")
-	answer.Kind = e.Meta().Get(errkind.Header)
+	answer.Kind, answer.Refusal = e.Meta().Get(errkind.Header), e.Meta().Get(errreason.Header)
 	for _, d := range e.Details() {
 		switch m, _ := d.Value(); m := m.(type) {
 		case *ledgerpb.Conflict:

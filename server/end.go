@@ -8,16 +8,12 @@ import (
 	"net/http"
 
 	"graven"
+	"graven/internal/format/errreason"
+	"graven/internal/service/optional"
 	"graven/reads"
 	"graven/record/retention"
 	"graven/server/internal/routes"
 )
-
-// vaultRemover is a [Store] that can remove vaults, as a [*graven.Store] and a node of a cluster can.
-type vaultRemover interface {
-	RemoveVault(ctx context.Context, name string, r retention.RemoveRequest) (*retention.RemovalReport, error)
-	Tombstone(name string) (*retention.End, error)
-}
 
 // SetArchiver tells the server how to bring its archive up to date before a vault is removed; see
 // [retention.RemoveRequest.Archive]. Call it before the server answers requests.
@@ -43,7 +39,7 @@ func (l *retentionService) removalRoute() routes.Route {
 func (l *retentionService) getEnd(r *http.Request) (any, error) {
 	name := r.PathValue("vault")
 	d, err := l.s.desk(r.Context(), name)
-	if store, can := l.s.store.(vaultRemover); can && errors.Is(err, graven.ErrRemoved) && callerOf(r.Context()).root {
+	if store, can := l.s.store.(optional.VaultRemover); can && errors.Is(err, graven.ErrRemoved) && callerOf(r.Context()).root {
 		if end, err := store.Tombstone(name); end != nil || err != nil {
 			return end, err
 		}
@@ -61,9 +57,9 @@ func (l *retentionService) getEnd(r *http.Request) (any, error) {
 func (l *retentionService) putRemoval(r *http.Request) (any, error) {
 	s, ctx, name := l.s, newest(r.Context()), r.PathValue("vault")
 	if !callerOf(ctx).root {
-		return nil, fmt.Errorf("%w: only the server's own token can remove vaults", graven.ErrDenied)
+		return nil, errreason.OperatorRemoves.Errorf("%w: only the server's own token can remove vaults", graven.ErrDenied)
 	}
-	store, can := s.store.(vaultRemover)
+	store, can := s.store.(optional.VaultRemover)
 	if !can {
 		return nil, fmt.Errorf("%w: this server cannot remove vaults", graven.ErrReadOnly)
 	}

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
 	"graven/server/ledgerpb"
@@ -62,6 +63,7 @@ func asConnect(err error) error {
 	if e.Code() == connect.CodeUnavailable {
 		e.Meta().Set("Retry-After", retryAfter)
 	}
+	e.Meta().Set(errreason.Header, errkind.Refusal(err))
 	errkind.SetAddress(e.Meta(), err)
 	addRetentionDetail(e, err)
 	c := &graven.ConflictError{} // empty for who may not know what is there
@@ -130,6 +132,7 @@ func refuseAs(w http.ResponseWriter, r *http.Request, err error) {
 // refuse writes an error, with the headers that are there.
 func refuse(w http.ResponseWriter, status int, code connect.Code, err error) {
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set(errreason.Header, errkind.Refusal(err))
 	w.WriteHeader(status)
 	said := map[string]any{"code": code.String(), "message": err.Error()}
 	if of := stater(nil); errors.As(err, &of) {

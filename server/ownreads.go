@@ -3,12 +3,12 @@ package server
 import (
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"strconv"
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/reads"
 	"graven/server/internal/access"
 )
@@ -57,7 +57,7 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 		return nil, err
 	}
 	if d.actor() == "" { // he may only look since everybody may
-		return nil, fmt.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.About().Name())
+		return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.About().Name())
 	}
 	own, err := s.find(r.Context(), d.About().Name()+reads.Suffix)
 	if errors.Is(err, graven.ErrNoVault) {

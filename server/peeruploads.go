@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/record"
 	"graven/server/internal/uploads"
@@ -113,6 +114,7 @@ func askPeer(ctx context.Context, peer http.RoundTripper, path string, query url
 	defer resp.Body.Close()
 	refusal := &peerRefusal{resp.Status, errkind.Named(resp.Header.Get(errkind.Header))}
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxSkipped)).Decode(refusal) // otherwise the status is the message
+	refusal.kind = errreason.With(refusal.kind, errreason.Parse(resp.Header.Get(errreason.Header), refusal.Message)...)
 	switch resp.StatusCode {
 	case http.StatusNotFound:
 		refusal.kind = uploads.ErrEnded

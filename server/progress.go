@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"graven/internal/service/errkind"
 	"graven/server/maintenance"
 )
 
@@ -78,7 +79,7 @@ func lateError(err error) *maintenance.Error {
 		return nil
 	}
 	code, kind := kindOf(err)
-	return &maintenance.Error{Code: code.String(), Message: err.Error(), Kind: kind}
+	return &maintenance.Error{Code: code.String(), Message: err.Error(), Kind: kind, Refusal: errkind.Refusal(err)}
 }
 
 // send writes an event and the data after it. A failure ends the work.

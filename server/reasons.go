@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/server/ledgerpb"
@@ -67,7 +68,7 @@ func (s *Server) reasonOf(r *http.Request) (v *graven.Vault, seq uint64, reason 
 	ops, err := view.Ops(seq)
 	covers := func(prefix []byte) bool { return writesOnlyUnder(ops, prefix) }
 	if len(scope) > 0 && !slices.ContainsFunc(d.Scopes(read), covers) {
-		return nil, 0, reason, fmt.Errorf("%w: %q may read only the reasons of transactions that write nothing but keys with the prefix %q", graven.ErrDenied, d.Actor, scope)
+		return nil, 0, reason, errreason.NeedsGrant.Errorf("%w: %q may read only the reasons of transactions that write nothing but keys with the prefix %q", graven.ErrDenied, d.Actor, scope)
 	}
 	for _, op := range slices.Backward(ops) {
 		if op.IsReason() {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"graven/internal/service/errkind"
 	"graven/internal/service/retentionwire"
 	"graven/record/stamping"
 )
@@ -77,7 +78,7 @@ func (s *Server) postRenewal(w http.ResponseWriter, r *http.Request) {
 // errorObject is an error for a response whose status has already been sent.
 func errorObject(err error) object {
 	code, kind := kindOf(err)
-	said := object{"code": code.String(), "kind": kind, "message": err.Error()}
+	said := object{"code": code.String(), "kind": kind, "refusal": errkind.Refusal(err), "message": err.Error()}
 	if reason, _ := retentionwire.Reason(err); reason != "" {
 		said["reason"] = reason
 	}

@@ -2,11 +2,11 @@ package server
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"graven"
+	"graven/internal/format/errreason"
 )
 
 var (
@@ -29,5 +29,5 @@ func collectRetention(to chan<- prometheus.Metric, v *graven.Vault) {
 }
 
 func clockWarnings(v *graven.Vault) []string {
-	return slices.DeleteFunc(v.Warnings(), func(warning string) bool { return !strings.Contains(warning, " clock") })
+	return slices.DeleteFunc(v.Warnings(), func(warning string) bool { return !errreason.IsClockWarning(warning) })
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/reads"
 	"graven/server/s3"
 	"graven/server/s3/sigv4"
@@ -134,5 +135,5 @@ func (c *s3Caller) CreateBucket(name string) (*graven.Vault, error) {
 	case err != nil && !errors.Is(err, graven.ErrDenied):
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w: you have no grant in a vault named %q, and only the server's own token can create one; see graven vault create", graven.ErrDenied, name)
+	return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in a vault named %q, and only the server's own token can create one; see graven vault create", graven.ErrDenied, name)
 }

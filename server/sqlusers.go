@@ -2,12 +2,12 @@ package server
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/reads"
 	"graven/server/internal/access"
 )
@@ -82,7 +82,7 @@ func oversees(r access.Rights, signals bool) bool {
 func (g *Guest) Oversee(ctx context.Context, signals bool) error {
 	d, err := g.desk(ctx)
 	if err == nil && !oversees(d.Rights, signals) {
-		err = fmt.Errorf("%w: seeing other users requires the role audit or admin, and ending their sessions requires admin", graven.ErrDenied)
+		err = errreason.NeedsGrant.Errorf("%w: seeing other users requires the role audit or admin, and ending their sessions requires admin", graven.ErrDenied)
 	}
 	return err
 }

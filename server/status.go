@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/service/keybackup/recovery"
+	"graven/internal/service/optional"
 	"graven/internal/service/safeguards"
 	"graven/server/internal/access"
 	"graven/server/ledgerpb"
@@ -57,7 +58,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 
 // oldestReleaseOf returns nil if the store cannot tell. The rest of a status does not depend on the other vaults.
 func oldestReleaseOf(ctx context.Context, store Store) *ledgerpb.OldestRelease {
-	surveyor, can := store.(releaseSurveyor)
+	surveyor, can := store.(optional.ReleaseSurveyor)
 	if !can {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/format/errreason"
 	"graven/reads"
 	"graven/record"
 	"graven/record/retention"
@@ -247,7 +248,7 @@ func (s *Server) evidence(r *http.Request) ([]byte, error) {
 	})
 	switch {
 	case i < 0 && len(prefix) > 0: // the same answer whatever the record has outside the prefix
-		return nil, fmt.Errorf("%w: record %d does not write that value to a key that begins with %q", graven.ErrDenied, seq, prefix)
+		return nil, errreason.NeedsGrant.Errorf("%w: record %d does not write that value to a key that begins with %q", graven.ErrDenied, seq, prefix)
 	case err != nil:
 		return nil, err
 	case i < 0:

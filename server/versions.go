@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/unicode/norm"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/reads"
 	"graven/record"
 )
@@ -127,7 +128,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if search.anonymous = len(d.Scope(read)) > 0; search.anonymous && search.actor != "" {
-		return nil, fmt.Errorf("%w: a search by actor requires a grant for the whole vault", graven.ErrDenied)
+		return nil, errreason.NeedsGrant.Errorf("%w: a search by actor requires a grant for the whole vault", graven.ErrDenied)
 	}
 	w, err := v.View().AsOf(record.Moment{At: search.at})
 	if err != nil {

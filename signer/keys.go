@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/signer/device"
 )
@@ -46,7 +47,7 @@ func (f *keyFolder) loadFile(name string) error {
 	if info, err := f.dir.Stat(name); err != nil {
 		return err
 	} else if !info.Private {
-		return fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", graven.ErrInvalid, name)
+		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", graven.ErrInvalid, name)
 	}
 	file, err := f.dir.ReadFile(name, device.MaxReference)
 	if before, seen := f.read[name]; err != nil || seen && bytes.Equal(before, file) {

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/local"
 	"graven/record"
@@ -31,7 +32,7 @@ func (s *Signer) loadMaster(dir fsx.Dir, o graven.Options) error {
 		return err
 	}
 	if !info.Private {
-		return fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider it exposed", graven.ErrInvalid, masterFile)
+		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider it exposed", graven.ErrInvalid, masterFile)
 	}
 	file, err := dir.ReadFile(masterFile, 8192)
 	if err != nil {

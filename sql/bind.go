@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/internal/builtin"
@@ -217,7 +218,7 @@ func (f *fitting) plan(ctx context.Context, was *tables.Table, b graven.Bound) e
 	t := was.Clone()
 	t.Bind(was, b)
 	if err := f.check(ctx, was, t, b); err != nil {
-		return refusedFitting(fmt.Sprintf("table %q cannot get class %q", t.Name, b.Class), err)
+		return errreason.With(refusedFitting(fmt.Sprintf("table %q cannot get class %q", t.Name, b.Class), err), errreason.ClassRule)
 	}
 	options := []syntax.Option{{Name: classOption, Value: t.Class}}
 	if t.Subject != 0 {
@@ -273,7 +274,7 @@ func refusedFitting(what string, err error) error {
 	switch {
 	case !is:
 		return err
-	case e.Cause != nil:
+	case e.Cause != nil && !errors.Is(e, errreason.KeyTooLong):
 		return fmt.Errorf("%s: %w", what, e.Cause)
 	}
 	return fmt.Errorf("%w: %s: %s", graven.ErrDenied, what, strings.TrimSuffix(e.Message+". "+e.Hint, ". "))

@@ -112,7 +112,7 @@ func (s *Session) entry(c *tables.Catalog, t *tables.Table, x *tables.Index, row
 		key, text = append(key, text...), []byte{}
 	}
 	if len(key) > tables.MaxKey {
-		return nil, nil, sqlstate.New(sqlstate.LimitExceeded, "a key of index %q has %d bytes; the limit is %d", x.Name, len(key), tables.MaxKey)
+		return nil, nil, tables.KeyTooLong("index", x.Name, key)
 	}
 	return key, text, nil
 }

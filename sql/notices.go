@@ -3,6 +3,7 @@ package sql
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"graven/sql/sqlstate"
@@ -19,6 +20,9 @@ func (s *Session) tell(severity string, what *sqlstate.Error) {
 // warn tells that something did nothing.
 func (s *Session) warn(code, text string) { s.tell("WARNING", sqlstate.New(code, "%s", text)) }
 
+// duplicateCodes say that an object already exists.
+var duplicateCodes = []string{sqlstate.DuplicateColumn, sqlstate.DuplicateObject, sqlstate.DuplicateTable, duplicateSchema}
+
 // unless gives an error back, or with IF EXISTS and IF NOT EXISTS only tells it.
 func (s *Session) unless(optional bool, err error) error {
 	e := (*sqlstate.Error)(nil)
@@ -26,7 +30,7 @@ func (s *Session) unless(optional bool, err error) error {
 		return err
 	}
 	code := e.Code
-	if !strings.HasSuffix(e.Message, "already exists") {
+	if !slices.Contains(duplicateCodes, code) {
 		code = sqlstate.Success
 	}
 	s.tell("NOTICE", sqlstate.New(code, "%s, skipping", e.Message))

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"graven/internal/format/appendonly"
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/tables"
@@ -251,7 +252,9 @@ func (s *Session) Redact(err error) error {
 		return err
 	}
 	if breach := (*appendonly.Breach)(nil); errors.As(err, &breach) {
-		return sqlstate.New(e.Code, "table %q is append-only", breach.Table)
+		bare := sqlstate.New(e.Code, "table %q is append-only", breach.Table)
+		bare.Cause = errreason.AppendOnly
+		return bare
 	}
 	// Violated constraints, conflicts, locks and damage are the errors whose details quote stored rows.
 	if e.Detail == "" || !slices.Contains([]string{"23", "40", "55", "XX"}, e.Code[:2]) || s.maySeeDetail(e) {

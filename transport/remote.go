@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/internal/util/proxy"
 )
@@ -174,11 +175,13 @@ func (e *refused) Unwrap() error { return e.kind }
 
 func (r *Remote) refusal(a *http.Response) error {
 	var err error
+	var reasons []errreason.Reason
 	e := &refused{text: r.URL + ": "}
 	if proxy.FromServer(a) {
 		said := struct{ Message string }{a.Status}
 		err = json.NewDecoder(io.LimitReader(a.Body, maxSaid)).Decode(&said)
 		e.text += said.Message
+		reasons = errreason.Parse(a.Header.Get(errreason.Header), said.Message)
 	} else {
 		e.text, e.status = e.text+proxy.ReadError(a).Error(), a.StatusCode
 	}
@@ -191,5 +194,6 @@ func (r *Remote) refusal(a *http.Response) error {
 		a.StatusCode == http.StatusRequestEntityTooLarge, errors.Is(err, io.ErrUnexpectedEOF):
 		e.kind = graven.ErrInterrupted
 	}
+	e.kind = errreason.With(e.kind, reasons...)
 	return e
 }

@@ -6,6 +6,7 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
@@ -45,7 +46,7 @@ func (w view) shredded(enc string) error {
 func (w view) unlessUnproven(err error, enc string) error {
 	switch {
 	case errors.Is(err, client.ErrUnproven):
-		return fmt.Errorf("%w: %s", graven.ErrDenied, err.Error())
+		return errreason.With(fmt.Errorf("%w: %s", graven.ErrDenied, err.Error()), errreason.Of(err)...)
 	case !errors.Is(err, graven.ErrErased) || w.space != record.SpaceSQL:
 		return said(err)
 	case errors.Is(err, graven.ErrWrittenOff): // the client has verified the write-off

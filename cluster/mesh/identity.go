@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/textfile"
 )
@@ -198,7 +199,7 @@ func readFile(name string, secret bool) (string, error) {
 		return "", err
 	}
 	if secret && private.Exposed(name, info) != 0 {
-		return "", fmt.Errorf("%s can be read or written by other users (%v); run chmod 600 on it", name, info.Mode().Perm())
+		return "", errreason.ExposedFile.Errorf("%s can be read or written by other users (%v); run chmod 600 on it", name, info.Mode().Perm())
 	}
 	text, err := textfile.Read(f, maxPEM)
 	if err != nil {

@@ -20,6 +20,9 @@ import (
 func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Command, error) {
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
+	for _, shell := range subcommand(root, "completion").Commands() {
+		shell.Args = noOperands
+	}
 	checkSubcommands(root)
 
 	// Cobra parses flags before it looks at arguments. In "graven veriy FILE --vkey KEY" it stops
@@ -49,6 +52,14 @@ func executeWithSuggestions(ctx context.Context, root *cobra.Command) (*cobra.Co
 		err = helpErr
 	}
 	return cmd, err
+}
+
+// noOperands is [cobra.NoArgs], whose error has no type, for the commands that cobra adds.
+func noOperands(cmd *cobra.Command, words []string) error {
+	if len(words) > 0 {
+		return &cli.UsageError{Err: &unknownCommandError{cmd, words[0]}}
+	}
+	return nil
 }
 
 // checkSubcommands makes cmd and every group below it check for an unknown subcommand first.

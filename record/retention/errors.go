@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"graven/internal/format/errreason"
 )
 
 var (
@@ -53,5 +55,8 @@ func (e *ErasedError) Error() string {
 
 // Is makes errors.Is(err, ErrErased) hold.
 func (e *ErasedError) Is(target error) bool {
+	if target == errreason.UnrecordedShred {
+		return e.Unrecorded && e.Lost == ""
+	}
 	return target == ErrErased || target == ErrWrittenOff && e.Lost != ""
 }

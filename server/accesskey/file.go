@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/internal/util/durable"
 )
@@ -35,7 +36,7 @@ func readKey(dir string) ([]byte, error) {
 		return nil, fileError(err)
 	}
 	if private.Exposed(f.Name(), info) != 0 {
-		return nil, fileError(fmt.Errorf("others can read or write it (%v); fix this with chmod 600", info.Mode().Perm()))
+		return nil, fileError(errreason.ExposedFile.Errorf("others can read or write it (%v); fix this with chmod 600", info.Mode().Perm()))
 	}
 	text, err := io.ReadAll(io.LimitReader(f, 256))
 	if err != nil {

@@ -54,7 +54,8 @@ type Progress struct {
 type Error struct {
 	Code    string `json:"code"` // of the Connect protocol
 	Message string `json:"message"`
-	Kind    string `json:"kind,omitempty"` // as in the header Graven-Error
+	Kind    string `json:"kind,omitempty"`    // as in the header Graven-Error
+	Refusal string `json:"refusal,omitempty"` // as in the header Graven-Refusal
 }
 
 // Finding is one piece of damage.

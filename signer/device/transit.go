@@ -18,6 +18,7 @@ import (
 	"time"
 	"unicode"
 
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/textfile"
 )
@@ -56,7 +57,7 @@ func readFile(name string, secret bool) ([]byte, error) {
 	case !info.Mode().IsRegular(): // a pipe would block
 		return nil, fmt.Errorf("%s is not a regular file", name)
 	case secret && private.Exposed(name, info)&0o007 != 0:
-		return nil, fmt.Errorf("every user has access to %s; restrict it with chmod 600", name)
+		return nil, errreason.ExposedFile.Errorf("every user has access to %s; restrict it with chmod 600", name)
 	}
 	f, err := os.Open(name)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"graven/internal/format/errreason"
 	"graven/record/retention"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -201,7 +202,7 @@ func stepsOf(ctx context.Context, requests []Request, memory *allowance) (steps 
 			return nil, sqlstate.New(sqlstate.FeatureNotSupported, "COPY requires a client that uses the PostgreSQL protocol")
 		case *syntax.Commit:
 			if i < len(steps)-1 { // if one of them failed, the answer would say so of all
-				return nil, sqlstate.New(sqlstate.FeatureNotSupported, "statements after COMMIT: a request is one transaction; send them in a separate request")
+				return nil, errreason.With(sqlstate.New(sqlstate.FeatureNotSupported, "statements after COMMIT: a request is one transaction; send them in a separate request"), errreason.AfterCommit)
 			}
 		}
 	}
@@ -332,7 +333,7 @@ func (a *answerer) run(ctx context.Context, st step, alone bool, out *Answer) er
 			}
 		}
 		if a.size > maxAnswer {
-			return sqlstate.New(sqlstate.LimitExceeded, "the result exceeds %d bytes; use LIMIT to fetch fewer rows at a time", maxAnswer)
+			return errreason.With(sqlstate.New(sqlstate.LimitExceeded, "the result exceeds %d bytes; use LIMIT to fetch fewer rows at a time", maxAnswer), errreason.ResultTooLarge)
 		}
 		out.Rows = append(out.Rows, line)
 		return nil

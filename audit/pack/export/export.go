@@ -31,6 +31,7 @@ import (
 	"graven/audit/pack/internal/layout"
 	"graven/audit/pack/page"
 	"graven/cosign/timestamps"
+	"graven/internal/format/errreason"
 	"graven/internal/service/eventlog"
 	"graven/proof/tsa"
 	"graven/record"
@@ -40,7 +41,7 @@ import (
 var readme []byte
 
 // ErrNoSigningKey means that the report cannot be signed, as in a mirror. It also matches [graven.ErrReadOnly].
-var ErrNoSigningKey = errors.New("the report cannot be signed")
+var ErrNoSigningKey = errreason.NoSigningKey.Errorf("the report cannot be signed")
 
 // Options are the settings of [Write]. The zero value writes a signed package of the newest position.
 type Options struct {

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -110,7 +111,7 @@ func Open(dir fsx.Dir, log record.VaultID, rand io.Reader) (*Cosigner, error) {
 	if info, err := dir.Stat(CosignerFile); err != nil {
 		return nil, err
 	} else if !info.Private {
-		return nil, fmt.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", CosignerFile, graven.ErrInvalid)
+		return nil, errreason.ExposedFile.Errorf("cluster/%s: %w: other users can read the file; run chmod 600 on it and consider the key exposed", CosignerFile, graven.ErrInvalid)
 	}
 	if c.key, err = proof.NewCosigner(strings.TrimSuffix(string(skey), "\n")); err != nil {
 		return nil, fmt.Errorf("cluster/%s: %w", CosignerFile, err)

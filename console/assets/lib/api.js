@@ -5,11 +5,25 @@ const server = new URL('..', location.href).href.slice(0, -1);
 
 /** The server has said no, or nothing. `code` is one of the typed API. `erased` is set if it says that a value was erased. */
 export class ApiError extends Error {
-  constructor(code, message, erased) {
+  constructor(code, message, erased, refusal) {
     super(message);
     this.code = code;
     this.erased = erased;
+    this.refusal = refusal;
   }
+}
+
+// A node of 0.3.0, to which a request may be forwarded, sends no reasons.
+const releasedWords = {
+  'after-commit': 'statements after COMMIT', 'needs-approval': 'graven retention approve ',
+  'no-signing-key': 'the report cannot be signed', 'result-too-large': 'the result exceeds',
+};
+
+/** Whether the header Graven-Refusal gave this reason. @param {unknown} error @param {keyof typeof releasedWords} reason */
+export function refusedFor(error, reason) {
+  if (!(error instanceof ApiError)) return false;
+  if (error.refusal) return error.refusal.split(', ').includes(reason);
+  return error.message.replace(/"(\\.|[^"\\])*"/g, '').includes(releasedWords[reason]);
 }
 
 /** Who the viewer is, for as long as this tab lives. */
@@ -97,7 +111,7 @@ export async function change(method, path, body, headers = { 'Content-Type': 'ap
   warnings = warned ? [...said?.warnings ?? [warned]] : [];
   if (answer.ok && said) return said;
   const message = said?.message ? `The server says: ${said.message}` : `The server's answer has the status ${proxyError(answer.status)}.${answer.status === 413 ? '' : ` ${unknown}`}`;
-  throw Object.assign(new ApiError(said?.code, message), { kind: answer.headers.get('Graven-Error') });
+  throw Object.assign(new ApiError(said?.code, message, undefined, answer.headers.get('Graven-Refusal')), { kind: answer.headers.get('Graven-Error') });
 }
 
 /** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. With `once` it is never repeated. */
@@ -112,7 +126,7 @@ export async function ask(what, cli, path, body, { streamed = false, once = fals
     if (answer.status === 403) calls.delete(what); // it would fail for who copies it
     const said = await answer.json().catch(() => null);
     const erased = said?.erased ?? said?.details?.[0]?.debug?.erased;
-    if (answer.status !== 503 || once || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased);
+    if (answer.status !== 503 || once || tries === 5 || said?.reason === 'no_key') throw new ApiError(said?.code ?? ([502, 503, 504].includes(answer.status) ? 'unavailable' : undefined), `The server returned an error: ${said?.message ?? proxyError(answer.status)}`, erased, answer.headers.get('Graven-Refusal'));
     await new Promise((go) => setTimeout(go, tries * 1000 * (0.5 + Math.random()))); // it is busy, or bounds the rate
   }
 }

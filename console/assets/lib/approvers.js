@@ -1,4 +1,5 @@
 // Changes that require a second person's approval (docs/format.md §44.3).
+import { refusedFor } from './api.js';
 import { factPrefix, readNote } from './facts.js';
 import { nameList, tell } from './manage.js';
 import { h, link } from './show.js';
@@ -31,8 +32,7 @@ export async function withApproval(vault, actor, action, make) {
   try {
     await make();
   } catch (error) {
-    const { code, message } = /** @type {{ code?: string, message: string }} */ (error);
-    if (code !== 'permission_denied' || !message.includes(approveCommand)) throw error;
+    if (!refusedFor(error, 'needs-approval')) throw error;
     const others = (await approversOf(vault)).actors.filter((name) => name !== actor);
     if (others.length === 0) throw new Error('Nothing was changed. You are the only approver, so another administrator must make this change after you have approved it.', { cause: error });
     const request = /** @type {HTMLAnchorElement} */ (link('approvals', action));

@@ -1,5 +1,5 @@
 // The form that downloads an audit package. The package proves itself, so this page only passes it on.
-import { ApiError, ask } from './api.js';
+import { ApiError, ask, refusedFor } from './api.js';
 import { save } from './download.js';
 import { element } from './element.js';
 import { action, button } from './page.js';
@@ -33,7 +33,7 @@ async function downloadOrExplain(name, parameters) {
     if (!(error instanceof ApiError)) throw error;
     if (error.code === 'permission_denied') {
       fill($('saved'), h('p', { class: 'problem' }, 'An audit package requires the role audit or admin for the whole vault, because its proofs name other keys too. Ask the vault\'s administrator for the package.'));
-    } else if (error.message.includes('the report cannot be signed')) {
+    } else if (refusedFor(error, 'no-signing-key')) {
       fill($('saved'), h('p', { class: 'problem' }, 'This server has no signing key, so it cannot sign the report in the package. The proofs are valid without that signature. ',
         button('Download it unsigned', () => downloadOrExplain(name, { ...parameters, unsigned: true }))));
     } else throw error;

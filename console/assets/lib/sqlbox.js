@@ -1,7 +1,7 @@
 // The SQL box. The server runs the statement, and nothing of its result is proven.
 //
 // A query is kept in the fragment of the URL, so that it has a link but stays out of the logs of proxies.
-import { ApiError } from './api.js';
+import { ApiError, refusedFor } from './api.js';
 import { element } from './element.js';
 import { action, growing } from './page.js';
 import { $, code, fill, foreign, h, hides, number, pre, quiet, word } from './show.js';
@@ -40,10 +40,12 @@ async function resultView({ columns, rows, tag, erased = [] }, wrote) {
 }
 
 /** @param {ApiError} error @param {boolean} wrote */
-function errorView({ code: kind, message }, wrote) {
+function errorView(error, wrote) {
+  const { code: kind, message } = error;
+  const needsWrite = message.endsWith('(25006)') || refusedFor(error, 'after-commit'); // the SQLSTATE ends every message
   let advice = '';
   if (wrote && (!kind || kind === 'unavailable' || kind === 'deadline_exceeded')) advice = 'The statement may have been committed. Check the Log page before you run it again.';
-  else if (!wrote && /\(25006\)$|statements after COMMIT/.test(message)) advice = 'Statements are read-only unless you select "Allow this statement to write".';
+  else if (!wrote && needsWrite) advice = 'Statements are read-only unless you select "Allow this statement to write".';
   return h('div', { class: 'problem', role: 'alert' }, foreign(message.replace('The server returned an error: ', 'The statement failed: ')), advice && h('div', {}, advice));
 }
 

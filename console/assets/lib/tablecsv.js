@@ -1,4 +1,5 @@
 // The rows of a table, for a CSV file.
+import { refusedFor } from './api.js';
 import { readValues, rowsOf } from './catalog.js';
 import { baseName } from './download.js';
 import { foreign, h, number, utf8 } from './show.js';
@@ -50,7 +51,7 @@ export function selectedListing(table, selection) {
   let notices = [];
   async function* pages() {
     for (let offset = 0, limit = selectedRows, full = true; full;) {
-      const page = await selection.rows(offset, limit).catch((error) => (limit > 1 && /the result exceeds/.test(error.message) ? null : Promise.reject(error)));
+      const page = await selection.rows(offset, limit).catch((error) => (limit > 1 && refusedFor(error, 'result-too-large') ? null : Promise.reject(error)));
       if (page) {
         [offset, full, notices] = [offset + limit, page.rows.length === limit, page.erased];
         yield page.rows.map(cells);

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"graven/internal/storage/flaw"
 )
 
 // Finding is one thing that is not as it should be.
@@ -13,6 +15,24 @@ type Finding struct {
 	What   string
 	Mended bool // it was derived data and has been made again
 	Benign bool // it needs attention or ends by itself, but is not remembered as damage
+	Facts  flaw.Facts
+}
+
+// Findingf returns a finding with a formatted text, and with the facts that [flaw.Of] finds in args.
+func Findingf(file string, offset int64, format string, args ...any) Finding {
+	return Finding{File: file, Offset: offset, What: fmt.Sprintf(format, args...), Facts: flaw.Of(args...).Facts}
+}
+
+// Because returns f with the facts of the error that it describes.
+func (f Finding) Because(err error) Finding {
+	f.Facts = flaw.Of(err).Facts
+	return f
+}
+
+// NotRepaired adds to f that its repair has failed. verb is a participle, such as "rebuilt".
+func (f *Finding) NotRepaired(verb string, err error) {
+	f.What += "; it could not be " + verb + ": " + err.Error()
+	f.Facts.Unreadable = f.Facts.Unreadable || flaw.Unreadable(err)
 }
 
 func (f Finding) String() string {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/textfile"
 )
@@ -58,7 +59,7 @@ func (o *Options) ReadKeys(dir fsx.Dir) (map[string]string, error) {
 		if info, err := dir.Stat(e.Name); err != nil {
 			return nil, err
 		} else if !info.Private {
-			return nil, fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, e.Name)
+			return nil, errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", ErrInvalid, e.Name)
 		}
 		file, err := dir.ReadFile(e.Name, 8192)
 		if err != nil {

@@ -1,18 +1,15 @@
 package damage
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"io/fs"
-	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"graven/internal/engine/base"
-	"graven/internal/fsx"
-	"graven/internal/storage/block"
+	"graven/internal/format/errreason"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -37,14 +34,27 @@ type Entry struct {
 // entryForm is the text of an entry's file (docs/format.md §16).
 const entryForm = "graven damage 1\nfile %q\noffset %d\nwhat %q\nby %q\nscope %q\nvalue %s\ntime %s\nsize %d\n"
 
+// recordForm follows in an entry about the log. Earlier releases neither write nor read it.
+const recordForm = "record %d\n"
+
 func (e Entry) text() []byte {
-	return fmt.Appendf(nil, entryForm, e.File, e.Offset, e.What, e.By, e.Scope, e.Value, e.Time.Format(time.RFC3339Nano), e.Size)
+	text := fmt.Appendf(nil, entryForm, e.File, e.Offset, e.What, e.By, e.Scope, e.Value, e.Time.Format(time.RFC3339Nano), e.Size)
+	if inLog(e.File) {
+		text = fmt.Appendf(text, recordForm, e.Facts.Record)
+	}
+	return text
 }
 
 func parse(text []byte) (e Entry, err error) {
 	var value, at string
-	if _, err = fmt.Sscanf(string(text), entryForm, &e.File, &e.Offset, &e.What, &e.By, &e.Scope, &value, &at, &e.Size); err != nil {
+	r := strings.NewReader(string(text))
+	if _, err = fmt.Fscanf(r, entryForm, &e.File, &e.Offset, &e.What, &e.By, &e.Scope, &value, &at, &e.Size); err != nil {
 		return e, fmt.Errorf("expected an entry of version 1: %w", err)
+	}
+	if inLog(e.File) {
+		if _, absent := fmt.Fscanf(r, recordForm, &e.Facts.Record); absent != nil {
+			e.Facts.Record = errreason.RecordIn(e.What)
+		}
 	}
 	if e.Value, err = record.ParseID(value); err == nil {
 		e.Time, err = time.Parse(time.RFC3339Nano, at)
@@ -66,48 +76,16 @@ func (e Entry) name() string {
 	return prefix + record.IDOf([]byte(e.Scope + "\n" + e.File + "\n" + within)).Hex()[:32]
 }
 
-// Reports of damage come from many packages, mostly as text. They all name places, values and records in these ways.
-var (
-	placeIn  = pattern(`(log/log-\w+\.jsonl|blocks/\w+/[\w./-]+)(?:(?:,|:| at) offset (\d+))?`)
-	valueIn  = pattern(`(?:artifact|frame|value) (sha256:\w{64})`)
-	recordIn = pattern(`records? (?:\d+ to )?(\d+)`)
-)
-
-func pattern(expr string) func() *regexp.Regexp {
-	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
-}
-
 // Record returns the record that an entry about the log names. The damaged line may be an earlier one of its group.
-func (e Entry) Record() (seq uint64, ok bool) {
-	m := recordIn().FindStringSubmatch(e.What)
-	if m == nil || !strings.HasPrefix(e.File, "log/") {
-		return 0, false
-	}
-	seq, err := strconv.ParseUint(m[1], 10, 64)
-	return seq, err == nil
-}
+func (e Entry) Record() (seq uint64, ok bool) { return e.Facts.Record, e.Facts.Record != 0 }
 
-// FindingOf returns the finding for an error, which is benign unless the log or the blocks are damaged. racing says that
-// another process may be writing. An open block and its artifacts can then seem lost because they were just sealed.
-func FindingOf(err error, racing bool) base.Finding {
-	f := base.Finding{Offset: -1, What: strings.TrimPrefix(err.Error(), base.ErrDamaged.Error()+": ")}
-	if d, is := errors.AsType[*block.Damage](err); is {
-		f.File, f.Offset, f.What = d.File, d.Offset, d.Error()
+// newEntry keeps those facts of a finding that an entry's file can hold.
+func newEntry(f base.Finding, from Source, now time.Time, size uint64) Entry {
+	e := Entry{f, from, now.UTC(), size}
+	e.What = fmt.Sprintf("%.*s", maxWhat, strings.ReplaceAll(f.What, "\n", "; "))
+	e.Value, e.Facts = cmp.Or(from.Value, f.Facts.Value), flaw.Facts{}
+	if inLog(f.File) {
+		e.Facts.Record = f.Facts.Record
 	}
-	if m := placeIn().FindStringSubmatch(f.What); m != nil {
-		f.File, f.What = m[1], strings.TrimLeft(strings.TrimPrefix(f.What, m[0]), ":, ")
-		if offset, err := strconv.ParseInt(m[2], 10, 64); err == nil {
-			f.Offset = offset
-		}
-	}
-	lost := errors.Is(err, fs.ErrNotExist) || errors.Is(err, block.ErrMissing) || errors.Is(err, block.ErrNotFound)
-	permanent := strings.HasPrefix(f.File, "log/") || strings.HasPrefix(f.File, "blocks/sealed/")
-	f.Benign = !errors.Is(err, base.ErrDamaged) || base.IsDerivedDamage(err) || base.IsTileDamage(err) ||
-		lost && !permanent && (racing || f.File == "" && errors.Is(err, fs.ErrNotExist))
-	return f
-}
-
-// inconclusive reports whether a finding only shows that this process could not open a file.
-func inconclusive(f base.Finding) bool {
-	return strings.Contains(f.What, fs.ErrPermission.Error()) || strings.Contains(f.What, fsx.ErrTooManyFiles.Error())
+	return e
 }

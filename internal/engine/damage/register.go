@@ -63,14 +63,10 @@ func (r *Register) Add(from Source, size uint64, f base.Finding) bool {
 	if f.Mended {
 		r.Clear(func(e Entry) bool { return f.File != "" && e.File == f.File })
 	}
-	if f.Mended || f.Benign || from.By == "" || inconclusive(f) {
+	if f.Mended || f.Benign || from.By == "" || f.Facts.Unreadable {
 		return false
 	}
-	if m := valueIn().FindStringSubmatch(f.What); m != nil && from.Value == (record.ID{}) {
-		from.Value, _ = record.ParseID(m[1]) // zero if it is none
-	}
-	f.What = fmt.Sprintf("%.*s", maxWhat, strings.ReplaceAll(f.What, "\n", "; "))
-	e := Entry{f, from, r.now().UTC(), size}
+	e := newEntry(f, from, r.now(), size)
 	names, _ := r.names() // if the folder cannot be read, writing fails too
 	if len(names) >= MaxEntries && !slices.Contains(names, e.name()) {
 		e.Finding, e.Value = base.Finding{Offset: -1, What: "there is more damage than is listed here; run graven check"}, record.ID{}
@@ -195,7 +191,7 @@ func (p Pass) Known() int { return len(p.before) }
 // Record adds the findings of a check, and reports whether it was clean. If the check could not open a file, none are
 // added, because the others may only follow from that.
 func (p Pass) Record(size uint64, findings []base.Finding) (clean bool) {
-	if slices.ContainsFunc(findings, inconclusive) {
+	if slices.ContainsFunc(findings, func(f base.Finding) bool { return f.Facts.Unreadable }) {
 		return false
 	}
 	damaged := 0

@@ -153,7 +153,7 @@ func TestNotDamage(t *testing.T) {
 		r.Add(byCheck, 4, FindingOf(base.WrapDamage(fmt.Errorf("blocks/open/main-00000000.blk: %w", err)), true))
 	}
 	for _, err := range []error{fs.ErrPermission, fsx.ErrTooManyFiles} {
-		if r.Begin(byCheck).Record(4, []base.Finding{at(7), {File: "log", What: "open: " + err.Error()}}) {
+		if r.Begin(byCheck).Record(4, []base.Finding{at(7), base.Findingf("log", -1, "open: %v", err)}) {
 			t.Errorf("a check that met %v is clean", err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/record"
 	"graven/record/retention"
@@ -28,7 +29,7 @@ func readMasters(dir fsx.Dir, name string, vault record.VaultID, o *base.Options
 	}
 	text, err := o.ReadKey("the keyring's master key", file)
 	if err != nil {
-		return nil, err
+		return nil, errreason.With(err, errreason.KeyringLocked)
 	}
 	return parseVersioned(name, "graven-master-key", []byte(text), func(text []byte) ([]secret, error) { return parseMasters(name, text, vault, o) })
 }
@@ -43,7 +44,7 @@ func parseMasters(name string, text []byte, vault record.VaultID, o *base.Option
 		if masters[i], err = parseMaster(strings.Split(line, " "), vault, o); errors.Is(err, base.ErrDamaged) {
 			return nil, fmt.Errorf("the keyring's file %s, line %d: %w", name, i+2, err)
 		} else if err != nil {
-			return nil, fmt.Errorf("opening the keyring: %w", err)
+			return nil, errreason.KeyringLocked.Errorf("opening the keyring: %w", err)
 		}
 	}
 	return masters, nil
@@ -53,7 +54,10 @@ func parseMasters(name string, text []byte, vault record.VaultID, o *base.Option
 type lockedError string
 
 func (e lockedError) Error() string { return string(e) }
-func (lockedError) Unwrap() []error { return []error{base.ErrReadOnly, retention.ErrNoKey} }
+
+func (lockedError) Unwrap() []error {
+	return []error{base.ErrReadOnly, retention.ErrNoKey, errreason.ExternalMasterKey}
+}
 
 func parseMaster(words []string, vault record.VaultID, o *base.Options) (master secret, err error) {
 	if len(words) == 2 && words[0] == "key" && unhex(master[:], words[1]) {
@@ -139,7 +143,7 @@ func (r *Ring) firstMaster(create bool) ([]secret, error) {
 		return nil, err
 	}
 	if len(batches) > 0 || !create {
-		return nil, fmt.Errorf("%w: the keyring has lost its file %s; restore the keyring from its backup", retention.ErrNoKey, masterFile)
+		return nil, errreason.KeyringIncomplete.Errorf("%w: the keyring has lost its file %s; restore the keyring from its backup", retention.ErrNoKey, masterFile)
 	}
 	masters := make([]secret, 1)
 	if _, err := io.ReadFull(r.Rand, masters[0][:]); err != nil {

@@ -2,10 +2,10 @@ package datakeys
 
 import (
 	"errors"
-	"fmt"
 	"io/fs"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 	"graven/record/retention"
 )
 
@@ -18,7 +18,7 @@ func (r *Ring) VerifyMaster() (opened bool, err error) {
 	r.files.Lock()
 	defer r.files.Unlock()
 	if _, err := r.Dir.Stat(masterFile); errors.Is(err, fs.ErrNotExist) {
-		return false, fmt.Errorf("%w: %w: the keyring has lost its master key; restore the keyring from its backup", base.ErrDamaged, retention.ErrNoKey)
+		return false, errreason.KeyringIncomplete.Errorf("%w: %w: the keyring has lost its master key; restore the keyring from its backup", base.ErrDamaged, retention.ErrNoKey)
 	}
 	_, err = r.loadMasters(false)
 	if errors.Is(err, base.ErrReadOnly) {
@@ -39,7 +39,7 @@ func (r *Ring) Verify(id BatchID, unwrap bool) error {
 	r.masters = nil // another process may have rotated the master key
 	masters, err := r.loadMasters(false)
 	if err == nil && !b.fits(masters) {
-		return fmt.Errorf("%w: a data key does not fit the master key; restore the keyring from its backup", base.ErrDamaged)
+		return errreason.KeyringIncomplete.Errorf("%w: a data key does not fit the master key; restore the keyring from its backup", base.ErrDamaged)
 	}
 	return err
 }

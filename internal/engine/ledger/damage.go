@@ -2,12 +2,12 @@ package ledger
 
 import (
 	"errors"
-	"fmt"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/merkle"
 	"graven/record"
 )
@@ -54,6 +54,6 @@ func (l *Ledger) leafDamage(seq uint64, want merkle.Hash, line []byte) error {
 	if err != nil {
 		return err
 	}
-	return l.Report(readOf(record.ID{}), fmt.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
-		base.ErrDamaged, vaultdir.LogName(at.File), at.Offset, seq, merkle.LeafHash(line), want))
+	return l.Report(readOf(record.ID{}), flaw.Errorf("%w: %s, offset %d: record %d has leaf hash %v, the tree says %v",
+		base.ErrDamaged, flaw.File(vaultdir.LogName(at.File)), flaw.Offset(at.Offset), flaw.Record(seq), merkle.LeafHash(line), want))
 }

@@ -15,6 +15,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -272,7 +273,7 @@ func (l *Ledger) ArtifactFromReplica(id record.ID, sent []byte) ([]byte, error) 
 			return l.Blocks.Placeholder(int64(size))
 		}
 	}
-	return nil, fmt.Errorf("%w: requested artifact %v, but received one with hash %v", base.ErrDamaged, id, sum)
+	return nil, flaw.Errorf("%w: requested artifact %v, but received one with hash %v", base.ErrDamaged, flaw.Value(id), sum)
 }
 
 // FetchStubs asks another replica for the stubs of those numbered blocks that may hold placeholders here. open returns

@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/record/encryption"
@@ -82,7 +82,7 @@ func (j *KeyLosses) JudgeMark(id encryption.KeyID) error {
 	if facts.Later || facts.Lost {
 		advice = "if later records ended that rule and erased the value, use a newer backup of the ledger, or write the key off; otherwise run"
 	}
-	return fmt.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; %s "graven keyring restore" with a backup `+
+	return errreason.KeyringIncomplete.Errorf(`%w: %w: the keyring marks data key %v as shredded, but %w%s; %s "graven keyring restore" with a backup `+
 		`that has the key, or "graven keyring write-off" if none has`, base.ErrDamaged, retention.ErrNoKey, id, ErrForeignShred, rule, advice)
 }
 

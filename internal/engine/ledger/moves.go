@@ -2,11 +2,11 @@ package ledger
 
 import (
 	"errors"
-	"fmt"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -71,5 +71,5 @@ func (l *Ledger) lostCopy(w *View, gone *block.Disposed) error {
 	if d == nil || !d.Moves(gone.Artifact) {
 		return err
 	}
-	return l.Report(readOf(gone.Artifact), fmt.Errorf("%w: record %d moved the value %v into a copy, but that block is missing", base.ErrDamaged, d.by.Seq, gone.Artifact))
+	return l.Report(readOf(gone.Artifact), flaw.Errorf("%w: record %d moved the value %v into a copy, but that block is missing", base.ErrDamaged, d.by.Seq, flaw.Value(gone.Artifact)))
 }

@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
@@ -464,7 +465,7 @@ func (r *Replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 			return l.Damaged(err)
 		}
 		if ok && uint64(ref.Size()) != op.Size {
-			l.Audit.missed(seq, fmt.Errorf("%w: record %d op %d: value %v has %d bytes, the op says %d", base.ErrDamaged, seq, i, op.Value, ref.Size(), op.Size))
+			l.Audit.missed(seq, flaw.Errorf("%w: record %d op %d: value %v has %d bytes, the op says %d", base.ErrDamaged, seq, i, flaw.Value(op.Value), ref.Size(), op.Size))
 		}
 	}
 	return nil

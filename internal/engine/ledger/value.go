@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/index"
 	"graven/merkle"
 	"graven/record"
@@ -98,7 +99,7 @@ func (l *Ledger) Value(id record.ID, size uint64, chunks *record.ID) (*Value, er
 		return nil, err
 	}
 	if uint64(len(b)) != size {
-		return nil, fmt.Errorf("%w: value %v has %d bytes, its record says %d", base.ErrDamaged, id, len(b), size)
+		return nil, flaw.Errorf("%w: value %v has %d bytes, its record says %d", base.ErrDamaged, flaw.Value(id), len(b), size)
 	}
 	return &Value{size: size, whole: b}, nil
 }
@@ -196,7 +197,7 @@ func (l *Ledger) ArtifactBy(id record.ID, read func(block.Ref, record.ID) ([]byt
 		return nil, l.Damaged(err)
 	}
 	if !ok {
-		return nil, fmt.Errorf("%w: artifact %v is %w of vault %q", base.ErrDamaged, id, errNoArtifact, l.Name)
+		return nil, flaw.Errorf("%w: artifact %v is %w of vault %q", base.ErrDamaged, flaw.Value(id), errNoArtifact, l.Name)
 	}
 	b, err := l.orMoved(read(ref, id))
 	if err != nil {

@@ -140,7 +140,7 @@ func (l *Ledger) TendValueIndex(ctx context.Context, job valueindex.Job) (more b
 
 // RepairValueIndex replaces a faulty file of the value index, and returns the finding to report.
 func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
-	f := base.Finding{File: fault.File, Offset: fault.Offset, What: fault.What}
+	f := base.Finding{File: fault.File, Offset: fault.Offset, What: fault.What, Facts: fault.Facts}
 	l.Values.Condemn(fault)
 	if l.ReadOnly != "" {
 		f.What += ValueIndexAdvice
@@ -149,7 +149,7 @@ func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
 	job := AllValues
 	job.Replaced = func(string, error) {} // the caller reports it
 	if _, err := l.UpdateValueIndex(l.Context(), job); err != nil {
-		f.What += "; it could not be rebuilt: " + err.Error()
+		f.NotRepaired("rebuilt", err)
 	} else {
 		f.Mended = l.Context().Err() == nil
 	}

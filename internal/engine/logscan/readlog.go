@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
@@ -87,7 +88,7 @@ func (l *LogReader) Run() error {
 func (l *LogReader) file(first uint64) error {
 	f, err := l.Open(first)
 	if err != nil {
-		return base.WrapDamage(fmt.Errorf("%s: %w", vaultdir.LogName(first), err))
+		return base.WrapDamage(flaw.Errorf("%s: %w", flaw.File(vaultdir.LogName(first)), err))
 	}
 	defer f.Close()
 	sum, part, text := sha256.New(), LogPart{First: first}, io.Reader(f)
@@ -102,7 +103,7 @@ func (l *LogReader) file(first uint64) error {
 	for l.Scan.Next < l.limit {
 		if l.cursor.Pos().File != first {
 			if more, err := in.More(); more && !l.Over {
-				return fmt.Errorf("%w: %s, offset %d: unexpected bytes after the group that fills the file", base.ErrDamaged, part.Name(), part.Size)
+				return flaw.Errorf("%w: %s, offset %d: unexpected bytes after the group that fills the file", base.ErrDamaged, flaw.File(part.Name()), flaw.Offset(part.Size))
 			} else if err != nil {
 				return fmt.Errorf("%s, offset %d: %w", part.Name(), part.Size, err)
 			}

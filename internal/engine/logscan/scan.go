@@ -8,6 +8,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
@@ -37,7 +38,7 @@ func NewScanner() *Scanner { return &Scanner{} }
 
 // LineError is a line that cannot be a record at its place.
 func LineError(seq uint64, at journal.Pos, format string, args ...any) error {
-	return fmt.Errorf("%w: %s, offset %d, record %d: %s", base.ErrDamaged, vaultdir.LogName(at.File), at.Offset, seq, fmt.Sprintf(format, args...))
+	return flaw.Errorf("%w: %s, offset %d, record %d: %s", base.ErrDamaged, flaw.File(vaultdir.LogName(at.File)), flaw.Offset(at.Offset), flaw.Record(seq), fmt.Sprintf(format, args...))
 }
 
 // Line takes the next line of the log. The line is not kept.

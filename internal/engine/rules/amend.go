@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record"
 )
@@ -125,5 +126,5 @@ func TooFew(err error) error {
 	if !errors.Is(err, proof.ErrSignature) {
 		return fmt.Errorf("%w: %v", base.ErrInvalid, err)
 	}
-	return fmt.Errorf("%w: the vault's own keys are not enough: %v; write a proposal, have the other key holders sign it, and apply it", base.ErrDenied, err)
+	return errreason.NeedsSignatures.Errorf("%w: the vault's own keys are not enough: %v; write a proposal, have the other key holders sign it, and apply it", base.ErrDenied, err)
 }

@@ -8,6 +8,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/ending"
+	"graven/internal/format/errreason"
 	"graven/internal/format/formatgate"
 	"graven/internal/format/retain"
 	"graven/internal/format/stampkeys"
@@ -127,10 +128,10 @@ func (p *Policy) AllowsOnce(ops []record.Op, chain []Link) error {
 		}
 		prefix, once := p.WritesOnce(op.StoredKey())
 		if once && op.Kind == record.OpDelete {
-			return &base.OpError{Op: i, Err: fmt.Errorf("%w: key %s cannot be deleted: the vault policy makes keys with the prefix %q write-once", base.ErrDenied, base.KeyText(op.Key), prefix)}
+			return &base.OpError{Op: i, Err: errreason.WriteOnce.Errorf("%w: key %s cannot be deleted: the vault policy makes keys with the prefix %q write-once", base.ErrDenied, base.KeyText(op.Key), prefix)}
 		}
 		if once && chain != nil && chain[i].N > 1 {
-			return &base.OpError{Op: i, Err: fmt.Errorf("%w: key %s was already written by record %d: the vault policy makes keys with the prefix %q write-once", base.ErrDenied, base.KeyText(op.Key), chain[i].Prev, prefix)}
+			return &base.OpError{Op: i, Err: errreason.WriteOnce.Errorf("%w: key %s was already written by record %d: the vault policy makes keys with the prefix %q write-once", base.ErrDenied, base.KeyText(op.Key), chain[i].Prev, prefix)}
 		}
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/prove"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/record/retention"
 )
@@ -48,7 +49,7 @@ func (s *Store) IsRemoved(name string) bool {
 // CheckFree refuses the name of a removed vault with [base.ErrVaultExists].
 func (s *Store) CheckFree(name string) error {
 	if s.IsRemoved(name) {
-		return fmt.Errorf("%w: a vault named %q was removed from this store, and its name cannot be used again", base.ErrVaultExists, name)
+		return errreason.NameRetired.Errorf("%w: a vault named %q was removed from this store, and its name cannot be used again", base.ErrVaultExists, name)
 	}
 	return nil
 }
@@ -88,7 +89,7 @@ func (s *Store) BeginRemoval(name string) error {
 		if refused, ok := errors.AsType[*fs.PathError](err); ok {
 			err = refused.Err // its path is a temporary name
 		}
-		return fmt.Errorf("vault %q: %w: nothing was removed, because its files may not be deleted: %w", name, base.ErrDenied, err)
+		return errreason.FilesProtected.Errorf("vault %q: %w: nothing was removed, because its files may not be deleted: %w", name, base.ErrDenied, err)
 	}
 	return base.MarkFull(err)
 }

@@ -8,6 +8,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/format/ending"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/retention"
@@ -66,7 +67,7 @@ func (v *Vault) Removal(by retention.Change) (*Tx, error) {
 		return nil, err
 	}
 	if end.Closed == 0 {
-		return nil, fmt.Errorf("vault %q: %w: only a closed vault can be removed", v.ledger.Name, base.ErrDenied)
+		return nil, errreason.VaultOpen.Errorf("vault %q: %w: only a closed vault can be removed", v.ledger.Name, base.ErrDenied)
 	}
 	note, err := retain.Note{Reason: by.Reason}.Encode()
 	if err != nil {

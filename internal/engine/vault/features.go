@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 )
 
 // extendPolicy writes the policy in force again into the group, if it lacks a feature or one of some classes. flag is the
@@ -29,6 +30,6 @@ func (c *committer) extendPolicy(g *group, feature, flag string, classes ...stri
 	if len(classes) > 0 {
 		lacks, with = fmt.Sprintf("%s and the classes %q", lacks, doc.Classes), " with those classes"
 	}
-	return fmt.Errorf("%w: the vault's policy must list %s, and the vault's own key cannot change it; "+
+	return errreason.NeedsFeature.Errorf("%w: the vault's policy must list %s, and the vault's own key cannot change it; "+
 		`run "graven policy set %s --propose FILE"%s, and have the authority sign and apply the proposal`, base.ErrDenied, lacks, flag, with)
 }

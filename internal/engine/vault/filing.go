@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/format/subjects"
 	"graven/proof/custody"
@@ -57,11 +58,11 @@ func (v *Vault) bound(classes retain.Classes, b *retention.Binding, key []byte, 
 	case err != nil:
 		return f, refusedByRule(err)
 	case b.SubjectSegment != 0 && len(key) > 0 && inKey == "":
-		return f, fmt.Errorf("%w: %v, but key %s has no such segment", base.ErrDenied, b, base.KeyText(key))
+		return f, errreason.Binding.Errorf("%w: %v, but key %s has no such segment", base.ErrDenied, b, base.KeyText(key))
 	case inKey != "" && !subjects.Same(inKey, f.subject):
-		return f, fmt.Errorf("%w: %v, so key %s cannot have another data subject; name none", base.ErrDenied, b, base.KeyText(key))
+		return f, errreason.Binding.Errorf("%w: %v, so key %s cannot have another data subject; name none", base.ErrDenied, b, base.KeyText(key))
 	case b.NeedsSubject() && f.subject == "":
-		return f, fmt.Errorf("%w: %v, but the write names none", base.ErrDenied, b)
+		return f, errreason.NeedsSubject.Errorf("%w: %v, but the write names none", base.ErrDenied, b)
 	}
 	return f, nil
 }
@@ -151,7 +152,7 @@ func (v *Vault) CheckFiling(tx *Tx) (encrypted bool, err error) {
 		}
 	}
 	if class := facts.Get(name); err == nil && class != nil && class.Closed {
-		err = fmt.Errorf("%w: class %q is closed, and takes no more values", base.ErrDenied, name)
+		err = errreason.ClassRule.Errorf("%w: class %q is closed, and takes no more values", base.ErrDenied, name)
 	}
 	if err != nil && tx.ID != "" {
 		if _, retry, err := v.Used(tx.Actor, tx.ID); retry || err != nil { // the rules may have allowed the first attempt

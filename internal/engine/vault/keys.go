@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/proof"
 )
 
@@ -74,7 +75,7 @@ func (k *keyring) loadSigner() error {
 	if info, err := k.ledger.Dir.Stat(vaultdir.LogKey); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	} else if err == nil && !info.Private {
-		return fmt.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", base.ErrInvalid, vaultdir.LogKey)
+		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", base.ErrInvalid, vaultdir.LogKey)
 	}
 	s, err := proof.NewSigner(skey)
 	if err != nil {

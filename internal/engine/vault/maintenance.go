@@ -93,7 +93,7 @@ func (v *Vault) VerifyCheckpoint() (f base.Finding, found bool) {
 	if err == nil {
 		return f, false
 	}
-	f = base.Finding{File: "checkpoint", Offset: -1, What: err.Error()}
+	f = base.Findingf("checkpoint", -1, "%v", err)
 	view := v.View()
 	if err = vaultdir.SetAside(v.ledger.Dir, "checkpoint", note); err == nil {
 		// All that is published must be synced; of what the view has, the last settle
@@ -109,7 +109,7 @@ func (v *Vault) VerifyCheckpoint() (f base.Finding, found bool) {
 		}
 	}
 	if err != nil {
-		f.What += "; it could not be published again: " + err.Error()
+		f.NotRepaired("published again", err)
 	} else {
 		f.Mended = true
 	}

@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/internal/wal"
 	"graven/record"
@@ -56,8 +57,8 @@ func (v *Vault) open(alone bool) error {
 // endsAt holds the log of a vault that was closed cleanly against the mark.
 func endsAt(mark uint64, s *logscan.Scanner, tail journal.Tail) error {
 	if s.Size != mark || s.Next != mark || tail.Junk != 0 {
-		return fmt.Errorf("%w: %s says that the vault was closed at size %d, but the log holds %d records up to the last commit, followed by %d records and %d more bytes; the next record belongs in %s at offset %d; restore the correct files from a copy",
-			base.ErrDamaged, vaultdir.CleanFile, mark, s.Size, s.Next-s.Size, tail.Junk, vaultdir.LogName(tail.Pos.File), tail.Pos.Offset)
+		return flaw.Errorf("%w: %s says that the vault was closed at size %d, but the log holds %d records up to the last commit, followed by %d records and %d more bytes; the next record belongs in %s at offset %d; restore the correct files from a copy",
+			base.ErrDamaged, vaultdir.CleanFile, mark, s.Size, s.Next-s.Size, tail.Junk, flaw.File(vaultdir.LogName(tail.Pos.File)), flaw.Offset(tail.Pos.Offset))
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/rules"
 	"graven/internal/format/appendonly"
+	"graven/internal/format/errreason"
 	"graven/internal/storage/index"
 	"graven/record"
 	"graven/state"
@@ -53,6 +54,9 @@ func (c *committer) sequenceTables(g *group, r *Request, chain []rules.Link, kno
 	}
 	if next.Len() > 0 && !c.ledger.Tip.Policy.ProtectsTables() {
 		err = c.extendPolicy(g, rules.FeatureAppendOnly, "--append-only-tables")
+		if errors.Is(err, errreason.NeedsFeature) {
+			err = errreason.With(err, errreason.AppendOnly)
+		}
 	}
 	return &ledger.ProtectedTables{Set: next}, err
 }

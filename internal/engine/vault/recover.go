@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/format/formatgate"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/internal/wal"
 	"graven/record"
@@ -168,7 +169,7 @@ func (r *recovery) cutLog(s *logscan.Scanner) error {
 	if at != nil && r.adopting != nil {
 		err = r.keepBehindLog(*at)
 	} else if at != nil {
-		err = fmt.Errorf("%w: %s, offset %d: the bytes after the last commit belong to a group that is not in the write-ahead log; a file in wal/ or log/ is missing or out of date; restore it from a copy", base.ErrDamaged, vaultdir.LogName(at.File), at.Offset)
+		err = flaw.Errorf("%w: %s, offset %d: the bytes after the last commit belong to a group that is not in the write-ahead log; a file in wal/ or log/ is missing or out of date; restore it from a copy", base.ErrDamaged, flaw.File(vaultdir.LogName(at.File)), flaw.Offset(at.Offset))
 	}
 	if err != nil {
 		return err
@@ -307,7 +308,7 @@ func (r *recovery) FinishBlocks(order *block.Order) error {
 		if r.adopting != nil {
 			return r.keepBehind("block", b.File, b.Offset)
 		}
-		return fmt.Errorf("%w: %s, offset %d: %d bytes are not accounted for by the log or the write-ahead log; restore the missing files of log/ or wal/ from a copy", base.ErrDamaged, b.File, b.Offset, b.Bytes)
+		return flaw.Errorf("%w: %s, offset %d: %d bytes are not accounted for by the log or the write-ahead log; restore the missing files of log/ or wal/ from a copy", base.ErrDamaged, flaw.File(b.File), flaw.Offset(b.Offset), b.Bytes)
 	})
 	if err != nil {
 		return r.ledger.Damaged(err)

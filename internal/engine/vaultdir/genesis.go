@@ -3,13 +3,13 @@ package vaultdir
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/record"
 )
@@ -66,7 +66,7 @@ func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 		return nil, err
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s, the first log file: %w", base.ErrDamaged, name, err)
+		return nil, flaw.Errorf("%w: %s, the first log file: %w", base.ErrDamaged, flaw.File(name), err)
 	}
 	defer f.Close()
 	head := make([]byte, 4<<10) // enough for an ordinary genesis record
@@ -80,7 +80,7 @@ func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 	}
 	line, _, ok := bytes.Cut(head[:n], []byte{'\n'})
 	if !ok {
-		return nil, fmt.Errorf("%w: %s: the first line is incomplete", base.ErrDamaged, name)
+		return nil, flaw.Errorf("%w: %s: the first line is incomplete", base.ErrDamaged, flaw.File(name))
 	}
 	rec, err := record.Parse(line)
 	if err == nil {
@@ -91,11 +91,11 @@ func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 		return nil, base.Newer("%s, line 1 (%w)", name, err)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s, line 1: %v", base.ErrDamaged, name, err)
+		return nil, flaw.Errorf("%w: %s, line 1: %v", base.ErrDamaged, flaw.File(name), err)
 	}
 	g, ok := rec.Body.(*record.Genesis)
 	if !ok {
-		return nil, fmt.Errorf("%w: %s begins with a record of kind %s, expected genesis", base.ErrDamaged, name, rec.Kind)
+		return nil, flaw.Errorf("%w: %s begins with a record of kind %s, expected genesis", base.ErrDamaged, flaw.File(name), rec.Kind)
 	}
 	return g, nil
 }

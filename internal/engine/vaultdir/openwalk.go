@@ -9,6 +9,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -52,7 +53,7 @@ func (w *OpenWalk) Copy(to io.Writer) (size int64, err error) {
 			return at, err
 		}
 		if _, twice := seen[id]; twice { // a misdirected write, which startup may have skipped
-			return at, damage(at, "artifact %v is in the block twice", id)
+			return at, damage(at, "artifact %v is in the block twice", flaw.Value(id))
 		}
 		seen[id] = struct{}{}
 		if _, err := to.Write(frame); err != nil {
@@ -64,7 +65,8 @@ func (w *OpenWalk) Copy(to io.Writer) (size int64, err error) {
 }
 
 func (w *OpenWalk) damage(offset int64, format string, args ...any) error {
-	return fmt.Errorf("%w: %s, offset %d: %s", base.ErrDamaged, w.Name, offset, fmt.Sprintf(format, args...))
+	err := flaw.Errorf("%w: %s, offset %d: %s", base.ErrDamaged, flaw.File(w.Name), flaw.Offset(offset), fmt.Sprintf(format, args...))
+	return flaw.With(err, args...)
 }
 
 // CopyRange is [OpenWalk.Copy] for the frames between two offsets.
@@ -109,7 +111,7 @@ func (w *OpenWalk) frame(at, length int64, damage func(int64, string, ...any) er
 			return frame, id, nil
 		}
 		if len(healed) != len(body) || record.IDOf(healed) != id {
-			return nil, id, damage(at+int64(headLen), "artifact %v has SHA-256 %s", id, got.Hex())
+			return nil, id, damage(at+int64(headLen), "artifact %v has SHA-256 %s", flaw.Value(id), got.Hex())
 		}
 		copy(body, healed)
 		w.Mended++

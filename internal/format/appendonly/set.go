@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 )
 
@@ -26,6 +27,9 @@ type Breach struct {
 func (b *Breach) Error() string {
 	return fmt.Sprintf("table %q is append-only, and op %d of the transaction %s", b.Table, b.Op, b.What)
 }
+
+// Is gives the error its reason.
+func (*Breach) Is(target error) bool { return target == errreason.AppendOnly }
 
 // Source supplies what the ops of one transaction do not say. Its arguments are indexes of ops.
 type Source interface {

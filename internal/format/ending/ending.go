@@ -20,6 +20,7 @@ import (
 	"strconv"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 )
 
@@ -76,7 +77,7 @@ func HasMarker(ops []record.Op) bool {
 }
 
 var (
-	errData = errors.New(Refusal + ", and accepts no new or changed data; write to another vault")
+	errData = errreason.VaultClosed.Errorf("%s, and accepts no new or changed data; write to another vault", Refusal)
 	// ErrMarker is the error for a marker in the wrong place.
 	ErrMarker = fmt.Errorf("the keys under %q in the system space are only for the closing of a vault, and then its removal", Prefix)
 	// ErrRemoved is the error for what follows the removal.

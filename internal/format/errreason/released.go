@@ -20,7 +20,7 @@ var phrases = map[Reason][]string{
 	FilesProtected:    {"its files may not be deleted"},
 	KeyNotLost:        {"is not lost:"},
 	KeyTooLong:        {"a key of table ", "a key of index "},
-	KeyringIncomplete: {"restore the keyring", "restore it from its own backup", "the keyring marks data key"},
+	KeyringIncomplete: {"restore the keyring", "restore it from its own backup", "the keyring marks data key", "if no backup has the key"},
 	Mirror:            {"; this is a mirror"},
 	NameRetired:       {"its name cannot be used again"},
 	NeedsApproval:     {approveCommand},

@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -206,13 +207,13 @@ func (a *approvals) refusal(action retention.Action) error {
 		command += " --vault " + a.writer.VaultName()
 	}
 	if a.actor == "" || len(others) == 0 {
-		return breach("this change requires an approval, so a named actor other than its approver must make it, after one of %q has run: %s", a.Actors, command)
+		return breach("this change requires an approval, so a named actor other than its approver must make it, after one of %q has run: %s", a.Actors, command).because(errreason.NeedsApproval)
 	}
 	if a.revoked != "" {
 		return breach("this change requires a second actor's approval, and that of %q no longer counts, because a grant or key of theirs was revoked or has expired; "+
-			"one of %q must first run: %s", a.revoked, others, command)
+			"one of %q must first run: %s", a.revoked, others, command).because(errreason.NeedsApproval)
 	}
-	return breach("this change requires a second actor's approval that is neither used nor expired; one of %q must first run: %s", others, command)
+	return breach("this change requires a second actor's approval that is neither used nor expired; one of %q must first run: %s", others, command).because(errreason.NeedsApproval)
 }
 
 func shellWord(text string) string {

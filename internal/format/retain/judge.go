@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"graven/internal/format/ending"
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -18,12 +19,24 @@ type Breach struct {
 	Rules []retention.Rule
 	// Stale is set if the transaction was right for an earlier state of the vault, and should be encrypted again.
 	Stale bool
+
+	reason errreason.Reason
 }
 
 func (b *Breach) Error() string { return b.Text }
 
 // Is implements [errors.Is].
-func (b *Breach) Is(target error) bool { return target == retention.ErrRetained && len(b.Rules) > 0 }
+func (b *Breach) Is(target error) bool {
+	if target == retention.ErrRetained {
+		return len(b.Rules) > 0
+	}
+	return target == b.reason
+}
+
+func (b *Breach) because(reason errreason.Reason) *Breach {
+	b.reason = reason
+	return b
+}
 
 func breach(format string, args ...any) *Breach { return &Breach{Text: fmt.Sprintf(format, args...)} }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -52,9 +53,9 @@ func (j *factJudge) binding(c change) error {
 	switch class := j.before.Get(earlier); {
 	case weaker == "":
 	case !j.puts(OverrideKey):
-		return breach("later values of %v would be less protected, so this change requires an override with a reason: %s", scope, weaker)
+		return breach("later values of %v would be less protected, so this change requires an override with a reason: %s", scope, weaker).because(errreason.NeedsOverride)
 	case class != nil && len(class.Officers) > 0 && !slices.Contains(class.Officers, j.tx.Actor):
-		return breach("actor %q is not among the officers %q, who alone can override class %q", j.tx.Actor, class.Officers, earlier)
+		return breach("actor %q is not among the officers %q, who alone can override class %q", j.tx.Actor, class.Officers, earlier).because(errreason.ClassRule)
 	}
 	return nil
 }
@@ -73,11 +74,11 @@ func (j *factJudge) newBinding(c change, scope retention.Scope) (*retention.Bind
 	}
 	switch class := j.before.Get(b.Class); {
 	case class == nil && b.Class != j.tx.DefaultClass:
-		return nil, breach("class %q has no rules, so it cannot be bound", b.Class)
+		return nil, breach("class %q has no rules, so it cannot be bound", b.Class).because(errreason.ClassRule)
 	case class != nil && class.Closed:
 		return nil, errClosed(b.Class)
 	case b.NeedsSubject() && !j.before.Encrypts(b.Class):
-		return nil, breach("class %q is not encrypted, so its values cannot have a data subject", b.Class)
+		return nil, breach("class %q is not encrypted, so its values cannot have a data subject", b.Class).because(errreason.ClassRule)
 	}
 	return b, j.tracked(c, scope)
 }
@@ -98,17 +99,17 @@ func (j *factJudge) weakens(earlier, b *retention.Binding) (class, how string) {
 }
 
 func errClosed(class string) *Breach {
-	return breach("class %q is closed, and takes no more values", class)
+	return breach("class %q is closed, and takes no more values", class).because(errreason.ClassRule)
 }
 
 // Admits refuses a value under a binding if its class is closed, or the writer has named another one. The default class
 // counts as none, because a record does not say whether it was named.
 func (s Classes) Admits(b *retention.Binding, named, defaultClass string) error {
 	if named != b.Class && named != defaultClass {
-		return breach("%v, so the write cannot have class %q; name no class", b, named)
+		return breach("%v, so the write cannot have class %q; name no class", b, named).because(errreason.Binding)
 	}
 	if class := s.Get(b.Class); class != nil && class.Closed {
-		return breach("%v; that class is closed, and takes no more values", b)
+		return breach("%v; that class is closed, and takes no more values", b).because(errreason.ClassRule)
 	}
 	return nil
 }
@@ -126,7 +127,7 @@ func (s Classes) judgeBound(tx *Tx, op *record.Op, b *retention.Binding, key Dat
 		if IsUsers(op) {
 			return &Breach{Text: fmt.Sprintf("%v, but a value %s", b, but), Stale: true}
 		}
-		return breach("%v, but a row %s", b, but)
+		return breach("%v, but a row %s", b, but).because(errreason.Binding)
 	}
 	switch {
 	case op.Enc == "" && s.Encrypts(b.Class):

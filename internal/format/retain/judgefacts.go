@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -170,7 +171,7 @@ func (j *factJudge) class(c change, next *retention.Class) error {
 		return c.malformed(err)
 	}
 	if next.Closed && next.Name == j.tx.DefaultClass {
-		return breach("the default class %q cannot be closed", next.Name)
+		return breach("the default class %q cannot be closed", next.Name).because(errreason.ClassRule)
 	}
 	if next.Encrypt && !j.puts(PseudonymKey) {
 		if f, err := j.log.Fact(PseudonymKey); err != nil {
@@ -190,17 +191,17 @@ func (j *factJudge) class(c change, next *retention.Class) error {
 	weaker := next.Weakens(earlier)
 	switch {
 	case earlier.Encrypt && !next.Encrypt:
-		return breach("class %q is encrypted, and that cannot be switched off", next.Name)
+		return breach("class %q is encrypted, and that cannot be switched off", next.Name).because(errreason.ClassRule)
 	case earlier.Closed && !next.Closed:
-		return breach("class %q is closed, and cannot be opened again", next.Name)
+		return breach("class %q is closed, and cannot be opened again", next.Name).because(errreason.ClassRule)
 	case weaker == "":
 		return nil
 	case earlier.Mode == retention.Compliance:
-		return breach("class %q is in compliance mode, so nobody can make this change: %s", next.Name, weaker)
+		return breach("class %q is in compliance mode, so nobody can make this change: %s", next.Name, weaker).because(errreason.ClassRule)
 	case !j.puts(OverrideKey):
-		return breach("class %q is in governance mode, so this change requires an override with a reason: %s", next.Name, weaker)
+		return breach("class %q is in governance mode, so this change requires an override with a reason: %s", next.Name, weaker).because(errreason.NeedsOverride)
 	case len(earlier.Officers) > 0 && !slices.Contains(earlier.Officers, j.tx.Actor):
-		return breach("actor %q is not among the officers %q, who alone can override class %q", j.tx.Actor, earlier.Officers, next.Name)
+		return breach("actor %q is not among the officers %q, who alone can override class %q", j.tx.Actor, earlier.Officers, next.Name).because(errreason.ClassRule)
 	}
 	return nil
 }
@@ -260,7 +261,7 @@ func (j *factJudge) extension(c change, n Note) error {
 	}
 	earlier, err := NoteOf(j.log, c.last)
 	if err == nil && n.Until.Before(earlier.Until) {
-		return breach("record %d keeps %v until %s, and that cannot be shortened", c.last.Seq, s, timeText(earlier.Until))
+		return breach("record %d keeps %v until %s, and that cannot be shortened", c.last.Seq, s, timeText(earlier.Until)).because(errreason.PeriodFixed)
 	}
 	return err
 }
@@ -271,7 +272,7 @@ func (j *factJudge) event(c change) error {
 		return err
 	}
 	if c.last.Seq != 0 {
-		return breach("record %d already has the event for %v", c.last.Seq, s)
+		return breach("record %d already has the event for %v", c.last.Seq, s).because(errreason.PeriodFixed)
 	}
 	return nil
 }

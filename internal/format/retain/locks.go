@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -102,7 +103,7 @@ func (j *factJudge) lock(c change) error {
 	}
 	for _, name := range classes {
 		if class := j.before.Get(name); class != nil && len(class.Officers) > 0 && !slices.Contains(class.Officers, j.tx.Actor) {
-			return breach("actor %q is not among the officers %q of class %q, who alone can override a lock", j.tx.Actor, class.Officers, class.Name)
+			return breach("actor %q is not among the officers %q of class %q, who alone can override a lock", j.tx.Actor, class.Officers, class.Name).because(errreason.ClassRule)
 		}
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"graven/internal/format/appendonly"
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -156,7 +157,7 @@ func (s Classes) Fits(d *Definition, b *retention.Binding) error {
 	default:
 		return nil
 	}
-	return breach("%v, but table %q %s", b, d.Name, has)
+	return breach("%v, but table %q %s", b, d.Name, has).because(errreason.Binding)
 }
 
 // judgeDefinitions checks that each table which a transaction defines fits its bindings, and has its markers. For a new

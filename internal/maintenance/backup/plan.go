@@ -19,6 +19,7 @@ import (
 	"graven/internal/format/backupwire"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -172,7 +173,7 @@ func (p *backupPlan) logFile(part logscan.LogPart) planned {
 	f := p.part(part.Name(), part.Size)
 	f.Hash = part.Hash
 	f.explain = func(got record.ID) error {
-		return fmt.Errorf("%w: %s: the first %d bytes changed during the backup, from SHA-256 %s to %s", base.ErrDamaged, part.Name(), part.Size, part.Hash.Hex(), got.Hex())
+		return flaw.Errorf("%w: %s: the first %d bytes changed during the backup, from SHA-256 %s to %s", base.ErrDamaged, flaw.File(part.Name()), part.Size, part.Hash.Hex(), got.Hex())
 	}
 	return f
 }
@@ -187,11 +188,11 @@ func (p *backupPlan) copyOf(name string, from, size int64) func(w io.Writer) err
 	return func(w io.Writer) error {
 		in, err := p.v.Ledger().Dir.Open(name)
 		if err != nil {
-			return base.WrapDamage(fmt.Errorf("%s: %w", name, err))
+			return base.WrapDamage(flaw.Errorf("%s: %w", flaw.File(name), err))
 		}
 		n, err := io.Copy(w, io.NewSectionReader(in, from, size-from))
 		if n += from; err == nil && n < size {
-			err = fmt.Errorf("%w: %s ends at offset %d, expected %d bytes", base.ErrDamaged, name, n, size)
+			err = flaw.Errorf("%w: %s ends at offset %d, expected %d bytes", base.ErrDamaged, flaw.File(name), n, size)
 		}
 		return errors.Join(err, in.Close())
 	}
@@ -212,7 +213,7 @@ func (p *backupPlan) sealed(rec record.Block) planned {
 		return err
 	}
 	f.explain = func(got record.ID) error {
-		err := fmt.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", base.ErrDamaged, f.Name, rec.Size, got.Hex())
+		err := flaw.Errorf("%w: %s: the first %d bytes have SHA-256 %s, which does not match the file name; run graven repair --from with another backup to restore the file", base.ErrDamaged, flaw.File(f.Name), rec.Size, got.Hex())
 		p.v.Ledger().Blocks.CheckSealed(rec, func(d *block.Damage) {
 			if d.What != "file" {
 				err = errors.Join(err, d) // where in it
@@ -323,7 +324,9 @@ func (p *backupPlan) walked(w *vaultdir.OpenWalk, sum hash.Hash, size int64) pla
 		_, err := w.Copy(to)
 		return err
 	}
-	f.explain = func(record.ID) error { return fmt.Errorf("%w: %s changed while it was read", base.ErrDamaged, name) }
+	f.explain = func(record.ID) error {
+		return flaw.Errorf("%w: %s changed while it was read", base.ErrDamaged, flaw.File(name))
+	}
 	return f
 }
 
@@ -377,6 +380,8 @@ func (p *backupPlan) bytes(name string, b []byte) {
 	p.add(planned{
 		backedUp: backedUp{Name: name, Hash: record.IDOf(b), Size: int64(len(b))},
 		write:    func(w io.Writer) error { _, err := w.Write(b); return err },
-		explain:  func(record.ID) error { return fmt.Errorf("%w: %s changed in memory", base.ErrDamaged, name) },
+		explain: func(record.ID) error {
+			return flaw.Errorf("%w: %s changed in memory", base.ErrDamaged, flaw.File(name))
+		},
 	})
 }

@@ -16,6 +16,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
@@ -446,10 +447,14 @@ func (r *restorer) verify(d fsx.Disk) error {
 		if r.report.Existing && strings.HasPrefix(f.File, datakeys.Folder+"/") {
 			continue // the keyring is no part of this backup, and its own restore may be unfinished
 		}
-		if r.o.Salvage && strings.Contains(f.What, block.Lost) {
+		if r.o.Salvage && f.Facts.Salvaged {
 			continue // account reports it
 		}
-		return fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", base.ErrDamaged, len(report.Findings), f)
+		err := fmt.Errorf("%w: the backup failed its check (findings: %d); the first: %v", base.ErrDamaged, len(report.Findings), f)
+		if f.Facts.Salvaged {
+			return errreason.With(err, errreason.LostInSalvage)
+		}
+		return err
 	}
 	o := *r.s.Options()
 	o.ReadOnly, o.Scripted = true, true

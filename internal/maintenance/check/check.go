@@ -335,7 +335,7 @@ func (c *checker) checkMark() error {
 }
 
 func (c *checker) find(file string, offset int64, format string, args ...any) {
-	c.add(base.Finding{File: file, Offset: offset, What: fmt.Sprintf(format, args...)})
+	c.add(base.Findingf(file, offset, format, args...))
 }
 
 // add takes a finding into the report, as one line: errors that were joined have several.

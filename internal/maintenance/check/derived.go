@@ -129,11 +129,11 @@ func (c *checker) compare(name string, want []byte, always bool) {
 	if errors.Is(err, fs.ErrNotExist) {
 		f.What = "the file is missing"
 	} else if err != nil {
-		f.What = err.Error()
+		f = base.Findingf(f.File, -1, "%v", err)
 	}
 	if v := cmp.Or(c.live, c.mirror); v != nil && c.broken == base.NoLimit && (always || c.opts.Rebuild) {
 		if err := vaultdir.ReplaceDerived(v.Ledger().Dir, name, got, want); err != nil {
-			f.What += "; it could not be rebuilt: " + err.Error()
+			f.NotRepaired("rebuilt", err)
 		} else {
 			f.Mended = true
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
@@ -53,20 +52,16 @@ func (a *archiveReader) missed(err error) bool {
 	return true
 }
 
-const archiveDamage = "the archive's copy is damaged: "
-
-// InArchive reports whether a finding is about the archive's copy of a block. Rebuilding a replica does not repair that.
-func InArchive(f base.Finding) bool { return strings.HasPrefix(f.What, archiveDamage) }
-
 // EvictedFinding returns the finding for an evicted block that failed its verification.
 func EvictedFinding(id record.ID, err error) base.Finding {
-	f := base.Finding{File: block.EvictedFile(id), Offset: -1, What: err.Error()}
+	f := base.Findingf(block.EvictedFile(id), -1, "%v", err)
 	d, is := errors.AsType[*block.Damage](err)
 	switch {
 	case is && d.File == f.File:
-		f.Offset, f.What = d.Offset, DamageText(d)
+		f.Offset, f.What = d.Offset, damageText(d)
 	case is:
-		f.What = fmt.Sprintf("%s%s, offset %d: %s", archiveDamage, d.File, d.Offset, DamageText(d))
+		f.What = fmt.Sprintf("the archive's copy is damaged: %s, offset %d: %s", d.File, d.Offset, damageText(d))
+		f.Facts.InArchive = true // rebuilding a replica does not repair that
 	}
 	return f
 }

@@ -34,13 +34,13 @@ func (c *checker) checkPages(x *index.Index, pages *statestore.Store) {
 	}
 	for _, f := range c.suspects {
 		if !slices.ContainsFunc(c.report.Findings, func(other base.Finding) bool { return other.File == f.File }) {
-			c.findDerived(f.File, f.Offset, "%s", f.What)
+			c.addDerived(f)
 		}
 	}
 	for _, err := range c.readPages(pages) {
 		var d *statestore.DamageError
 		if errors.As(err, &d) {
-			c.findDerived(d.File, int64(d.Offset), "expected %s, got %s", d.Wanted, d.Got)
+			c.addDerived(base.Findingf(d.File, int64(d.Offset), "expected %s, got %s", d.Wanted, d.Got).Because(err))
 		} else if c.ctx.Err() == nil {
 			c.findDerived("state", -1, "%v", err)
 		}
@@ -69,8 +69,12 @@ func (c *checker) readPages(pages *statestore.Store) []error {
 
 // findDerived reports damage of a file that can be made again.
 func (c *checker) findDerived(file string, offset int64, format string, args ...any) {
+	c.addDerived(base.Findingf(file, offset, format, args...))
+}
+
+func (c *checker) addDerived(f base.Finding) {
 	c.remakes = append(c.remakes, len(c.report.Findings))
-	c.find(file, offset, format, args...)
+	c.add(f)
 }
 
 // remake makes index and state pages again if that is asked for, or if something is

@@ -63,7 +63,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 // are about keys, which need the operator or are fetched one by one.
 func reportDamage(v *vault.Vault, findings []base.Finding) {
 	for _, f := range findings {
-		if !f.Mended && !InArchive(f) && !strings.HasPrefix(f.File, "meta/") {
+		if !f.Mended && !f.Facts.InArchive && !strings.HasPrefix(f.File, "meta/") {
 			v.ReportDamage(damage.Source{}, fmt.Errorf("%w: %v", base.ErrDamaged, f)) // it is recorded already
 			return
 		}

@@ -10,6 +10,7 @@ import (
 	"graven/internal/engine/base"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/merkle"
 	"graven/record"
@@ -71,7 +72,7 @@ func (c *checker) checkLog() error {
 			continue
 		}
 		if seq := c.lines; first != seq {
-			c.find("log/"+e.Name, -1, "the file begins with record %d, expected %d; records are missing, or the file belongs to another log", first, seq)
+			c.find("log/"+e.Name, -1, "the file begins with record %d, expected %d; records are missing, or the file belongs to another log", flaw.Record(first), seq)
 			l.lost = true
 			break
 		}
@@ -138,7 +139,7 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 	it.tile, it.hasTile = l.tileLeaf(seq)
 	if want := l.cursor.Pos(); want != at && !l.astray && l.broken == base.NoLimit {
 		l.astray = true
-		l.find(vaultdir.LogName(at.File), at.Offset, "record %d: expected at offset %d of %s, because a log file ends with the group that fills it", seq, want.Offset, vaultdir.LogName(want.File))
+		l.find(vaultdir.LogName(at.File), at.Offset, "record %d: expected at offset %d of %s, because a log file ends with the group that fills it", flaw.Record(seq), want.Offset, vaultdir.LogName(want.File))
 	}
 	l.cursor.Add(int64(len(text)), 1)
 	if seq%merkle.TileWidth == 0 {
@@ -152,7 +153,7 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 		err = fmt.Errorf("the line has seq %d, expected %d", rec.Seq, seq)
 	}
 	if err != nil {
-		l.find(vaultdir.LogName(at.File), at.Offset, "record %d: %v", seq, err)
+		l.find(vaultdir.LogName(at.File), at.Offset, "record %d: %v", flaw.Record(seq), err)
 		l.bad(seq)
 	}
 	if err == nil {
@@ -195,7 +196,7 @@ func (l *logChecker) commit(c *record.Commit, seq uint64, at journal.Pos) {
 	}
 	name := vaultdir.LogName(at.File)
 	suspect := func(what string, args ...any) {
-		l.find(name, at.Offset, "record %d: "+what, append([]any{seq}, args...)...)
+		l.find(name, at.Offset, "record %d: "+what, append([]any{flaw.Record(seq)}, args...)...)
 		l.bad(seq)
 	}
 	if c.Height != l.height {
@@ -257,7 +258,7 @@ func (l *logChecker) resolve(c *record.Commit) bool {
 		l.headRoot = fixed
 	}
 	l.tree = tree
-	l.find(vaultdir.LogName(d.it.at.File), d.it.at.Offset, "record %d: its line has leaf hash %v, the tree says %v", d.seq, d.it.leaf, d.it.tile)
+	l.find(vaultdir.LogName(d.it.at.File), d.it.at.Offset, "record %d: its line has leaf hash %v, the tree says %v", flaw.Record(d.seq), d.it.leaf, d.it.tile)
 	l.bad(d.seq)
 	return true
 }
@@ -268,7 +269,7 @@ func (l *logChecker) grow(it lineAt, bad bool, seq uint64) merkle.Hash {
 	leaf := it.leaf
 	if bad && it.hasTile && it.tile != it.leaf {
 		leaf = it.tile
-		l.find(vaultdir.LogName(it.at.File), it.at.Offset, "record %d: its line has leaf hash %v, the tree says %v", seq, it.leaf, it.tile)
+		l.find(vaultdir.LogName(it.at.File), it.at.Offset, "record %d: its line has leaf hash %v, the tree says %v", flaw.Record(seq), it.leaf, it.tile)
 		l.bad(seq)
 	}
 	if _, wanted := l.roots[seq]; wanted {
@@ -291,7 +292,7 @@ func (l *logChecker) grow(it lineAt, bad bool, seq uint64) merkle.Hash {
 // themselves are named where tiles know them.
 func (l *logChecker) badGroup(c *record.Commit, seq uint64) {
 	first := l.group[0]
-	l.find(vaultdir.LogName(first.at.File), first.at.Offset, "records %d to %d: their lines do not have the SHA-256 %v that their commit records", l.size, seq-1, c.Lines)
+	l.find(vaultdir.LogName(first.at.File), first.at.Offset, "records %d to %d: their lines do not have the SHA-256 %v that their commit records", l.size, flaw.Record(seq-1), c.Lines)
 	l.bad(l.size)
 	for _, it := range l.group[:len(l.group)-1] {
 		if !it.hasTile {

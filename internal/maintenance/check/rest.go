@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
 	"graven/merkle"
@@ -45,11 +46,12 @@ func (c *checker) checkTiles() error {
 		if f.Kind == tilestore.Beyond && c.live == nil && c.limit != base.NoLimit {
 			return // of records that were not looked at
 		}
-		what := f.Err.Error()
+		found := base.Findingf(f.File, -1, "%v", f.Err)
+		found.Mended = f.Mended
 		if f.Failed != nil {
-			what += "; it could not be repaired: " + f.Failed.Error()
+			found.NotRepaired("repaired", f.Failed)
 		}
-		c.add(base.Finding{File: f.File, Offset: -1, What: what, Mended: f.Mended})
+		c.add(found)
 	})
 	if err != nil {
 		c.find("tile", -1, "%v", err)
@@ -86,7 +88,7 @@ func (c *checker) checkCheckpoint() error {
 	// commit line contradicts that line and was found; else it is the line itself.
 	for _, last := range slices.Backward(c.atHead) {
 		if last.seq < head.Size {
-			c.find(vaultdir.LogName(last.at.File), last.at.Offset, "record %d: including this record, the first %d records have root %v, but the signed checkpoint says %v", last.seq, head.Size, root, head.Root)
+			c.find(vaultdir.LogName(last.at.File), last.at.Offset, "record %d: including this record, the first %d records have root %v, but the signed checkpoint says %v", flaw.Record(last.seq), head.Size, root, head.Root)
 			c.broken = min(c.broken, last.seq)
 			return nil
 		}
@@ -115,7 +117,7 @@ func (c *checker) checkBlocks() (err error) {
 	}
 	c.useArchive(v.Blocks)
 	damage := func(d *block.Damage) {
-		c.add(base.Finding{File: d.File, Offset: d.Offset, What: DamageText(d)})
+		c.add(BlockFinding(d))
 	}
 	for _, rec := range c.blocks {
 		c.report.Blocks++
@@ -208,7 +210,7 @@ func (c *checker) sayMissed(all []ledger.Missed) {
 			c.find("", -1, "%v", m.Err)
 			continue
 		}
-		c.unreachable = append(c.unreachable, base.Finding{File: d.File, Offset: -1, What: m.Err.Error()})
+		c.unreachable = append(c.unreachable, base.Findingf(d.File, -1, "%v", m.Err))
 		b := frames[*d]
 		if b == nil {
 			b = &behind{first: m.Seq}
@@ -222,7 +224,9 @@ func (c *checker) sayMissed(all []ledger.Missed) {
 	}
 	for _, d := range order {
 		b := frames[d]
-		c.find(d.File, d.Offset, "%s; %d values of %d records (%d to %d) that were stored after this point cannot be found; restore the file from a copy", DamageText(&d), b.artifacts, b.records, b.first, b.last)
+		f := BlockFinding(&d)
+		f.What += fmt.Sprintf("; %d values of %d records (%d to %d) that were stored after this point cannot be found; restore the file from a copy", b.artifacts, b.records, b.first, b.last)
+		c.add(f)
 	}
 }
 
@@ -251,10 +255,10 @@ func (c *checker) checkChunked(v *ledger.Ledger) error {
 			continue
 		}
 		if d, is := errors.AsType[*block.Damage](err); is {
-			c.chunked = append(c.chunked, base.Finding{File: d.File, Offset: d.Offset, What: fmt.Sprintf("value %v: %s", it.Whole, DamageText(d))})
+			c.chunked = append(c.chunked, base.Findingf(d.File, d.Offset, "value %v: %s", flaw.Value(it.Whole), damageText(d)))
 		}
 		if err != nil && !errors.Is(err, block.ErrDamaged) && !block.IsDisposed(err) { // those were found where they lie
-			c.find("", -1, "record %d: value %v: %v", v.Audit.Chunked[it], it.Whole, err)
+			c.find("", -1, "record %d: value %v: %v", v.Audit.Chunked[it], flaw.Value(it.Whole), err)
 		}
 	}
 	return c.ctx.Err()
@@ -388,8 +392,13 @@ func (c *checker) checkSigner(name string, vkeys []string, open func(string) (st
 	}
 }
 
-// DamageText says what is wrong with a block without its place.
-func DamageText(d *block.Damage) string {
+// BlockFinding returns the finding for the damage of a block.
+func BlockFinding(d *block.Damage) base.Finding {
+	return base.Finding{File: d.File, Offset: d.Offset, What: damageText(d)}.Because(d)
+}
+
+// damageText says what is wrong with a block without its place.
+func damageText(d *block.Damage) string {
 	what := d.What
 	if d.ID != (record.ID{}) {
 		what += " " + d.ID.String()

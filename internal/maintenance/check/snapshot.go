@@ -16,6 +16,7 @@ import (
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/statestore"
 	"graven/merkle"
 	"graven/record"
@@ -82,7 +83,7 @@ type snapshotVerifier struct {
 }
 
 func (c *snapshotVerifier) find(file string, format string, args ...any) {
-	c.report.Findings = append(c.report.Findings, base.Finding{File: file, Offset: -1, What: strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; ")})
+	c.report.Findings = append(c.report.Findings, base.Finding{File: file, Offset: -1, What: strings.ReplaceAll(fmt.Sprintf(format, args...), "\n", "; "), Facts: flaw.Of(args...).Facts})
 }
 
 func (c *snapshotVerifier) note(format string, args ...any) {

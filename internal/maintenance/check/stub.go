@@ -13,9 +13,9 @@ import (
 // StubFinding returns the finding for a stub that failed its verification.
 func StubFinding(id record.ID, err error) base.Finding {
 	if d, is := errors.AsType[*block.Damage](err); is {
-		return base.Finding{File: d.File, Offset: d.Offset, What: DamageText(d)}
+		return BlockFinding(d)
 	}
-	return base.Finding{File: block.StubFile(id), Offset: -1, What: err.Error()}
+	return base.Findingf(block.StubFile(id), -1, "%v", err)
 }
 
 // checkStubs verifies each stub against its record. v has replayed the log up to a size; whole says that this is all

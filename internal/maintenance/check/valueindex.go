@@ -3,6 +3,7 @@ package check
 import (
 	"bytes"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/storage/valueindex"
 	"graven/record"
@@ -24,7 +25,7 @@ func (c *checker) checkValueIndex(v *ledger.Ledger, size uint64) {
 		if c.live != nil {
 			c.add(c.live.Ledger().RepairValueIndex(f))
 		} else {
-			c.find(f.File, f.Offset, "%s%s", f.What, ledger.ValueIndexAdvice)
+			c.add(base.Finding{File: f.File, Offset: f.Offset, What: f.What + ledger.ValueIndexAdvice, Facts: f.Facts})
 		}
 	}
 }

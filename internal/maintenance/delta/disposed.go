@@ -13,6 +13,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -85,7 +86,8 @@ func (d *sender) block(rec record.Block) error {
 		return err
 	}
 	if got := record.ID(sum.Sum(nil)); err == nil && got != rec.ID { // the receiver refuses the block
-		d.v.ReportDamage(from, fmt.Errorf("%w: blocks/sealed/%.2s/%[2]s.blk: the file has SHA-256 %v, which does not match its name", base.ErrDamaged, rec.ID.Hex(), got))
+		file := flaw.File(fmt.Sprintf("blocks/sealed/%.2s/%[1]s.blk", rec.ID.Hex()))
+		d.v.ReportDamage(from, flaw.Errorf("%w: %s: the file has SHA-256 %v, which does not match its name", base.ErrDamaged, file, got))
 	}
 	if gone, is := errors.AsType[*block.Disposed](err); is {
 		return fmt.Errorf("%w: %v during the sync; run the sync again", base.ErrInterrupted, gone)

@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/proof"
@@ -184,7 +185,7 @@ type receiver struct {
 
 // movedOn is the error of a delta that was made for another position.
 func (r *receiver) movedOn() error {
-	return fmt.Errorf("%w: the delta was created for a mirror with %d records and does not match this mirror, which now has %d", base.ErrInterrupted, r.envelope.from, r.report.Size)
+	return errreason.DeltaMismatch.Errorf("%w: the delta was created for a mirror with %d records and does not match this mirror, which now has %d", base.ErrInterrupted, r.envelope.from, r.report.Size)
 }
 
 // on is with, for a mirror that must be there by now.

@@ -19,6 +19,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
@@ -289,7 +290,7 @@ func (d *sender) artifact(s *outgoing, class string, id record.ID) error {
 		return d.v.Ledger().DamagedIn(damage.Source{By: "sync", Value: id}, err)
 	}
 	if !ok {
-		err = fmt.Errorf("%w: artifact %v is not in any block of class %s", base.ErrDamaged, id, class)
+		err = flaw.Errorf("%w: artifact %v is not in any block of class %s", base.ErrDamaged, flaw.Value(id), class)
 		d.v.ReportDamage(damage.Source{By: "sync"}, err)
 		return err
 	}

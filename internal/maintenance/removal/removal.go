@@ -18,6 +18,7 @@ import (
 	"graven/internal/engine/store"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/delta"
 	"graven/internal/maintenance/retentionadmin"
@@ -87,7 +88,7 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 		}
 		switch {
 		case errors.Is(err, base.ErrDenied) && v.Mirror() != "":
-			err = fmt.Errorf("%w; %s", err, mirrorAdvice)
+			err = errreason.Mirror.Errorf("%w; %s", err, mirrorAdvice)
 		case err != nil:
 		case r.DryRun:
 			report.Warnings = append(report.Warnings, hostObjects(s, name)...)

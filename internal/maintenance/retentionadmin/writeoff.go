@@ -12,6 +12,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
 	"graven/record/retention"
@@ -133,7 +134,7 @@ func (w *writeOff) searchCopies(ctx context.Context, exists func(path string) bo
 			}
 		}
 		if searched = batch; w.ring.Cached(k.ID) != nil {
-			return fmt.Errorf("%w: data key %v is not lost: this process still has it in memory; copy its values now, and write it off after a restart", base.ErrDenied, k.ID)
+			return errreason.KeyNotLost.Errorf("%w: data key %v is not lost: this process still has it in memory; copy its values now, and write it off after a restart", base.ErrDenied, k.ID)
 		}
 	}
 	for _, b := range ring.Backups {
@@ -167,7 +168,7 @@ func (w *writeOff) listServed(ctx context.Context) (name string, batches map[dat
 }
 
 func errInBackup(k countedKey, backup string) error {
-	return fmt.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"; `+
+	return errreason.KeyNotLost.Errorf(`%w: data key %v is not lost: the keyring backup %s has it; run "graven keyring restore"; `+
 		`if its file %v.keys cannot be restored, move that out of the backup`, base.ErrDenied, k.ID, backup, datakeys.BatchOf(k.ID))
 }
 

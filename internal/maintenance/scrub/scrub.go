@@ -12,7 +12,7 @@ import (
 	"graven/internal/engine/damage"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/maintenance/check"
+	"graven/internal/storage/flaw"
 )
 
 // A Scrubber reads a whole vault again and again, each time over a set period, so
@@ -230,13 +230,13 @@ func (s *Scrubber) did(after string) {
 // here too. Damage goes to the vault's register, and only the other findings are kept here.
 func (s *Scrubber) find(f base.Finding) {
 	f.What = strings.ReplaceAll(f.What, "\n", "; ")
-	if !f.Mended && !check.InArchive(f) { // also if it is known, because an earlier report may not have led to a repair
+	if !f.Mended && !f.Facts.InArchive { // also if it is known, because an earlier report may not have led to a repair
 		defer s.v.ReportDamage(damage.Source{}, fmt.Errorf("%w: %v", base.ErrDamaged, f))
 	}
 	if s.v.Damage().Add(damage.Source{By: "scrub"}, s.v.Published(), f) {
 		return
 	}
-	f.Benign = false // the file does not store it
+	f.Benign, f.Facts = false, flaw.Facts{} // the file does not store them
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.load()

@@ -20,7 +20,7 @@ func (s *Scrubber) indexes(ctx context.Context, after string) error {
 	l.TendValueIndex(ctx, job)
 	names, err := l.Values.Names()
 	if err != nil {
-		s.find(base.Finding{File: valueindex.Folder, Offset: -1, What: err.Error()})
+		s.find(base.Findingf(valueindex.Folder, -1, "%v", err))
 	}
 	return s.each(ctx, names, after, func(name string) []base.Finding {
 		fault, found := l.Values.CheckFile(name, func(f valueindex.File) valueindex.File {

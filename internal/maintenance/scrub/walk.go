@@ -17,6 +17,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/maintenance/check"
 	"graven/internal/storage/block"
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/statestore"
@@ -109,15 +110,15 @@ func (s *Scrubber) compareLeaves(tree merkle.HashReader, from uint64, leaves []m
 	want, err := tree.ReadHashes(ids)
 	if err != nil {
 		first, _ := s.v.Ledger().Journal.Position(from)
-		s.find(base.Finding{File: vaultdir.LogName(first.File), Offset: first.Offset, What: fmt.Sprintf(
-			"records %d to %d: at least one of these records does not match the tree, and the tile that would identify it is damaged too: %v", from, from+uint64(len(leaves))-1, err)})
+		s.find(base.Findingf(vaultdir.LogName(first.File), first.Offset,
+			"records %d to %d: at least one of these records does not match the tree, and the tile that would identify it is damaged too: %v", from, flaw.Record(from+uint64(len(leaves))-1), err))
 		return
 	}
 	for i, leaf := range leaves {
 		if leaf != want[i] {
 			at, _ := s.v.Ledger().Journal.Position(from + uint64(i))
-			s.find(base.Finding{File: vaultdir.LogName(at.File), Offset: at.Offset, What: fmt.Sprintf(
-				"record %d: its line has leaf hash %v, the tree says %v; restore the file from a copy", from+uint64(i), leaf, want[i])})
+			s.find(base.Findingf(vaultdir.LogName(at.File), at.Offset,
+				"record %d: its line has leaf hash %v, the tree says %v; restore the file from a copy", flaw.Record(from+uint64(i)), leaf, want[i]))
 		}
 	}
 }
@@ -134,10 +135,10 @@ func (s *Scrubber) compareTile(id merkle.TileID, hashes []merkle.Hash) {
 	if errors.Is(err, fs.ErrNotExist) {
 		f.What = "the file is missing"
 	} else if err != nil {
-		f.What = err.Error()
+		f = base.Findingf(f.File, -1, "%v", err)
 	}
 	if err := v.Ledger().Tiles.Rebuild(id, v.Ledger().Leaves); err != nil {
-		f.What += "; it could not be rebuilt: " + err.Error()
+		f.NotRepaired("rebuilt", err)
 	} else {
 		f.Mended = true
 	}
@@ -188,12 +189,12 @@ func (s *Scrubber) sealed(ctx context.Context, after string) error {
 		case errors.Is(err, fs.ErrNotExist):
 			return []base.Finding{{File: name, Offset: -1, What: "the file is missing; restore it from a copy"}}
 		case err != nil:
-			return []base.Finding{{File: name, Offset: -1, What: err.Error()}}
+			return []base.Finding{base.Findingf(name, -1, "%v", err)}
 		case got == want && isID == nil:
 			return nil
 		}
 		err = s.v.Ledger().Blocks.CheckNamed(want, func(d *block.Damage) {
-			found = append(found, base.Finding{File: d.File, Offset: d.Offset, What: check.DamageText(d)})
+			found = append(found, check.BlockFinding(d))
 		})
 		if err != nil || len(found) == 0 {
 			found = append(found, base.Finding{File: name, Offset: -1, What: fmt.Sprintf("the file has SHA-256 %v, which does not match its name; restore it from a copy", got)})
@@ -231,7 +232,7 @@ func (s *Scrubber) open(ctx context.Context, after string) error {
 	slices.Sort(names)
 	return s.each(ctx, names, after, func(name string) (found []base.Finding) {
 		report := func(d *block.Damage) {
-			found = append(found, base.Finding{File: d.File, Offset: d.Offset, What: check.DamageText(d)})
+			found = append(found, check.BlockFinding(d))
 		}
 		if name == "blocks/healed" {
 			s.v.Ledger().Blocks.CheckHealed(report)
@@ -285,7 +286,7 @@ func (s *Scrubber) index(ctx context.Context, after string) error {
 			return []base.Finding{s.mend(damage)}
 		}
 		if err != nil {
-			return []base.Finding{{File: name, Offset: -1, What: err.Error()}}
+			return []base.Finding{base.Findingf(name, -1, "%v", err)}
 		}
 		return nil
 	})
@@ -302,7 +303,7 @@ func (t throttledFile) Size() (int64, error) { return t.f.Size() }
 
 // mend condemns a derived file that is damaged, and says what becomes of it.
 func (s *Scrubber) mend(damage error) base.Finding {
-	f := base.Finding{Offset: -1, What: damage.Error()}
+	f := base.Findingf("", -1, "%v", damage)
 	var x *index.DamageError
 	var p *statestore.DamageError
 	switch {
@@ -353,7 +354,7 @@ func (s *Scrubber) each(ctx context.Context, names []string, after string, look 
 
 // readError makes a finding of an error that reading lines or hashes gave.
 func (s *Scrubber) readError(err error) {
-	f := base.Finding{Offset: -1, What: err.Error()}
+	f := base.Findingf("", -1, "%v", err)
 	var j *journal.DamageError
 	var t *tilestore.DamageError
 	var x *index.DamageError

@@ -13,11 +13,11 @@ import (
 	"context"
 	"errors"
 	"os"
-	"strings"
 
 	"connectrpc.com/connect"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record/anchoring"
 	"graven/record/stamping"
@@ -126,18 +126,17 @@ func Received(said *connect.Error) error {
 	if code, err := lookup(name); code == said.Code() && !errors.Is(err, graven.ErrErased) {
 		return err
 	}
-	// Fallback for servers up to 0.2.0, whose typed API sends no name. Only here is a kind read from a message.
+	// Fallback for servers up to 0.2.0, whose typed API sends no name.
 	var guess string
 	for _, guess = range unnamed[said.Code()] {
-		if name == "" && strings.Contains(said.Message(), guess) {
+		if name == "" && errreason.Says(said.Message(), guess) {
 			break
 		}
 	}
 	return Named(guess)
 }
 
-// unnamed are the kinds that a code alone can stand for, the most general last. Those of one code have the same exit
-// code, so a key that is quoted in the message cannot change it.
+// unnamed are the kinds that a code alone can stand for, the most general last.
 var unnamed = map[connect.Code][]string{
 	connect.CodeFailedPrecondition: {"read-only"},
 	connect.CodeInvalidArgument:    {"over the limit", "invalid"},

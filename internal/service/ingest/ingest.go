@@ -18,6 +18,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/sql/sqlstate"
 )
 
@@ -134,7 +135,7 @@ func Literal(value *string) string {
 // TooLarge reports whether a transaction failed because of its size, so that smaller ones could succeed.
 func TooLarge(err error) bool {
 	code := sqlstate.Of(err)
-	if code == sqlstate.LimitExceeded && strings.Contains(err.Error(), "a key of ") { // one row is at fault
+	if code == sqlstate.LimitExceeded && errors.Is(err, errreason.KeyTooLong) { // one row is at fault
 		return false
 	}
 	return errors.Is(err, graven.ErrLimit) || code == sqlstate.LimitExceeded || code == sqlstate.TooComplex || code == sqlstate.OutOfMemory

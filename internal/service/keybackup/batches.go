@@ -14,6 +14,7 @@ import (
 	"graven"
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record"
 )
@@ -24,7 +25,7 @@ const (
 	listEvery = 60 // rounds between two listings of the place
 )
 
-var errNoBatch = fmt.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "graven keyring write-off"`, graven.ErrNoKey)
+var errNoBatch = errreason.KeyringIncomplete.Errorf(`%w: the keyring lacks this file; restore it from another backup, or run "graven keyring write-off"`, graven.ErrNoKey)
 
 // batchProgress is what a saver remembers of the data keys.
 type batchProgress struct {
@@ -111,7 +112,7 @@ func (s *saver) judge(w *ledger.View, ids []datakeys.BatchID, outcomes []outcome
 			found.unshredded = true
 			found.problem = fmt.Errorf("%s is damaged, so no shred reaches it; restore what it has, or delete it: %w", name, o.unsaved)
 		case errors.Is(o.unsaved, errNoBatch) && o.before.intact && slices.Contains(needed, ids[i]):
-			found.problem = fmt.Errorf(`%w: only this backup has %s, under other recovery keys; run "graven keyring restore" with one of them`, graven.ErrNoKey, name)
+			found.problem = errreason.KeyringIncomplete.Errorf(`%w: only this backup has %s, under other recovery keys; run "graven keyring restore" with one of them`, graven.ErrNoKey, name)
 		case o.unsaved != nil && slices.Contains(needed, ids[i]):
 			found.problem = fmt.Errorf("%s cannot be saved: %w", name, o.unsaved)
 		case o.ahead:

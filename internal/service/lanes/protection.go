@@ -7,10 +7,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/service/filing"
 	"graven/record"
 )
@@ -43,9 +43,9 @@ func (l *Lane) CheckValue(ctx context.Context, class string, key []byte) error {
 	b := rules.Binding(key)
 	switch {
 	case b.Encrypted:
-		return fmt.Errorf("%w: at home, %v; that class is encrypted, and a lane does not have home's data keys; make this write at home", graven.ErrDenied, b.Binding)
+		return errreason.HomeOnly.Errorf("%w: at home, %v; that class is encrypted, and a lane does not have home's data keys; make this write at home", graven.ErrDenied, b.Binding)
 	case b.Class != "" && class != "" && class != b.Class && class != record.DefaultGenesis().Class:
-		return fmt.Errorf("%w: at home, %v, so the write cannot have class %q; name no class", graven.ErrDenied, b.Binding, class)
+		return errreason.Binding.Errorf("%w: at home, %v, so the write cannot have class %q; name no class", graven.ErrDenied, b.Binding, class)
 	}
 	return l.CheckClass(ctx, cmp.Or(b.Class, class))
 }

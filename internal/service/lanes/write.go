@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/record"
 )
 
@@ -223,7 +224,7 @@ func (l *Lane) admit(ctx context.Context, w *View, tx *Tx) ([]graven.Entry, erro
 		case Reserved(op.Key):
 			err = reservedError(op.Key)
 		case once && (op.Kind == record.OpDelete || e.Seq != 0):
-			err = fmt.Errorf("%w: key %q cannot be changed: the vault policy makes keys with the prefix %q write-once", graven.ErrDenied, op.Key, prefix)
+			err = errreason.WriteOnce.Errorf("%w: key %q cannot be changed: the vault policy makes keys with the prefix %q write-once", graven.ErrDenied, op.Key, prefix)
 		}
 		if err != nil {
 			return nil, &graven.OpError{Op: i, Err: err}

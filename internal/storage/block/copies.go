@@ -11,6 +11,7 @@ import (
 	"io"
 	"slices"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -88,7 +89,7 @@ func (u *Upload) again(first Uploaded, replaced record.ID) (Uploaded, error) {
 	done, err := second.Finish()
 	if err == nil && done.List != first.List {
 		u.s.DropUpload(done)
-		return Uploaded{}, fmt.Errorf("%w: the copy of value %v has the list %v, expected %v", ErrMismatch, first.Whole, done.List, first.List)
+		return Uploaded{}, flaw.Errorf("%w: the copy of value %v has the list %v, expected %v", ErrMismatch, flaw.Value(first.Whole), done.List, first.List)
 	}
 	return done, err
 }

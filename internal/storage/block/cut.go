@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -62,7 +63,7 @@ func (s *Store) cut(b *openBlock, keep func(Behind) error) error {
 	name := openName(b.class, b.number)
 	if t := s.twinOf(b); t != nil {
 		if t.count != uint64(b.count) {
-			return fmt.Errorf("%s: %w: the block is sealed with %d artifacts, but the log refers to %d", s.files.path(name), ErrConflict, t.count, b.count)
+			return flaw.Errorf("%s: %w: the block is sealed with %d artifacts, but the log refers to %d", flaw.File(s.files.path(name)), ErrConflict, t.count, b.count)
 		}
 		s.tidy(b)
 		return nil

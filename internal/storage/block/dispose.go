@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -72,7 +73,7 @@ func (s *stubs) add(id record.ID) {
 func (s *stubs) read(id record.ID) (*Stub, error) {
 	text, err := s.dir.ReadFile(stubName(id), MaxStub)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w: %w", StubFile(id), ErrMissing, err)
+		return nil, flaw.Errorf("%s: %w: %w", flaw.File(StubFile(id)), ErrMissing, err)
 	}
 	if err != nil {
 		return nil, err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 
+	"graven/internal/format/errreason"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -58,6 +60,8 @@ type Damage struct {
 	Got    string
 	// InArchive says that File is the location of an evicted block, so that nothing on this disk is at fault.
 	InArchive bool
+
+	unreadable bool // this process could not open the file
 }
 
 // Error says file, offset, what was wanted and what was found.
@@ -69,8 +73,22 @@ func (d *Damage) Error() string {
 	return fmt.Sprintf("%s at offset %d: %v %s: expected %s, got %s", d.File, d.Offset, ErrDamaged, what, d.Wanted, d.Got)
 }
 
-// Is reports whether target is ErrDamaged.
-func (d *Damage) Is(target error) bool { return target == ErrDamaged }
+// Is reports whether target is ErrDamaged, or the reason for bytes that a salvage has lost.
+func (d *Damage) Is(target error) bool {
+	if target == errreason.LostInSalvage {
+		return d.Flaw().Salvaged
+	}
+	return target == ErrDamaged
+}
+
+// Flaw implements [flaw.Describer].
+func (d *Damage) Flaw() flaw.Damage {
+	facts := flaw.Facts{Unreadable: d.unreadable, Salvaged: d.Got == Lost, InArchive: d.InArchive}
+	if d.What == "artifact" || d.What == "frame" {
+		facts.Value = d.ID
+	}
+	return flaw.Damage{File: d.File, Offset: d.Offset, Facts: facts}
+}
 
 // syntaxError is where and why a codec refused its input.
 type syntaxError struct {
@@ -107,7 +125,7 @@ func damageOf(file string, offset int64, what string, err error) error {
 	if errors.As(err, &s) {
 		return &Damage{File: file, Offset: offset + s.offset, What: what, Wanted: s.wanted, Got: s.got}
 	}
-	return fmt.Errorf("%s at offset %d: %w", file, offset, err)
+	return flaw.Errorf("%s at offset %d: %w", flaw.File(file), flaw.Offset(offset), err)
 }
 
 // quote shows the beginning of unexpected bytes.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -97,7 +98,7 @@ func wrongPlace(p Place, wanted string) error {
 	if p.Chunks {
 		where = fmt.Sprintf("chunk block %v", p.Block)
 	}
-	return fmt.Errorf("%w: %w: %s, offset %d, artifact %v of %d bytes; expected %s", ErrDamaged, ErrWrongPlace, where, p.Offset, p.ID, p.Size, wanted)
+	return flaw.Errorf("%w: %w: %s, offset %d, artifact %v of %d bytes; expected %s", ErrDamaged, ErrWrongPlace, where, p.Offset, flaw.Value(p.ID), p.Size, wanted)
 }
 
 // resolve finds the file of a place. What it can tell of the place without

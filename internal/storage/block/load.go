@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"graven/internal/storage/flaw"
 )
 
 // Loaded says what LoadOpen found.
@@ -96,7 +98,7 @@ func (s *Store) loadOpen(c *class, b *openBlock, h *handle, count int) (Loaded, 
 		return got, nil // a tear of a block's first group
 	}
 	if err != nil {
-		return Loaded{}, fmt.Errorf("%s: %w", s.files.path(name), err)
+		return Loaded{}, flaw.Errorf("%s: %w", flaw.File(s.files.path(name)), err)
 	}
 	walk := frames{w: newWindow(h, size), next: int64(n)}
 	walk.next = b.skip(s, c.skippable, walk.w, walk.next, count)
@@ -151,7 +153,7 @@ func (s *blockDir) checkHeader(r io.ReaderAt, name string, want Header) error {
 	case err != nil:
 		return damageOf(s.files.path(name), 0, "header", err)
 	case h.Vault != want.Vault:
-		return fmt.Errorf("%s: %w: the file has vault %v, expected %v", s.files.path(name), ErrWrongVault, h.Vault, want.Vault)
+		return flaw.Errorf("%s: %w: the file has vault %v, expected %v", flaw.File(s.files.path(name)), ErrWrongVault, h.Vault, want.Vault)
 	case h != want:
 		return &Damage{File: s.files.path(name), What: "header", Wanted: quoteLine(text), Got: quoteLine(b[:used])}
 	}

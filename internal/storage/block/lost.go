@@ -22,7 +22,7 @@ import (
 //	<class> <number> <offset> <length> sha256:<artifact>\n
 
 const (
-	// Lost is in the text of every [*Damage] that a salvage has marked.
+	// Lost is the field Got of every [*Damage] that a salvage has marked.
 	Lost = "nothing, because the backup that was salvaged had lost it"
 	// HolesFile lists the holes, and MarkFile exists while any block is evicted or lost. Both are relative to the
 	// vault's folder.

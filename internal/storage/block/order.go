@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -74,7 +75,7 @@ func (o *Order) Mention(class string, id record.ID) error {
 		if why == nil {
 			why = o.store.placeBehind(o.progressOf(class).ClassMark)
 		}
-		err = errors.Join(fmt.Errorf("%w: artifact %v is not in any block of class %s", ErrMissing, id, class), why)
+		err = errors.Join(flaw.Errorf("%w: artifact %v is not in any block of class %s", ErrMissing, flaw.Value(id), class), why)
 		o.spoil(err)
 		return err
 	case astray: // in a store that is not settled, and so takes nothing
@@ -88,12 +89,12 @@ func (o *Order) Mention(class string, id record.ID) error {
 func (o *Order) reach(p *progress, at ClassMark, id record.ID) error {
 	if at.before(p.ClassMark) {
 		if p.gap != nil && !at.before(p.from) && at.before(p.to) {
-			return fmt.Errorf("%w: artifact %v of class %s is not at the position in block %d that the log implies", ErrDamaged, id, p.Class, at.Number)
+			return flaw.Errorf("%w: artifact %v of class %s is not at the position in block %d that the log implies", ErrDamaged, flaw.Value(id), p.Class, at.Number)
 		}
 		return nil // again
 	}
 	if p.gap == nil && o.store.unmentioned(p.ClassMark, at) {
-		p.gap = fmt.Errorf("%w: artifact %v of class %s is stored after artifacts that the log does not refer to", ErrDamaged, id, p.Class)
+		p.gap = flaw.Errorf("%w: artifact %v of class %s is stored after artifacts that the log does not refer to", ErrDamaged, flaw.Value(id), p.Class)
 		p.from, p.to = p.ClassMark, at
 		o.spoil(p.gap)
 	}
@@ -251,11 +252,11 @@ func (s *Store) placeBehind(p ClassMark) error {
 	here, behind := s.files.path(openName(p.Class, number)), s.files.path(openName(p.Class, number+1))
 	switch {
 	case c.open[number] == nil:
-		return fmt.Errorf("the artifact belongs in %s, which is missing", here)
+		return flaw.Errorf("the artifact belongs in %s, which is missing", flaw.File(here))
 	case c.open[number+1] == nil:
-		return fmt.Errorf("the artifact belongs at the end of %s, or in %s, which is missing", here, behind)
+		return flaw.Errorf("the artifact belongs at the end of %s, or in %s, which is missing", flaw.File(here), behind)
 	}
-	return fmt.Errorf("the artifact belongs at the end of %s", here)
+	return flaw.Errorf("the artifact belongs at the end of %s", flaw.File(here))
 }
 
 // brokenOf joins what LoadOpen found wrong with the open blocks of a class.

@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -164,7 +165,7 @@ func (s *Store) readInto(h *handle, src *source, ref Ref, id record.ID, b []byte
 		return damage("the end of the file")
 	}
 	if err != nil {
-		return fmt.Errorf("read artifact %v: %w", id, err)
+		return flaw.Errorf("read artifact %v: %w", flaw.Value(id), err)
 	}
 	if got := record.IDOf(b); got != id {
 		if s.isPlaceholder(b) {
@@ -186,7 +187,7 @@ func (s *blockDir) readHealed(id record.ID, limit int64) ([]byte, error) {
 	name := healedName(id)
 	b, err := s.dir.ReadFile(name, limit)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %v under %s", ErrNotFound, id, s.files.path("healed"))
+		return nil, flaw.Errorf("%w: %v under %s", ErrNotFound, id, flaw.File(s.files.path("healed")))
 	}
 	if err != nil {
 		return nil, err

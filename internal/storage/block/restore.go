@@ -3,9 +3,9 @@ package block
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"strconv"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -107,7 +107,7 @@ func (s *Store) compare(b *openBlock, sec section) (same bool, err error) {
 			err = s.checkHeader(h, name, s.header(b.class, b.number))
 		}
 		if err != nil {
-			return false, fmt.Errorf("%s: %w: %w", s.files.path(name), ErrConflict, err)
+			return false, flaw.Errorf("%s: %w: %w", flaw.File(s.files.path(name)), ErrConflict, err)
 		}
 	}
 	w := newWindow(h, size)
@@ -138,8 +138,8 @@ func (s *Store) compareFrame(name string, w *window, want Entry) error {
 	}
 	_, _, err = hashFrames(w, e.start(), 1, nil, func(e Entry, got record.ID) error {
 		if got == e.ID {
-			return fmt.Errorf("%s at offset %d: %w: found artifact %v of %d bytes, but the artifact to restore is %v of %d bytes",
-				s.files.path(name), e.Offset, ErrConflict, e.ID, e.Size, want.ID, want.Size)
+			return flaw.Errorf("%s at offset %d: %w: found artifact %v of %d bytes, but the artifact to restore is %v of %d bytes",
+				flaw.File(s.files.path(name)), flaw.Offset(e.Offset), ErrConflict, flaw.Value(e.ID), e.Size, want.ID, want.Size)
 		}
 		return nil
 	})
@@ -160,8 +160,8 @@ func (s *Store) replaceable(b *openBlock, sec section, movedFrom uint32) error {
 		case ok && ref == place, ok && ref.file == movedFrom, !ok && e.start() >= b.size:
 		case !ok && e.end() <= b.size && rename(c, b, place, e.ID):
 		default:
-			return fmt.Errorf("%s at offset %d: %w: the artifact to restore, %v, does not match what was loaded",
-				s.files.path(openName(b.class, b.number)), e.Offset, ErrConflict, e.ID)
+			return flaw.Errorf("%s at offset %d: %w: the artifact to restore, %v, does not match what was loaded",
+				flaw.File(s.files.path(openName(b.class, b.number))), flaw.Offset(e.Offset), ErrConflict, e.ID)
 		}
 	}
 	return nil

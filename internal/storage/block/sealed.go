@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -76,14 +77,14 @@ func (s *Store) sealed(c *class, b *openBlock, rec record.Block) error {
 	}
 	skipped := min(b.frames.skipped, len(entries))
 	if last := skipped - 1; last >= 0 && skipped == b.frames.skipped && (entries[last].ID != b.prefix.Last || entries[last].end() != b.prefix.End) {
-		return fmt.Errorf("%s: %w: artifact %v at offset %d is not where the open block has it", s.files.path(name), ErrConflict, entries[last].ID, entries[last].Offset)
+		return flaw.Errorf("%s: %w: artifact %v at offset %d is not where the open block has it", flaw.File(s.files.path(name)), ErrConflict, flaw.Value(entries[last].ID), entries[last].Offset)
 	}
 	for i, e := range entries[skipped:] {
 		s.mu.RLock()
 		is := b.frames.is(i, e)
 		s.mu.RUnlock()
 		if !is {
-			return fmt.Errorf("%s: %w: artifact %v at offset %d is not where the open block has it", s.files.path(name), ErrConflict, e.ID, e.Offset)
+			return flaw.Errorf("%s: %w: artifact %v at offset %d is not where the open block has it", flaw.File(s.files.path(name)), ErrConflict, flaw.Value(e.ID), e.Offset)
 		}
 	}
 	if _, size, _ := s.openAt(c.name, b.number); size > end {

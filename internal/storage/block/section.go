@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -88,7 +89,7 @@ func (s *Store) behind(sec section, sealed *sealedBlock) (section, error) {
 // of a block that is not in memory are read from its table.
 func (s *Store) compareSealed(sec section, sealed *sealedBlock, entries []Entry) error {
 	conflict := func(e Entry) error {
-		return fmt.Errorf("%s at offset %d: %w: the section has artifact %v there", s.files.path(sealedName(sealed.id)), e.Offset, ErrConflict, e.ID)
+		return flaw.Errorf("%s at offset %d: %w: the section has artifact %v there", flaw.File(s.files.path(sealedName(sealed.id))), flaw.Offset(e.Offset), ErrConflict, flaw.Value(e.ID))
 	}
 	s.mu.RLock()
 	frames := sealed.frames

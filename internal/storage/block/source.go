@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 )
 
 // source is a block file that artifacts are read from. It stays the same while
@@ -106,9 +107,9 @@ func (f *files) openPlain(name string) (fsx.File, error) {
 	}
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = fmt.Errorf("%s: %w: %w", f.path(name), ErrMissing, err)
+		err = flaw.Errorf("%s: %w: %w", flaw.File(f.path(name)), ErrMissing, err)
 	case errors.Is(err, fsx.ErrNotRegular), errors.Is(err, fsx.ErrNotFolder): // something else took its place
-		err = fmt.Errorf("%s: %w: %w", f.path(name), ErrDamaged, err)
+		err = flaw.Errorf("%s: %w: %w", flaw.File(f.path(name)), ErrDamaged, err)
 	}
 	return file, err
 }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -164,9 +165,9 @@ func (s *Store) meet(e fsx.Entry) error {
 	case name == evictionMark:
 		s.marked, s.holes = true, readHoles(s.dir)
 	case !isBlock && !isNew && !isUp:
-		return fmt.Errorf("%s: %w", s.files.path(name), ErrForeign)
+		return flaw.Errorf("%s: %w", flaw.File(s.files.path(name)), ErrForeign)
 	case !e.Regular:
-		return fmt.Errorf("%s: %w", s.files.path(name), fsx.ErrNotRegular)
+		return flaw.Errorf("%s: %w", flaw.File(s.files.path(name)), fsx.ErrNotRegular)
 	case isBlock:
 		s.class(class).found[number] = true
 	case isNew:

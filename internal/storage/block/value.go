@@ -7,6 +7,7 @@ import (
 	"io"
 	"sync"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -58,7 +59,7 @@ func (s *Store) OpenValue(list, whole record.ID, size uint64) (*Value, error) {
 		return nil, err
 	}
 	if l.Whole != whole || l.Size != size {
-		return nil, fmt.Errorf("%w: list %v describes value %v with %d bytes, expected %v with %d", ErrMismatch, list, l.Whole, l.Size, whole, size)
+		return nil, flaw.Errorf("%w: list %v describes value %v with %d bytes, expected %v with %d", ErrMismatch, list, flaw.Value(l.Whole), l.Size, whole, size)
 	}
 	return &Value{s: s, list: l}, nil
 }

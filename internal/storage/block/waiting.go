@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -217,7 +218,7 @@ func (s *Store) publishWaiting(id record.ID) error {
 		if there, existsErr := s.dir.Exists(to); existsErr != nil || there || s.HasStub(id) || s.IsEvicted(id) {
 			return existsErr
 		}
-		return fmt.Errorf("%s and %s: %w: %w", s.files.path(to), s.files.path(up), ErrMissing, err)
+		return flaw.Errorf("%s and %s: %w: %w", flaw.File(s.files.path(to)), s.files.path(up), ErrMissing, err)
 	}
 	return s.failUnless(err, to)
 }

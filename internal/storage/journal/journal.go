@@ -57,6 +57,7 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -95,6 +96,9 @@ type DamageError struct {
 func (e *DamageError) Error() string {
 	return fmt.Sprintf("%s: offset %d: %v: expected %s, got %s", e.File, e.Offset, ErrDamaged, e.Want, e.Got)
 }
+
+// Flaw implements [flaw.Describer].
+func (e *DamageError) Flaw() flaw.Damage { return flaw.Damage{File: e.File, Offset: e.Offset} }
 
 // Is reports whether target is ErrDamaged.
 func (e *DamageError) Is(target error) bool { return target == ErrDamaged }
@@ -186,15 +190,15 @@ func Open(dir fsx.Dir, opts Options) (*Log, error) {
 		}
 		first, ok := ParseName(e.Name)
 		if !ok {
-			return nil, fmt.Errorf("%s: %w", l.path(e.Name), ErrForeignFile)
+			return nil, flaw.Errorf("%s: %w", flaw.File(l.path(e.Name)), ErrForeignFile)
 		}
 		if !e.Regular {
-			return nil, fmt.Errorf("%s: %w", l.path(e.Name), fsx.ErrNotRegular)
+			return nil, flaw.Errorf("%s: %w", flaw.File(l.path(e.Name)), fsx.ErrNotRegular)
 		}
 		l.listed = append(l.listed, first)
 	}
 	if len(l.listed) > 0 && l.listed[0] != 0 {
-		return nil, fmt.Errorf("%s: %w: %s, which begins at seq 0, is missing", l.path(Name(l.listed[0])), ErrGap, l.path(Name(0)))
+		return nil, flaw.Errorf("%s: %w: %s, which begins at seq 0, is missing", flaw.File(l.path(Name(l.listed[0]))), ErrGap, l.path(Name(0)))
 	}
 	return l, nil
 }

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/cache"
+	"graven/internal/storage/flaw"
 )
 
 // Grid names, for a record that is not in the table, one at or before it whose
@@ -115,7 +116,7 @@ func (l *Log) count(s stretch, keep bool) (b bundle, data []byte, err error) {
 			return bundle{}, nil, l.readError(s.file, off, err)
 		}
 		if !ok {
-			return bundle{}, nil, l.damage(s.file, off, fmt.Sprintf("the line of record %d, of at most %d bytes", seq, maxLine), fmt.Sprintf("%d bytes without a newline", len(r.have)))
+			return bundle{}, nil, flaw.With(l.damage(s.file, off, fmt.Sprintf("the line of record %d, of at most %d bytes", seq, maxLine), fmt.Sprintf("%d bytes without a newline", len(r.have))), flaw.Record(seq))
 		}
 		if seq < s.first {
 			continue
@@ -127,7 +128,7 @@ func (l *Log) count(s stretch, keep bool) (b bundle, data []byte, err error) {
 	}
 	b.end = r.off
 	if s.end == s.until && b.end != s.limit {
-		return bundle{}, nil, l.damage(s.file, b.end, fmt.Sprintf("no line between that of record %d and offset %d", s.end-1, s.limit), fmt.Sprintf("%d bytes", s.limit-b.end))
+		return bundle{}, nil, flaw.With(l.damage(s.file, b.end, fmt.Sprintf("no line between that of record %d and offset %d", s.end-1, s.limit), fmt.Sprintf("%d bytes", s.limit-b.end)), flaw.Record(s.end-1))
 	}
 	return b, data, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 
+	"graven/internal/storage/flaw"
 	"graven/record"
 )
 
@@ -87,12 +88,12 @@ func (l *Log) matches(at Pos, seq uint64, lengths []int) error {
 		case k < len(f.offsets) && int64(f.offsets[k]) == off:
 		case k >= len(f.offsets) && i == len(l.files)-1 && (k > len(f.offsets) || off == f.size):
 		default:
-			return fmt.Errorf("%s: offset %d: %w: seq %d does not begin there", l.path(Name(f.first)), off, ErrConflict, seq+uint64(n))
+			return flaw.Errorf("%s: offset %d: %w: seq %d does not begin there", flaw.File(l.path(Name(f.first))), flaw.Offset(off), ErrConflict, seq+uint64(n))
 		}
 		off += int64(length)
 	}
 	if off > f.size && i < len(l.files)-1 {
-		return fmt.Errorf("%s: offset %d: %w: the file's lines end there", l.path(Name(f.first)), f.size, ErrConflict)
+		return flaw.Errorf("%s: offset %d: %w: the file's lines end there", flaw.File(l.path(Name(f.first))), flaw.Offset(f.size), ErrConflict)
 	}
 	return nil
 }
@@ -164,7 +165,7 @@ func (l *Log) conflict(w *writer, at Pos, seq uint64, lines []byte, lengths []in
 		// What begins with our line and goes on has lost only the newline.
 		ours := bytes.HasPrefix(old, lines[off:off+length-1])
 		if len(old) > 0 && !ours && isRecord(old[:len(old)-1], seq+uint64(i)) {
-			return fmt.Errorf("%s: offset %d: %w: seq %d: expected %.80q, found %.80q", l.path(Name(at.File)), at.Offset+int64(off), ErrConflict, seq+uint64(i), lines[off:off+length], old)
+			return flaw.Errorf("%s: offset %d: %w: seq %d: expected %.80q, found %.80q", flaw.File(l.path(Name(at.File))), flaw.Offset(at.Offset+int64(off)), ErrConflict, seq+uint64(i), lines[off:off+length], old)
 		}
 		off += length
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven/internal/fsx"
+	"graven/internal/storage/flaw"
 )
 
 // Tail is where a scan ended.
@@ -123,7 +124,7 @@ func (s *scanner) run(at Pos) error {
 	for len(l.listed) > 0 {
 		first := l.listed[0]
 		if next := l.cursor.next; first != next {
-			return fmt.Errorf("%s and %s: %w: expected seq %d, got seq %d", l.path(Name(l.cursor.file)), l.path(Name(first)), ErrGap, next, first)
+			return flaw.Errorf("%s and %s: %w: expected seq %d, got seq %d", flaw.File(l.path(Name(l.cursor.file))), l.path(Name(first)), ErrGap, next, first)
 		}
 		if first > s.limit.File || first == s.limit.File && s.limit.Offset == 0 {
 			return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"graven/internal/storage/flaw"
 	"graven/state"
 )
 
@@ -45,7 +46,7 @@ func (s *Store) CheckThrough(ctx context.Context, read func(n int)) []error {
 		got, _, err := s.read(f.number)
 		switch {
 		case err != nil:
-			found = append(found, s.damage(f.number, 0, "a state page file", err.Error()))
+			found = append(found, flaw.With(s.damage(f.number, 0, "a state page file", err.Error()), err))
 		case got.fileID != f.fileID:
 			found = append(found, s.damage(f.number, 0, fmt.Sprintf("checksum %016x", f.sum), fmt.Sprintf("%016x", got.sum)))
 		}

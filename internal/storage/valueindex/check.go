@@ -7,6 +7,7 @@ import (
 	"hash/maphash"
 	"io/fs"
 
+	"graven/internal/storage/flaw"
 	"graven/internal/storage/segment"
 	"graven/merkle"
 )
@@ -16,14 +17,15 @@ type Fault struct {
 	File   string // relative to the vault's folder
 	Offset int64  // in the file; -1 if it is about no particular place
 	What   string
+	Facts  flaw.Facts
 }
 
 // FaultOf describes an error that was met in a file.
 func FaultOf(name string, err error) Fault {
 	if d, is := errors.AsType[*segment.DamageError](err); is {
-		return Fault{name, d.Offset, fmt.Sprintf("expected %s, got %s", d.Want, d.Got)}
+		return Fault{File: name, Offset: d.Offset, What: fmt.Sprintf("expected %s, got %s", d.Want, d.Got)}
 	}
-	return Fault{name, -1, err.Error()}
+	return Fault{File: name, Offset: -1, What: err.Error(), Facts: flaw.Of(err).Facts}
 }
 
 // Condemn has the next update replace the file of a fault. Until then, this Index does not use the file.
@@ -99,7 +101,7 @@ func (x *Index) Check(ctx context.Context, log Log) (faults []Fault, err error) 
 	}
 	for _, d := range files {
 		if what := d.differs(want); what != "" {
-			faults = append(faults, Fault{d.name(), -1, what})
+			faults = append(faults, Fault{File: d.name(), Offset: -1, What: what})
 		}
 	}
 	return faults, nil

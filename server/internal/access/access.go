@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/reads"
 )
@@ -130,22 +131,22 @@ func (d *Desk) May(a Action, prefix []byte) (*graven.Vault, error) {
 	case self && (a == Write || a == Manage):
 		return nil, fmt.Errorf("%w: vault %q is a read ledger, and only the server writes to it", graven.ErrDenied, d.open.Name())
 	case self && !g.Root && !all && (g.Prefix != "" || !slices.Contains(g.Roles, "audit") && !slices.Contains(g.Roles, "admin")):
-		return nil, fmt.Errorf("%w: reading a read ledger requires the audit or admin role for the entire vault", graven.ErrDenied)
+		return nil, errreason.NeedsGrant.Errorf("%w: reading a read ledger requires the audit or admin role for the entire vault", graven.ErrDenied)
 	case g.Root, all, can && within && live:
 		return d.open, nil
 	case !live:
-		return nil, fmt.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
+		return nil, errreason.NeedsGrant.Errorf("%w: the grant to %q in vault %q expired at %s", graven.ErrDenied, g.Actor, d.open.Name(), g.Expires.Format(time.RFC3339))
 	case len(g.Roles) == 0 && g.Tables:
-		return nil, fmt.Errorf("%w: the grant to %q in vault %q covers only SQL tables, not keys or the log; to use those tables, connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
+		return nil, errreason.NeedsGrant.Errorf("%w: the grant to %q in vault %q covers only SQL tables, not keys or the log; to use those tables, connect with a PostgreSQL client, or send statements to /sql/%s", graven.ErrDenied, g.Actor, d.open.Name(), d.open.Name())
 	case !can:
 		wanted := slices.DeleteFunc(slices.Clone(Roles), func(role string) bool {
 			return !slices.Contains(roles[role], a) || a == Prove && g.Prefix != "" && role != "prove"
 		})
-		return nil, fmt.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
+		return nil, errreason.NeedsGrant.Errorf("%w: %q has the roles %q in vault %q, but this request requires %s", graven.ErrDenied, g.Actor, g.Roles, d.open.Name(), strings.Join(wanted, " or "))
 	case len(prefix) == 0:
-		return nil, fmt.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too, as every proof of a record or of the past does", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
+		return nil, errreason.NeedsGrant.Errorf("%w: %q may see in vault %q only keys that begin with %q, but this request covers other keys too, as every proof of a record or of the past does", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 	}
-	return nil, fmt.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
+	return nil, errreason.NeedsGrant.Errorf("%w: %q may do this in vault %q only to keys that begin with %q", graven.ErrDenied, g.Actor, d.open.Name(), g.Prefix)
 }
 
 // Hush takes out of an error what a key holds that the caller may write and not read, or that he would have read without a

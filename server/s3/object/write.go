@@ -2,10 +2,10 @@ package object
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -119,7 +119,7 @@ func (b *Bucket) Deletion(tx *graven.Tx) *Deletion {
 
 func (d *Deletion) allows(key []byte) error {
 	if prefix, once := d.policy.WritesOnce(append([]byte{record.SpaceUser}, key...)); once {
-		return fmt.Errorf("%w: the vault policy makes keys with the prefix %q write-once", graven.ErrDenied, prefix)
+		return errreason.WriteOnce.Errorf("%w: the vault policy makes keys with the prefix %q write-once", graven.ErrDenied, prefix)
 	}
 	return nil
 }

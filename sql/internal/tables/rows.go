@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/record"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
@@ -203,7 +204,7 @@ func (t *Table) AppendValues(key []byte, numbers []int, values []any) (_ []byte,
 		}
 	}
 	if len(key) > MaxKey {
-		return nil, sqlstate.New(sqlstate.LimitExceeded, "a key of table %q has %d bytes; the limit is %d", t.Name, len(key), MaxKey)
+		return nil, KeyTooLong("table", t.Name, key)
 	}
 	return key, nil
 }
@@ -224,7 +225,7 @@ func (t *Table) appendIndexKey(prefix []byte, x *Index, values []any, id []byte)
 		return key, id, nil
 	}
 	if key = append(key, id...); len(key) > MaxKey {
-		return nil, nil, sqlstate.New(sqlstate.LimitExceeded, "a key of index %q has %d bytes; the limit is %d", x.Name, len(key), MaxKey)
+		return nil, nil, KeyTooLong("index", x.Name, key)
 	}
 	return key, []byte{}, nil
 }
@@ -236,4 +237,11 @@ func (t *Table) AnyNull(numbers []int, values []any) bool {
 		}
 	}
 	return false
+}
+
+// KeyTooLong returns the error for a key over [MaxKey]. kind is "table" or "index".
+func KeyTooLong(kind, name string, key []byte) error {
+	e := sqlstate.New(sqlstate.LimitExceeded, "a key of %s %q has %d bytes; the limit is %d", kind, name, len(key), MaxKey)
+	e.Cause = errreason.KeyTooLong
+	return e
 }

@@ -13,6 +13,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/errreason"
 	"graven/internal/service/inspect"
 	"graven/merkle"
 	"graven/reads"
@@ -198,16 +199,18 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 // printNotes prints the notes of a report, and returns those that are warnings.
 func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
 	for _, note := range r.Notes {
-		if isExposedKey(note) {
+		if errreason.IsExposedKeyNote(note) {
 			warnings = append(warnings, note)
-		} else if !refusesExposedKey(note) { // that would repeat the warning
+		} else if _, refused := errreason.ExposedKeyRefusal(note); !refused { // that would repeat the warning
 			c.vaultNote(r.Vault, note)
 		}
 	}
 	for _, text := range warnings {
 		c.a.Talk("warning: %s%s", cli.OneLine(text), c.suffix(r.Vault))
 	}
-	c.a.ExplainChmod(strings.Join(warnings, "\n"))
+	if len(warnings) > 0 {
+		c.a.ExplainChmod()
+	}
 	return warnings
 }
 

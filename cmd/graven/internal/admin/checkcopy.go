@@ -7,27 +7,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
 )
-
-// isExposedKey recognizes a check's note about such a key.
-func isExposedKey(note string) bool {
-	return strings.Contains(note, "other users can read this signing key")
-}
-
-// refusesExposedKey recognizes a writer's refusal of such a key.
-func refusesExposedKey(message string) bool {
-	return strings.Contains(message, "invalid: other users can read ")
-}
 
 // notRebuilt returns an error if such a key has kept a rebuild from writing.
 func notRebuilt(r *graven.Report) error {
-	if i := slices.IndexFunc(r.Notes, refusesExposedKey); i >= 0 && !r.Damaged() {
-		_, why, _ := strings.Cut(r.Notes[i], "invalid: ")
-		return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, graven.ErrInvalid, why)
+	for _, note := range r.Notes {
+		if why, refused := errreason.ExposedKeyRefusal(note); refused && !r.Damaged() {
+			return fmt.Errorf("vault %q: %w: nothing was rebuilt, because %s", r.Vault, graven.ErrInvalid, why)
+		}
 	}
 	return nil
 }
@@ -41,7 +31,7 @@ type checkedStore struct {
 
 func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
 	v, err := s.Store.Vault(ctx, name)
-	if err == nil || !refusesExposedKey(err.Error()) {
+	if !errors.Is(err, errreason.ExposedFile) {
 		return v, err
 	}
 	return s.readOnly(ctx, name)

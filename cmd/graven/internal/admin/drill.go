@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,30 +12,23 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cmd/graven/internal/target"
-	"graven/internal/service/keybackup"
+	"graven/internal/service/restoring"
 )
-
-// drill is the state of a restore that only tests the backups.
-type drill struct {
-	given []*givenKey         // by --key
-	lines map[string][]string // of the report, by vault
-}
 
 // runDrill runs the ordinary restore in a temporary store, and reports on it.
 func (r *restoreRun) runDrill(ctx context.Context, f *restoreFlags, archived *archiveSource) (err error) {
-	r.drill = &drill{lines: map[string][]string{}}
-	if r.drill.given, err = readGivenKeys(ctx, r.keyOptions, f.keys); err != nil {
+	if err := r.prepareDrill(ctx, f); err != nil {
 		return err
 	}
-	if r.keyOptions, err = withEphemeralSeal(r.keyOptions); err != nil {
-		return err
+	store, remove, err := restoring.TempStore(f.drillDir)
+	if errors.Is(err, restoring.ErrTempDir) {
+		return cli.WithHint(err, "Name an existing, writable directory with --drill-dir DIR.")
 	}
-	store, remove, err := makeDrillStore(f.drillDir, r.source, f.keyBackup)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, remove()) }()
+	r.Drill.Store = store
 	r.a = r.a.With(func(c *cli.Config) { c.Store = store })
 	began := time.Now()
 	err = r.run(ctx, archived, r.finishDrill)
@@ -47,54 +41,30 @@ func (r *restoreRun) runDrill(ctx context.Context, f *restoreFlags, archived *ar
 	return r.reportDrill(time.Since(began))
 }
 
-// drillVault decrypts a vault's values, and tests its signing keys.
-func (r *restoreRun) drillVault(ctx context.Context, v *graven.Vault, taken []keybackup.SigningKey, item map[string]any) error {
-	name, mirror := v.Name(), v.Status().Mirror != ""
-	newest, err := v.View().Time()
-	if err != nil {
+// prepareDrill reads --key, and checks --drill-dir.
+func (r *restoreRun) prepareDrill(ctx context.Context, f *restoreFlags) (err error) {
+	r.described = map[string][]string{}
+	r.Drill = &restoring.Drill{ReadKey: func(ctx context.Context, file string) ([]byte, error) { return cli.ReadText(ctx, file, 1<<20) }}
+	for _, file := range f.keys {
+		if err := r.AddKey(ctx, file); errors.Is(err, restoring.ErrNoSigningKey) {
+			return cli.Usage("--key %s: %w", file, err)
+		} else if err != nil {
+			return err
+		}
+	}
+	if r.KeyOptions, err = restoring.WithEphemeralSeal(r.KeyOptions); err != nil || f.drillDir == "" {
 		return err
 	}
-	item["time"] = cli.FormatTime(newest)
-	r.describe(name, "the newest record is from "+newest.UTC().Format(time.RFC3339))
-	var signingErr error
-	if mirror {
-		r.describe(name, "it is a mirror, which needs no keys")
-	} else {
-		item["signingKeys"], signingErr = r.testSigningKeys(ctx, v, taken)
-	}
-	inv, err := v.Retention().DecryptAll(ctx)
-	if err != nil || inv.PseudonymKey == "" {
-		return errors.Join(signingErr, err)
-	}
-	item["inventory"] = inv
-	r.describe(name, target.InventoryLines(inv)...)
-	switch {
-	case inv.Locked.Cause != "":
-		err = fmt.Errorf("%w: %s", graven.ErrNoKey, inv.Locked.Cause)
-	case mirror || !inv.Incomplete():
-		r.describe(name, "decrypted "+cli.CountOf(inv.Readable.Values, "value"))
-	case r.keys == nil && errors.Is(signingErr, graven.ErrPassphrase): // the passphrase decides the exit code
-		r.describe(name, "name the backup of the data keys with --key-backup")
-	case r.keys == nil:
-		err = loss("it has encrypted classes, and a backup of the ledger holds no data keys; name their backup with --key-backup")
-	default:
-		err = loss("the key backup lacks data keys, so a restore would lose %s; back up the keyring again, and the ledger too", cli.CountOf(inv.Missing.Values, "value"))
-	}
-	return errors.Join(signingErr, err)
+	const flag = "--drill-dir"
+	return cmp.Or(cli.Apart(flag, f.drillDir, r.Source), cli.Apart(flag, f.drillDir, f.keyBackup), cli.Outside(flag, f.drillDir))
 }
 
 // finishDrill makes the checks that concern several vaults.
 func (r *restoreRun) finishDrill(context.Context) error {
-	for _, name := range r.audited {
-		if ledger, found := ledgerOf(name, slices.Concat(r.restored, r.failed)); !found && !r.a.Conf.VaultGiven {
-			r.shortfall("the backup lacks the read ledger %s; if that has a backup of its own, drill each with --vault", ledger)
-		}
+	if !r.a.Conf.VaultGiven {
+		r.shortfall(restoring.MissingLedgers(r.audited, slices.Concat(r.restored, r.failed))...)
 	}
-	for _, key := range r.drill.given {
-		if !key.fits {
-			r.shortfall("--key %s fits no vault that was tested; it is outdated, or belongs to another vault", key.file)
-		}
-	}
+	r.shortfall(r.Drill.UnusedKeys()...)
 	return nil
 }
 
@@ -114,7 +84,7 @@ func (r *restoreRun) reportDrill(took time.Duration) error {
 		for i, item := range r.items {
 			name, _ := item["vault"].(string)
 			fmt.Fprintln(w, strings.Replace(r.lines[i], "ok: ", "verified: ", 1))
-			for _, line := range r.drill.lines[name] {
+			for _, line := range r.described[name] {
 				fmt.Fprintln(w, "  "+cli.OneLine(line))
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/service/archive"
+	"graven/internal/service/restoring"
 	"graven/local"
 	"graven/proof"
 )
@@ -120,7 +121,8 @@ func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
 
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
-	r := &restoreRun{outcomes: outcomes{a: a}, source: source, advice: memberAdvice, earlier: f.before != "", partial: f.partial, tempDir: f.drillDir}
+	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial}
+	r.Run = restoring.Run{Source: source, Earlier: f.before != "", Salvage: f.partial.salvage, Passphrase: a.Conf.Passphrase().Given(), TempDir: f.drillDir}
 	if r.upTo, err = f.parseUpTo(archived); err != nil {
 		return err
 	}
@@ -131,12 +133,12 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 		return err
 	}
 	if f.keyBackup != "" {
-		if r.keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
+		if r.Keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
 			return err
 		}
 	}
 	if f.usesKeys() {
-		if r.keyOptions, err = target.WithKeys(ctx, a, graven.Options{}); err != nil {
+		if r.KeyOptions, err = target.WithKeys(ctx, a, graven.Options{}); err != nil {
 			return err
 		}
 	}
@@ -160,7 +162,7 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 
 // run restores the ledgers and then their keys. It calls finish while the store is still open.
 func (r *restoreRun) run(ctx context.Context, archived *archiveSource, finish func(context.Context) error) (err error) {
-	a, source := r.a, r.source
+	a, source := r.a, r.Source
 	if r.store, err = local.OpenForRestore(ctx, a.Conf.Store, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait})); err != nil {
 		return err
 	}

@@ -49,14 +49,14 @@ func findArchive(source, before string) (*archiveSource, error) {
 // fromBucket restores from an archive. It returns only errors that end the command.
 func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error {
 	open, reader := s3archive.Open, (*s3archive.Saved).Reader
-	if r.partial.salvage {
+	if r.Salvage {
 		open, reader = s3archive.OpenDamaged, (*s3archive.Saved).Remains
 	}
 	saved, err := open(ctx, from.objects, from.prefix, from.before)
 	if err != nil {
-		return bucketRestoreAdvice(fmt.Errorf("%s: %w", r.source, err))
+		return bucketRestoreAdvice(fmt.Errorf("%s: %w", r.Source, err))
 	}
-	r.saved, r.bucket = saved, from.bucket
+	r.Archive, r.Bucket = saved, from.bucket
 	if err := r.choose(ctx, saved.List); err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 		return err
 	}
 	r.advice = func(err error, name string) error {
-		if errors.Is(err, graven.ErrFull) && from.bucket != "" && !r.partial.leave && r.drill == nil {
+		if errors.Is(err, graven.ErrFull) && from.bucket != "" && !r.partial.leave && r.Drill == nil {
 			return cli.WithHint(err, "Free some disk space for the store, or add --leave-blocks, and run the restore again.")
 		}
 		if errors.Is(err, graven.ErrVaultExists) || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrFull) || errors.Is(err, errVaultMissing) {
@@ -73,9 +73,9 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 		return bucketRestoreAdvice(err)
 	}
 	defer r.noteUnfinished()
-	for i, name := range r.names {
+	for i, name := range r.selected.Names {
 		// The size of a vault is known only when its index has been read, so each has its own total.
-		r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.names)), nil, nil)
+		r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.selected.Names)), nil, nil)
 		err := r.member(ctx, name, func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
 			files, err := reader(saved, ctx, name)
 			if errors.Is(err, graven.ErrNotFound) && !errors.Is(err, s3archive.ErrSuperseded) {
@@ -86,25 +86,22 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 				err = files.Rewind(ctx, limit)
 			}
 			if err != nil {
-				return nil, fmt.Errorf("%s: %w", r.source, err)
+				return nil, fmt.Errorf("%s: %w", r.Source, err)
 			}
 			defer files.Close()
 			files.Bucket = from.bucket
 			if files.Skipped() != nil {
-				r.rewound = append(r.rewound, name)
+				r.Rewound = append(r.Rewound, name)
 			}
 			v, err := r.fromArchive(ctx, files)(o)
-			if !r.partial.salvage {
+			if !r.Salvage {
 				err = files.Explain(ctx, err, time.Now())
 			}
 			if err == nil && limit > 0 && v.Size > limit {
 				return nil, fmt.Errorf("%w: the store already has vault %q with %d records, which --up-to does not shorten", graven.ErrConflict, name, v.Size)
 			}
-			if err == nil && (limit > 0 || r.earlier) {
-				err = r.warnOfLater(ctx, files, v)
-			}
 			if err == nil {
-				r.partial.older, err = r.whyOlder(ctx, files, v)
+				err = r.compareWithNewest(ctx, files, v, limit > 0 || r.Earlier)
 			}
 			return v, err
 		})
@@ -115,53 +112,28 @@ func (r *restoreRun) fromBucket(ctx context.Context, from *archiveSource) error 
 	return nil
 }
 
-// warnOfLater says what follows from choosing an earlier backup.
-func (r *restoreRun) warnOfLater(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport) error {
-	indexed, err := files.Indexed(ctx)
-	if indexed > v.Size {
-		r.warnings = append(r.warnings, fmt.Sprintf("vault %s: the archive has a later backup of size %d; unless that is forged, adopt the vault only with --new-origin; "+
-			"archive to a new prefix from now on", v.Vault, indexed))
-		if r.earlier || r.keys == nil {
-			r.warnings = append(r.warnings, fmt.Sprintf("vault %s: shreds in the later records are NOT applied, so keys from an older backup can read erased values; "+
-				"to apply them, repeat this restore with --key-backup and --up-to %s=%d, and without --uploaded-before", v.Vault, v.Vault, v.Size))
+// compareWithNewest reports how a restored vault falls short of the archive's newest backup.
+func (r *restoreRun) compareWithNewest(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport, onPurpose bool) (err error) {
+	if onPurpose {
+		warnings, err := r.LaterBackups(ctx, files, v)
+		r.warnings = append(r.warnings, warnings...)
+		if err != nil {
+			return err
 		}
 	}
+	if !r.Salvage {
+		for _, note := range files.Notes {
+			r.a.Talk("warning: vault %q: %s, so an older backup is restored; --salvage may reach the newer records", v.Vault, cli.OneLine(note))
+		}
+	}
+	r.partial.older, err = r.WhyOlder(ctx, files, v)
 	return err
-}
-
-// whyOlder explains a restore that has not reached the newest backup of the archive.
-func (r *restoreRun) whyOlder(ctx context.Context, files *s3archive.Reader, v *graven.RestoreReport) ([]string, error) {
-	if r.partial.salvage {
-		if indexed, err := files.Indexed(ctx); err != nil || indexed <= v.Size {
-			return nil, err
-		}
-		return files.Notes, nil
-	}
-	for _, note := range files.Notes {
-		r.a.Talk("warning: vault %q: %s, so an older backup is restored; --salvage may reach the newer records", v.Vault, cli.OneLine(note))
-	}
-	if len(files.Notes) > 0 || v.Newest == 0 {
-		return files.Notes, nil
-	}
-	// A backup that is running uploads its checkpoint before its index. That must not fail a drill.
-	for wait := 100 * time.Millisecond; ; wait *= 2 {
-		if indexed, err := files.Indexed(ctx); err != nil || indexed >= v.Newest {
-			return nil, err
-		}
-		if r.drill == nil || wait > 5*time.Second {
-			return []string{fmt.Sprintf("the archive has a checkpoint of size %d, but its index is lost or was never written; --salvage may reach it", v.Newest)}, nil
-		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(wait):
-		}
-	}
 }
 
 // noteUnfinished says where the downloads are that the next run can use.
 func (r *restoreRun) noteUnfinished() {
-	for _, name := range r.names {
-		if folder := filepath.Join(r.a.Conf.Store, "vaults", ".new-copy-"+name); r.drill == nil && cli.IsDirectory(folder) {
+	for _, name := range r.selected.Names {
+		if folder := filepath.Join(r.a.Conf.Store, "vaults", ".new-copy-"+name); r.Drill == nil && cli.IsDirectory(folder) {
 			r.a.Talk("note: the downloads of vault %s are kept. To resume, run the restore again with this store. To free the space, delete %s", name, cli.OneLine(folder))
 		}
 	}

@@ -11,9 +11,9 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/errreason"
 	"graven/internal/format/formatgate"
 	s3archive "graven/internal/service/archive"
-	"graven/internal/storage/block"
 	"graven/proof"
 	"graven/record"
 )
@@ -39,7 +39,7 @@ type lostValue struct {
 const salvagedAdvice = "The vault had lost values, from its archive or in an earlier salvage, so its backups lack them too. Add --salvage, which restores the rest and names them."
 
 func lacksSalvagedValues(err error) bool {
-	return errors.Is(err, graven.ErrDamaged) && strings.Contains(err.Error(), block.Lost)
+	return errors.Is(err, graven.ErrDamaged) && errors.Is(err, errreason.LostInSalvage)
 }
 
 func (p *restorePartial) addFlags(cmd *cobra.Command) {
@@ -105,39 +105,35 @@ func (p *restorePartial) report(r *restoreRun, v *graven.RestoreReport) {
 		lines = append(lines, fmt.Sprintf("  not verified: %s of users' values in %s left in the bucket, and the hashes of those blocks; graven check verifies them",
 			cli.FormatBytes(v.LeftBytes), cli.CountOf(v.LeftBlocks, "block")))
 	}
-	var losses []string
 	if len(p.older) > 0 {
 		item["olderBackup"] = p.older
 		lines = append(lines, "  not the newest backup: "+cli.OneLine(strings.Join(p.older, "; ")))
-		if r.drill != nil || p.salvage && v.Newest == 0 {
-			losses = append(losses, "its newest backup")
-		}
 	}
-	if p.salvage && v.Newest > 0 {
+	if records := r.LostRecords(v); records != "" {
 		item["lostRecords"] = map[string]any{"from": v.Size, "to": v.Newest - 1}
-		losses = append(losses, fmt.Sprintf("records %d to %d", v.Size, v.Newest-1))
-		lines = append(lines, "  lost: "+losses[len(losses)-1])
+		lines = append(lines, "  lost: "+records)
 	}
 	if len(p.lost) > 0 {
-		item["lostValues"], losses = p.lost, append(losses, cli.CountOf(len(p.lost), "value"))
+		item["lostValues"] = p.lost
 	}
-	if len(p.lost) > 0 && r.drill == nil {
+	if len(p.lost) > 0 && r.Drill == nil {
 		r.a.NoteRaise(formatgate.VaultNotice(v.Vault, formatgate.LostValues))
 	}
 	for _, l := range p.lost {
 		lines = append(lines, strings.TrimSuffix(fmt.Sprintf("  lost: record %d, %s %s", l.Seq, l.Kind, l.Key), " "))
 	}
-	if len(losses) == 0 {
+	loss := r.Verdict(v, len(p.older) > 0, len(p.lost))
+	if loss == nil {
 		return
 	}
 	word, hint := "FAILED:", "graven restore --salvage may reach the newer records. Run graven backup to write a new index."
 	if p.salvage {
 		word, hint = "salvaged:", "The rest is restored. Keep the damaged backup. If another copy has lost values, run: graven repair --from COPY"
 	}
-	if v.Newest > 0 && r.drill == nil {
+	if v.Newest > 0 && r.Drill == nil {
 		hint += "\nThe lost records were signed, so writing again requires: graven adopt --new-origin --reason TEXT"
 	}
 	lines[0] = strings.Replace(lines[0], "ok:", word, 1)
 	item["ok"] = false
-	r.fail(v.Vault, cli.WithHint(fmt.Errorf("vault %q: %w: it was restored without %s", v.Vault, graven.ErrDamaged, strings.Join(losses, " and ")), hint))
+	r.fail(v.Vault, cli.WithHint(loss, hint))
 }

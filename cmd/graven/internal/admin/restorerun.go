@@ -9,9 +9,8 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
-	"graven/internal/service/lanes"
+	"graven/internal/service/restoring"
 	"graven/local"
 	"graven/reads"
 )
@@ -19,35 +18,25 @@ import (
 // restoreRun is a restore of one or more vaults.
 type restoreRun struct {
 	outcomes
+	restoring.Run
 	store    *graven.Store
-	source   string
 	vkey     string
-	list     backupset.List // empty: the backup has a single vault
-	names    []string       // of the list, to restore; the first must have the key vkey
+	selected restoring.Selection
+	partial  restorePartial
+	upTo     map[string]uint64 // by vault
 	progress *cli.VaultsProgress
 	advice   func(err error, vault string) error
 
-	keys       *keySource     // nil without --key-backup
-	keyOptions graven.Options // open and protect the keys
-	drill      *drill         // nil for a real restore
-	earlier    bool           // an earlier backup than the newest was asked for
-	installed  bool           // this run has taken private keys from the key backup
-	warnings   []string
-
-	partial  restorePartial
-	upTo     map[string]uint64 // by vault
-	saved    *s3archive.Saved  // nil unless the source is an archive
-	bucket   string            // of saved; empty for a download
-	tempDir  string            // --drill-dir
-	rewound  []string          // vaults of which --up-to has skipped records
-	signable []string          // VAULT=SIZE, for each vault whose log key is saved only up to that size
+	described map[string][]string // the lines of a drill's report, by vault
+	warnings  []string
+	installed bool     // this run has taken private keys from the key backup
+	signable  []string // VAULT=SIZE, for each vault whose log key is saved only up to that size
 
 	restored []string // also by an earlier run
 	fresh    int      // how many of them this run restored
 	mirrors  []string // those of restored that need no adoption
 	keyless  []string
 	audited  []string // restored vaults that have had a read ledger
-	refused  []string // vaults whose name the store has given to another
 }
 
 // restoreFunc restores one vault from the source.
@@ -60,27 +49,27 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 			return local.Restore(ctx, r.store, dir, o)
 		}
 	}
-	if !cli.IsDirectory(r.source) {
-		return r.single(from(r.source)) // which gives the error
+	if !cli.IsDirectory(r.Source) {
+		return r.single(from(r.Source)) // which gives the error
 	}
-	folder, err := backupset.Open(r.source)
+	folder, err := backupset.Open(r.Source)
 	if err != nil {
 		return restoreAdvice(err)
 	}
 	defer folder.Close()
 	if len(folder.List) == 0 {
-		return r.single(from(r.source))
+		return r.single(from(r.Source))
 	}
 	if err := r.choose(ctx, folder.List); err != nil {
 		return err
 	}
-	r.progress = r.a.NewVaultsProgress("restored", r.names, func(name string) int64 {
+	r.progress = r.a.NewVaultsProgress("restored", r.selected.Names, func(name string) int64 {
 		info, _ := folder.Describe(name) // the restore reports the error
 		return info.Bytes
 	})
-	for _, name := range r.names {
+	for _, name := range r.selected.Names {
 		restore := from(folder.Dir(name))
-		if _, err := folder.Describe(name); errors.Is(err, graven.ErrNotFound) && (!r.partial.salvage || !cli.IsDirectory(folder.Dir(name))) {
+		if _, err := folder.Describe(name); errors.Is(err, graven.ErrNotFound) && (!r.Salvage || !cli.IsDirectory(folder.Dir(name))) {
 			restore = r.missing
 		}
 		if err := r.member(ctx, name, restore); err != nil {
@@ -97,14 +86,14 @@ func (r *restoreRun) fromFolder(ctx context.Context) error {
 var errVaultMissing = fmt.Errorf("%w: %s lists the vault, but it is missing from the backup", graven.ErrDamaged, backupset.ListFile)
 
 func (r *restoreRun) missing(graven.RestoreOptions) (*graven.RestoreReport, error) {
-	return nil, fmt.Errorf("%s: %w", r.source, errVaultMissing)
+	return nil, fmt.Errorf("%s: %w", r.Source, errVaultMissing)
 }
 
 // failBackup records an error that concerns no single vault.
 func (r *restoreRun) failBackup(err error) {
 	r.errs = append(r.errs, err)
 	if r.several {
-		r.a.Talk("graven: %s: %s", cli.OneLine(r.source), cli.OneLine(err.Error()))
+		r.a.Talk("graven: %s: %s", cli.OneLine(r.Source), cli.OneLine(err.Error()))
 	}
 }
 
@@ -120,36 +109,27 @@ func (r *restoreRun) single(restore restoreFunc) error {
 
 // choose selects the vaults to restore, and refuses a store in which the first is in use.
 func (r *restoreRun) choose(ctx context.Context, list backupset.List) error {
-	r.list, r.names = list, list
-	if name := r.a.Conf.Vault; r.a.Conf.VaultGiven {
-		if !slices.Contains(list, name) {
-			return cli.Usage("the backup has no vault %q, and a vault cannot be renamed; it has: %s", name, strings.Join(list, ", "))
-		}
-		r.names = []string{name}
-		if ledger, found := ledgerOf(name, list); found {
-			r.names = append(r.names, ledger)
-		}
+	only := ""
+	if r.a.Conf.VaultGiven {
+		only = r.a.Conf.Vault
 	}
-	noteNarrowed(r.a, r.names, list)
-	r.several = len(r.names) > 1
+	selected, ok := restoring.Select(list, only)
+	if !ok {
+		return cli.Usage("the backup has no vault %q, and a vault cannot be renamed; it has: %s", only, strings.Join(list, ", "))
+	}
+	r.List, r.selected = list, selected
+	noteNarrowed(r.a, r.selected.Names, list)
+	r.several = len(r.selected.Names) > 1
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
-	// An earlier run may have restored it, which the restore of that vault finds out.
-	first := r.names[0]
-	if info := r.store.Describe(first); slices.Contains(present, first) && !r.accompanies(first) && !info.Restored && (!info.Mirror || info.Name == first) {
-		return r.existsError(first, present)
+	if selected.Blocked(r.store, present) {
+		return r.existsError(selected.Names[0], present)
 	}
 	return nil
 }
 
-// accompanies reports whether name is the read ledger of a vault that is to be restored.
-func (r *restoreRun) accompanies(name string) bool {
-	of, isLedger := reads.Of(name)
-	return isLedger && slices.Contains(r.names, of)
-}
-
 func (r *restoreRun) existsError(name string, present []string) error {
 	hint := "Nothing was changed. Restore into another store: --store DIR"
-	if absent := slices.DeleteFunc(slices.Clone(r.list), func(name string) bool { return slices.Contains(present, name) }); len(absent) > 0 {
+	if absent := slices.DeleteFunc(slices.Clone(r.List), func(name string) bool { return slices.Contains(present, name) }); len(absent) > 0 {
 		hint += "\nOr choose a vault that this store lacks with --vault NAME: " + strings.Join(absent, ", ")
 	}
 	return cli.WithHint(fmt.Errorf("%s: vault %q: %w", r.a.Conf.Store, name, graven.ErrVaultExists), hint)
@@ -159,22 +139,8 @@ func (r *restoreRun) existsError(name string, present []string) error {
 func (r *restoreRun) member(ctx context.Context, name string, restore restoreFunc) error {
 	r.progress.Begin(name)
 	var backup graven.BackupInfo
-	o := graven.RestoreOptions{Resume: true, Accept: func(info graven.BackupInfo) error {
-		backup = info
-		if of, isLedger := reads.Of(name); isLedger && slices.Contains(r.refused, of) {
-			return fmt.Errorf("%w: this read ledger does not belong to the store's vault %q", graven.ErrConflict, of)
-		}
-		return nil
-	}}
-	if name == r.names[0] {
-		o.VKey = r.vkey
-	}
-	// A mirror that is chosen with --vault gets the name in its first record, so that it can replace a lost source.
-	if !r.a.Conf.VaultGiven || lanes.IsCopy(name) {
-		o.StoredAs = name
-	}
+	o := r.selected.Options(name, r.vkey, &backup)
 	err := r.vault(restore, o)
-	exists := errors.Is(err, graven.ErrVaultExists)
 	switch {
 	case err == nil && backup.Vault != name && o.StoredAs == "":
 		r.a.Talk("note: vault %q was restored as %q, the name in its first record", name, backup.Vault)
@@ -184,17 +150,21 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	case errors.Is(err, graven.ErrOtherKey):
 		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault. "+
 			"A backup from before a key rotation or a new origin requires the earlier verifier key.", name))
-	case exists && r.accompanies(name) && r.store.Describe(name).ID == backup.ID:
-		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
-	case exists && name != r.names[0] && r.store.Describe(name).ID == backup.ID && !r.store.Describe(name).Restored:
-		r.a.Talk("warning: vault %s is in use in the store, so it was kept and not compared with the backup", name)
 	default:
-		if exists {
-			r.refused = append(r.refused, name)
-		}
-		r.fail(name, r.advice(err, name))
+		r.reportMember(name, err, backup)
 	}
 	return nil
+}
+
+func (r *restoreRun) reportMember(name string, err error, backup graven.BackupInfo) {
+	switch r.selected.Judge(name, err, backup, r.store.Describe(name)) {
+	case restoring.LedgerKept:
+		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
+	case restoring.VaultKept:
+		r.a.Talk("warning: vault %s is in use in the store, so it was kept and not compared with the backup", name)
+	case restoring.Failed:
+		r.fail(name, r.advice(err, name))
+	}
 }
 
 // memberAdvice is restoreAdvice for one vault of several.
@@ -254,10 +224,8 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 // finish prints the results and what to do next.
 func (r *restoreRun) finish(ctx context.Context) error {
 	present, _ := r.store.Vaults(ctx) // a new store has no folder of vaults
-	if r.fresh == 0 && len(r.errs) == 0 && r.keys == nil {
-		// A script that restores vault by vault finds that the backup of the default vault has brought the others.
-		name := slices.Concat(r.names, r.restored)[0]
-		if cameAlong := len(r.list) <= 1 && len(present) > 1 && name != "main"; !cameAlong {
+	if r.fresh == 0 && len(r.errs) == 0 {
+		if name := slices.Concat(r.selected.Names, r.restored)[0]; r.Redundant(name, present) {
 			return r.existsError(name, present)
 		}
 	}
@@ -277,9 +245,9 @@ func (r *restoreRun) finish(ctx context.Context) error {
 		}
 	}
 	if r.vkey != "" && r.several {
-		others := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return name == r.names[0] })
+		others := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return name == r.selected.Names[0] })
 		if len(others) > 0 {
-			r.a.Talk("note: --vkey applies to vault %s only. Compare the log key of each other vault with your own copy: %s", r.names[0], strings.Join(others, ", "))
+			r.a.Talk("note: --vkey applies to vault %s only. Compare the log key of each other vault with your own copy: %s", r.selected.Names[0], strings.Join(others, ", "))
 		}
 	}
 	if len(r.mirrors) > 0 {

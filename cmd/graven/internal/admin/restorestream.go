@@ -26,10 +26,10 @@ const (
 
 // fromStream restores from a file, or with "-" from standard input. It returns only errors that end the command.
 func (r *restoreRun) fromStream(ctx context.Context) error {
-	if r.source == "-" && cli.IsTerminal(r.a.In) {
+	if r.Source == "-" && cli.IsTerminal(r.a.In) {
 		return cli.Usage("standard input is a terminal; name the file: graven restore ledger.tar.zst")
 	}
-	in, err := r.a.Input(ctx, []string{r.source}, 0)
+	in, err := r.a.Input(ctx, []string{r.Source}, 0)
 	if err != nil {
 		return restoreAdvice(err)
 	}
@@ -49,7 +49,7 @@ func (r *restoreRun) fromStream(ctx context.Context) error {
 	_, body, _ := files.Next() // the one that peek found
 	list, err := backupset.ReadList(body)
 	if err != nil {
-		return restoreAdvice(fmt.Errorf("%s: %w", r.source, err))
+		return restoreAdvice(fmt.Errorf("%s: %w", r.Source, err))
 	}
 	if err := r.choose(ctx, list); err != nil {
 		return err
@@ -61,7 +61,7 @@ func (r *restoreRun) fromArchive(ctx context.Context, files graven.BackupReader)
 	return func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
 		report, err := r.store.Restore(ctx, files, o)
 		if err != nil && !errors.Is(err, graven.ErrFull) { // that is the store's disk
-			err = fmt.Errorf("%s: %w", r.source, err)
+			err = fmt.Errorf("%s: %w", r.Source, err)
 		}
 		return report, err
 	}
@@ -72,8 +72,8 @@ var errSkipped = errors.New("the vault was not chosen")
 
 // sections restores the chosen vaults of an archive with several, and reads past the others.
 func (r *restoreRun) sections(ctx context.Context, files *archive) error {
-	for i, name := range r.list {
-		s := &section{archive: files, folder: r.list.Path(name)}
+	for i, name := range r.List {
+		s := &section{archive: files, folder: r.List.Path(name)}
 		restore := func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
 			if errors.Is(s.peek(), io.EOF) {
 				return r.missing(o)
@@ -85,9 +85,9 @@ func (r *restoreRun) sections(ctx context.Context, files *archive) error {
 			}
 			return r.fromArchive(ctx, s)(o)
 		}
-		if slices.Contains(r.names, name) {
+		if slices.Contains(r.selected.Names, name) {
 			// The size of a vault is known only when its manifest arrives, so each has its own total.
-			r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.list)), nil, nil)
+			r.progress = r.a.NewVaultsProgress(fmt.Sprintf("vault %s (%d of %d): restored", name, i+1, len(r.List)), nil, nil)
 			if err := r.member(ctx, name, restore); err != nil {
 				return err
 			}
@@ -105,7 +105,7 @@ func (r *restoreRun) sections(ctx context.Context, files *archive) error {
 		return ctx.Err()
 	case errors.Is(err, io.EOF), len(r.errs) > 0:
 	case r.a.Conf.VaultGiven:
-		r.a.Talk("note: %s: %s; this does not affect the restored vaults", cli.OneLine(r.source), cli.OneLine(err.Error()))
+		r.a.Talk("note: %s: %s; this does not affect the restored vaults", cli.OneLine(r.Source), cli.OneLine(err.Error()))
 	default:
 		r.failBackup(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/proof"
 	"graven/record/retention"
@@ -57,7 +58,7 @@ func (a *App) ReadSigner(ctx context.Context) error {
 		return err
 	}
 	if private.Exposed(a.Conf.Sign, info) != 0 {
-		return Usage("signing key %s can be read by others; restrict it with chmod 600, and treat the key as exposed", a.Conf.Sign)
+		return &UsageError{errreason.ExposedFile.Errorf("signing key %s can be read by others; restrict it with chmod 600, and treat the key as exposed", a.Conf.Sign)}
 	}
 	if a.Signer, err = proof.NewMessageSigner(skey); err != nil {
 		return Usage("signing key %s: %w", a.Conf.Sign, err)

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -16,7 +17,9 @@ import (
 
 	"graven"
 	"graven/client"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
+	"graven/internal/service/restoring"
 	"graven/internal/util/filename"
 	"graven/internal/util/oserr"
 	"graven/proof"
@@ -83,7 +86,7 @@ func Code(err error) int {
 		{ExitDamage, []error{
 			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
 			proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, proven.ErrRows, client.ErrLie,
-			evidence.ErrEvidence, tsa.ErrToken,
+			evidence.ErrEvidence, tsa.ErrToken, restoring.ErrLoss,
 		}},
 		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},
 		{ExitUnavailable, []error{graven.ErrLocked, graven.ErrBusy, graven.ErrFull, graven.ErrPoisoned, graven.ErrUnfinished, graven.ErrInterrupted, syscall.ENOSPC}},
@@ -120,13 +123,13 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		return int(ended)
 	case oserr.Is(err, syscall.EPIPE):
 		return SignalError{syscall.SIGPIPE}.code() // whoever read our output has gone: nobody to tell
-	case errors.As(err, &u), strings.HasPrefix(err.Error(), "unknown "): // cobra has no type for an unknown command
+	case errors.As(err, &u):
 		hint := "See: " + cmd.CommandPath() + " --help"
 		if advised := (*advisedError)(nil); errors.As(err, &advised) {
 			hint = advised.hint
 		}
 		a.Talk("graven: %s\n%s", OneLine(err.Error()), hint)
-		a.ExplainChmod(err.Error())
+		a.explainExposed(err)
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
 		a.Talk("graven: %v; every acknowledged write is durable", s)
@@ -139,7 +142,7 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	if hint := cmp.Or(a.owner(err).addressHint(cmd, err), a.Hint(err)); hint != "" {
 		a.Talk("%s", hint)
 	}
-	a.ExplainChmod(err.Error())
+	a.explainExposed(err)
 	return Code(err)
 }
 
@@ -147,7 +150,7 @@ const RepairHint = "Restore the damaged files with: graven repair --from BACKUP\
 
 // Hint says what to do.
 func (a *App) Hint(err error) string {
-	a = a.owner(err)
+	a, err = a.owner(err), errreason.With(err, errkind.Reasons(err)...)
 	var advised *advisedError
 	var advising interface{ Advice() string }
 	var conflict *graven.ConflictError
@@ -159,7 +162,7 @@ func (a *App) Hint(err error) string {
 		return hint
 	}
 	switch {
-	case isWriteOnceRefusal(err): // first, because a server's refusal comes with advice about grants
+	case deniedFor(err, errreason.WriteOnce): // first, because a server's refusal comes with advice about grants
 		return "Nothing was written. A write-once key cannot be changed or deleted. Store the new value under another key."
 	case errors.As(err, new(*proof.NewOriginError)): // before any advice about a wrong key
 		return "Ask the log's operator about the loss. If you accept it, pass the new key with " + a.Conf.KeyFlag() + ". Old proofs still verify with the old key."
@@ -213,7 +216,7 @@ func (a *App) Hint(err error) string {
 		return "A disk write failed, so the vault stopped accepting writes. Fix the disk, then run graven status: the vault recovers when it is opened."
 	case errors.Is(err, graven.ErrPassphrase):
 		return "Give the passphrase with --passphrase-file FILE. If it is lost, restore unencrypted copies of the signing keys. Without them you can still read, verify and back up, but not write."
-	case errors.Is(err, graven.ErrDenied) && strings.Contains(err.Error(), "append-only"):
+	case deniedFor(err, errreason.AppendOnly):
 		return "" // no signature or right helps, and the message has its own advice
 	case errors.Is(err, graven.ErrDenied):
 		return "See who may write with: graven policy. Actors listed there must sign their writes: --actor NAME --sign FILE."
@@ -251,6 +254,11 @@ func (a *App) Hint(err error) string {
 		return "Check the owner and permissions of the file or directory, or run the command as another user."
 	}
 	return ""
+}
+
+// deniedFor reports whether err is a denial for one of the reasons.
+func deniedFor(err error, reasons ...errreason.Reason) bool {
+	return errors.Is(err, graven.ErrDenied) && slices.ContainsFunc(reasons, func(r errreason.Reason) bool { return errors.Is(err, r) })
 }
 
 // noStoreHint looks around the directory that was named for the one that was meant.

@@ -3,6 +3,7 @@ package cli
 import (
 	"io/fs"
 
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/proof"
 	"graven/signer/device"
@@ -19,7 +20,7 @@ func (a *App) useReference(text []byte, info fs.FileInfo) error {
 		return err
 	}
 	if private.Exposed(name, info) != 0 {
-		return Usage("others have access to the key reference %s; check its content, and restrict it with chmod 600", name)
+		return &UsageError{errreason.ExposedFile.Errorf("others have access to the key reference %s; check its content, and restrict it with chmod 600", name)}
 	}
 	ref, err := device.ParseReference(text)
 	if err != nil {

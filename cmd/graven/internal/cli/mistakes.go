@@ -16,6 +16,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven"
+	"graven/internal/format/errreason"
+	"graven/internal/service/errkind"
 	"graven/internal/util/oserr"
 	"graven/proof"
 	"graven/reads"
@@ -76,7 +78,7 @@ func SignerAdvice(err error) error {
 
 // notAProofAdvice adds a hint to the error for a file whose first line is not that of a proof.
 func notAProofAdvice(err error) error {
-	if errors.Is(err, proof.ErrFormat) && strings.Contains(err.Error(), "proof file: line 1: ") {
+	if errors.Is(err, errreason.NotAProof) {
 		return WithHint(err, "This is not a proof file. Give the file that graven prove wrote. To compare a file with the proven value, add --value FILE.")
 	}
 	return err
@@ -93,16 +95,9 @@ func ShowsAbsence(claim proof.Claim) bool {
 	return false
 }
 
-// isWriteOnceRefusal reports whether a write was denied because its key is write-once. It looks at
-// the message, because a server's error carries nothing else that tells denials apart.
-func isWriteOnceRefusal(err error) bool {
-	return errors.Is(err, graven.ErrDenied) && (strings.Contains(err.Error(), "the vault policy makes keys with the prefix") ||
-		strings.Contains(err.Error(), "is written once")) // from a 0.1.0 server
-}
-
 // addressHint returns advice for a wrong --server URL or a busy port, or "".
 func (a *App) addressHint(cmd *cobra.Command, err error) string {
-	if u, bad := url.Parse(a.Conf.Server); bad == nil && strings.Contains(err.Error(), "405 Method Not Allowed") {
+	if u, bad := url.Parse(a.Conf.Server); bad == nil && errkind.Has(err, errreason.WrongMethod) {
 		if base, _, isConsole := strings.Cut(u.Path+"/", "/console/"); isConsole {
 			server := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
 			return "That is the URL of the web console. Use the server's own URL: --server " + Quote(server.String())

@@ -1,11 +1,13 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"runtime"
 	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/internal/util/platform"
 )
@@ -35,15 +37,20 @@ func OpenSecret(flag, name string) (*os.File, error) {
 		others &^= 0o040 // so systemd and Kubernetes hand a secret of root's to one service
 	}
 	if others != 0 {
-		return nil, Usage("%s %s can be read or written by others (%v); fix this with chmod 600", flag, name, info.Mode().Perm())
+		return nil, &UsageError{errreason.ExposedFile.Errorf("%s %s can be read or written by others (%v); fix this with chmod 600", flag, name, info.Mode().Perm())}
 	}
 	return os.Open(name)
 }
 
-// ExplainChmod corrects a message's advice to use chmod on Windows, and in a pod, where the kubelet sets the permissions.
-func (a *App) ExplainChmod(message string) {
+func (a *App) explainExposed(err error) {
+	if errors.Is(err, errreason.ExposedFile) {
+		a.ExplainChmod()
+	}
+}
+
+// ExplainChmod corrects the advice to use chmod on Windows, and in a pod, where the kubelet sets the permissions.
+func (a *App) ExplainChmod() {
 	switch {
-	case !strings.Contains(message, "chmod 600"):
 	case runtime.GOOS == "windows":
 		a.Talk("%s", `Windows has no chmod. In PowerShell, run: icacls FILE /reset; icacls FILE /inheritance:r /grant:r "${env:USERNAME}:F"`)
 	case os.Getenv("KUBERNETES_SERVICE_HOST") != "":

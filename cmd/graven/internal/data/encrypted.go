@@ -55,7 +55,7 @@ func askFiling(v target.Ledger, id string, key []byte, f target.Filing) error {
 	}
 	tx.Put(key, nil, graven.PutOptions{})
 	_, _, err = v.Admits(tx)
-	if errors.Is(err, graven.ErrDenied) && (id != "" || opNumber.MatchString(err.Error())) { // a retry gets its first receipt
+	if errors.Is(err, graven.ErrDenied) && (id != "" || isAboutOneOp(err)) { // a retry gets its first receipt
 		return nil
 	}
 	return err

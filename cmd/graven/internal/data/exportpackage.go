@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -18,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
+	"graven/internal/format/errreason"
 	"graven/record/retention"
 	"graven/record/stamping"
 	"graven/sql/changes"
@@ -231,7 +231,7 @@ func warnOfUnattributed(ctx context.Context, a *cli.App, subject string) {
 		return
 	}
 	for _, text := range r.Warnings {
-		if strings.Contains(text, " readable") || strings.Contains(text, "cannot be shredded") {
+		if errreason.IsReadableWarning(text) {
 			a.Talk("warning: review this for the request too: %s", cli.OneLine(text))
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 )
 
 func importCommand(a *cli.App) *cobra.Command {
@@ -128,7 +129,9 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	advice := "Leave out a refused file with --exclude, or store it under another key with graven put."
 	o.Skipped = func(path, why string) {
 		a.Talk("skipped %s: %s", cli.OneLine(path), cli.OneLine(why))
-		if strings.Contains(why, cli.LacksSubject) {
+	}
+	o.Failed = func(err error) {
+		if errors.Is(err, errreason.NeedsSubject) {
 			advice = "Import the files of each person separately, with --data-subject SUBJECT."
 		}
 	}

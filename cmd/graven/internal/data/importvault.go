@@ -6,15 +6,15 @@ import (
 	"errors"
 	"io"
 	"iter"
-	"regexp"
 	"slices"
-	"strings"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
+	"graven/internal/service/errkind"
 	"graven/internal/service/filing"
 	"graven/internal/service/lanes"
 	"graven/record"
@@ -152,9 +152,10 @@ func (t treeVault) begin(changes ...filetree.Change) (target.Transaction, error)
 	return tx, nil
 }
 
-// opNumber begins an error about one op: "op N" from the vault, "ops[N]" from a server's access check.
-// Unlike the rest of the text, it is the same in all versions of the server.
-var opNumber = regexp.MustCompile(`^(op \d+|ops\[\d+\]): `)
+// isAboutOneOp reports whether the vault, or a server's access check, has refused a single op.
+func isAboutOneOp(err error) bool {
+	return errkind.Has(err, errreason.VaultOp) || errkind.Has(err, errreason.RequestOp)
+}
 
 func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error {
 	if err := refuseReserved(changes); err != nil {
@@ -207,9 +208,9 @@ func refuseReserved(changes []filetree.Change) error {
 
 // refusalOfChange marks an error that one change of a transaction may have caused.
 func refusalOfChange(err error) error {
-	keyDenied := errors.Is(err, graven.ErrDenied) && opNumber.MatchString(err.Error())
+	keyDenied := errors.Is(err, graven.ErrDenied) && isAboutOneOp(err)
 	if keyDenied || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
-		return &filetree.RefusedError{Err: &target.AnsweredError{Text: opNumber.ReplaceAllString(err.Error(), ""), Kind: err}}
+		return &filetree.RefusedError{Err: &target.AnsweredError{Text: errreason.WithoutOp(err.Error()), Kind: err}}
 	}
 	return err
 }
@@ -227,5 +228,5 @@ func (t treeVault) WriteOnce(key []byte) bool {
 	} else {
 		_, err = t.v.Commit(t.ctx, tx)
 	}
-	return errors.Is(err, graven.ErrDenied) && strings.HasPrefix(err.Error(), "op 0: ") // a vault denies one op for no other reason
+	return errors.Is(err, graven.ErrDenied) && errkind.Has(err, errreason.VaultOp) // a vault denies one op for no other reason
 }

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/eventlog"
 	"graven/record/events"
 	"graven/record/retention"
@@ -189,7 +189,7 @@ func (s *sink) report(failed error) error {
 		if s.total.Events > 0 {
 			s.app.Talk("note: stored the first %s, up to record %d", cli.CountOf(s.total.Events, "event"), s.seq)
 		}
-		if errors.Is(failed, graven.ErrDenied) && strings.Contains(failed.Error(), cli.LacksSubject) {
+		if errors.Is(failed, graven.ErrDenied) && errors.Is(failed, errreason.NeedsSubject) {
 			refusal := &unattributedError{failed, s.stream.Name}
 			return cli.WithHint(refusal, refusal.Advice()) // a server's refusal has a hint about grants
 		}

@@ -13,6 +13,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/federation"
 	"graven/proof"
 )
@@ -193,8 +194,7 @@ func saveEvidence(ctx context.Context, kept string, e *federation.HistoryError) 
 }
 
 func isKeyUnknown(err error) bool {
-	_, is := errors.AsType[*cli.UsageError](err)
-	return is && strings.Contains(err.Error(), "verifier key is not known yet")
+	return errors.Is(err, errreason.UnknownLogKey)
 }
 
 // ownServerFailed adds advice to an error about the key of the user's own server.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -15,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/lanes"
 	"graven/transport"
 )
@@ -260,7 +262,7 @@ func (m *merge) print(r *lanes.Report, warnings []string) error {
 	for _, c := range r.Conflicts {
 		conflicts = append(conflicts, c.Seq)
 		m.a.Talk("conflict %d: %s", c.Seq, cli.OneLine(c.Reason))
-		if strings.Contains(c.Reason, cli.LacksSubject) && !c.Partial {
+		if slices.Contains(errreason.InMessage(c.Reason), errreason.NeedsSubject) && !c.Partial {
 			m.a.Talk("Apply it with: graven lane resolve %d --take lane --data-subject SUBJECT", c.Seq)
 		}
 		if c.UsesStandIn && !c.Partial {

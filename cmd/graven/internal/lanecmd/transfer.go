@@ -20,6 +20,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/lanes"
 	"graven/local"
 	"graven/transport"
@@ -135,8 +136,8 @@ func pullCarried(ctx context.Context, a *cli.App, dir, vault string, lane *lanes
 		return own
 	}
 	grew, err := pullWhole(ctx, dir, vault, to)
-	// The copy of all of home is meant for new lanes, and need not fit this one. Only the text tells that from a truncation.
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, graven.ErrInterrupted) && strings.Contains(err.Error(), "does not match this mirror") {
+	// The copy of all of home is meant for new lanes, and need not fit this one.
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, errreason.DeltaMismatch) {
 		err = nil
 	}
 	// That may have moved the copy, so this leaves its position again. The lane's own delta may also fit now.

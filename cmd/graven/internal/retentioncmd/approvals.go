@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/duration"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
 	"graven/record/retention"
 )
@@ -247,7 +248,7 @@ func describeRules(rules []retention.PruneRule) string {
 
 // askApprover completes the command in a refusal for lack of an approval. It returns other errors as they are.
 func askApprover(a *cli.App, err error) error {
-	if !errors.Is(err, graven.ErrDenied) || !strings.Contains(err.Error(), retain.ApproveCommand) {
+	if !errors.Is(err, graven.ErrDenied) || !errors.Is(err, errreason.NeedsApproval) {
 		return err
 	}
 	place, identity := "--server "+cli.Quote(a.Conf.Server), "token or certificate"

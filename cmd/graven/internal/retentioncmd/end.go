@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record/retention"
 )
@@ -103,7 +103,7 @@ func enactClosing(ctx context.Context, a *cli.App, o closeOptions) error {
 			if now.Policy.Closed() && now.Policy.Successor == o.successor { // by another request, just now
 				return nil
 			}
-			if _, err = v.SetPolicy(ctx, doc, now.Number); errors.Is(err, graven.ErrDenied) && strings.Contains(err.Error(), "write a proposal") {
+			if _, err = v.SetPolicy(ctx, doc, now.Number); errors.Is(err, graven.ErrDenied) && errors.Is(err, errreason.NeedsSignatures) {
 				return cli.WithHint(err, "Nothing was written. Repeat the command with --propose FILE, and see: graven authority --help")
 			}
 			return err

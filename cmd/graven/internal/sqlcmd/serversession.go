@@ -19,6 +19,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/sql"
 	"graven/sql/sqlstate"
@@ -195,6 +196,7 @@ func (s *serverSession) lost(ctx context.Context, why error, commits bool) error
 
 func sqlError(m *pgproto3.ErrorResponse) *sqlstate.Error {
 	kind := errkind.Named(m.UnknownFields[wire.FieldKind])
+	kind = errreason.With(kind, errreason.Parse(m.UnknownFields[errkind.RefusalField], m.Message)...)
 	if errors.Is(kind, graven.ErrDenied) {
 		kind = cli.WithHint(kind, "") // the usual advice is about --sign, and the message names the missing right
 	}

@@ -11,7 +11,9 @@ import (
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/format/formatgate"
+	"graven/internal/service/errkind"
 	"graven/reads"
 	"graven/server"
 	"graven/sql"
@@ -91,7 +93,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		return do(ctx, s)
 	}
 	err = on(&sqlview.Ledger{Client: s.remote.Client, Context: ctx})
-	if errors.Is(err, graven.ErrDenied) && !strings.Contains(err.Error(), "append-only") {
+	if errors.Is(err, graven.ErrDenied) && !errkind.Has(err, errreason.AppendOnly) {
 		return cli.WithHint(err, "Verified queries and loads require the role read. If the vault's policy requires signatures, stop the server and write with --store.")
 	}
 	return err

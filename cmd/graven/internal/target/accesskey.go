@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/internal/service/signedwire"
 	"graven/record"
 	"graven/server"
@@ -53,7 +54,7 @@ func (r *Remote) grantAccessKey(ctx context.Context, g server.Grant) (_ server.G
 	}})
 	a, err := r.desk.CreateGrant(ctx, connect.NewRequest(&ledgerpb.CreateGrantRequest{Vault: r.Name(), Grant: m}))
 	if err != nil {
-		if err = Answered(err); errors.Is(err, graven.ErrInvalid) && strings.Contains(err.Error(), `credential "s3:"`) {
+		if err = Answered(err); errors.Is(err, graven.ErrInvalid) && errreason.LacksAccessKeys(err.Error()) {
 			err = fmt.Errorf("%w: the server is too old for S3 access keys; upgrade it", graven.ErrUnsupported)
 		}
 		return g, "", err

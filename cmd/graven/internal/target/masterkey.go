@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"sync"
 	"time"
 
@@ -64,13 +63,16 @@ func masterKeyOf(ctx context.Context, a *cli.App, from *signer.Client, readOnly 
 	return from.MasterKey, nil
 }
 
+// masterKeyName is the name under which the engine asks OpenKey for the master key.
+const masterKeyName = "the keyring's master key"
+
 // ForReading makes options from [WithKeys] open the store read-only. A reader is asked for the passphrase only if it
 // needs the keyring's master key, and never for a signing key.
 func ForReading(a *cli.App, o graven.Options) graven.Options {
 	o.ReadOnly = true
 	if open := o.OpenKey; !a.Conf.Passphrase().Given() {
 		o.OpenKey = func(name string, file []byte) ([]byte, error) {
-			if !strings.Contains(name, "master key") {
+			if name != masterKeyName {
 				return nil, errors.New("it is encrypted, and no passphrase was given")
 			}
 			return open(name, file)

@@ -23,6 +23,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/errreason"
 	"graven/internal/fsx/private"
 	"graven/internal/service/errkind"
 	"graven/internal/util/filename"
@@ -207,7 +208,7 @@ func firstKey(ctx context.Context, a *cli.App, o client.Options, settled string)
 		return settled, nil
 	case !a.Conf.TrustFirstKey:
 		return "", cli.WithHint(
-			cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server),
+			errreason.With(cli.Usage("vault %q of %s: the log's verifier key is not known yet", a.Conf.Vault, a.Conf.Server), errreason.UnknownLogKey),
 			"Run graven key --vault "+a.Conf.Vault+" on the server's machine to print it, then pass it once with "+a.Conf.KeyFlag()+" VKEY or @FILE.\n"+
 				"Or use --trust-first-key to accept, without verification, the key that the server reports now.",
 		)
@@ -278,7 +279,9 @@ func (e *AnsweredError) Unwrap() error { return e.Kind }
 
 // Answered makes an error of a client what the store's would be, so that it has the same exit
 // code and the same advice.
-func Answered(err error) error {
+func Answered(err error) error { return errreason.With(withLocalKind(err), errkind.Reasons(err)...) }
+
+func withLocalKind(err error) error {
 	var said *connect.Error
 	var broken *url.Error
 	var unreachable *net.OpError
@@ -322,8 +325,8 @@ func Answered(err error) error {
 		reason, _, _ := strings.Cut(said.Message(), "; send the header") // that advice is for HTTP clients
 		return cli.WithHint(&AnsweredError{reason, graven.ErrDenied}, "Pass a valid access token in --token-file FILE or GRAVEN_TOKEN, or a certificate with --client-cert.")
 	case connect.CodePermissionDenied:
-		if text := said.Message(); !grantCanHelp(text) {
-			return &AnsweredError{text, graven.ErrDenied}
+		if !errkind.Has(said, errreason.NeedsGrant) { // no grant lifts a refusal by a rule
+			return &AnsweredError{said.Message(), graven.ErrDenied}
 		}
 		return cli.WithHint(&AnsweredError{said.Message(), graven.ErrDenied}, "The vault's administrator can give you access with: graven grant")
 	}

@@ -15,6 +15,7 @@ import (
 	"graven/client"
 	"graven/client/sqlview"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/errreason"
 	"graven/internal/service/errkind"
 	"graven/internal/service/ingest"
 	"graven/sql"
@@ -97,7 +98,7 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 	if err = Answered(err); !refused {
 		return done.Warnings, err
 	}
-	if errors.Is(err, graven.ErrDenied) && !strings.Contains(said.Message(), "append-only") { // only the advice differs
+	if errors.Is(err, graven.ErrDenied) && !errors.Is(err, errreason.AppendOnly) { // only the advice differs
 		return nil, ingest.Errorf(graven.ErrDenied, "Use a token with the roles append and read, and no prefix; graven grant makes one.", "the server refuses the write: %v", err)
 	}
 	state := said.Meta().Get("Sqlstate")
@@ -108,5 +109,6 @@ func postSQL(ctx context.Context, o client.Options, script string) (warnings []s
 	if errors.Is(err, graven.ErrBusy) { // also after a timeout, or when the server lacks memory or disk space
 		kind = graven.ErrBusy
 	}
-	return nil, &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Cause: kind}
+	failure := &sqlstate.Error{Code: state, Message: strings.TrimSuffix(said.Message(), " ("+state+")"), Cause: kind}
+	return nil, errreason.With(failure, errreason.Of(err)...)
 }

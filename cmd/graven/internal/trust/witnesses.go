@@ -18,6 +18,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign"
+	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record"
 )
@@ -123,12 +124,11 @@ func setWitnesses(ctx context.Context, a *cli.App, change cosign.Change, propose
 }
 
 // adviseOnRefusal replaces the usual advice about grants: no grant allows a change of witnesses.
-// The route has one error code for missing signatures and missing rights, so the text decides.
 func adviseOnRefusal(err error) error {
 	switch {
 	case !errors.Is(err, graven.ErrDenied):
 		return err
-	case strings.Contains(err.Error(), "by authority keys"):
+	case errors.Is(err, errreason.NeedsSignatures):
 		return cli.SignedBy(err)
 	}
 	return cli.WithHint(err, "Only the server's own token can change witnesses. Pass it in --token-file FILE or GRAVEN_TOKEN.")

@@ -5,9 +5,10 @@ package postgres
 
 import (
 	"context"
+	"errors"
 	"slices"
-	"strings"
 
+	"graven/internal/format/errreason"
 	"graven/internal/service/ingest"
 	"graven/record"
 	"graven/sql/sqlstate"
@@ -99,15 +100,24 @@ func (in *ingester) addKey(ctx context.Context, source *table) error {
 
 // dropBrokenKey plans to drop a key that the stream does not show, if an event has failed on it.
 func (p *plan) dropBrokenKey(e *event, failure error) {
-	code, text := sqlstate.Of(failure), failure.Error()
+	code := sqlstate.Of(failure)
 	for _, c := range e.changes {
 		t := p.tables[c.relation.RelationID]
 		if hidesKey(c.relation) && len(t.Key) > 0 && c.row != nil &&
-			(code == sqlstate.UniqueViolation && strings.Contains(text, t.KeyName) || code == sqlstate.NotNullViolation && slices.Contains(t.keyOf(c.row), nil)) {
+			(code == sqlstate.UniqueViolation && violates(failure, t.KeyName) || code == sqlstate.NotNullViolation && slices.Contains(t.keyOf(c.row), nil)) {
 			p.doubt(p.dropKey(t), gapDefinition, "a change of table %s does not fit its earlier key", t)
 			return
 		}
 	}
+}
+
+// violates reports whether a unique violation is of the named constraint.
+func violates(failure error, constraint string) bool {
+	e, is := errors.AsType[*sqlstate.Error](failure)
+	if is && e.Constraint != "" {
+		return e.Constraint == constraint
+	}
+	return is && errreason.NamesConstraint(e.Message, constraint)
 }
 
 // oversized reports whether the key of a row is too long for the ledger.

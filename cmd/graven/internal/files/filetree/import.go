@@ -45,6 +45,7 @@ type ImportOptions struct {
 	SigningKey func(path string)
 
 	Skipped  func(path, why string)
+	Failed   func(err error) // receives the cause of each failure that Skipped describes
 	Planned  func(Action) error
 	Progress func(files int, done, total int64)
 }

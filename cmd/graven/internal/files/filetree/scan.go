@@ -261,6 +261,9 @@ func (t *Tree) fail(n *node, path string, err error) {
 		n.held = true
 	}
 	t.result.Failed++
+	if t.o.Failed != nil {
+		t.o.Failed(err)
+	}
 	if errors.Is(err, graven.ErrDenied) {
 		t.result.Denied++
 	}

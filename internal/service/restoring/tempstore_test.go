@@ -1,4 +1,4 @@
-package admin
+package restoring
 
 import (
 	"bytes"
@@ -8,21 +8,20 @@ import (
 	"testing"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 )
 
 func TestDrillsKeepEachOthersFolders(t *testing.T) {
 	t.Parallel()
 	parent := t.TempDir()
-	first, removeFirst, err := makeDrillStore(parent)
-	cli.Must(err)
-	cli.Must(os.Mkdir(first, 0o755))
-	_, removeSecond, err := makeDrillStore(parent)
-	cli.Must(err)
+	first, removeFirst, err := TempStore(parent)
+	must(t, err)
+	must(t, os.Mkdir(first, 0o755))
+	_, removeSecond, err := TempStore(parent)
+	must(t, err)
 	if info, err := os.Stat(filepath.Dir(first)); err != nil || info.Mode().Perm() != 0o700 {
 		t.Errorf("the folder of a running drill: %v, %v", info, err)
 	}
-	cli.Must(errors.Join(removeFirst(), removeSecond()))
+	must(t, errors.Join(removeFirst(), removeSecond()))
 	if left, _ := os.ReadDir(parent); len(left) > 0 {
 		t.Errorf("%v remain", left)
 	}
@@ -31,17 +30,24 @@ func TestDrillsKeepEachOthersFolders(t *testing.T) {
 func TestOnlyOneDrillOpensItsKeys(t *testing.T) {
 	t.Parallel()
 	o := graven.Options{OpenKey: func(string, []byte) ([]byte, error) { return nil, graven.ErrPassphrase }}
-	own, err := withEphemeralSeal(o)
-	cli.Must(err)
-	other, err := withEphemeralSeal(o)
-	cli.Must(err)
+	own, err := WithEphemeralSeal(o)
+	must(t, err)
+	other, err := WithEphemeralSeal(o)
+	must(t, err)
 	secret := []byte("a secret key")
 	file, err := own.SealKey(secret)
-	cli.Must(err)
+	must(t, err)
 	if text, err := own.OpenKey("", file); !bytes.Equal(text, secret) || bytes.Contains(file, secret) {
 		t.Errorf("the file %q opens as %q, %v", file, text, err)
 	}
 	if _, err := other.OpenKey("", file); !errors.Is(err, graven.ErrPassphrase) {
 		t.Errorf("another drill gets %v", err)
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
 	}
 }

@@ -1,4 +1,4 @@
-package admin
+package restoring
 
 import (
 	"context"
@@ -13,7 +13,6 @@ import (
 	"filippo.io/age/armor"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/keybackup"
 	"graven/proof"
 	"graven/proof/saved"
@@ -25,29 +24,26 @@ type givenKey struct {
 	fits       bool
 }
 
-func readGivenKeys(ctx context.Context, o graven.Options, files []string) (keys []*givenKey, _ error) {
-	for _, file := range files {
-		vkey, err := verifierOf(ctx, o, file)
-		if errors.Is(err, errNoSigningKey) {
-			return nil, cli.Usage("--key %s: %w", file, err)
-		} else if err != nil {
-			return nil, err
-		}
-		keys = append(keys, &givenKey{file: file, vkey: vkey})
+// AddKey adds a file with a saved signing key to those that the drill tests.
+func (r *Run) AddKey(ctx context.Context, file string) error {
+	vkey, err := r.verifierOf(ctx, file)
+	if err == nil {
+		r.Drill.given = append(r.Drill.given, &givenKey{file: file, vkey: vkey})
 	}
-	return keys, nil
+	return err
 }
 
-var errNoSigningKey = errors.New("it is not the signing key of a vault")
+// ErrNoSigningKey means that a file holds something else than a signing key.
+var ErrNoSigningKey = errors.New("it is not the signing key of a vault")
 
 // verifierOf derives the verifier key from a file with a signing key, which may be encrypted. It signs nothing.
-func verifierOf(ctx context.Context, o graven.Options, file string) (string, error) {
-	text, err := cli.ReadText(ctx, file, 1<<20)
+func (r *Run) verifierOf(ctx context.Context, file string) (string, error) {
+	text, err := r.Drill.ReadKey(ctx, file)
 	if err != nil {
 		return "", err
 	}
 	if strings.Contains(string(text), armor.Header) {
-		if text, err = o.OpenKey(filepath.Base(file), text); err != nil {
+		if text, err = r.KeyOptions.OpenKey(filepath.Base(file), text); err != nil {
 			return "", fmt.Errorf("%w: %s: %w", graven.ErrPassphrase, filepath.Base(file), err)
 		}
 	}
@@ -58,61 +54,60 @@ func verifierOf(ctx context.Context, o graven.Options, file string) (string, err
 	if cosigner, err := proof.NewCosigner(skey); err == nil {
 		return cosigner.VKey(), nil
 	}
-	return "", errNoSigningKey
+	return "", ErrNoSigningKey
 }
 
-// The results of a [keyTest].
+// The results of a [KeyTest].
 const (
 	keyFits      = "fits"
 	keyNotTested = "not tested"
 	keyFails     = "failed"
 )
 
-// keyTest says whether an adoption would have a signing key of the authority in force.
-type keyTest struct {
+// KeyTest says whether an adoption would have a signing key of the authority in force.
+type KeyTest struct {
 	Role   string `json:"role"`
 	VKey   string `json:"vkey"`
 	Result string `json:"result"`
 	Detail string `json:"detail"`
 }
 
-func (r *restoreRun) testSigningKeys(ctx context.Context, v *graven.Vault, taken []keybackup.SigningKey) (tests []keyTest, failures error) {
+func (r *Run) testSigningKeys(ctx context.Context, v *graven.Vault, f *Findings) (failures error) {
 	for i, vkey := range v.VKeys() {
-		t := keyTest{Role: []string{"log", "cosigner"}[min(i, 1)], VKey: vkey}
-		var state keybackup.KeyState
-		if i < len(taken) {
-			state = taken[i].State
-		}
+		t := KeyTest{Role: []string{"log", "cosigner"}[min(i, 1)], VKey: vkey}
 		var err error
-		if t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, state); errors.Is(err, graven.ErrPassphrase) {
-			if t.Result, t.Detail = keyFails, "it is locked"; errors.Is(failures, graven.ErrPassphrase) {
+		t.Result, t.Detail, err = r.testSigningKey(ctx, v.Name(), t, f.keyState(i))
+		switch {
+		case errors.Is(err, graven.ErrPassphrase):
+			t.Result, t.Detail = keyFails, "it is locked"
+			if errors.Is(failures, graven.ErrPassphrase) {
 				err = nil
 			}
-		} else if err != nil {
+		case err != nil:
 			t.Result, t.Detail = keyFails, err.Error()
-		} else if t.Result == keyFails {
+		case t.Result == keyFails:
 			err = loss("the %s's signing key: %s", t.Role, t.Detail)
 		}
-		r.describe(v.Name(), fmt.Sprintf("%s key %s: %s", t.Role, t.Result, t.Detail))
-		tests, failures = append(tests, t), errors.Join(failures, err)
+		f.Lines = append(f.Lines, fmt.Sprintf("%s key %s: %s", t.Role, t.Result, t.Detail))
+		f.KeyTests, failures = append(f.KeyTests, t), errors.Join(failures, err)
 	}
-	return tests, failures
+	return failures
 }
 
 // testSigningKey looks for a key where an adoption would. state is empty unless a key backup with signing keys has the vault.
-func (r *restoreRun) testSigningKey(ctx context.Context, vault string, t keyTest, state keybackup.KeyState) (result, detail string, _ error) {
+func (r *Run) testSigningKey(ctx context.Context, vault string, t KeyTest, state keybackup.KeyState) (result, detail string, _ error) {
 	file, given := "meta/keys/priv/"+t.Role+".skey", ""
-	for _, key := range r.drill.given {
+	for _, key := range r.Drill.given {
 		if key.vkey == t.VKey {
 			key.fits, given = true, key.file
 		}
 	}
-	switch vkey, err := verifierOf(ctx, r.keyOptions, vaultFile(r.a, vault, file)); {
+	switch vkey, err := r.verifierOf(ctx, r.Drill.file(vault, file)); {
 	case vkey == t.VKey && state == keybackup.KeyInstalled:
 		return keyFits, "it is in the key backup", nil
 	case vkey == t.VKey:
 		return keyFits, "it is in the backup", nil
-	case err == nil, errors.Is(err, errNoSigningKey):
+	case err == nil, errors.Is(err, ErrNoSigningKey):
 		return keyFails, "the backup's file " + file + " does not hold the key in force", nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return "", "", err
@@ -120,7 +115,7 @@ func (r *restoreRun) testSigningKey(ctx context.Context, vault string, t keyTest
 		return keyFits, "it is in " + given, nil
 	}
 	needed := t.Role == "log" || r.signedCheckpoint(vault, t.VKey) // a vault may have been written without its cosigner
-	if signer := r.keyOptions.Signer; signer != nil {
+	if signer := r.KeyOptions.Signer; signer != nil {
 		if listed, err := signer.VKeys(); err != nil || slices.Contains(listed, t.VKey) {
 			return keyFits, "the signer lists it", err
 		}
@@ -140,18 +135,18 @@ func (r *restoreRun) testSigningKey(ctx context.Context, vault string, t keyTest
 }
 
 // signedCheckpoint reports whether a key has signed the checkpoint that a vault was restored with.
-func (r *restoreRun) signedCheckpoint(vault, vkey string) bool {
-	note, _ := os.ReadFile(vaultFile(r.a, vault, "checkpoint")) // the restore has verified both
+func (r *Run) signedCheckpoint(vault, vkey string) bool {
+	note, _ := os.ReadFile(r.Drill.file(vault, "checkpoint")) // the restore has verified both
 	key, _ := proof.ParseVKey(vkey)
 	_, err := proof.SignedBy(note, key)
 	return err == nil
 }
 
 // sourceHas reports whether the source is a folder that has a file of a vault.
-func (r *restoreRun) sourceHas(vault, file string) bool {
-	if len(r.list) > 0 {
-		file = filepath.Join(r.list.Path(vault), file)
+func (r *Run) sourceHas(vault, file string) bool {
+	if len(r.List) > 0 {
+		file = filepath.Join(r.List.Path(vault), file)
 	}
-	_, err := os.Stat(filepath.Join(r.source, file))
+	_, err := os.Stat(filepath.Join(r.Source, file))
 	return err == nil
 }

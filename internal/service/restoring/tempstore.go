@@ -1,4 +1,4 @@
-package admin
+package restoring
 
 import (
 	"bytes"
@@ -14,7 +14,6 @@ import (
 	"filippo.io/age/armor"
 
 	"graven"
-	"graven/cmd/graven/internal/cli"
 	"graven/internal/fsx/osfs"
 )
 
@@ -25,24 +24,17 @@ const (
 	drillStore  = "store"
 )
 
-// makeDrillStore creates a private folder in parent, or in $TMPDIR, and returns the path for a store in it. The folder is
+// ErrTempDir means that [TempStore] could not create its folder.
+var ErrTempDir = errors.New("creating the drill's folder")
+
+// TempStore creates a private folder in parent, or in $TMPDIR, and returns the path for a store in it. The folder is
 // locked until remove is called, so that a later drill can tell whether this one was killed.
-func makeDrillStore(parent string, sources ...string) (store string, remove func() error, err error) {
-	if parent != "" {
-		for _, source := range sources {
-			if err := cli.Apart("--drill-dir", parent, source); err != nil {
-				return "", nil, err
-			}
-		}
-		if err := cli.Outside("--drill-dir", parent); err != nil {
-			return "", nil, err
-		}
-	}
+func TempStore(parent string) (store string, remove func() error, err error) {
 	parent = cmp.Or(parent, os.TempDir())
 	removeKilledDrills(parent)
 	dir, err := os.MkdirTemp(parent, drillPrefix)
 	if err != nil {
-		return "", nil, cli.WithHint(fmt.Errorf("creating the drill's folder: %w", err), "Name an existing, writable directory with --drill-dir DIR.")
+		return "", nil, fmt.Errorf("%w: %w", ErrTempDir, err)
 	}
 	lock, err := lockDrill(dir)
 	if err != nil {
@@ -71,7 +63,7 @@ func removeKilledDrills(parent string) {
 	entries, _ := os.ReadDir(parent)
 	for _, e := range entries {
 		dir := filepath.Join(parent, e.Name())
-		if !e.IsDir() || !strings.HasPrefix(e.Name(), drillPrefix) || !cli.IsDirectory(filepath.Join(dir, drillStore)) {
+		if !e.IsDir() || !strings.HasPrefix(e.Name(), drillPrefix) || !isDirectory(filepath.Join(dir, drillStore)) {
 			continue
 		}
 		if lock, err := lockDrill(dir); err == nil {
@@ -80,9 +72,9 @@ func removeKilledDrills(parent string) {
 	}
 }
 
-// withEphemeralSeal makes a store encrypt its keys with one that exists only in this process. So a drill that is killed
+// WithEphemeralSeal makes a store encrypt its keys with one that exists only in this process. So a drill that is killed
 // leaves no usable key from the key backup.
-func withEphemeralSeal(o graven.Options) (graven.Options, error) {
+func WithEphemeralSeal(o graven.Options) (graven.Options, error) {
 	id, err := age.GenerateX25519Identity()
 	o.SealKey = func(text []byte) ([]byte, error) {
 		var file bytes.Buffer

@@ -1,0 +1,18 @@
+package serve
+
+import (
+	"graven"
+	"graven/internal/service/inspect"
+	"graven/internal/service/optional"
+	"graven/server"
+)
+
+// The server asks for these interfaces at run time, and does without the feature if one is missing.
+var (
+	_ server.Region            = (*node)(nil)
+	_ server.MirrorCluster     = (*node)(nil)
+	_ optional.Upgrading       = (*node)(nil)
+	_ optional.VaultRemover    = (*node)(nil)
+	_ optional.ReleaseSurveyor = (*node)(nil)
+	_ inspect.Store            = (*graven.Store)(nil)
+)

@@ -1,0 +1,36 @@
+package errkind
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+
+	"connectrpc.com/connect"
+
+	"graven"
+	"graven/internal/format/errreason"
+	"graven/internal/util/proxy"
+)
+
+// RefusalField is the field of an ErrorResponse in the SQL tunnel that stands for [errreason.Header].
+const RefusalField = 'r'
+
+// Reasons returns the reasons of an error, including those of a server's refusal in it.
+func Reasons(err error) []errreason.Reason {
+	if said, is := errors.AsType[*connect.Error](err); is {
+		err = errreason.With(err, errreason.Parse(said.Meta().Get(errreason.Header), said.Message())...)
+	}
+	if errors.As(err, new(*graven.OpError)) {
+		err = errreason.With(err, errreason.VaultOp)
+	}
+	if page, is := errors.AsType[*proxy.Error](err); is && page.Status == http.StatusMethodNotAllowed {
+		err = errreason.With(err, errreason.WrongMethod)
+	}
+	return errreason.Of(err)
+}
+
+// Has reports whether a reason is among [Reasons].
+func Has(err error, reason errreason.Reason) bool { return slices.Contains(Reasons(err), reason) }
+
+// Refusal returns the value of [errreason.Header] for an error.
+func Refusal(err error) string { return errreason.Format(Reasons(err)) }
