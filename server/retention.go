@@ -198,11 +198,8 @@ func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[led
 		return nil, err
 	}
 	warnings := l.s.census.HoldWarnings(ctx, held, scope)
-	response := connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq, Warnings: warnings})
-	for _, text := range warnings {
-		response.Header().Add(routes.WarningHeader, text)
-	}
-	return response, nil
+	warnCaller(ctx, warnings...)
+	return connect.NewResponse(&ledgerpb.RetentionReceipt{Seq: seq, Warnings: warnings}), nil
 }
 
 func (l *retentionService) ReleaseHold(ctx context.Context, r *connect.Request[ledgerpb.ReleaseHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {
