@@ -201,7 +201,8 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 	case *record.Tx:
 		if err := r.transaction(line, seq, rec.Time, b); err != nil {
 			at := r.at(seq)
-			return fmt.Errorf("%s, offset %d: %w", vaultdir.LogName(at.File), at.Offset, err)
+			err = flaw.With(err, flaw.Record(seq))
+			return flaw.Errorf("%s, offset %d: %w", flaw.File(vaultdir.LogName(at.File)), flaw.Offset(at.Offset), err)
 		}
 		return nil
 	case *record.Commit:
