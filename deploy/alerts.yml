@@ -175,6 +175,14 @@ groups:
           summary: The scheduled task {{ $labels.task }} is overdue for vault {{ $labels.vault }}
           description: No run has succeeded for more than two intervals. The task fails or hangs, or the vault is not writable.
 
+      - alert: GravenEventStreamSilent
+        expr: time() - graven_events_last_arrival_timestamp_seconds > 86400
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Stream {{ $labels.stream }} of vault {{ $labels.vault }} has received no event for a day
+          description: Check the stream's shipper. If the stream is finished, exclude it from this rule by its label.
+
       # Groups and replicas are of clusters; one machine alone has none of these metrics.
       - alert: GravenNoLeader
         expr: graven_group_led == 0

@@ -189,3 +189,15 @@ tests:
           - { labels: '{alertname="GravenSafeguardFailing", safeguard="backup"}', value: 1 }
           - { labels: '{alertname="GravenSafeguardStale", safeguard="scrub"}', value: 1 }
       - { expr: 'count(ALERTS)', eval_time: 33m, exp_samples: [] }
+  # The last event arrived ten minutes less than a day before the start, and the next one comes after 31 minutes.
+  - interval: 1m
+    input_series:
+      - { series: 'up{job="graven"}', values: "1x35" }
+      - { series: 'graven_events_last_arrival_timestamp_seconds{vault="main", stream="app"}', values: "-85800x30 1860x4" }
+    promql_expr_test:
+      - { expr: 'count(ALERTS)', eval_time: 10m, exp_samples: [] }
+      - expr: 'count by (alertname, stream) (ALERTS{alertstate="firing"})'
+        eval_time: 30m
+        exp_samples:
+          - { labels: '{alertname="GravenEventStreamSilent", stream="app"}', value: 1 }
+      - { expr: 'count(ALERTS)', eval_time: 32m, exp_samples: [] }

@@ -231,6 +231,7 @@ func exported(t *testing.T) map[string]bool {
 		t.Fatal(err)
 	}
 	defer store.Close()
+	receiveEvent(t, store)
 	v, err := store.Vault(t.Context(), "main")
 	if err == nil {
 		_, err = v.SetWitnesses(t.Context(), record.Witnesses{Policy: []string{"witness w " + v.VKeys()[1] + " https://w.example", "quorum w"}}, 0)
