@@ -12,6 +12,7 @@ var earlier = []string{
 	"f0868e12332f7318affdb6e5b1b8bfa645d8816c9b1113a407de617583ef136f",
 	"2b62b96c5680612229040bf295261ee09a3bd15b77a328298777600d12dab3be",
 	"940cd4434c550e46cad376e8943d49d83047ad06442a4c5c965456c0cf23a836",
+	"b2a6c23112d8a32c41927f9021e89fd8fe3f757113f8f490e71e59ddac67eeb7",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

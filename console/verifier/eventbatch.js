@@ -11,7 +11,7 @@ const HOUR = 3600n * SECOND;
 const KEY = /^events\/[^/]+\/(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-/;
 const NOTES = /_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
 const TYPE = /^application\/vnd\.graven\.events\.v([12])(?:; time="([^"]+)")?(?:; subject="[^"]+")?(.*)$/s;
-const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2]))?)")?(?:; list="[^"]+")?(; gzip=1)?$/;
+const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)")?(?:; list="[^"]+")?(; gzip=1)?$/;
 
 /** @param {string} time as §2 spells it */
 export const nanosOf = (time) => BigInt(Date.parse(`${time.slice(0, 19)}Z`)) * 1_000_000n + BigInt(time.slice(20, 29));

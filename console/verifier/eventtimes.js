@@ -30,7 +30,7 @@ const NAME_LAYOUTS = ["%b %d %Y %T", "%b %d, %Y %T", "%b %d %T %Y", "%b %d %T %z
 const START_LAYOUTS = ["%s", "[%s]", "/Date(%s", "%y%m%d %T", "%y%m%d %H%M%S", "%m-%d %T.%f", "I%m%d %T", "W%m%d %T", "E%m%d %T", "F%m%d %T"];
 const VALUE_LAYOUTS = ["%s", "%F time=%T", "%a %b %d %T %Y"];
 const TIME_NAMES = 'audit( SystemTime= time= ts= timestamp= @timestamp= t= eventtime= datetime= date= "timestamp": "time": "ts":'.split(" ");
-const CEF_NAMES = ["rt=", "devTime=", "end=", "start="];
+const CEF_NAMES = ["rt=", "devTime=", "end=", "start=", "startTime=", "*eventtime=", "*utcTime="];
 
 /** @param {string} text */
 const isCEF = (text) => /^(?:<\d+>)? *(?:[^ ]+ +){0,2}(?:CEF|LEEF): ?\d/.test(text);
@@ -50,12 +50,13 @@ function canContinue(line) {
 /**
  * Returns the offset after the first occurrence of a name that begins a word outside quotation marks, or -1.
  * @param {string} line
- * @param {string} name
+ * @param {string} pattern a name; a star stands for a vendor's prefix
  */
-function afterName(line, name) {
+function afterName(line, pattern) {
+  const name = pattern.replace(/^\*/, "");
   if (!line.includes(name)) return -1;
   for (let at = 0, quoted = false; at < line.length; at++) {
-    const begins = at === 0 || " \t|,;>=^{".includes(line[at - 1]);
+    const begins = name !== pattern || at === 0 || " \t|,;>=^{".includes(line[at - 1]);
     if (begins && !quoted && line.startsWith(name, at)) return at + name.length;
     if (line[at] === "\\") at++;
     else if (line[at] === '"') quoted = !quoted;
@@ -140,7 +141,11 @@ class Reading {
   #secondsOf(written) {
     const { year } = this.rules;
     if (written.year !== null) return written.secondsIn(written.year);
-    if (year) return written.secondsIn(Number(year.slice(0, 4)) + Number(written.month < Number(year.slice(5))));
+    if (year) {
+      const [first, month = 0, day = 0] = year.split("-").map(Number);
+      if (written.month === 0 && written.day === 0) [written.month, written.day] = [month, day];
+      return written.secondsIn(first + Number(written.month < month));
+    }
     const limit = this.arrived + 2 * DAY;
     for (let back = 0; back < 9; back++) {
       const seconds = written.secondsIn(new Date(limit * 1000).getUTCFullYear() - back);

@@ -112,9 +112,10 @@ func TestSize(t *testing.T) {
 	origin, events := []string{"origin.js"}, []string{"eventlines.js", "events.js"}
 	extra := []string{"third_party/noble-extra.js"} // only the console loads it
 	policy := []string{"policy.js"}
-	optional := slices.Concat(saved, encrypted, within, origin, events, extra, policy)
+	batches := []string{"eventbatch.js", "eventtimes.js", "eventlayout.js"}
+	optional := slices.Concat(saved, encrypted, within, origin, events, batches, extra, policy)
 	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
-	for limit, names := range map[int][]string{30_000: core, 7_500: saved, 1_500: encrypted, 1_200: within, 1_800: origin, 5_500: events, 13_000: extra, 2_500: policy} {
+	for limit, names := range map[int][]string{30_000: core, 7_500: saved, 1_500: encrypted, 1_200: within, 1_800: origin, 5_500: events, 8_000: batches, 13_000: extra, 2_500: policy} {
 		var packed bytes.Buffer
 		w := must(gzip.NewWriterLevel(&packed, gzip.BestCompression))
 		for _, name := range names {

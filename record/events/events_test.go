@@ -23,10 +23,12 @@ type vector struct {
 	Values                 []string
 }
 
-func vectors(t testing.TB, name string) (list []vector) {
+func vectors(t testing.TB, name string) []vector { return vectorsOf[vector](t, name) }
+
+func vectorsOf[V any](t testing.TB, name string) (list []V) {
 	text, err := os.ReadFile("../../testdata/format/events/" + name + ".jsonl")
 	for line := range bytes.Lines(text) {
-		list = append(list, vector{})
+		list = append(list, *new(V))
 		err = errors.Join(err, json.Unmarshal(line, &list[len(list)-1]))
 	}
 	if err != nil || len(list) == 0 {
@@ -106,9 +108,6 @@ func TestAgainstEncodingJSON(t *testing.T) {
 
 func TestJavaScriptAgrees(t *testing.T) {
 	tally.FromCI(t)
-	if _, err := exec.LookPath("node"); err != nil {
-		t.Skip("the JavaScript verifier needs node")
-	}
 	var input bytes.Buffer
 	for _, v := range mutants(t) {
 		var e Event
@@ -119,8 +118,16 @@ func TestJavaScriptAgrees(t *testing.T) {
 		}
 		input.Write(append(line, '\n'))
 	}
-	cmd := exec.CommandContext(t.Context(), "node", "testdata/compare.mjs")
-	cmd.Stdin = &input
+	runNode(t, "testdata/compare.mjs", &input)
+}
+
+func runNode(t *testing.T, script string, input *bytes.Buffer) {
+	t.Helper()
+	if _, err := exec.LookPath("node"); err != nil {
+		t.Skip("the JavaScript verifier needs node")
+	}
+	cmd := exec.CommandContext(t.Context(), "node", script)
+	cmd.Stdin = input
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%.3000s", err, out)
 	}

@@ -19,8 +19,8 @@ type written struct {
 	half                 byte // 'a' for AM, 'p' for PM, or 0
 }
 
-// checkLayout refuses a layout that can never give a time.
-func checkLayout(layout string) error {
+// checkLayout refuses a layout that can never give a time. dated says that the stream supplies a day.
+func checkLayout(layout string, dated bool) error {
 	var used []byte
 	for rest := layout; strings.Contains(rest, "%"); rest = rest[1:] {
 		_, rest, _ = strings.Cut(rest, "%")
@@ -30,8 +30,9 @@ func checkLayout(layout string) error {
 		used = append(used, rest[0])
 	}
 	hasDate := bytes.ContainsAny(used, "mbBFs") && bytes.ContainsAny(used, "deFs")
-	if layout != "" && !hasDate {
-		return fmt.Errorf("layout %q: expected %%s, or a month and a day, as in %q", layout, "%d/%m/%Y %H:%M:%S")
+	clockSuffices := dated && bytes.ContainsAny(used, "HIT")
+	if layout != "" && !hasDate && !clockSuffices {
+		return fmt.Errorf("layout %q: expected %%s, or a month and a day, as in %q; if the lines have no date, also give --year YYYY-MM-DD", layout, "%d/%m/%Y %H:%M:%S")
 	}
 	return nil
 }

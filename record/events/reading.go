@@ -71,6 +71,9 @@ func (r *reading) resolve(w written) (m moment, ok bool) {
 	}
 	if year := []byte(r.batch.Year); !w.hasYear && len(year) > 0 {
 		w.year, w.hasYear = digitsAt(year, 0, 4), true
+		if w.month == 0 && w.day == 0 {
+			w.month, w.day = digitsAt(year, 5, 2), digitsAt(year, 8, 2)
+		}
 		if w.month < digitsAt(year, 5, 2) {
 			w.year++
 		}

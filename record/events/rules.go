@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"time"
 )
 
 // Version is the newest version of the format.
@@ -19,7 +20,7 @@ type Rules struct {
 	// Layout describes times with the directives of strftime. It is tried before the known forms.
 	Layout string `json:"layout,omitempty"`
 	// Year is that of times without one: 2019, or 2019-07 for the twelve months from that one. If it is empty, such a time is the
-	// latest that is at most two days after its arrival.
+	// latest that is at most two days after its arrival. A day, as in 2019-07-15, is also the date for a layout without one.
 	Year string `json:"year,omitempty"`
 	// List is the member that has the events of a wrapper object, or "-" if no object is a wrapper. Only writers use it.
 	List string `json:"list,omitempty"`
@@ -27,7 +28,7 @@ type Rules struct {
 	Compress bool `json:"compress,omitempty"`
 }
 
-var yearSyntax = regexp.MustCompile(`^(?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2]))?$`)
+var yearSyntax = regexp.MustCompile(`^(?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?$`)
 
 // Validate returns an error unless a stream can have these rules with these settings. It does not look up the zone.
 func (r Rules) Validate(s Settings) error {
@@ -45,7 +46,8 @@ func (r Rules) Validate(s Settings) error {
 	if excess := len(r.MediaType(s)) - maxType; excess > 0 {
 		return fmt.Errorf("the settings of the stream are together %d bytes too long", excess)
 	}
-	return checkLayout(r.Layout)
+	_, noDay := time.Parse(time.DateOnly, r.Year)
+	return checkLayout(r.Layout, noDay == nil)
 }
 
 // Automatic reports whether the rules say nothing about how times are written.

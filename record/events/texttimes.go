@@ -36,7 +36,7 @@ const monthFirst, dayFirst = "%m/%d/%Y %T", "%d/%m/%Y %T"
 var (
 	// timeNames introduce a time in auditd, the XML of Windows, logfmt, and JSON after a prefix.
 	timeNames = strings.Fields(`audit( SystemTime= time= ts= timestamp= @timestamp= t= eventtime= datetime= date= "timestamp": "time": "ts":`)
-	cefNames  = []string{"rt=", "devTime=", "end=", "start="}
+	cefNames  = []string{"rt=", "devTime=", "end=", "start=", "startTime=", "*eventtime=", "*utcTime="}
 	// cefStart allows a host and a program before CEF or LEEF, but no message, whose words a stranger may choose.
 	cefStart = regexp.MustCompile(`^(?:<\d+>)? *(?:[^ ]+ +){0,2}(?:CEF|LEEF): ?\d`)
 	// mention matches the text before a time that a message only mentions.
@@ -146,13 +146,15 @@ func (r *reading) byNames(line []byte, names []string) (plausible bool) {
 }
 
 // afterName returns the offset after the first occurrence of a name that begins a word outside quotation marks, or -1.
+// A star stands for a vendor's prefix.
 func afterName(line []byte, name string) int {
+	name, anywhere := strings.CutPrefix(name, "*")
 	if !bytes.Contains(line, []byte(name)) {
 		return -1
 	}
 	quoted := false
 	for at := 0; at < len(line); at++ {
-		begins := at == 0 || isOneOf(line[at-1], " \t|,;>=^{")
+		begins := anywhere || at == 0 || isOneOf(line[at-1], " \t|,;>=^{")
 		switch {
 		case begins && !quoted && bytes.HasPrefix(line[at:], []byte(name)):
 			return at + len(name)

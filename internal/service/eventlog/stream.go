@@ -11,6 +11,7 @@ import (
 
 	"graven"
 	"graven/internal/format/ending"
+	"graven/internal/format/errreason"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/events"
@@ -157,7 +158,7 @@ func Open(ctx context.Context, v *graven.Vault, name string, change Change, by r
 func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retention.Change, isNew bool) error {
 	name := s.Name
 	if policy, _ := v.Policy(); policy.Closed() { // it would still take a system key
-		return fmt.Errorf("%w: %s, and accepts no new or changed stream; write to another vault", graven.ErrDenied, ending.Refusal)
+		return errreason.VaultClosed.Errorf("%w: %s, and accepts no new or changed stream; write to another vault", graven.ErrDenied, ending.Refusal)
 	}
 	if err := cmp.Or(s.Validate(s.Settings), CheckZone(s.Zone)); err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)

@@ -173,7 +173,7 @@ var scenarios = map[string]scenario{
 		prepare: `sql "CREATE TABLE t (ends date); INSERT INTO t VALUES ('2030-01-01')"`,
 		store:   `sql "CREATE VIEW v AS SELECT * FROM t WHERE ends < 'infinity'"`, use: "sql 'SELECT * FROM v' prints=2030",
 	},
-	"events/1": {store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'"},
+	"events/1": {untested: "a new stream has version 2; package releases opens those of 0.3.0"},
 	"ingest/2": {untested: needsASource},
 	"pss-stamps/1": {
 		needs: "timestamps/1", store: "timestamp set --tsa $PSS_TSA --tsa-root $SERVICES/pss.der\ntimestamp now",
@@ -251,6 +251,10 @@ var scenarios = map[string]scenario{
 	"archive/4": {prepare: "many-files many\nimport many", store: "backup $ARCHIVE " + archiveNote, use: fromArchive},
 
 	"member-releases/1": {store: "cluster status", use: "cluster status prints='release node-c, 0.'", needsCluster: true},
+	"events/2": {
+		store: "events set app --compress\nevents add app one",
+		use:   "put events/app/a two exit=4\nevents search app prints='first value'",
+	},
 	"oidc-grants/1": {
 		store: "grant staff --role audit --oidc-group 'https://login.example g-17'",
 		use:   "grant list prints='staff  audit'",

@@ -1,0 +1,133 @@
+package eventlog_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/internal/service/eventlog"
+	"graven/internal/testkit/retentiontest"
+	"graven/record/events"
+)
+
+func (f *fixture) setRules(rules events.Rules) {
+	var err error
+	f.stream, err = eventlog.Open(f.T.Context(), f.Vault, "app", func(s *events.Stream, _ bool) { s.Rules = rules }, retentiontest.By)
+	f.Must(err)
+}
+
+// The generator knows each line's true time, across changes of the clocks and wherever a transaction ends.
+func TestLocalTimesAreFiledAsTheyHappened(t *testing.T) {
+	arrived, random := time.Date(2027, 1, 2, 12, 0, 0, 0, time.UTC), rand.New(rand.NewPCG(82, 2))
+	for name, start := range map[string]string{
+		"Europe/Berlin": "2026-10-24 22:00:00", "America/New_York": "2026-03-08 04:00:00",
+		"Australia/Lord_Howe": "2026-04-04 13:00:00", "America/Chicago": "2026-11-01 04:00:00",
+	} {
+		zone, _ := time.LoadLocation(name)
+		at, _ := time.Parse(time.DateTime, start)
+		stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: name, Compress: name[0] == 'A'}}
+		filer, expected := eventlog.NewFiler(stream, arrived), map[string]time.Time{}
+		var batches []eventlog.Batch
+		add := func(text string, at time.Time) {
+			if random.IntN(5) == 0 {
+				lead := filer.Lead()
+				batches, filer = append(batches, filer.Finish()...), eventlog.NewFiler(stream, arrived)
+				if err := filer.Continue(lead); err != nil {
+					t.Fatal(err)
+				}
+			}
+			line := fmt.Sprintf("%s n%d", text, len(expected))
+			expected[line] = at
+			filer.Add([]byte(line))
+		}
+		for range 100 {
+			at = at.Add(time.Duration(random.IntN(600)) * time.Second)
+			add(at.In(zone).Format([]string{time.DateTime, time.Stamp, time.RFC3339}[random.IntN(3)]), at)
+			for range random.IntN(3) {
+				add("\tat Shop.pay", at)
+			}
+			if random.IntN(10) == 0 {
+				add("<38>no time", arrived)
+			}
+		}
+		search, _ := events.NewSearch(events.Query{Stream: "app"})
+		var tally events.Tally
+		for _, b := range append(batches, filer.Finish()...) {
+			err := search.Scan(b.Key, b.Type, b.Value, &tally, func(e *events.Event) error {
+				if !e.Time.Equal(expected[string(e.Line)]) {
+					return fmt.Errorf("%q has %v, expected %v", e.Line, e.Time, expected[string(e.Line)])
+				}
+				return nil
+			})
+			if err != nil {
+				t.Fatal(name, err)
+			}
+		}
+		if int(tally.Events) != len(expected) {
+			t.Errorf("%s: %d events, expected %d", name, tally.Events, len(expected))
+		}
+	}
+}
+
+func TestAnotherInputContinuesNothing(t *testing.T) {
+	f := newFixture(t)
+	f.open(nil)
+	now := time.Date(2027, 1, 2, 12, 30, 0, 0, time.UTC)
+	filer := eventlog.NewFiler(f.stream, now)
+	filer.Add([]byte("2027-01-02 12:00:00 first"))
+	f.Must(filer.Continue(""))
+	filer.Add([]byte("second"))
+	f.Must(f.commit(filer.Finish()...))
+	if lines, tally, err := f.search(events.Query{From: now}); err != nil || len(lines) != 1 || tally.Untimed != 1 {
+		t.Errorf("%q, %+v, %v", lines, tally, err)
+	}
+}
+
+func TestOldBatchesKeepTheirRules(t *testing.T) {
+	const access = `192.0.2.7 - - [02/Mar/2020:09:14:05 +0000] "GET /"`
+	f := newFixture(t)
+	f.setRules(events.Rules{})
+	early, late, refused := f.file(access), f.file(access), f.file(access)
+	f.Must(f.commit(early...))
+	f.setRules(events.Rules{Version: events.Version})
+	f.Must(f.commit(late...)) // as a client of 0.3.0 files it
+	f.Must(f.commit(f.file(access)...))
+	if _, tally, err := f.search(events.Query{}); err != nil || tally.Events != 3 || tally.Untimed != 2 {
+		t.Errorf("%+v, %v", tally, err)
+	}
+	if tidy := f.file(event(1, "ann"))[0]; tidy.Type != events.MediaType {
+		t.Errorf("0.3.0 cannot search %s", tidy.Type)
+	}
+	hiding := f.file("text")[0]
+	hiding.Key = bytes.Replace(hiding.Key, []byte("_u1"), []byte("_u0"), 1)
+	if err := f.commit(hiding); !errors.Is(err, graven.ErrDenied) {
+		t.Errorf("a key that hides an untimed event: %v", err)
+	}
+	f.setRules(events.Rules{Version: events.Version, Zone: "+05:30"})
+	if err := f.commit(refused...); !errors.Is(err, graven.ErrConflict) {
+		t.Errorf("a batch that ignores the zone: %v", err)
+	}
+}
+
+func TestGzipReadsCompressedBatches(t *testing.T) {
+	if _, err := exec.LookPath("gzip"); err != nil {
+		t.Skip("gzip is not installed")
+	}
+	f := newFixture(t)
+	f.setRules(events.Rules{Version: events.Version, Compress: true})
+	for _, line := range []string{"short", strings.Repeat("far above the ratio ", 50_000)} {
+		b := f.file(line)[0]
+		f.Must(f.commit(b))
+		zcat := exec.CommandContext(t.Context(), "gzip", "-dc")
+		zcat.Stdin = bytes.NewReader(b.Value)
+		if out, err := zcat.Output(); err != nil || string(out) != line+"\n" || len(b.Value) > 64+len(line)/30 {
+			t.Errorf("%d bytes are stored in %d, and give %d: %v", len(line), len(b.Value), len(out), err)
+		}
+	}
+}
