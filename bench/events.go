@@ -83,6 +83,9 @@ func measureEvents(ctx context.Context, d *driver) error {
 	if !can[*gravenEvents](kindNamed(d.peer).able) {
 		return nil
 	}
+	if err := measureCompressedEvents(ctx, d); err != nil {
+		return err
+	}
 	if err := measureEventSubjects(ctx, d); err != nil {
 		return err
 	}

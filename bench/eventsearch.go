@@ -46,7 +46,7 @@ func measureEventStore(ctx context.Context, d *driver) (err error) {
 	if err := s.growTo(ctx, n); err != nil {
 		return err
 	}
-	if err := s.compareWithFile(ctx); err != nil {
+	if err := s.compareWithFile(ctx, ""); err != nil {
 		return err
 	}
 	small, err := s.searchHour(ctx)
@@ -102,8 +102,8 @@ type searchWay struct {
 func searchWays() []searchWay { return []searchWay{{"on the store", false}, {"with --server", true}} }
 
 // compareWithFile compares the store with a file of its events: their sizes, and a search with jq. The server is stopped
-// before and after.
-func (s *eventStore) compareWithFile(ctx context.Context) error {
+// before and after. label begins the name of each figure.
+func (s *eventStore) compareWithFile(ctx context.Context, label string) error {
 	file := filepath.Join(s.shell.dir, "events.jsonl")
 	input, err := writeEventFile(file, s.events)
 	if err != nil {
@@ -113,7 +113,7 @@ func (s *eventStore) compareWithFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.d.add(less("input per event", "B", float64(input)/float64(s.events)), less("disk / input", "", float64(disk)/float64(input)))
+	s.d.add(less(label+"input per event", "B", float64(input)/float64(s.events)), less(label+"disk / input", "", float64(disk)/float64(input)))
 	want := s.matches(0, s.events)
 	jq, err := repeatSearch(scanRuns, want, func() (string, cost, error) {
 		return s.shell.measure(ctx, "jq", []string{"-c", fmt.Sprintf("select(.user==%q)", s.user), file}, "")
@@ -121,13 +121,13 @@ func (s *eventStore) compareWithFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.d.add(less("all events, jq", "s", jq.wall.Seconds()), less("all events, jq, peak memory", "MB", jq.peakMB))
+	s.d.add(less(label+"all events, jq", "s", jq.wall.Seconds()), less(label+"all events, jq, peak memory", "MB", jq.peakMB))
 	costs, err := s.searchBothWays(ctx, scanRuns, want)
 	if err != nil {
 		return err
 	}
 	for i, way := range searchWays() {
-		name := "all events, " + way.name
+		name := label + "all events, " + way.name
 		s.d.add(less(name, "s", costs[i].wall.Seconds()), more(name+", jq / graven", "", jq.wall.Seconds()/costs[i].wall.Seconds()),
 			less(name+", peak memory", "MB", costs[i].peakMB))
 	}
@@ -135,7 +135,7 @@ func (s *eventStore) compareWithFile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.d.add(less("all events, with --server, peak memory of the server", "MB", peak))
+	s.d.add(less(label+"all events, with --server, peak memory of the server", "MB", peak))
 	return errors.Join(s.stop(ctx), os.Remove(file))
 }
 

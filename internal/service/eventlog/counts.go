@@ -21,6 +21,7 @@ type Counts struct {
 	Yearless     int `json:"yearless,omitempty"`  // events whose year comes from their arrival
 	Continued    int `json:"continued,omitempty"` // events that have the time of the line before them
 	Repeated     int `json:"repeated,omitempty"`  // events whose local time occurs twice in the stream's zone
+	Replaced     int `json:"replaced,omitempty"`  // events with U+FFFD, which OTLP and many shippers put for a wrong byte
 	// Lists are the events that seem to be lists of events. The first of them has its list in ListField.
 	Lists     int    `json:"lists,omitempty"`
 	ListField string `json:"list_field,omitempty"`
@@ -37,6 +38,7 @@ func (c *Counts) Add(o Counts) {
 	c.Shared += o.Shared
 	c.NotUTF8 += o.NotUTF8
 	c.Cut += o.Cut
+	c.Replaced += o.Replaced
 	c.Lists += o.Lists
 	c.ListField = cmp.Or(c.ListField, o.ListField)
 	c.Wrappers += o.Wrappers
@@ -81,6 +83,7 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	add("unattributed", c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
 	add("shared", c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
 	add("not_utf8", c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has those letters only in line_bytes")
+	add("replaced", c.Replaced, "have the character U+FFFD, which stands for a byte that was not valid UTF-8; convert the log before it is sent")
 	add("cut", c.Cut, "are pieces of a line that is longer than 16 MiB; if it is a list of events, name it with "+set("--list-field FIELD")+", and add it without --follow")
 	add("list", c.Lists, "seem to be lists of events, so a search may combine the fields of different ones; split later lists with "+
 		set("--list-field "+c.ListField)+`, or keep them whole with "--list-field -"`)

@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/rand"
 	"errors"
@@ -107,6 +108,7 @@ func (f *Filer) Add(line []byte) {
 		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
 		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
 		Lists: one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
+		Replaced: one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
 	})
 	d := f.open[at]
 	if d == nil || !f.fits(d, lead) {

@@ -55,6 +55,9 @@ func (a *assessment) checkArchive(p recovery.Progress) check {
 	if !a.Served {
 		c.detail += " while a server runs"
 	}
+	if p.ArchiveSameDisk {
+		c.detail += ", but on the file system of the store, so one failed disk loses both"
+	}
 	if c.cause != "" {
 		c.failure = "the last round failed"
 	}
