@@ -292,7 +292,7 @@ func TestFilesStaySmall(t *testing.T) {
 // TestDiskIsPlain: only what travels is compressed, the archives of the command and what nodes
 // of a cluster read from each other. So nothing else needs a library for that.
 func TestDiskIsPlain(t *testing.T) {
-	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog"} // the last only unpacks input
+	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog"} // the last also writes gzip, for streams that ask
 	for _, r := range rooms(t) {
 		for _, i := range r.Imports {
 			if strings.HasPrefix(i, "github.com/klauspost/") && !slices.Contains(travels, r.ImportPath) {

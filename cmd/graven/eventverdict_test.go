@@ -186,8 +186,9 @@ func TestOnlyDoubtfulStreamsGetWarnings(t *testing.T) {
 		wantParts(t, said, `stream "tidy" has batches with events of these dates that arrived at another time, and so are NOT held: 1;`)
 		_, said = s.said(place, "events", "search", "tidy", "--fields", "user,usr")
 		wantParts(t, said, `no match has the field "usr"`)
-		listed, _ := s.said(place, "events")
-		wantParts(t, listed, "tidy time=(automatic) subject=(none) class=(default)\n", "\n  last arrival 2")
+		listed, said := s.said(place, "events")
+		wantParts(t, listed, "tidy time=(automatic) subject=(none) class=(default)\n")
+		wantParts(t, said, "tidy: last arrival 2")
 	}
 	check(nil, "local")
 	check(s.serve(), "remote")

@@ -15,13 +15,13 @@ func listCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
 		Use:   "list",
 		Short: "List the event streams and their settings",
-		Long: "List the event streams, each with its time field, its field for the data subject, its class, and the time\n" +
-			"at which events last arrived.",
+		Long: "List the event streams, each with its time field, its field for the data subject, and its class. Its other\n" +
+			"settings and the time at which events last arrived go to standard error, or are fields with -o json.",
 		Example:     "  graven events list",
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			out := a.Listing("name", "time", "subject", "class", "last_arrival")
+			out := a.Listing("name", "time", "subject", "class")
 			return out.End(target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
 				streams, err := target.Streams(cmd.Context(), v)
 				if err == nil && a.Conf.Server != "" {
@@ -36,18 +36,15 @@ func listCommand(a *cli.App) *cobra.Command {
 	}
 }
 
+// printActivity keeps standard output at one line for each stream, which scripts rely on.
 func printActivity(out *cli.Listing, s *events.Activity) error {
-	var arrival string
-	if !s.LastArrival.IsZero() {
-		arrival = cli.FormatTime(s.LastArrival)
-	}
 	return out.Print(s, func(w io.Writer) {
 		fmt.Fprintln(w, describe(&s.Stream))
 		if rules := describeRules(&s.Stream); rules != "" {
-			fmt.Fprintln(w, " ", cli.OneLine(rules))
+			out.App.Talk("  %s: %s", cli.OneLine(s.Name), cli.OneLine(rules))
 		}
-		if arrival != "" {
-			fmt.Fprintln(w, "  last arrival", arrival)
+		if !s.LastArrival.IsZero() {
+			out.App.Talk("  %s: last arrival %s", cli.OneLine(s.Name), cli.FormatTime(s.LastArrival))
 		}
-	}, s.Name, s.TimeField, s.SubjectField, s.Class, arrival)
+	}, s.Name, s.TimeField, s.SubjectField, s.Class)
 }
