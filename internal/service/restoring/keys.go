@@ -159,8 +159,7 @@ func (r *Run) takeSkippedShreds(ctx context.Context, v *graven.Vault, f *Finding
 // compareRecoveryPoint finds an archive that has lost its newest backups without a trace.
 func (r *Run) compareRecoveryPoint(v *graven.Vault, f *Findings) {
 	saved, known := r.Keys.find(v.ID().String())
-	from, err := archive.ParsePlace(r.Source)
-	sameArchive := known && err == nil && saved.Name == v.Name() && saved.Archive == from.String()
+	sameArchive := known && saved.Name == v.Name() && r.isArchive(saved.Archive)
 	if size := v.View().Size(); sameArchive && !r.Earlier && size < saved.RecoveryPoint {
 		f.shortfall("vault %s: the archive ends at size %d, but the server had reported the recovery point %d", v.Name(), size, saved.RecoveryPoint)
 	}

@@ -11,7 +11,6 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/backupset"
 	"graven/internal/service/restoring"
-	"graven/local"
 	"graven/reads"
 )
 
@@ -46,7 +45,7 @@ type restoreFunc func(o graven.RestoreOptions) (*graven.RestoreReport, error)
 func (r *restoreRun) fromFolder(ctx context.Context) error {
 	from := func(dir string) restoreFunc {
 		return func(o graven.RestoreOptions) (*graven.RestoreReport, error) {
-			return local.Restore(ctx, r.store, dir, o)
+			return restoring.FromFolder(ctx, r.store, dir, o)
 		}
 	}
 	if !cli.IsDirectory(r.Source) {
