@@ -10,7 +10,9 @@ import (
 	"graven"
 	"graven/cluster/groups"
 	"graven/internal/fence"
+	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
+	"graven/internal/service/errkind"
 )
 
 // Errors of this package are those of package graven, so that whoever serves a vault need not
@@ -100,6 +102,7 @@ func refuse(w http.ResponseWriter, err error) {
 		text.Breach = &retain.Breach{Text: b.Text, Rules: b.Rules[:min(len(b.Rules), maxRules)], Stale: b.Stale}
 	}
 	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set(errreason.Header, errkind.Refusal(err))
 	w.WriteHeader(http.StatusInternalServerError)
 	_ = json.NewEncoder(w).Encode(text) // who does not hear it asks again
 }
@@ -120,12 +123,13 @@ func readError(r *http.Response) error {
 	if text.Conflict != nil {
 		return text.Conflict
 	}
+	reasons := errreason.Parse(r.Header.Get(errreason.Header), text.Text)
 	for _, k := range kinds {
 		if k.name == text.Kind {
-			return &peerError{text.Text, errors.Join(k.err, text.cause())}
+			return &peerError{text.Text, errreason.With(errors.Join(k.err, text.cause()), reasons...)}
 		}
 	}
-	return errors.New(text.Text)
+	return errreason.With(errors.New(text.Text), reasons...)
 }
 
 // cause returns what the text has besides its kind, or nil.
