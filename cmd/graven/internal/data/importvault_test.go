@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 
+	"connectrpc.com/connect"
+
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
@@ -29,7 +31,8 @@ func TestImportKnowsRefusalsOfOldServers(t *testing.T) {
 		`denied: "robot" has the roles ["read"] in vault "main", and this wants append or admin`:                {false, false},
 	} {
 		a := &cli.App{}
-		v := treeVault{a: a, v: refusingLedger{&target.Remote{App: a}, &target.AnsweredError{Text: text, Kind: graven.ErrDenied}}, ctx: t.Context()}
+		refusal := target.Answered(connect.NewError(connect.CodePermissionDenied, errors.New(text)))
+		v := treeVault{a: a, v: refusingLedger{&target.Remote{App: a}, refusal}, ctx: t.Context()}
 		_, oneKey := errors.AsType[*filetree.RefusedError](v.Commit(t.Context(), nil))
 		if writeOnce := v.WriteOnce([]byte("t/a")); oneKey != want.oneKey || writeOnce != want.writeOnce {
 			t.Errorf("%s: about one key %v, write-once %v", text, oneKey, writeOnce)
