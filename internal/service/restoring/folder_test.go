@@ -38,7 +38,7 @@ func TestAFolderThatAServerWrites(t *testing.T) {
 	must(err)
 	defer store.Close()
 	nextRound := sync.OnceFunc(func() {
-		_, err := v.Snapshot(ctx, graven.SnapshotOptions{}) // it seals the open block
+		_, err := v.Snapshot(ctx) // it seals the open block
 		must(err)
 		backUp()
 	})
