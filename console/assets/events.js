@@ -41,7 +41,7 @@ async function saidElsewhere(vault, { stream, from, before }) {
   const more = { 'Graven-Census': asciiJSON({ stream, from, before }) };
   const answer = await ask('Count of other hours', null, `/events/${vault.name}`, undefined, { more }).catch((error) => (error instanceof ApiError ? null : Promise.reject(error)));
   const said = (await answer?.json())?.elsewhere;
-  return ['untimed', 'yearless', 'zoneless', 'unexamined'].every((name) => Number.isSafeInteger(said?.[name])) ? said : null;
+  return ['untimed', 'unsure', 'zoneless', 'unexamined'].every((name) => Number.isSafeInteger(said?.[name])) ? said : null;
 }
 
 /**

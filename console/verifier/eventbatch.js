@@ -9,7 +9,7 @@ export const MAX_BATCH = 16 << 20;
 const MAX_RATIO = 32;
 const HOUR = 3600n * SECOND;
 const KEY = /^events\/[^/]+\/(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-/;
-const NOTES = /_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
+const NOTES = /_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
 const TYPE = /^application\/vnd\.graven\.events\.v([12])(?:; time="([^"]+)")?(?:; subject="[^"]+")?(.*)$/s;
 const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)")?(?:; list="[^"]+")?(; gzip=1)?$/;
 
@@ -33,9 +33,9 @@ function timeInKey(time) {
 
 /** @param {string} key */
 function readNotes(key) {
-  const [found, offset = "0", time, yearless, zoneless] = NOTES.exec(key) ?? [];
+  const [found, offset = "0", repeated, time, unsure, zoneless] = NOTES.exec(key) ?? [];
   const valid = Boolean(found) && Math.abs(Number(offset)) <= 14 * 3600 && BigInt(time ?? 0) < END_OF_TIME;
-  return { valid, offset: BigInt(offset) * SECOND, lead: time ? { time: BigInt(time), yearless: yearless !== "", zoneless: zoneless !== "" } : null };
+  return { valid, offset: BigInt(offset) * SECOND, repeated: repeated === "r", lead: time ? { time: BigInt(time), unsure: unsure !== "", zoneless: zoneless !== "" } : null };
 }
 
 /**
@@ -49,10 +49,10 @@ function readBatch({ key, type = "", n }) {
   const [rules, zone = "", layout = "", year = "", gzip] = RULES.exec(rest ?? "") ?? [];
   const m = KEY.exec(key) ?? [];
   const [hour, arrived] = [timeInKey(`${m[1]}:00:00.000000000Z`), timeInKey(`${m[2]}-${m[3]}-${m[4]}T${m[5]}:${m[6]}:${m[7]}`)];
-  const { valid, offset, lead } = readNotes(key);
+  const { valid, ...notes } = readNotes(key);
   const fitsVersion = version === "2" ? valid && rules !== undefined : rest === "";
   need(fitsVersion && hour >= 0n && arrived >= 0n, "proof", `the key ${show(key)} is in the stream, but is not a batch of events`);
-  return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), hour, arrived, offset, lead };
+  return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), hour, arrived, ...notes };
 }
 
 /**

@@ -7,7 +7,8 @@ const ZONES = {
   Z: 0, UT: 0, UTC: 0, GMT: 0, WET: 0, WEST: 60, BST: 60, CET: 60, CEST: 120, EET: 120, EEST: 180,
   SAST: 120, MSK: 180, HKT: 480, SGT: 480, AWST: 480, JST: 540, KST: 540, ACST: 570, ACDT: 630,
   AEST: 600, AEDT: 660, NZST: 720, NZDT: 780, EST: -300, EDT: -240, CDT: -300, MST: -420, MDT: -360,
-  PST: -480, PDT: -420, AKST: -540, AKDT: -480, HST: -600,
+  PST: -480, PDT: -420, AKST: -540, AKDT: -480, HST: -600, AST: -240, ADT: -180, NST: -210, NDT: -150,
+  WAT: 60, CAT: 120, EAT: 180, IDT: 180, PKT: 300, WIB: 420, WITA: 480, WIT: 540,
 };
 /** @type {Record<string, "month" | "day" | "hour" | "minute" | undefined>} */
 const NUMBERS = { m: "month", d: "day", e: "day", H: "hour", I: "hour", M: "minute" };
@@ -37,6 +38,7 @@ export class Written {
   /** @type {bigint | null} nanoseconds since 1970 */
   epoch = null;
   half = "";
+  zoneName = "";
 
   /**
    * @param {string} text
@@ -164,12 +166,13 @@ export class Written {
     const start = this.at;
     const name = this.#take(/[A-Z]{1,5}/y);
     const sign = ["", "UTC", "GMT"].includes(name) ? this.#take(/[+-](?=\d)/y) : "";
-    const minutes = sign ? this.#numericZone() : ZONES[name];
+    let minutes = sign ? this.#numericZone() : undefined;
+    if (minutes === undefined || isWord(this.text[this.at])) [minutes, this.at] = [ZONES[name], start + name.length];
     if (minutes === undefined || isWord(this.text[this.at])) {
       this.at = start;
       return false;
     }
-    this.offset = minutes * (sign === "-" ? -60 : 60);
+    [this.offset, this.zoneName] = [minutes * (sign === "-" ? -60 : 60), name];
     return true;
   }
 

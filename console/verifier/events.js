@@ -7,7 +7,7 @@ import { quote } from "./json.js";
 /** @import { EventLine } from "./eventlines.js" */
 /** @typedef {{ stream: string, from?: string, before?: string, where?: string[], text?: string[] }} Query its times are as §2 spells them */
 /** @typedef {{ line: string, time: bigint }} Match its time is in nanoseconds since 1970 */
-/** @typedef {{ untimed: number, yearless: number, zoneless: number, unexamined: number }} Elsewhere the vault's own count of other hours */
+/** @typedef {{ untimed: number, unsure: number, zoneless: number, unexamined: number }} Elsewhere the vault's own count of other hours */
 
 /**
  * Returns a sentence with its number in place of #, or nothing for 0.
@@ -28,7 +28,7 @@ function otherHours(elsewhere) {
   if (!elsewhere) return ["NOT COUNTED: events that are filed under other hours because their time was not read. A search without dates counts them."];
   const says = [
     counted("NOT SEEN: events without a time of their own, which arrived in other hours and may belong to these: #.", elsewhere.untimed),
-    counted("NOT SEEN: events with a guessed year, which are filed under other hours and may belong to these: #.", elsewhere.yearless),
+    counted("NOT SEEN: events with a guessed year or date, which are filed under other hours and may belong to these: #.", elsewhere.unsure),
     counted("NOT SEEN: events without a known zone, which are filed under nearby hours and may belong to these: #.", elsewhere.zoneless),
     counted("NOT COUNTED: batches of other hours that were not examined for missing or guessed times: #.", elsewhere.unexamined),
   ].flat();
@@ -38,7 +38,7 @@ function otherHours(elsewhere) {
 
 /** Applies a query to batches, and counts what it has read. */
 export class Search {
-  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, yearless: 0, zoneless: 0, continued: 0, text: 0 };
+  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, unsure: 0, zoneless: 0, continued: 0, text: 0 };
   /** @type {bigint | null} */
   #from;
   /** @type {bigint | null} */
@@ -75,10 +75,10 @@ export class Search {
   *scan(batch, lines) {
     const { tally } = this;
     tally[lines === null ? "erased" : "batches"]++;
-    for (const { event, time, untimed, yearless, zoneless, continued } of eventsOf(batch, lines)) {
+    for (const { event, time, untimed, unsure, zoneless, continued } of eventsOf(batch, lines)) {
       tally.events++;
       if (untimed) tally.untimed++;
-      if (yearless) tally.yearless++;
+      if (unsure) tally.unsure++;
       if (zoneless) tally.zoneless++;
       if (continued) tally.continued++;
       if (this.#conditions.length > 0 && !event.isJSON) tally.text++;
@@ -104,15 +104,15 @@ export class Search {
    * @param {Elsewhere | null} [elsewhere] null if the vault gave no count
    */
   proven(position, elsewhere = null) {
-    const { matches, events, erased, untimed, yearless, zoneless, continued, text } = this.tally;
+    const { matches, events, erased, untimed, unsure, zoneless, continued, text } = this.tally;
     const unknown = this.#conditions.filter(({ met }) => events > 0 && !met).map(({ field }) => field);
     return [
       `${matches} of the ${events} events that are filed under these hours up to record ${position} match, and no match is left out. ` +
         "Each batch has the hash that the log names, and holds only events of its hour.",
       counted("ERASED batches of these hours, which may have had matches: #. The log records each erasure.", erased),
       counted("Events without a time of their own, which count at the time of their arrival: #.", untimed),
-      counted("Events whose time has no year, which was guessed from their arrival: #.", yearless),
-      counted("Events whose time has no known zone, and was read as UTC: #.", zoneless),
+      counted("Events whose year or date was guessed: #.", unsure),
+      counted("Events whose time has no known zone and was read as UTC, or occurs twice in its zone: #.", zoneless),
       counted("Continuation lines, which take the time of an earlier line and are matched by themselves: #.", continued),
       counted("NOT SEEN: the fields of lines that are not JSON objects: #. Search these lines by text.", text),
       unknown.length > 0 ? `NOT SEEN: no event of these hours has the field ${nameFields(unknown)}. Check the spelling and the case.` : [],

@@ -3,16 +3,16 @@ import { Written, endsWord, isWord } from "./eventlayout.js";
 import { MAX_SECONDS, TIME_FIELDS, calendarTime, epochTime } from "./eventlines.js";
 
 /** @import { EventLine } from "./eventlines.js" */
-/** @typedef {{ time: bigint, yearless: boolean, zoneless: boolean }} Moment its time is in nanoseconds since 1970 */
+/** @typedef {{ time: bigint, unsure: boolean, zoneless: boolean }} Moment its time is in nanoseconds since 1970 */
 /** @typedef {Moment & { epoch?: boolean }} Offer */
-/** @typedef {{ version: number, field: string, zone: string, layout: string, year: string, arrived: bigint, offset: bigint }} Rules of a batch */
+/** @typedef {{ version: number, field: string, zone: string, layout: string, year: string, arrived: bigint, offset: bigint, repeated: boolean }} Rules of a batch */
 
 export const SECOND = 1_000_000_000n;
 export const END_OF_TIME = BigInt(MAX_SECONDS) * SECOND;
 const [DAY, FIRST_CALENDAR, FIRST_EPOCH] = [86_400, 631_152_000, 1_000_000_000];
 const [CLOCK_BYTES, HEADER_BYTES, TEXT_BYTES] = [64, 256, 8192];
 
-const LATER_FIELDS = `CreationTime TimeCreated TimeCreated.SystemTime System.TimeCreated.SystemTime
+const LATER_FIELDS = `CreationTime CreationDate TimeCreated.value TimeCreated TimeCreated.SystemTime System.TimeCreated.SystemTime
   Event.System.TimeCreated.SystemTime Event.System.TimeCreated.@SystemTime Event.System.TimeCreated.#attributes.SystemTime
   EventTime UtcTime TimeGenerated activityDateTime createdDateTime eventTimestamp event_timestamp id.time t.$date ts.$date
   asctime timeMillis instant.epochSecond record.time.timestamp time_iso8601 time_local start_time StartUTC EdgeStartTimestamp
@@ -20,10 +20,12 @@ const LATER_FIELDS = `CreationTime TimeCreated TimeCreated.SystemTime System.Tim
 const ALL_FIELDS = [...TIME_FIELDS, ...LATER_FIELDS.split(/\s+/)];
 const UTC_FIELDS = ["CreationTime", "UtcTime"];
 
+const HOMONYMS = new Map([["Asia/Manila", "PST"], ["America/Havana", "CDT"], ["Cuba", "CDT"]]);
+const AMERICAN = "%m/%d/%Y %T %p";
 const EITHER_ORDER = ["%m/%d/%Y %T", "%d/%m/%Y %T"];
 const NUMBER_LAYOUTS = [
   "%FT%T", "%F %T", "%d/%b/%Y:%T", "%Y/%m/%d %T", "%Y.%m.%d %T", "%F, %T", "%F-%H.%M.%S", "%Y/%m/%d - %T",
-  "%d/%b/%Y %T", "%d-%b-%Y %T", "%d %b %Y %T", "%Y %b %d %T", "%d.%m.%Y %T", "%m/%d/%Y %T %p", ...EITHER_ORDER,
+  "%d/%b/%Y %T", "%d-%b-%Y %T", "%d %b %Y %T", "%Y %b %d %T", "%d.%m.%Y %T", AMERICAN, ...EITHER_ORDER,
   "%Y%m%dT%H%M%S", "%Y%m%d %T", "%Y%m%d-%T", "%d %b %T",
 ];
 const NAME_LAYOUTS = ["%b %d %Y %T", "%b %d, %Y %T", "%b %d %T %Y", "%b %d %T %z %Y", "%b %d %T"];
@@ -35,14 +37,14 @@ const CEF_NAMES = ["rt=", "devTime=", "end=", "start=", "startTime=", "*eventtim
 /** @param {string} text */
 const isCEF = (text) => /^(?:<\d+>)? *(?:[^ ]+ +){0,2}(?:CEF|LEEF): ?\d/.test(text);
 /** @param {string} before the text before a time */
-const isMention = (before) => /^[A-Za-z]/.test(before) && /Exception|Error: |'$| [a-z]+:? "?$/.test(before);
+const isMention = (before) => !before.endsWith("[") && /(?:Exception|Error): |'$| [a-z]+ [a-z]+:? | (?:at|on|since|until|from|to|before|after|is|was|of|by|than) "?$/.test(before);
 /** @param {string} line */
 const isIndented = (line) => /^(?:\t| {2})/.test(line) && !/^ +(?:TRACE|DEBUG|INFO|NOTICE|WARN|ERROR|FATAL)/.test(line);
 
 /** @param {string} line one without a time */
 function canContinue(line) {
   if (isIndented(line)) return true;
-  if (/^[<[]?\d/.test(line) || isCEF(line.slice(0, TEXT_BYTES))) return false;
+  if (/^[<[]?\d/.test(line) || isCEF(line)) return false;
   const at = line.slice(0, CLOCK_BYTES).search(/(?:\d[\d/.-]*[ T])?\d+:\d\d:\d\d/);
   return at < 0 || isMention(line.slice(0, at));
 }
@@ -71,9 +73,9 @@ function afterName(line, pattern) {
  */
 function plainTime(text) {
   const calendar = calendarTime(text);
-  if (calendar !== null) return { time: calendar, yearless: false, zoneless: /^[.,\d]*$/.test(text.slice(19)) };
+  if (calendar !== null) return { time: calendar, unsure: false, zoneless: /^[.,\d]*$/.test(text.slice(19)) };
   const time = epochTime(text);
-  return time === null ? null : { time, yearless: false, zoneless: false, epoch: true };
+  return time === null ? null : { time, unsure: false, zoneless: false, epoch: true };
 }
 
 /** Collects the time of one event. The first plausible time wins, or else the first one. */
@@ -110,6 +112,12 @@ class Reading {
       return plain ? this.#offer(plain) : this.#header(value) > 0;
     });
     if (this.found && UTC_FIELDS.includes(field ?? "") && !this.#named) this.found.zoneless = false;
+  }
+
+  /** @param {string} line one that could also continue the line before it */
+  indented(line) {
+    this.#byLayout(line);
+    if (this.found) this.found.unsure = true;
   }
 
   /** @param {string} line */
@@ -164,10 +172,11 @@ class Reading {
   #timeAt(layout, text, at) {
     const written = new Written(text, at);
     if (!written.match(layout)) return null;
-    if (written.epoch !== null) return { written, time: written.epoch, yearless: false, zoneless: false, epoch: true };
+    if (written.epoch !== null) return { written, time: written.epoch, unsure: false, zoneless: false, epoch: true };
+    if (HOMONYMS.get(this.rules.zone) === written.zoneName) written.offset = null;
     const seconds = this.#secondsOf(written);
     if (seconds === null) return null;
-    return { written, time: BigInt(seconds) * SECOND + written.nanos, yearless: written.year === null && !this.rules.year, zoneless: written.offset === null };
+    return { written, time: BigInt(seconds) * SECOND + written.nanos, unsure: written.year === null && !this.rules.year, zoneless: written.offset === null };
   }
 
   /**
@@ -180,7 +189,9 @@ class Reading {
       const found = this.#timeAt(layout, text, at);
       if (!found) continue;
       const { day, month, at: end } = found.written;
-      const ambiguous = EITHER_ORDER.includes(layout) && day <= 12 && day !== month;
+      const swappable = day <= 12 && day !== month;
+      const ambiguous = EITHER_ORDER.includes(layout) && swappable;
+      if (layout === AMERICAN && swappable) found.unsure = true;
       const hostAsYear = layout.endsWith("%Y") && !endsWord(text, end);
       if (!ambiguous && !hostAsYear) return found;
     }
@@ -248,16 +259,18 @@ class Reading {
  * @returns {Moment & { untimed: boolean, continued: boolean, lead: Moment | null }}
  */
 export function readTime(event, rules, lead) {
-  const [reading, indented] = [new Reading(rules), isIndented(event.line)];
+  const [reading, indented, head] = [new Reading(rules), isIndented(event.line), event.line.slice(0, TEXT_BYTES)];
   if (rules.version === 1) reading.version1(event);
   else if (event.isJSON) reading.object(event);
-  else if (!indented || !lead) reading.text(event.line.slice(0, TEXT_BYTES));
+  else if (indented && lead) reading.indented(head);
+  else reading.text(head);
   const { found } = reading;
   const isText = rules.version > 1 && !event.isJSON;
-  if (!found && lead && isText && canContinue(event.line)) return { ...lead, untimed: false, continued: true, lead };
+  if (!found && lead && isText && canContinue(head)) return { ...lead, unsure: lead.unsure || /\d:\d\d:\d\d/.test(head), untimed: false, continued: true, lead };
   const local = found?.zoneless && rules.zone !== "";
   const time = (found?.time ?? -1n) - (local ? rules.offset : 0n);
-  if (!found || time < 0n || time >= END_OF_TIME) return { time: rules.arrived, yearless: false, zoneless: false, untimed: true, continued: false, lead: null };
-  const own = { time, yearless: found.yearless, zoneless: found.zoneless && !local };
-  return { ...own, untimed: false, continued: false, lead: isText && !indented ? own : null };
+  if (!found || time < 0n || time >= END_OF_TIME) return { time: rules.arrived, unsure: false, zoneless: false, untimed: true, continued: false, lead: null };
+  const own = { time, unsure: found.unsure, zoneless: local ? rules.repeated : found.zoneless };
+  const next = indented ? lead : own;
+  return { ...own, untimed: false, continued: false, lead: isText ? next : null };
 }

@@ -24,10 +24,11 @@ type Batch struct {
 	Rules
 
 	// Counted is set if the key ends with [Batch.Notes], which have the remaining fields. Version 2 requires them.
-	Counted bool
-	Guesses Guesses
-	Offset  time.Duration // how far the stream's zone was ahead of UTC for these events
-	Lead    Lead          // of the first line
+	Counted  bool
+	Guesses  Guesses
+	Offset   time.Duration // how far the stream's zone was ahead of UTC for these events
+	Repeated bool          // the zone has their local times twice, so Offset is a guess
+	Lead     Lead          // of the first line
 }
 
 // Key returns the key of the batch. suffix tells it from others that arrived at the same time.

@@ -19,12 +19,13 @@ type Event struct {
 	// Time is the event's own, in UTC. If it has none, Untimed is set and Time is that of its arrival.
 	Time    time.Time
 	Untimed bool
-	// Zoneless is set if the event's time has no zone, and was read as UTC.
+	// Zoneless is set if the event's time has no zone, and was read as UTC or occurs twice in the zone of its stream.
 	Zoneless bool
 	// Local is set if the event's time has no zone, and was read with the offset of its batch.
 	Local bool
-	// Yearless is set if the event's time has no year, and got one from its arrival.
-	Yearless bool
+	// Unsure is set if the event may have another date. Assumed says why, unless it only continues such an event.
+	Unsure  bool
+	Assumed Assumption
 	// Continued is set if the event is text that has the time of the line before it.
 	Continued bool
 
@@ -35,6 +36,17 @@ type Event struct {
 	wide      bool
 	unescaped []byte // the line with its escapes replaced, once a search for a text has needed it
 }
+
+// Assumption is what the date of an event rests on, besides its line. It is zero if there is nothing.
+type Assumption uint8
+
+// All but YearOfStream make an event unsure.
+const (
+	YearOfArrival Assumption = iota + 1
+	YearOfStream
+	MonthFirst // its day and month could be swapped
+	OneOfTwo   // it has a time, and could also continue the line before it
+)
 
 // maxIndexed bounds the members that an event keeps, so that its memory does not depend on its line.
 const maxIndexed = 512
@@ -56,12 +68,12 @@ func (e *Event) SameInVersion1(timeField string) bool {
 	if !found || e.Untimed {
 		return !found && e.Untimed
 	}
-	return nanos == e.Time.UnixNano() && zoneless == e.Zoneless && !e.Yearless && !e.Continued
+	return nanos == e.Time.UnixNano() && zoneless == e.Zoneless && !e.Unsure && !e.Continued
 }
 
 // Clone returns an event that stays valid when e is set again. It shares the line.
 func (e *Event) Clone() Event {
-	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Yearless: e.Yearless, Continued: e.Continued}
+	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued}
 }
 
 // IsJSON reports whether the line is a JSON object.

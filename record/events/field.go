@@ -40,14 +40,21 @@ func skipComma(b []byte, i int) int {
 }
 
 func visitMembers(members []member, field string, stop func([]byte) bool) bool {
-	for i, m := range members {
-		if !leadsTo(m.name, field) {
-			continue
-		}
-		if slices.ContainsFunc(members[i+1:], func(later member) bool { return bytes.Equal(later.name, m.name) }) {
+	for i := range members {
+		m := &members[i] // copying each member takes a tenth of a search
+		if !leadsTo(m.name, field) || hasName(members[i+1:], m.name) {
 			continue
 		}
 		if _, stopped := visitValue(m.value, 0, field[len(m.name):], stop); stopped {
+			return true
+		}
+	}
+	return false
+}
+
+func hasName(members []member, name []byte) bool {
+	for i := range members {
+		if bytes.Equal(members[i].name, name) {
 			return true
 		}
 	}

@@ -14,6 +14,7 @@ type written struct {
 	hour, minute, second int
 	nanos                int64 // of the second; with epoch, since 1970
 	offset               int   // seconds ahead of UTC
+	zoneName             []byte
 	hasYear, hasZone     bool
 	epoch                bool
 	half                 byte // 'a' for AM, 'p' for PM, or 0
@@ -200,8 +201,12 @@ var zoneMinutes = map[string]int{
 	"Z": 0, "UT": 0, "UTC": 0, "GMT": 0, "WET": 0, "WEST": 60, "BST": 60, "CET": 60, "CEST": 120, "EET": 120, "EEST": 180,
 	"SAST": 120, "MSK": 180, "HKT": 480, "SGT": 480, "AWST": 480, "JST": 540, "KST": 540, "ACST": 570, "ACDT": 630,
 	"AEST": 600, "AEDT": 660, "NZST": 720, "NZDT": 780, "EST": -300, "EDT": -240, "CDT": -300, "MST": -420, "MDT": -360,
-	"PST": -480, "PDT": -420, "AKST": -540, "AKDT": -480, "HST": -600,
+	"PST": -480, "PDT": -420, "AKST": -540, "AKDT": -480, "HST": -600, "AST": -240, "ADT": -180, "NST": -210, "NDT": -150,
+	"WAT": 60, "CAT": 120, "EAT": 180, "IDT": 180, "PKT": 300, "WIB": 420, "WITA": 480, "WIT": 540,
 }
+
+// homonyms are the zones that mean something else by one of those abbreviations.
+var homonyms = map[string]string{"Asia/Manila": "PST", "America/Havana": "CDT", "Cuba": "CDT"}
 
 func (m *matcher) zone() bool {
 	start := m.at
@@ -209,13 +214,18 @@ func (m *matcher) zone() bool {
 	minutes, ok := zoneMinutes[string(name)]
 	takesOffset := len(name) == 0 || string(name) == "UTC" || string(name) == "GMT"
 	if takesOffset && isOneOf(m.peek(0), "+-") && isDigit(m.peek(1)) {
-		minutes, ok = m.numericZone()
+		offset, valid := m.numericZone()
+		if valid && !isWord(m.peek(0)) {
+			minutes, ok = offset, true
+		} else {
+			m.at = start + len(name)
+		}
 	}
 	if !ok || isWord(m.peek(0)) {
 		m.at = start
 		return false
 	}
-	m.offset, m.hasZone = minutes*60, true
+	m.offset, m.hasZone, m.zoneName = minutes*60, true, name
 	return true
 }
 

@@ -10,17 +10,17 @@ import (
 	"time"
 )
 
-// Guesses counts the events whose time is not wholly their own. One event can be both yearless and zoneless.
+// Guesses counts the events whose time is not wholly their own. One event can be both unsure and zoneless.
 type Guesses struct {
 	Untimed  uint64 `json:"untimed"`
-	Yearless uint64 `json:"yearless"`
+	Unsure   uint64 `json:"unsure"`
 	Zoneless uint64 `json:"zoneless"`
 }
 
 // Add adds other counts.
 func (g *Guesses) Add(o Guesses) {
 	g.Untimed += o.Untimed
-	g.Yearless += o.Yearless
+	g.Unsure += o.Unsure
 	g.Zoneless += o.Zoneless
 }
 
@@ -29,8 +29,8 @@ func (g *Guesses) Count(e *Event) {
 	if e.Untimed {
 		g.Untimed++
 	}
-	if e.Yearless {
-		g.Yearless++
+	if e.Unsure {
+		g.Unsure++
 	}
 	if e.Zoneless {
 		g.Zoneless++
@@ -39,8 +39,8 @@ func (g *Guesses) Count(e *Event) {
 
 // Lead is the time that a continuation line takes. With the zero value, there is no line to continue.
 type Lead struct {
-	nanos                   int64
-	set, yearless, zoneless bool
+	nanos                 int64
+	set, unsure, zoneless bool
 }
 
 // String returns the lead as a key has it. It is empty for the zero value.
@@ -49,7 +49,7 @@ func (l Lead) String() string {
 		return ""
 	}
 	text := "c" + strconv.FormatInt(l.nanos, 10)
-	if l.yearless {
+	if l.unsure {
 		text += "y"
 	}
 	if l.zoneless {
@@ -73,16 +73,19 @@ const MaxOffset = 14 * time.Hour
 
 const noGuesses = "_u0y0z0"
 
-var notesSyntax = regexp.MustCompile(`^_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(c.*)?$`)
+var notesSyntax = regexp.MustCompile(`^_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(c.*)?$`)
 
 // Notes returns what the suffix of the batch's key must end with.
 func (b *Batch) Notes() string {
 	text := noGuesses
 	if g := b.Guesses; g != (Guesses{}) {
-		text = fmt.Sprintf("_u%dy%dz%d", g.Untimed, g.Yearless, g.Zoneless)
+		text = fmt.Sprintf("_u%dy%dz%d", g.Untimed, g.Unsure, g.Zoneless)
 	}
 	if b.Offset != 0 {
 		text += fmt.Sprintf("o%d", int64(b.Offset/time.Second))
+	}
+	if b.Repeated {
+		text += "r"
 	}
 	return text + b.Lead.String()
 }
@@ -103,10 +106,10 @@ func (b *Batch) parseNotes(suffix string) {
 		return n
 	}
 	offset := time.Duration(number(4)) * time.Second
-	lead, err := ParseLead(m[5])
+	lead, err := ParseLead(m[6])
 	if err != nil || offset.Abs() > MaxOffset {
 		return
 	}
-	b.Counted, b.Offset, b.Lead = true, offset, lead
+	b.Counted, b.Offset, b.Repeated, b.Lead = true, offset, m[5] != "", lead
 	b.Guesses = Guesses{uint64(number(1)), uint64(number(2)), uint64(number(3))}
 }

@@ -16,7 +16,7 @@ const (
 )
 
 // laterFields are tried after timeFields.
-var laterFields = strings.Fields(`CreationTime TimeCreated TimeCreated.SystemTime System.TimeCreated.SystemTime
+var laterFields = strings.Fields(`CreationTime CreationDate TimeCreated.value TimeCreated TimeCreated.SystemTime System.TimeCreated.SystemTime
 	Event.System.TimeCreated.SystemTime Event.System.TimeCreated.@SystemTime Event.System.TimeCreated.#attributes.SystemTime
 	EventTime UtcTime TimeGenerated activityDateTime createdDateTime eventTimestamp event_timestamp id.time t.$date ts.$date
 	asctime timeMillis instant.epochSecond record.time.timestamp time_iso8601 time_local start_time StartUTC EdgeStartTimestamp
@@ -29,8 +29,9 @@ var utcFields = []string{"CreationTime", "UtcTime"}
 
 // moment is a time that an event offers.
 type moment struct {
-	nanos              int64 // if it is zoneless, as if it were in UTC
-	yearless, zoneless bool
+	nanos    int64 // if it is zoneless, as if it were in UTC
+	zoneless bool
+	assumed  Assumption
 }
 
 // reading collects the time of one event. The first plausible time wins, or else the first one.
@@ -63,6 +64,9 @@ func (r *reading) resolve(w written) (m moment, ok bool) {
 	if w.epoch {
 		return moment{nanos: w.nanos}, true
 	}
+	if name, has := homonyms[r.batch.Zone]; has && name == string(w.zoneName) {
+		w.offset, w.hasZone = 0, false
+	}
 	if w.half != 0 && w.hour <= 12 {
 		w.hour %= 12
 		if w.half == 'p' {
@@ -70,7 +74,7 @@ func (r *reading) resolve(w written) (m moment, ok bool) {
 		}
 	}
 	if year := []byte(r.batch.Year); !w.hasYear && len(year) > 0 {
-		w.year, w.hasYear = digitsAt(year, 0, 4), true
+		w.year, w.hasYear, m.assumed = digitsAt(year, 0, 4), true, YearOfStream
 		if w.month == 0 && w.day == 0 {
 			w.month, w.day = digitsAt(year, 5, 2), digitsAt(year, 8, 2)
 		}
@@ -81,8 +85,9 @@ func (r *reading) resolve(w written) (m moment, ok bool) {
 	seconds, ok := w.unix()
 	if !w.hasYear {
 		seconds, ok = w.latestUntil(r.batch.Arrived.Add(48 * time.Hour))
+		m.assumed = YearOfArrival
 	}
-	return moment{seconds*1e9 + w.nanos, !w.hasYear, !w.hasZone}, ok
+	return moment{seconds*1e9 + w.nanos, !w.hasZone, m.assumed}, ok
 }
 
 func (w *written) unix() (seconds int64, ok bool) {
@@ -147,26 +152,44 @@ func (b *Batch) Read(e *Event, line []byte, lead Lead) (next Lead) {
 	}
 	*e = Event{Line: line, members: e.members[:0]}
 	r, indented := reading{batch: b}, isIndented(line)
-	if e.IsJSON() {
+	head := line[:min(len(line), textBytes)]
+	switch {
+	case e.IsJSON():
 		r.object(e)
-	} else if !indented || !lead.set {
-		r.text(line)
+	case indented && lead.set:
+		r.byLayout(head)
+		r.assumed = OneOfTwo
+	default:
+		r.text(head)
 	}
-	if !r.found && lead.set && !e.IsJSON() && canContinue(line) {
-		e.Time, e.Yearless, e.Zoneless, e.Continued = time.Unix(0, lead.nanos).UTC(), lead.yearless, lead.zoneless, true
+	if !r.found && lead.set && !e.IsJSON() && canContinue(head) {
+		e.Time, e.Unsure, e.Zoneless, e.Continued = time.Unix(0, lead.nanos).UTC(), lead.unsure, lead.zoneless, true
+		if hasClock(head) {
+			e.Unsure, e.Assumed = true, OneOfTwo
+		}
 		return lead
 	}
-	local := r.zoneless && b.Zone != ""
+	r.date(e)
+	switch {
+	case e.Untimed, e.IsJSON():
+		return Lead{}
+	case indented:
+		return lead
+	}
+	return Lead{e.Time.UnixNano(), true, e.Unsure, e.Zoneless}
+}
+
+// date gives an event the time that was found, or that of its arrival.
+func (r *reading) date(e *Event) {
+	b, m := r.batch, r.moment
+	local := m.zoneless && b.Zone != ""
 	if local {
-		r.nanos, r.zoneless = r.nanos-int64(b.Offset), false
+		m.nanos, m.zoneless = m.nanos-int64(b.Offset), b.Repeated
 	}
-	if !r.found || r.nanos < 0 || r.nanos >= maxSeconds*1e9 {
+	if !r.found || m.nanos < 0 || m.nanos >= maxSeconds*1e9 {
 		e.Time, e.Untimed = b.Arrived, true
-		return Lead{}
+		return
 	}
-	e.Time, e.Yearless, e.Zoneless, e.Local = time.Unix(0, r.nanos).UTC(), r.yearless, r.zoneless, local
-	if indented || e.IsJSON() {
-		return Lead{}
-	}
-	return Lead{r.nanos, true, r.yearless, r.zoneless}
+	e.Time, e.Zoneless, e.Local = time.Unix(0, m.nanos).UTC(), m.zoneless, local
+	e.Assumed, e.Unsure = m.assumed, m.assumed != 0 && m.assumed != YearOfStream
 }

@@ -37,9 +37,9 @@ func spellEvent(e *Event) string {
 		return "untimed"
 	}
 	text := e.Time.Format(time.RFC3339Nano)
-	for i, is := range []bool{e.Yearless, e.Zoneless, e.Continued} {
+	for i, is := range []bool{e.Unsure, e.Zoneless, e.Continued} {
 		if is {
-			text += []string{" yearless", " zoneless", " continued"}[i]
+			text += []string{" unsure", " zoneless", " continued"}[i]
 		}
 	}
 	return text
@@ -50,7 +50,7 @@ func (v batchVector) times(t *testing.T) (times []string) {
 	b, err := ParseBatch([]byte(v.Key), v.Type)
 	if err == nil {
 		err = b.Each(v.Value, func(e *Event) error {
-			times = append(times, fmt.Sprint(e.Time.UnixNano(), e.Untimed, e.Yearless, e.Zoneless, e.Continued))
+			times = append(times, fmt.Sprint(e.Time.UnixNano(), e.Untimed, e.Unsure, e.Zoneless, e.Continued))
 			return nil
 		})
 	}

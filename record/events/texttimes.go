@@ -19,7 +19,7 @@ const (
 var (
 	numberLayouts = []string{
 		"%FT%T", "%F %T", "%d/%b/%Y:%T", "%Y/%m/%d %T", "%Y.%m.%d %T", "%F, %T", "%F-%H.%M.%S", "%Y/%m/%d - %T",
-		"%d/%b/%Y %T", "%d-%b-%Y %T", "%d %b %Y %T", "%Y %b %d %T", "%d.%m.%Y %T", "%m/%d/%Y %T %p", monthFirst, dayFirst,
+		"%d/%b/%Y %T", "%d-%b-%Y %T", "%d %b %Y %T", "%Y %b %d %T", "%d.%m.%Y %T", american, monthFirst, dayFirst,
 		"%Y%m%dT%H%M%S", "%Y%m%d %T", "%Y%m%d-%T", "%d %b %T",
 	}
 	nameLayouts = []string{"%b %d %Y %T", "%b %d, %Y %T", "%b %d %T %Y", "%b %d %T %z %Y", "%b %d %T"}
@@ -29,6 +29,9 @@ var (
 	}
 	valueLayouts = []string{"%s", "%F time=%T", "%a %b %d %T %Y"}
 )
+
+// american is also written with the day first, so a date that fits both orders is a guess.
+const american = "%m/%d/%Y %T %p"
 
 // These two count only for a date that the other would not read as another day.
 const monthFirst, dayFirst = "%m/%d/%Y %T", "%d/%m/%Y %T"
@@ -40,14 +43,13 @@ var (
 	// cefStart allows a host and a program before CEF or LEEF, but no message, whose words a stranger may choose.
 	cefStart = regexp.MustCompile(`^(?:<\d+>)? *(?:[^ ]+ +){0,2}(?:CEF|LEEF): ?\d`)
 	// mention matches the text before a time that a message only mentions.
-	mention = regexp.MustCompile(`Exception|Error: |'$| [a-z]+:? "?$`)
+	mention = regexp.MustCompile(`(?:Exception|Error): |'$| [a-z]+ [a-z]+:? | (?:at|on|since|until|from|to|before|after|is|was|of|by|than) "?$`)
 	level   = regexp.MustCompile(`^(?:TRACE|DEBUG|INFO|NOTICE|WARN|ERROR|FATAL)`)
 	clock   = regexp.MustCompile(`(?:\d[\d/.-]*[ T])?\d+:\d\d:\d\d`)
 )
 
 // text offers the times of a line that is not an object.
 func (r *reading) text(line []byte) {
-	line = line[:min(len(line), textBytes)]
 	if field := r.batch.TimeField; field != "" {
 		r.named = true
 		if r.byNames(line, []string{field + "="}) {
@@ -118,7 +120,9 @@ func (r *reading) header(text []byte) (end int, plausible bool) {
 	return 0, false
 }
 
-func isMention(before []byte) bool { return isLetter(byteAt(before, 0)) && mention.Match(before) }
+func isMention(before []byte) bool {
+	return len(before) > 0 && before[len(before)-1] != '[' && mention.Match(before)
+}
 
 // byNames offers the time after each name.
 func (r *reading) byNames(line []byte, names []string) (plausible bool) {
@@ -192,9 +196,13 @@ func (r *reading) firstOf(layouts []string, text []byte, at int) (candidate, boo
 			continue
 		}
 		eitherOrder := layout == monthFirst || layout == dayFirst
-		ambiguous := eitherOrder && w.day <= 12 && w.day != w.month
+		swappable := w.day <= 12 && w.day != w.month
+		ambiguous := eitherOrder && swappable
 		hostAsYear := strings.HasSuffix(layout, "%Y") && !endsWord(text, end)
 		if m, ok := r.resolve(w); ok && !ambiguous && !hostAsYear {
+			if layout == american && swappable {
+				m.assumed = MonthFirst
+			}
 			return candidate{m, w.epoch, end}, true
 		}
 	}
@@ -209,6 +217,16 @@ func isIndented(line []byte) bool {
 	return byteAt(line, 0) == '\t'
 }
 
+// hasClock reports whether a line has digits of the form d:dd:dd.
+func hasClock(line []byte) bool {
+	for at, c := range line {
+		if c == ':' && isDigit(byteAt(line, at-1)) && digitsAt(line, at+1, 2) >= 0 && byteAt(line, at+3) == ':' && digitsAt(line, at+4, 2) >= 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // canContinue reports whether a line without a time may belong to the line before it. One that begins like an event, with a
 // number or with a time that could not be read, does not.
 func canContinue(line []byte) bool {
@@ -219,7 +237,7 @@ func canContinue(line []byte) bool {
 	if isOneOf(first, "<[") {
 		first = byteAt(line, 1)
 	}
-	if isDigit(first) || isCEF(line[:min(len(line), textBytes)]) {
+	if isDigit(first) || isCEF(line) {
 		return false
 	}
 	found := clock.FindIndex(line[:min(len(line), clockBytes)])

@@ -16,7 +16,7 @@ type Tally struct {
 	Batches uint64 `json:"batches"` // that have these events
 	Erased  uint64 `json:"erased"`  // other batches, which a record has shredded, disposed of or written off
 
-	Yearless  uint64 `json:"yearless,omitempty"`  // events whose year was guessed
+	Unsure    uint64 `json:"unsure,omitempty"`    // events whose year or date was guessed
 	Zoneless  uint64 `json:"zoneless,omitempty"`  // events whose time was read as UTC for lack of a zone
 	Continued uint64 `json:"continued,omitempty"` // lines that take the time of an earlier line
 	Text      uint64 `json:"text,omitempty"`      // events that are not JSON objects; 0 unless the query asks for a field
@@ -28,8 +28,8 @@ func (t *Tally) Count(e *Event) {
 	if e.Untimed {
 		t.Untimed++
 	}
-	if e.Yearless {
-		t.Yearless++
+	if e.Unsure {
+		t.Unsure++
 	}
 	if e.Zoneless {
 		t.Zoneless++
@@ -46,7 +46,7 @@ func (t *Tally) Add(o Tally) {
 	t.Untimed += o.Untimed
 	t.Batches += o.Batches
 	t.Erased += o.Erased
-	t.Yearless += o.Yearless
+	t.Unsure += o.Unsure
 	t.Zoneless += o.Zoneless
 	t.Continued += o.Continued
 	t.Text += o.Text
@@ -67,8 +67,8 @@ func (t *Tally) verdict(position uint64, doubts []string) []string {
 
 func (t *Tally) doubts() (says sentences) {
 	says.count("Events without a time of their own, which count at the time of their arrival: %d.", t.Untimed)
-	says.count("Events whose time has no year, which was guessed from their arrival: %d.", t.Yearless)
-	says.count("Events whose time has no known zone, and was read as UTC: %d.", t.Zoneless)
+	says.count("Events whose year or date was guessed: %d.", t.Unsure)
+	says.count("Events whose time has no known zone and was read as UTC, or occurs twice in its zone: %d.", t.Zoneless)
 	says.count("Continuation lines, which take the time of an earlier line and are matched by themselves: %d.", t.Continued)
 	says.count("NOT SEEN: the fields of lines that are not JSON objects: %d. Search these lines by text.", t.Text)
 	return says

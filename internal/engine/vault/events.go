@@ -80,6 +80,8 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 		return errEventsStay(op.Key)
 	case err != nil:
 		return fmt.Errorf(`%w: key %s belongs to the event stream %q, which takes only batches of events; use "graven events add"`, base.ErrDenied, base.KeyText(op.Key), stream)
+	case !b.Counted && needsNewerWriter(declared):
+		return fmt.Errorf("%w: the event stream %q has a zone, layout, year or list field; upgrade the program that adds events to 0.4.0", base.ErrUnsupported, stream)
 	case !fitsStream(&b, declared) || !once:
 		return fmt.Errorf("%w: the settings of the event stream %q have changed; file the events again", base.ErrConflict, stream)
 	case c.Size() > events.MaxBatch:
@@ -119,6 +121,12 @@ func fitsStream(b *events.Batch, declared string) bool {
 	}
 	rules.Compress = b.Compress
 	return rules == b.Rules
+}
+
+// needsNewerWriter reports whether a stream has a rule that a program of 0.3.0 would ignore, and so file events wrongly.
+func needsNewerWriter(declared string) bool {
+	_, rules, _ := events.ParseRules(declared) // fitsStream refuses another type
+	return !rules.Automatic() || rules.List != ""
 }
 
 // plaintext returns the bytes of a value that is not committed yet.

@@ -146,7 +146,7 @@ func (c *hourCounts) outside(ctx context.Context, w *graven.View, q *events.Quer
 			sum.Unexamined += h.uncounted - h.read.batches + h.read.failed
 		}
 		sum.Untimed += h.counted.Untimed + h.read.found.Untimed
-		sum.Yearless += h.counted.Yearless + h.read.found.Yearless
+		sum.Unsure += h.counted.Unsure + h.read.found.Unsure
 		if near {
 			sum.Zoneless += h.counted.Zoneless + h.read.found.Zoneless
 		}

@@ -15,13 +15,16 @@ type Counts struct {
 	Zoneless int `json:"zoneless"` // events whose time has no zone
 	// Unattributed are the events that name no data subject, in a stream with a field for it.
 	Unattributed int `json:"unattributed"`
-	Shared       int `json:"shared,omitempty"`    // events that name several data subjects
-	NotUTF8      int `json:"not_utf8,omitempty"`  // events with bytes that are not UTF-8
-	Cut          int `json:"cut,omitempty"`       // events that have the greatest length, as the pieces of a longer line do
-	Yearless     int `json:"yearless,omitempty"`  // events whose year comes from their arrival
-	Continued    int `json:"continued,omitempty"` // events that have the time of the line before them
-	Repeated     int `json:"repeated,omitempty"`  // events whose local time occurs twice in the stream's zone
-	Replaced     int `json:"replaced,omitempty"`  // events with U+FFFD, which OTLP and many shippers put for a wrong byte
+	Shared       int `json:"shared,omitempty"`      // events that name several data subjects
+	NotUTF8      int `json:"not_utf8,omitempty"`    // events with bytes that are not UTF-8
+	Cut          int `json:"cut,omitempty"`         // events that have the greatest length, as the pieces of a longer line do
+	Yearless     int `json:"yearless,omitempty"`    // events whose year comes from their arrival
+	Continued    int `json:"continued,omitempty"`   // events that have the time of the line before them
+	Repeated     int `json:"repeated,omitempty"`    // events whose local time occurs twice in the stream's zone
+	Replaced     int `json:"replaced,omitempty"`    // events with U+FFFD, which OTLP and many shippers put for a wrong byte
+	YearSet      int `json:"year_set,omitempty"`    // events whose year comes from the stream's setting
+	MonthFirst   int `json:"month_first,omitempty"` // events whose day and month could be swapped
+	TwoTimes     int `json:"two_times,omitempty"`   // lines that have a time, and could also continue an event
 	// Lists are the events that seem to be lists of events. The first of them has its list in ListField.
 	Lists     int    `json:"lists,omitempty"`
 	ListField string `json:"list_field,omitempty"`
@@ -42,6 +45,9 @@ func (c *Counts) Add(o Counts) {
 	c.Lists += o.Lists
 	c.ListField = cmp.Or(c.ListField, o.ListField)
 	c.Wrappers += o.Wrappers
+	c.YearSet += o.YearSet
+	c.MonthFirst += o.MonthFirst
+	c.TwoTimes += o.TwoTimes
 	c.Yearless += o.Yearless
 	c.Continued += o.Continued
 	c.Repeated += o.Repeated
@@ -77,9 +83,12 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	add("text", c.Text, "are not JSON objects, so only a search by time or text finds them")
 	add("untimed", c.Untimed, "count at the time of their arrival, because they have no time "+c.whyUntimed(s))
 	add("zoneless", c.Zoneless, "have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with "+set("--zone ZONE"))
-	add("yearless", c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YEAR"))
+	add("yearless", c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YYYY-MM")+" with its first month")
+	add("year_set", c.YearSet, "are dated by the stream's --year "+s.Year+", which is wrong for lines after that period; before live events, run "+set("--year ''"))
+	add("month_first", c.MonthFirst, "have a date that was read with the month first; confirm or correct that with "+set("--time-layout '%m/%d/%Y %T'")+", or %d/%m")
+	add("two_times", c.TwoTimes, "seem to continue an earlier line, but have a time too, so their date is a guess; if that time is their own, describe it with "+set("--time-layout LAYOUT"))
 	add("repeated", c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
-	add("continued", c.Continued, "have no time that could be read, and take that of the line before them")
+	add("continued", c.Continued, "take the time of the line before them")
 	add("unattributed", c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))
 	add("shared", c.Shared, fmt.Sprintf("name several data subjects in the field %q, and only erasing the first of them reaches the event", s.SubjectField))
 	add("not_utf8", c.NotUTF8, "are not valid UTF-8, so a search does not find their letters outside ASCII, and SQL has those letters only in line_bytes")

@@ -43,9 +43,10 @@ type Filer struct {
 }
 
 type place struct {
-	hour    int64
-	subject string
-	offset  time.Duration
+	hour     int64
+	subject  string
+	offset   time.Duration
+	repeated bool
 }
 
 // draft is a batch that is being filled.
@@ -98,12 +99,14 @@ func (f *Filer) Len() int { return len(f.drafts) }
 // Add copies an event, which must come from a [Splitter].
 func (f *Filer) Add(line []byte) {
 	e, lead := &f.event, f.lead
-	repeated := f.read(line)
-	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset}
+	f.read(line)
+	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset, f.rules.Repeated}
 	list := doubtfulList(f.stream, e)
 	f.Counts.Add(Counts{
-		Events: 1, Text: one(!e.IsJSON()), Untimed: one(e.Untimed), Zoneless: one(e.Zoneless),
-		Yearless: one(e.Yearless), Continued: one(e.Continued), Repeated: one(repeated),
+		Events: 1, Text: one(!e.IsJSON()), Untimed: one(e.Untimed), Zoneless: one(e.Zoneless && f.stream.Zone == ""),
+		Continued: one(e.Continued), Repeated: one(e.Zoneless && f.stream.Zone != ""),
+		Yearless: one(e.Assumed == events.YearOfArrival), YearSet: one(e.Assumed == events.YearOfStream),
+		MonthFirst: one(e.Assumed == events.MonthFirst), TwoTimes: one(e.Assumed == events.OneOfTwo),
 		Unattributed: one(at.subject == "" && f.stream.SubjectField != ""),
 		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
 		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
@@ -113,7 +116,7 @@ func (f *Filer) Add(line []byte) {
 	d := f.open[at]
 	if d == nil || !f.fits(d, lead) {
 		d = &draft{place: at, needsRules: f.rules.Compress || !f.rules.Automatic()}
-		if e.Continued {
+		if usesLead(e) || e.Untimed {
 			d.first = lead
 		}
 		f.open[at], f.drafts = d, append(f.drafts, d)
@@ -127,19 +130,18 @@ func (f *Filer) Add(line []byte) {
 	d.guesses.Count(e)
 }
 
-// read sets the event and the next lead, and reports whether the stream's zone has the event's time twice.
-func (f *Filer) read(line []byte) (repeated bool) {
+// read sets the event and the next lead. A local time is read again if the previous one had another offset.
+func (f *Filer) read(line []byte) {
 	e, lead := &f.event, f.lead
 	f.lead = f.rules.Read(e, line, lead)
 	if !e.Local {
-		return false
+		return
 	}
 	offset, repeated := f.clock.offsetOf(e.Time.Add(f.rules.Offset), f.rules.Arrived)
-	if offset != f.rules.Offset {
-		f.rules.Offset = offset
+	if offset != f.rules.Offset || repeated != f.rules.Repeated {
+		f.rules.Offset, f.rules.Repeated = offset, repeated
 		f.lead = f.rules.Read(e, line, lead)
 	}
-	return repeated
 }
 
 // fits reports whether a batch has space for the event, and whether a verifier, which sees only that batch, would read it alike.
@@ -152,15 +154,17 @@ func (f *Filer) fits(d *draft, lead events.Lead) bool {
 		return true
 	}
 	f.rules.Read(&f.probe, e.Line, d.next)
-	return !e.Continued && !f.probe.Continued
+	return !usesLead(e) && !usesLead(&f.probe) && f.probe.Untimed == e.Untimed
 }
+
+func usesLead(e *events.Event) bool { return e.Continued || e.Assumed == events.OneOfTwo }
 
 // Finish returns the batches, with new keys in each call.
 func (f *Filer) Finish() []Batch {
 	batches, random := make([]Batch, len(f.drafts)), rand.Text()[:10]
 	for i, d := range f.drafts {
 		b, value := f.rules, d.lines
-		b.Hour, b.Guesses, b.Offset, b.Lead = time.Unix(d.hour*3600, 0), d.guesses, d.offset, d.first
+		b.Hour, b.Guesses, b.Offset, b.Repeated, b.Lead = time.Unix(d.hour*3600, 0), d.guesses, d.offset, d.repeated, d.first
 		if !d.needsRules {
 			b.Rules = events.Rules{}
 		}

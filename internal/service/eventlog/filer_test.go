@@ -75,6 +75,29 @@ func TestLocalTimesAreFiledAsTheyHappened(t *testing.T) {
 	}
 }
 
+// A verifier sees one batch, and must read each line as the filer did, which saw the whole input.
+func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
+	lines := []string{
+		"2026-10-25 02:30:00 a", "2026-10-25T00:10:00Z b", "Oct 25 03:10:00 c", "3/2/2026 9:14:05 AM d", "25;10;2026 02:40:00 e", "more", "7 alone",
+		"\tmore", "\t25;10;2026 02:20:00", "\t2026-10-25 02:05:00", "\t01;01;1970 00:10:00", "{}", `{"time":"2026-10-25 02:15:00"}`,
+	}
+	f, random := newFixture(t), rand.New(rand.NewPCG(82, 3))
+	for _, rules := range []events.Rules{{}, {Zone: "Europe/Berlin", Layout: "%d;%m;%Y %T"}} {
+		rules.Version = events.Version
+		f.setRules(rules)
+		for range 20 {
+			filer := eventlog.NewFiler(f.stream, time.Date(2026, 10, 25, 0, 45, 0, 0, time.UTC))
+			for range 200 {
+				filer.Add([]byte(lines[random.IntN(len(lines))]))
+			}
+			f.Must(f.commit(filer.Finish()...)) // the vault checks the hours and the counts
+		}
+	}
+	if _, tally, err := f.search(events.Query{}); err != nil || tally.Events != 8000 {
+		t.Errorf("%+v, %v", tally, err)
+	}
+}
+
 func TestAnotherInputContinuesNothing(t *testing.T) {
 	f := newFixture(t)
 	f.open(nil)
@@ -112,6 +135,10 @@ func TestOldBatchesKeepTheirRules(t *testing.T) {
 	f.setRules(events.Rules{Version: events.Version, Zone: "+05:30"})
 	if err := f.commit(refused...); !errors.Is(err, graven.ErrConflict) {
 		t.Errorf("a batch that ignores the zone: %v", err)
+	}
+	refused[0].Key = bytes.TrimSuffix(refused[0].Key, []byte("_u1y0z0"))
+	if err := f.commit(refused...); !errors.Is(err, graven.ErrUnsupported) {
+		t.Errorf("such a batch of 0.3.0: %v", err)
 	}
 }
 

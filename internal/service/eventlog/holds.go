@@ -76,7 +76,7 @@ func (h *holdCheck) checkPrefix(ctx context.Context, s retention.Scope) error {
 	}
 	const missed = ", which may belong to these dates but are NOT held"
 	h.warn(q.Stream, other.Untimed, "events without a time of their own"+missed)
-	h.warn(q.Stream, other.Yearless, "events with a guessed year"+missed)
+	h.warn(q.Stream, other.Unsure, "events with a guessed year or date"+missed)
 	h.warn(q.Stream, other.Zoneless, "events without a known zone"+missed)
 	h.warn(q.Stream, other.Unexamined, "batches of other dates that were not examined for missing or guessed times")
 	return nil
@@ -116,7 +116,7 @@ func (h *holdCheck) checkDates(ctx context.Context, s retention.Scope, dates ret
 			return err
 		}
 		h.warn(stream.Name, all.Untimed, "events without a time of their own, which are held only if they arrived within these dates")
-		h.warn(stream.Name, all.Yearless, "events with a guessed year, which are held only if they arrived within these dates")
+		h.warn(stream.Name, all.Unsure, "events with a guessed year or date, which are held only if they arrived within these dates")
 		h.warn(stream.Name, all.Unexamined, "batches that were not examined for missing or guessed times")
 	}
 	return nil

@@ -5,7 +5,7 @@ import { eventsOf, linesOf } from "../../../console/verifier/eventbatch.js";
 
 async function timesOf(batch, value) {
   try {
-    return Array.from(eventsOf(batch, await linesOf(batch, value)), (e) => [e.time, e.untimed, e.yearless, e.zoneless, e.continued].join(" "));
+    return Array.from(eventsOf(batch, await linesOf(batch, value)), (e) => [e.time, e.untimed, e.unsure, e.zoneless, e.continued].join(" "));
   } catch (error) {
     if (error instanceof ProofError) return null;
     throw error;

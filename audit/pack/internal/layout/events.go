@@ -13,11 +13,11 @@ import (
 const Matches = "matches.jsonl"
 
 // censusNote carries the count of other hours. It is a note of the report, which verifiers of 0.3.0 accept and ignore.
-const censusNote = "The vault's own count of other hours: untimed %d, yearless %d, zoneless %d, unexamined %d."
+const censusNote = "The vault's own count of other hours: untimed %d, unsure %d, zoneless %d, unexamined %d."
 
 // CensusNote returns the note of a report for the count of other hours.
 func CensusNote(e *events.Elsewhere) string {
-	return fmt.Sprintf(censusNote, e.Untimed, e.Yearless, e.Zoneless, e.Unexamined)
+	return fmt.Sprintf(censusNote, e.Untimed, e.Unsure, e.Zoneless, e.Unexamined)
 }
 
 // FindCensus returns the count in the first [CensusNote] of a report, or nil.
@@ -25,8 +25,8 @@ func FindCensus(notes []string) *events.Elsewhere {
 	const limit = 1e15 // JavaScript reads these numbers exactly
 	for _, note := range notes {
 		var e events.Elsewhere
-		_, err := fmt.Sscanf(note, censusNote, &e.Untimed, &e.Yearless, &e.Zoneless, &e.Unexamined)
-		if err == nil && CensusNote(&e) == note && max(e.Untimed, e.Yearless, e.Zoneless, e.Unexamined) < limit {
+		_, err := fmt.Sscanf(note, censusNote, &e.Untimed, &e.Unsure, &e.Zoneless, &e.Unexamined)
+		if err == nil && CensusNote(&e) == note && max(e.Untimed, e.Unsure, e.Zoneless, e.Unexamined) < limit {
 			return &e
 		}
 	}

@@ -18,11 +18,11 @@ const filteredValue = ({ pseudonym }) =>
  */
 function censusOf(notes) {
   const n = "(0|[1-9]\\d{0,14})";
-  const form = new RegExp(`^The vault's own count of other hours: untimed ${n}, yearless ${n}, zoneless ${n}, unexamined ${n}\\.$`);
+  const form = new RegExp(`^The vault's own count of other hours: untimed ${n}, unsure ${n}, zoneless ${n}, unexamined ${n}\\.$`);
   const found = notes.map((note) => form.exec(note)).find(Boolean);
   if (!found) return null;
-  const [untimed, yearless, zoneless, unexamined] = found.slice(1).map(Number);
-  return { untimed, yearless, zoneless, unexamined };
+  const [untimed, unsure, zoneless, unexamined] = found.slice(1).map(Number);
+  return { untimed, unsure, zoneless, unexamined };
 }
 
 /** @param {Selection} selection */
