@@ -15,6 +15,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
+	"graven/internal/service/eventlog"
 	"graven/record"
 	"graven/server/internal/filing"
 	"graven/server/internal/routes"
@@ -126,6 +127,8 @@ type builder struct {
 	sent   []*uploads.Upload
 	copies map[string]graven.Content // of uploads on other nodes, by id
 
+	batches map[string][]eventlog.Batch // the puts under the prefix of each stream
+
 	// These are set only in a vault with retention. The last two say which kinds of values there are, companions aside.
 	retains, encrypted, clear bool
 }
@@ -160,7 +163,11 @@ func (b *builder) commit(ctx context.Context, r *ledgerpb.CommitRequest) (*grave
 			return nil, err
 		}
 	}
-	return b.s.transact(ctx, b.vault, b.tx) // each op was allowed
+	receipt, err := b.s.transact(ctx, b.vault, b.tx) // each op was allowed
+	if err == nil && !receipt.Replayed {
+		b.reportBatches(ctx, receipt.Seq)
+	}
+	return receipt, err
 }
 
 // verifiesBindings reports whether the record may get a bound class that a verifying client has not asked for. That costs
@@ -290,6 +297,7 @@ func (b *builder) add(ctx context.Context, op *ledgerpb.Op, concludes bool) erro
 			return err
 		}
 		tx.Put(key, content, graven.PutOptions{Type: op.Put.Type, If: cond})
+		b.noteBatch(key, op.Put)
 	case *ledgerpb.Op_Delete:
 		_, key, cond, err := b.target(write, op.Delete.Key, op.Delete.Key64, op.Delete.If)
 		if err != nil {

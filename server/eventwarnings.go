@@ -45,6 +45,13 @@ func (w *eventWarnings) report(now time.Time, vault, actor string, stream *event
 	}
 }
 
+// uncounted logs why events that were stored could not be examined.
+func (w *eventWarnings) uncounted(now time.Time, vault, stream string, err error) {
+	if w.isDue(now, warningKey{vault: vault, stream: stream}) {
+		w.logger.Warn("stored events without counting their warnings", "vault", vault, "stream", stream, "error", err)
+	}
+}
+
 func (w *eventWarnings) isDue(now time.Time, key warningKey) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
