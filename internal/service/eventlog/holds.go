@@ -70,6 +70,7 @@ func (h *holdCheck) checkPrefix(ctx context.Context, s retention.Scope) error {
 	if !dated {
 		return nil
 	}
+	h.checkZone(s.Value, &q)
 	other, err := h.census.elsewhere(ctx, h.vault.View, &q, h.left)
 	if err != nil {
 		return err
