@@ -71,7 +71,7 @@ func TestZstdTakesItsWindowOnlyForMuchData(t *testing.T) {
 // Whatever an input is, its events make batches that a verifier accepts, and none is lost on the way.
 func FuzzInput(f *testing.F) {
 	const event = `{"time":"2027-03-01T14:00:00Z","user":["ann",7]}`
-	for _, text := range []string{event + "\ntext\r\n", "[" + event + ",\n{\n}]", `{"kind":"EventList","items":[` + event + `,1]}`, "\xef\xbb\xbf{}\r{}", "a\n\n\x00b", `{"owner":"o","logEvents":[` + event + `]}{"a":[{},{}]}`} {
+	for _, text := range []string{event + "\ntext\r\n", "[" + event + ",\n{\n}]", `{"kind":"EventList","items":[` + event + `,1]}`, "\xef\xbb\xbf{}\r{}", "a\n\n\x00b", "<?xml ?><Events><Event><System a='\n'/><![CDATA[\n]]></Event></Events>", `{"kind":"EventList","user":"u","items":[{},1]}`, `{"owner":"o","logEvents":[` + event + `]}{"a":[{},{}]}`} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {

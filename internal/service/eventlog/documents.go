@@ -16,6 +16,9 @@ const maxDocument = 4 * events.MaxEvent
 
 // MaySpanLines reports whether an input may have an event of several lines, for which a [Splitter] needs a buffer.
 func MaySpanLines(text []byte) bool {
+	if bytes.Contains(text, []byte("<System")) {
+		return true
+	}
 	for line := range bytes.Lines(text) {
 		line = bytes.Trim(bytes.TrimPrefix(line, []byte(byteOrderMark)), whiteSpace)
 		switch {
@@ -174,5 +177,6 @@ func (s *splitting) finishWrapper(w *wrapper, head []byte) (valid bool) {
 	s.in.take(end)
 	w.missed = w.missed || !bytes.Equal(w.context, whole.context)
 	w.context = whole.context
+	w.findInherited()
 	return true
 }

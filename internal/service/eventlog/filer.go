@@ -177,8 +177,16 @@ func (f *Filer) Finish() []Batch {
 	return batches
 }
 
-// namesOthers reports whether a field has another value than subject.
+// namesOthers reports whether a field has another value than subject, in an event or in the copy of its wrapper.
 func namesOthers(e *events.Event, field, subject string) bool {
+	if hasOtherValue(e, field, subject) {
+		return true
+	}
+	inWrapper := "@wrapper." + field
+	return e.Subject(inWrapper) != "" && hasOtherValue(e, inWrapper, subject)
+}
+
+func hasOtherValue(e *events.Event, field, subject string) bool {
 	for value := range e.ValuesSeq(field) {
 		if string(value) != subject {
 			return true

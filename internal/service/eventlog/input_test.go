@@ -27,7 +27,7 @@ func eventsIn(from io.Reader) (string, error) {
 	var lines strings.Builder
 	plain, err := Decode(from)
 	if err == nil {
-		err = SplitterFor(&events.Stream{}).Split(plain, writeLineTo(&lines))
+		err = SplitterFor(streamWithList("")).Split(plain, writeLineTo(&lines))
 	}
 	return lines.String(), err
 }

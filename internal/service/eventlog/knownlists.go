@@ -121,10 +121,11 @@ func (s *Splitter) listsEvents(list []byte, certain bool) bool {
 	return certain || hasTime(&s.stream, first)
 }
 
-// hasTime reports whether an object would have a time of its own as an event of a stream.
+// hasTime reports whether an object would have a time of its own as an event of a stream with the newest rules.
 func hasTime(stream *events.Stream, object []byte) bool {
 	var e events.Event
 	rules := events.Batch{Settings: stream.Settings, Rules: stream.Rules, Arrived: time.Unix(0, 0)} // so the answer depends on no clock
+	rules.Version = events.Version
 	rules.Read(&e, object, events.Lead{})
 	return !e.Untimed
 }
@@ -136,6 +137,11 @@ var plainField = regexp.MustCompile(`^[\w@][\w@.:-]{0,99}$`)
 func doubtfulList(stream *events.Stream, e *events.Event) string {
 	if stream.List == neverUnwrap || !mayBeList(e) {
 		return ""
+	}
+	if stream.Version != events.Version {
+		if known := SplitterFor(stream).knownList(bytes.TrimLeft(e.Line, whiteSpace), 0); known != "" {
+			return known
+		}
 	}
 	path, list := longestValue(e.Line)
 	first, several := firstObject(list)

@@ -15,6 +15,7 @@ const byteOrderMark = "\xef\xbb\xbf"
 //
 // An event is a line. But joined objects are an event each, and so are the elements of a list in a wrapper. Until the first line
 // of text, an input may also have arrays of objects, and objects of several lines, which lose the white space between their tokens.
+// So do the Event elements of Windows. A stream of version 1 splits no XML, and no wrapper but that of Kubernetes.
 type Splitter struct{ stream events.Stream }
 
 // SplitterFor returns the splitter for the present settings of a stream.
@@ -34,7 +35,11 @@ func (s *Splitter) Text(text []byte, add func(line []byte) error) error {
 func (s *Splitter) Lines(text []byte, add func(line []byte) error) error {
 	split := splitting{Splitter: s, add: add}
 	for line := range bytes.Lines(text) {
-		if err := split.addLine(line); err != nil {
+		split.in.unread, split.brokenXML = line, false
+		if err := split.windowsEvents(); err != nil {
+			return err
+		}
+		if err := split.addLine(split.in.unread); err != nil {
 			return err
 		}
 	}
@@ -47,6 +52,9 @@ type splitting struct {
 	in      lookahead
 	add     func(line []byte) error
 	compact bytes.Buffer // has the last document of several lines
+
+	afterXML  bool // the input has had an event of Windows
+	brokenXML bool // one of them could not be read, so the rest is lines
 }
 
 func (s *splitting) all() error {
@@ -54,6 +62,9 @@ func (s *splitting) all() error {
 		return err
 	}
 	for {
+		if err := s.windowsEvents(); err != nil {
+			return err
+		}
 		n, _ := s.in.line()
 		if n == 0 {
 			return s.in.err

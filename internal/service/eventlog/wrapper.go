@@ -10,6 +10,8 @@ import (
 	"iter"
 	"slices"
 	"strings"
+
+	"graven/record/events"
 )
 
 const (
@@ -23,6 +25,8 @@ const (
 
 // wrapper is an object with a list of events.
 type wrapper struct {
+	stream *events.Stream
+
 	path  string // of the list; a dot leads into an object, or is part of a name
 	list  []byte // it is cut off where the object is
 	start int    // of the list in the object
@@ -31,6 +35,9 @@ type wrapper struct {
 	context []byte // the other members that must be kept, each after a comma
 	// copied and missed say whether some event has the context, and whether some lacks it.
 	copied, missed bool
+
+	subject, time []byte // the members that events without their own inherit, each after a comma, or nil
+	kept          []byte // the elements that cannot inherit the subject, each after a comma
 }
 
 // wrapperOf reports whether the stream unwraps an object, which may be cut off or malformed.
@@ -40,11 +47,21 @@ func (s *Splitter) wrapperOf(object []byte) (w wrapper, is bool) {
 		return w, false
 	}
 	try := func(path string) bool {
-		w = wrapper{path: path}
+		w = wrapper{stream: &s.stream, path: path}
 		return path != "" && w.read(object, at, "") && w.list != nil
 	}
-	is = try(s.stream.List) || try(s.knownList(object, at))
-	return w, is
+	released := s.stream.Version != events.Version // 0.3.0 unwraps only the list of Kubernetes, and drops its other members
+	if released && !isEventList(object, at) {
+		return w, false
+	}
+	if !try(s.stream.List) && !try(s.knownList(object, at)) {
+		return w, false
+	}
+	w.findInherited()
+	if released && w.subject == nil {
+		w.context, w.time = nil, nil
+	}
+	return w, true
 }
 
 // read takes the members of the object at an offset, whose names follow a prefix. It fails if one of them is malformed.
@@ -71,8 +88,17 @@ func (w *wrapper) read(object []byte, at int, prefix string) bool {
 	return true
 }
 
-// event returns an element of the list with the context, if it can take it.
+// event returns the event for an element of the list, or nil if the element must stay in the remainder to keep its subject.
 func (w *wrapper) event(element []byte) []byte {
+	event, ok := w.inherit(w.withContext(w.withListFields(element)), len(element))
+	if !ok {
+		w.kept, w.missed = append(append(w.kept, ','), element...), true
+	}
+	return event
+}
+
+// withContext returns an element with the context, if it can take it.
+func (w *wrapper) withContext(element []byte) []byte {
 	if len(w.context) == 0 {
 		return element
 	}
@@ -92,7 +118,12 @@ func (w *wrapper) remainder() []byte {
 	if len(w.context) == 0 || everywhere {
 		return nil
 	}
-	return slices.Concat([]byte("{"+wrapperMember+":{"), w.context[1:], []byte("}}"))
+	event := slices.Concat([]byte("{"+wrapperMember+":{"), w.context[1:], []byte("}}"))
+	if w.kept != nil {
+		event = withMembers(event, asMember(w.path, slices.Concat([]byte("["), w.kept[1:], []byte("]"))))
+	}
+	event, _ = w.inherit(event, len(event)) // it already has the values, so it is long enough
+	return event
 }
 
 func isRemainder(line []byte) bool { return bytes.HasPrefix(line, []byte("{"+wrapperMember)) }

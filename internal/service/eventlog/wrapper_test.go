@@ -90,7 +90,9 @@ func TestWrappersAndJoinedObjects(t *testing.T) {
 
 func TestAStreamThatReadsFromTheWrapperKeepsIt(t *testing.T) {
 	input := withEvents(`{"Records":[<a>]}`)
-	if got := splitBothWays(t, &events.Stream{Settings: events.Settings{SubjectField: "Records.user"}}, input); got != input {
+	stream := streamWithList("")
+	stream.SubjectField = "Records.user"
+	if got := splitBothWays(t, stream, input); got != input {
 		t.Errorf("the event is %s", got)
 	}
 }
