@@ -40,6 +40,10 @@ import (
 //go:embed README.txt
 var readme []byte
 
+// GzipNote is among the notes of a report whose package has compressed batches of events.
+const GzipNote = "Batches of events in files/ that end with .gz are compressed with gzip. Each has one event on each line. " +
+	"Read them with zcat, or unpack copies outside the exported folder."
+
 // ErrNoSigningKey means that the report cannot be signed, as in a mirror. It also matches [graven.ErrReadOnly].
 var ErrNoSigningKey = errreason.NoSigningKey.Errorf("the report cannot be signed")
 
@@ -82,6 +86,7 @@ type writer struct {
 	sums    *file
 	files   int
 	bytes   int64
+	hasGzip bool // a value is a compressed batch of events
 }
 
 // Write writes the audit package of a selection to a sink, and returns its report. After an error the caller must
@@ -209,6 +214,9 @@ func (w *writer) writeContents(wanted *seqSet) error {
 	w.report.Complete, w.report.Notes = w.plan.Complete(), append(w.plan.Notes(w.report.Position), layout.LossNotes(w.report.Counts)...)
 	if w.plan.Elsewhere != nil {
 		w.report.Notes = append(w.report.Notes, layout.CensusNote(w.plan.Elsewhere))
+	}
+	if w.hasGzip {
+		w.report.Notes = append(w.report.Notes, GzipNote)
 	}
 	for _, p := range w.view.Predecessors() {
 		w.report.Notes = append(w.report.Notes, layout.NewOriginNote+p.String()+".")

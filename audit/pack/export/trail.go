@@ -12,6 +12,7 @@ import (
 	"graven/audit/pack/internal/layout"
 	"graven/internal/service/eventlog"
 	"graven/record"
+	"graven/record/events"
 	"graven/record/retention"
 	"graven/record/stamping"
 )
@@ -284,12 +285,23 @@ func (t *trail) isLatest(op *record.Op) (bool, error) {
 	return false, nil
 }
 
+func isCompressedBatch(op *record.Op) bool {
+	if events.StreamOf(op.Key) == "" {
+		return false
+	}
+	b, err := events.ParseBatch(op.Key, op.Type)
+	return err == nil && b.Compress
+}
+
 // writeValue writes the files of an entry.
 func (t *trail) writeValue(e *layout.Entry, value *graven.Value) error {
 	ext := "json"
 	switch e.Kind {
 	case layout.KindKey, layout.KindKeyless, layout.KindCustody, layout.KindReason, layout.KindObjectDelete:
 		ext = layout.Extension(string(e.Op.Key), e.Op.Type, beginsLikeText(value))
+	}
+	if isCompressedBatch(e.Op) {
+		ext, t.hasGzip = "gz", true
 	}
 	e.File = e.Place.File(e.Label(), ext)
 	if err := t.copy(&t.part.sums, e.File, value.Size(), value); err != nil {

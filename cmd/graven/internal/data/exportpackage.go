@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -151,12 +152,25 @@ func createPackage(ctx context.Context, a *cli.App, dir string, r *packageReques
 	report, err = writePackage(ctx, a, r, folder)
 	bar.End()
 	if err == nil && !proofs {
-		err = folder.DropProofs()
+		err = dropProofs(folder, report)
 	}
 	if err == nil {
 		err = folder.Commit()
 	}
 	return report, err
+}
+
+// dropProofs leaves a plain export. That has no report, so a file of its own tells the recipient how to read compressed events.
+func dropProofs(folder *export.Folder, r *pack.Report) error {
+	if err := folder.DropProofs(); err != nil || !slices.Contains(r.Notes, export.GzipNote) {
+		return err
+	}
+	readme, err := folder.Create("README.txt", int64(len(export.GzipNote)+1))
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(readme, export.GzipNote)
+	return errors.Join(err, readme.Close())
 }
 
 // packageAround returns the audit package that a new folder would be in, or "".
@@ -244,6 +258,9 @@ func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) e
 		a.Talk("note: the selection is empty, and the package proves that")
 	} else if prefix := r.Selection.Prefix; len(prefix) > 0 && r.Keys == 0 && r.Omitted == 0 {
 		a.Talk("note: the package has no key with the prefix %s; check it for a typing error", cli.FormatKey(prefix))
+	}
+	if slices.Contains(r.Notes, export.GzipNote) {
+		a.Talk("note: compressed batches of events are gzip files that end with .gz; README.txt tells the recipient how to read them")
 	}
 	if r.Omitted > 0 {
 		a.Talk("note: left out %s; omitted.jsonl says which, and why", cli.CountOf(r.Omitted, "change"))
