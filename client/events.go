@@ -42,13 +42,20 @@ func (c *Client) SetEventStream(ctx context.Context, name string, settings event
 	}
 	s, err := c.declareStream(ctx, name, body, settings, &rules)
 	onlyVersion := rules == events.Rules{Version: events.Version}
+	refused := connect.CodeOf(err) == connect.CodeInvalidArgument // 0.3.0 refuses members that it does not know
 	switch {
-	case onlyVersion && connect.CodeOf(err) == connect.CodeInvalidArgument: // 0.3.0 refuses members that it does not know
+	case refused && onlyVersion:
 		return c.declareStream(ctx, name, settings, settings, &rules)
-	case err == nil && !onlyVersion && s.Rules != rules:
-		return nil, fmt.Errorf("%w: the server has not stored the rules of the stream %q, which require release 0.4.0", errors.ErrUnsupported, name)
+	case refused && c.predatesRules(ctx, name), err == nil && !onlyVersion && s.Rules != rules:
+		return nil, fmt.Errorf("%w: the server has not stored the rules of the stream %q, which require release 0.4.0; upgrade the server", errors.ErrUnsupported, name)
 	}
 	return s, err
+}
+
+// predatesRules reports whether the server is known to run 0.3.0, which has neither rules nor a census.
+func (c *Client) predatesRules(ctx context.Context, stream string) bool {
+	census, err := c.EventCensus(ctx, &events.Query{Stream: stream})
+	return err == nil && census.Elsewhere == nil
 }
 
 // declareStream puts a body, or without one only creates the stream. It signs only a declaration with these settings, and with

@@ -16,6 +16,8 @@ const (
 	// emptyFlags give the empty string a meaning: no restriction, or none instead of a setting.
 	emptyFlags = "as prefix list count type actor sign server token-file server-ca client-cert client-key log-key " +
 		"read-for read-case passphrase-file passphrase-command signer-socket master-key-file master-key-command tsa-credentials anchor-token-file config"
+	// resetFlags of graven events set return to their default when empty. --subject-field keeps its note, because erasure depends on it.
+	resetFlags = "time-field time-layout zone year list-field"
 )
 
 // checkCommandLine refuses or names every part of the command line that cmd will not use.
@@ -48,6 +50,7 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 	cmd.Flags().Visit(func(f *pflag.Flag) {
 		switch value, given := last[cli.Resolve(f)]; {
 		case err != nil, !given, value != "", listsFlag(emptyFlags, f.Name):
+		case listsFlag(resetFlags, f.Name) && cmd.CommandPath() == "graven events set":
 		case f.Name == "vault" && cli.CoversAllVaults(cmd):
 		case listsFlag(guardFlags, f.Name):
 			err = cli.Usage("--%s is empty; is a shell variable not set?", f.Name)

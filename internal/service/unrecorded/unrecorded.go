@@ -66,38 +66,13 @@ func Periods(of, ledger *graven.Vault) ([]Period, error) {
 
 // restoredAfter returns the time between the last record of an epoch and the adoption that began the next.
 func restoredAfter(w *graven.View, epoch uint64) (Period, error) {
-	last, next := uint64(0), w.Size()-1
-	for last+1 < next {
-		middle := last + (next-last)/2
-		switch found, err := epochOf(w, middle); {
-		case err != nil:
-			return Period{}, err
-		case found <= epoch:
-			last = middle
-		default:
-			next = middle
-		}
+	last, err := LastOfEpoch(w, epoch)
+	if err != nil {
+		return Period{}, err
 	}
 	from, fromErr := timeOf(w, last)
-	to, toErr := timeOf(w, next)
+	to, toErr := timeOf(w, last+1)
 	return newPeriod(Restored, from, to), errors.Join(fromErr, toErr)
-}
-
-// epochOf reads the commit line that ends a record's group.
-func epochOf(w *graven.View, seq uint64) (uint64, error) {
-	for ; ; seq++ {
-		line, err := w.Record(seq)
-		if err != nil {
-			return 0, err
-		}
-		r, err := record.Parse(line)
-		if err != nil {
-			return 0, err
-		}
-		if commit, is := r.Body.(*record.Commit); is {
-			return commit.Epoch, nil
-		}
-	}
 }
 
 // switchedOff follows the vault's policies from its first record on.

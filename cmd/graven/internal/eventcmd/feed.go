@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"graven"
@@ -44,7 +43,7 @@ type feed struct {
 	batches   uint64   // of the query's hours in the last view
 	full      bool     // the limit is reached
 	total     events.Tally
-	doubts    int // how many kinds of doubt the last view left
+	doubts    doubtLog
 }
 
 // run prints the matches after a record.
@@ -54,6 +53,7 @@ func (f *feed) run(ctx context.Context, after uint64) error {
 	f.reached.record, f.announced.record = after, after
 	f.patience = &patience{app: f.app, stop: ctx.Done()}
 	err := f.eachView(ctx, func(w target.View) error { return f.step(ctx, w) })
+	f.doubts.say(f.app)
 	if again := f.out.matches - f.announced.events; again > 0 {
 		f.app.Talk("note: resume with --after %d, which prints the last %s again", f.announced.record, cli.CountOf(again, "event"))
 	} else if f.started || f.announced.record > after {
@@ -72,6 +72,11 @@ func (f *feed) run(ctx context.Context, after uint64) error {
 func (f *feed) step(ctx context.Context, w target.View) error {
 	if f.started && w.Seq() <= f.reached.record {
 		return nil
+	}
+	if !f.started && f.reached.record > 0 {
+		if err := f.warnOfAdoptions(ctx, w); err != nil {
+			return err
+		}
 	}
 	if w.Seq() < f.reached.record {
 		return cli.WithHint(fmt.Errorf("--after %d: %w: the newest record is %d", f.reached.record, graven.ErrFuture, w.Seq()),
@@ -122,11 +127,10 @@ func (f *feed) source(ctx context.Context, w target.View) (eventlog.Source, erro
 // judge gives the verdict on the first view, and says what was not seen in a later one.
 func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after uint64) {
 	f.total.Add(*t)
-	doubts, before := f.search.Doubts(&f.total, &events.Elsewhere{}), f.doubts
-	f.doubts = len(doubts)
+	due := f.doubts.update(doubts{w.Seq(), f.total.Untimed, f.search.Doubts(&f.total, &events.Elsewhere{})})
 	if f.started {
-		if len(doubts) > before {
-			f.app.Talk("note: up to record %d: %s", w.Seq(), cli.OneLine(strings.Join(doubts, " ")))
+		if due {
+			f.doubts.say(f.app)
 		}
 		if t.Erased > 0 {
 			f.app.Talk("note: new batches that were already erased: %d", t.Erased)
@@ -137,6 +141,7 @@ func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after 
 		f.app.Talk("NOT SEARCHED: the events of records up to %d. The verdict is about the later ones.", after)
 	}
 	f.verdict(ctx, w, t)
+	f.doubts.said = f.doubts.now
 }
 
 func (f *feed) searchView(ctx context.Context, from eventlog.Source) (events.Tally, error) {

@@ -43,8 +43,8 @@ type sink struct {
 	lead string
 
 	total  eventlog.Counts
-	seq    uint64 // of the last transaction
-	warned int
+	seq    uint64         // of the last transaction
+	warned map[string]int // how many events the last warning of each reason has counted
 }
 
 // firstPause is the wait after a first temporary failure.
@@ -156,17 +156,24 @@ func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
 		return err
 	}
 	s.seq, s.lead = receipt.Seq, f.Lead()
-	if s.total.Add(f.Counts); s.live && len(s.total.Warnings(s.stream)) > s.warned {
-		s.warn()
+	s.total.Add(f.Counts)
+	if s.live {
+		s.warn(false)
 	}
 	return nil
 }
 
-func (s *sink) warn() {
-	list := s.total.Warnings(s.stream)
-	s.warned = len(list)
-	for _, text := range list {
-		s.app.Talk("warning: %s", cli.OneLine(text))
+// warn prints the warnings that are new, and at the end also those whose count has grown.
+func (s *sink) warn(atEnd bool) {
+	if s.warned == nil {
+		s.warned = map[string]int{}
+	}
+	for _, w := range s.total.ByReason(s.stream) {
+		due := atEnd || s.warned[w.Reason] == 0
+		if due && w.Events > s.warned[w.Reason] {
+			s.warned[w.Reason] = w.Events
+			s.app.Talk("warning: %s", cli.OneLine(w.Text))
+		}
 	}
 }
 
@@ -185,7 +192,8 @@ func (e *unattributedError) Advice() string {
 
 // report prints what was added, also before an error.
 func (s *sink) report(failed error) error {
-	if s.warn(); failed != nil {
+	s.warn(true)
+	if failed != nil {
 		if s.total.Events > 0 {
 			s.app.Talk("note: stored the first %s, up to record %d", cli.CountOf(s.total.Events, "event"), s.seq)
 		}

@@ -75,6 +75,9 @@ func setCommand(a *cli.App) *cobra.Command {
 				} else if rules := describeRules(s); rules != "" {
 					a.Talk("note: later events have %s", rules)
 				}
+				if s.Year != "" {
+					a.Talk("note: --year applies to all later times without a year; before the stream gets live events, remove it with: graven events set %s --year ''", s.Name)
+				}
 				return a.Print(s, func(w io.Writer) { fmt.Fprintln(w, describe(s)) })
 			})
 		},
