@@ -139,6 +139,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		a.Talk("warning: %s is a signing key. Once it is imported, every reader of the vault can get it, even after a delete. Leave it out with --exclude.", cli.OneLine(path))
 	}
 	o.Planned = func(action filetree.Action) error { return printAction(a, action) }
+	o.Replacing = vault.warnerOfClearVersions()
 	notePrefix(a, o.Prefix)
 	var p *cli.ProgressBar // starts after the scan, so that its rate is that of the files
 	o.Progress = func(files int, done, total int64) { p.Show(files, done, total) }
@@ -149,6 +150,9 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	defer tree.Close()
 	for _, text := range tree.Unmatched() {
 		a.Talk("note: --exclude %q matches nothing; a pattern with a / in it is relative to %s", text, cli.OneLine(dir))
+		if strings.ContainsAny(text, ", ") {
+			a.Talk("note: --exclude takes one pattern; repeat the flag for more")
+		}
 	}
 	if noRules != nil {
 		a.Talk("protection: the vault's classes and bindings apply, but this command could not read them")

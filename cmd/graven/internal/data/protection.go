@@ -10,12 +10,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/filing"
+	"graven/record/retention"
 )
 
 // outlook predicts what the vault does with the values of one command.
@@ -140,6 +142,28 @@ func (t *treeVault) announce(tree *filetree.Tree, dir string, options filetree.I
 		return nil
 	}
 	return confirmMiss(t.ctx, t.a)
+}
+
+// warnerOfClearVersions returns [filetree.ImportOptions.Replacing]. It names the first key that gets an encrypted version
+// after one in clear text.
+func (t *treeVault) warnerOfClearVersions() func(key string) {
+	predict := sync.OnceValue(func() outlook { return outlookOf(t.v, t.rules, t.filing) })
+	inClear := func(v retention.Version) bool { return v.DataKey == "" && v.Erased == nil }
+	said := false
+	return func(key string) {
+		if said || !t.rules.HasClasses() || !t.rules.Class(predict().of([]byte(key)).class).Encrypt {
+			return
+		}
+		switch versions, err := t.v.Retention().Show(t.ctx, []byte(key)); {
+		case err != nil:
+			t.a.Talk("note: earlier versions keep their protection, so any in clear text stay readable")
+		case slices.ContainsFunc(versions, inClear):
+			t.a.Warn(fmt.Sprintf("only the new versions are encrypted; earlier ones in clear text, such as of %q, stay readable, also after a shred; see graven retention coverage", key))
+		default:
+			return
+		}
+		said = true
+	}
 }
 
 // confirmKey lets a person stop a write that narrowly misses a binding. A script gets the warning of the receipt,

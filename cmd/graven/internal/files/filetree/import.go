@@ -43,6 +43,8 @@ type ImportOptions struct {
 
 	// SigningKey is called for a file that holds a signing key, before the file is stored.
 	SigningKey func(path string)
+	// Replacing is called for a key that has a value, before its file is stored. It may be nil.
+	Replacing func(key string)
 
 	Skipped  func(path, why string)
 	Failed   func(err error) // receives the cause of each failure that Skipped describes
@@ -176,6 +178,9 @@ func (im *importer) file(n *node, path string) error {
 	if err != nil {
 		im.fail(n, path, readFailure(err))
 		return nil
+	}
+	if old != nil && im.o.Replacing != nil {
+		im.o.Replacing(key)
 	}
 	change := Change{Key: []byte(key), Value: unread{}, Type: cmp.Or(im.o.Type, mediaType(path))}
 	if !im.o.DryRun {

@@ -61,12 +61,14 @@ func Scan(ctx context.Context, dir string, o ImportOptions) (*Tree, error) {
 // Close releases the folder.
 func (t *Tree) Close() error { return t.root.Close() }
 
-// Unmatched returns the patterns with a path in them that matched nothing. Such a pattern was
-// probably written relative to another folder.
+// Unmatched returns the patterns with a path, a comma or a space in them that matched nothing. Such a pattern was
+// probably written relative to another folder, or as a list.
 func (t *Tree) Unmatched() []string {
 	var texts []string
 	for i, p := range t.o.Exclude {
-		if p.anchored && !t.used[i] && !strings.HasPrefix(p.glob, "**/") {
+		isPath := p.anchored && !strings.HasPrefix(p.glob, "**/")
+		doubtful := isPath || strings.ContainsAny(p.text, ", ")
+		if doubtful && !t.used[i] {
 			texts = append(texts, p.text)
 		}
 	}
