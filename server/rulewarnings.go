@@ -60,9 +60,13 @@ func catalogOf(v *graven.Vault) ruleadvice.Catalog {
 	}
 }
 
+func prefixWarnings(v *graven.Vault, prefix string) []string {
+	return append(keyprefix.RuleWarnings(prefix), ruleadvice.Prefix(v.View().List, prefix)...)
+}
+
 func grantWarnings(v *graven.Vault, g Grant) (warnings []string) {
 	if g.Prefix != "" { // a request cannot tell an empty prefix from none
-		warnings = append(warnings, keyprefix.RuleWarnings(g.Prefix)...)
+		warnings = prefixWarnings(v, g.Prefix)
 	}
 	for _, t := range canonicalTables(g.Tables) {
 		warnings = append(warnings, catalogOf(v).GrantedTable(t.Table)...)
@@ -75,7 +79,7 @@ func scopeWarnings(v *graven.Vault, s retention.Scope) []string {
 	case retention.OfTable:
 		return catalogOf(v).Table(s.Value)
 	case retention.OfPrefix:
-		return keyprefix.RuleWarnings(s.Value)
+		return prefixWarnings(v, s.Value)
 	}
 	return nil
 }

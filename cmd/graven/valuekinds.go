@@ -39,6 +39,7 @@ var valueKinds = []struct {
 		"put 2, append 1, apply 1, import 1, find 1, load 2, events add 2+, verify 1, demo 1, man 1, cluster new 1, cluster renew 1+, " +
 		"signer accept 1, witnesses set 1, authority show 1, authority sign 1, authority apply 1+"},
 	{rulePrefix, "grant --prefix, policy set --once"},
+	{scopePrefix, "retention bind --prefix, retention extend --prefix, hold place --prefix"},
 	{keyPrefix, "--prefix, prove --list, prove --count, list 1, diff 1"},
 	{lengthOfTime, "--keep, --prune-after, --expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
 		"--at, --since, --until, --uploaded-before, diff --from, diff --to"},
@@ -61,6 +62,14 @@ func destination(others location.Kind) valueParser {
 }
 
 func rulePrefix(text string) ([]string, error) { return keyprefix.RuleWarnings(text), nil }
+
+// scopePrefix is rulePrefix for a command that decodes base64, and refuses an empty prefix.
+func scopePrefix(text string) ([]string, error) {
+	if text == "" || strings.HasPrefix(text, keyprefix.Encoded) {
+		return nil, nil
+	}
+	return rulePrefix(text)
+}
 
 // keyPrefix leaves a refusal to the command. Base64 has no wildcards, so it is the way to mean one literally.
 func keyPrefix(text string) ([]string, error) { return keyprefix.Warnings(text), nil }

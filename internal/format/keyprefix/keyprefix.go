@@ -48,7 +48,7 @@ func RuleWarnings(text string) []string {
 	case err == nil && string(prefix) != text:
 		return []string{fmt.Sprintf("this prefix is stored as text, so it covers only keys that begin with exactly %.80q, and not with %.80q", text, prefix)}
 	}
-	return Warnings(text)
+	return append(Warnings(text), strayCharacters(text)...)
 }
 
 // Loose returns a key without the differences that a person overlooks: case, the kind and number of slashes, and
@@ -64,3 +64,20 @@ func Loose(key string) string {
 
 // LoosePrefix is [Loose] for a prefix, and also drops a wildcard at its end.
 func LoosePrefix(prefix string) string { return Loose(strings.TrimRight(prefix, "*%")) }
+
+// strayCharacters finds what keys may have, but seldom do. Only rules get these warnings, because a listing shows at once
+// that nothing matches.
+func strayCharacters(prefix string) []string {
+	var why string
+	switch {
+	case strings.TrimSpace(prefix) != prefix:
+		why = "white space is part of a prefix"
+	case strings.Contains(prefix, "/,"):
+		why = "a prefix is not a list"
+	case strings.HasPrefix(prefix, "/"):
+		why = "a leading slash is part of a prefix"
+	default:
+		return nil
+	}
+	return []string{fmt.Sprintf("%s, so this covers only keys that begin with exactly %.80q", why, prefix)}
+}

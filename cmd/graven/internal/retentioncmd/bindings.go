@@ -16,6 +16,7 @@ import (
 	"graven/internal/format/appendonly"
 	"graven/internal/format/retain"
 	"graven/internal/service/filing"
+	"graven/internal/service/ruleadvice"
 	"graven/record"
 	"graven/record/retention"
 	"graven/sql/syntax"
@@ -129,6 +130,9 @@ func bind(ctx context.Context, a *cli.App, v target.Ledger, b retention.Binding,
 		return 0, notFound(err, "Create the class first: graven retention set "+b.Class)
 	}
 	a.Talk("From now on, %s.\nClass %s: %s.", cli.OneLine(b.String()), b.Class, describeClass(class))
+	if onlyKeys {
+		a.Warn(ruleadvice.Prefix(v.View().List, b.Scope.Value)...)
+	}
 	switch c := coverageOf(ctx, v, b.Scope); {
 	case c.noTable:
 		a.Talk("warning: %s does not exist yet; it gets the class when it is created", cli.OneLine(b.Scope.String()))

@@ -297,7 +297,15 @@ func (r *Remote) VerifySnapshot(ctx context.Context, number uint64, o graven.Sna
 }
 
 // Grants implements [Ledger].
-func (r *Remote) Grants() (list []server.Grant, err error) {
+func (r *Remote) Grants() ([]server.Grant, error) {
+	list, err := r.claimedGrants()
+	if err != nil {
+		return nil, err
+	}
+	return list, r.checkGrants(list)
+}
+
+func (r *Remote) claimedGrants() (list []server.Grant, err error) {
 	a, err := r.desk.ListGrants(r.ctx, connect.NewRequest(&ledgerpb.ListGrantsRequest{Vault: r.Name()}))
 	if err != nil {
 		return nil, Answered(err)
@@ -305,7 +313,7 @@ func (r *Remote) Grants() (list []server.Grant, err error) {
 	for _, m := range a.Msg.Grants {
 		list = append(list, server.Grant{Credential: m.Credential, Actor: m.Actor, Roles: slices.Clone(m.Roles), Prefix: m.Prefix, Expires: timeOf(m.Expires), Seq: m.Seq, Tables: tableGrantsOf(m)})
 	}
-	return list, r.checkGrants(list)
+	return list, nil
 }
 
 // Grant implements [Ledger].
@@ -322,6 +330,7 @@ func (r *Remote) Grant(ctx context.Context, g server.Grant) (uint64, error) {
 	if err != nil {
 		return 0, Answered(err)
 	}
+	r.App.Warn(a.Header().Values("Graven-Warning")...)
 	seq := a.Msg.Grant.GetSeq()
 	if err := tablesGranted(m, a.Msg.Grant); err != nil {
 		return seq, err

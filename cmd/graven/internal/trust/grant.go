@@ -92,10 +92,7 @@ func grantCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {
-				var replaced []string
-				if !s3 && token == "" {
-					replaced = replacedBy(v, g.Credential)
-				}
+				earlier, _ := target.UnverifiedGrants(v) // the grant itself reports a lack of rights
 				if s3 {
 					g, token, err = target.GrantAccessKey(cmd.Context(), v, g)
 				} else {
@@ -107,9 +104,11 @@ func grantCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				a.Warn(replaced...)
+				a.Warn(replacedBy(earlier, g.Credential)...)
+				a.Warn(target.PrefixWarnings(v, g.Prefix)...)
 				warnOfMissingTables(a, v, g.Tables)
 				explainCredential(a, g.Credential)
+				describeGrant(a, g, earlier, expires)
 				return printGrant(a, g, token)
 			})
 		},
@@ -154,7 +153,6 @@ func grantCommand(a *cli.App) *cobra.Command {
 
 // printGrant reports a new grant, with the token or the S3 secret that was made for it, if any.
 func printGrant(a *cli.App, g server.Grant, secret string) error {
-	a.Talk("Record %d grants access to %s.", g.Seq, cli.OneLine(g.Credential))
 	out := map[string]any{"seq": g.Seq, "credential": g.Credential}
 	if secret == "" {
 		return a.Print(out, func(io.Writer) {})
@@ -209,8 +207,8 @@ func listGrants(ctx context.Context, a *cli.App) error {
 			if err := l.Print(item, func(w io.Writer) { fmt.Fprintf(w, "%s  %s\n", text, cli.OneLine(g.Credential)) }, cells[:len(columns)]...); err != nil {
 				return err
 			}
-			if actions := g.RoleActions(); len(actions) > 0 && !a.JSON() && !a.CSV() { // scripts parse standard output
-				a.Talk("  in SQL, these roles allow %s on every table", strings.ToUpper(strings.Join(actions, ", ")))
+			if len(g.RoleActions()) > 0 && !a.JSON() && !a.CSV() { // scripts parse standard output
+				a.Talk("  %s", rolesInSQL(g))
 			}
 		}
 		return l.End(nil)

@@ -19,9 +19,8 @@ import (
 	"graven/server"
 )
 
-// replacedBy warns if a credential has a grant. Call it before the new one is written.
-func replacedBy(v target.Ledger, credential string) []string {
-	grants, _ := v.Grants() // the grant itself reports a lack of rights
+// replacedBy warns if a credential had one of the grants.
+func replacedBy(grants []server.Grant, credential string) []string {
 	for _, old := range grants {
 		if old.Credential == credential {
 			return []string{ruleadvice.Replaced(old.Seq, old.Actor, old.Roles, old.Prefix)}
