@@ -38,9 +38,12 @@ type Round struct {
 
 // FolderState is what [Folder.Begin] has found.
 type FolderState struct {
-	Current  map[string]bool // the vaults whose manifests are still those that the last backups wrote
+	Current  map[string]bool // the vaults whose last backups seem intact
 	SameDisk bool            // the folder is on the file system of the store
 }
+
+// ErrGone means that a [Folder] has lost its backup, or files of it. Its text follows the folder's name.
+var ErrGone = errors.New("no longer holds the backup")
 
 // manifestName is the file that a backup replaces last.
 const manifestName = "backup.txt"
@@ -52,14 +55,14 @@ type directory struct {
 	mu      sync.Mutex // held during each call
 	round   Round      // zero unless the last Begin has succeeded
 	list    backupset.List
-	device  uint64                 // of the folder in that Begin
-	written map[string]fs.FileInfo // the manifests that this process has written, by vault
+	device  uint64                    // of the folder in that Begin
+	written map[string]*writtenBackup // by vault
 }
 
 // NewFolder returns the folder root, or its subfolder sub, for the backups of the store in a directory. The first round
 // creates it, but not the parents of root.
 func NewFolder(root, sub, store string) Folder {
-	return &directory{root: root, path: filepath.Join(root, sub), store: store, written: map[string]fs.FileInfo{}}
+	return &directory{root: root, path: filepath.Join(root, sub), store: store, written: map[string]*writtenBackup{}}
 }
 
 func (d *directory) String() string { return d.path }
@@ -91,7 +94,7 @@ func (d *directory) Begin(_ context.Context, r Round) (state FolderState, err er
 			state.Current[name] = true
 		}
 	}
-	changed := len(state.Current) < len(r.Names) || len(r.Names) != len(before.Names) || len(r.Removed) != len(before.Removed)
+	changed := len(state.Current) < len(r.Names) || len(r.Names) != len(before.Names) || len(r.Removed) != len(before.Removed) || d.lacksList()
 	if changed && len(r.Names) > 0 {
 		if err := d.updateList(r); err != nil {
 			return state, err
@@ -108,7 +111,7 @@ func (d *directory) reach(filled bool) error {
 		return err
 	}
 	if filled {
-		return fmt.Errorf(`%w: %s no longer holds the backup; mount its disk, or start a new backup there with "graven backup"`, ErrUnavailable, d.path)
+		return fmt.Errorf(`%w: %s %w; mount its disk, or start a new backup there with "graven backup"`, ErrUnavailable, d.path, ErrGone)
 	}
 	for _, dir := range []string{d.root, d.path} {
 		if err := makeFolder(dir); err != nil {
@@ -116,6 +119,12 @@ func (d *directory) reach(filled bool) error {
 		}
 	}
 	return nil
+}
+
+// IsVacant reports whether a folder is missing or holds no backup.
+func IsVacant(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, manifestName))
+	return errors.Is(err, fs.ErrNotExist)
 }
 
 // makeFolder creates a folder durably, unless it exists.
@@ -133,9 +142,13 @@ func makeFolder(dir string) error {
 }
 
 func (d *directory) isCurrent(vault string) bool {
-	then := d.written[vault]
-	now, err := os.Stat(filepath.Join(d.dirOf(vault), manifestName))
-	return then != nil && err == nil && os.SameFile(then, now) && then.Size() == now.Size() && then.ModTime().Equal(now.ModTime())
+	b := d.written[vault]
+	return b != nil && b.isIntact(d.dirOf(vault), filesPerRound)
+}
+
+func (d *directory) lacksList() bool {
+	_, err := os.Stat(filepath.Join(d.path, backupset.ListFile))
+	return len(d.list) > 0 && err != nil
 }
 
 // updateList adds the vaults of a round to the folder's list. The backup of a single vault has no list.
@@ -185,9 +198,15 @@ func (d *directory) Backup(ctx context.Context, from graven.BackupSource) (*grav
 	}
 	report, err := from.Backup(ctx, disk, graven.BackupOptions{})
 	if err := errors.Join(err, disk.Close()); err != nil {
+		if b := d.written[from.Name]; b != nil && b.lacksFile {
+			return report, fmt.Errorf("%s %w in full: %w", dir, ErrGone, err)
+		}
 		return report, fmt.Errorf("%s: %w", dir, err)
 	}
-	d.written[from.Name], err = os.Stat(filepath.Join(dir, manifestName))
+	manifest, err := os.Stat(filepath.Join(dir, manifestName))
+	if err == nil {
+		d.written[from.Name] = &writtenBackup{manifest: manifest}
+	}
 	return report, err
 }
 

@@ -86,8 +86,11 @@ func (t *toFolder) findRemovals() error {
 
 func (t *toFolder) archiveVault(ctx context.Context, v *followed, _ bool) error {
 	now := t.follower.now()
-	if t.state.Current[v.vault.Name()] && v.isIdle(now) {
-		return nil
+	if v.isIdle(now) {
+		if t.state.Current[v.vault.Name()] {
+			return nil
+		}
+		t.options.Logger.Warn("files of the archive were removed or replaced, so the vault is backed up again", "archive", t.String(), "vault", v.vault.Name())
 	}
 	report, err := t.folder.Backup(ctx, t.source(v.vault))
 	// After a conflict, the size that the folder had is that of another history.

@@ -126,6 +126,46 @@ func TestFolderOnAnUnmountedDisk(t *testing.T) {
 	w.expect(nil)
 }
 
+func TestIdleFolderGetsLostFilesAgain(t *testing.T) {
+	f, dir := newFixture(t), filepath.Join(t.TempDir(), "ledger")
+	for _, key := range []string{"a", "b", "c"} {
+		f.put(key, "", 9000)
+	}
+	w := f.followFolder(dir, false)
+	defer w.Close()
+	w.expect(nil)
+	w.keys = 0
+	w.round()
+	if w.keys != 0 {
+		t.Error("an intact folder got another backup")
+	}
+	shorten := func(name string) error { return os.Truncate(name, 5) }
+	for _, c := range []struct {
+		pattern string
+		harm    func(string) error
+	}{{"log", os.RemoveAll}, {"blocks", os.RemoveAll}, {"blocks/sealed/*/*", os.Remove}, {"blocks/sealed/*/*", shorten}, {"log/*", shorten}} {
+		names, err := filepath.Glob(filepath.Join(dir, c.pattern))
+		f.Must(err)
+		f.Must(errors.Join(os.Chmod(names[0], 0o700), c.harm(names[0])))
+		w.expect(nil)
+	}
+}
+
+func TestIdleFolderGetsOtherVaultsAgain(t *testing.T) {
+	f, dir := newFixture(t), filepath.Join(t.TempDir(), "ledger")
+	_, err := f.Store.CreateVault(ctx, graven.CreateOptions{Vault: "books"})
+	f.Must(err)
+	w := f.followFolder(dir, false)
+	defer w.Close()
+	w.round()
+	for _, name := range []string{"vaults.txt", "other-vaults/books/log", "other-vaults/books", "other-vaults"} {
+		f.Must(os.RemoveAll(filepath.Join(dir, name)))
+		w.round()
+		_, err := os.Stat(filepath.Join(dir, name))
+		f.Must(err)
+	}
+}
+
 func TestUnfitFolders(t *testing.T) {
 	f, dir := newFixture(t), t.TempDir()
 	_, err := local.Backup(ctx, newFixture(t).Store, "main", filepath.Join(dir, "other"), graven.BackupOptions{})
