@@ -29,7 +29,7 @@ func awaitRecoveryPoint(t *testing.T, server *proctest.Process, heldBack string,
 		p := s.RecoveryPoint
 		reached := p.Size > 0 && p.Behind == 0 && p.HeldBack == ""
 		if heldBack != "" {
-			reached = strings.Contains(p.HeldBack, heldBack)
+			reached = p.Size == 0 && strings.Contains(p.HeldBack, heldBack)
 		}
 		if !reached {
 			return errors.Join(err, fmt.Errorf("the recovery point is %+v", p))
@@ -77,6 +77,14 @@ func TestArchiveFolder(t *testing.T) {
 	}
 	server, _ = startServer(t, store, serve()...)
 	awaitRecoveryPoint(t, server, "mount its disk", status)
+	if err := errors.Join(server.Stop(), os.RemoveAll(dir+"/keys")); err != nil {
+		t.Fatal(err)
+	}
+	server, _ = startServer(t, store, serve()...)
+	awaitRecoveryPoint(t, server, "no longer holds the keys", status)
+	if _, err := os.Stat(dir + "/keys"); err == nil {
+		t.Error("the server has written keys below the mount point")
+	}
 }
 
 func TestTenantArchiveFolder(t *testing.T) {
@@ -91,6 +99,9 @@ func TestTenantArchiveFolder(t *testing.T) {
 	}
 	m.await(t, "/t/acme/readyz", http.StatusOK)
 	awaitRecoveryPoint(t, m.cmd, "", func() string { return remote("status", "-o", "json") })
+	if got := remote("status"); !strings.Contains(got, "the key backup is on the same file system") {
+		t.Errorf("the worker has not learned where its keys are: %s", got)
+	}
 	remote("retention", "set", "main", "--encrypt")
 	remote("put", "trade", saveFile(t, "value", "buy 100"))
 	remote("vault", "create", "books")

@@ -69,6 +69,10 @@ func TestServeCheck(t *testing.T) {
 	check("--tls-key "+in("token"), cli.ExitOther, "failed     tls-cert")
 	cli.Must(os.Symlink("absent", in("unmounted")))
 	check("--key-backup "+in("unmounted/keys"), cli.ExitNotFound, "failed     key-backup")
+	relp := "--relp-listen 127.0.0.1:0 --tls-client-ca " + in("tls.crt")
+	check(relp, cli.ExitOK, "ok         relp-stream main/syslog")
+	check(relp+" --relp-stream no/x", cli.ExitNotFound, "failed     relp-stream")
+	check("--signer-socket "+in("absent"), cli.ExitUnavailable, "not tried  signing")
 	check("--store "+in("absent"), cli.ExitNotFound, "not tried  vaults")
 	check("--master-key-file "+saveFile(t, "wrong", strings.Repeat("fedcba9876543210", 4)), cli.ExitDenied, "failed     vault main")
 

@@ -161,7 +161,7 @@ func TestSettingRules(t *testing.T) {
 
 		{"serve", "TOKEN_FILE=/t", "", "token-file=", ""},
 		{"serve --config", "TOKEN_FILE=/t", "listen = ':1'", "token-file=", ""},
-		{"serve", "TOKEN_FILE=/t LISTEN=:1", "", "token-file=/t", ""},
+		{"serve", "TOKEN_FILE=/t LISTEN=:1 TLS_CERT=/c", "", "token-file=", ""},
 		{"serve --config", "", "token-file = '/t'\nlisten = ':1'", "token-file=/t", ""},
 		{"serve", "", "token-file = '/t'\nlisten = '127.0.0.1:1'", "token-file=", ""},
 
@@ -211,6 +211,29 @@ func TestSettingRules(t *testing.T) {
 			t.Errorf("%q gave %v", c, cmd.Flag(name).Value)
 		}
 	}
+}
+
+func TestServeWithSettingsOfFeaturesThatAreOff(t *testing.T) {
+	t.Parallel()
+	setEnv(t, "GRAVEN_LISTEN", "127.0.0.1:0")
+	missing := filepath.Join(t.TempDir(), "store") // it ends a server that has accepted its settings
+	try := func(variables string, want int, text string, flags ...string) {
+		for entry := range strings.FieldsSeq(variables) {
+			name, value, _ := strings.Cut("GRAVEN_"+entry, "=")
+			setEnv(t, name, value)
+			code, _, said := runWords(t, append([]string{"serve", "--store", missing}, flags...)...)
+			if code != want || !strings.Contains(said, text) {
+				t.Errorf("%s: exit code %d: %s", entry, code, said)
+			}
+			setEnv(t, name, "")
+		}
+	}
+	try("ARCHIVE_EVERY=5m EVICT_UNLOCKED=true CLUSTER_LISTEN=127.0.0.1:0 RELP_STREAM=a/b TLS_MIN_VERSION=1.2 OIDC_AUDIENCE=a "+
+		"OIDC_SCOPES=email OIDC_AUTHORIZED_PARTIES=a OIDC_CLIENT_SECRET_FILE=s", cli.ExitNotFound, "has no effect without")
+	try("RECOVERY_KEY=k TLS_CLIENT_CA=c TLS_KEY=k APART=W2", cli.ExitUsage, "the environment sets")
+	token := saveFile(t, "token", fixtureToken)
+	try("TOKEN_FILE="+token, cli.ExitNotFound, "is for clients")
+	try("TOKEN_FILE=", cli.ExitNotFound, token+" the server's own", "--config", saveFile(t, "graven.toml", "listen = '127.0.0.1:0'\ntoken-file = '"+token+"'"))
 }
 
 // TestStoreFileSetsOnlyWhatTheManualLists also covers flags that are added later.

@@ -50,6 +50,10 @@ func TestSlipsInWrites(t *testing.T) {
 		v.warns("import $STAFF --prefix public/", "")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/", "protection of 1 file: clear text")
 		v.as("admin", cli.ExitOK, "import $STAFF --prefix staff/", "protection of 1 file: encrypted, with a data subject; class people")
+		v.as("admin", cli.ExitOK, "import $STAFF --prefix public/ --exclude e-7,a", `"e-7,a" matches nothing`, "repeat the flag")
+		v.warns("import $STAFF --prefix public/ --class people --dry-run", `"public/e-7/letter", stay readable`)
+		v.warns("import $STAFF --prefix public/ --class people", `"public/e-7/letter", stay readable`)
+		v.warns("import $STAFF --prefix staff/ --type text/other", "")
 	})
 }
 
@@ -65,7 +69,48 @@ func TestSlipsInGrants(t *testing.T) {
 		v.as("admin", cli.ExitOK, "grant revoke ann", "for token:", "for cert:dns:ann")
 		v.as("admin", cli.ExitNotFound, "grant revoke ann")
 		v.as("admin", cli.ExitOK, "grant list", "bob")
+		v.as("admin", cli.ExitOK, "grant bob --role read --table w=select", "roles: read in the entire vault; tables: w=select; expires: never",
+			"SELECT on every table", "bob still has 3 other grants")
+		v.as("admin", cli.ExitOK, "grant cy --role read --s3 --expires 6m", "actor: cy; roles: read", "expires: 2", "--expires 6mo")
+		said := v.as("admin", cli.ExitOK, "grant dan --role read --prefix a/ --expires 2100-01-01", `under the prefix "a/"; expires: 2100-01-0`)
+		if strings.Contains(said, "note:") {
+			v.t.Errorf("an ordinary grant says:\n%s", said)
+		}
 	})
+}
+
+func TestSlipsInPrefixesOfRules(t *testing.T) {
+	inStoreAndServer(t, []string{"put people/1 $FILE", "put HR/Pay/1 $FILE", "put hr/other $FILE"}, func(v adminVault, _ bool) {
+		for prefix, warning := range map[string]string{
+			"/people/": "leading slash", "people/ ": "white space", "x/,y/": "not a list", "Doe, Jane/": "",
+			"People/": `some begin with "people/"`, "hr/pay/": `some begin with "HR/Pay/"`,
+		} {
+			v.vars["PREFIX"] = prefix
+			v.warns("grant ann --role read --prefix $PREFIX", warning)
+			v.warns("retention bind people --prefix $PREFIX", warning)
+		}
+		v.warns("grant ann --role read --prefix hr/", "")
+	})
+}
+
+func TestSlipsOfServe(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, c := range []struct {
+		flag, value, text string
+		says              bool
+	}{
+		{"--archive", filepath.Join(dir, "archive"), "graven restore ", true},
+		{"--renew-every", "91d", "can expire", true},
+		{"--renew-every", "90d", "can expire", false},
+	} {
+		var said strings.Builder
+		words := []string{"serve", "--store", filepath.Join(dir, "lost"), "--listen", "127.0.0.1:0", c.flag, c.value}
+		code := runFor(t.Context(), t, words, strings.NewReader(""), io.Discard, &said)
+		if code != cli.ExitNotFound || strings.Contains(said.String(), c.text) != c.says || !strings.Contains(said.String(), "graven init") {
+			t.Errorf("%+v: exit code %d: %s", c, code, &said)
+		}
+	}
 }
 
 func TestSlipsOfPutAndStore(t *testing.T) {

@@ -32,9 +32,9 @@ type FollowOptions struct {
 	Archive    string        // names the archive; empty if there is none
 	Every      time.Duration // the longest pause between two rounds
 	Logger     *slog.Logger
-	// SameDisk reports whether the place is on the store's file system now. It may be nil.
-	SameDisk func() bool
-	// ArchiveSameDisk reports the same of the archive. It is nil unless the archive is a folder.
+	// Site is [SiteOf] for the place. It may be nil.
+	Site func(context.Context) (Site, error)
+	// ArchiveSameDisk reports whether the archive is on the store's file system. It is nil unless the archive is a folder.
 	ArchiveSameDisk func() bool
 	// Leads reports whether this node leads a vault now. If it is nil, it leads all.
 	Leads func(vault string) bool
@@ -70,7 +70,7 @@ type Follower struct {
 type archiveResult struct {
 	size      uint64 // of its newest complete backup
 	failure   string
-	damaged   bool      // a block is lost, which earlier backups may need too
+	damaged   bool      // a file is lost, which earlier backups may need too
 	succeeded time.Time // when its last successful round ended
 }
 
@@ -148,7 +148,8 @@ func (f *Follower) KeepEarlier(v *graven.Vault) bool {
 
 // Archived is [archive.FollowOptions.Archived].
 func (f *Follower) Archived(ctx context.Context, v *graven.Vault, size uint64, err error) {
-	result := archiveResult{size: size, damaged: errors.Is(err, archive.ErrIncomplete) && errors.Is(err, graven.ErrDamaged)}
+	lostBlock := errors.Is(err, archive.ErrIncomplete) && errors.Is(err, graven.ErrDamaged)
+	result := archiveResult{size: size, damaged: lostBlock || errors.Is(err, archive.ErrGone)}
 	if err != nil {
 		result.failure = "archiving fails: " + err.Error()
 	} else {
@@ -197,6 +198,7 @@ func (f *Follower) visit(ctx context.Context, v *graven.Vault, size uint64) {
 	t := f.vaults[name]
 	if t == nil || t.public != v || t.leads != leads {
 		t = newFollowed(v, &f.options, leads)
+		t.store = f.store
 		f.vaults[name] = t
 		if t.place != nil {
 			t.keys.Finder.Store(t.finder())

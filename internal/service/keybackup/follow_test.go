@@ -1,6 +1,7 @@
 package keybackup
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -217,7 +218,7 @@ func TestAFolderOnTheStoresDiskWarns(t *testing.T) {
 	f, dir := newFixture(t), t.TempDir()
 	for _, place := range []Place{folder(dir + "/not/mounted"), f.place} {
 		o := f.options(0)
-		o.SameDisk = func() bool { return SameDisk(place, dir) }
+		o.Site = func(context.Context) (Site, error) { return SiteOf(place, dir, ""), nil }
 		newFollowed(f.Vault, o, true).step(f.ctx, 0, archiveResult{size: f.Vault.View().Size()})
 		if f.expectPoint(f.Vault.View().Size(), ""); (recovery.Warnings(f.Vault) == nil) != (place == f.place) {
 			t.Errorf("for %v the warnings are %q", place, recovery.Warnings(f.Vault))

@@ -32,6 +32,7 @@ func (f *Follower) Collect(out chan<- prometheus.Metric) {
 		}
 		one := map[bool]float64{true: 1}
 		add("key_backup_failing", "1 if the last round of the key backup failed, else 0.", prometheus.GaugeValue, one[shown.failure != ""])
-		add("key_backup_shred_pending", "1 if the key backup may still have a shredded key, else 0.", prometheus.GaugeValue, one[t.shredPending(t.v.View())])
+		pending := t.shredPending(t.v.View()) || t.shredPendingElsewhere(t.v.View())
+		add("key_backup_shred_pending", "1 if the key backup may still have a shredded key, else 0.", prometheus.GaugeValue, one[pending])
 	}
 }

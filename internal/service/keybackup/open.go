@@ -19,7 +19,6 @@ import (
 	"graven/internal/service/archive"
 	"graven/internal/service/archive/s3bucket"
 	"graven/internal/service/backupset"
-	"graven/internal/util/platform"
 	"graven/record"
 )
 
@@ -160,18 +159,4 @@ func (f folder) List(ctx context.Context, folder string) (names []string, err er
 		return ctx.Err()
 	})
 	return names, err
-}
-
-// SameDisk reports whether a place from [Open] is a directory on the file system of another, or would be created there.
-func SameDisk(p Place, dir string) bool {
-	f, is := p.(folder)
-	there, err := platform.Device(dir)
-	if !is || err != nil {
-		return false
-	}
-	here, err := platform.Device(string(f))
-	if up := folder(filepath.Dir(string(f))); errors.Is(err, fs.ErrNotExist) && up != f {
-		return SameDisk(up, dir)
-	}
-	return err == nil && here == there
 }

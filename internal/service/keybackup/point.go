@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/signingkeys"
+	"graven/internal/service/archive"
 	"graven/internal/service/keybackup/recovery"
 )
 
@@ -26,14 +28,16 @@ const (
 type followed struct {
 	*saver
 	public  *graven.Vault
+	store   archive.Store // of the vault; may be nil
 	options *FollowOptions
 	leads   bool
 
-	tried   time.Time
-	urgent  [2]uint64         // the newest shred and authority at that time
-	waiting time.Time         // since when the leader has not carried out a shred
-	kept    recovery.Progress // in the vault's folder
-	told    recovery.Note     // in the place, or tried since the last round
+	tried     time.Time
+	urgent    [2]uint64         // the newest shred and authority at that time
+	waiting   time.Time         // since when the leader has not carried out a shred
+	kept      recovery.Progress // in the vault's folder
+	told      recovery.Note     // in the place, or tried since the last round
+	unmounted bool              // the last round found the place without its disk
 	progress
 	shown progress // for the metrics and the status
 }
@@ -60,7 +64,7 @@ func (t *followed) step(ctx context.Context, size uint64, archived archiveResult
 		t.withoutKeys(archived)
 	case t.leads:
 		if t.isDue() || size > t.state.Keys.Size {
-			t.record(ctx, t.save(ctx))
+			t.record(ctx, t.saveIfMounted(ctx))
 			t.told = recovery.Note{}
 		}
 		t.advance(ctx, archived)
@@ -98,11 +102,7 @@ func (t *followed) record(ctx context.Context, err error) {
 	} else {
 		t.failures, failure = t.failures+1, err.Error()
 	}
-	same := t.options.SameDisk != nil && t.options.SameDisk()
-	if same && !t.point.SameDisk {
-		log.Warn(recovery.SameDiskWarning, "place", t.place.String())
-	}
-	t.point.SameDisk = same
+	t.noteSite(ctx)
 	if t.saved.Repaired > 0 && err == nil {
 		log.Warn("the key backup had lost files, which were written again; check that the right disk or bucket is in use", "place", t.place.String(), "files", t.saved.Repaired)
 	}
@@ -138,7 +138,7 @@ func (t *followed) advance(ctx context.Context, archived archiveResult) {
 	// A folder keeps no earlier backup, so it is of no use with a rotation whose keys are not saved.
 	folderIsAhead := t.options.ArchiveSameDisk != nil && archived.size > p.Size
 	unsavedRotation := folderIsAhead && authority.Before != nil && authority.Seq >= p.Size && !t.signed[authority.Number]
-	if t.lacking || archived.damaged || unsavedRotation {
+	if t.lacking || t.unmounted || archived.damaged || unsavedRotation {
 		p.Size = 0
 	}
 	if p.HeldBack = cmp.Or(t.failure, archived.failure); p.Archive == "" {
@@ -194,6 +194,14 @@ func (t *followed) shredPending(w *ledger.View) bool {
 	shred, err := lastShred(w, w.Size())
 	noted := t.noted()
 	return err != nil || noted.ID != "" && noted.Shredded < shred
+}
+
+// shredPendingElsewhere reports the same of the backups that have vanished from the place, and are not forgotten.
+func (t *followed) shredPendingElsewhere(w *ledger.View) bool {
+	shred, err := lastShred(w, w.Size())
+	return err != nil || slices.ContainsFunc(t.keys.Copies(), func(c datakeys.Copy) bool {
+		return c.Name == t.place.String()+"#"+c.ID && c.Shredded < shred
+	})
 }
 
 // withoutKeys says what an archive alone cannot bring back.

@@ -39,7 +39,7 @@ func (o *FollowOptions) resume(v *graven.Vault) recovery.Progress {
 		p.Ledger, p.Filled = stored.Ledger, stored.Filled
 	}
 	if sameKeyBackup {
-		p.Keys = stored.Keys
+		p.Keys, p.KeysDevice = stored.Keys, stored.KeysDevice
 	}
 	if sameArchive && sameKeyBackup {
 		p.Size = stored.Size

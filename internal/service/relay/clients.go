@@ -70,6 +70,15 @@ func (b bucket) Hold(ctx context.Context, o archive.Object, on bool) error {
 // NewPlace returns the key backup of a [Server]. name is for reports.
 func NewPlace(dial Dial, name string) keybackup.Place { return place{newClient(dial), name} }
 
+// NewSite returns [keybackup.FollowOptions.Site] for the key backup of a [Server].
+func NewSite(dial Dial) func(context.Context) (keybackup.Site, error) {
+	c := newClient(dial)
+	return func(ctx context.Context) (keybackup.Site, error) {
+		a, err := c.do(ctx, request{Op: opSite}, nil)
+		return a.Site, err
+	}
+}
+
 type place struct {
 	client
 	name string

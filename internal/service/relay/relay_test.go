@@ -108,7 +108,7 @@ func TestRelayKeepsToItsPrefix(t *testing.T) {
 	for _, key := range []string{
 		"", "all/", "all/acme", "all/acme2/a", "all/beta/a", prefix + "../beta/a", prefix + "../", prefix + "/a", prefix + `a\..\..`, prefix + "%2e%2e/a", prefix + "a\n",
 	} {
-		for op := opGet; op <= opCheckFiles; op++ {
+		for op := opGet; op <= opSite; op++ {
 			if op != opLocking {
 				expect(t, errOf(c.do(ctx, request{Op: op, Object: archive.Object{Key: key}}, nil)), graven.ErrDenied)
 			}

@@ -33,6 +33,7 @@ type Server struct {
 	bucket archive.Bucket
 	prefix string
 	keys   keybackup.Place
+	site   func() keybackup.Site // of keys; may be nil
 	memory *semaphore.Weighted
 	guard  guard
 
@@ -44,6 +45,9 @@ type Server struct {
 func NewServer(bucket archive.Bucket, prefix string, keys keybackup.Place) *Server {
 	return &Server{bucket: bucket, prefix: prefix, keys: keys, memory: semaphore.NewWeighted(uploadMemory)}
 }
+
+// OfferSite lets the worker ask where its key backup is. Call it before Serve.
+func (s *Server) OfferSite(site func() keybackup.Site) { s.site = site }
 
 // Serve answers one request, and closes the connection.
 func (s *Server) Serve(ctx context.Context, conn io.ReadWriteCloser) {
@@ -87,7 +91,7 @@ func (s *Server) check(r request) error {
 	name, inside := strings.CutPrefix(r.Object.Key, s.prefix)
 	switch {
 	case r.Op >= opReadFile:
-		inside = s.keys != nil && (r.Op == opCheckFiles || r.Op == opListFiles && r.Object.Key == "." || isPlain(r.Object.Key))
+		inside = s.keys != nil && (r.Op == opCheckFiles || r.Op == opSite || r.Op == opListFiles && r.Object.Key == "." || isPlain(r.Object.Key))
 	case s.bucket == nil, r.Op == opLocking:
 		inside = s.bucket != nil
 	case r.Op == opList, r.Op == opFolders:
@@ -182,6 +186,10 @@ func (s *Server) useKeys(ctx context.Context, x *exchange, content []byte) (err 
 		err = x.sendNames(s.keys.List(ctx, x.Object.Key))
 	case opCheckFiles:
 		err = s.keys.Check(ctx)
+	case opSite:
+		if s.site != nil {
+			x.last.Site = s.site()
+		}
 	default:
 		err = errOperation
 	}

@@ -45,6 +45,7 @@ const (
 	opReplaceFile
 	opListFiles
 	opCheckFiles
+	opSite
 )
 
 // request has no field for overriding a lock.
@@ -56,6 +57,7 @@ type request struct {
 }
 
 type answer struct {
+	Site    keybackup.Site  `json:",omitzero"`
 	Listed  archive.Listed  `json:",omitzero"` // or only an object, a name or a tag
 	Lock    archive.Lock    `json:",omitzero"`
 	Locking archive.Locking `json:",omitzero"`
@@ -78,7 +80,7 @@ func receive(r *bufio.Reader, message any) error {
 
 // kinds are the errors that the users of a bucket or a place tell apart.
 var kinds = []error{
-	archive.ErrUnavailable, archive.ErrCold, archive.ErrUploadAgain, archive.ErrNoObject, archive.ErrExists, keybackup.ErrChanged,
+	archive.ErrUnavailable, archive.ErrCold, archive.ErrUploadAgain, archive.ErrNoObject, archive.ErrExists, archive.ErrGone, keybackup.ErrChanged,
 	graven.ErrDenied, graven.ErrInvalid, graven.ErrUnsupported, graven.ErrNotFound, graven.ErrDamaged, graven.ErrLimit,
 	keybackup.ErrUnfit, fs.ErrNotExist, fs.ErrPermission, archive.ErrIncomplete, graven.ErrBusy, graven.ErrRemoved, graven.ErrConflict,
 }

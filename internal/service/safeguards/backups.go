@@ -1,6 +1,7 @@
 package safeguards
 
 import (
+	"strings"
 	"time"
 
 	"graven/internal/service/keybackup/recovery"
@@ -8,6 +9,8 @@ import (
 
 // roundWithin is how long a round of a continuous backup, or a time stamp, may take beyond two intervals.
 const roundWithin = time.Minute
+
+const onStoresDisk = "on the file system of the store, so one failed disk loses both"
 
 // progress returns what the server's backups have recorded: in this process, or else in the vault's folder.
 func (a *assessment) progress() recovery.Progress {
@@ -56,7 +59,7 @@ func (a *assessment) checkArchive(p recovery.Progress) check {
 		c.detail += " while a server runs"
 	}
 	if p.ArchiveSameDisk {
-		c.detail += ", but on the file system of the store, so one failed disk loses both"
+		c.detail += ", but " + onStoresDisk
 	}
 	if c.cause != "" {
 		c.failure = "the last round failed"
@@ -93,6 +96,10 @@ func (a *assessment) checkKeyBackup() check {
 		c.failure, c.cause, c.detail = "the last round failed", p.Keys.Failure, ""
 	case p.Follows:
 		return check{state: unknown, detail: askLeader}
+	case p.SameDisk && a.Remote:
+		c.detail += ", but " + onStoresDisk
+	case p.SameDisk:
+		c.detail = strings.TrimSuffix("the server's is "+onStoresDisk+"; "+c.detail, "; ")
 	}
 	return c
 }

@@ -72,6 +72,20 @@ func TestAnArchiveThatWasTurnedOff(t *testing.T) {
 	}
 }
 
+func TestAKeyBackupOnTheStoresDisk(t *testing.T) {
+	f := retentiontest.New(t, graven.Options{})
+	s := justStarted(f.Clock.Now())
+	for _, same := range []bool{false, true} {
+		s.Backups.SameDisk, s.Backups.Keys.Time = same, s.Now
+		f.Must(s.Backups.Store(f.Vault))
+		for _, s.Remote = range []bool{false, true} {
+			if line := Assess(f.Vault, s).Checks[1]; strings.Contains(line.Detail, onStoresDisk) != same {
+				t.Errorf("same disk %v, through a server %v: %v", same, s.Remote, line)
+			}
+		}
+	}
+}
+
 func TestAFollowerAsksTheLeader(t *testing.T) {
 	f := retentiontest.New(t, graven.Options{})
 	s := justStarted(f.Clock.Now())

@@ -104,7 +104,7 @@ func YieldTo(flags *pflag.FlagSet, names, conflicting string) {
 }
 
 // OnlyNextTo is for a flag whose name means something else to other commands. A setting that all commands share fills it
-// only if the same file, or the environment, also has one of the companions. A store's own file never does.
+// only from a file that also has one of the companions. A shared variable and a store's own file never do.
 func OnlyNextTo(flags *pflag.FlagSet, name, companions string) {
 	onlyNextTo.mark(flags, name, companions)
 }

@@ -98,7 +98,7 @@ func (s settingSource) fills(f *pflag.Flag) bool {
 	case s.inStore:
 		return StoreMaySet.Of(f) || StoreMaySetLoopback.Of(f)
 	case s.scope == "" && onlyNextTo.Of(f):
-		return slices.ContainsFunc(f.Annotations[string(onlyNextTo)], s.has)
+		return s.file != "" && slices.ContainsFunc(f.Annotations[string(onlyNextTo)], s.has)
 	}
 	return true
 }
@@ -186,6 +186,17 @@ func (c *Config) Origin(flag string) string {
 		}
 	}
 	return ""
+}
+
+// Withdraw gives a flag that a setting has filled its default again. A list becomes empty.
+func (c *Config) Withdraw(f *pflag.Flag) {
+	if list, is := f.Value.(pflag.SliceValue); is {
+		Must(list.Replace(nil))
+	} else {
+		Must(f.Value.Set(f.DefValue))
+	}
+	f.Changed = false
+	c.Applied = slices.DeleteFunc(c.Applied, func(s AppliedSetting) bool { return s.Name == f.Name })
 }
 
 // AppliedArgs returns the applied settings as arguments, for a child process; see [SkipsSettings].

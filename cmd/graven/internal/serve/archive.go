@@ -3,6 +3,7 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
 	"os"
 	"sync/atomic"
 	"time"
@@ -79,13 +80,30 @@ func (o *archiveOptions) openBucket() error {
 	return nil
 }
 
+// suggestRestore adds advice to the error for a missing store. A new store could not continue the archive of a lost one.
+func (o *archiveOptions) suggestRestore(a *cli.App, err error) error {
+	if o.url == "" || !errors.Is(err, graven.ErrNoStore) {
+		return err
+	}
+	restore := "graven restore " + cli.Quote(o.url) + " --store " + cli.Quote(a.Conf.Store)
+	if o.keys.url != "" {
+		restore += " --key-backup " + cli.Quote(o.keys.url) + " --recovery-key PRIVATE-KEY-FILE"
+	}
+	return cli.WithHint(err, "If there was a store, check that its disk is mounted. If it is lost, see graven manual disaster-recovery, and run: "+
+		cli.OneLine(restore)+"\n"+a.Hint(err))
+}
+
 // startArchiving starts the continuous backup, if there is to be one. In a cluster, each vault is archived by its leader.
 func (s *service) startArchiving(o *archiveOptions, store string) {
 	if o.bucket == nil && o.dir == "" && o.keys.place == nil {
 		return
 	}
-	follow := keybackup.FollowOptions{Place: o.keys.place, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
-	follow.SameDisk = func() bool { return o.keys.sameDisk || keybackup.SameDisk(o.keys.place, store) }
+	follow := keybackup.FollowOptions{Place: o.keys.place, Site: o.keys.site, Recipients: o.keys.recipients, Every: o.every, Logger: s.log}
+	if follow.Site == nil {
+		follow.Site = func(context.Context) (keybackup.Site, error) {
+			return keybackup.SiteOf(o.keys.place, store, o.dir), nil
+		}
+	}
 	var replica func(string) (*graven.Vault, error)
 	if n, ok := s.store.(*node); ok {
 		follow.Leads, replica = n.Leads, n.Replica

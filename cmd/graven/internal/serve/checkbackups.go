@@ -105,7 +105,7 @@ func (o *archiveOptions) folderAccepts(ctx context.Context, store *graven.Store,
 }
 
 func (p *preflight) warnOfSameDisk(subject, dir, source string) {
-	if place, err := keybackup.Open(dir, os.Getenv); err == nil && keybackup.SameDisk(place, source) {
+	if place, err := keybackup.Open(dir, os.Getenv); err == nil && keybackup.SiteOf(place, source, "").SameDisk {
 		p.report(checkWarning, subject, "it is on the file system of the store, so one failed disk loses both")
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,6 +81,7 @@ func (c *vaultCheck) readSecrets(ctx context.Context, outgoing *http.Transport) 
 	}
 	if options.Signer != nil {
 		c.judge("signer-socket "+c.app.Conf.SignerSocket, "the signer answers", options.Signer.Ready())
+		c.report(checkSkipped, "signing", "whether the signer signs for this store; it refuses a copy that is older than what it has signed")
 	}
 	c.anchoring = target.AnchorOptions(c.app)
 	c.anchoring.Client = c.client
@@ -119,9 +121,25 @@ func (c *vaultCheck) tryVaults(ctx context.Context, site *machine, options grave
 			c.tryVault(ctx, v, store.Describe(name))
 		}
 	}
+	c.tryRELPVault(names)
 	c.archiveErr = c.options.archive.folderAccepts(ctx, store, names)
 	c.report(checkSkipped, "stored data", "recovery after a crash, and the integrity of records and values; see graven check")
 	return err
+}
+
+// tryRELPVault only warns on a node, which may still get the vault from the others.
+func (c *vaultCheck) tryRELPVault(vaults []string) {
+	relp := c.options.relp
+	vault, _, _ := strings.Cut(relp.stream, "/")
+	switch subject := "relp-stream " + relp.stream; {
+	case relp.listen == "":
+	case slices.Contains(vaults, vault):
+		c.report(checkPassed, subject, "its vault exists")
+	case c.options.cluster != "":
+		c.report(checkWarning, subject, "this node does not have its vault")
+	default:
+		c.failed(subject, fmt.Errorf("vault %q: %w; create it with graven vault create", vault, graven.ErrNotFound))
+	}
 }
 
 func openUnlocked(ctx context.Context, site *machine, options graven.Options) (*graven.Store, error) {

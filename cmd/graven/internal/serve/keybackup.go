@@ -23,7 +23,7 @@ type keyBackupOptions struct {
 	place      keybackup.Place
 	recipients keybackup.Recipients
 
-	sameDisk bool // a tenant's supervisor has found the place on the file system of the store
+	site func(context.Context) (keybackup.Site, error) // set in a tenant's worker, which must ask its supervisor
 }
 
 func (o *keyBackupOptions) addFlags(f *pflag.FlagSet) {

@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign/timestamps"
+	"graven/record/stamping"
 	"graven/server"
 )
 
@@ -32,6 +33,12 @@ func (o *scheduleOptions) parse() (s server.Schedules, err error) {
 	}
 	s = server.Schedules{Shred: parse("shred-every", o.shred), Dispose: parse("dispose-every", o.dispose), Renew: parse("renew-every", o.renew)}
 	return s, err
+}
+
+func warnOfRareRenewal(a *cli.App, every time.Duration) {
+	if every > stamping.ExpiryNotice {
+		a.Warn("--renew-every is above 90 days, so a time stamp that is made after one run can expire before the next; use 1d, because a run renews only what is due")
+	}
 }
 
 // scheduleStamps starts the periodic work on a store's vaults. The server adds the vaults of a standalone store as it

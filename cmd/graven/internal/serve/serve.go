@@ -95,6 +95,7 @@ func serveCommand(a *cli.App) *cobra.Command {
 			hangups, stop := catchHangups(a)
 			defer stop()
 			o.hangups = hangups
+			dropIdleTunings(a, cmd.Flags())
 			if err := o.checkFlags(cmd.Flags()); err != nil {
 				return err
 			}
@@ -108,7 +109,12 @@ func serveCommand(a *cli.App) *cobra.Command {
 				a.Talk("note: %s", note)
 			}
 			o.warnOfIdleSettings(a)
-			return serve(cmd.Context(), a, o)
+			o.noteSharedToken(a)
+			if o.part != "" {
+				return serve(cmd.Context(), a, o)
+			}
+			warnOfRareRenewal(a, o.schedules.Renew)
+			return o.archive.suggestRestore(a, serve(cmd.Context(), a, o))
 		},
 	}
 	f := cmd.Flags()

@@ -1,6 +1,9 @@
 package serve
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/spf13/pflag"
 
 	"graven/cmd/graven/internal/cli"
@@ -18,6 +21,40 @@ func markServeSettings(f *pflag.FlagSet) {
 	cli.YieldTo(f, "tenants", "store")
 	// A reader's token in the operator's shell must not become the token that allows everything.
 	cli.OnlyNextTo(f, "token-file", "listen tls-cert")
+}
+
+// tunings are the flags that only adjust a feature, with the flags that turn it on. Those that promise a protection, such
+// as --recovery-key, --tls-client-ca and --apart, are not among them.
+var tunings = []struct{ names, features string }{
+	{"archive-every", "archive key-backup"},
+	{"evict-unlocked", "evict-above"},
+	{"cluster-listen", "cluster"},
+	{"relp-stream", "relp-listen"},
+	{"tls-min-version", "tls-cert"},
+	{"oidc-audience oidc-scopes oidc-authorized-parties oidc-client-secret-file", "oidc-issuer"},
+}
+
+// dropIdleTunings ignores the settings of features that are off. On the command line, these flags are refused.
+func dropIdleTunings(a *cli.App, f *pflag.FlagSet) {
+	for _, t := range tunings {
+		features := strings.Fields(t.features)
+		for name := range strings.FieldsSeq(t.names) {
+			if origin := a.Conf.Origin(name); origin != "" && !slices.ContainsFunc(features, f.Changed) {
+				a.Talk("warning: %s has no effect without --%s", cli.OneLine(origin), strings.Join(features, " or --"))
+				a.Conf.Withdraw(f.Lookup(name))
+			}
+		}
+	}
+}
+
+// noteSharedToken says if the server's own token comes from a setting that clients read too.
+func (o *serveOptions) noteSharedToken(a *cli.App) {
+	for _, s := range a.Conf.Given() {
+		if !s.Scoped && s.Origin == a.Conf.Origin("token-file") {
+			a.Talk("note: %s makes %s the server's own token, which allows everything; if you mean that, move it under [serve]",
+				cli.OneLine(s.Origin), cli.OneLine(o.tokenFile))
+		}
+	}
 }
 
 // warnOfIdleSettings names the settings that serve reads, but that have no effect with the others.

@@ -23,9 +23,6 @@ const keyPlaceName tenants.Setting = "key-backup"
 // archiveFolderName is the entry that names the tenant's archive, if that is a folder.
 const archiveFolderName tenants.Setting = "archive"
 
-// keysOnSameDisk is an entry that exists if that backup is on the file system of the tenant's store.
-const keysOnSameDisk tenants.Setting = "key-backup-same-disk"
-
 // maxRecoveryKeys bounds the text of one tenant's recovery keys, in bytes.
 const maxRecoveryKeys = 12 << 10
 
@@ -107,9 +104,6 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 	var place keybackup.Place
 	if b.keys.place != nil {
 		place = keybackup.Sub(b.keys.place, tenant)
-		if keybackup.SameDisk(place, filepath.Join(b.stores, tenant)) {
-			contents[keysOnSameDisk] = []byte("yes")
-		}
 		keys, err := b.common, error(nil)
 		if keyFile != "" {
 			keys, err = addRecoveryKeys(ctx, keys, keyFile)
@@ -122,10 +116,15 @@ func (b tenantBackups) relay(ctx context.Context, tenant, keyFile string, conten
 	}
 	server := relay.NewServer(b.bucket, b.placeOf(tenant).Prefix, place)
 	server.GuardEviction(e)
+	store, archiveDir := filepath.Join(b.stores, tenant), ""
 	if b.dir != "" {
-		folder := archive.NewFolder(b.dir, tenant, filepath.Join(b.stores, tenant))
-		contents[archiveFolderName] = []byte(folder.String())
+		folder := archive.NewFolder(b.dir, tenant, store)
+		archiveDir = folder.String()
+		contents[archiveFolderName] = []byte(archiveDir)
 		server.OfferFolder(folder)
+	}
+	if b.keys.place != nil {
+		server.OfferSite(func() keybackup.Site { return keybackup.SiteOf(keybackup.Sub(b.keys.place, tenant), store, archiveDir) })
 	}
 	return server.Serve
 }
@@ -149,7 +148,7 @@ func (o *archiveOptions) useRelay(p *tenants.Part) (err error) {
 	}
 	if o.keys.url != "" {
 		o.keys.place = relay.NewPlace(p.DialRelay, string(p.Contents[keyPlaceName]))
-		o.keys.sameDisk = p.Contents[keysOnSameDisk] != nil
+		o.keys.site = relay.NewSite(p.DialRelay)
 	}
 	if text := p.Contents[tenants.RecoveryKey]; text != nil {
 		o.keys.recipients, err = keybackup.ParseRecipients(text)

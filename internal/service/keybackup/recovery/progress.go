@@ -20,6 +20,8 @@ type Progress struct {
 	Note
 	Ledger Rounds `json:"ledger,omitzero"`
 	Keys   Rounds `json:"keys,omitzero"`
+	// KeysDevice is the file system on which the key backup was last seen. It is 0 for the store's own, and for a bucket.
+	KeysDevice uint64 `json:"keysDevice,omitempty"`
 	// Follows says that another node of the cluster does both.
 	Follows bool `json:"follows,omitempty"`
 	// Since is when the work fell to this process. It is not stored.
