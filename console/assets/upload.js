@@ -80,7 +80,7 @@ start(async () => {
     fill($('protection'), protectionOf(rules, field('name').value, field('class').value.trim(), field('person').value.trim()),
       inherits && h('p', {}, 'If the existing version is encrypted or has a retention period, the new one gets its class instead.'));
   };
-  $('form').addEventListener('input', sayProtection);
+  field('form').addEventListener('input', sayProtection);
   field('file').addEventListener('change', sayProtection);
   sayProtection();
   offer('form', rights.write, 'Uploading requires the append or admin role.', async () => {
