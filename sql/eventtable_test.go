@@ -87,7 +87,7 @@ func TestAnOddPartOfAnEventChangesOnlyItself(t *testing.T) {
 		`"\\u0000\u0000"`: `\u0000` + "\ufffd", `[-1e999999,1e2,true,"\"1e999"]`: `["-1e999999", 100, true, "\"1e999"]`,
 	} {
 		stream += "s"
-		k.putEvents(stream, 1, events.MediaType, `{"v":`+value+`,"user":"ann"}`+"\n")
+		k.putEvents(stream, 1, events.MediaType, `{"time":"2027-03-01T01:00:00Z","v":`+value+`,"user":"ann"}`+"\n")
 		k.wants("t|t", `SELECT event ->> 'v' = $2, line LIKE '%ann%' FROM graven.events WHERE stream = $1 AND event ->> 'user' = 'ann'`, stream, expected)
 	}
 	if notices != 1 {

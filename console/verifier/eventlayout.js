@@ -1,4 +1,4 @@
-// Matches a layout of a time (§54.6). Texts and layouts are raw. graven/record/events does the same in layout.go.
+// Matches a layout of a time (§54.6). Texts and layouts are raw.
 import { MAX_SECONDS, epochTime, scaled } from "./eventlines.js";
 
 const MONTHS = "january february march april may june july august september october november december".split(" ");
@@ -17,7 +17,6 @@ const NUMBERS = { m: "month", d: "day", e: "day", H: "hour", I: "hour", M: "minu
 export const isWord = (c = "") => /[0-9A-Za-z]/.test(c);
 
 /**
- * Reports whether a word ends at an offset, and is not the start of a name such as pm-1.
  * @param {string} text
  * @param {number} at
  */
@@ -51,7 +50,7 @@ export class Written {
   }
 
   /**
-   * Reads a layout, and then AM, PM or a zone if they follow.
+   * Reads a layout and what may follow it.
    * @param {string} layout
    */
   match(layout) {

@@ -1,4 +1,4 @@
-// Finds the time of an event (§54.3, §54.6). All strings are raw. graven/record/events does the same in reading.go and texttimes.go.
+// Finds the time of an event (§54.3, §54.6). All strings are raw.
 import { Written, endsWord, isWord } from "./eventlayout.js";
 import { MAX_SECONDS, TIME_FIELDS, calendarTime, epochTime } from "./eventlines.js";
 
@@ -50,9 +50,9 @@ function canContinue(line) {
 }
 
 /**
- * Returns the offset after the first occurrence of a name that begins a word outside quotation marks, or -1.
+ * Returns the offset of a named time, or -1.
  * @param {string} line
- * @param {string} pattern a name; a star stands for a vendor's prefix
+ * @param {string} pattern
  */
 function afterName(line, pattern) {
   const name = pattern.replace(/^\*/, "");
@@ -67,7 +67,7 @@ function afterName(line, pattern) {
 }
 
 /**
- * Reads a calendar time or an epoch time of version 1.
+ * Reads a time of version 1.
  * @param {string} text
  * @returns {Offer | null}
  */
@@ -78,7 +78,7 @@ function plainTime(text) {
   return time === null ? null : { time, unsure: false, zoneless: false, epoch: true };
 }
 
-/** Collects the time of one event. The first plausible time wins, or else the first one. */
+/** Collects the time of one event. */
 class Reading {
   /** @type {Moment | null} */
   found = null;
@@ -114,7 +114,7 @@ class Reading {
     if (this.found && UTC_FIELDS.includes(field ?? "") && !this.#named) this.found.zoneless = false;
   }
 
-  /** @param {string} line one that could also continue the line before it */
+  /** @param {string} line */
   indented(line) {
     this.#byLayout(line);
     if (this.found) this.found.unsure = true;
@@ -163,7 +163,6 @@ class Reading {
   }
 
   /**
-   * Returns the valid time that a layout finds at an offset, or null.
    * @param {string} layout
    * @param {string} text
    * @param {number} at
@@ -218,7 +217,7 @@ class Reading {
   }
 
   /**
-   * Offers the times that begin a word before the first equals sign, and returns the end of a plausible one, or 0.
+   * Step 3. Returns the end of a plausible time, or 0.
    * @param {string} text
    */
   #header(text) {
@@ -255,7 +254,7 @@ class Reading {
  * Returns the time of an event, and the lead of the next line.
  * @param {EventLine} event
  * @param {Rules} rules
- * @param {Moment | null} lead the time that a continuation line takes
+ * @param {Moment | null} lead
  * @returns {Moment & { untimed: boolean, continued: boolean, lead: Moment | null }}
  */
 export function readTime(event, rules, lead) {

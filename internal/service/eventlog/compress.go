@@ -12,7 +12,7 @@ import (
 // A batch below smallBatch bytes is only wrapped. Its Huffman tables would cost a search more than they save.
 const smallBatch = 512
 
-var compressors, wrappers = writerPool(5), writerPool(gzip.NoCompression)
+var compressors, wrappers = writerPool(6), writerPool(gzip.NoCompression)
 
 func writerPool(level int) *sync.Pool {
 	return &sync.Pool{New: func() any {

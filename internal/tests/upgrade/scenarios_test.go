@@ -23,6 +23,8 @@ type scenario struct {
 	imported bool
 	// onlyNewInCluster says that all releases have the feature in a single store, and needsCluster that none has.
 	onlyNewInCluster, needsCluster bool
+	// superseded says that this release stores the feature only in a cluster with an older member.
+	superseded bool
 	// These are the reasons why the scenario does not run at all, or not in a cluster.
 	untested, noCluster string
 }
@@ -173,7 +175,10 @@ var scenarios = map[string]scenario{
 		prepare: `sql "CREATE TABLE t (ends date); INSERT INTO t VALUES ('2030-01-01')"`,
 		store:   `sql "CREATE VIEW v AS SELECT * FROM t WHERE ends < 'infinity'"`, use: "sql 'SELECT * FROM v' prints=2030",
 	},
-	"events/1": {untested: "a new stream has version 2; package releases opens those of 0.3.0"},
+	"events/1": {
+		store: "events add app one", use: "put events/app/a two exit=4\nevents search app prints='first value'",
+		superseded: true,
+	},
 	"ingest/2": {untested: needsASource},
 	"pss-stamps/1": {
 		needs: "timestamps/1", store: "timestamp set --tsa $PSS_TSA --tsa-root $SERVICES/pss.der\ntimestamp now",

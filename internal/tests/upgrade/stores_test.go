@@ -77,6 +77,9 @@ func TestFeaturesInAStore(t *testing.T) {
 		}
 		s := newShell(t, "main", append([]string{"ARCHIVE=s3://main/" + nameOf(f)}, env...)...)
 		s.run(newStore)
+		if sc.superseded {
+			s.as(f.Since).run(sc.store)
+		}
 		oldest := s.runWatched(sc.prepare + "\n" + sc.store)
 		if sc.trace != "" && len(s.filesWith(".", sc.trace)) == 0 {
 			t.Fatalf("the scenario did not store %q", sc.trace)
