@@ -136,8 +136,14 @@ func FuzzTimes(f *testing.F) {
 
 func TestUselessRulesAreRefused(t *testing.T) {
 	for _, r := range []Rules{
-		{Layout: "2006-01-02"}, {Layout: "%T"}, {Layout: "%F %q"}, {Layout: "%F%"}, {Year: "26"}, {Zone: `"`},
-		{Layout: "%T", Year: "2026-02-30"}, {List: strings.Repeat("a", 100), Zone: strings.Repeat("a", 100), Layout: "%F"},
+		{Layout: "2006-01-02"},
+		{Layout: "%T"},
+		{Layout: "%F %q"},
+		{Layout: "%F%"},
+		{Year: "26"},
+		{Zone: `"`},
+		{Layout: "%T", Year: "2026-02-30"},
+		{List: strings.Repeat("a", 100), Zone: strings.Repeat("a", 100), Layout: "%F"},
 	} {
 		r.Version = Version
 		if r.Validate(Settings{}) == nil {
