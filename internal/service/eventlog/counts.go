@@ -25,6 +25,7 @@ type Counts struct {
 	YearSet      int `json:"year_set,omitempty"`    // events whose year comes from the stream's setting
 	MonthFirst   int `json:"month_first,omitempty"` // events whose day and month could be swapped
 	TwoTimes     int `json:"two_times,omitempty"`   // lines that have a time, and could also continue an event
+	OtherZone    int `json:"other_zone,omitempty"`  // events of CEF that were read in the stream's zone, but name another
 	// Lists are the events that seem to be lists of events. The first of them has its list in ListField.
 	Lists     int    `json:"lists,omitempty"`
 	ListField string `json:"list_field,omitempty"`
@@ -48,6 +49,7 @@ func (c *Counts) Add(o Counts) {
 	c.YearSet += o.YearSet
 	c.MonthFirst += o.MonthFirst
 	c.TwoTimes += o.TwoTimes
+	c.OtherZone += o.OtherZone
 	c.Yearless += o.Yearless
 	c.Continued += o.Continued
 	c.Repeated += o.Repeated
@@ -87,6 +89,7 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	add("year_set", c.YearSet, "are dated by the stream's --year "+s.Year+", which is wrong for lines after that period; before live events, run "+set("--year ''"))
 	add("month_first", c.MonthFirst, "have a date that was read with the month first; confirm or correct that with "+set("--time-layout '%m/%d/%Y %T'")+", or %d/%m")
 	add("two_times", c.TwoTimes, "seem to continue an earlier line, but have a time too, so their date is a guess; if that time is their own, describe it with "+set("--time-layout LAYOUT"))
+	add("other_zone", c.OtherZone, "name another zone in dtz, but were read in "+s.Zone+", so their hour may be wrong; give each zone a stream of its own")
 	add("repeated", c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
 	add("continued", c.Continued, "take the time of the line before them")
 	add("unattributed", c.Unattributed, fmt.Sprintf("name no data subject in the field %q, so erasing a person does not reach them", s.SubjectField))

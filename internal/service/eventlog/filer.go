@@ -111,7 +111,8 @@ func (f *Filer) Add(line []byte) {
 		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
 		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
 		Lists: one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
-		Replaced: one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
+		Replaced:  one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
+		OtherZone: one(e.Local && namesOtherZone(line, f.stream.Zone)),
 	})
 	d := f.open[at]
 	if d == nil || !f.fits(d, lead) {

@@ -98,6 +98,28 @@ func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
 	}
 }
 
+func TestArrivalDecidesARepeatedTime(t *testing.T) {
+	stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: "Europe/Berlin"}}
+	for arrivalHour, expected := range []string{"/2026-10-25T00/", "/2026-10-25T01/", "/2026-10-25T00/"} {
+		filer := eventlog.NewFiler(stream, time.Date(2026, 10, 25, arrivalHour, 31, 0, 0, time.UTC))
+		filer.Add([]byte("2026-10-25 02:30:00 ready"))
+		if key := string(filer.Finish()[0].Key); !strings.Contains(key, expected) || filer.Repeated != 1 {
+			t.Errorf("the key is %s with %d repeated times, expected %s with 1", key, filer.Repeated, expected)
+		}
+	}
+}
+
+func TestAnotherZoneOfCEFGetsAWarning(t *testing.T) {
+	stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: "Europe/Berlin"}}
+	filer := eventlog.NewFiler(stream, time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC))
+	for _, end := range []string{"Mar 02 2026 04:14:08 dtz=Asia/Tokyo", "Mar 02 2026 04:14:08 dtz=Europe/Berlin", "1772442845000 dtz=Asia/Tokyo"} {
+		filer.Add([]byte("CEF:0|Acme|Gate|1|7|Denied|5|rt=" + end))
+	}
+	if said := strings.Join(filer.Warnings(stream), "\n"); !strings.Contains(said, "1 of 3 events name another zone") {
+		t.Error(said)
+	}
+}
+
 func TestAnotherInputContinuesNothing(t *testing.T) {
 	f := newFixture(t)
 	f.open(nil)

@@ -1,6 +1,7 @@
 package eventlog
 
 import (
+	"bytes"
 	"fmt"
 	"sync"
 	"time"
@@ -31,6 +32,12 @@ func loadZone(name string) (*time.Location, error) {
 	}
 	zones.Store(name, zone)
 	return zone, nil
+}
+
+// namesOtherZone reports whether a line has the key dtz of CEF with another value than zone.
+func namesOtherZone(line []byte, zone string) bool {
+	before, value, found := bytes.Cut(line, []byte("dtz="))
+	return found && bytes.Contains(before, []byte("CEF:")) && !bytes.HasPrefix(value, []byte(zone))
 }
 
 func offsetAt(t time.Time) time.Duration {
