@@ -39,6 +39,7 @@ const (
 	budgetWork   = "budget"   // is for the long form
 	eventsWork   = "events"   // is for the long form
 	sizeWork     = "size"     // is for the long form
+	checkWork    = "check"    // is for the long form
 )
 
 // workloads are all there are, in their order within a round.
@@ -69,6 +70,7 @@ func workloads() []workload {
 		{name: bindingsWork, fits: can[*gravenPeer], parts: []part{{measure: bindingCost}}},
 		{name: disposeWork, fits: can[*gravenPeer], parts: []part{{measure: disposalPauses}}},
 		{name: archiveWork, fits: can[*gravenPeer], parts: []part{{measure: archiveUploads}}},
+		{name: checkWork, fits: can[*gravenPeer], parts: []part{{measure: loadJobStore}}, drive: measureCheck},
 		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
 		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
 		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
