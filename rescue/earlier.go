@@ -13,6 +13,8 @@ var earlier = []string{
 	"2b62b96c5680612229040bf295261ee09a3bd15b77a328298777600d12dab3be",
 	"940cd4434c550e46cad376e8943d49d83047ad06442a4c5c965456c0cf23a836",
 	"b2a6c23112d8a32c41927f9021e89fd8fe3f757113f8f490e71e59ddac67eeb7",
+	"8ac581981f41f236aa6cecddb3f0ddfb4c94910f90532d16676e38ff6b627990",
+	"8717d29ebef56a1e8d030cb3cddaafed8d49a7773ce40cde222d12d6e7595ccc",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

@@ -3,7 +3,8 @@
 // GNU coreutils.
 //
 // rescue.sh copies every artifact out of the blocks, checks each hash, puts chunked values together, checks every
-// group of the log against its commit line, recomputes the RFC 6962 root and compares it with the checkpoint. It is
+// group of the log against its commit line, recomputes the RFC 6962 root and compares it with the checkpoint. Given
+// the log's verifier key, it verifies the checkpoint's signature with openssl; otherwise it says that it did not. It is
 // a second implementation of docs/format.md that shares no line with the first, and is kept so on purpose: the
 // tests here make vaults of their own, byte by byte from the format, and never through the engine.
 //

@@ -1,15 +1,17 @@
 #!/bin/sh
 # rescue.sh: read and check this vault without the program. POSIX sh and GNU coreutils, nothing else;
-# for encrypted values also openssl.
+# for the signature and for encrypted values also openssl.
 #
-#     sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]
+#     sh rescue.sh OUT [OPTION...]
 #
+#     --vkey KEY|@FILE         the log's verifier key, from a source that you trust; this requires OpenSSL 3
+#     --vault DIR              the vault's folder; the default is the folder of this script
 #     --keyring DIR            a folder made by `graven keyring backup`; the default is meta/keys/data
 #     --master FILE            the keyring's file `master`, decrypted with `age -d` if a passphrase protects it
 #     --master-key-file FILE   the external key that protects the keyring: 32 bytes as hex, base64 or raw
 #     --recovery-key FILE      the private recovery key, if --keyring names a key backup; this requires age
 #
-# It reads the folder that it lies in, changes nothing there, and writes into OUT (empty, or made):
+# It reads the vault's folder, changes nothing there, and writes into OUT (empty, or made):
 #
 #     OUT/<64 hex>         every value, chunk, list and document found, named by its SHA-256, which is checked;
 #                          a value stored in chunks also whole
@@ -22,7 +24,8 @@
 # It recomputes the RFC 6962 root of the log and compares it with `checkpoint`. It prints a line for each damage
 # (DAMAGED file: what) and ends with exit code 1 if there is any; 2 means that it could not work at all.
 # 3 means that the vault is intact, but the keys that the options name did not decrypt every value.
-# It cannot check the checkpoint's signature, the state roots in commit lines, and the checksums in wal/.
+# 4 means that --vkey was given, but openssl cannot verify signatures, or the newest records are not signed.
+# It cannot check cosignatures, the state roots in commit lines, and the checksums in wal/.
 #
 # Method: the shell splits lines in memory. What is to be hashed goes to small files in OUT/.work, and one
 # sha256sum reads thousands of them. basenc turns hex into bytes, many hashes at a time.
@@ -49,7 +52,8 @@ bad() {
 	printf 'DAMAGED %s\n' "$*" | plain
 }
 
-KEYRING='' MASTER='' MASTER_KEY='' RECOVERY_KEY=''
+KEYRING='' MASTER='' MASTER_KEY='' RECOVERY_KEY='' VKEYS=''
+case $0 in */*) VAULT=${0%/*} ;; *) VAULT=. ;; esac
 left=$#
 while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 	case $1 in
@@ -60,13 +64,23 @@ while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 		shift
 		left=$((left - 1))
 		;;
+	--vkey | --vault)
+		[ "$left" -ge 2 ] && [ -n "$2" ] || die "$1 requires a value"
+		case $1$2 in
+		--vault*) VAULT=$2 ;;
+		--vkey@*) VKEYS=$VKEYS$(tr -d '\000\376\377' <"${2#@}")$NL || die "--vkey: cannot read ${2#@}" ;; # it may be UTF-16
+		*) VKEYS=$VKEYS$2$NL ;;
+		esac
+		shift
+		left=$((left - 1))
+		;;
 	*) set -- "$@" "$1" ;;
 	esac
 	shift
 	left=$((left - 1))
 done
 case ${1-} in
-'' | -h | --help) die "usage: sh rescue.sh OUT [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]   (OUT: the folder to write to)" ;;
+'' | -h | --help) die "usage: sh rescue.sh OUT [--vkey KEY|@FILE] [--vault DIR] [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]   (OUT: the folder to write to)" ;;
 /*) OUT=$1 ;;
 *) OUT=./$1 ;;
 esac
@@ -77,10 +91,9 @@ done
 mkdir -p -- "$OUT" || die "cannot make $OUT"
 OUT=$(cd -- "$OUT" && pwd -P) || die "cannot enter $1"
 [ -z "$(ls -A -- "$OUT")" ] || die "$1 holds something; choose an empty folder, or one that is yet to be made"
-case $0 in */*) VAULT=${0%/*} ;; *) VAULT=. ;; esac
 case $OUT in *"$NL"*) die "$OUT: choose a folder without a line end in its path" ;; esac
 cd -- "${VAULT:-/}" || die "cannot enter $VAULT"
-[ -d log ] && [ -d blocks ] || die "no log/ and blocks/ in $(pwd): rescue.sh must lie in a vault's folder"
+[ -d log ] && [ -d blocks ] || die "no log/ and blocks/ in $(pwd): rescue.sh must lie in a vault's folder, or --vault must name one"
 set +f
 for stub in blocks/evicted/*.stub; do # the second line of each ends with the block's location
 	name=${stub##*/}
@@ -421,6 +434,71 @@ check_tail() { # what lies behind the last whole group; none of it was acknowled
 	fi
 	if [ -n "$clean" ] && [ $clean != $committed ]; then
 		bad "log/: the vault was closed with $clean records, the log holds $committed in whole groups"
+	fi
+}
+
+# ---- the signature -----------------------------------------------------------------------------------------
+# A key is NAME+ID+base64(type, public key). A line of the checkpoint is `— NAME base64(ID, signature)`.
+# Only the keys of --vkey count, because anyone who can forge the log can also replace the keys in this folder.
+
+read_vkeys() { # sets log_keys: NAME+ID+hex of each key that can sign a log; those of cosigners have other types
+	log_keys=''
+	[ -n "$VKEYS" ] || return 0
+	for one in $(say "$VKEYS" | tr '\040\t\r' '\n'); do
+		one=${one#"$(printf '\357\273\277')"} # a byte order mark
+		name=${one%%+*} key=$(say "${one#*+*+}" | base64 -d 2>/dev/null | to_hex)
+		id=$({ say "$name" && from_hex "$key"; } | sha256sum | cut -c1-8)
+		case $one in "$name+$id+"*) if is_hex "${key#01}" 64; then log_keys=$log_keys$name+$id+${key#01}$NL; fi ;; esac
+	done
+	[ -n "$log_keys" ] || die "--vkey: expected the log's verifier key, which is the first line of \`graven key\`, or @FILE with that line"
+}
+ed25519() { # KEY SIGNATURE, in hex: is it a signature of standard input?
+	cat >"$W/message"
+	from_hex "302a300506032b6570032100$1" >"$W/public" # RFC 8410
+	from_hex "$2" >"$W/signature"
+	is_hex "$2" 128 &&
+		openssl pkeyutl -verify -pubin -keyform DER -inkey "$W/public" -rawin -in "$W/message" -sigfile "$W/signature" >/dev/null 2>&1
+}
+can_verify() { # openssl fails alike for a wrong signature and for an unknown algorithm, so try test 2 of RFC 8032
+	set -- 3d4017c3e843895a92b70aa74d1b7ebc9c982ccf2ec4968cc0cd55f12af4660c \
+		92a009a9f0d4cab8720e820b5f642540a2b27b5416503f8fb3762223ebdb69da085ac1e43e15996e458f3613d0f11d8c387b2eaeb4302aeeb00d291612bb0c00
+	printf r | ed25519 "$@" && ! printf s | ed25519 "$@"
+}
+signatures() { # prints NAME+ID+key+signature for each line of the checkpoint that names one of log_keys
+	[ -f checkpoint ] && [ -z "$cp_end" ] || return 0
+	for line in $(tail -n +5 checkpoint | head -n 100 | tr -d '\000'); do
+		[ "${line% *}" = "— $cp_origin" ] || continue
+		hex=$(say "${line##* }" | base64 -d 2>/dev/null | to_hex)
+		id=$(say "$hex" | cut -c1-8)
+		for key in $log_keys; do
+			if [ "${key%+*}" = "$cp_origin+$id" ]; then say "$key+${hex#"$id"}"; fi
+		done
+	done
+}
+check_signature() { # sets unverified to what the keys of --vkey could not confirm
+	unverified=''
+	if [ -z "$log_keys" ]; then
+		say "signed  NOT VERIFIED: anyone could have written this log; to verify its signature, add --vkey KEY or --vkey @FILE"
+		return
+	fi
+	found=$(signatures)
+	if [ -z "$found" ]; then
+		bad "checkpoint: the key of --vkey has not signed it: it is forged or from another log, or the log has a new key, which you must get from its owner"
+		return
+	fi
+	if ! can_verify; then
+		unverified="openssl is missing or cannot verify Ed25519 signatures; install OpenSSL 3.0 or newer"
+		return
+	fi
+	for one in $found; do
+		key=${one%+*}
+		head -n 3 checkpoint | ed25519 "${key##*+}" "${one##*+}" && continue
+		bad "checkpoint: the signature of ${key%+*} is wrong: the checkpoint is forged or was changed"
+		return
+	done
+	say "signed  the checkpoint of $covered records has a valid signature by ${key%+*}" | plain
+	if [ "$committed" -gt "${covered:-0}" ] || [ -f "$OUT/wal-groups.jsonl" ]; then
+		unverified="the records from $covered on are not signed; a crash or a running server leaves such records, but anyone could have added them"
 	fi
 }
 
@@ -1135,6 +1213,7 @@ decrypt_values() {
 	if [ "$LOCKED" -gt 0 ]; then note "$LOCKED values stay encrypted: $locked"; fi
 }
 
+read_vkeys
 read_genesis
 read_blocks # first, while the shell is small and starts processes fast
 read_log
@@ -1168,9 +1247,15 @@ judge_artifacts
 say "log     $committed records in whole groups"
 say "found   $(sort -u "$W/have" | wc -l | tr -d ' ') artifacts, parts of large values included, each with the hash that its name says; versions of keys: OUT/keys.txt"
 decrypt_values
+check_signature
+if [ -n "$unverified" ]; then say "signed  NOT VERIFIED: $unverified"; fi
 if [ $DAMAGE -gt 0 ]; then
 	say "result  DAMAGED: $DAMAGE findings above"
 	exit 1
+fi
+if [ -n "$unverified" ]; then
+	say "result  NOT VERIFIED: the hashes agree, but no verified signature covers every record"
+	exit 4
 fi
 say "result  whole: every record, every group and every artifact that the log names"
 if [ "$LOCKED" -gt 0 ] && [ -n "$KEYRING$MASTER$MASTER_KEY$RECOVERY_KEY" ]; then exit 3; fi
