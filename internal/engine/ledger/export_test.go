@@ -2,11 +2,15 @@ package ledger
 
 import (
 	"graven/internal/storage/index"
+	"graven/merkle"
 )
 
-func (l *Ledger) LineAt(seq uint64, op int) []byte {
-	places, inline := l.locateOps(seq)
-	return l.lineAt(places, inline, op)
+// ColdOpLine is OpLine with an empty cache. It reports whether the line was hashed alone, and found by an estimate.
+func (w *View) ColdOpLine(stored []byte, seq uint64, digest merkle.Hash) (line []byte, alone, estimated bool, err error) {
+	w.ledger.read.Remove(w.ledger.placesPage(seq))
+	found, err := w.findOp(stored, seq, digest)
+	alone = found.places != nil
+	return found.line, alone, alone && found.places.starts == nil, err
 }
 
 func (p *PastStates) Kept() []PastState { return p.kept }
