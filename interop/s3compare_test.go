@@ -14,7 +14,7 @@ import (
 )
 
 // TestS3Compared runs one script against Graven and versitygw. The replies must differ exactly as
-// the table in docs/build/s3.md says.
+// the table in testdata/versitygw.md says.
 func TestS3Compared(t *testing.T) {
 	t.Parallel()
 	peer := startVersitygw(t)
@@ -22,29 +22,25 @@ func TestS3Compared(t *testing.T) {
 	until := time.Now().Add(24 * time.Hour).UTC().Truncate(time.Second)
 	ours, theirs := runS3Script(t, startS3(t).s3Endpoint, until), runS3Script(t, peer.s3Endpoint, until)
 
-	documented := documentedDifferences(t)
+	documented := documentedDifferences()
 	for _, name := range ours.order {
 		got := differenceOf(ours.outcomes[name], theirs.outcomes[name])
 		t.Logf("%s: %v", name, ours.outcomes[name])
 		if want := documented[name]; got != want {
-			t.Errorf("%s: the difference between Graven and versitygw is %q, but docs/build/s3.md has %q", name, got, want)
+			t.Errorf("%s: the difference between Graven and versitygw is %q, but testdata/versitygw.md has %q", name, got, want)
 		}
 		delete(documented, name)
 	}
 	for name := range documented {
-		t.Errorf("docs/build/s3.md lists %q, which is not a call of the script", name)
+		t.Errorf("testdata/versitygw.md lists %q, which is not a call of the script", name)
 	}
 }
 
 // documentedDifferences returns the rows of the table: for each call, Graven's and versitygw's reply.
-func documentedDifferences(t *testing.T) map[string][2]string {
-	_, section, found := strings.Cut(string(sure(os.ReadFile("../docs/build/s3.md"))), "\n### Compared with versitygw\n")
-	if !found {
-		t.Fatal(`docs/build/s3.md has no section "Compared with versitygw"`)
-	}
-	section, _, _ = strings.Cut(section, "\n#")
+func documentedDifferences() map[string][2]string {
+	table := string(sure(os.ReadFile("testdata/versitygw.md")))
 	rows := map[string][2]string{}
-	for _, m := range regexp.MustCompile("(?m)^\\| ([^|]+) \\| `([^`]+)` \\| `([^`]+)` \\|").FindAllStringSubmatch(section, -1) {
+	for _, m := range regexp.MustCompile("(?m)^\\| ([^|]+) \\| `([^`]+)` \\| `([^`]+)` \\|").FindAllStringSubmatch(table, -1) {
 		rows[m[1]] = [2]string{m[2], m[3]}
 	}
 	return rows

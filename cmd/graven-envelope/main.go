@@ -1,7 +1,7 @@
 //go:build linux || darwin || freebsd
 
 // Command graven-envelope runs a vault as a WebAssembly guest that has no files, no network and no
-// signing key. It is separate from graven so that graven does not link wazero. See docs/internals/envelope.md.
+// signing key. It is separate from graven so that graven does not link wazero. See docs/operate/envelope.md.
 package main
 
 import (

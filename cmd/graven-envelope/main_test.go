@@ -97,14 +97,14 @@ func TestDemo(t *testing.T) {
 	}
 }
 
-// TestManual runs the blocks of docs/internals/envelope.md that are marked "sh test", as one script.
+// TestManual runs the blocks of docs/operate/envelope.md that are marked "sh test", as one script.
 func TestManual(t *testing.T) {
 	needGuest(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
 	script := "trap 'kill $server 2>/dev/null || true' EXIT\n"
-	blocks := regexp.MustCompile("(?s)```sh test\n(.*?)```").FindAllSubmatch(must(os.ReadFile("../../docs/internals/envelope.md")), -1)
+	blocks := regexp.MustCompile("(?s)```sh test\n(.*?)```").FindAllSubmatch(must(os.ReadFile("../../docs/operate/envelope.md")), -1)
 	for _, block := range blocks {
 		script += string(block[1])
 	}

@@ -1,6 +1,6 @@
 // Package web serves a guest of the envelope over HTTP: values, transactions, proofs, and the log
 // as C2SP tlog-tiles. Routes, receipts and errors are those of graven serve where both have them.
-// docs/internals/envelope.md lists them.
+// docs/operate/envelope.md lists them.
 //
 // Invariants:
 //   - A request without a valid token reaches the guest only if [Access] makes its route public.
