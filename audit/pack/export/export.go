@@ -4,6 +4,9 @@
 // nothing to the vault. [Unpack] turns a tar stream into a folder. Memory does not depend on the number of records,
 // except for one bit each, a state of the past that has to be rebuilt, and the versions that a class, a subject or dates select.
 //
+// Records, values and proofs are read on all cores, and a Folder's files are written there too. Any other sink and the
+// callbacks are called only by the caller's goroutine. The package is the same with any number of cores.
+//
 //	folder, err := export.CreateFolder("handover")
 //	if err != nil {
 //		return err
@@ -60,6 +63,8 @@ type Options struct {
 	Now time.Time
 	// Progress is called after each file, with the totals so far. It may be nil.
 	Progress func(files int, bytes int64)
+	// Share is called often with an estimate of how much of the work is done, from 0 to 1. It may be nil.
+	Share func(done float64)
 	// PreferVersion1 is for a recipient that knows only version 1 of the format. The package then lacks companions and S3
 	// deletes, and says so. It has version 2 all the same if version 1 cannot select its values.
 	PreferVersion1 bool
@@ -86,6 +91,7 @@ type writer struct {
 	sums    *file
 	files   int
 	bytes   int64
+	effort  effort
 	hasGzip bool // a value is a compressed batch of events
 }
 
@@ -125,6 +131,7 @@ func newWriter(ctx context.Context, v *graven.Vault, s pack.Selection, sink Sink
 		return nil, err
 	}
 	w := &writer{ctx: ctx, sink: sink, options: o, view: view.In(record.SpaceUser), stamps: timestamps.NewReader(view)}
+	w.effort.report = o.Share
 	w.report = pack.Report{Checkpoint: view.Head(), Key: view.LogKey(), Created: o.Now.UTC(), Selection: s}
 	if w.log, err = newLogReader(w.view); err != nil {
 		return nil, err

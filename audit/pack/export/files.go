@@ -2,12 +2,13 @@ package export
 
 import (
 	"bufio"
-	"bytes"
+	"context"
 	"crypto/sha256"
-	"fmt"
 	"hash"
 	"io"
 
+	"graven"
+	"graven/audit/pack/internal/batch"
 	"graven/record"
 )
 
@@ -26,6 +27,14 @@ func (w *writer) create(name string) (*file, error) {
 	}
 	h := sha256.New()
 	return &file{bufio.NewWriterSize(io.MultiWriter(out, h), 64<<10), name, out, h}, nil
+}
+
+// append adds lines. If there are none, f may be nil.
+func (f *file) append(lines []byte) (err error) {
+	if len(lines) > 0 {
+		_, err = f.Write(lines)
+	}
+	return err
 }
 
 // id returns the hash of what was written so far.
@@ -47,31 +56,92 @@ func (f *file) close(sums io.Writer) error {
 }
 
 func writeSum(sums io.Writer, name string, id record.ID) error {
-	_, err := fmt.Fprintf(sums, "%x  %s\n", id[:], name)
+	_, err := io.WriteString(sums, id.Hex()+"  "+name+"\n")
 	return err
 }
 
-// copy writes a file of a known size, and its line of SHA256SUMS to sums.
-func (w *writer) copy(sums io.Writer, name string, size uint64, content io.WriterTo) error {
-	out, err := w.sink.Create(name, int64(size))
+type (
+	queue = batch.Queue[struct{}]
+	step  = batch.Step[struct{}]
+)
+
+// The bytes that each stage of the work may hold.
+const (
+	recordMemory = 8 << 20
+	readMemory   = 12 << 20
+	writeMemory  = 24 << 20
+)
+
+// put writes a file that is in memory, and its line of SHA256SUMS to sums.
+func (w *writer) put(sums io.Writer, name string, content []byte) error {
+	if err := putFile(w.sink, name, content); err != nil {
+		return err
+	}
+	return w.written(sums, name, uint64(len(content)), record.IDOf(content))
+}
+
+// putIn is put for a task. id is the hash of the content.
+func (w *writer) putIn(s *step, sums io.Writer, name string, content []byte, id record.ID) error {
+	if err := deliver(s, w.sink, name, content); err != nil {
+		return err
+	}
+	size := uint64(len(content))
+	s.Then(func() error { return w.written(sums, name, size, id) })
+	return nil
+}
+
+// deliver gives a file to a sink. The task does as much of that as the sink allows.
+func deliver(s *step, sink Sink, name string, content []byte) error {
+	if isConcurrent(sink) {
+		return putFile(sink, name, content)
+	}
+	if archive, is := sink.(*Archive); is && archive.zip != nil {
+		return archive.zip.deliver(s, name, content)
+	}
+	s.Then(func() error { return putFile(sink, name, content) })
+	return nil
+}
+
+// isConcurrent reports whether tasks may use a sink.
+func isConcurrent(sink Sink) bool {
+	_, is := sink.(*Folder)
+	return is
+}
+
+func putFile(sink Sink, name string, content []byte) error {
+	out, err := sink.Create(name, int64(len(content)))
 	if err != nil {
 		return err
 	}
+	if _, err := out.Write(content); err != nil {
+		return err
+	}
+	return out.Close()
+}
+
+// copyFile writes a value that is not in memory, and returns its hash.
+func copyFile(ctx context.Context, sink Sink, name string, value *graven.Value) (id record.ID, err error) {
+	out, err := sink.Create(name, int64(value.Size()))
+	if err != nil {
+		return id, err
+	}
 	h := sha256.New()
-	if _, err := content.WriteTo(io.MultiWriter(out, h)); err != nil {
-		return err
+	if _, err := value.WriteTo(io.MultiWriter(untilDone{ctx}, out, h)); err != nil {
+		return id, err
 	}
-	if err := out.Close(); err != nil {
-		return err
-	}
+	return record.ID(h.Sum(nil)), out.Close()
+}
+
+// untilDone is a writer that fails once its context has ended.
+type untilDone struct{ ctx context.Context }
+
+func (u untilDone) Write(p []byte) (int, error) { return len(p), u.ctx.Err() }
+
+// written counts a file, and writes its line of SHA256SUMS to sums.
+func (w *writer) written(sums io.Writer, name string, size uint64, id record.ID) error {
 	w.files, w.bytes = w.files+1, w.bytes+int64(size)
 	if w.options.Progress != nil {
 		w.options.Progress(w.files, w.bytes)
 	}
-	return writeSum(sums, name, record.ID(h.Sum(nil)))
-}
-
-// put is copy for a file that is in memory.
-func (w *writer) put(sums io.Writer, name string, content []byte) error {
-	return w.copy(sums, name, uint64(len(content)), bytes.NewReader(content))
+	return writeSum(sums, name, id)
 }

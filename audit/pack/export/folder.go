@@ -10,12 +10,14 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
 	"graven/internal/fsx/private"
 	"graven/internal/util/durable"
 	"graven/internal/util/filename"
+	"graven/internal/util/manyfiles"
 	"graven/internal/util/oserr"
 )
 
@@ -25,8 +27,11 @@ type Folder struct {
 	dir     string
 	staging string // empty after Commit
 	inside  bool   // dir existed, so staging is in it: dir may be a mount point, or have its own permissions
-	made    map[string]bool
-	open    map[*folderFile]bool
+	early   writeBack
+
+	mu   sync.Mutex // tasks create files concurrently
+	made map[string]bool
+	open map[*folderFile]bool
 }
 
 // CreateFolder prepares a directory, which must be empty or not exist; otherwise the error wraps [fs.ErrExist]. Only
@@ -86,19 +91,30 @@ func (f *Folder) Create(name string, _ int64) (io.WriteCloser, error) {
 	if err := filename.Check(name); err != nil {
 		return nil, err
 	}
-	if folder := path.Dir(name); !f.made[folder] {
-		if err := os.MkdirAll(filepath.Join(f.staging, folder), 0o777); err != nil {
-			return nil, err
-		}
-		f.made[folder] = true
+	if err := f.makeFolder(path.Dir(name)); err != nil {
+		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(f.staging, name), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
+	file, err := manyfiles.Create(filepath.Join(f.staging, name))
 	if err != nil {
 		return nil, err
 	}
+	f.early.add(f.staging)
 	w := &folderFile{file, f}
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.open[w] = true
 	return w, nil
+}
+
+func (f *Folder) makeFolder(name string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.made[name] {
+		return nil
+	}
+	err := os.MkdirAll(filepath.Join(f.staging, name), 0o777)
+	f.made[name] = err == nil
+	return err
 }
 
 type folderFile struct {
@@ -107,12 +123,14 @@ type folderFile struct {
 }
 
 func (w *folderFile) Close() error {
+	w.folder.mu.Lock()
 	delete(w.folder.open, w)
+	w.folder.mu.Unlock()
 	return w.File.Close()
 }
 
 // FS returns the files that were written so far, for a verification before [Folder.Commit].
-func (f *Folder) FS() fs.FS { return os.DirFS(f.staging) }
+func (f *Folder) FS() fs.FS { return manyfiles.NewDir(f.staging) }
 
 // DropProofs keeps only the values, their evidence, the trail and the list of what is left out. The folder is then no
 // package, and no longer names the other keys and rows of the selected transactions.
@@ -125,7 +143,7 @@ func (f *Folder) DropProofs() (err error) {
 
 // Commit makes the files durable and moves them into place.
 func (f *Folder) Commit() error {
-	if err := syncTree(f.staging); err != nil {
+	if err := errors.Join(f.early.wait(), syncTree(f.staging)); err != nil {
 		return err
 	}
 	parent := filepath.Dir(f.staging)
@@ -182,7 +200,9 @@ func (f *Folder) Abort() error {
 	if f.staging == "" {
 		return nil
 	}
-	return os.RemoveAll(f.staging)
+	err := os.RemoveAll(f.staging)
+	_ = f.early.wait() // nothing needs to be durable
+	return err
 }
 
 func rename(from, to string) error {

@@ -1,11 +1,15 @@
 package export
 
 import (
+	"bytes"
+	"cmp"
+	"context"
 	"fmt"
 	"math/bits"
 	"slices"
 
 	"graven"
+	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
 	"graven/merkle"
 	"graven/record"
@@ -14,7 +18,7 @@ import (
 // loaded is a record with all its ops.
 type loaded struct {
 	*layout.Record
-	tree  opTree         // of a wide transaction; made when it is first needed
+	tree  opTree         // of a wide transaction
 	byKey map[string]int // the op that writes each stored key; made when it is first needed
 }
 
@@ -57,31 +61,128 @@ func (l *logReader) record(seq uint64) (*loaded, error) {
 	if err != nil {
 		return nil, err
 	}
-	parsed, err := layout.ParseRecord(line)
-	if err != nil {
-		return nil, fmt.Errorf("record %d: %w", seq, err)
-	}
-	r := &loaded{Record: parsed}
-	if r.Wide() == nil {
-		return r, nil
+	r, err := l.open(seq, line)
+	if err != nil || r.Wide() == nil {
+		return r, err
 	}
 	for len(l.wide) > 0 && (l.wideOps > keptOps || len(l.wide) >= keptRecords) {
 		l.wideOps -= len(l.wide[0].Ops)
 		l.wide = slices.Delete(l.wide, 0, 1)
 	}
-	ops, err := l.view.Ops(seq)
+	l.wide, l.wideOps = append(l.wide, r), l.wideOps+len(r.Ops)
+	return r, nil
+}
+
+// parse reads the ops of a record, without their tree. It is safe for concurrent use.
+func (l *logReader) parse(seq uint64, line []byte) (*loaded, error) {
+	r, err := layout.ParseRecord(line)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("record %d: %w", seq, err)
+	}
+	if r.Wide() == nil {
+		return &loaded{Record: r}, nil
+	}
+	ops, lines, err := l.readOpLines(r.Wide())
+	if err != nil { // the view words the damage, and is not misled by an erased value with the same bytes
+		ops, lines, err = l.spellOps(seq)
 	}
 	r.Ops = make([]layout.Op, len(ops))
 	for i := range ops {
-		r.Ops[i] = layout.Op{Op: ops[i], Number: uint64(i)}
-		if r.Ops[i].Line, err = ops[i].Append(nil); err != nil { // an op has one spelling
-			return nil, err
+		r.Ops[i] = layout.Op{Op: ops[i], Number: uint64(i), Line: lines[i]}
+	}
+	return &loaded{Record: r}, err
+}
+
+// readOpLines is like [graven.View.Ops], but hashes the lines only as a whole.
+func (l *logReader) readOpLines(wide *record.Wide) (ops []record.Op, lines [][]byte, err error) {
+	artifact, err := l.bytes(&record.Op{Kind: record.OpPut, Value: wide.Lines, Size: wide.Size})
+	if err == nil {
+		lines, err = record.WideOps(artifact)
+	}
+	ops = make([]record.Op, len(lines))
+	for i := 0; err == nil && i < len(lines); i++ {
+		ops[i], err = record.ParseOp(lines[i])
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return ops, lines, record.VerifyOps(ops)
+}
+
+func (l *logReader) spellOps(seq uint64) (ops []record.Op, lines [][]byte, err error) {
+	ops, err = l.view.Ops(seq)
+	lines = make([][]byte, len(ops))
+	for i := 0; err == nil && i < len(ops); i++ {
+		lines[i], err = ops[i].Append(nil) // an op has one spelling
+	}
+	return ops, lines, err
+}
+
+// open is parse with the tree, which it compares with the record.
+func (l *logReader) open(seq uint64, line []byte) (*loaded, error) {
+	r, err := l.parse(seq, line)
+	if err != nil || r.Wide() == nil {
+		return r, err
+	}
+	r.tree = newOpTree(r.Ops)
+	if uint64(len(r.Ops)) != r.Wide().Count || r.tree.root() != r.Wide().Root {
+		_, err := l.view.Ops(seq) // it names the difference
+		return nil, cmp.Or(err, graven.ErrDamaged)
+	}
+	return r, nil
+}
+
+// each visits the wanted records up to last in order, also those that visit adds ahead. load runs on any core.
+func (l *logReader) each(ctx context.Context, wanted *seqSet, last uint64, load func(uint64, []byte) (*loaded, error), visit func(*loaded) error) error {
+	next := uint64(0) // the records before it are visited
+	catchUp := func(end uint64) error {
+		for seq := range wanted.between(next, end) {
+			r, err := l.record(seq)
+			if err == nil {
+				err = cmp.Or(visit(r), ctx.Err())
+			}
+			if err != nil {
+				return err
+			}
+		}
+		next = end + 1
+		return nil
+	}
+	err := batch.Run(ctx, recordMemory, func(q *queue) error {
+		for seq := range wanted.upTo(last) {
+			line, unread := l.view.Record(seq)
+			err := q.Add(recordBytes(line), func(s *step) error {
+				s.Then(func() error { return catchUp(seq) })
+				if unread != nil {
+					return unread
+				}
+				r, err := load(seq, line)
+				if err == nil {
+					s.Then(func() error { return visit(r) })
+				}
+				return err
+			})
+			if err != nil || unread != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return catchUp(last + 1)
+}
+
+// recordBytes estimates the memory that a record takes when it is loaded.
+func recordBytes(line []byte) int64 {
+	size := uint64(len(line))
+	if bytes.Contains(line, []byte(`,"wide":{`)) { // a record has one spelling
+		if r, err := layout.ParseRecord(line); err == nil && r.Wide() != nil {
+			size += r.Wide().Size
 		}
 	}
-	l.wide, l.wideOps = append(l.wide, r), l.wideOps+len(ops)
-	return r, nil
+	return int64(4 * size)
 }
 
 // opOf returns the op of a record that writes a key.
@@ -114,17 +215,14 @@ func (l *logReader) bytes(op *record.Op) ([]byte, error) {
 	return v.Bytes()
 }
 
-// disclose returns the record as a proof has it. Of a wide transaction that is the ops with these ascending numbers.
+// disclose returns the record as a proof has it. Of a wide transaction that is the op lines with these ascending numbers.
 func (r *loaded) disclose(numbers []uint64) (_ *layout.Record, err error) {
 	if r.Wide() == nil {
 		return r.Record, nil
 	}
-	if r.tree == nil {
-		r.tree = newOpTree(r.Ops)
-	}
-	shown := &layout.Record{Seq: r.Seq, Line: r.Line, Parsed: r.Parsed}
-	for _, n := range numbers {
-		shown.Ops = append(shown.Ops, r.Ops[n])
+	shown := &layout.Record{Seq: r.Seq, Line: r.Line, Parsed: r.Parsed, Ops: make([]layout.Op, len(numbers))}
+	for i, n := range numbers {
+		shown.Ops[i] = layout.Op{Number: n, Line: bytes.Clone(r.Ops[n].Line)} // a few lines must not keep all in memory
 	}
 	shown.Siblings, err = merkle.MultiProof(numbers, uint64(len(r.Ops)), r.tree)
 	return shown, err
@@ -144,6 +242,21 @@ func newOpTree(ops []layout.Op) opTree {
 		}
 	}
 	return levels
+}
+
+// root joins the subtrees that have no sibling, from the smallest to the largest.
+func (t opTree) root() (root merkle.Hash) {
+	begun := false
+	for _, level := range t {
+		switch last := level[len(level)-1]; {
+		case len(level)%2 == 0:
+		case begun:
+			root = merkle.NodeHash(last, root)
+		default:
+			root, begun = last, true
+		}
+	}
+	return root
 }
 
 // ReadHashes implements [merkle.HashReader].

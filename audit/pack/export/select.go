@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"graven"
+	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
 	"graven/internal/format/retain"
 	"graven/record"
@@ -23,8 +24,9 @@ const listKeys = 1000
 // an error last.
 func (w *writer) pages(view *graven.View, r layout.Range) iter.Seq2[keyPage, error] {
 	return func(yield func(keyPage, error) bool) {
-		for from := r.From; ; {
+		for from, expected := r.From, 0; ; expected = listKeys + 1 {
 			p := keyPage{Range: layout.Range{Space: r.Space, From: from, To: r.To}}
+			p.entries = make([]graven.Entry, 0, expected)
 			err := w.ctx.Err()
 			for e, listErr := range view.In(r.Space).List(graven.Query{From: from, To: r.To, Deleted: true, Limit: listKeys + 1}) {
 				p.entries, err = append(p.entries, e), cmp.Or(err, listErr)
@@ -145,9 +147,12 @@ func (s *seqSet) add(seq uint64) {
 }
 
 // upTo yields the members up to last in ascending order, also those that are added ahead meanwhile.
-func (s *seqSet) upTo(last uint64) iter.Seq[uint64] {
+func (s *seqSet) upTo(last uint64) iter.Seq[uint64] { return s.between(0, last+1) }
+
+// between is upTo for the members from first to before end.
+func (s *seqSet) between(first, end uint64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
-		for seq := uint64(0); seq <= last; {
+		for seq := first; seq < end; {
 			skip := uint64(0)
 			if words := s.stretches[seq/stretch]; words != nil {
 				skip = min(uint64(bits.TrailingZeros64(words[seq%stretch/64]>>(seq%64))), 64-seq%64)
@@ -218,6 +223,7 @@ func (w *writer) addRanges() error {
 			if err != nil {
 				return err
 			}
+			w.effort.surveyed(0, w.report.Position)
 			for _, e := range page.entries {
 				if e.N == 1 {
 					w.wanted.add(e.Seq)
@@ -239,24 +245,34 @@ func (w *writer) writeLists() error {
 	if err != nil {
 		return err
 	}
-	for _, r := range w.plan.Ranges {
-		for page, err := range w.pages(view, r) {
-			if err != nil {
-				return err
-			}
-			if err := w.writeList(view.In(r.Space), page); err != nil {
-				return err
+	return batch.Run(w.ctx, writeMemory, func(q *queue) error {
+		for _, r := range w.plan.Ranges {
+			for page, err := range w.pages(view, r) {
+				if err != nil {
+					return err
+				}
+				if err := w.addList(q, view.In(r.Space), page); err != nil {
+					return err
+				}
 			}
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
-func (w *writer) writeList(view *graven.View, page keyPage) error {
-	file, err := view.ProveList(graven.Query{From: page.From, To: page.To})
-	if err != nil {
-		return err
-	}
+func (w *writer) addList(q *queue, view *graven.View, page keyPage) error {
 	w.report.Lists++
-	return w.put(w.sums, layout.ListFile(w.report.Lists), file)
+	name, query := layout.ListFile(w.report.Lists), graven.Query{From: page.From, To: page.To}
+	size := entryBytes + len(view.Checkpoint())
+	for i := range page.entries {
+		size += entryBytes + 8*len(page.entries[i].Key) // in its leaf, its op line and the file
+	}
+	w.effort.spend(keyCost * uint64(len(page.entries)))
+	return q.Add(int64(2*size), func(s *step) error {
+		file, err := view.ProveList(query)
+		if err != nil {
+			return err
+		}
+		return w.putIn(s, w.sums, name, file, record.IDOf(file))
+	})
 }

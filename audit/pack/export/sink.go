@@ -2,13 +2,8 @@ package export
 
 import (
 	"archive/tar"
-	"errors"
-	"fmt"
 	"io"
 	"time"
-
-	"graven/audit/pack"
-	"graven/audit/pack/internal/layout"
 )
 
 // UnknownSize is the size of a file whose length is not known when it is created.
@@ -25,6 +20,7 @@ type Sink interface {
 type Archive struct {
 	begin   func(name string, size int64) (io.WriteCloser, error)
 	end     func() error
+	zip     *zipWriter // nil for a tar stream
 	tempDir string
 	spools  map[*spool]bool // the open ones
 }
@@ -64,43 +60,4 @@ func (t *Archive) Abort() {
 	for s := range t.spools {
 		s.release()
 	}
-}
-
-// ErrStream means that a tar stream is not a complete audit package.
-var ErrStream = errors.New("the stream is not a complete audit package")
-
-// Unpack copies the tar stream of a package to a sink. It accepts only regular files with names that a package can
-// have, and requires the report as the last one. It does not verify them.
-func Unpack(r io.Reader, to Sink) error {
-	in, buffer, last := tar.NewReader(r), make([]byte, 256<<10), ""
-	for {
-		h, err := in.Next()
-		switch {
-		case err == io.EOF && last == pack.ReportFile:
-			return nil
-		case err == io.EOF:
-			return fmt.Errorf("%w: it ends before %s", ErrStream, pack.ReportFile)
-		case err != nil:
-			return fmt.Errorf("%w: %w", ErrStream, err)
-		case h.Typeflag != tar.TypeReg || !layout.IsName(h.Name) || isSparse(h):
-			return fmt.Errorf("%w: it has the unexpected entry %.200q", ErrStream, h.Name)
-		}
-		last = h.Name
-		f, err := to.Create(h.Name, h.Size)
-		if err != nil {
-			return err
-		}
-		_, err = io.CopyBuffer(struct{ io.Writer }{f}, in, buffer)
-		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = fmt.Errorf("%w: it ends in %s", ErrStream, h.Name)
-		}
-		if err = errors.Join(err, f.Close()); err != nil {
-			return err
-		}
-	}
-}
-
-// isSparse reports whether a short entry would expand to a large file. [Tar] needs no PAX record but the size and the path.
-func isSparse(h *tar.Header) bool {
-	return h.PAXRecords["GNU.sparse.major"] != "" || h.PAXRecords["GNU.sparse.map"] != "" || h.PAXRecords["GNU.sparse.numblocks"] != ""
 }

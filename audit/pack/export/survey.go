@@ -66,10 +66,8 @@ func (w *writer) survey() (err error) {
 	}
 	s.findMoves()
 	suffices := s.old != nil && w.options.PreferVersion1 && (!w.plan.Bound() || len(w.plan.Filters) == 0)
-	for seq := range w.wanted.upTo(w.report.Position) {
-		if err := s.record(seq); err != nil {
-			return err
-		}
+	if err := w.log.each(w.ctx, w.wanted, w.report.Position, w.log.parse, s.record); err != nil {
+		return err
 	}
 	if w.report.Version = w.plan.Version; (s.old != nil || suffices) && w.columns != layout.LossColumns && !s.moved {
 		w.report.Version, w.basis, s.named, w.columns = 1, oldBasis, nil, layout.BasicColumns
@@ -146,19 +144,15 @@ func (s *survey) noteMove(seq uint64, op *record.Op, selected *layout.Selected) 
 	return nil
 }
 
-func (s *survey) record(seq uint64) error {
-	if err := s.ctx.Err(); err != nil {
-		return err
-	}
-	r, err := s.log.record(seq)
-	if err != nil {
-		return err
-	}
+func (s *survey) record(r *loaded) error {
+	seq := r.Seq
+	s.effort.surveyed(seq, s.report.Position)
 	facts := &markers{log: s.log, seq: seq}
 	for i := range r.Ops {
 		op := &r.Ops[i].Op
 		selected, err := s.plan.Select(r.Record, op, facts)
 		if err == nil {
+			s.effort.expect(op, &selected)
 			err = errors.Join(s.widen(op, &selected), s.follow(op, &selected), s.noteMove(seq, op, &selected))
 		}
 		if err == nil && s.old != nil {
@@ -177,7 +171,7 @@ func (s *survey) record(seq uint64) error {
 // follow adds the records that belong to a selected op, and to which no list and no marker leads.
 func (s *survey) follow(op *record.Op, selected *layout.Selected) error {
 	var keys [][]byte
-	if selected.Unlisted {
+	if selected.Unlisted && !s.wanted.all {
 		keys = layout.ChangeKeys(retention.VersionScope(op.Key, op.N).Value)
 	}
 	if selected.First {

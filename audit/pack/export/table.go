@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"graven"
+	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
 	"graven/record"
 	"graven/record/retention"
@@ -20,6 +21,14 @@ func (w *writer) writeTable(t *layout.Table) error {
 	if _, err := f.Write(t.Header()); err != nil {
 		return err
 	}
+	if err := batch.Run(w.ctx, readMemory, func(q *queue) error { return w.addRows(q, f, t) }); err != nil {
+		return err
+	}
+	w.report.Tables++
+	return f.close(w.sums)
+}
+
+func (w *writer) addRows(q *queue, f *file, t *layout.Table) error {
 	view, prefix := w.then.In(record.SpaceSQL), proven.RowPrefix(t.Number)
 	for page, err := range w.pages(view, layout.Range{Space: record.SpaceSQL, From: prefix, To: proven.After(prefix)}) {
 		if err != nil {
@@ -29,24 +38,29 @@ func (w *writer) writeTable(t *layout.Table) error {
 			if !e.Live {
 				continue
 			}
-			line, err := rowLine(view, t, e)
-			if erased, is := errors.AsType[*retention.ErasedError](err); is {
-				if err := w.log.covers(erased); err != nil {
-					return err
-				}
-				continue // the trail lists it as erased
-			}
-			if err != nil {
-				return fmt.Errorf("the row in record %d: %w", e.Seq, err)
-			}
-			if _, err := f.Write(line); err != nil {
+			if err := q.Add(entryBytes+2*int64(e.Size), func(s *step) error { return w.writeRow(s, f, view, t, e) }); err != nil {
 				return err
 			}
-			w.report.Rows++
 		}
+		w.effort.spend(keyCost * uint64(len(page.entries)))
 	}
-	w.report.Tables++
-	return f.close(w.sums)
+	return nil
+}
+
+func (w *writer) writeRow(s *step, f *file, view *graven.View, t *layout.Table, e graven.Entry) error {
+	line, err := rowLine(view, t, e)
+	if erased, is := errors.AsType[*retention.ErasedError](err); is {
+		return w.log.covers(erased) // the trail lists it as erased
+	}
+	if err != nil {
+		return fmt.Errorf("the row in record %d: %w", e.Seq, err)
+	}
+	s.Then(func() error {
+		w.report.Rows++
+		_, err := f.Write(line)
+		return err
+	})
+	return nil
 }
 
 func rowLine(view *graven.View, t *layout.Table, e graven.Entry) ([]byte, error) {

@@ -2,19 +2,15 @@ package export
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"unicode/utf8"
+	"slices"
 
 	"graven"
-	"graven/audit/pack"
+	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
-	"graven/internal/service/eventlog"
 	"graven/record"
-	"graven/record/events"
-	"graven/record/retention"
-	"graven/record/stamping"
 )
 
 // A part ends when it has this many entries, or its proof about this many bytes. An inline transaction is not split.
@@ -23,16 +19,22 @@ const (
 	partBytes   = 2 << 20
 )
 
-// trail walks the log once, and writes the parts.
+// trail walks the log once, and writes the parts. It has three stages, each with a decision that needs the order of the log:
+//
+//  1. Tasks load records. Then addRecord selects among their ops.
+//  2. Tasks read the selected values. Then addOp assigns them to parts, whose size depends on what is erased.
+//  3. Tasks write the values and the parts. Then their lines are appended to the trail and to SHA256SUMS.
 type trail struct {
 	*writer
-	csv, jsonl *file
-	omitted    *file // nil in version 1
-	matches    *file // nil unless the package is for a search
-	erasures   erasures
-	entries    []uint64 // of each part that is written
-	part       *part
-	unstamped  bool // a record had no time stamp, so no later one has
+	csv, jsonl    *file
+	omitted       *file    // nil in version 1
+	matches       *file    // nil unless the package is for a search
+	reads, writes *queue   // the second and the third stage
+	shown         []uint64 // the ops of the present record that the part must disclose
+	erasures      erasures
+	entries       []uint64 // of each part that is written
+	part          *part
+	unstamped     bool // a record had no time stamp, so no later one has
 }
 
 // part is the part that is being written.
@@ -42,8 +44,8 @@ type part struct {
 	support *support
 	entries uint64
 	size    int
-	sums    bytes.Buffer // the lines of its files, which follow that of its proof
-	page    layout.PageScript
+	sums    bytes.Buffer    // the lines of its files, which follow that of its proof
+	listed  []*layout.Entry // the omitted ones too
 }
 
 func (p *part) full() bool { return p.entries >= partEntries || p.size+p.support.size >= partBytes }
@@ -70,12 +72,7 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 	if _, err := t.csv.Write(layout.Header(w.columns)); err != nil {
 		return nil, err
 	}
-	for seq := range wanted.upTo(w.report.Commit) {
-		if err := t.addRecord(seq); err != nil {
-			return nil, err
-		}
-	}
-	if err := t.endPart(); err != nil {
+	if err := t.walk(wanted); err != nil {
 		return nil, err
 	}
 	for _, f := range []*file{t.csv, t.jsonl, t.omitted, t.matches} {
@@ -87,6 +84,19 @@ func (w *writer) writeTrail(wanted *seqSet) (entries []uint64, err error) {
 		}
 	}
 	return t.entries, nil
+}
+
+func (t *trail) walk(wanted *seqSet) error {
+	return batch.Run(t.ctx, writeMemory, func(writes *queue) error {
+		err := batch.Run(t.ctx, readMemory, func(reads *queue) error {
+			t.reads, t.writes = reads, writes
+			return t.log.each(t.ctx, wanted, t.report.Commit, t.log.open, t.addRecord)
+		})
+		if err != nil {
+			return err
+		}
+		return t.endPart()
+	})
 }
 
 // choice is what the plan says of an op, and the markers that it needed for that.
@@ -122,45 +132,57 @@ func (t *trail) choose(r *layout.Record) (choices []choice, remarks layout.Remar
 }
 
 // addRecord adds the entries of a record, and the record itself if the proofs need it.
-func (t *trail) addRecord(seq uint64) error {
-	if err := t.ctx.Err(); err != nil {
-		return err
-	}
-	r, err := t.log.record(seq)
-	if err != nil {
-		return err
-	}
+func (t *trail) addRecord(r *loaded) error {
 	choices, remarks, err := t.choose(r.Record)
 	if err != nil {
 		return err
 	}
-	var shown []uint64 // the ops that the part must disclose
 	for i := range r.Ops {
-		op, s := &r.Ops[i], choices[i].Selected
+		op, c := &r.Ops[i], &choices[i]
+		switch {
+		case c.Kind != "":
+			err = t.reads.Add(heldBytes(&op.Op), func(s *step) error {
+				e, err := t.readEntry(r.Record, op, c.Selected, remarks)
+				if err == nil {
+					s.Then(func() error { return t.addOp(r, op, c, e) })
+				}
+				return e.explain(err)
+			})
 		// After the position, the versions up to the commit lead from the lists back to the trail.
-		if s.Kind == "" && !t.plan.WholeLog && !t.plan.Tracks(&op.Op) {
-			continue
+		case t.plan.WholeLog || t.plan.Tracks(&op.Op):
+			err = t.reads.Then(entryBytes, func() error { return t.addOp(r, op, c, nil) })
 		}
-		shown = append(shown, op.Number)
-		if s.Kind != "" {
-			if err := t.addEntry(r.Record, op, s, remarks); err != nil {
-				return fmt.Errorf("record %d, key %q: %w", seq, op.Key, err)
-			}
-		}
-		if r.Wide() == nil {
-			continue
-		}
-		if err := t.addMarkers(choices[i]); err != nil { // only the disclosed ops need their markers
+		if err != nil {
 			return err
 		}
-		if t.part.size += len(op.Line); t.part.full() {
-			if err := t.show(r, shown); err != nil {
-				return err
-			}
-			shown = nil
+	}
+	return t.reads.Then(recordBytes(r.Line), func() error { return t.endRecord(r, choices) })
+}
+
+// addOp adds an op to the part. e is nil unless the op is selected.
+func (t *trail) addOp(r *loaded, op *layout.Op, c *choice, e *entry) error {
+	t.shown = append(t.shown, op.Number)
+	if e != nil {
+		if err := t.addEntry(r.Record, op, e); err != nil {
+			return e.explain(err)
 		}
 	}
-	if len(shown) == 0 && (!t.plan.WholeLog || r.Wide() != nil) {
+	if r.Wide() == nil {
+		return nil
+	}
+	if err := t.addMarkers(*c); err != nil { // only the disclosed ops need their markers
+		return err
+	}
+	t.part.size += len(op.Line)
+	if t.part.full() {
+		return t.show(r)
+	}
+	return nil
+}
+
+func (t *trail) endRecord(r *loaded, choices []choice) error {
+	alwaysShown := t.plan.WholeLog && r.Wide() == nil
+	if len(t.shown) == 0 && !alwaysShown {
 		return nil
 	}
 	if r.Wide() == nil {
@@ -168,7 +190,7 @@ func (t *trail) addRecord(seq uint64) error {
 			return err
 		}
 	}
-	return t.show(r, shown)
+	return t.show(r)
 }
 
 func (t *trail) addMarkers(choices ...choice) error {
@@ -183,11 +205,12 @@ func (t *trail) addMarkers(choices ...choice) error {
 }
 
 // show adds a record to the proof of the part, and ends the part if it is full.
-func (t *trail) show(r *loaded, ops []uint64) error {
-	shown, err := r.disclose(ops)
+func (t *trail) show(r *loaded) error {
+	shown, err := r.disclose(t.shown)
 	if err != nil {
 		return err
 	}
+	t.shown = t.shown[:0]
 	t.part.main, t.part.size = append(t.part.main, shown), t.part.size+len(r.Line)
 	if t.part.full() {
 		return t.endPart()
@@ -200,159 +223,48 @@ func (t *trail) endPart() (err error) {
 	if len(p.main) == 0 {
 		return nil
 	}
-	proof := layout.Part{Main: layout.Set{Records: p.main}, Disposals: p.support.disposals}
-	if proof.Main.Hashes, err = t.view.RecordsPath(proof.Main.Seqs()); err != nil {
+	proven := &layout.Part{Main: layout.Set{Records: p.main}, Disposals: p.support.disposals}
+	if proven.Main.Hashes, err = t.view.RecordsPath(proven.Main.Seqs()); err != nil {
 		return err
 	}
-	if proof.Support, err = p.support.set(); err != nil {
-		return err
-	}
-	if err := t.put(t.sums, layout.PartFile(p.number), proof.Encode()); err != nil {
-		return err
-	}
-	if _, err := p.sums.WriteTo(t.sums); err != nil {
+	if proven.Support, err = p.support.set(); err != nil {
 		return err
 	}
 	t.report.Parts, t.entries = p.number, append(t.entries, p.entries)
 	t.part = &part{number: p.number + 1, support: newSupport(t.log)}
-	return t.put(t.sums, layout.PageFile(p.number), p.page.Bytes(p.number))
-}
-
-func (t *trail) addEntry(r *layout.Record, op *layout.Op, s layout.Selected, remarks layout.Remarks) (err error) {
-	if err := t.ctx.Err(); err != nil {
+	size := 2*(p.size+p.support.size) + 3*p.trailBytes()
+	if err := t.writes.Add(int64(size), func(s *step) error { return t.writePart(s, p, proven) }); err != nil {
 		return err
 	}
-	e := layout.NewEntry(t.part.number, r, op, s)
-	e.Remarks = remarks
-	if s.Tracked && !t.plan.Retired(op.Space, op.Key) {
-		if e.Latest, err = t.isLatest(&op.Op); err != nil {
-			return err
-		}
+	return t.writes.EndStep() // a file system creates only one file at a time in the folder of a part
+}
+
+// trailBytes estimates the size of the part's lines in trail.jsonl.
+func (p *part) trailBytes() (size int) {
+	for _, e := range p.listed {
+		size += 256 + len(e.Op.Key) + len(e.File) + len(e.Reason)
 	}
-	if op.HasValue() && s.Omitted == "" {
-		value, err := t.view.ValueAt(r.Seq, &op.Op)
-		if erased, is := errors.AsType[*retention.ErasedError](err); is {
-			e.Erased, err = t.erasures.prove(t.part.support, r.Use(op, t.log.defaultClass), erased)
-			if erased.Lost != "" {
-				e.Erased, e.Lost = 0, e.Erased
-			}
-		} else if err == nil {
-			err = t.writeValue(e, value)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if t.plan.Searches(e) {
-		if err := t.search(e); err != nil {
-			return err
-		}
-	}
-	csv, jsonl := e.Lines(t.columns)
-	e.Count(&t.report.Counts)
-	if s.Omitted != "" {
-		_, err = t.omitted.Write(jsonl)
+	return size
+}
+
+// writePart is the task that writes the proof of a part, its page and its lines of the trail.
+func (t *trail) writePart(s *step, p *part, proven *layout.Part) error {
+	file := proven.Encode()
+	if err := t.putIn(s, t.sums, layout.PartFile(p.number), file, record.IDOf(file)); err != nil {
 		return err
 	}
-	t.part.entries++
-	t.part.page.Add(jsonl)
-	if _, err := t.csv.Write(csv); err != nil {
-		return err
-	}
-	_, err = t.jsonl.Write(jsonl)
-	return err
-}
-
-// search adds the matches of a batch. A package with a misfiled event would not verify, so that ends the export.
-func (t *trail) search(e *layout.Entry) error {
-	var text []byte
-	if e.File != "" {
-		value, err := t.view.ValueAt(e.Record, e.Op)
-		if err == nil {
-			text, err = value.Bytes()
-		}
-		if err != nil {
-			return err
+	var omitted []byte
+	csv, jsonl := make([]byte, 0, p.trailBytes()), make([]byte, 0, p.trailBytes())
+	for _, e := range p.listed {
+		if e.Omitted == "" {
+			csv, jsonl = e.AppendLines(csv, jsonl, t.columns)
+		} else {
+			_, omitted = e.AppendLines(nil, omitted, 0)
 		}
 	}
-	return eventlog.Classify(t.plan.Search(t.ctx, e, text, t.matches))
-}
-
-func (t *trail) isLatest(op *record.Op) (bool, error) {
-	for newest, err := range t.then.In(op.Space).History(op.Key) {
-		return newest.N == op.N, err
-	}
-	return false, nil
-}
-
-func isCompressedBatch(op *record.Op) bool {
-	if events.StreamOf(op.Key) == "" {
-		return false
-	}
-	b, err := events.ParseBatch(op.Key, op.Type)
-	return err == nil && b.Compress
-}
-
-// writeValue writes the files of an entry.
-func (t *trail) writeValue(e *layout.Entry, value *graven.Value) error {
-	ext := "json"
-	switch e.Kind {
-	case layout.KindKey, layout.KindKeyless, layout.KindCustody, layout.KindReason, layout.KindObjectDelete:
-		ext = layout.Extension(string(e.Op.Key), e.Op.Type, beginsLikeText(value))
-	}
-	if isCompressedBatch(e.Op) {
-		ext, t.hasGzip = "gz", true
-	}
-	e.File = e.Place.File(e.Label(), ext)
-	if err := t.copy(&t.part.sums, e.File, value.Size(), value); err != nil {
-		return err
-	}
-	if key := value.Key(); key != nil {
-		stored, err := t.view.StoredValueAt(e.Record, e.Op)
-		if err != nil {
-			return err
-		}
-		e.ValueKey = key.Text()
-		if err := t.copy(&t.part.sums, e.Stored(), stored.Size(), stored); err != nil {
-			return err
-		}
-	}
-	return t.writeEvidence(e)
-}
-
-func (t *trail) writeEvidence(e *layout.Entry) error {
-	if t.unstamped {
-		return nil
-	}
-	stamp, err := t.stamps.Covering(e.Record)
-	if t.unstamped = errors.Is(err, stamping.ErrNotStamped); t.unstamped {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	evidence, err := t.stamps.Value(t.ctx, e.Record, e.Op.Value)
-	if err != nil {
-		return err
-	}
-	e.Stamped = stamp.Time.UTC().Format(pack.TimeLayout)
-	return t.put(&t.part.sums, e.Evidence(), evidence.Marshal())
-}
-
-// beginsLikeText reports whether a value begins with UTF-8 that has no unusual control characters. It only chooses an
-// extension, so a value that cannot be read fails later.
-func beginsLikeText(value *graven.Value) bool {
-	var buffer [512]byte
-	n, err := value.ReadAt(buffer[:], 0)
-	if err != nil && err != io.EOF {
-		return false
-	}
-	for head := buffer[:n]; len(head) > 0 && (n < len(buffer) || utf8.FullRune(head)); {
-		r, size := utf8.DecodeRune(head)
-		if r == utf8.RuneError && size == 1 || r < ' ' && r != '\t' && r != '\n' && r != '\r' && r != '\f' {
-			return false
-		}
-		head = head[size:]
-	}
-	return true
+	s.Then(func() error {
+		return cmp.Or(t.sums.append(p.sums.Bytes()), t.csv.append(csv), t.jsonl.append(jsonl), t.omitted.append(omitted))
+	})
+	script := layout.PageScript(p.number, slices.Collect(bytes.Lines(jsonl)))
+	return t.putIn(s, t.sums, layout.PageFile(p.number), script, record.IDOf(script))
 }

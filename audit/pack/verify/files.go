@@ -3,8 +3,10 @@ package verify
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"hash"
 	"io"
@@ -21,6 +23,9 @@ type files struct {
 	ctx      context.Context
 	dir      fs.FS
 	progress func(files int, bytes int64)
+	share    func(done float64)
+	// work is the bytes of SHA256SUMS, and listWork more for each list. done is how much of that is verified.
+	work, done float64
 
 	sumsFile   fs.File
 	sums       *bufio.Reader // without the last line
@@ -61,11 +66,13 @@ func (f *files) unlisted(name string, limit int64) ([]byte, error) {
 	return content, err
 }
 
-func sumLine(name string, id record.ID) string { return id.Hex() + "  " + name + "\n" }
+func appendSumLine(dst []byte, name string, id record.ID) []byte {
+	return append(append(append(hex.AppendEncode(dst, id[:]), "  "...), name...), '\n')
+}
 
 // start checks SHA256SUMS against the report, and opens it.
 func (f *files) start(sums, report record.ID) error {
-	f.reportLine, f.buffer, f.folders["."] = sumLine(pack.ReportFile, report), make([]byte, 256<<10), 2
+	f.reportLine, f.buffer, f.folders["."] = string(appendSumLine(nil, pack.ReportFile, report)), make([]byte, 256<<10), 2
 	file, size, err := f.open(layout.Sums)
 	if err != nil {
 		return err
@@ -88,7 +95,7 @@ func (f *files) start(sums, report record.ID) error {
 	if f.sumsFile, _, err = f.open(layout.Sums); err != nil {
 		return err
 	}
-	f.sums = bufio.NewReader(io.LimitReader(f.sumsFile, size))
+	f.sums, f.work = bufio.NewReader(io.LimitReader(f.sumsFile, size)), f.work+float64(size)
 	return nil
 }
 
@@ -107,14 +114,18 @@ func (f *files) listed(name string, id record.ID, size int64) error {
 	if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
 		return err
 	}
-	switch got := string(line); {
-	case got == sumLine(name, id):
-	case len(got) > 64 && got[64:] == "  "+name+"\n":
+	switch got := line; {
+	case bytes.Equal(got, appendSumLine(make([]byte, 0, 256), name, id)):
+	case len(got) > 64 && string(got[64:]) == "  "+name+"\n":
 		return wrong(name, "the file was changed: its SHA-256 is %s, but %s has %.64q; if a program may have saved it again or converted its line endings, unpack the original into an empty folder and verify that", id.Hex(), layout.Sums, got)
 	default:
 		return wrong(layout.Sums, "expected the line of %s, found %.200q", name, got)
 	}
 	f.folders[path.Dir(name)]++
+	f.done += float64(len(line))
+	if f.share != nil {
+		f.share(min(1, f.done/f.work))
+	}
 	if f.count, f.bytes = f.count+1, f.bytes+size; f.progress != nil {
 		f.progress(f.count, f.bytes)
 	}
@@ -144,24 +155,29 @@ func (f *files) read(name string, limit int64) ([]byte, error) {
 
 // expect requires that the next file has exactly this content.
 func (f *files) expect(name string, content []byte) error {
-	id, _, err := f.copy(name, io.Discard)
-	if err == nil && id != record.IDOf(content) {
-		return wrong(name, "it is not what the proofs give")
-	}
-	return err
+	c := &comparison{rest: content}
+	_, _, err := f.copy(name, c)
+	return cmp.Or(err, c.result(name))
 }
 
 // copy writes the next file to w, and returns its hash and size.
 func (f *files) copy(name string, w io.Writer) (record.ID, uint64, error) {
-	s, err := f.stream(name)
+	id, size, err := f.digest(f.ctx, name, w, f.buffer)
+	if err != nil {
+		return record.ID{}, 0, err
+	}
+	return id, uint64(size), f.listed(name, id, size)
+}
+
+// digest writes a file to w, without a look at SHA256SUMS.
+func (f *files) digest(ctx context.Context, name string, w io.Writer, buffer []byte) (record.ID, int64, error) {
+	s, err := f.stream(ctx, name)
 	if err != nil {
 		return record.ID{}, 0, err
 	}
 	defer s.file.Close()
-	if _, err := io.CopyBuffer(struct{ io.Writer }{w}, s, f.buffer); err != nil {
-		return record.ID{}, 0, err
-	}
-	return s.id(), uint64(s.size), f.listed(name, s.id(), s.size)
+	_, err = io.CopyBuffer(struct{ io.Writer }{w}, s, buffer)
+	return s.id(), s.size, err
 }
 
 // A stream is a file that is hashed while it is read.
@@ -173,9 +189,9 @@ type stream struct {
 	size int64
 }
 
-func (f *files) stream(name string) (*stream, error) {
+func (f *files) stream(ctx context.Context, name string) (*stream, error) {
 	file, _, err := f.open(name)
-	return &stream{ctx: f.ctx, name: name, file: file, hash: sha256.New()}, err
+	return &stream{ctx: ctx, name: name, file: file, hash: sha256.New()}, err
 }
 
 func (s *stream) Read(p []byte) (int, error) {
@@ -201,15 +217,26 @@ type lineFile struct {
 const maxTrailLine = 256 << 10
 
 func (f *files) lineFile(name string) (*lineFile, error) {
-	s, err := f.stream(name)
+	s, err := f.stream(f.ctx, name)
 	return &lineFile{stream: s, lines: bufio.NewReaderSize(s, maxTrailLine)}, err
 }
 
-func (l *lineFile) differs(got, expected []byte) error {
-	if len(got) == 0 {
-		return wrong(l.name, "it ends before line %d, for which the proofs give %.400q", l.number, expected)
+// textLine is a line of a file, with its line feed.
+type textLine struct {
+	file   string
+	number int
+	text   []byte
+}
+
+// expect returns an error unless the line is what the proofs give.
+func (l textLine) expect(expected []byte) error {
+	switch {
+	case bytes.Equal(l.text, expected):
+		return nil
+	case len(l.text) == 0:
+		return wrong(l.file, "it ends before line %d, for which the proofs give %.400q", l.number, expected)
 	}
-	return wrong(l.name, "line %d is %.400q, but the proofs give %.400q", l.number, got, expected)
+	return wrong(l.file, "line %d is %.400q, but the proofs give %.400q", l.number, l.text, expected)
 }
 
 // next returns the next line with its line feed, or what is left of the file. It is valid until the next call.
@@ -229,8 +256,8 @@ func (l *lineFile) expect(line []byte) error {
 	if err != nil && err != io.EOF && err != bufio.ErrBufferFull {
 		return err
 	}
-	if !bytes.Equal(got, line) {
-		return l.differs(got, line)
+	if err := (textLine{l.name, l.number, got}).expect(line); err != nil {
+		return err
 	}
 	_, err = l.lines.Discard(len(line))
 	return err

@@ -62,7 +62,7 @@ func (l *csvLines) Write(p []byte) (int, error) {
 		if rest[i] == '"' {
 			l.quoted = !l.quoted
 		} else if !l.quoted {
-			l.rows.remove(l.line)
+			l.rows.remove(l.line.Sum(nil))
 			l.line = nil
 		}
 		rest = rest[i+1:]

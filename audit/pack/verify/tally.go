@@ -25,20 +25,29 @@ func (t *tally) element() hash.Hash {
 	return h
 }
 
-func (t *tally) add(element hash.Hash) {
+func (t *tally) add(digest []byte) {
 	t.added++
-	t.apply(element, bits.Add64)
+	t.apply(digest, bits.Add64)
 }
 
-func (t *tally) remove(element hash.Hash) {
+func (t *tally) remove(digest []byte) {
 	t.removed++
-	t.apply(element, bits.Sub64)
+	t.apply(digest, bits.Sub64)
 }
 
-func (t *tally) apply(element hash.Hash, op func(x, y, carry uint64) (uint64, uint64)) {
-	digest, carry := element.Sum(nil), uint64(0)
+func (t *tally) apply(digest []byte, op func(x, y, carry uint64) (uint64, uint64)) {
+	carry := uint64(0)
 	for i := range t.sum {
 		t.sum[i], carry = op(t.sum[i], binary.LittleEndian.Uint64(digest[8*i:]), carry)
+	}
+}
+
+// merge adds what a task has tallied.
+func (t *tally) merge(other tally) {
+	t.added, t.removed = t.added+other.added, t.removed+other.removed
+	carry := uint64(0)
+	for i := range t.sum {
+		t.sum[i], carry = bits.Add64(t.sum[i], other.sum[i], carry)
 	}
 }
 

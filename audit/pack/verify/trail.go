@@ -2,20 +2,22 @@ package verify
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
 	"io"
 
+	"graven/audit/pack/internal/batch"
 	"graven/audit/pack/internal/layout"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
 )
 
-// trail walks the parts, makes every line of the trail again, and compares it.
+// trail walks the parts, makes every line of the trail again, and compares it. Tasks verify the proofs of the parts.
+// Then walkPart selects among their ops in order, and gives each entry its line. Further tasks check the entries.
 type trail struct {
 	*checker
 	csv, jsonl *lineFile
@@ -30,10 +32,17 @@ type trail struct {
 	remarked        uint64
 	claimed, proven layout.Remarks
 
-	// Of the part that is being read.
+	checks *queue // of the entries
+}
+
+// part is the verified proof of a part.
+type part struct {
+	number  uint64
 	name    string
+	size    int64 // in memory
+	records []*layout.Record
 	support *support
-	page    layout.PageScript
+	lines   [][]byte // of trail.jsonl; the checks of the entries compare them with the proof
 }
 
 func (c *checker) readTrail() (err error) {
@@ -67,10 +76,8 @@ func (c *checker) readTrail() (err error) {
 	if err := t.csv.expect(layout.Header(t.columns)); err != nil {
 		return err
 	}
-	for c.counts.Parts < c.report.Parts {
-		if err := t.readPart(); err != nil {
-			return err
-		}
+	if err := t.readParts(); err != nil {
+		return err
 	}
 	for _, f := range files {
 		if err := c.files.finish(f); err != nil {
@@ -92,11 +99,11 @@ func (c *checker) readTrail() (err error) {
 }
 
 // search applies the package's search to an entry, if that is a batch. value is nil if the entry has no file.
-func (t *trail) search(e *layout.Entry, value []byte) error {
-	if !t.plan.Searches(e) {
+func (t *trail) search(e *entry, value []byte) error {
+	if !t.plan.Searches(e.Entry) {
 		return nil
 	}
-	err := t.plan.Search(t.ctx, e, value, t.matches)
+	err := t.plan.Search(t.ctx, e.Entry, value, t.matches)
 	if ended := t.ctx.Err(); ended != nil {
 		return ended
 	}
@@ -104,7 +111,7 @@ func (t *trail) search(e *layout.Entry, value []byte) error {
 		return fmt.Errorf("%w: %w", proof.ErrUnknownVersion, err)
 	}
 	if err != nil {
-		return wrong(t.name, "record %d: %v", e.Record, err)
+		return wrong(e.part.name, "record %d: %v", e.Record, err)
 	}
 	return nil
 }
@@ -128,48 +135,73 @@ func (t *trail) checkRemarks() error {
 	return nil
 }
 
-func (t *trail) readPart() error {
-	t.counts.Parts++
-	t.name, t.page = layout.PartFile(t.counts.Parts), layout.PageScript{}
-	file, err := t.files.read(t.name, proof.MaxFile)
+func (t *trail) readParts() error {
+	return batch.Run(t.ctx, entryMemory, func(checks *queue) error {
+		t.checks = checks
+		return batch.Run(t.ctx, proofMemory, func(proofs *queue) error {
+			for i := range t.report.Parts {
+				p := &part{number: i + 1, name: layout.PartFile(i + 1)}
+				p.size = t.files.proofBytes(p.name)
+				if err := proofs.Add(p.size, func(s *step) error { return t.openPart(s, p) }); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// openPart is the task that verifies the proof of a part.
+func (t *trail) openPart(s *step, p *part) error {
+	file, listed, err := t.files.readAhead(p.name)
 	if err != nil {
 		return err
 	}
-	part, err := layout.OpenPart(file, t.report.Checkpoint)
+	s.Then(func() error { return t.checks.Then(0, listed) })
+	proven, err := layout.OpenPart(file, t.report.Checkpoint)
 	if err != nil {
-		return fmt.Errorf("%s: %w", t.name, err)
+		return fmt.Errorf("%s: %w", p.name, err)
 	}
-	if t.support, err = readSupport(part); err != nil {
-		return wrong(t.name, "%v", err)
+	if p.support, err = readSupport(proven); err != nil {
+		return wrong(p.name, "%v", err)
 	}
-	before := t.counts.Entries
-	for _, r := range part.Main.Records {
-		if err := t.advance(r); err != nil {
+	p.records = proven.Main.Records
+	s.Then(func() error { return t.walkPart(p) })
+	return nil
+}
+
+func (t *trail) walkPart(p *part) error {
+	for _, r := range p.records {
+		if err := t.advance(p, r); err != nil {
 			return err
 		}
 		for i := range r.Ops {
-			if err := t.readOp(r, &r.Ops[i]); err != nil {
+			if err := t.walkOp(p, r, &r.Ops[i]); err != nil {
 				return err
 			}
 		}
 	}
-	t.entries = append(t.entries, t.counts.Entries-before)
-	return t.files.expect(layout.PageFile(t.counts.Parts), t.page.Bytes(t.counts.Parts))
+	t.counts.Parts, t.entries = p.number, append(t.entries, uint64(len(p.lines)))
+	return t.checks.Add(p.size, func(s *step) error {
+		name, c := layout.PageFile(p.number), &comparison{rest: layout.PageScript(p.number, p.lines)}
+		_, _, err := t.files.copyIn(s, name, c)
+		return cmp.Or(err, c.result(name))
+	})
 }
 
 // advance requires that a record follows all before it, and where the whole log is to be shown, without a gap.
-func (t *trail) advance(r *layout.Record) error {
+func (t *trail) advance(p *part, r *layout.Record) error {
 	first, end, count := uint64(0), uint64(len(r.Ops)), uint64(len(r.Ops))
 	if r.Wide() != nil {
 		first, end, count = r.Ops[0].Number, r.Ops[len(r.Ops)-1].Number+1, r.Wide().Count
 	}
 	switch {
 	case r.Seq > t.report.Commit:
-		return wrong(t.name, "record %d is after commit %d", r.Seq, t.report.Commit)
+		return wrong(p.name, "record %d is after commit %d", r.Seq, t.report.Commit)
 	case r.Seq < t.seq || r.Seq == t.seq && first < t.op:
-		return wrong(t.name, "record %d is repeated or out of order", r.Seq)
+		return wrong(p.name, "record %d is repeated or out of order", r.Seq)
 	case t.plan.WholeLog && (r.Seq != t.seq || first != t.op || end-first != uint64(len(r.Ops))):
-		return wrong(t.name, "the trail is incomplete: record %d is missing, or some of its ops", t.seq)
+		return wrong(p.name, "the trail is incomplete: record %d is missing, or some of its ops", t.seq)
 	}
 	if t.seq, t.op = r.Seq, end; end == count {
 		t.seq, t.op = r.Seq+1, 0
@@ -177,101 +209,63 @@ func (t *trail) advance(r *layout.Record) error {
 	return nil
 }
 
-func (t *trail) readOp(r *layout.Record, op *layout.Op) error {
-	counts, latest := r.Seq <= t.report.Position, false
-	if counts {
-		s, err := t.plan.Select(r, &op.Op, t.support)
-		if err != nil {
-			return wrong(t.name, "%v", err)
-		}
-		if s.First && t.report.Selection.Pseudonym != "" && !t.plan.Named[layout.DigestOf(op.StoredKey())] {
-			return wrong(layout.NamedFile, "it lacks the key of op %d of record %d", op.Number, r.Seq)
-		}
-		if s.Kind == layout.KindHold || s.Kind == layout.KindTable || t.plan.IsRule(&op.Op) {
-			key := basisKey(r.Seq, op.Line)
-			if !t.basis[key] {
-				return wrong(layout.BasisFile, "it lacks op %d of record %d", op.Number, r.Seq)
-			}
-			delete(t.basis, key)
-		}
-		if s.Kind != "" {
-			e := layout.NewEntry(t.counts.Parts, r, op, s)
-			if err := t.readEntry(r, op, e); err != nil {
-				return err
-			}
-			latest = e.Latest
-		}
-	}
-	if !t.plan.Tracks(&op.Op) {
-		return nil
-	}
-	stored := op.StoredKey()
-	t.versions.add(t.element(version{stored, op.N, r.Seq, latest, record.OpDigest(op.Line)}))
-	if op.N > 1 {
-		t.named(version{stored: stored, n: op.N - 1, seq: op.Prev}, !counts)
-	}
-	return nil
-}
-
-// claims are the members of a line of trail.jsonl that the log alone does not give. Each is checked in its own way.
-type claims struct {
-	Record, Op uint64
-	Latest     bool
-	File       string
-	Stamped    string
-	ValueKey   string `json:"value_key"`
-	Erased     uint64
-	Lost       uint64
-	layout.Remarks
-}
-
-func (t *trail) readEntry(r *layout.Record, op *layout.Op, e *layout.Entry) error {
-	file := t.jsonl
-	if e.Omitted != "" {
-		file = t.omitted
-	}
-	line, err := file.next()
+func (t *trail) walkOp(p *part, r *layout.Record, op *layout.Op) error {
+	selected, err := t.selectOp(p, r, op)
 	if err != nil {
 		return err
 	}
-	var claimed claims
-	if json.Unmarshal(line, &claimed) != nil || claimed.Record != e.Record || claimed.Op != e.Place.Op {
-		return wrong(file.name, "line %d is %.200q, but the proofs give op %d of record %d", file.number, line, e.Place.Op, e.Record)
-	}
-	if e.Omitted == "" && t.remarked != r.Seq {
-		if err := t.checkRemarks(); err != nil {
-			return err
-		}
-		t.remarked, t.claimed, t.proven = r.Seq, claimed.Remarks, layout.Remarks{}
-	}
-	e.Latest, e.Remarks = e.Tracked && claimed.Latest, t.claimed
-	switch {
-	case !op.HasValue(), e.Omitted != "":
-	case claimed.Lost != 0:
-		if e.Lost = claimed.Lost; t.columns != layout.LossColumns || !t.support.writesOff(e.Lost, r.Use(op, t.support.defaultClass)) {
-			return wrong(layout.TrailJSONL, "line %d says that record %d wrote off the value's key, which %s and %s do not show", t.jsonl.number, e.Lost, t.name, layout.TrailCSV)
-		}
-	case claimed.Erased == 0:
-		if err := t.readValue(e, &claimed); err != nil {
-			return err
-		}
-	case t.support.erases(claimed.Erased, r.Use(op, t.support.defaultClass)):
-		e.Erased = claimed.Erased
-	default:
-		return wrong(layout.TrailJSONL, "line %d says that record %d erased the value, which %s does not prove", t.jsonl.number, claimed.Erased, t.name)
-	}
-	if e.File == "" {
-		if err := t.search(e, nil); err != nil {
-			return err
-		}
-	}
-	csv, jsonl := e.Lines(t.columns)
-	if !bytes.Equal(line, jsonl) {
-		return file.differs(line, jsonl)
-	}
-	if e.Count(&t.counts); e.Omitted != "" {
+	if selected.Kind == "" {
+		t.versions.merge(t.tallyOf(r, op, false))
 		return nil
 	}
-	t.page.Add(jsonl)
-	return t.csv.expect(csv)
+	file := t.jsonl
+	if selected.Omitted != "" {
+		file = t.omitted
+	}
+	text, err := file.next()
+	if err != nil {
+		return err
+	}
+	line := textLine{file.name, file.number, bytes.Clone(text)}
+	if selected.Omitted == "" {
+		p.lines = append(p.lines, line.text)
+	}
+	return t.checks.Add(t.heldBytes(op, selected, text), func(s *step) error {
+		return t.readEntry(s, r, op, &entry{Entry: layout.NewEntry(p.number, r, op, selected), part: p, line: line})
+	})
+}
+
+// selectOp applies the plan to an op, and requires that the plan's own files have the op if they should.
+func (t *trail) selectOp(p *part, r *layout.Record, op *layout.Op) (s layout.Selected, err error) {
+	if r.Seq > t.report.Position {
+		return s, nil
+	}
+	if s, err = t.plan.Select(r, &op.Op, p.support); err != nil {
+		return s, wrong(p.name, "%v", err)
+	}
+	if s.First && t.report.Selection.Pseudonym != "" && !t.plan.Named[layout.DigestOf(op.StoredKey())] {
+		return s, wrong(layout.NamedFile, "it lacks the key of op %d of record %d", op.Number, r.Seq)
+	}
+	if s.Kind == layout.KindHold || s.Kind == layout.KindTable || t.plan.IsRule(&op.Op) {
+		key := basisKey(r.Seq, op.Line)
+		if !t.basis[key] {
+			return s, wrong(layout.BasisFile, "it lacks op %d of record %d", op.Number, r.Seq)
+		}
+		delete(t.basis, key)
+	}
+	return s, nil
+}
+
+// tallyOf returns the version that an op shows, and the one before that it names. It is safe for concurrent use.
+func (t *trail) tallyOf(r *layout.Record, op *layout.Op, latest bool) (versions tally) {
+	if !t.plan.Tracks(&op.Op) {
+		return versions
+	}
+	stored := op.StoredKey()
+	digest := t.digestOf(version{stored, op.N, r.Seq, latest, op.Digest})
+	versions.add(digest[:])
+	if op.N > 1 {
+		t.named(&versions, version{stored: stored, n: op.N - 1, seq: op.Prev}, r.Seq > t.report.Position)
+	}
+	return versions
 }

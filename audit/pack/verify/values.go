@@ -9,6 +9,7 @@ import (
 	"io"
 	"path"
 	"strings"
+	"time"
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
@@ -22,25 +23,28 @@ import (
 const maxRow = 256 << 20
 
 // readValue checks the files of an entry, and fills in what it has checked.
-func (t *trail) readValue(e *layout.Entry, claimed *claims) error {
+func (t *trail) readValue(s *step, e *entry, claimed *claims) error {
 	ext := strings.TrimPrefix(path.Ext(claimed.File), ".")
 	if e.File = e.Place.File(e.Label(), ext); e.File != claimed.File || !layout.IsSafeExtension(ext) {
-		return wrong(layout.TrailJSONL, "line %d names the file %.200q, expected %s with a safe extension", t.jsonl.number, claimed.File, e.Place.File(e.Label(), "*"))
+		return wrong(layout.TrailJSONL, "line %d names the file %.200q, expected %s with a safe extension", e.line.number, claimed.File, e.Place.File(e.Label(), "*"))
 	}
 	var row bytes.Buffer
 	copyTo, inCSV := io.Discard, e.Kind == layout.KindRow && e.Latest && t.current[e.Table]
-	if inCSV || e.Explains(e.Op) || t.plan.Searches(e) {
+	if inCSV || e.Explains(e.Op) || t.plan.Searches(e.Entry) {
 		copyTo = &limitedWriter{&row, min(e.Op.Size, maxRow)}
 	}
-	stored, err := t.readFiles(e, claimed.ValueKey, copyTo)
+	stored, err := t.readFiles(s, e, claimed.ValueKey, copyTo)
 	if err != nil {
 		return err
 	}
-	if err := t.search(e, row.Bytes()); err != nil {
-		return err
+	if t.plan.Searches(e.Entry) {
+		s.Then(func() error { return t.search(e, row.Bytes()) })
 	}
 	if e.Explains(e.Op) {
-		t.plan.Explain(&t.proven, e.Op, &e.Selected, row.Bytes())
+		s.Then(func() error {
+			t.plan.Explain(&t.proven, e.Op, &e.Selected, row.Bytes())
+			return nil
+		})
 	}
 	if inCSV {
 		line, err := e.Table.Line(row.Bytes())
@@ -49,10 +53,13 @@ func (t *trail) readValue(e *layout.Entry, claimed *claims) error {
 		}
 		element := t.rowElement(e.Table)
 		element.Write(line)
-		t.rows.add(element)
+		s.Then(func() error {
+			t.rows.add(element.Sum(nil))
+			return nil
+		})
 	}
 	if claimed.Stamped != "" {
-		return t.readEvidence(e, stored)
+		return t.readEvidence(s, e, stored)
 	}
 	if len(t.options.Roots) > 0 {
 		return wrong(e.File, "it has no time stamp; the vault must stamp record %d before the package is written", e.Record)
@@ -75,29 +82,29 @@ func (w *limitedWriter) Write(p []byte) (int, error) {
 
 // readFiles checks the file of a value, and the ciphertext if it is encrypted. It copies the first to w, and returns
 // the name of the one that has the stored bytes.
-func (t *trail) readFiles(e *layout.Entry, valueKey string, w io.Writer) (stored string, err error) {
+func (t *trail) readFiles(s *step, e *entry, valueKey string, w io.Writer) (stored string, err error) {
 	dataKey, err := encryption.ParseName(e.Op.Enc)
 	if err != nil {
-		return e.File, t.readStored(e, e.File, w)
+		return e.File, t.readStored(s, e, e.File, w)
 	}
 	key, err := encryption.ParseValueKey(valueKey)
 	if err != nil || key.KeyID != dataKey {
-		return "", wrong(layout.TrailJSONL, "line %d lacks the key of its encrypted value", t.jsonl.number)
+		return "", wrong(layout.TrailJSONL, "line %d lacks the key of its encrypted value", e.line.number)
 	}
 	encrypted := sha256.New()
 	encrypted.Write(key.AppendHeader(nil))
-	if _, _, err := t.files.copy(e.File, io.MultiWriter(w, cipher.StreamWriter{S: key.Stream(0), W: encrypted})); err != nil {
+	if _, _, err := t.files.copyIn(s, e.File, io.MultiWriter(w, cipher.StreamWriter{S: key.Stream(0), W: encrypted})); err != nil {
 		return "", err
 	}
 	if record.ID(encrypted.Sum(nil)) != e.Op.Value {
 		return "", wrong(e.File, "it is not the plaintext of the value in record %d, or its value key is wrong", e.Record)
 	}
 	e.ValueKey = key.Text()
-	return e.Stored(), t.readStored(e, e.Stored(), io.Discard)
+	return e.Stored(), t.readStored(s, e, e.Stored(), io.Discard)
 }
 
-func (t *trail) readStored(e *layout.Entry, name string, w io.Writer) error {
-	id, size, err := t.files.copy(name, w)
+func (t *trail) readStored(s *step, e *entry, name string, w io.Writer) error {
+	id, size, err := t.files.copyIn(s, name, w)
 	if err == nil && (id != e.Op.Value || size != e.Op.Size) {
 		return wrong(name, "it is not the value that record %d names: it has %d bytes and the hash %v, expected %d and %v", e.Record, size, id, e.Op.Size, e.Op.Value)
 	}
@@ -105,9 +112,9 @@ func (t *trail) readStored(e *layout.Entry, name string, w io.Writer) error {
 }
 
 // readEvidence verifies the evidence record of an entry, whose stored bytes are in a file that was checked.
-func (t *trail) readEvidence(e *layout.Entry, stored string) error {
+func (t *trail) readEvidence(s *step, e *entry, stored string) error {
 	name := e.Evidence()
-	der, err := t.files.read(name, proof.MaxFile)
+	der, err := t.files.readIn(s, name)
 	if err != nil {
 		return err
 	}
@@ -115,12 +122,15 @@ func (t *trail) readEvidence(e *layout.Entry, stored string) error {
 	if err != nil {
 		return refusedEvidence(name, err)
 	}
-	data, err := t.files.stream(stored)
+	data, err := t.files.stream(s.Ctx, stored)
 	if err != nil {
 		return err
 	}
 	defer data.file.Close()
-	proven, err := t.evidence.Verify(ers, data)
+	if s.Scratch.evidence == nil {
+		s.Scratch.evidence = t.newEvidenceVerifier()
+	}
+	proven, err := s.Scratch.evidence.Verify(ers, data)
 	if errors.Is(err, evidence.ErrEvidence) {
 		return refusedEvidence(name, err)
 	}
@@ -131,20 +141,28 @@ func (t *trail) readEvidence(e *layout.Entry, stored string) error {
 		return wrong(stored, "the file changed while it was being verified")
 	}
 	e.Stamped = proven.Time.UTC().Format(pack.TimeLayout)
-	r, first := &t.result, t.result.Expires.IsZero()
-	if !proven.Lapsed.IsZero() || t.options.Now.After(proven.Expires) {
+	first, expires, lapsed := proven.Time, proven.Expires, !proven.Lapsed.IsZero() || t.options.Now.After(proven.Expires)
+	s.Then(func() error {
+		t.result.addStamp(first, expires, lapsed)
+		return nil
+	})
+	return nil
+}
+
+func (r *Result) addStamp(at, expires time.Time, lapsed bool) {
+	first := r.Expires.IsZero()
+	if lapsed {
 		r.Lapsed++
 	}
-	if first || proven.Time.Before(r.FirstStamp) {
-		r.FirstStamp = proven.Time
+	if first || at.Before(r.FirstStamp) {
+		r.FirstStamp = at
 	}
-	if first || proven.Time.After(r.LastStamp) {
-		r.LastStamp = proven.Time
+	if first || at.After(r.LastStamp) {
+		r.LastStamp = at
 	}
-	if first || proven.Expires.Before(r.Expires) {
-		r.Expires = proven.Expires
+	if first || expires.Before(r.Expires) {
+		r.Expires = expires
 	}
-	return nil
 }
 
 // refusedEvidence returns the error for an evidence record that does not verify.

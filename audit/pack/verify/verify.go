@@ -7,8 +7,9 @@
 //
 // A valid package proves only its own selection and position, so compare them with what you asked for.
 //
-// The files are read in the order of SHA256SUMS, one part at a time. Memory does not grow with the trail, except for
-// the versions that a class, a data subject or dates select.
+// The files are judged in the order of SHA256SUMS, so the first error is the same with any number of cores; see
+// [Options.Concurrent]. Memory does not grow with the trail, except for the versions that a class, a data subject
+// or dates select.
 package verify
 
 import (
@@ -26,6 +27,8 @@ import (
 
 	"graven/audit/pack"
 	"graven/audit/pack/internal/layout"
+	"graven/internal/util/manyfiles"
+	"graven/internal/util/pipeline"
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/proof/tsa"
@@ -50,6 +53,11 @@ type Options struct {
 	Now time.Time
 	// Progress is called after each file, with the totals so far. It may be nil.
 	Progress func(files int, bytes int64)
+	// Share is called after each file with an estimate of how much of the work is done, from 0 to 1. It may be nil.
+	Share func(done float64)
+	// Concurrent says that several goroutines may use the file system at once, as with [os.DirFS] or a zip archive. The
+	// package is then verified on all cores. Progress and Share are still called only by the caller's goroutine.
+	Concurrent bool
 }
 
 // Result is what a valid package proves.
@@ -85,7 +93,8 @@ type checker struct {
 	basis    map[string]bool // the versions of the basis that the trail has not shown yet
 	versions tally           // each version, against the list or the later version that names it
 	rows     tally           // the latest rows of the trail, against the lines of the tables
-	evidence *evidence.Verifier
+	// newEvidenceVerifier returns a verifier for one goroutine.
+	newEvidenceVerifier func() *evidence.Verifier
 }
 
 // Package verifies the audit package in dir. The verifier decides which keys, cosignatures and size the checkpoint
@@ -95,7 +104,10 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 	if o.Now.IsZero() {
 		o.Now = time.Now()
 	}
-	c := &checker{ctx: ctx, options: o, verifier: v, files: &files{ctx: ctx, dir: dir, folders: map[string]int{}, progress: o.Progress}}
+	if _, own := dir.(*manyfiles.Dir); !own && !o.Concurrent {
+		ctx = pipeline.WithWorkers(ctx, 1)
+	}
+	c := &checker{ctx: ctx, options: o, verifier: v, files: &files{ctx: ctx, dir: dir, folders: map[string]int{}, progress: o.Progress, share: o.Share}}
 	defer c.files.close()
 	for _, step := range []func() error{c.readReport, c.readCheckpoint, c.readBasis, c.readNamed, c.readRoots, c.readLists, c.readTrail, c.readTables, c.readRest} {
 		if err := step(); err != nil {
@@ -145,6 +157,7 @@ func (c *checker) readReport() error {
 		return wrong(pack.ReportFile, "position %d is after commit %d", c.report.Position, c.report.Commit)
 	}
 	c.result.Signed, c.versions.seed, c.rows.seed = signed, c.report.Sums, c.report.Sums
+	c.files.work = listWork * float64(c.report.Lists)
 	return c.files.start(c.report.Sums, record.IDOf(file))
 }
 
@@ -249,9 +262,12 @@ func (c *checker) readRoots() error {
 			return wrong(layout.Authorities, "%v", err)
 		}
 	}
-	c.counts.Roots, c.evidence = uint64(len(own)), evidence.NewVerifier(own, time.Time{})
-	if len(c.options.Roots) > 0 {
-		c.evidence = evidence.NewVerifier(c.options.Roots, c.options.Now)
+	c.counts.Roots = uint64(len(own))
+	c.newEvidenceVerifier = func() *evidence.Verifier {
+		if len(c.options.Roots) > 0 {
+			return evidence.NewVerifier(c.options.Roots, c.options.Now)
+		}
+		return evidence.NewVerifier(own, time.Time{})
 	}
 	return nil
 }

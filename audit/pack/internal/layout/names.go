@@ -7,6 +7,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -42,17 +43,25 @@ func PageFile(part uint64) string { return fmt.Sprintf("pages/%06d.js", part) }
 // Place is where an entry is in the trail. It names the entry's files.
 type Place struct{ Part, Record, Op uint64 }
 
-func (p Place) in(folder string) string {
-	return fmt.Sprintf("%s/%06d/%d-%d", folder, p.Part, p.Record, p.Op)
+func (p Place) appendName(dst []byte, folder string) []byte {
+	dst = append(append(dst, folder...), '/')
+	for digit := uint64(100_000); digit > max(p.Part, 1); digit /= 10 {
+		dst = append(dst, '0')
+	}
+	dst = append(strconv.AppendUint(dst, p.Part, 10), '/')
+	dst = append(strconv.AppendUint(dst, p.Record, 10), '-')
+	return strconv.AppendUint(dst, p.Op, 10)
 }
+
+func (p Place) in(folder string) string { return string(p.appendName(make([]byte, 0, 64), folder)) }
 
 // File returns the name of a value's file. label is its key or its table, and ext one of the safe extensions.
 func (p Place) File(label, ext string) string {
-	name := p.in("files")
+	name := p.appendName(make([]byte, 0, 128), "files")
 	if stem := strings.TrimSuffix(stemOf(label), "."+ext); stem != "" {
-		name += "-" + stem
+		name = append(append(name, '-'), stem...)
 	}
-	return name + "." + ext
+	return string(append(append(name, '.'), ext...))
 }
 
 // Stored returns the name of the file with the ciphertext of a value.
@@ -70,7 +79,7 @@ func isAlphanumeric(c byte) bool {
 // stemOf returns a hint at a label that every file system accepts. The numbers before it make the name unique.
 func stemOf(label string) string {
 	label = label[max(0, len(label)-maxStem):]
-	var stem []byte
+	stem := make([]byte, 0, maxStem)
 	gap := 0 // where the run of other bytes before i began
 	for i := range len(label) {
 		if !isAlphanumeric(label[i]) {

@@ -19,6 +19,7 @@ type Op struct {
 	record.Op
 	Number uint64
 	Line   []byte
+	Digest merkle.Hash // of Line; only [OpenPart] sets it
 }
 
 // Record is a record of the log. Ops are all ops of an inline transaction, and the disclosed ones of a wide one.
@@ -46,7 +47,7 @@ func ParseRecord(line []byte) (*Record, error) {
 	}
 	lines, err := record.InlineOps(line)
 	for i := range lines {
-		r.Ops = append(r.Ops, Op{tx.Ops[i], uint64(i), lines[i]})
+		r.Ops = append(r.Ops, Op{Op: tx.Ops[i], Number: uint64(i), Line: lines[i]})
 	}
 	return r, err
 }
@@ -97,11 +98,25 @@ const partHeader = "graven-records 1\n"
 
 // Encode returns the file.
 func (p *Part) Encode() []byte {
-	file := p.Support.append(p.Main.append([]byte(partHeader), "record"), "support")
+	file := append(make([]byte, 0, p.Main.size()+p.Support.size()), partHeader...)
+	file = p.Support.append(p.Main.append(file, "record"), "support")
 	for _, value := range p.Disposals {
 		file = fmt.Appendf(file, "value %s\n", value)
 	}
 	return file
+}
+
+// size estimates the bytes that the set takes in a file.
+func (s *Set) size() int {
+	const perLine, perHash = 24, 44
+	size := 2*perLine + perHash*len(s.Hashes)
+	for _, r := range s.Records {
+		size += perLine + len(r.Line) + perHash*len(r.Siblings)
+		for i := 0; r.Wide() != nil && i < len(r.Ops); i++ {
+			size += perLine + len(r.Ops[i].Line)
+		}
+	}
+	return size
 }
 
 func (s *Set) append(file []byte, word string) []byte {
@@ -111,7 +126,8 @@ func (s *Set) append(file []byte, word string) []byte {
 			continue
 		}
 		for _, op := range r.Ops {
-			file = fmt.Appendf(file, "op %d %s\n", op.Number, op.Line)
+			file = strconv.AppendUint(append(file, "op "...), op.Number, 10)
+			file = append(append(append(file, ' '), op.Line...), '\n')
 		}
 		file = appendHashes(file, "siblings ", r.Siblings)
 	}
@@ -136,6 +152,16 @@ func (l *lines) take(word string) ([]byte, bool) {
 		*l = after
 	}
 	return line, ended
+}
+
+// countOps returns how many ops follow, up to the usual number in a part.
+func (l *lines) countOps() (n int) {
+	for rest := *l; n < 1000; n++ {
+		if _, found := rest.take("op"); !found {
+			break
+		}
+	}
+	return n
 }
 
 // takeOp removes a line with a word, a number and an op line.
@@ -179,6 +205,7 @@ func (l *lines) takeSet(word string) (s Set, err error) {
 		if s.Records = append(s.Records, r); r.Wide() == nil {
 			continue
 		}
+		r.Ops = make([]Op, 0, l.countOps())
 		for {
 			op, found, err := l.takeOp("op")
 			if err != nil {
@@ -236,12 +263,15 @@ func parsePart(file []byte) (p *Part, err error) {
 func (s *Set) verify(head proof.Checkpoint) error {
 	leaves := make([]merkle.Hash, len(s.Records))
 	for i, r := range s.Records {
+		for j := range r.Ops {
+			r.Ops[j].Digest = record.OpDigest(r.Ops[j].Line)
+		}
 		if leaves[i] = merkle.LeafHash(r.Line); r.Wide() == nil {
 			continue
 		}
 		numbers, digests := make([]uint64, len(r.Ops)), make([]merkle.Hash, len(r.Ops))
 		for j := range r.Ops {
-			numbers[j], digests[j] = r.Ops[j].Number, record.OpDigest(r.Ops[j].Line)
+			numbers[j], digests[j] = r.Ops[j].Number, r.Ops[j].Digest
 		}
 		if root, _, err := merkle.MultiRoot(numbers, r.Wide().Count, digests, r.Siblings); err != nil || root != r.Wide().Root {
 			return fmt.Errorf("the ops of record %d are not those that the record names", r.Seq)

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
-	"strings"
 	"time"
+	"unicode/utf8"
 
 	"graven/internal/format/retain"
 	"graven/proof/custody"
@@ -43,8 +43,26 @@ type walk struct {
 	omitted  map[string]uint64 // by why
 	unproven bool              // the proofs would not show that a companion is missing
 
-	seq  uint64          // the last record with an entry that can have companions
-	puts map[string]bool // the keys of those entries, by the media type of their custody records
+	seq  uint64  // the last record with an entry that can have companions
+	puts putKeys // the keys of those entries
+}
+
+// putKeys is a set of keys, by the media type of their custody records. That type has a hash of the key, so it is only
+// computed in a record that has a companion.
+type putKeys struct {
+	unhashed [][]byte
+	types    map[string]bool
+}
+
+func (k *putKeys) has(mediaType string) bool {
+	if k.types == nil {
+		k.types = map[string]bool{}
+	}
+	for _, key := range k.unhashed {
+		k.types[custody.RecordType(key)] = true
+	}
+	k.unhashed = nil
+	return k.types[mediaType]
 }
 
 var companionKinds = map[retain.Kind]string{
@@ -162,9 +180,9 @@ func (p *Plan) selectCompanion(r *Record, op *record.Op, s Selected, facts Facts
 	s.Kind, s.Accompanies = kind, p.seq == r.Seq
 	switch kind {
 	case KindObjectMeta:
-		s.Accompanies = s.Accompanies && p.puts[custody.RecordType(op.Key)]
+		s.Accompanies = s.Accompanies && p.puts.has(custody.RecordType(op.Key))
 	case KindCustody:
-		s.Accompanies = s.Accompanies && p.puts[op.Type]
+		s.Accompanies = s.Accompanies && p.puts.has(op.Type)
 	}
 	switch {
 	case s.Accompanies, kind == KindLane && p.Named[DigestOf(op.StoredKey())]:
@@ -243,13 +261,21 @@ func (p *Plan) selectChange(r *Record, kind, name string) Selected {
 	return Selected{Kind: kind, Omitted: OtherDate}
 }
 
+// needsVersion reports whether [Plan.selectChange] must know of a version. In the whole vault it selects every change.
+func (p *Plan) needsVersion(s *Selected) bool {
+	if p.dated {
+		return s.Unlisted || s.Omitted == ""
+	}
+	wholeVault := p.all && !p.selection.Narrowed()
+	return s.Unlisted && !wholeVault
+}
+
 // remember notes what later ops of a package of version 2 depend on.
 func (p *Plan) remember(r *Record, op *record.Op, s *Selected) {
 	if s.Kind == KindKey && s.Omitted != OtherSubject {
-		name := retention.VersionScope(op.Key, op.N).Value
-		s.Unlisted = !s.Tracked || !strings.Contains(name, "@")
-		if s.Unlisted || p.dated && s.Omitted == "" {
-			p.versions[DigestOf([]byte(name))] = s.Omitted == ""
+		s.Unlisted = !s.Tracked || len(op.Key) > maxNamedKey || !utf8.Valid(op.Key)
+		if p.needsVersion(s) {
+			p.versions[DigestOf(retain.HiddenKey(op.Key, op.N))] = s.Omitted == ""
 		}
 		p.unproven = p.unproven || s.Unlisted && !p.WholeLog
 	}
@@ -260,10 +286,10 @@ func (p *Plan) remember(r *Record, op *record.Op, s *Selected) {
 	case retain.KindOf(op).IsCompanion(), s.Kind == KindTable && p.selection.Pseudonym != "":
 		return
 	case p.seq != r.Seq:
-		p.seq, p.puts = r.Seq, map[string]bool{}
+		p.seq, p.puts = r.Seq, putKeys{}
 	}
 	if s.Kind == KindKey {
-		p.puts[custody.RecordType(op.Key)] = true
+		p.puts.unhashed = append(p.puts.unhashed, op.Key)
 	}
 	p.unproven = p.unproven || r.Wide() != nil && !p.WholeLog
 }

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"bytes"
 	"encoding/base64"
 	"fmt"
 	"slices"
@@ -135,7 +136,7 @@ func number(n uint64, present bool) cell {
 func text(s string) cell { return cell{text: s} }
 
 // cells returns the entry's cells in the order of the columns.
-func (e *Entry) cells() []cell {
+func (e *Entry) cells() [LossColumns + 1]cell {
 	var table, latest, sum, evidence, stored cell
 	if e.Table != nil {
 		table = text(e.Table.Name)
@@ -156,7 +157,7 @@ func (e *Entry) cells() []cell {
 	if e.Kind == KindObjectDelete { // the put of a version's name deletes that version
 		action = map[bool]string{true: "delete", false: "restore"}[e.Op.HasValue()]
 	}
-	cells := []cell{
+	cells := [...]cell{
 		number(e.Record, true), number(e.Place.Op, true), text(e.Time), text(e.Actor), text(action), text(e.Kind),
 		table, text(e.Row), text(KeyText(e.Op.Key)), number(e.Op.N, e.Op.N > 0), latest,
 		sum, number(e.Op.Size, e.Op.HasValue()), text(e.Op.Type), text(e.Class),
@@ -171,7 +172,12 @@ func (e *Entry) cells() []cell {
 
 // Lines returns the entry's lines of trail.csv and trail.jsonl, each with its line feed. An omitted op uses only the second.
 func (e *Entry) Lines(width int) (csv, jsonl []byte) {
-	csv, jsonl = make([]byte, 0, 384), append(make([]byte, 0, 512), '{')
+	return e.AppendLines(nil, nil, width)
+}
+
+// AppendLines appends what [Entry.Lines] returns.
+func (e *Entry) AppendLines(csv, jsonl []byte, width int) ([]byte, []byte) {
+	jsonl = append(jsonl, '{')
 	for i, c := range e.cells() {
 		if i > 0 && i < width {
 			csv = append(csv, ',')
@@ -182,17 +188,40 @@ func (e *Entry) Lines(width int) (csv, jsonl []byte) {
 		if i > 0 {
 			jsonl = append(jsonl, ',')
 		}
-		if i < width {
+		plain := c.bare || isPlain(c.text)
+		if i < width && plain {
+			csv = append(csv, c.text...)
+		} else if i < width {
 			csv = AppendCell(csv, c.text)
 		}
-		jsonl = append(record.AppendString(jsonl, columns[i]), ':')
-		if c.bare {
+		jsonl = append(append(append(jsonl, '"'), columns[i]...), `":`...)
+		switch {
+		case c.bare:
 			jsonl = append(jsonl, c.text...)
-		} else {
+		case plain:
+			jsonl = append(append(append(jsonl, '"'), c.text...), '"')
+		default:
 			jsonl = record.AppendString(jsonl, c.text)
 		}
 	}
 	return append(csv, '\n'), append(jsonl, "}\n"...)
+}
+
+var plainBytes = func() (plain [256]bool) {
+	for c := ' '; c <= '~'; c++ {
+		plain[c] = !strings.ContainsRune(`",;\`, c)
+	}
+	return plain
+}()
+
+// isPlain reports whether a text, which is not empty, surely needs no escape or guard in CSV and JSON.
+func isPlain(s string) bool {
+	for i := range len(s) {
+		if !plainBytes[s[i]] {
+			return false
+		}
+	}
+	return isAlphanumeric(s[0])
 }
 
 // KeyText returns a key as the trail spells it: as it is, or as "b64:" and its base64.
@@ -222,18 +251,17 @@ func AppendCell(dst []byte, s string) []byte {
 	return append(append(append(dst, '"'), strings.ReplaceAll(s, `"`, `""`)...), '"')
 }
 
-// PageScript builds the script that lists a part for index.html.
-type PageScript struct{ lines []byte }
-
-// Add adds an entry's line of trail.jsonl.
-func (p *PageScript) Add(jsonl []byte) {
-	p.lines = append(append(p.lines, jsonl[:len(jsonl)-1]...), ",\n"...)
-}
-
-// Bytes returns the file.
-func (p *PageScript) Bytes(part uint64) []byte {
-	file := append(strconv.AppendUint([]byte("gravenPage("), part, 10), ",[\n"...)
-	return append(append(file, p.lines...), "]);\n"...)
+// PageScript returns the script that lists a part for index.html, from the part's lines of trail.jsonl.
+func PageScript(part uint64, lines [][]byte) []byte {
+	size := 64
+	for _, line := range lines {
+		size += len(line) + 1
+	}
+	file := fmt.Appendf(make([]byte, 0, size), "gravenPage(%d,[\n", part)
+	for _, line := range lines {
+		file = append(append(file, bytes.TrimSuffix(line, []byte("\n"))...), ",\n"...)
+	}
+	return append(file, "]);\n"...)
 }
 
 // IndexScript returns the script that gives index.html the report, and the number of entries in each part.

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package manyfiles
+
+const openFlags = 0
