@@ -112,7 +112,10 @@ func TestWorkersStopAtTheSameDamage(t *testing.T) {
 	for name, content := range retentiontest.Files(t, f.Disk) {
 		for _, value := range []string{"<value 3 ", "<value 5 "} {
 			if at := bytes.LastIndex(content, []byte(value)); at >= 0 && strings.Contains(name, "blocks/") {
-				f.Must(f.Disk.(*fsx.Mem).FlipBit(name, int64(at), 0))
+				file, err := f.Disk.Open(name, fsx.ReadWrite)
+				f.Must(err)
+				_, err = file.WriteAt([]byte("!"), int64(at))
+				f.Must(errors.Join(err, file.Close()))
 			}
 		}
 	}
