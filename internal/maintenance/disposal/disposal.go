@@ -7,6 +7,8 @@
 // vault applies the rule of package [retain] to these facts, so a mistake here cannot destroy anything. Every copy of
 // the vault removes a block when it publishes a checkpoint over the fact.
 //
+// A precheck comes first, and skips the log if the plan would be empty. It stores nothing; see precheck.go.
+//
 // # Invariants
 //
 //   - Only whole sealed blocks go. No block is ever rewritten, but its survivors may be moved into copies.

@@ -22,6 +22,13 @@ type plan struct {
 }
 
 func (d *run) plan(ctx context.Context) (*plan, error) {
+	if p := d.emptyPlan(ctx); p != nil {
+		return p, nil
+	}
+	return d.fullPlan(ctx)
+}
+
+func (d *run) fullPlan(ctx context.Context) (*plan, error) {
 	s, err := d.survey(ctx)
 	if err != nil {
 		return nil, err

@@ -206,19 +206,28 @@ func (s *survey) blockOf(u retain.Use) (b *surveyed, offset int64, err error) {
 	return s.byPlace[place{class: u.Class, value: u.Op.Value}], 0, nil
 }
 
+// standingOf is [retain.Appraiser.Fate] for a report.
+func (s *survey) standingOf(u retain.Use) (retain.Standing, error) {
+	standing, err := s.appraiser.Fate(u)
+	if c := s.classes.Get(standing.Class); standing.Kind == retain.Row && u.Op.Enc == "" && standing.Class != u.Class && c != nil && c.Expires() {
+		// A bound row in clear text is never freed, and the report must say so.
+		standing.Expired = !slices.ContainsFunc(standing.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
+	}
+	return standing, err
+}
+
+// isDue reports whether a value puts its block into the report. The precheck must know of each cause.
+func isDue(s *retain.Standing) bool { return s.Shredded || s.Expired || s.Pruned }
+
 // addValue adds one mention of a value to its block.
 func (s *survey) addValue(u retain.Use) error {
 	b, offset, err := s.blockOf(u)
 	if b == nil {
 		return err
 	}
-	standing, err := s.appraiser.Fate(u)
+	standing, err := s.standingOf(u)
 	if err != nil {
 		return err
-	}
-	if c := s.classes.Get(standing.Class); standing.Kind == retain.Row && u.Op.Enc == "" && standing.Class != u.Class && c != nil && c.Expires() {
-		// A bound row in clear text is never freed, and the report must say so.
-		standing.Expired = !slices.ContainsFunc(standing.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
 	}
 	if standing.Pruned && !standing.Shredded { // it needs no closed class
 		standing.Expired = false
@@ -236,7 +245,7 @@ func (s *survey) addValue(u retain.Use) error {
 	if stays {
 		b.survivors.add(u.Op.Value)
 	}
-	due := standing.Shredded || standing.Expired || standing.Pruned
+	due := isDue(&standing)
 	b.selected = b.selected || due && (s.class == "" || s.class == u.Class || s.class == standing.Class)
 	if standing.Expired && u.Op.Enc == "" && standing.Class != u.Class && (b.bound == "" || standing.Class == s.class) {
 		b.bound = standing.Class

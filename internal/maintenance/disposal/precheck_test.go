@@ -1,0 +1,266 @@
+package disposal_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"graven"
+	"graven/internal/format/retain"
+	"graven/internal/maintenance/disposal"
+	"graven/internal/testkit/retentiontest"
+	"graven/internal/testkit/tally"
+	"graven/record"
+	"graven/record/retention"
+	"graven/server/s3/object"
+)
+
+// history is a random life of a vault with a few of the rules that make values due. Any due value hides a mistake about
+// the others, so most histories have only one rule.
+type history struct {
+	*fixture
+	random  *rand.Rand
+	classes []string // that take values
+	bucket  bool
+	written int
+	seen    *outcomes
+}
+
+// outcomes counts the comparisons.
+type outcomes struct{ due, idle, idleAfterDisposal int }
+
+var oneDay = retention.Period{Seconds: 86400}
+
+var dueRules = []func(*history){
+	func(h *history) { h.class(retention.Class{Name: "people", Encrypt: true}) },
+	func(h *history) { h.class(retention.Class{Name: "secret", Encrypt: true, Keep: oneDay}) },
+	func(h *history) { h.class(retention.Class{Name: "plain", Keep: oneDay}) },
+	func(h *history) {
+		h.class(retention.Class{Name: "event", Encrypt: true, Keep: oneDay, FromEvent: true})
+	},
+	func(h *history) { h.class(retention.Class{Name: "drafts", PruneAfter: oneDay}) },
+	func(h *history) {
+		h.bucket = true
+		h.class(retention.Class{Name: "main", PruneAfter: oneDay})
+	},
+	func(h *history) {
+		h.lifecycle(retention.PruneRule{Prefix: "k", After: oneDay, Newer: h.random.IntN(2)})
+	},
+	func(h *history) { h.lifecycle(retention.PruneRule{Prefix: "k1", ExpireDays: 1}) },
+	func(h *history) { h.lifecycle(retention.PruneRule{Markers: true}) },
+	func(h *history) { h.bind(retention.Class{Name: "bound", Encrypt: true, Keep: oneDay}) },
+	func(h *history) { h.bind(retention.Class{Name: "bound-drafts", PruneAfter: oneDay}) },
+}
+
+func TestPrecheckAgreesWithTheSurvey(t *testing.T) {
+	var seen outcomes
+	for seed := range len(dueRules) * tally.RareCases(1, 2, 8, 60) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			h := &history{fixture: newFixture(t), random: rand.New(rand.NewPCG(uint64(seed), 7)), seen: &seen}
+			h.class(retention.Class{Name: "long", Keep: retention.Period{Months: 72}})
+			rule, round := seed%len(dueRules), seed/len(dueRules)
+			dueRules[rule](h)
+			for step := range 50 {
+				if other := h.random.IntN(len(dueRules) - 2); step == 20 && round%3 == 2 && other != rule {
+					dueRules[other](h)
+				}
+				h.step()
+				h.compare()
+			}
+		})
+	}
+	if min(seen.due, seen.idle, seen.idleAfterDisposal) < 10 {
+		t.Errorf("the histories are too poor: %+v", seen)
+	}
+	t.Logf("%+v", seen)
+}
+
+func (h *history) class(c retention.Class) {
+	c.Mode = retention.Governance
+	_, err := h.Vault.Retention().SetClass(ctx, c, retentiontest.By)
+	h.Must(err)
+	h.classes = slices.DeleteFunc(h.classes, func(name string) bool { return name == c.Name })
+	if !c.Closed {
+		h.classes = append(h.classes, c.Name, c.Name)
+	}
+}
+
+func (h *history) bind(c retention.Class) {
+	h.class(c)
+	_, err := h.Vault.Retention().Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: "bound/"}, Class: c.Name}, retentiontest.By)
+	h.Must(err)
+}
+
+func (h *history) lifecycle(rule retention.PruneRule) {
+	h.bucket = true
+	h.commit(func(_ *object.Bucket, tx *graven.Tx) error { return tx.SetPruneRules([]retention.PruneRule{rule}) })
+}
+
+func (h *history) step() {
+	key := fmt.Sprint("k", h.random.IntN(3))
+	switch n := h.random.IntN(24); {
+	case n < 8:
+		h.write(key)
+	case n < 12:
+		h.Clock.Pass(day * 5 / 4)
+	case n < 16:
+		h.dispose(false)
+	case n < 17:
+		for _, h.Options.ReadOnly = range []bool{true, false} {
+			h.Reopen()
+			h.compare()
+		}
+	case n < 19:
+		h.Must(h.engine().SealBlocks(ctx, append(slices.Compact(slices.Clone(h.classes)), "main")))
+	case h.bucket:
+		h.changeObject(key)
+	default:
+		h.endPeriod(key)
+	}
+}
+
+// write puts a small or a chunked value, which sometimes repeats earlier bytes.
+func (h *history) write(key string) {
+	h.written++
+	value := text(fmt.Sprint(h.written*min(1, h.random.IntN(4))), []int{1000, 3000}[h.random.IntN(2)])
+	switch class := h.classes[h.random.IntN(len(h.classes))]; {
+	case h.bucket && class != "people":
+		h.putObject(key, value, retention.Lock{})
+	case strings.HasPrefix(class, "bound"):
+		h.commit(func(_ *object.Bucket, tx *graven.Tx) error {
+			tx.Put([]byte("bound/"+key), graven.Bytes(value[:1000]), graven.PutOptions{})
+			tx.Put([]byte(key), graven.Bytes(nil), graven.PutOptions{})
+			return nil
+		})
+	case class == "people":
+		h.Put(key, value, class, max(key, "k1"))
+	default:
+		h.Put(key, value, class, "")
+	}
+}
+
+func (h *history) changeObject(key string) {
+	current, err := object.Open(h.Vault).Current([]byte(key))
+	h.Must(err)
+	newest, _ := h.Vault.View().Get([]byte(key)) // it may be deleted
+	switch n := h.random.IntN(3); {
+	case n == 0 && current.Seq != 0:
+		tx := &graven.Tx{}
+		tx.In(record.SpaceHidden)
+		tx.Put(retain.HiddenKey([]byte(key), current.N), graven.Bytes(nil), graven.PutOptions{})
+		_, err := h.Vault.Commit(ctx, tx)
+		h.Must(err)
+	case n == 1 && current.Live && current.Seq == newest.Seq && len(h.classes) <= 4 && !slices.Contains(h.classes, "people"):
+		h.tag(key, fmt.Sprint(h.written))
+	default:
+		h.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte(key), nil) })
+	}
+}
+
+// endPeriod does what the values of a class wait for.
+func (h *history) endPeriod(key string) {
+	switch admin := h.Vault.Retention(); h.classes[max(0, len(h.classes)-1-h.random.IntN(3))] {
+	case "people":
+		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Change: retentiontest.By}); !errors.Is(err, graven.ErrNotFound) {
+			h.Must(err)
+		}
+	case "event":
+		_, _ = admin.Event(ctx, retention.Scope{Kind: retention.OfKey, Value: key}, retentiontest.By) // a second one is refused
+	case "plain":
+		h.class(retention.Class{Name: "plain", Keep: oneDay, Closed: true})
+	}
+}
+
+func (h *history) compare() {
+	request := retention.DisposeRequest{DryRun: h.random.IntN(2) == 0}
+	if h.random.IntN(5) == 0 {
+		request.Class = h.classes[h.random.IntN(len(h.classes))]
+	}
+	short, full, err := disposal.BothPlans(ctx, h.engine(), request)
+	h.Must(err)
+	disposed, err := h.engine().View().Facts().Fact(retain.DisposalKey)
+	h.Must(err)
+	switch {
+	case short == nil:
+		h.seen.due++
+	case !reflect.DeepEqual(short, full):
+		h.T.Fatalf("the precheck reports %+v, but the survey %+v", short, full)
+	case disposed.Live:
+		h.seen.idleAfterDisposal++
+	default:
+		h.seen.idle++
+	}
+}
+
+// Random histories seldom reach a state in which one of these is all that is due.
+func TestPrecheckFindsRareCauses(t *testing.T) {
+	for name, prepare := range map[string]func(*fixture){
+		"a shred": func(f *fixture) {
+			f.Class("people", "none", retention.Governance, true)
+			f.put("ann", text("ann", 100), "people", "ann")
+			for i := range retain.Window {
+				f.put("bob", text("bob", i), "people", "bob")
+			}
+			_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: "ann", Change: retentiontest.By})
+			f.Must(err)
+		},
+		"a moved value": func(f *fixture) {
+			f.pruneDaily().crowd()
+			f.dispose(false)
+			kept, err := f.Vault.View().Get([]byte("kept"))
+			f.Must(err)
+			f.hide("kept", kept.Seq)
+			f.Clock.Pass(2 * day)
+		},
+		"a chunked value that returns": func(f *fixture) {
+			*f = *newFixture(f.T)
+			(&history{fixture: f}).class(retention.Class{Name: "drafts", PruneAfter: oneDay})
+			f.put("a", text("old", 3000), "drafts", "")
+			f.commit(func(b *object.Bucket, tx *graven.Tx) error { return b.Deletion(tx).Mark([]byte("a"), nil) })
+			f.Clock.Pass(2 * day)
+			f.dispose(false)
+			f.put("b", text("old", 3000), "drafts", "")
+		},
+		"later tags": func(f *fixture) {
+			f.pruneDaily().putObject("a", text("old", 60_000), retention.Lock{})
+			f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+			f.tag("a", "later")
+			f.put("a", text("new", 100), "", "")
+			f.Clock.Pass(2 * day)
+			f.dispose(false)
+		},
+	} {
+		f := roomy(t, 16)
+		prepare(f)
+		short, full, err := disposal.BothPlans(ctx, f.engine(), retention.DisposeRequest{})
+		if err != nil || short != nil || len(full.Disposed)+len(full.Kept) == 0 {
+			t.Errorf("%s: the precheck reports %+v, and the survey %+v, %v", name, short, full, err)
+		}
+	}
+}
+
+func TestPrecheckLeavesTheLogUnread(t *testing.T) {
+	h := &history{fixture: newFixture(t)}
+	h.class(retention.Class{Name: "drafts", PruneAfter: oneDay})
+	h.Put("draft", text("old", 3000), "drafts", "")
+	h.Put("draft", text("new", 100), "drafts", "")
+	h.Must(h.engine().SealBlocks(ctx, []string{"drafts"}))
+	h.expire().dispose(false)
+	for i := range 100 {
+		h.Put(fmt.Sprint("later/", i), text(fmt.Sprint(i), 100), []string{"long", "secret", "drafts", ""}[i%4], "")
+	}
+	for _, h.Options.ReadOnly = range []bool{false, true} {
+		h.Reopen()
+		if n, err := disposal.JudgedRecords(ctx, h.engine()); err != nil || n > 3*retain.Window {
+			t.Errorf("the precheck reads %d of %d records: %v", n, h.Vault.View().Size(), err)
+		}
+	}
+	h.Clock.Pass(2 * day)
+	if r := h.dispose(true); len(r.Disposed) == 0 {
+		t.Errorf("nothing is due after the period: %+v", r)
+	}
+}
