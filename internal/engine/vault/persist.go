@@ -64,6 +64,9 @@ func (c *committer) persist(g *group) (err error) {
 	if err := c.file(w, g.admits, g.seals); err != nil {
 		return c.vault.poisoned("writing log and blocks", err)
 	}
+	for _, s := range w.Sections {
+		c.ledger.Blocks.TagAppended(s.Class, s.Number, s.Bytes, g.artifacts[s.Class])
+	}
 	if g.ended != nil {
 		c.ledger.FinishRun(g.ended, c.ledger.Blocks.Mark())
 	}

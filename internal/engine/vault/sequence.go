@@ -230,11 +230,11 @@ func (com *committer) sequence(g *group, r *Request) error {
 		return err
 	}
 	if wide != nil {
-		com.mention(g, vaultdir.ClassLog, block.Artifact{ID: tx.Wide.Lines, Bytes: wide}, 0)
+		com.mention(g, vaultdir.ClassLog, block.Artifact{ID: tx.Wide.Lines, Bytes: wide, Fingerprint: block.FingerprintOf(tx.Wide.Lines, wide)}, 0)
 	}
 	for i := range r.Contents {
 		if c := &r.Contents[i]; c.bytes != nil && !r.Contents.repeats(i) {
-			com.mention(g, com.ledger.ClassName(r.class), block.Artifact{ID: c.id, Bytes: c.bytes}, r.lookedFor(i))
+			com.mention(g, com.ledger.ClassName(r.class), c.artifact(), r.lookedFor(i))
 		}
 	}
 	com.ledger.Tip.Tables, com.ledger.Tip.Retention = tables, facts

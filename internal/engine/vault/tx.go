@@ -33,6 +33,8 @@ type Content struct {
 	vault  *Vault          // the vault that staged it; nil for Bytes
 	use    *block.Use      // of upload; shared by all copies of the Content
 	secret *secret         // nil unless it has a class or a data subject of its own, or was staged encrypted
+
+	fingerprint block.Fingerprint // of id and bytes, taken when they were hashed
 }
 
 // TakeContents takes the staged values of a request, or none.
@@ -72,7 +74,13 @@ func Bytes(b []byte) Content {
 	if b == nil {
 		b = []byte{}
 	}
-	return Content{id: record.IDOf(b), size: uint64(len(b)), bytes: b}
+	id := record.IDOf(b)
+	return Content{id: id, size: uint64(len(b)), bytes: b, fingerprint: block.FingerprintOf(id, b)}
+}
+
+// artifact returns a value that travels with its transaction as it enters a block.
+func (c *Content) artifact() block.Artifact {
+	return block.Artifact{ID: c.id, Bytes: c.bytes, Fingerprint: c.fingerprint}
 }
 
 // Mislabeled returns the value under an id and a size that need not be its own. Tests forge records with it.

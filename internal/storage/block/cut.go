@@ -34,6 +34,7 @@ func (s *Store) CutOpen(keep func(Behind) error) error {
 	}
 	s.mu.Lock()
 	for _, c := range s.classes {
+		c.compared = sealedTable{}
 		for number := range c.found {
 			if _, ok := c.sealed[number]; !ok { // Settle has the others
 				s.newOpen(c, number)
@@ -61,6 +62,9 @@ func (s *Store) CutOpen(keep func(Behind) error) error {
 // cut is CutOpen for one block.
 func (s *Store) cut(b *openBlock, keep func(Behind) error) error {
 	name := openName(b.class, b.number)
+	if err := s.findTwinAgain(b); err != nil {
+		return err
+	}
 	if t := s.twinOf(b); t != nil {
 		if t.count != uint64(b.count) {
 			return flaw.Errorf("%s: %w: the block is sealed with %d artifacts, but the log refers to %d", flaw.File(s.files.path(name)), ErrConflict, t.count, b.count)

@@ -52,7 +52,7 @@
 //   - Bytes that [Store.Read] or a [Value] returns have been hashed and have the
 //     id that was asked for, or have the tags of such bytes; see [Units].
 //   - sealed <= synced <= written: a block is published only after a successful
-//     sync and after it was read back and hashed.
+//     sync and after it was read back and compared with the bytes that were hashed.
 //   - An open file is discarded only when all its artifacts are durable in
 //     sealed or later open files.
 //   - After a failed sync of an open block or a folder nothing is written any

@@ -27,6 +27,8 @@ const maxArtifact = 1<<32 - 1
 type Artifact struct {
 	ID    record.ID
 	Bytes []byte
+
+	Fingerprint Fingerprint // optional; see Store.TagAppended
 }
 
 // Entry says where an artifact's bytes lie in a block.

@@ -164,6 +164,7 @@ func (s *blockDir) checkHeader(r io.ReaderAt, name string, want Header) error {
 // crash between Seal and its record leaves it so. Its bytes then belong to
 // both names. Callers hold write.
 func (s *Store) findTwin(c *class, b *openBlock, r io.ReaderAt, size int64) error {
+	b.twinSought, b.changed = true, false
 	if size < TrailerSize {
 		return nil
 	}
@@ -188,6 +189,23 @@ func (s *Store) findTwin(c *class, b *openBlock, r io.ReaderAt, size int64) erro
 	b.twin = &twin{id: id, count: count}
 	c.tail = max(c.tail, b.number+1)
 	return nil
+}
+
+// findTwinAgain is findTwin for a file that Restore has changed, and so may have repaired. Callers hold write.
+func (s *Store) findTwinAgain(b *openBlock) error {
+	if !b.changed || s.twinOf(b) != nil {
+		return nil
+	}
+	h, err := s.files.open(s.source(b.source))
+	if err != nil {
+		return err
+	}
+	defer s.files.release(h)
+	size, err := h.Size()
+	if err != nil {
+		return err
+	}
+	return s.findTwin(s.classOf(b), b, h, size)
 }
 
 // twinOf returns the published file that shares its bytes with an open block.

@@ -37,8 +37,12 @@ type openBlock struct {
 	prefix    Prefix   // what LoadOpen skipped or ForgetOpen forgot, and count and size include; zero: nothing. Guarded by Store.mu
 	forgotten frameSum // of the second kind; zero: nothing. Likewise
 
+	tagged []taggedFrames // in the order of the file; only appended to. Guarded by Store.mu
+
 	// Guarded by Store.write.
-	reserved int64 // room is reserved up to here
+	reserved   int64 // room is reserved up to here
+	twinSought bool  // findTwin has looked at the file
+	changed    bool  // Restore has changed the file since then
 }
 
 // twin is a published file that shares its bytes with an open one.

@@ -61,6 +61,7 @@ func (s *Store) restore(sec section, movedFrom uint32) (*openBlock, error) {
 			return nil, err
 		}
 	}
+	b.changed = b.changed || !same
 	s.register(b, sec)
 	return b, nil
 }
@@ -84,7 +85,6 @@ func (s *Store) compare(b *openBlock, sec section) (same bool, err error) {
 	if !b.loose && b.size == 0 {
 		return false, nil // new: there is no file
 	}
-	name := openName(b.class, b.number)
 	h, err := s.files.open(s.source(b.source))
 	if errors.Is(err, ErrMissing) {
 		return false, nil
@@ -97,33 +97,44 @@ func (s *Store) compare(b *openBlock, sec section) (same bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if b.loose && s.twinOf(b) == nil {
+	if b.loose && !b.twinSought {
 		if err := s.findTwin(s.classOf(b), b, h, size); err != nil {
 			return false, err
 		}
 	}
-	if _, _, err := readHeader(h, size); sec.offset == 0 && !isSyntax(err) {
-		if err == nil {
-			err = s.checkHeader(h, name, s.header(b.class, b.number))
-		}
-		if err != nil {
-			return false, flaw.Errorf("%s: %w: %w", flaw.File(s.files.path(name)), ErrConflict, err)
-		}
-	}
-	w := newWindow(h, size)
-	for _, e := range sec.entries {
-		if err := s.compareFrame(name, w, e); err != nil {
+	if size >= sec.offset+int64(len(sec.bytes)) {
+		old := make([]byte, len(sec.bytes))
+		if err := readFull(h, old, sec.offset); err != nil {
 			return false, err
 		}
+		if bytes.Equal(old, sec.bytes) {
+			return true, nil
+		}
 	}
-	if size < sec.offset+int64(len(sec.bytes)) {
-		return false, nil
+	return false, s.refuseOther(h, size, sec)
+}
+
+// refuseOther refuses a file that has another header, or another intact artifact, where a section goes.
+func (s *Store) refuseOther(h *handle, size int64, sec section) error {
+	name := openName(sec.class, sec.number)
+	if sec.offset == 0 {
+		_, _, err := readHeader(h, size)
+		torn := isSyntax(err)
+		if err == nil {
+			err = s.checkHeader(h, name, s.header(sec.class, sec.number))
+		}
+		if err != nil && !torn {
+			return flaw.Errorf("%s: %w: %w", flaw.File(s.files.path(name)), ErrConflict, err)
+		}
 	}
-	old := make([]byte, len(sec.bytes))
-	if err := readFull(h, old, sec.offset); err != nil {
-		return false, err
+	// A full window would read the places of many later sections, once for each section.
+	w := &window{r: h, limit: size, buf: make([]byte, min(windowSize, len(sec.bytes)+maxFrameHeader))}
+	for _, e := range sec.entries {
+		if err := s.compareFrame(name, w, e); err != nil {
+			return err
+		}
 	}
-	return bytes.Equal(old, sec.bytes), nil
+	return nil
 }
 
 // compareFrame refuses a place where a whole frame of another artifact stands.

@@ -1,7 +1,6 @@
 package block
 
 import (
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -119,10 +118,11 @@ func (s *Store) sealable(class string, number uint64, count int) (b *openBlock, 
 // sealPlan is a block that was read back and found good, and how it ends.
 type sealPlan struct {
 	rec    record.Block
-	from   io.ReaderAt // the bytes before the end
-	healed bool        // they are not all those of the open file
-	end    int64       // behind the last frame
-	tail   []byte      // table of contents and trailer
+	from   io.ReaderAt  // the bytes before the end
+	healed bool         // they are not all those of the open file
+	end    int64        // behind the last frame
+	tail   []byte       // table of contents and trailer
+	hashed *taggingHash // of all bytes of the sealed file
 }
 
 // planSeal reads an open block back and verifies all that will be sealed.
@@ -136,18 +136,23 @@ func (s *Store) planSeal(b *openBlock, h sized, count uint64) (sealPlan, error) 
 	if err != nil {
 		return sealPlan{}, err
 	}
-	whole := sha256.New()
+	whole := newTaggingHash(s.units, size)
 	whole.Write(header)
 	tail := appendTOCHead(make([]byte, 0, tailSize(count, size)), count)
-	w := newWindow(h, size)
 	skipped := &prefixCheck{prefix: b.prefix, want: b.forgotten}
-	end, n, err := hashFrames(w, int64(len(header)), count, whole, func(e Entry, got record.ID) error {
-		if err := s.checkSealed(b, skipped, file, w, e, got); err != nil {
+	walk := sealWalk{units: s.units, window: newWindow(h, size), whole: whole, end: int64(len(header))}
+	walk.each = func(e Entry, got record.ID) error {
+		if err := s.checkSealed(b, skipped, file, e, got); err != nil {
 			return err
 		}
 		tail = appendTOCLine(tail, e)
 		return nil
-	})
+	}
+	s.mu.RLock()
+	tagged := b.tagged
+	s.mu.RUnlock()
+	err = walk.upTo(count, tagged)
+	end, n := walk.end, walk.frames
 	if err == nil && n != count {
 		err = &Damage{File: file, Offset: end, What: "frame", Wanted: strconv.FormatUint(count, 10) + " artifacts", Got: "the end after " + strconv.FormatUint(n, 10)}
 	}
@@ -158,7 +163,7 @@ func (s *Store) planSeal(b *openBlock, h sized, count uint64) (sealPlan, error) 
 	whole.Write(tail)
 	number := b.number
 	rec := record.Block{Number: &number, ID: record.ID(whole.Sum(nil)), Size: uint64(end) + uint64(len(tail)), Count: count, Class: b.class}
-	return sealPlan{rec: rec, from: h, end: end, tail: tail}, nil
+	return sealPlan{rec: rec, from: h, end: end, tail: tail, hashed: whole}, nil
 }
 
 // sized is a file as far as it is read.
@@ -168,7 +173,7 @@ type sized interface {
 }
 
 // checkSealed compares a frame that was read back with what was appended.
-func (s *Store) checkSealed(b *openBlock, skipped *prefixCheck, file string, w *window, e Entry, got record.ID) error {
+func (s *Store) checkSealed(b *openBlock, skipped *prefixCheck, file string, e Entry, got record.ID) error {
 	if got != e.ID && !s.isEmptyHole(e.ID) {
 		return &Damage{File: file, Offset: e.Offset, What: "artifact", ID: e.ID, Wanted: e.ID.String(), Got: got.String()}
 	}
@@ -179,11 +184,7 @@ func (s *Store) checkSealed(b *openBlock, skipped *prefixCheck, file string, w *
 	} else if !ok || ref.file != b.source || ref.off != e.Offset || ref.Size() != e.Size {
 		return &Damage{File: file, Offset: e.start(), What: "frame", ID: e.ID, Wanted: "a different artifact", Got: "another"}
 	}
-	last, err := w.peek(e.end()-1, 1)
-	if err == nil && string(last) != "\n" {
-		err = &Damage{File: file, Offset: e.end() - 1, What: "frame", ID: e.ID, Wanted: "a newline after the artifact", Got: strconv.Quote(string(last))}
-	}
-	return err
+	return nil
 }
 
 // sealInPlace ends the open file itself and gives it its published name. A
@@ -209,7 +210,7 @@ func (s *Store) sealInPlace(b *openBlock, plan sealPlan) error {
 	if err := b.w.Sync(); err != nil {
 		return s.fail(fmt.Errorf("sync %s: %w", s.files.path(name), err))
 	}
-	return s.publish(name, b.w, plan.rec)
+	return s.publish(name, b.w, plan)
 }
 
 // sealCopy writes the sealed form beside the open file.
@@ -230,7 +231,7 @@ func (s *Store) sealCopy(plan sealPlan) error {
 	if err := w.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.files.path(name), err) // only this copy is lost
 	}
-	return s.publish(name, w, plan.rec)
+	return s.publish(name, w, plan)
 }
 
 // copyRange copies the first n bytes of a file.
@@ -251,11 +252,15 @@ func copyRange(to fsx.File, from io.ReaderAt, n int64) error {
 
 // publish reads a finished and synced file once more and links it under
 // sealed/ if it is what its name will say.
-func (s *Store) publish(name string, f fsx.File, rec record.Block) error {
-	if err := s.checkFile(name, f, rec); err != nil {
+func (s *Store) publish(name string, f fsx.File, plan sealPlan) error {
+	same, err := plan.hashed.matches(f)
+	if err == nil && !same {
+		err = s.checkFile(name, f, plan.rec)
+	}
+	if err != nil {
 		return err
 	}
-	to := sealedName(rec.ID)
+	to := sealedName(plan.rec.ID)
 	// A crash before this link leaves an open block as before; after it, a
 	// published block that no record names, which nobody reads.
 	if err := s.dir.PublishLink(name, to); err != nil {

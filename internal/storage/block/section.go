@@ -116,8 +116,21 @@ func (s *Store) compareSealed(sec section, sealed *sealedBlock, entries []Entry)
 	return nil
 }
 
-// tableOf reads the table of contents of a sealed block.
+// sealedTable is the table of contents of a sealed block.
+type sealedTable struct {
+	of      *sealedBlock
+	entries []Entry
+}
+
+// tableOf reads the table of contents of a sealed block. The write-ahead log has many sections of one block in a row,
+// so the class keeps the last table until CutOpen. Callers hold write.
 func (s *Store) tableOf(class string, number uint64, b *sealedBlock) ([]Entry, error) {
+	s.mu.RLock()
+	last := &s.lookupClass(class).compared
+	s.mu.RUnlock()
+	if last.of == b {
+		return last.entries, nil
+	}
 	name := sealedName(b.id)
 	f, err := s.files.openFile(name)
 	if err != nil {
@@ -125,6 +138,9 @@ func (s *Store) tableOf(class string, number uint64, b *sealedBlock) ([]Entry, e
 	}
 	defer f.Close()
 	entries, _, err := s.readTOC(name, f, record.Block{Number: &number, ID: b.id, Size: b.size, Count: b.count, Class: class})
+	if err == nil {
+		*last = sealedTable{b, entries}
+	}
 	return entries, err
 }
 

@@ -73,6 +73,7 @@ type class struct {
 	stray     bool            // loadRest registered something
 	tail      uint64          // number of the block that the next artifact goes to; at least floor
 	skippable Prefix          // see SkipPrefixes; zero: none. Written before anything is loaded
+	compared  sealedTable     // see tableOf. Guarded by Store.write
 }
 
 // sealedBlock is what is known of a numbered block under sealed/.
