@@ -146,13 +146,8 @@ func (l *Log) endsHere() error {
 
 // conflict looks at what stands where lines are to be written.
 func (l *Log) conflict(w *writer, at Pos, seq uint64, lines []byte, lengths []int) error {
-	size, err := w.f.Size()
+	there, err := w.readLines(at.Offset, int64(len(lines)))
 	if err != nil {
-		return err
-	}
-	n := max(0, min(int64(len(lines)+maxLine+1), size-at.Offset))
-	there := make([]byte, n)
-	if err := readFull(w.f, there, at.Offset); err != nil {
 		return err
 	}
 	off := 0
@@ -170,6 +165,27 @@ func (l *Log) conflict(w *writer, at Pos, seq uint64, lines []byte, lengths []in
 		off += length
 	}
 	return nil
+}
+
+// readLines reads up to n bytes at an offset, and then at least the rest of a record that begins in them.
+func (w *writer) readLines(off, n int64) ([]byte, error) {
+	size, err := w.f.Size()
+	if err != nil || n == 0 {
+		return nil, err
+	}
+	most := min(n+maxLine+1, size-off)
+	var there []byte
+	for step := n; int64(len(there)) < most; step *= 2 {
+		have := int64(len(there))
+		there = append(there, make([]byte, min(step, most-have))...)
+		if err := readFull(w.f, there[have:], off+have); err != nil {
+			return nil, err
+		}
+		if int64(len(there)) < n || bytes.ContainsAny(there[n-1:], "\n\x00") { // no record has a zero byte
+			break
+		}
+	}
+	return there, nil
 }
 
 // isRecord reports whether a line is a record with a seq: not what a torn write
