@@ -97,6 +97,11 @@ var storageBugs = subsystem{name: "storage", fromCI: []row{
 		`if BUG { continue }; if err := errors.Join(f.Sync(), f.Close()); err != nil {`,
 	},
 	{
+		"recovery hashes a block once for each group", "internal/engine/vault TestCrashesInASealAreCheap", "internal/storage/block/restore.go",
+		`if b.loose && !b.twinSought {`,
+		`if b.loose && (!b.twinSought || BUG && s.twinOf(b) == nil) {`,
+	},
+	{
 		"what a recovery finds in a block is not written again", "internal/storage/block TestRestoreAlwaysWrites", "internal/storage/block/restore.go",
 		`if !same || s.twinOf(b) == nil {`,
 		`if !same || !BUG && s.twinOf(b) == nil {`,

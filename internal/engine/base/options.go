@@ -97,6 +97,8 @@ type Options struct {
 	// Raised, if it is set, is called when a vault is closed that needs a later release than when it was opened. The
 	// notice is a sentence for the operator. Calls may be concurrent.
 	Raised func(notice string)
+	// Recovering is [graven.Options.Recovering].
+	Recovering func(vault string, done, total uint64) error
 
 	// WALBytes is the size of a write-ahead log file: 8 MiB, less in tests. It
 	// may not grow while a vault lives.

@@ -100,6 +100,16 @@ type startup struct {
 	lost      error           // why a sealed block could not be loaded; nil: all could
 	Missed    []record.Block  // sealed blocks that the log records and the open did not find
 	Mentioned block.Mark      // what had entered the blocks when the vault was opened
+
+	Progress func(size uint64) error // see Reached; nil once the ledger is loaded
+}
+
+// Reached reports that loading has replayed the log up to a size. An error ends the loading.
+func (s *startup) Reached(size uint64) error {
+	if s.Progress == nil {
+		return nil
+	}
+	return s.Progress(size)
 }
 
 // Notes are what loading reports to the operator.

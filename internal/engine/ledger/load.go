@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -120,6 +121,16 @@ func (l *Ledger) OpenJournal() (err error) {
 		l.Journal.SetGrid(l.gridOr0)
 	}
 	return nil
+}
+
+// UseNewerPages lets the replay begin with the newest state pages within a size, up to which recovery has verified and
+// synced the log. Until then only pages from before the write-ahead log could count.
+func (l *Ledger) UseNewerPages(size uint64) {
+	if newest, ok := l.Pages.Before(size); ok {
+		older := cmp.Or(l.Startup.base, &newest)
+		l.Pins.KeepPages(older.Position, newest.Position) // another crash begins at the older set again
+		l.Startup.base = &newest
+	}
 }
 
 // LoadOrStartOver loads what was scanned. If that fails on what index and pages say,

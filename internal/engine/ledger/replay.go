@@ -244,6 +244,9 @@ func (r *Replayer) transaction(line []byte, seq uint64, at time.Time, tx *record
 // commit ends a run if it is due and, where files may be made, makes what is due.
 func (r *Replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	l := r.Ledger
+	if err := l.Startup.Reached(seq + 1); err != nil {
+		return err
+	}
 	if seq >= l.Startup.indexed {
 		if ended := l.EndRun(seq+1, merkle.LeafHash(line)); ended != nil {
 			l.FinishRun(ended, r.Order.Mark())

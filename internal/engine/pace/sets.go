@@ -19,5 +19,12 @@ func (s Sets) Loading() Sets { return Sets{s.Bytes * 3 / 2, s.Puts * 4} }
 // memory, because a restart after a crash repeats them.
 func (s Sets) LoadingWithin(bytes int64) Sets { return Sets{max(bytes, s.Bytes), s.Puts * 16} }
 
+// InterimDue reports whether a load should write a set that only shortens a restart, so many puts after the last one.
+// Such a set writes all bytes of changes again, so it waits until enough puts share that cost.
+func (s Sets) InterimDue(bytes int64, puts int) bool {
+	const bytesPerPut = 1280
+	return puts >= s.Puts && int64(puts)*bytesPerPut >= bytes
+}
+
 // Due reports whether a set should be written, for changes of so many bytes and puts.
 func (s Sets) Due(bytes int64, puts int) bool { return bytes >= s.Bytes || puts >= s.Puts }

@@ -116,6 +116,12 @@ func Open(ctx context.Context, host base.Host, o base.Options, task vault.NewTas
 
 func newStore(host base.Host, o base.Options, task vault.NewTask) *Store {
 	host.Handles, host.Units = new(block.Handles), block.NewUnits(host.Rand)
+	if report := o.Recovering; report != nil && host.Share != nil {
+		o.Recovering = func(vault string, done, total uint64) error {
+			_ = report(vault, done, total) // a cluster would discard and copy a replica that fails to open
+			return nil
+		}
+	}
 	s := &Store{
 		host: host, opts: o.WithDefaults(), task: task, vaults: map[string]*vault.Vault{}, filled: map[string]*vault.Vault{}, claims: map[string]bool{},
 		dir: fsx.NewDir(host.Disk, fsx.StoreRules()), registers: new(sync.Map),

@@ -12,13 +12,30 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/internal/testkit/vaulttest"
+	"graven/state"
 )
 
-// TestLoadWithinABudget: a load postpones its pages for as long as it continues. When it pauses they are written, and
-// the vault lets go of their memory without another write. A vault at rest makes room for those that are opened later.
+// stateAfterKill returns the state of a recovered vault.
+func stateAfterKill(t *testing.T, disk fsx.Disk) state.Map {
+	store, err := vaulttest.Open(t.Context(), vaulttest.ScriptHost(disk, 2), base.Options{Scripted: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	v, err := store.Vault(t.Context(), "main")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return v.View().State()
+}
+
+// TestLoadWithinABudget: a load keeps its changes in memory for as long as it continues, and yet a restart repeats few
+// of them. When it pauses, the vault lets go of their memory without another write. A vault at rest makes room for those
+// that are opened later.
 func TestLoadWithinABudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		host := base.Host{Disk: fsx.NewMem(), Now: time.Now, After: time.After, Rand: rand.Reader}
+		mem := fsx.NewMem()
+		host := base.Host{Disk: mem, Now: time.Now, After: time.After, Rand: rand.Reader}
 		store, err := vaulttest.Create(t.Context(), host, base.CreateOptions{}, base.Options{Memory: 32 << 20, StatePuts: 2000, ScrubPeriod: -1})
 		if err != nil {
 			t.Fatal(err)
@@ -42,11 +59,16 @@ func TestLoadWithinABudget(t *testing.T) {
 		}
 		load("a", 20)
 		root := v.View().State().Root()
-		if sets := len(v.Ledger().Pages.Sets()); sets != 0 {
-			t.Errorf("%d sets of pages were written during the load", sets)
+		if puts := v.View().State().Puts(); puts != 20*ledger.BulkChunk {
+			t.Errorf("only %d puts of the load are in memory", puts)
+		}
+		synctest.Wait()
+		if m := stateAfterKill(t, mem.Clone()); m.Root() != root || m.Puts() > 4000 {
+			t.Errorf("a restart repeated %d puts, and has the root %v instead of %v", m.Puts(), m.Root(), root)
 		}
 		rest()
-		if m := v.View().State(); len(v.Ledger().Pages.Sets()) != 1 || m.Puts() != 0 || m.Weight() > 1000 || m.Root() != root {
+		_, written := v.Ledger().Pages.At(v.View().Size())
+		if m := v.View().State(); !written || m.Puts() != 0 || m.Weight() > 1000 || m.Root() != root {
 			t.Errorf("after the load: %d sets, and %d puts in %d bytes", len(v.Ledger().Pages.Sets()), m.Puts(), m.Weight())
 		}
 		if n, err := v.View().Estimate(ledger.Query{Prefix: []byte("a1")}); n != 11*ledger.BulkChunk || err != nil {

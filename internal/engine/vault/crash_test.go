@@ -21,7 +21,8 @@ func TestCrashStates(t *testing.T) {
 	mem := fsx.NewMem()
 	vaulttest.Story(t, mem)
 	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), func(state *fsx.CrashState, n int) error {
-		return vaulttest.Examine(state, n%64 == 0)
+		// Not the log: looking up one old record reads up to 256 lines, which is more than these files have.
+		return vaulttest.ExamineCost(state, n%64 == 0, "blocks", "wal")
 	})
 	files := vaulttest.FilesBelow(t, mem, "vaults/main")
 	for _, made := range []string{"/index/keys/0-", "/index/keys/1-", "/state/", "/blocks/sealed/"} {

@@ -28,6 +28,7 @@ type compactor struct {
 	bulkEnd atomic.Uint64               // size of the log after the newest large group
 	ground  atomic.Pointer[ground]      // from the keeper to the committer
 	paged   atomic.Pointer[state.Map]   // the newest pages that became a ground; nil: the one of the open holds
+	interim interimSet
 
 	share     *budget.Share // fixed: nil without a memory budget
 	loadEnded atomic.Uint64 // bulkEnd when a load was last seen to pause
@@ -53,7 +54,7 @@ func (c *compactor) keep() error {
 			return err
 		}
 	}
-	return c.sealAndSpill()
+	return errors.Join(c.writeInterim(), c.sealAndSpill())
 }
 
 // wake tells the keeper that there may be more to write.

@@ -101,7 +101,13 @@ func (r *recovery) openWriting() error {
 	if err := r.judgeAdoption(s); err != nil {
 		return err
 	}
-	if s, err = r.ledger.LoadOrStartOver(s, r.ledger.ReadOnly == "" && len(s.Lacks) == 0, r); err != nil {
+	if r.restoring && r.adopting == nil && (owner{r.vault}).Standalone() {
+		r.ledger.UseNewerPages(s.Size)
+	}
+	endWatch := r.watchReplay(s.Size)
+	s, err = r.ledger.LoadOrStartOver(s, r.ledger.ReadOnly == "" && len(s.Lacks) == 0, r)
+	endWatch()
+	if err != nil {
 		return err
 	}
 	if r.ledger.ReadOnly == "" {

@@ -289,7 +289,7 @@ func (r *recovery) restoreBlocks() error {
 				return err
 			}
 		}
-		return nil
+		return r.ledger.Startup.Reached(r.ledger.Startup.Entry.Size)
 	})
 	return r.ledger.Damaged(err)
 }

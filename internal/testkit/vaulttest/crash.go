@@ -153,6 +153,17 @@ func Story(t testing.TB, mem *fsx.Mem) {
 
 // Examine opens what a crash left and holds it against what the world knew.
 func Examine(state *fsx.CrashState, deep bool) error {
+	return examine(state, deep, state.Disk, func() error { return nil })
+}
+
+// ExamineCost is Examine, and also fails if recovery reads and hashes too much of some folders; see [ReadMeter].
+func ExamineCost(state *fsx.CrashState, deep bool, folders ...string) error {
+	meter := NewReadMeter(state.Disk)
+	return examine(state, deep, meter, func() error { return meter.Excess(folders...) })
+}
+
+// examine reaches the state through disk, and calls recovered when the vault is open.
+func examine(state *fsx.CrashState, deep bool, disk fsx.Disk, recovered func() error) error {
 	ctx := context.Background()
 	var knows []any
 	born := false
@@ -166,7 +177,7 @@ func Examine(state *fsx.CrashState, deep bool) error {
 	if err := wholeLogFiles(state.Disk); err != nil {
 		return err
 	}
-	host := ScriptHost(state.Disk, 2)
+	host := ScriptHost(disk, 2)
 	o := ScriptOptions()
 	if born {
 		// What is published is never torn: others read it without asking us.
@@ -193,6 +204,9 @@ func Examine(state *fsx.CrashState, deep bool) error {
 		if v, err = store.Vault(ctx, "main"); err != nil {
 			return err
 		}
+	}
+	if err := recovered(); err != nil {
+		return err
 	}
 	if err := Remembers(v, knows); err != nil {
 		return err

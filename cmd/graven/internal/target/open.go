@@ -23,10 +23,11 @@ func commandOptions(ctx context.Context, a *cli.App, readOnly bool) (graven.Opti
 	})
 }
 
-// WithMemory gives a store the command's memory budget. [WithKeys] includes it.
+// WithMemory gives a store the command's memory budget, and shows its recovery. [WithKeys] includes it.
 func WithMemory(ctx context.Context, a *cli.App, o graven.Options) graven.Options {
 	a.Conf.LimitHeap(ctx)
 	o.Memory = a.Conf.MemoryBudget()
+	o.Recovering = a.Recovering(ctx)
 	return o
 }
 
