@@ -13,6 +13,7 @@ type Edit struct {
 	pages    *pages // as of the Map that it comes from
 	puts     int    // see Map.Puts
 	unhashed int    // puts that no Map has yet
+	mark     uint64 // for the inner nodes that it hashes: private or 0
 	open     openPages
 	work     *scratch // nil unless the Edit has changed a page of leaves since it was last finished
 	unpacker
@@ -72,6 +73,7 @@ func (e *Edit) Map() Map {
 	if len(e.roots) == 0 && e.pages == nil {
 		return Map{}
 	}
+	e.share()
 	e.finish()
 	lines := spaceLines(e.roots, -1)
 	return Map{&version{slices.Clone(e.roots), e.size, StateRoot(lines), e.pages, load{e.weight, e.puts}}}
@@ -112,8 +114,8 @@ func over(n *inner) child {
 }
 
 // own returns the node of c, which is no leaf, as an inner node that this Edit
-// may change: itself if c is dirty, which only children of this Edit are;
-// otherwise a copy, put into c.
+// may change: itself if c is dirty, which only children of this Edit are, or
+// private; otherwise a copy, put into c.
 func own(c *child) *inner {
 	switch t := c.node.(type) {
 	case *pair:
@@ -121,7 +123,8 @@ func own(c *child) *inner {
 		*c = dirty(n, c.live(), 1)
 		return n
 	case *inner:
-		if c.dirty() {
+		if c.dirty() || t.isPrivate() {
+			c.meta |= dirtyBit
 			return t
 		}
 		n := &inner{left: t.left, right: t.right, route: t.route}

@@ -11,8 +11,8 @@ const (
 	// MinFetch is the least number of keys for which [Edit.Fetch] does anything.
 	MinFetch = 64
 
-	// fetchForks is the number of levels at which Fetch starts a goroutine for the left side.
-	// So up to 8 pages are read at a time, which helps when they are not in the page cache.
+	// fetchForks is the least number of levels at which Fetch starts a goroutine for the left side.
+	// So 8 pages can be read at a time, which helps when they are not in the page cache.
 	fetchForks = 3
 )
 
@@ -25,7 +25,8 @@ func (e *Edit) Fetch(keys [][]byte) { e.FetchUnwritten(keys) }
 // FetchUnwritten is [Edit.Fetch], and also reports what it learned on the way: if unwritten has
 // an element i, and that is true, then keys[i] has never had a version.
 func (e *Edit) FetchUnwritten(keys [][]byte) (unwritten []bool) {
-	if len(keys) < MinFetch || e.pages == nil {
+	worthwhile := e.pages != nil || e.mark == private
+	if len(keys) < MinFetch || !worthwhile {
 		return nil
 	}
 	all := make([]wanted, 0, min(len(keys), maxOpen/2))
@@ -41,7 +42,7 @@ func (e *Edit) FetchUnwritten(keys [][]byte) (unwritten []bool) {
 		space := all[0].key[0]
 		n := sort.Search(len(all), func(i int) bool { return all[i].key[0] > space })
 		if tree := find(e.roots, space); tree != nil {
-			f.fetch(tree, all[:n], fetchForks)
+			f.fetch(tree, all[:n], max(fetchForks, forksFor(n)))
 		}
 		all = all[n:]
 	}

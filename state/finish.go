@@ -1,6 +1,8 @@
 package state
 
 import (
+	"math/bits"
+	"runtime"
 	"sync"
 
 	"graven/merkle"
@@ -8,7 +10,7 @@ import (
 
 const (
 	manyPuts  = 64 // that are worth goroutines
-	hashForks = 2  // levels of a tree whose left sides are hashed beside the right ones
+	hashForks = 2  // levels of a tree whose left sides are hashed beside the right ones, at least
 )
 
 // finish hashes every dirty node of the Edit once. If the Edit stands on pages, it also packs
@@ -16,9 +18,9 @@ const (
 func (e *Edit) finish() {
 	forks := 0
 	if e.unhashed >= manyPuts {
-		forks = hashForks
+		forks = max(hashForks, forksFor(e.unhashed))
 	}
-	f := takeFinisher(e.pages != nil)
+	f := takeFinisher(e.pages != nil, e.mark)
 	for i := range e.roots {
 		f.below(&e.roots[i].tree, forks)
 	}
@@ -29,10 +31,17 @@ func (e *Edit) finish() {
 	e.work = nil
 }
 
+// forksFor returns the levels of a tree at which to divide the work for so many puts: into two parts for each core,
+// unless those would be small.
+func forksFor(puts int) int {
+	return bits.Len(uint(min(runtime.GOMAXPROCS(0), puts/manyPuts)))
+}
+
 // finisher hashes and packs nodes in one goroutine.
 type finisher struct {
 	packs  bool
-	weight int64 // what packing has added to that of the Edit; mostly negative
+	mark   uint64 // see Edit
+	weight int64  // what packing has added to that of the Edit; mostly negative
 	text   pageText
 	hashes []byte // of the nodes in text
 	room   leafPage
@@ -40,9 +49,9 @@ type finisher struct {
 
 var spareFinishers = sync.Pool{New: func() any { return new(finisher) }}
 
-func takeFinisher(packs bool) *finisher {
+func takeFinisher(packs bool, mark uint64) *finisher {
 	f := spareFinishers.Get().(*finisher)
-	f.packs, f.weight = packs, 0
+	f.packs, f.mark, f.weight = packs, mark, 0
 	return f
 }
 
@@ -72,13 +81,13 @@ func (f *finisher) below(c *child, forks int) {
 		f.below(&n.right, 0)
 	} else {
 		var left sync.WaitGroup
-		other := takeFinisher(f.packs)
+		other := takeFinisher(f.packs, f.mark)
 		left.Go(func() { other.below(&n.left, forks-1) })
 		f.below(&n.right, forks-1)
 		left.Wait()
 		f.weight += other.release()
 	}
-	clean(c) // only the node itself is left
+	clean(c, f.mark) // only the node itself is left
 }
 
 // leaves finishes the root of a page of leaves.
@@ -86,7 +95,7 @@ func (f *finisher) leaves(c *child) {
 	if _, open := c.node.(*page); !open && !c.dirty() {
 		return
 	}
-	clean(c)
+	clean(c, f.mark)
 	switch {
 	case !f.packs:
 	case c.height() >= 2 && inMemory(c):
@@ -96,16 +105,16 @@ func (f *finisher) leaves(c *child) {
 	}
 }
 
-// clean hashes what is dirty from c down, children first.
-func clean(c *child) {
+// clean hashes what is dirty from c down, children first, and marks the inner nodes.
+func clean(c *child, mark uint64) {
 	if !c.dirty() {
 		return
 	}
 	switch t := c.node.(type) {
 	case *inner:
-		clean(&t.left)
-		clean(&t.right)
-		c.hash = t.hash()
+		clean(&t.left, mark)
+		clean(&t.right, mark)
+		c.hash, t.written = t.hash(), mark
 	case *pair:
 		c.hash = t.hash()
 	case *leaf:

@@ -179,7 +179,7 @@ func TestPartialOfLyingTrees(t *testing.T) {
 		{"a tree that is too high", node(node(leaf("ka"), "kb", hidden(1, 0)), "kc", hidden(1, MaxHeight)), "ka", false},
 		{"more keys than there is room for", node(leaf("ka"), "kb", hidden(2, 0)), "ka", false},
 	} {
-		clean(&c.tree)
+		clean(&c.tree, 0)
 		m := Map{&version{roots: []spaceRoot{{'k', c.tree}}, root: StateRoot(spaceLines([]spaceRoot{{'k', c.tree}}, -1))}}
 		keys := bytes.Fields([]byte(c.keys))
 		part, err := sure(m.Partial(keys)).Open(keys, m.Root())

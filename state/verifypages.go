@@ -59,9 +59,22 @@ func (v *pageVerifier) child(c *child, in Ref) Place {
 	return at
 }
 
+// children verifies both children of a node, and returns what is on pages below them.
+func (v *pageVerifier) children(left, right *child, in Ref) Place {
+	l, r := v.child(left, in), v.child(right, in)
+	return Place{Oldest: min(l.Oldest, r.Oldest), Bytes: l.Bytes + r.Bytes}
+}
+
 // node verifies the node of c, which is in memory.
 func (v *pageVerifier) node(c *child, in Ref) Place {
 	below := Place{Oldest: NoFile}
+	if p, packed := c.node.(*page); packed { // reading the page has computed its hashes
+		if p.floor == 0 {
+			return below
+		}
+		left, right := p.child(c.number()+1), p.child(p.spots[c.number()].right)
+		return v.children(&left, &right, in)
+	}
 	got := c.hash
 	r := room{keys: &v.keys}
 	switch n := c.opened(&r).(type) {
@@ -70,8 +83,7 @@ func (v *pageVerifier) node(c *child, in Ref) Place {
 	case *pair:
 		got = n.hash()
 	case *inner:
-		left, right := v.child(&n.left, in), v.child(&n.right, in)
-		below.Oldest, below.Bytes = min(left.Oldest, right.Oldest), left.Bytes+right.Bytes
+		below = v.children(&n.left, &n.right, in)
 		got = n.hash()
 	}
 	if got != c.hash {
