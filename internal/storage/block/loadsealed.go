@@ -110,7 +110,7 @@ func (s *Store) registerSealed(c *class, rec record.Block, entries []Entry, end 
 	for _, e := range entries {
 		if rec.Number != nil && into.has(e.ID) {
 			if damage == nil {
-				damage = &Damage{File: s.files.path(name), Offset: e.start(), What: "frame", ID: e.ID, Wanted: "an artifact that the class does not have yet", Got: "a duplicate"}
+				damage = s.duplicate(rec, e)
 			}
 			continue
 		}

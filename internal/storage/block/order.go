@@ -1,6 +1,7 @@
 package block
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -22,6 +23,7 @@ import (
 type Order struct {
 	store   *Store
 	at      map[string]*progress
+	aside   map[string][]record.Block // by class, in order; see SetAside
 	chunks  uint64
 	spoiled error // why a Mark would not be that of the live path; the first reason
 }
@@ -36,7 +38,7 @@ type progress struct {
 // NewOrder begins at a border of the log, whose Mark it is; the zero Mark is the
 // start. Blocks are loaded, or known, before.
 func NewOrder(s *Store, start Mark) *Order {
-	o := &Order{store: s, at: map[string]*progress{}, chunks: start.Chunks}
+	o := &Order{store: s, at: map[string]*progress{}, aside: map[string][]record.Block{}, chunks: start.Chunks}
 	for _, m := range start.Classes {
 		o.at[m.Class] = &progress{ClassMark: s.settled(m)}
 	}
@@ -71,6 +73,9 @@ func (o *Order) Mention(class string, id record.ID) error {
 		if known || err != nil {
 			return err
 		}
+		if len(o.aside[class]) > 0 {
+			return cmp.Or(o.takeBack(class), o.Mention(class, id))
+		}
 		why := o.store.brokenOf(class)
 		if why == nil {
 			why = o.store.placeBehind(o.progressOf(class).ClassMark)
@@ -81,6 +86,9 @@ func (o *Order) Mention(class string, id record.ID) error {
 	case astray: // in a store that is not settled, and so takes nothing
 		o.spoil(invalid("the rest of a sealed block of class %s was not moved; call Settle first", class))
 		return nil
+	}
+	if o.asideBefore(at) {
+		return cmp.Or(o.takeBack(class), o.Mention(class, id))
 	}
 	return o.reach(o.progressOf(class), at, id)
 }

@@ -116,6 +116,7 @@ func (b *openBlock) entries(s *Store, r io.ReaderAt) []Entry {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
+	all = slices.Grow(all, b.frames.n)
 	for e := range b.frames.all() {
 		all = append(all, e)
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"slices"
 	"strconv"
@@ -56,6 +57,9 @@ type audit struct {
 	w      *window
 	known  []Entry // where artifacts lie as far as that is known besides the frames; by offset
 	report func(*Damage)
+
+	sum hash.Hash // used again for each artifact
+	id  record.ID // its result
 }
 
 // text reports whether the bytes at an offset are those wanted.
@@ -96,6 +100,7 @@ func (a *audit) readTOC(headerLen int64, rec record.Block) (wrong []*Damage) {
 		return wrong
 	}
 	limit := int64(rec.Size) - TrailerSize
+	a.known = make([]Entry, 0, min(rec.Count, uint64(limit-toc)/minTOCLine))
 	for at := toc; at < limit; {
 		b, err := a.w.peek(at, int(min(maxTOCLine, limit-at)))
 		if err != nil {
@@ -146,6 +151,7 @@ func compareInt(x, y int64) int {
 // stopped, and whether they follow each other without a break.
 func (a *audit) frames(from int64, count uint64) (found []Entry, end int64, sound bool) {
 	pos, sound := from, true
+	found = make([]Entry, 0, len(a.known))
 	for uint64(len(found)) < count && pos < a.w.limit {
 		e, at, ok := a.frame(pos)
 		if !ok {
@@ -220,9 +226,12 @@ func damageAt(file, what string, err error) *Damage {
 
 // hash returns the SHA-256 of an entry's bytes.
 func (a *audit) hash(e Entry) (record.ID, error) {
-	h := sha256.New()
-	err := feed(h, a.w, e.Offset, e.Offset+e.Size)
-	return record.ID(h.Sum(nil)), err
+	if a.sum == nil {
+		a.sum = sha256.New()
+	}
+	a.sum.Reset()
+	err := feed(a.sum, a.w, e.Offset, e.Offset+e.Size)
+	return record.ID(a.sum.Sum(a.id[:0])), err
 }
 
 // tail verifies table of contents and trailer, which follow from the frames.
@@ -233,8 +242,10 @@ func (a *audit) tail(found []Entry, end int64) {
 		at += int64(len(want))
 	}
 	line("toc", appendTOCHead(nil, uint64(len(found))))
+	var text []byte
 	for _, e := range found {
-		line("toc", appendTOCLine(nil, e))
+		text = appendTOCLine(text[:0], e)
+		line("toc", text)
 	}
 	line("trailer", AppendTrailer(nil, end, uint64(len(found))))
 	if rest := a.w.limit - at; rest > 0 {
