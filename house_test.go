@@ -183,13 +183,19 @@ func TestLightSideStaysLight(t *testing.T) {
 	}
 }
 
+// hostUtility reports whether a package is a utility that may reach the operating system.
+func hostUtility(path string) bool {
+	return under(path, "internal/util") && !under(path, "internal/util/pipeline")
+}
+
 func TestNoAmbientAuthority(t *testing.T) {
 	for _, r := range rooms(t) {
-		if slices.Contains(hosts, r.ImportPath) || under(r.ImportPath, "cmd", "packaging", "internal/util", "server/internal") || layerOf(r.ImportPath) == len(layers)-1 {
+		if slices.Contains(hosts, r.ImportPath) || hostUtility(r.ImportPath) || under(r.ImportPath, "cmd", "packaging", "server/internal") || layerOf(r.ImportPath) == len(layers)-1 {
 			continue
 		}
 		for _, i := range r.Imports {
-			if under(i, "internal/util", "internal/fsx/osfs") && layerOf(r.ImportPath) <= layerOf("graven") {
+			mayReach := hostUtility(i) || under(i, "internal/fsx/osfs")
+			if mayReach && layerOf(r.ImportPath) <= layerOf("graven") {
 				t.Errorf("%s imports %s, which may reach the operating system", r.ImportPath, i)
 			}
 			for _, a := range ambient {

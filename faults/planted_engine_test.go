@@ -132,9 +132,9 @@ var maintenanceBugs = subsystem{name: "check, repair and backup", fromCI: []row{
 		`func goesOn(earlier, now *Manifest, roots map[uint64]merkle.Hash) error { if BUG { return nil };`,
 	},
 	{
-		"a check does not compare a large value with its chunks", "internal/maintenance/check TestCheckHashesALargeValue", "internal/maintenance/check/rest.go",
-		`_, err = value.WriteTo(reading{c})`,
-		`if !BUG { _, err = value.WriteTo(reading{c}) }`,
+		"a check does not compare a large value with its chunks", "internal/maintenance/check TestCheckHashesALargeValue", "internal/maintenance/check/blocks.go",
+		`return value.WriteTo(w)`,
+		`if BUG { return 0, nil }; return value.WriteTo(w)`,
 	},
 	{
 		"a check accepts records in the wrong log file", "internal/maintenance/check TestLogFilesEndWhereTheyMust", "internal/maintenance/check/log.go",

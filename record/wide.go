@@ -27,6 +27,12 @@ func NewWide(artifact []byte) (*Wide, error) {
 	if err != nil {
 		return nil, err
 	}
+	w, _ := describeWide(artifact, lines)
+	return w, nil
+}
+
+// describeWide is [NewWide] for an artifact that is cut into lines. It also returns their digests.
+func describeWide(artifact []byte, lines [][]byte) (*Wide, []merkle.Hash) {
 	leaves := make([]merkle.Hash, len(lines))
 	for i, line := range lines {
 		leaves[i] = OpDigest(line)
@@ -36,35 +42,38 @@ func NewWide(artifact []byte) (*Wide, error) {
 		Size:  uint64(len(artifact)),
 		Count: uint64(len(lines)),
 		Root:  merkle.RootOf(leaves),
-	}, nil
+	}, leaves
 }
 
 // Open reads the ops from the artifact's bytes after it has checked all that w
 // says about them; the second result are their lines, which refer to artifact.
 // Errors wrap [ErrMismatch] or what [ParseOp] and [VerifyOps] return.
 func (w *Wide) Open(artifact []byte) ([]Op, [][]byte, error) {
-	got, err := NewWide(artifact)
-	if err != nil {
-		return nil, nil, err
-	}
-	if *got != *w {
-		return nil, nil, fmt.Errorf("%w: op lines %s of %d bytes, %d lines, root %s; expected %s of %d bytes, %d lines, root %s",
-			ErrMismatch, got.Lines, got.Size, got.Count, got.Root, w.Lines, w.Size, w.Count, w.Root)
-	}
+	ops, lines, _, err := w.OpenWithDigests(artifact)
+	return ops, lines, err
+}
+
+// OpenWithDigests is [Wide.Open], and also returns the [OpDigest] of each line.
+func (w *Wide) OpenWithDigests(artifact []byte) ([]Op, [][]byte, []merkle.Hash, error) {
 	lines, err := WideOps(artifact)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
+	}
+	got, digests := describeWide(artifact, lines)
+	if *got != *w {
+		return nil, nil, nil, fmt.Errorf("%w: op lines %s of %d bytes, %d lines, root %s; expected %s of %d bytes, %d lines, root %s",
+			ErrMismatch, got.Lines, got.Size, got.Count, got.Root, w.Lines, w.Size, w.Count, w.Root)
 	}
 	ops := make([]Op, len(lines))
 	for i, line := range lines {
 		if ops[i], err = ParseOp(line); err != nil {
-			return nil, nil, fmt.Errorf("op line %d: %w", i, err)
+			return nil, nil, nil, fmt.Errorf("op line %d: %w", i, err)
 		}
 	}
 	if err := VerifyOps(ops); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
-	return ops, lines, nil
+	return ops, lines, digests, nil
 }
 
 // WideOps cuts an artifact into its op lines, 1 to [MaxOps], which refer to

@@ -7,7 +7,7 @@
 // and the blocks are the truth. Everything else is derived from them, is checked against the roots in the log before it
 // is trusted, and is rebuilt if it is damaged.
 //
-// The package starts no goroutines and writes no records. It reaches the live vault only through [Owner] and [Recovery].
+// The package leaves no goroutines running and writes no records. It reaches the live vault only through [Owner] and [Recovery].
 //
 //	entry, err := l.View().Get(key)
 package ledger

@@ -1,10 +1,12 @@
 package ledger
 
 import (
+	"context"
 	"fmt"
 	"time"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/budget"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/pace"
 	"graven/internal/engine/rules"
@@ -32,6 +34,9 @@ type Replayer struct {
 
 	// RootBefore returns the root of the tree before an authority record. It is nil for records that were checked before.
 	RootBefore func(seq uint64) merkle.Hash
+
+	// Share, if set, is told what the state holds in memory, and says when pages are due.
+	Share *budget.Share
 
 	trusting bool // the ledger of the live vault has applied these records, and has no need of their state
 
@@ -90,16 +95,29 @@ func (l *Ledger) replay(s *logscan.Scanner, mend bool, finish func(*block.Order)
 func (r *Replayer) upTo(size uint64) error {
 	const stretch = 1024
 	l := r.Ledger
-	for from := l.Startup.Entry.Size; from < size; from += stretch {
-		lines, err := l.Journal.Lines(from, min(size, from+stretch))
-		if err != nil {
-			return l.Damaged(err)
+	read := func(ahead *Lookahead) error {
+		for from := l.Startup.Entry.Size; from < size; from += stretch {
+			lines, err := l.Journal.Lines(from, min(size, from+stretch))
+			if err != nil {
+				return l.Damaged(err)
+			}
+			for i, line := range lines {
+				if err := ahead.Add(from+uint64(i), line, journal.Pos{}); err != nil {
+					return err
+				}
+			}
 		}
-		if err := r.lines(from, lines); err != nil {
-			return err
-		}
+		return nil
 	}
-	return nil
+	return l.PrepareAhead(context.Background(), read, r.applyAll)
+}
+
+// Root is the root of the state so far.
+func (r *Replayer) Root() merkle.Hash {
+	if r.Edit == nil {
+		return r.base.Root()
+	}
+	return r.Edit.Root()
 }
 
 // State is the state so far.
@@ -110,34 +128,29 @@ func (r *Replayer) State() state.Map {
 	return r.Edit.Map()
 }
 
-// lines applies the records from one on. What the state needs to have read for them it
-// reads first, all at a time.
-func (r *Replayer) lines(from uint64, lines [][]byte) error {
-	records := make([]*record.Record, len(lines))
-	var keys [][]byte
-	for i, line := range lines {
-		rec, err := record.Parse(line)
-		if err != nil { // those before it are held against their rules first
-			records = records[:i]
-			break
-		}
-		records[i] = rec
-		if tx, ok := rec.Body.(*record.Tx); ok {
-			keys = appendKeys(keys, tx.Ops)
-		}
-	}
-	if e := r.Edit; e != nil {
-		e.Fetch(keys)
-	}
-	for i, rec := range records {
-		if err := r.record(from+uint64(i), lines[i], rec); err != nil {
+// applyAll applies consecutive records.
+func (r *Replayer) applyAll(batch []Prepared) error {
+	r.Fetch(batch)
+	for i := range batch {
+		if err := r.Apply(&batch[i]); err != nil {
 			return err
 		}
 	}
-	if n := len(records); n < len(lines) {
-		return r.Line(from+uint64(n), lines[n])
-	}
 	return nil
+}
+
+// Fetch reads the state pages that some small transactions will change, several at a time.
+func (r *Replayer) Fetch(batch []Prepared) {
+	if r.Edit == nil {
+		return
+	}
+	var keys [][]byte
+	for i := range batch {
+		if tx := batch[i].Tx(); tx != nil {
+			keys = appendKeys(keys, tx.Ops)
+		}
+	}
+	r.Edit.Fetch(keys)
 }
 
 // appendKeys appends the keys that ops write.
@@ -151,13 +164,7 @@ func appendKeys(keys [][]byte, ops []record.Op) [][]byte {
 }
 
 // Line applies one record.
-func (r *Replayer) Line(seq uint64, line []byte) error {
-	rec, err := record.Parse(line)
-	if err != nil {
-		return logscan.LineError(seq, r.at(seq), "%v", err)
-	}
-	return r.record(seq, line, rec)
-}
+func (r *Replayer) Line(seq uint64, line []byte) error { return r.Apply(r.Ledger.Prepare(seq, line)) }
 
 // at is where a record lies that was read a moment ago.
 func (r *Replayer) at(seq uint64) journal.Pos {
@@ -169,9 +176,13 @@ func (r *Replayer) at(seq uint64) journal.Pos {
 	return p
 }
 
-// record applies one that was parsed.
-func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err error) {
-	l := r.Ledger
+// Apply applies the next record.
+func (r *Replayer) Apply(p *Prepared) (err error) {
+	l, seq, line, rec := r.Ledger, p.Seq, p.Line, p.Record
+	if rec == nil {
+		_, err := record.Parse(line)
+		return logscan.LineError(seq, r.at(seq), "%v", err)
+	}
 	defer r.noteCopy(rec.Body)
 	if seq >= r.based && r.Edit == nil {
 		r.Edit = r.base.Edit()
@@ -199,7 +210,7 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 			err = l.Docs.replayAuthority(seq, line, b, r.RootBefore)
 		}
 	case *record.Tx:
-		if err := r.transaction(line, seq, rec.Time, b); err != nil {
+		if err := r.transaction(p, b); err != nil {
 			at := r.at(seq)
 			err = flaw.With(err, flaw.Record(seq))
 			return flaw.Errorf("%s, offset %d: %w", flaw.File(vaultdir.LogName(at.File)), flaw.Offset(at.Offset), err)
@@ -223,9 +234,9 @@ func (r *Replayer) record(seq uint64, line []byte, rec *record.Record) (err erro
 }
 
 // transaction applies a transaction, and remembers it.
-func (r *Replayer) transaction(line []byte, seq uint64, at time.Time, tx *record.Tx) error {
-	l := r.Ledger
-	if err := r.tx(line, seq, at, tx); err != nil {
+func (r *Replayer) transaction(p *Prepared, tx *record.Tx) error {
+	l, seq := r.Ledger, p.Seq
+	if err := r.tx(p, tx); err != nil {
 		return err
 	}
 	if seq < l.Startup.indexed {
@@ -259,7 +270,7 @@ func (r *Replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	if r.late {
 		runs, times = RunPressure, StatePressure
 	}
-	if l.EndedRuns() >= runs {
+	if l.Audit == nil && l.EndedRuns() >= runs { // a check seals by itself, see BeginSeal
 		if err := l.SealRuns(seq + 1); err != nil {
 			return err
 		}
@@ -274,6 +285,10 @@ func (r *Replayer) commit(seq uint64, line []byte, c *record.Commit) error {
 	limits := pace.Sets{Bytes: int64(times) * l.Options.StateBytes, Puts: times * l.Options.StatePuts}
 	if b := l.Options.Budget; b != nil && r.late { // what a load has left is put again without a set between
 		limits = limits.LoadingWithin(b.ForChanges())
+	}
+	if r.Share != nil && r.Edit != nil {
+		r.Share.Hold(r.Edit.Weight())
+		limits.Bytes = r.Share.Loading()
 	}
 	heavy := r.Edit != nil && limits.Due(r.Edit.Weight(), r.Edit.Puts())
 	if !heavy && (r.Edit == nil || !l.Pins.asksFor(seq+1)) {
@@ -334,6 +349,9 @@ func (r *Replayer) mention(body record.Body) error {
 type Audit struct {
 	Missing []Missed
 	Chunked map[ChunkedValue]uint64 // and the last record that speaks of it
+
+	// OtherCopies reports that some op lines were not those of [Ledger.UnverifiedArtifact].
+	OtherCopies bool
 }
 
 // ChunkedValue is what an op says of a value in chunks.
@@ -353,18 +371,25 @@ func (a *Audit) missed(seq uint64, err error) { a.Missing = append(a.Missing, Mi
 // tx applies a transaction after holding its op lines against what the
 // ledger knows: the rules of wide transactions and chunked values, the links of
 // every version, and in a check the request's digest.
-func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) error {
+func (r *Replayer) tx(p *Prepared, tx *record.Tx) (err error) {
+	seq, at := p.Seq, p.Record.Time
 	l, covered := r.Ledger, seq < r.Ledger.Startup.indexed
 	if tx.Wide != nil && !covered {
 		if err := r.mention(tx); err != nil {
 			return err
 		}
 	}
-	ops, lines, err := l.OpsOf(line, seq, tx)
-	if err != nil {
-		return err
+	if p.lines == nil {
+		if p.ops, p.lines, err = l.OpsOf(p.Line, seq, tx); err != nil {
+			return err
+		}
+		p.digests = DigestsOf(p.lines)
+		if l.Audit != nil {
+			l.Audit.OtherCopies = true
+		}
 	}
-	size, err := l.checkForm(seq, tx, ops, lines)
+	ops := p.ops
+	size, err := l.checkForm(p, tx)
 	if err != nil {
 		return err
 	}
@@ -412,7 +437,7 @@ func (r *Replayer) tx(line []byte, seq uint64, at time.Time, tx *record.Tx) erro
 	if l.Tip.Retention, err = r.replayRetention(seq, at, tx, ops); err != nil {
 		return err
 	}
-	return l.ApplyOps(r.Edit, seq, ops, DigestsOf(lines), chain, r.Touched)
+	return l.ApplyOps(r.Edit, seq, ops, p.digests, chain, r.Touched)
 }
 
 // paged reports whether the state pages that startup began with, or the live vault, hold the versions of a record.
@@ -477,7 +502,8 @@ func (r *Replayer) values(seq uint64, tx *record.Tx, ops []record.Op) error {
 
 // checkForm holds a transaction against the rules that depend on the vault's
 // parameters, and against its request. It returns the bytes of the op lines.
-func (l *Ledger) checkForm(seq uint64, tx *record.Tx, ops []record.Op, lines [][]byte) (size uint64, err error) {
+func (l *Ledger) checkForm(prepared *Prepared, tx *record.Tx) (size uint64, err error) {
+	seq, ops, lines := prepared.Seq, prepared.ops, prepared.lines
 	for i, line := range lines {
 		size += uint64(len(line)) + 1
 		if err := ops[i].CheckChunks(l.Genesis.ValueLimit); err != nil {
@@ -490,8 +516,10 @@ func (l *Ledger) checkForm(seq uint64, tx *record.Tx, ops []record.Op, lines [][
 	if l.Audit == nil {
 		return size, nil
 	}
-	if err := tx.VerifyReq(lines); err != nil {
-		return size, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+	if !prepared.reqMatches {
+		if err := tx.VerifyReq(lines); err != nil {
+			return size, fmt.Errorf("%w: record %d: %w", base.ErrDamaged, seq, err)
+		}
 	}
 	if p := l.Tip.Policy; p.Lacks == "" {
 		if err := p.Allows(l.Genesis.Vault, tx.Actor, tx.Class, tx.Req, tx.Sig, ops); err != nil {

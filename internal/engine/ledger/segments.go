@@ -42,17 +42,55 @@ func (l *Ledger) EndedRuns() int {
 func (l *Ledger) sealRun(r *EndedRun) error {
 	made, err := l.sealSegment(r)
 	if err != nil {
-		return l.Damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
+		return l.sealFailed(r, err)
 	}
 	l.RecordSegments([]index.Made{made})
+	l.forgetRun(r)
+	return nil
+}
+
+func (l *Ledger) sealFailed(r *EndedRun, err error) error {
+	return l.Damaged(fmt.Errorf("index segment of run %d: %w", r.number, err))
+}
+
+// forgetRun releases what memory holds of the oldest ended run, whose segment is in use.
+func (l *Ledger) forgetRun(r *EndedRun) {
 	l.Blocks.Forget(r.End)
 	l.Journal.Forget(r.To)
 	l.Recent.forget(r.To)
 	l.runsMu.Lock()
 	l.runsEnded = l.runsEnded[1:]
 	l.runsMu.Unlock()
-	return nil
 }
+
+// Seal makes the segment of one run for a replay from the first record, which may continue meanwhile.
+type Seal struct {
+	ledger *Ledger
+	run    *EndedRun
+	rows   index.Run
+}
+
+// BeginSeal collects the rows of the run that ends at a size. The seal before it must be finished.
+func (l *Ledger) BeginSeal(size uint64) (*Seal, error) {
+	r := l.nextEnded(size)
+	rows, err := l.rowsOf(r)
+	if err != nil {
+		return nil, l.sealFailed(r, err)
+	}
+	return &Seal{l, r, rows}, nil
+}
+
+// Write writes the segment. It may run in any goroutine.
+func (s *Seal) Write() (index.Made, error) {
+	made, err := s.ledger.Index.Seal(s.rows)
+	if err != nil {
+		return made, s.ledger.sealFailed(s.run, err)
+	}
+	return made, nil
+}
+
+// Finish follows a Write that has succeeded.
+func (s *Seal) Finish() { s.ledger.forgetRun(s.run) }
 
 // sealSegment writes the segment of a run and puts it in play.
 func (l *Ledger) sealSegment(r *EndedRun) (index.Made, error) {

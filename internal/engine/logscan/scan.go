@@ -47,6 +47,11 @@ func (s *Scanner) Line(seq uint64, line []byte, at journal.Pos) error {
 	if err != nil {
 		return LineError(seq, at, "%v", err)
 	}
+	return s.HashedLine(seq, f, line, merkle.LeafHash(line), at)
+}
+
+// HashedLine is [Scanner.Line] for a caller that has the line's frame and leaf hash.
+func (s *Scanner) HashedLine(seq uint64, f record.Frame, line []byte, leaf merkle.Hash, at journal.Pos) error {
 	if f.Seq != s.Next {
 		return LineError(seq, at, "the line has seq %d, expected %d", f.Seq, s.Next)
 	}
@@ -56,7 +61,6 @@ func (s *Scanner) Line(seq uint64, line []byte, at journal.Pos) error {
 	if (seq == 0) != (f.Kind == record.KindGenesis) {
 		return LineError(seq, at, "kind %q; record 0, and no other record, must be the genesis record", f.Kind)
 	}
-	leaf := merkle.LeafHash(line)
 	if err := s.meaning(f, line, leaf, at); err != nil {
 		return err
 	}

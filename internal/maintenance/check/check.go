@@ -271,6 +271,8 @@ type checker struct {
 	atHead    []commitAt             // the last commits that the checkpoint covers, a few
 	blocks    []record.Block         // of all block records
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
+	order     *block.Order           // of the replay
+	inTables  uint64                 // artifacts of the numbered blocks that were loaded
 	meter     checkMeter
 	newer     error    // about the first data of a newer release
 	omitted   []string // what was not checked because of such data
@@ -347,7 +349,7 @@ func (c *checker) add(f base.Finding) {
 // read notes that n more bytes were read.
 func (c *checker) read(n int64) error {
 	c.report.Bytes += n
-	c.meter.now.Add(n)
+	c.meter.add(n)
 	return c.ctx.Err()
 }
 
@@ -376,7 +378,6 @@ func (c *checker) run() error {
 		return err
 	}
 	c.meter.begin(c.dir, c.opts)
-	c.meter.logPass()
 	defer c.closeTiles()
 	for _, step := range []func() error{c.checkLog, c.checkMark, c.checkCheckpoint, c.checkTiles, c.checkBlocks, c.checkRescue} {
 		if err := step(); err != nil {

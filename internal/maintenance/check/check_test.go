@@ -70,7 +70,7 @@ func TestCheckAudits(t *testing.T) {
 		s.Group(vaulttest.Put("a", "1"))
 		spoil(s)
 		s.Close()
-		if r := vaulttest.CheckAll(t, mem, true); len(r.Findings) != 1 {
+		if r := sameWithAnyWorkers(t, mem, true); len(r.Findings) != 1 {
 			t.Errorf("%s: check finds %v", what, r.Findings)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 
 	"graven/internal/engine/base"
 	"graven/internal/format/backupwire"
@@ -14,10 +15,13 @@ import (
 // maxArchiveFailures is how many reads in a row may fail before a check stops asking the archive.
 const maxArchiveFailures = 3
 
-// archiveReader is a check's access to evicted blocks. Only the check's goroutine uses it.
+// archiveReader is a check's access to evicted blocks. The check reads those in order, but the chunks of one value
+// may be read at the same time.
 type archiveReader struct {
-	archive  block.Archive // nil if the host has none
-	failures int           // in a row
+	archive block.Archive // nil if the host has none
+
+	mu       sync.Mutex // guards failures and last
+	failures int        // in a row
 	last     error
 
 	skipped bool  // only the stub of some block was verified
@@ -30,6 +34,8 @@ func (a *archiveReader) port() block.Archive {
 		return nil
 	}
 	return func(location string, p []byte, off int64) error {
+		a.mu.Lock()
+		defer a.mu.Unlock()
 		if a.failures >= maxArchiveFailures {
 			return a.last
 		}
@@ -88,9 +94,8 @@ func (c *checker) checkEvicted(blocks *block.Store, rec record.Block, loaded err
 		c.archive.skipped = true
 		err = blocks.CheckEvictedStub(rec.ID)
 	case !c.verifiedBefore(rec):
-		pass := c.meter.sealedPass(rec)
-		defer pass.End()
-		if err = blocks.CheckEvicted(rec.ID, io.MultiWriter(pass, reading{c})); err == nil {
+		defer c.meter.add(int64(rec.Size)) // a sealed block counts twice
+		if err = blocks.CheckEvicted(rec.ID, reading{c}); err == nil {
 			return c.verifiedNow(rec)
 		}
 	}

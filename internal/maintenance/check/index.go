@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,45 +15,72 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/statestore"
+	"graven/internal/util/pipeline"
 	"graven/record"
 )
 
-// checkPages reads index segments and state pages, and says which segments are not
+// derivedFiles reads the vault's index and state pages during the replay.
+type derivedFiles struct {
+	index, pages     *pipeline.Task
+	inIndex, inPages []error // what they found
+	indexErr         error   // why not all of the index was read
+}
+
+func (c *checker) startDerived(x *index.Index, pages *statestore.Store) *derivedFiles {
+	d := &derivedFiles{}
+	d.index = pipeline.Start(c.ctx, func(ctx context.Context) {
+		d.indexErr = x.Check(ctx, func(err error) error {
+			d.inIndex = append(d.inIndex, err)
+			return nil
+		})
+	})
+	d.pages = pipeline.Start(c.ctx, func(ctx context.Context) { d.inPages = c.readPages(ctx, pages) })
+	return d
+}
+
+func (d *derivedFiles) stop() {
+	d.index.Stop()
+	d.pages.Stop()
+}
+
+// checkPages reports on index segments and state pages, and says which segments are not
 // those that the replay of the log has given.
-func (c *checker) checkPages(x *index.Index, pages *statestore.Store) {
-	found := func(err error) error {
-		var d *index.DamageError
-		if errors.As(err, &d) {
+func (c *checker) checkPages(read *derivedFiles) error {
+	if err := cmp.Or(read.index.Wait(), read.pages.Wait()); err != nil {
+		return err
+	}
+	for _, err := range read.inIndex {
+		if d, is := errors.AsType[*index.DamageError](err); is {
 			c.findDerived(d.File, d.Offset, "expected %s, got %s", d.Want, d.Got)
 		} else {
 			c.findDerived("index", -1, "%v", err)
 		}
-		return nil
 	}
-	if err := x.Check(c.ctx, found); err != nil && c.ctx.Err() == nil {
-		c.findDerived("index", -1, "%v", err)
+	if read.indexErr != nil {
+		c.findDerived("index", -1, "%v", read.indexErr)
 	}
 	for _, f := range c.suspects {
 		if !slices.ContainsFunc(c.report.Findings, func(other base.Finding) bool { return other.File == f.File }) {
 			c.addDerived(f)
 		}
 	}
-	for _, err := range c.readPages(pages) {
+	for _, err := range read.inPages {
 		var d *statestore.DamageError
 		if errors.As(err, &d) {
 			c.addDerived(base.Findingf(d.File, int64(d.Offset), "expected %s, got %s", d.Wanted, d.Got).Because(err))
-		} else if c.ctx.Err() == nil {
+		} else {
 			c.findDerived("state", -1, "%v", err)
 		}
 	}
+	return nil
 }
 
 // readPages reads the newest set of state pages. A writer in another process may have
 // removed it since it was listed: then a newer one is read.
-func (c *checker) readPages(pages *statestore.Store) []error {
+func (c *checker) readPages(ctx context.Context, pages *statestore.Store) []error {
 	for tries := 4; ; tries-- {
-		found := pages.Check(c.ctx)
-		if len(found) == 0 || c.live != nil || tries == 0 || c.ctx.Err() != nil {
+		found := pages.Check(ctx)
+		if len(found) == 0 || c.live != nil || tries == 0 || ctx.Err() != nil {
 			return found
 		}
 		now, _, err := statestore.Open(c.dir.Sub("state"), c.genesis.Vault, statestore.Options{})

@@ -5,14 +5,13 @@ import (
 	"context"
 	"fmt"
 
-	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
 	"graven/internal/storage/statestore"
 )
 
-// CopyAndIndex is [Copy] for a folder that has no index and no state pages yet. Its replay writes them there, within
+// CopyAndIndex is [Copy] for a folder that has no index, tiles or state pages yet. Its replay writes them there, within
 // the memory limits of the store's options. They follow from a log that was verified only if the report has no
 // findings; otherwise the caller must discard the folder.
 func CopyAndIndex(ctx context.Context, dir fsx.Dir, name string, o Options, store base.Options) (*Report, error) {
@@ -24,14 +23,13 @@ func CopyAndIndex(ctx context.Context, dir fsx.Dir, name string, o Options, stor
 
 // openKept gives the replay the vault's own folders for its index and state pages.
 func (c *checker) openKept(v *ledger.Ledger) error {
-	read := cache.NewPages(2 * c.options.StateBytes)
+	read := c.replayCache()
 	x, _, err := ledger.OpenIndex(c.dir.Sub("index"), c.genesis, read)
 	if err != nil {
 		return err
 	}
 	v.Index = x
 	v.Blocks.SetFinder(ledger.Finder{X: x})
-	v.Options.StateBytes = c.options.StateBytes
 	v.Pages, _, err = statestore.Open(c.dir.Sub("state"), c.genesis.Vault, statestore.Options{Cache: read})
 	return err
 }
@@ -44,7 +42,15 @@ func (s *stateChecker) keepState() error {
 			return fmt.Errorf("state pages: %w", err)
 		}
 	}
-	return s.ledger.Pages.Finish(s.size)
+	return cmp.Or(s.ledger.Pages.Finish(s.size), s.keepTiles())
+}
+
+// keepTiles writes the tiles that the replay has filled, if the vault is to keep them.
+func (s *stateChecker) keepTiles() error {
+	if !s.keeps {
+		return nil
+	}
+	return s.ledger.Tiles.Flush()
 }
 
 // replayFolder names the place where the replay writes.

@@ -101,29 +101,20 @@ func (l *logChecker) file(name string, first uint64) error {
 	if err != nil {
 		return err
 	}
-	r := logscan.NewLineReader(io.NewSectionReader(f, 0, size))
-	for off := int64(0); !l.reached(); {
-		line, err := r.Next()
-		switch {
-		case errors.Is(err, io.EOF):
-			if len(line) > 0 {
-				l.find(name, off, "%d bytes that do not end in a line feed", len(line))
-			}
-			return nil
-		case errors.Is(err, logscan.ErrLongLine):
-			l.find(name, off, "a line is longer than %d bytes; the rest of the file was not read", record.MaxLine)
-			l.lost = true
-			return nil
-		case err != nil:
-			l.find(name, off, "%v", err)
-			l.lost = true
-			return nil
+	end, err := l.readLines(io.NewSectionReader(f, 0, size), first)
+	switch off := end.at.Offset; {
+	case err != nil:
+		return err
+	case errors.Is(end.err, io.EOF):
+		if end.rest > 0 {
+			l.find(name, off, "%d bytes that do not end in a line feed", end.rest)
 		}
-		l.line(line, journal.Pos{File: first, Offset: off})
-		off += int64(len(line))
-		if err := l.read(int64(len(line))); err != nil {
-			return err
-		}
+	case errors.Is(end.err, logscan.ErrLongLine):
+		l.find(name, off, "a line is longer than %d bytes; the rest of the file was not read", record.MaxLine)
+		l.lost = true
+	case end.err != nil:
+		l.find(name, off, "%v", end.err)
+		l.lost = true
 	}
 	return nil
 }
@@ -132,10 +123,9 @@ func (l *logChecker) file(name string, first uint64) error {
 func (c *checker) reached() bool { return c.lines >= c.limit }
 
 // line takes one line, with its line feed.
-func (l *logChecker) line(text []byte, at journal.Pos) {
-	line := text[:len(text)-1]
-	seq := l.lines
-	it := lineAt{at: at, leaf: merkle.LeafHash(line)}
+func (l *logChecker) line(p parsedLine, at journal.Pos) {
+	text, seq := p.text, l.lines
+	it := lineAt{at: at, leaf: p.leaf}
 	it.tile, it.hasTile = l.tileLeaf(seq)
 	if want := l.cursor.Pos(); want != at && !l.astray && l.broken == base.NoLimit {
 		l.astray = true
@@ -148,7 +138,7 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 	l.lines++
 	l.lastFile = at.File
 	l.group = append(l.group, it)
-	rec, err := record.Parse(line)
+	rec, err := p.rec, p.err
 	if err == nil && rec.Seq != seq {
 		err = fmt.Errorf("the line has seq %d, expected %d", rec.Seq, seq)
 	}
@@ -157,6 +147,7 @@ func (l *logChecker) line(text []byte, at journal.Pos) {
 		l.bad(seq)
 	}
 	if err == nil {
+		l.meter.ops += opsOf(rec)
 		if b, ok := rec.Body.(*record.Block); ok {
 			l.blocks = append(l.blocks, *b)
 		}

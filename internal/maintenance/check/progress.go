@@ -1,21 +1,31 @@
 package check
 
 import (
+	"context"
+	"io"
+	"sync/atomic"
+
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
 	"graven/record"
 )
 
-// checkMeter divides a vault's bytes among the passes of a check. The log is read to verify it, to
-// replay it and, in a rebuild, to make index and state again. Blocks of chunks are read to verify them
-// and to assemble their values.
+// The work of a check is estimated in bytes that could be hashed in the same time, so that progress is about even.
+const (
+	workPerLogByte = 3    // in each pass over the log
+	workPerOp      = 5000 // in the replay
+)
+
+// checkMeter reports progress in bytes of log and blocks. The first pass over the log has a fixed share of them. It
+// finds out how much work is left, and that work shares the rest.
 type checkMeter struct {
 	base.Meter
-	now      *base.MeterPass
-	log      int64 // bytes on disk
-	logShare int64 // of one pass
-	chunks   int64 // the share that is left for assembling values
+	now *base.MeterPass
+	log int64  // bytes on disk
+	ops uint64 // that the first pass has counted
+
+	unreported atomic.Int64 // work that workers have done
 }
 
 // begin measures the vault, unless nobody listens.
@@ -24,31 +34,65 @@ func (m *checkMeter) begin(dir fsx.Dir, o Options) {
 		return
 	}
 	m.log = vaultdir.SizeBelow(dir, "log")
-	m.Tell, m.Total, m.logShare = o.Progress, m.log, m.log/2
-	if o.Rebuild {
-		m.logShare = m.log / 3
-	}
+	m.Tell, m.Total = o.Progress, m.log
 	if !o.Quick {
 		m.Total += vaultdir.SizeBelow(dir, "blocks")
 	}
+	m.now = m.Pass(m.log/4, m.log)
 }
 
-// next ends the present pass and begins another.
-func (m *checkMeter) next(share, work int64) *base.MeterPass {
-	m.now.End()
-	m.now = m.Pass(share, work)
-	return m.now
-}
-
-func (m *checkMeter) logPass() { m.next(m.logShare, m.log) }
-
-// sealedPass begins the verification of a sealed block, which reads the file twice.
-func (m *checkMeter) sealedPass(rec record.Block) *base.MeterPass {
-	size := int64(rec.Size)
-	share := size
-	if rec.Number == nil {
-		m.chunks += size / 3
-		share -= size / 3
+// beginRest follows the first pass. Sealed blocks are read twice, and chunks once more to assemble their values.
+func (m *checkMeter) beginRest(o Options, sealed []record.Block) {
+	work := replayWork(m.log, m.ops)
+	if o.Rebuild {
+		work *= 2
 	}
-	return m.next(share, 2*size)
+	work += m.Total - m.log
+	for i := 0; i < len(sealed) && !o.Quick; i++ {
+		work += int64(sealed[i].Size)
+		if sealed[i].Number == nil {
+			work += int64(sealed[i].Size)
+		}
+	}
+	m.now.End()
+	m.now = m.Pass(m.Total-m.Done, work)
+}
+
+func replayWork(logBytes int64, ops uint64) int64 {
+	return workPerLogByte*logBytes + workPerOp*int64(ops)
+}
+
+// opsOf returns the number of ops in a record.
+func opsOf(rec *record.Record) uint64 {
+	tx, is := rec.Body.(*record.Tx)
+	switch {
+	case !is:
+		return 0
+	case tx.Wide != nil:
+		return tx.Wide.Count
+	}
+	return uint64(len(tx.Ops))
+}
+
+// add reports work, together with what the workers have done. Only the check's goroutine calls it.
+func (m *checkMeter) add(work int64) { m.now.Add(work + m.unreported.Swap(0)) }
+
+// watch wraps the files that a worker reads. The reads count as work, and fail once ctx has ended.
+func (m *checkMeter) watch(ctx context.Context) func(io.ReaderAt) io.ReaderAt {
+	return func(f io.ReaderAt) io.ReaderAt { return watchedFile{ctx, f, m} }
+}
+
+type watchedFile struct {
+	ctx   context.Context
+	file  io.ReaderAt
+	meter *checkMeter
+}
+
+func (f watchedFile) ReadAt(b []byte, offset int64) (int, error) {
+	if err := f.ctx.Err(); err != nil {
+		return 0, err
+	}
+	n, err := f.file.ReadAt(b, offset)
+	f.meter.unreported.Add(int64(n))
+	return n, err
 }

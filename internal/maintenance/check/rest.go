@@ -1,7 +1,6 @@
 package check
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -30,6 +29,9 @@ func (c *checker) checkTiles() error {
 		return nil // the damage that was found says why; nothing tells what the tiles should be
 	}
 	c.report.Tiles = merkle.FullTiles(0, c.report.Size)
+	if c.keeps && len(c.formerTiles) == 0 {
+		return nil // the replay writes them
+	}
 	tiles, leaves := c.tiles, c.leaves
 	mend := c.live != nil && c.broken == base.NoLimit
 	if mend {
@@ -37,12 +39,11 @@ func (c *checker) checkTiles() error {
 		// own room knows of them, and nobody else may change them.
 		tiles, leaves = c.live.Ledger().Tiles, c.live.Ledger().Leaves
 	} else if err := c.growTiles(); err != nil {
-		c.find("tile", -1, "%v", err)
-		return nil
+		return c.tilesFailed(err)
 	}
 	// A tile is mended only from a log that is whole: against a damaged one it is
 	// a witness.
-	err := tiles.Check(leaves, mend, func(f tilestore.Finding) {
+	err := tiles.Check(c.divided(leaves), mend, func(f tilestore.Finding) {
 		if f.Kind == tilestore.Beyond && c.live == nil && c.limit != base.NoLimit {
 			return // of records that were not looked at
 		}
@@ -53,10 +54,16 @@ func (c *checker) checkTiles() error {
 		}
 		c.add(found)
 	})
-	if err != nil {
+	err = c.tilesFailed(err)
+	c.checkLostTiles()
+	return err
+}
+
+// tilesFailed reports an error, if there is one and the check was not interrupted.
+func (c *checker) tilesFailed(err error) error {
+	if err != nil && c.ctx.Err() == nil {
 		c.find("tile", -1, "%v", err)
 	}
-	c.checkLostTiles()
 	return c.ctx.Err()
 }
 
@@ -116,78 +123,30 @@ func (c *checker) checkBlocks() (err error) {
 		return nil
 	}
 	c.useArchive(v.Blocks)
-	damage := func(d *block.Damage) {
-		c.add(BlockFinding(d))
-	}
-	for _, rec := range c.blocks {
-		c.report.Blocks++
-		// What is wrong with the file as a whole CheckSealed says in detail.
-		err := v.Blocks.LoadSealed(rec)
-		if v.Blocks.HasStub(rec.ID) {
-			continue // see checkStubs
-		}
-		if v.Blocks.IsEvicted(rec.ID) {
-			if err := c.checkEvicted(v.Blocks, rec, err); err != nil {
-				return err
-			}
-			continue
-		}
-		if c.opts.Quick {
-			if err != nil {
-				c.find("", -1, "%v", err)
-			}
-			continue
-		}
-		pass := c.meter.sealedPass(rec)
-		if err == nil && c.verifiedBefore(rec) {
-			continue
-		}
-		before := len(c.report.Findings)
-		v.Blocks.CheckSealedThrough(rec, func(f io.ReaderAt) io.ReaderAt { return base.MeteredFile{ReaderAt: f, Pass: pass} }, damage)
-		if err == nil && before == len(c.report.Findings) {
-			if err := c.verifiedNow(rec); err != nil {
-				return err
-			}
-		}
-		if err := c.read(int64(rec.Size)); err != nil {
-			return err
-		}
+	c.order = block.NewOrder(v.Blocks, block.Mark{})
+	c.meter.beginRest(c.opts, c.blocks)
+	if err := c.checkSealed(v.Blocks); err != nil {
+		return err
 	}
 	if err := v.Blocks.LoadFound(); err != nil {
 		c.find("blocks/open", -1, "%v", err)
 	}
-	v.Blocks.CheckNames(damage, c.checkUnnamed)
+	v.Blocks.CheckNames(c.addDamage, c.checkUnnamed)
 	// The record of a sealed block may lie behind those that are looked at, or be
 	// the one that is damaged.
 	if c.limit != base.NoLimit || c.broken != base.NoLimit {
 		v.Blocks.LoadUnnamed()
 	}
-	c.meter.logPass()
-	if err := c.checkState(v); err != nil {
+	open := c.startOpenBlocks(v.Blocks)
+	defer open.Stop()
+	if err := c.checkState(v, open); err != nil {
 		return err
 	}
-	for _, b := range v.Blocks.OpenBlocks() {
-		c.report.Blocks++
-		if c.opts.Quick {
-			continue
-		}
-		name := fmt.Sprintf("blocks/open/%s-%08d.blk", b.Class, b.Number)
-		info, err := c.dir.Stat(name)
-		if c.limit != base.NoLimit && errors.Is(err, fs.ErrNotExist) {
-			continue // it was sealed meanwhile, and verified for that
-		}
-		c.meter.next(info.Size, info.Size)
-		v.Blocks.CheckOpen(b.Class, b.Number, b.Count, func(d *block.Damage) {
-			if _, err := c.dir.Stat(name); c.limit == base.NoLimit || !errors.Is(err, fs.ErrNotExist) { // it may be sealed just now
-				damage(d)
-			}
-		})
-		if err := c.read(info.Size); err != nil {
-			return err
-		}
+	if err := c.checkOpen(v.Blocks, open); err != nil {
+		return err
 	}
 	if !c.opts.Quick {
-		v.Blocks.CheckHealed(damage)
+		v.Blocks.CheckHealed(c.addDamage)
 	}
 	c.sayMissed(v.Audit.Missing)
 	artifacts, _ := v.Blocks.Stats()
@@ -228,40 +187,6 @@ func (c *checker) sayMissed(all []ledger.Missed) {
 		f.What += fmt.Sprintf("; %d values of %d records (%d to %d) that were stored after this point cannot be found; restore the file from a copy", b.artifacts, b.records, b.first, b.last)
 		c.add(f)
 	}
-}
-
-// checkChunked puts chunked values together: sound chunks may still not make
-// the value that a record names.
-func (c *checker) checkChunked(v *ledger.Ledger) error {
-	if c.opts.Quick {
-		return c.ctx.Err()
-	}
-	var work int64
-	for it := range v.Audit.Chunked {
-		work += int64(it.Size)
-	}
-	c.meter.next(c.meter.chunks, work)
-	for _, it := range slices.SortedFunc(maps.Keys(v.Audit.Chunked), func(x, y ledger.ChunkedValue) int {
-		return cmp.Compare(v.Audit.Chunked[x], v.Audit.Chunked[y])
-	}) {
-		value, err := v.Blocks.OpenValue(it.List, it.Whole, it.Size)
-		if err == nil {
-			_, err = value.WriteTo(reading{c})
-		}
-		if c.ctx.Err() != nil {
-			return c.ctx.Err()
-		}
-		if c.opts.Rebuild && errors.Is(err, block.ErrUnavailable) || c.archive.missed(err) {
-			continue
-		}
-		if d, is := errors.AsType[*block.Damage](err); is {
-			c.chunked = append(c.chunked, base.Findingf(d.File, d.Offset, "value %v: %s", flaw.Value(it.Whole), damageText(d)))
-		}
-		if err != nil && !errors.Is(err, block.ErrDamaged) && !block.IsDisposed(err) { // those were found where they lie
-			c.find("", -1, "record %d: value %v: %v", v.Audit.Chunked[it], flaw.Value(it.Whole), err)
-		}
-	}
-	return c.ctx.Err()
 }
 
 // reading counts bytes as read.

@@ -116,17 +116,10 @@ func TestCheckSkipsVerified(t *testing.T) {
 	}
 }
 
-// weighing is a disk that calls look whenever a name with a prefix is opened.
-type weighing struct {
-	fsx.Disk
-	prefix string
-	look   func()
-}
+// weighing is a disk that does not sync.
+type weighing struct{ fsx.Disk }
 
 func (w *weighing) Open(name string, mode fsx.Mode) (fsx.File, error) {
-	if w.look != nil && strings.HasPrefix(name, w.prefix) {
-		w.look()
-	}
 	f, err := w.Disk.Open(name, mode)
 	return noSync{f}, err
 }
@@ -188,7 +181,6 @@ func TestCheckMemory(t *testing.T) {
 	most := map[bool]uint64{}
 	for _, readOnly := range []bool{true, false} {
 		o.ReadOnly = readOnly
-		disk.look = nil
 		store, err := vaulttest.Open(ctx, vaulttest.ScriptHost(disk, 2), o)
 		if err != nil {
 			t.Fatal(err)
@@ -199,17 +191,17 @@ func TestCheckMemory(t *testing.T) {
 			}
 		}
 		before := heap()
-		disk.prefix = map[bool]string{false: "vaults/main/" + check.CheckFolder, true: "vaults/main/state/"}[readOnly]
 		looks := 0
-		disk.look = func() {
-			if looks++; looks%16 != 1 && !readOnly {
+		look := func(int64, int64) {
+			looks++
+			if looks%7 != 0 {
 				return
 			}
 			if now := heap(); now > before+most[readOnly] {
 				most[readOnly] = now - before
 			}
 		}
-		r, err := check.Run(ctx, store, "main", check.Options{})
+		r, err := check.Run(ctx, store, "main", check.Options{Progress: look})
 		if err != nil || len(r.Findings) > 0 {
 			t.Fatal(err, r)
 		}

@@ -1,18 +1,16 @@
 package check
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"slices"
 
-	"graven/internal/cache"
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
-	"graven/internal/storage/block"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/savedrun"
@@ -29,7 +27,7 @@ const checkFolder = ledger.Scratch + "/check"
 // against the state so far, up to the first record that is damaged. The segments that
 // the replay gives are held against those of the index, byte by byte. The error is
 // that of the check itself: ctx's, or that of the disk it writes to.
-func (c *checker) checkState(v *ledger.Ledger) (err error) {
+func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	size := c.wholeSize()
 	if err := v.OpenJournal(); err != nil {
 		c.find("log", -1, "%v", err)
@@ -40,8 +38,8 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 		return err
 	}
 	s := &stateChecker{checker: c, ledger: v, size: size}
-	order := block.NewOrder(v.Blocks, block.Mark{})
-	s.r = &ledger.Replayer{Ledger: v, Mend: v.Pages != nil, Order: order, RootBefore: func(seq uint64) merkle.Hash { return c.roots[seq] }}
+	s.r = &ledger.Replayer{Ledger: v, Mend: v.Pages != nil, Order: c.order, RootBefore: func(seq uint64) merkle.Hash { return c.roots[seq] }}
+	defer c.lendMemory(s.r)()
 	if !c.keeps {
 		s.x, s.pages = c.derivedRooms()
 	}
@@ -52,9 +50,15 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if s.pages != nil {
 		s.sets = s.pages.Sets()
 	}
+	var derived *derivedFiles
 	if s.x != nil {
+		derived = c.startDerived(s.x, s.pages)
+		defer derived.stop()
+		s.files, _ = s.x.Files(base.NoLimit)
 		s.inPlay, s.saved = s.x.Ends(), ledger.ReadSavedRun(c.dir, c.genesis.Vault)
 	}
+	values := c.startValueIndex(v, size)
+	defer values.Stop()
 	var genesis logscan.Scanner
 	genesis.LackOf(c.genesis)
 	v.Lack(genesis.Lacks...)
@@ -68,20 +72,25 @@ func (c *checker) checkState(v *ledger.Ledger) (err error) {
 	if s.docErr == nil && v.Docs.First == nil {
 		s.documents()
 	}
-	c.report.State = s.r.State().Root()
+	c.report.State = s.r.Root()
 	if c.keeps {
 		defer func() { err = errors.Join(err, s.keepState()) }()
 	}
 	if s.x != nil {
 		s.compareEnds()
-		c.checkPages(s.x, s.pages)
+		if err := c.checkPages(derived); err != nil {
+			return err
+		}
+	}
+	if err := cmp.Or(open.Wait(), values.Wait()); err != nil { // before the order loads open blocks again
+		return err
 	}
 	if why := s.r.Unapplied(); why != nil {
 		c.leaveOut("whether a record names each value", why)
-	} else if err := order.Finish(); err != nil {
+	} else if err := c.order.Finish(); err != nil {
 		c.find("blocks", -1, "%v", err)
 	}
-	c.checkValueIndex(v, size)
+	c.checkValueIndex(v, values)
 	if s.docErr == nil && size > 0 {
 		c.checkStubs(v, size, size == c.report.Size)
 	}
@@ -136,14 +145,13 @@ func (c *checker) scratchRooms(v *ledger.Ledger) (err error) {
 	if err := c.dir.DiscardAll(checkFolder); err != nil {
 		return err
 	}
-	read := cache.NewPages(2 * c.live.Ledger().Options.StateBytes) // twice as much as nodes that are not written yet
+	read := c.replayCache()
 	empty, _, err := ledger.OpenIndex(c.dir.Sub(checkFolder+"/index"), c.genesis, read)
 	if err != nil {
 		return err
 	}
 	v.Index = empty
 	v.Pages, _, err = statestore.Open(c.dir.Sub(checkFolder+"/state"), c.genesis.Vault, statestore.Options{Cache: read})
-	v.Options.StateBytes = c.live.Ledger().Options.StateBytes
 	v.Blocks.SetFinder(ledger.Finder{X: v.Index}) // for those that have left memory
 	return err
 }
@@ -176,44 +184,28 @@ type stateChecker struct {
 	ends   []index.Border // of the runs that the log has
 	docErr error          // why authority and policy cannot be read
 	saved  *savedrun.File // the vault's saved run; nil: none that could be used
-	held   []byte         // the line before, which is replayed when the journal knows its place
-	files  []string
-	listed bool
-	known  uint64 // the records before the first that needs a newer release
+	files  []string       // of the vault's index
+	known  uint64         // the records before the first that needs a newer release
+
+	scan    *logscan.Scanner
+	segment *segmentJob // under way, or nil
+	stop    error       // why a record could not be applied
 }
 
-// replay reads the log once: each line is held against frame, time, chain and roots,
-// and is replayed one line later. It reports false if damage, which it has reported,
-// has ended it.
+// replay reads the log once. Each line is checked against its frame, time, chain and roots, and then applied. It
+// reports false if damage, which it has reported, has ended it.
 func (s *stateChecker) replay() (whole bool, err error) {
-	scan, line, finish, err := s.ledger.NewScan()
+	scan, _, finish, err := s.ledger.NewScan()
 	if err != nil {
 		s.find("tile", -1, "%v", err)
 		return false, nil
 	}
-	var stop error
-	_, err = s.ledger.Journal.ScanFrom(journal.Start{}, func(seq uint64, text []byte, at journal.Pos) error {
-		if s.ctx.Err() != nil {
-			return s.ctx.Err()
-		}
-		if seq > 0 && seq <= s.size {
-			if stop = s.line(seq - 1); stop != nil {
-				return logscan.ErrEnough
-			}
-		}
-		if seq >= s.size {
-			return logscan.ErrEnough
-		}
-		s.held = append(s.held[:0], text...)
-		s.meter.now.Add(int64(len(text)) + 1)
-		return line(seq, text, at)
-	})
+	s.scan = scan
+	err = s.ledger.PrepareAhead(s.ctx, s.readLog, s.batch)
 	finish()
+	stop := cmp.Or(s.finishSegment(), s.stop)
 	if s.ctx.Err() != nil {
 		return false, s.ctx.Err() // half a replay says nothing
-	}
-	if err == nil && stop == nil && scan.Next == s.size && s.size > 0 { // the log ends here
-		stop = s.line(s.size - 1)
 	}
 	if err != nil && !errors.Is(err, logscan.ErrEnough) {
 		s.find("log", -1, "%v", s.ledger.Damaged(err))
@@ -231,6 +223,63 @@ func (s *stateChecker) replay() (whole bool, err error) {
 	return stop == nil, nil
 }
 
+// readLog adds the lines of the replay. The journal knows the place of each by the time that it is applied.
+func (s *stateChecker) readLog(ahead *ledger.Lookahead) error {
+	_, err := s.ledger.Journal.ScanFrom(journal.Start{}, func(seq uint64, text []byte, at journal.Pos) error {
+		if seq >= s.size {
+			return logscan.ErrEnough
+		}
+		return ahead.Add(seq, bytes.Clone(text), at)
+	})
+	return err
+}
+
+// batch replays consecutive lines. It returns what is wrong with a line itself, and leaves other errors in s.stop.
+func (s *stateChecker) batch(lines []ledger.Prepared) error {
+	fetched := 0
+	for i := range lines {
+		p := &lines[i]
+		if i == fetched {
+			fetched += groupLength(lines[i:])
+			s.r.Fetch(lines[i:fetched])
+		}
+		if err := cmp.Or(s.ctx.Err(), s.scanLine(p)); err != nil {
+			return err
+		}
+		s.stop = s.line(p)
+		if s.stop != nil {
+			return logscan.ErrEnough
+		}
+		s.meter.add(replayWork(int64(len(p.Line))+1, opsOf(p.Record)))
+	}
+	return nil
+}
+
+// groupLength counts the lines up to the first commit line, or all if there is none.
+func groupLength(lines []ledger.Prepared) int {
+	for i := range lines {
+		if rec := lines[i].Record; rec != nil && rec.Kind == record.KindCommit {
+			return i + 1
+		}
+	}
+	return len(lines)
+}
+
+func (s *stateChecker) scanLine(p *ledger.Prepared) error {
+	if p.Record == nil {
+		return s.scan.Line(p.Seq, p.Line, p.At)
+	}
+	return s.scan.HashedLine(p.Seq, p.Record.Frame(), p.Line, p.Leaf, p.At)
+}
+
+// stopped returns the error of a replay that cannot continue after record seq.
+func (s *stateChecker) stopped(seq uint64, err error) error {
+	if base.CannotWrite(err) {
+		return &outside{fmt.Errorf("replaying the log in %s: %w", s.replayFolder(), err)}
+	}
+	return fmt.Errorf("%w; the state after record %d was not checked", err, seq)
+}
+
 // outside is an error that is not about the vault.
 type outside struct{ error }
 
@@ -242,84 +291,44 @@ func (s *stateChecker) documents() {
 	s.ledger.Tip.Policy, s.ledger.Tip.Authority, s.ledger.Tip.Witnesses = s.ledger.Docs.First, s.ledger.Docs.Founder, nil
 }
 
-// line replays the line that is held.
-func (s *stateChecker) line(seq uint64) error {
+// line applies a record.
+func (s *stateChecker) line(p *ledger.Prepared) error {
+	seq := p.Seq
 	if seq == 0 {
 		s.documents()
 	}
-	if err := s.r.Line(seq, s.held); err != nil {
-		if base.CannotWrite(err) {
-			return &outside{fmt.Errorf("replaying the log in %s: %w", s.replayFolder(), err)}
-		}
-		return fmt.Errorf("%w; the state after record %d was not checked", err, seq)
+	if err := s.r.Apply(p); err != nil {
+		return s.stopped(seq, err)
 	}
 	if s.known == seq && s.ledger.Newer() == nil {
 		s.known++
 	}
-	f, err := record.ParseFrame(s.held)
-	if err != nil || f.Kind != record.KindCommit {
-		return err
-	}
-	rec, err := record.Parse(s.held)
-	if err != nil {
-		return err
-	}
-	c, ok := rec.Body.(*record.Commit)
+	c, ok := p.Record.Body.(*record.Commit)
 	if !ok {
 		return nil
 	}
-	if got := s.r.State().Root(); got != c.State {
+	if got := s.r.Root(); got != c.State {
 		if err := s.r.Unapplied(); err != nil {
 			return err
 		}
-		at := journal.Pos{}
-		if p, err := s.ledger.Journal.Position(seq); err == nil {
-			at = p
-		}
-		s.find(vaultdir.LogName(at.File), at.Offset, "record %d: the state root is %v, the commit says %v", seq, got, c.State)
+		s.find(vaultdir.LogName(p.At.File), p.At.Offset, "record %d: the state root is %v, the commit says %v", seq, got, c.State)
 		return logscan.ErrEnough
 	}
 	if runs := s.ledger.Tip.Run.Number; runs > uint64(len(s.ends)) {
 		s.ends = append(s.ends, index.Border{To: seq + 1, Runs: runs, Txs: s.ledger.Recent.Transactions(), Versions: s.ledger.Tip.Versions, Commit: s.ledger.Tip.Run.Before})
+		if err := s.startSegment(seq); err != nil {
+			return err
+		}
+		if err := s.keepTiles(); err != nil {
+			return &outside{err}
+		}
 	}
 	for _, set := range s.sets {
 		if set.Position == seq+1 && set.Root != c.State {
 			s.findDerived(fmt.Sprintf("state/%08d.pages", set.Number), -1, "the file holds state root %v for the first %d records, but their last commit says %v", set.Root, set.Position, c.State)
 		}
 	}
-	s.compareSavedRun(seq + 1)
-	return s.compareMade()
-}
-
-// compareMade merges what the replay has sealed, and holds each new segment against
-// the vault's own of the same name.
-func (s *stateChecker) compareMade() error {
-	if s.ledger.Pages == nil {
-		return nil
-	}
-	made := s.ledger.TakeSegments()
-	for _, m := range made {
-		if err := s.compareSegment(m.Level, m.Number); err != nil {
-			return err
-		}
-	}
-	if len(made) == 0 {
-		return nil
-	}
-	for level := uint64(1); ; level++ {
-		merged, err := s.ledger.Index.MergeTo(s.ctx, level)
-		if err != nil {
-			return &outside{err}
-		}
-		for _, m := range merged {
-			if err := s.compareSegment(m.Level, m.Number); err != nil {
-				return err
-			}
-		}
-		if len(merged) == 0 {
-			return nil
-		}
-	}
+	return s.compareSavedRun(seq+1, p.Leaf)
 }
 
 // compareEnds names the segments of the vault that do not end where the log says that
@@ -338,33 +347,4 @@ func (s *stateChecker) compareEnds() {
 			s.suspects = append(s.suspects, base.Finding{File: e.File, Offset: -1, What: fmt.Sprintf("the file ends with %+v, but the log gives %+v", e.Border, s.ends[e.Runs-1])})
 		}
 	}
-}
-
-// compareSegment compares the files of a segment with the vault's, byte by byte.
-func (s *stateChecker) compareSegment(level, number uint64) error {
-	if s.x == nil {
-		return nil
-	}
-	if !s.listed {
-		s.listed = true
-		s.files, _ = s.x.Files(base.NoLimit)
-	}
-	for _, name := range s.ledger.Index.FilesOf(level, number) {
-		file := "index/" + name
-		if _, inPlay := slices.BinarySearch(s.files, file); !inPlay {
-			continue
-		}
-		got, _, err := vaultdir.HashFile(s.ctx, s.dir, file)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue // merged meanwhile
-		}
-		want, _, ownErr := vaultdir.HashFile(s.ctx, s.dir, checkFolder+"/"+file)
-		if ownErr != nil {
-			return &outside{ownErr}
-		}
-		if err != nil || got != want {
-			s.suspects = append(s.suspects, base.Finding{File: file, Offset: -1, What: fmt.Sprintf("the file has SHA-256 %v, but the log gives %v", got, want)})
-		}
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package check
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,6 +11,7 @@ import (
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
+	"graven/internal/util/pipeline"
 	"graven/merkle"
 )
 
@@ -35,13 +37,36 @@ func (c *checker) growTiles() error {
 		return errors.New("the directory cannot be read")
 	}
 	for from := uint64(0); from < c.report.Size; from += tilestore.MaxLeaves {
-		leaves, err := c.leaves(from, min(from+tilestore.MaxLeaves, c.report.Size))
+		leaves, err := c.divided(c.leaves)(from, min(from+tilestore.MaxLeaves, c.report.Size))
 		if err != nil {
 			return err
 		}
 		c.tiles.Append(leaves)
 	}
 	return nil
+}
+
+// divided lets several workers hash the lines of a range.
+func (c *checker) divided(leaves tilestore.Leaves) tilestore.Leaves {
+	return func(from, to uint64) ([]merkle.Hash, error) {
+		all := make([]merkle.Hash, 0, to-from)
+		err := pipeline.Run(c.ctx, c.forSteps(), func(q *pipeline.Queue) error {
+			for at := from; at < to; at += merkle.TileWidth {
+				var part []merkle.Hash
+				var failed error
+				hash := func(context.Context) { part, failed = leaves(at, min(to, at+merkle.TileWidth)) }
+				collect := func() error {
+					all = append(all, part...)
+					return failed
+				}
+				if err := q.Add(merkle.TileWidth*int64(c.genesis.OpLines), hash, collect); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		return all, err
+	}
 }
 
 // leaves are the leaves of the records [from, to) as the tree has them.

@@ -2,17 +2,41 @@ package check
 
 import (
 	"bytes"
+	"context"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/storage/valueindex"
+	"graven/internal/util/pipeline"
+	"graven/merkle"
 	"graven/record"
 )
 
-// checkValueIndex compares the value index with the first size records, which v has replayed. A vault that this process
-// can write gets its faulty files replaced.
-func (c *checker) checkValueIndex(v *ledger.Ledger, size uint64) {
-	faults, err := valueindex.New(c.dir, c.genesis).Check(c.ctx, replayedLog{v, size})
+// valueIndexCheck compares the value index with the log during the replay. It leaves the hashing of op lines to the
+// replay, so its result counts only if that has verified the same copies, and if it calls for no repair.
+type valueIndexCheck struct {
+	*pipeline.Task
+	size   uint64
+	faults []valueindex.Fault
+	err    error
+}
+
+func (c *checker) startValueIndex(v *ledger.Ledger, size uint64) *valueIndexCheck {
+	firstCopy := func(id record.ID) ([]byte, error) { return v.UnverifiedArtifact(id, record.MaxInt), nil }
+	x := &valueIndexCheck{size: size}
+	x.Task = pipeline.Start(c.ctx, func(ctx context.Context) {
+		x.faults, x.err = valueindex.New(c.dir, c.genesis).Check(ctx, checkedLog{c, size, firstCopy})
+	})
+	return x
+}
+
+// checkValueIndex reports on the value index after the replay. A vault that this process can write gets its faulty
+// files replaced.
+func (c *checker) checkValueIndex(v *ledger.Ledger, ahead *valueIndexCheck) {
+	faults, err := ahead.faults, ahead.err
+	if err != nil || len(faults) > 0 || v.Audit.OtherCopies {
+		faults, err = valueindex.New(c.dir, c.genesis).Check(c.ctx, checkedLog{c, ahead.size, v.Artifact})
+	}
 	if err != nil && c.ctx.Err() == nil && !c.report.Damaged() { // else the cause was reported already
 		c.find(valueindex.Folder, -1, "%v", err)
 	}
@@ -30,21 +54,39 @@ func (c *checker) checkValueIndex(v *ledger.Ledger, size uint64) {
 	}
 }
 
-// replayedLog is the records that a check has verified.
-type replayedLog struct {
-	ledger *ledger.Ledger
-	size   uint64
+// checkedLog is the records that the first pass has verified.
+type checkedLog struct {
+	checker  *checker
+	size     uint64
+	artifact func(record.ID) ([]byte, error)
 }
 
-func (l replayedLog) Size() uint64                          { return l.size }
-func (l replayedLog) Record(seq uint64) ([]byte, error)     { return l.ledger.Journal.Line(seq) }
-func (l replayedLog) Artifact(id record.ID) ([]byte, error) { return l.ledger.Artifact(id) }
+func (l checkedLog) Size() uint64                          { return l.size }
+func (l checkedLog) Artifact(id record.ID) ([]byte, error) { return l.artifact(id) }
 
-func (l replayedLog) Groups(from, to uint64, each func(first uint64, lines [][]byte) error) error {
-	const linesAtOnce = 256
+func (l checkedLog) Record(seq uint64) ([]byte, error) {
+	lines, err := l.lines(seq, seq+1)
+	if err != nil {
+		return nil, err
+	}
+	return lines[0], nil
+}
+
+// lines returns those of the records [from, to) that belong to the same tile as the first.
+func (l checkedLog) lines(from, to uint64) (lines [][]byte, err error) {
+	first := from - from%merkle.TileWidth
+	_, err = l.checker.linesFrom(first, min(to-first, merkle.TileWidth), func(i uint64, line []byte) {
+		if first+i >= from {
+			lines = append(lines, bytes.Clone(line))
+		}
+	})
+	return lines, err
+}
+
+func (l checkedLog) Groups(from, to uint64, each func(first uint64, lines [][]byte) error) error {
 	var group [][]byte
 	for seq := from; seq < to; {
-		lines, err := l.ledger.Journal.Lines(seq, min(to, seq+linesAtOnce))
+		lines, err := l.lines(seq, to)
 		if err != nil {
 			return err
 		}
