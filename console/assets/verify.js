@@ -1,7 +1,7 @@
 // The Verify page: evidence of any kind, verified without the server. Red is for evidence that fails a check. All else
 // that keeps it from being verified is amber; see verify/gaps.js.
-import { pickedFolder } from '../../audit/pack/page/ui/folders.js';
-import { droppedFolder } from './verify/dropped.js';
+import { pickedFolder } from '../verifier/ui/folders.js';
+import { droppedFolder } from '../verifier/ui/dropped.js';
 import { checkFile, checkFolder } from './verify/file.js';
 import { retract, takeKeyFile } from './verify/form.js';
 import { judge } from './verify/gaps.js';

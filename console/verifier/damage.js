@@ -41,7 +41,7 @@ const DASH = rawOf("— ");
 const LONG_LINE = 40; // no program wraps shorter lines
 
 /** @type {(cause: Cause, line: number) => ProofError} */
-export const damage = (cause, line) => Object.assign(new ProofError("format", `line ${line}: ${causes[cause].join("; ")}`), { line });
+export const damage = (cause, line) => Object.assign(new ProofError("format", `line ${line}: ${causes[cause].join("; ")}`), { line, reason: cause });
 
 /** @type {(text: string, offset: number) => number} */
 export function lineAt(text, offset) {

@@ -58,10 +58,10 @@ function parseSignature(line) {
   return { name, id: hex(raw.slice(0, 4)), sig: raw.slice(4) };
 }
 
-function isSigned(key, text, sig) {
+function isSigned(key, text, sig, mldsa) {
   if (key.type === LOG) return signs(key, text, sig);
   const seconds = numberOf(sig.slice(0, 8));
-  return seconds < 1n << 63n && (key.type === MLDSA ? sig.length === 2428 : signs(key, `cosignature/v1\ntime ${seconds}\n${text}`, sig.slice(8)));
+  return seconds < 1n << 63n && (key.type === MLDSA ? mldsa(key, seconds, sig.slice(8)) : signs(key, `cosignature/v1\ntime ${seconds}\n${text}`, sig.slice(8)));
 }
 
 function signatureOf({ name, id, sig, key }) {
@@ -76,27 +76,45 @@ export function logKeys(keys, origin) {
   return logs;
 }
 
-// Returns the checkpoint, and its exact size.
-export function openNote(raw, keys) {
-  const note = textOf(raw);
-  need(note && raw.length <= 512 << 10 && !/[\0-\t\v-\x1f]/.test(raw), "format", "a checkpoint is not plain text of at most 512 KiB");
-  const [origin, digits, root, gap, ...lines] = note.split("\n");
-  const end = lines.pop();
-  need(gap === "" && end === "" && lines.length >= 1 && lines.length <= 100, "format", "a checkpoint is not three lines and 1 to 100 signatures");
-  need(isOrigin(origin), "format", `${show(origin)} is not an origin`);
-  const size = decimal(digits);
-  need(hash64(root) === hash("") || size > 0n, "format", "size 0 has the wrong root");
-  const parsed = lines.map(parseSignature);
-  const logs = logKeys(keys, origin);
+export function readHead(text) {
+  const [origin, size, root, ...rest] = textOf(text)?.split("\n") ?? [];
+  need(origin && rest.pop() === "" && !rest.includes(""), "format", "a checkpoint is not three lines");
+  hash64(root);
+  return { text, origin, size: decimal(size), root, extended: rest.length > 0 };
+}
+
+// Reads a checkpoint of any log.
+export function readNote(raw) {
+  need(textOf(raw) && raw.length <= 512 << 10 && !/[\0-\t\v-\x1f]/.test(raw), "format", "a checkpoint is not plain text of at most 512 KiB");
+  const end = raw.indexOf("\n\n") + 1;
+  const lines = raw.slice(end + 1).split("\n");
+  need(end && lines.pop() === "" && lines.length >= 1 && lines.length <= 100, "format", "a checkpoint is not three lines and 1 to 100 signatures");
+  return { ...readHead(raw.slice(0, end)), lines: lines.map(textOf).map(parseSignature) };
+}
+
+export function checkNote(note, keys, mldsa) {
+  const lines = note.lines.map((line) => ({ ...line }));
   for (const key of keys) {
-    const [line, second] = parsed.filter(({ name, id }) => name === key.name && id === key.id);
+    const [line, second] = lines.filter(({ name, id }) => name === key.name && id === key.id);
     if (!line) continue;
     need(!second, "signature", `key ${key.id} has signed twice`);
-    need(isSigned(key, rawOf(`${origin}\n${digits}\n${root}\n`), line.sig), "signature", `the signature of ${show(key.label)} is wrong`);
+    need(isSigned(key, note.text, line.sig, mldsa), "signature", `the signature of ${show(key.label)} is wrong`);
     line.key = key;
   }
-  need(parsed.some((line) => logs.includes(line.key)), "signature", `the key of ${show(origin)} has not signed; if it has changed, ask for a handover`);
-  return { size, root, checkpoint: { origin, size: Number(size), root, note, signatures: parsed.map(signatureOf) } };
+  return lines;
+}
+
+// Returns the checkpoint, and its exact size.
+export function openNote(raw, keys) {
+  const note = readNote(raw);
+  const { origin, size, root } = note;
+  need(!note.extended, "format", "a checkpoint is not three lines");
+  need(isOrigin(origin), "format", `${show(origin)} is not an origin`);
+  need(hash64(root) === hash("") || size > 0n, "format", "size 0 has the wrong root");
+  const logs = logKeys(keys, origin);
+  const lines = checkNote(note, keys, (key, seconds, sig) => sig.length === 2420);
+  need(lines.some((line) => logs.includes(line.key)), "signature", `the key of ${show(origin)} has not signed; if it has changed, ask for a handover`);
+  return { size, root, checkpoint: { origin, size: Number(size), root, note: textOf(raw), signatures: lines.map(signatureOf) } };
 }
 
 export const openCheckpoint = (note, vkeys) => openNote(rawOf(note), vkeys.map(parseKey)).checkpoint;

@@ -1,6 +1,7 @@
 // "graven-verifier/saved" has the API of index.d.ts, for files that people have saved, pasted or mailed.
 // Its functions accept a byte order mark, CRLF, UTF-16 with a mark, a missing final newline and trailing
-// blank lines, and proofs in armor. Other damage is a ProofError with the code "format" and a `line`.
+// blank lines, and proofs in armor. Other damage is a ProofError with the code "format", a `line`, and a
+// `reason` such as "wrapped" or "truncated". The reason "malformed" means that no damage in transit explains it.
 import type { Bytes, Checkpoint, Result } from "./index.js";
 
 export * from "./index.js";

@@ -10,7 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -114,7 +116,7 @@ func TestSize(t *testing.T) {
 	policy := []string{"policy.js"}
 	batches := []string{"eventbatch.js", "eventtimes.js", "eventlayout.js"}
 	optional := slices.Concat(saved, encrypted, within, origin, events, batches, extra, policy)
-	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
+	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "third_party/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
 	for limit, names := range map[int][]string{30_000: core, 7_500: saved, 1_500: encrypted, 1_200: within, 1_800: origin, 5_500: events, 8_000: batches, 13_000: extra, 2_500: policy} {
 		var packed bytes.Buffer
 		w := must(gzip.NewWriterLevel(&packed, gzip.BestCompression))
@@ -127,9 +129,20 @@ func TestSize(t *testing.T) {
 		t.Log(packed.Len(), "bytes")
 	}
 	for _, name := range core {
-		for _, other := range optional {
+		for _, other := range slices.Concat(optional, []string{"check/", "evidence/", "timestamp/", "ui/"}) {
 			if bytes.Contains(must(Files.ReadFile(name)), []byte("/"+other)) {
 				t.Errorf("%s imports %s, which is not counted in its size", name, other)
+			}
+		}
+	}
+}
+
+func TestImportsStayInside(t *testing.T) {
+	imports := regexp.MustCompile(`(?m)^(?:import|export) .* from ["'](.+)["'];`)
+	for _, name := range append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "*/*.js"))...) {
+		for _, m := range imports.FindAllSubmatch(must(Files.ReadFile(name)), -1) {
+			if _, err := fs.Stat(Files, path.Join(path.Dir(name), string(m[1]))); err != nil {
+				t.Errorf("%s imports %s: %v", name, m[1], err)
 			}
 		}
 	}

@@ -1,8 +1,8 @@
 // Package page is the index.html of an audit package (docs/format.md §31). It opens from a file: URL, lists the
 // records, and verifies a folder that the reader chooses.
 //
-// Folder check has the verifier, which needs no DOM, and folder ui the rest. Both are ES modules that import those of
-// [graven/console/verifier]. Browsers load no modules from a file: URL, so [HTML] links them into one inline script.
+// Folder ui has the page's ES modules, which import the verifier from [graven/console/verifier].
+// Browsers load no modules from a file: URL, so [HTML] links them into one inline script.
 //
 // The package's own scripts, pages/*.js, run only in a frame with another origin. After a verification the page reads
 // them as data from the verified folder.
@@ -21,13 +21,12 @@ import (
 	"graven/console/verifier"
 )
 
-//go:embed index.html style.css check/*.js ui/*.js
+//go:embed index.html style.css ui/*.js
 var files embed.FS
 
-// Modules are the ES modules that verify a package, for the console to serve: check/*.js and ui/folders.js.
-//
-//go:embed check/*.js ui/folders.js
-var Modules embed.FS
+// Modules are the ES modules that verify a package: check/*.js and ui/folders.js, with those that they import.
+// They are the same as [verifier.Files].
+var Modules = verifier.Files
 
 // The folders of the two sets of sources in the repository. Imports are relative to these.
 const (

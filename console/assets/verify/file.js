@@ -1,23 +1,27 @@
 // Finds out which kind of evidence a file is, and verifies it.
 import { ProofError, bytesOf, rawOf } from '../../verifier/bytes.js';
+import { readChain } from '../../verifier/evidence/custody.js';
+import { HANDOVER } from '../../verifier/evidence/handover.js';
+import { readSaved } from '../../verifier/evidence/saved.js';
+import { readTimed } from '../../verifier/evidence/timed.js';
 import { originOf } from '../../verifier/index.js';
 import { parseKey } from '../../verifier/note.js';
-import { checkCustody, readChain } from './custody.js';
-import { checkEvidenceRecord, isEvidenceRecord } from './evidence.js';
+import { isEvidenceRecord } from '../../verifier/timestamp/record.js';
+import { zipFolder } from '../../verifier/ui/zip.js';
+import { checkCustody } from './custody.js';
+import { checkEvidenceRecord } from './evidence.js';
 import * as form from './form.js';
-import { HANDOVER } from './handover.js';
 import { checkProof } from './proof.js';
 import { openRows } from './rows.js';
-import { readSaved } from './saved.js';
 import { chosenSubject } from './subject.js';
-import { openTimed, readTimed } from './timed.js';
+import { openTimed } from './timed.js';
 import { chosenTrust } from './trust.js';
-import { zipFolder } from './zip.js';
 
-/** @import { Folder } from '../../../audit/pack/page/check/types.js' */
-/** @import { Gaps } from './gaps.js' */
+/** @import { Folder } from '../../verifier/check/types.js' */
+/** @import { Gaps } from '../../verifier/evidence/gaps.js' */
+/** @import { Trust } from '../../verifier/evidence/trust.js' */
 /** @import { Outcome } from './result.js' */
-/** @import { Trust } from './trust.js' */
+
 /**
  * A kind of text file. `open` does the checks that damage in transit would fail, and returns the rest of the work.
  * @typedef {object} Kind

@@ -1,21 +1,22 @@
 // Audit packages and event proofs (§31). The package's own page has the verifier. This module adds what that page leaves
 // to graven verify: handovers, cosignatures, a least size, and the signatures of time stamps.
-import { describe } from '../../../audit/pack/page/check/findings.js';
-import { isPackage, verifyPackage } from '../../../audit/pack/page/check/package.js';
 import { ProofError, bytesOf } from '../../verifier/bytes.js';
+import { describe } from '../../verifier/check/findings.js';
+import { isPackage, verifyPackage } from '../../verifier/check/package.js';
+import { moment } from '../../verifier/check/wording.js';
 import { hasWebCrypto } from '../../verifier/encrypted.js';
+import { Authorities, refuseLapsed } from '../../verifier/timestamp/record.js';
+import { readCertificates } from '../../verifier/timestamp/x509.js';
 import { $, fill, foreign, number, size } from '../lib/show.js';
-import { Authorities, chosenRoots, refuseLapsed } from './evidence.js';
+import { chosenRoots } from './evidence.js';
 import * as form from './form.js';
-import { moment } from './result.js';
-import { chosenTrust } from './trust.js';
-import { readCertificates } from './x509.js';
+import { chosenTrust, compareWithMemory } from './trust.js';
 
-/** @import { Folder, Options } from '../../../audit/pack/page/check/types.js' */
+/** @import { Folder, Options } from '../../verifier/check/types.js' */
+/** @import { Gaps } from '../../verifier/evidence/gaps.js' */
 /** @import { Checkpoint } from '../../verifier/index.js' */
-/** @import { Gaps } from './gaps.js' */
+/** @import { Certificate } from '../../verifier/timestamp/x509.js' */
 /** @import { Outcome } from './result.js' */
-/** @import { Certificate } from './x509.js' */
 
 /** Checks the tokens of a package: under the viewer's roots, or else under its own, which shows only that they are intact. */
 class Stamps {
@@ -99,7 +100,7 @@ export async function checkPackage(folder, name, gaps, signal) {
   if (stamps.trusted && counts.stamped < counts.values) {
     gaps.add(`Only ${number(counts.stamped)} of ${number(counts.values)} values have a time stamp. Ask for a package that was written after the next stamp, or remove the root certificate to verify all else.`);
   }
-  const seen = await trust.compareWithMemory(checkpoint);
+  const seen = await compareWithMemory(trust, checkpoint);
   /** @type {Required<Outcome>} */
   const outcome = {
     basis: trust.basis, doubtful: trust.doubtful || !signed || !report.complete, claim: proven[0], details: [],

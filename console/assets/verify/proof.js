@@ -1,21 +1,21 @@
 // Ordinary proofs (§10), with the checks that the viewer adds: a document, a signer, an older checkpoint.
-import { ProofError, base64, need } from '../../verifier/bytes.js';
+import { ProofError, need } from '../../verifier/bytes.js';
+import { moment } from '../../verifier/check/wording.js';
 import { OVERHEAD } from '../../verifier/encrypted.js';
-import { parseKey } from '../../verifier/note.js';
+import { checkOlder, checkSurvival } from '../../verifier/evidence/older.js';
+import { checkSigner } from '../../verifier/evidence/signatures.js';
+import { encOf, isValue } from '../../verifier/evidence/value.js';
 import { describeLoss } from '../../verifier/origin.js';
 import { merklePath, statePath } from '../lib/draw.js';
 import { growing } from '../lib/page.js';
 import { code, foreign, h, number, pre, short, signatures, size } from '../lib/show.js';
 import * as form from './form.js';
-import { isSignature } from './note.js';
-import { checkOlder, checkSurvival } from './older.js';
-import { moment } from './result.js';
-import { chosenValueKey, encOf, isValue, storedForm } from './value.js';
+import { compareWithMemory } from './trust.js';
+import { chosenValueKey, storedForm } from './value.js';
 
+/** @import { Trust } from '../../verifier/evidence/trust.js' */
 /** @import { Result, Version } from '../../verifier/index.js' */
-/** @import { Gaps } from './gaps.js' */
 /** @import { Outcome } from './result.js' */
-/** @import { Trust } from './trust.js' */
 
 /** @param {{ at: number }} r */
 const then = (r) => (r.at ? `had a value after record ${number(r.at)}` : 'have a value');
@@ -65,14 +65,8 @@ async function checkDocument(r) {
   throw new ProofError('proof', `${mismatch}${valueKey ? ' Either the document was changed, or the value key belongs to another value.' : ''}`);
 }
 
-/** @type {(r: Extract<Result, { kind: 'signed' }>, raw: string, vkey: string, gaps: Gaps) => string} */
-function checkSigner({ record, seq }, raw, vkey, gaps) {
-  const { sig, req } = /** @type {any} */ (record);
-  const { vault } = JSON.parse(raw.split('\n', 4)[3].slice('genesis '.length));
-  if (sig.key === parseKey(vkey).label) need(isSignature(vkey, `graven/req/v1\n${vault}\n${req}\n`, base64(sig.sig)), 'proof', `The signer's signature in record ${seq} is wrong.`);
-  else gaps.add(`Record ${seq} was not signed with the signer's key that you entered. This page cannot tell another key of the signer from a forger's. Enter the key that the signer had then. If this is that key, do not accept the transaction as theirs.`);
-  return 'The transaction was signed with the signer\'s key that you entered.';
-}
+/** @param {File} file */
+const kept = async (file) => ({ name: file.name, bytes: await form.content(file) });
 
 /** What a proof from the read report of a key leaves out. @param {Result} r */
 function readLimits(r) {
@@ -83,7 +77,7 @@ function readLimits(r) {
 /** What any proof shows, without further checks. @type {(r: Result, trust: Trust) => Promise<Required<Outcome>>} */
 export async function describe(r, trust) {
   const checked = trust.cosigned(r.checkpoint);
-  const seen = await trust.compareWithMemory(r.checkpoint);
+  const seen = await compareWithMemory(trust, r.checkpoint);
   const table = h('div', {});
   const versions = 'entries' in r ? r.entries : 'versions' in r ? r.versions : 'version' in r && r.version && [r.version];
   /** @param {Version} v */
@@ -114,12 +108,12 @@ export async function checkProof(r, raw, trust) {
     }
     if (r.kind === 'consistency') {
       const [older] = form.files('old');
-      if (older) outcome.checked.push(await checkOlder(r, older, trust));
+      if (older) outcome.checked.push(checkOlder(r, await kept(older), trust));
       else outcome.open.push('To check that nothing was changed since an earlier time, choose the checkpoint that you kept then.');
     }
     if (r.kind === 'handover' && r.predecessors) {
       const [older] = form.files('old');
-      if (older) outcome.checked.push(await checkSurvival(older, trust.with({ logs: [r.logKey] }).follow(raw)));
+      if (older) outcome.checked.push(checkSurvival(await kept(older), trust.with({ logs: [r.logKey] }).follow(raw)));
     }
   });
   return outcome;

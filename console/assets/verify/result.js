@@ -13,9 +13,6 @@ import { facts, foreign, h } from '../lib/show.js';
  * @property {unknown[]} [details] elements
  */
 
-/** A time of records, to the second. @param {string | number} when */
-export const moment = (when) => (Number.isNaN(+new Date(when)) ? 'an invalid time' : `${new Date(when).toISOString().slice(0, 19).replace('T', ' ')} UTC`);
-
 /** @type {(title: string, sentences: string[]) => unknown} */
 const list = (title, sentences) => sentences.length > 0 && [h('h2', {}, title), h('ul', {}, sentences.map((sentence) => h('li', {}, foreign(sentence))))];
 

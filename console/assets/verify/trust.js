@@ -1,186 +1,44 @@
-// What the viewer trusts and demands of a checkpoint. It corresponds to proof.Verifier.
-import { ProofError, base64, bytesOf, need, rawOf, show } from '../../verifier/bytes.js';
-import { verify } from '../../verifier/index.js';
-import { LOG, parseKey } from '../../verifier/note.js';
+// Reads what the viewer trusts from the form and from the memory of this browser.
+import { ProofError, rawOf } from '../../verifier/bytes.js';
+import { HANDOVER } from '../../verifier/evidence/handover.js';
+import { readSaved } from '../../verifier/evidence/saved.js';
+import { signersOf } from '../../verifier/evidence/signatures.js';
+import { Trust, nameOf } from '../../verifier/evidence/trust.js';
+import { readNote } from '../../verifier/note.js';
 import { number } from '../lib/show.js';
 import { evidence, given, memory, witnesses } from '../lib/trusted.js';
 import * as form from './form.js';
-import { Gaps } from './gaps.js';
-import { HANDOVER, handsOver, newOrigins, reignsOf } from './handover.js';
-import { readNote, signersOf } from './note.js';
 import { chosenPolicy } from './policy.js';
-import { moment } from './result.js';
-import { readSaved } from './saved.js';
-import { standIn } from './standin.js';
 
-/** @import { Checkpoint, Predecessor, Result } from '../../verifier/index.js' */
-/** @import { Policy } from './policy.js' */
+/** @import { Gaps } from '../../verifier/evidence/gaps.js' */
+/** @import { Checkpoint } from '../../verifier/index.js' */
 
-const LIKE_FORGERY = 'This page cannot tell that from a forgery, because a forger can sign with a key of their own.';
-
-/** @param {string} vkey */
-const nameOf = (vkey) => parseKey(vkey).name;
-
-export class Trust {
-  /** @type {string[]} keys that the log had before a handover */
-  former = [];
-  /** @type {Predecessor[]} */
-  predecessors = [];
-  /** @type {string[]} whose signatures must be valid if they are there */
-  witnesses = [];
-  cosigner = '';
-  /** @type {Policy | undefined} */
-  policy;
-  minSize = 0;
-  basis = 'the verifier key that you entered';
-  doubtful = false;
-  gaps = new Gaps(true);
-
-  /** @param {string[]} logs */
-  constructor(logs) {
-    this.logs = logs;
-    this.entered = logs; // a handover does not replace these
-  }
-
-  /** @param {Partial<Trust>} changes */
-  with(changes) {
-    return Object.assign(new Trust(this.logs), this, changes);
-  }
-
-  /** A key of another log is the viewer's mistake, and no alarm. @param {string} origin */
-  expect(origin) {
-    if (this.logs.some((vkey) => nameOf(vkey) === origin)) return;
-    const names = this.logs.map((vkey) => show(nameOf(vkey))).join(', ');
-    throw new Error(`The evidence names the log ${show(origin)}, but your verifier key is for ${names}. If that is the log you expect, enter its key.`);
-  }
-
-  /** Checks the cosignatures and the size of a checkpoint that the log has signed, and marks the cosignatures as checked. @param {Checkpoint} checkpoint */
-  admit(checkpoint) {
-    const signers = this.#signers(checkpoint);
-    if (this.gaps.unknownKey) signersOf(readNote(rawOf(checkpoint.note)), this.entered); // none of them may be wrong
-    this.policy?.require(signers, this.gaps);
-    if (checkpoint.size < this.minSize) {
-      this.gaps.add(`The checkpoint covers ${number(checkpoint.size)} records, but you require at least ${number(this.minSize)}. The evidence is outdated, or the log was rolled back. Ask for newer evidence.`);
+/**
+ * Compares a verified checkpoint with the one that this browser keeps, and says how they relate. It fails if the log
+ * was caught before, or if this checkpoint shows a second history, which is then remembered. If the browser
+ * knows the log by a key that no chosen handover leads from, the verdict becomes doubtful.
+ * @param {Trust} trust
+ * @param {Checkpoint} checkpoint
+ */
+export async function compareWithMemory(trust, checkpoint) {
+  const known = memory.known(checkpoint.origin);
+  if (known && !trust.logs.includes(known.vkey)) {
+    if (![...trust.entered, ...trust.former].includes(known.vkey)) {
+      trust.doubtful = true;
+      trust.basis += ', but this browser knows the log by another key. If yours was replaced, anyone who still has it can sign a false history, so prefer evidence under the current key';
     }
-    for (const signature of checkpoint.signatures) signature.checked ||= signers.some(({ vkey }) => parseKey(vkey).label === `${signature.name}+${signature.id}`);
+    return `This browser has a different verifier key for this log: ${known.vkey}`;
   }
-
-  /** @param {Checkpoint} checkpoint */
-  #signers(checkpoint) {
-    return signersOf(readNote(rawOf(checkpoint.note)), this.witnesses);
+  try {
+    if (known?.alarm) throw new ProofError(known.alarm.code, known.alarm.message);
+    const differs = known?.checkpoint?.size === checkpoint.size && known.checkpoint.root !== checkpoint.root;
+    if (differs && signersOf(readNote(rawOf(checkpoint.note)), [known.vkey]).length > 0) await memory.accept(checkpoint, { prove: async () => [] });
+  } catch (error) {
+    throw Object.assign(/** @type {Error} */ (error), { evidence: evidence(/** @type {any} */ (memory.known(checkpoint.origin)), undefined) });
   }
-
-  /** Requires the viewer's cosigner, and says who has cosigned. @type {(checkpoint: Checkpoint) => string[]} */
-  cosigned(checkpoint) {
-    const signers = this.#signers(checkpoint);
-    if (this.cosigner && !signers.some(({ vkey }) => vkey === this.cosigner)) this.gaps.add('The checkpoint has no cosignature by the cosigner that you require. Ask for a proof from graven prove --cosigned.');
-    const quorum = this.policy && (this.policy.quorum ? 'Enough witnesses have cosigned the checkpoint to meet the quorum of your witness policy.' : 'Your witness policy requires no witness.');
-    return [...(quorum ? [quorum] : []), ...signers.map(({ vkey, seconds }) => `${nameOf(vkey)} cosigned the checkpoint at ${moment(seconds * 1000)}, by its own clock.`)];
-  }
-
-  /** Records that the evidence is under a key of the log that the viewer does not trust. @param {boolean} isFormer */
-  lackKey(isFormer) {
-    form.unfold('handover');
-    this.gaps.addUnknownKey(isFormer
-      ? 'The evidence is signed with a key that the log has replaced, according to the handover. Ask for new evidence, or remove the handover if you still trust the earlier key.'
-      : `The evidence is not signed with a verifier key that you trust. The log may have changed its key. ${LIKE_FORGERY} If the log has changed its key since you received yours, add its handover below. For older evidence, enter the key that the log had then.`);
-  }
-
-  #lackHandover() {
-    this.gaps.addUnknownKey(`Your verifier key has not signed the handover. The key may have been lost, or be newer than the handover. ${LIKE_FORGERY} Get the log's current key from a source that you trust.`);
-  }
-
-  /** Verifies a raw proof. If no trusted key has signed it, that is a gap, and all else is still checked. @type {(raw: string, subject?: string) => Result} */
-  #verify(raw, subject) {
-    /** @type {(text: string, vkeys: string[]) => Result} */
-    const under = (text, vkeys) => verify(bytesOf(text), vkeys, { subject, newOrigins });
-    try {
-      return under(raw, this.logs);
-    } catch (error) {
-      if (this.gaps.strict || !(error instanceof ProofError) || error.code !== 'signature') throw error;
-      const note = readNote(raw.split('\n\n').slice(-2).join('\n\n'));
-      const signers = signersOf(note, [...this.logs, ...this.entered, ...this.former]);
-      if (signers.some(({ vkey }) => this.logs.includes(vkey) && nameOf(vkey) === note.origin) && !raw.startsWith(HANDOVER)) throw error;
-      if (raw.startsWith(HANDOVER) || signers.some(({ vkey }) => !this.former.includes(vkey))) this.#lackHandover();
-      else this.lackKey(signers.length > 0);
-      // After a new origin, the proof of a signed transaction includes a handover, which names the key.
-      const handover = raw.startsWith(HANDOVER) ? raw : base64(/^graven-proof 1\nclaim signed\n(?:[^\n]+\n){3}handover (.+)/.exec(raw)?.[1] ?? '');
-      if (!handover) {
-        const { vkey, line } = standIn(note);
-        return under(raw + line, [vkey]);
-      }
-      const reigns = reignsOf(handover);
-      for (const vkey of this.logs) handsOver(reigns, vkey); // none of their signatures may be wrong
-      return under(raw, [reigns[reigns.length - 1].logKey]);
-    }
-  }
-
-  /** Verifies a raw proof, and checks the viewer's demands. @type {(raw: string, subject?: string) => Result} */
-  open(raw, subject) {
-    let result;
-    try {
-      result = this.#verify(raw, subject);
-    } catch (error) {
-      if (subject === undefined || !(error instanceof ProofError) || error.code !== 'subject') throw error;
-      result = this.#verify(raw);
-      this.lackSubject(result.subject, subject);
-    }
-    this.admit(result.checkpoint);
-    return result;
-  }
-
-  /** @type {(found: string, expected: string) => void} */
-  lackSubject(found, expected) {
-    this.gaps.add(`The evidence is about ${show(found)}, but you expect ${show(expected)}, about which it proves nothing. Ask for evidence about that subject, or correct the expected subject.`);
-  }
-
-  /** Verifies a handover. It may lead from a known key to a new origin. @type {(raw: string, subject?: string) => Result} */
-  openHandover(raw, subject) {
-    const reigns = reignsOf(raw);
-    const { logKey, origin } = reigns[reigns.length - 1];
-    const earlier = this.logs.filter((vkey) => reigns.some((reign) => reign.origin === nameOf(vkey)));
-    if (earlier.length === 0 || earlier.some((vkey) => nameOf(vkey) === origin)) {
-      this.expect(origin);
-      return this.open(raw, subject);
-    }
-    if (!earlier.some((vkey) => handsOver(reigns, vkey))) this.#lackHandover();
-    return this.with({ logs: [logKey] }).open(raw, subject);
-  }
-
-  /** Returns the trust in the key that a raw handover leads to, within one origin. @param {string} raw */
-  follow(raw) {
-    need(raw.startsWith(HANDOVER), 'subject', 'the file is not a handover');
-    const { logKey, predecessors = [] } = /** @type {Extract<Result, { kind: 'handover' }>} */ (this.open(raw));
-    const former = [...this.former, ...reignsOf(raw).map((reign) => reign.logKey)].filter((vkey) => vkey && parseKey(vkey).type === LOG);
-    return this.with({ logs: [logKey, ...this.logs.filter((vkey) => nameOf(vkey) !== nameOf(logKey))], former, predecessors });
-  }
-
-  /**
-   * Compares a verified checkpoint with the one that this browser keeps, and says how they relate. It fails if the log
-   * was caught before, or if this checkpoint shows a second history, which is then remembered. If the browser
-   * knows the log by a key that no chosen handover leads from, the verdict becomes doubtful.
-   * @param {Checkpoint} checkpoint
-   */
-  async compareWithMemory(checkpoint) {
-    const known = memory.known(checkpoint.origin);
-    if (known && !this.logs.includes(known.vkey)) {
-      if (![...this.entered, ...this.former].includes(known.vkey)) {
-        this.doubtful = true;
-        this.basis += ', but this browser knows the log by another key. If yours was replaced, anyone who still has it can sign a false history, so prefer evidence under the current key';
-      }
-      return `This browser has a different verifier key for this log: ${known.vkey}`;
-    }
-    try {
-      if (known?.alarm) throw new ProofError(known.alarm.code, known.alarm.message);
-      const differs = known?.checkpoint?.size === checkpoint.size && known.checkpoint.root !== checkpoint.root;
-      if (differs && signersOf(readNote(rawOf(checkpoint.note)), [known.vkey]).length > 0) await memory.accept(checkpoint, { prove: async () => [] });
-    } catch (error) {
-      throw Object.assign(/** @type {Error} */ (error), { evidence: evidence(/** @type {any} */ (memory.known(checkpoint.origin)), undefined) });
-    }
-    if (!known?.checkpoint) return 'This browser has seen no other checkpoint for this verifier key.';
-    if (known.checkpoint.size === checkpoint.size) return 'This is the newest checkpoint that this browser has seen.';
-    return `This browser has seen the log at ${number(known.checkpoint.size)} records. This page works offline and cannot check that both checkpoints belong to the same history.`;
-  }
+  if (!known?.checkpoint) return 'This browser has seen no other checkpoint for this verifier key.';
+  if (known.checkpoint.size === checkpoint.size) return 'This is the newest checkpoint that this browser has seen.';
+  return `This browser has seen the log at ${number(known.checkpoint.size)} records. This page works offline and cannot check that both checkpoints belong to the same history.`;
 }
 
 /** @type {(trust: Trust, file: File) => Promise<Trust>} */
@@ -213,7 +71,7 @@ export async function chosenTrust(origin, gaps, { cosigner = true, policy: withP
   const minSize = form.text('min-size').trim();
   if (!/^\d{0,15}$/.test(minSize)) throw new Error('The least number of records must be a whole number, such as 1700.');
 
-  let trust = new Trust(policy?.logs ?? [String(vkey)]).with({ gaps, policy, cosigner: cosigner ? form.key('cosigner') : '' });
+  let trust = new Trust(policy?.logs ?? [String(vkey)]).with({ gaps, policy, cosigner: cosigner ? form.key('cosigner') : '', onUnknownKey: () => form.unfold('handover') });
   trust.witnesses = [trust.cosigner, ...(policy?.witnesses ?? witnesses.keys())].filter(Boolean);
   if (policy) trust.basis = 'your witness policy';
   else if (!typed && !given.get(origin)) trust = trust.with({ basis: 'the verifier key that the server supplied on your first visit', doubtful: true });

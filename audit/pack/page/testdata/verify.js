@@ -1,7 +1,7 @@
 // Runs the page's verifier for the tests of audit/pack/export. Each line of standard input is a package in JSON, with
 // what the Go verifier said of it. A package names its files by their ids, and `blobs` has the new ones in base64.
 import { createInterface } from "node:readline";
-import { verifyPackage } from "../check/package.js";
+import { verifyPackage } from "../../../../console/verifier/check/package.js";
 
 const contents = new Map();
 

@@ -1,17 +1,17 @@
 // The page of an audit package. It lists what the folder next to it claims, until a chosen folder is verified. From
 // then on it shows only that folder. A change of the key, the folder or the options withdraws the verdict.
-import { showsTampering } from "../check/errors.js";
-import { describe } from "../check/findings.js";
-import { verifyPackage } from "../check/package.js";
-import { readKeys } from "../check/report.js";
+import { showsTampering } from "../../../../console/verifier/check/errors.js";
+import { describe } from "../../../../console/verifier/check/findings.js";
+import { verifyPackage } from "../../../../console/verifier/check/package.js";
+import { readKeys } from "../../../../console/verifier/check/report.js";
 import { element, find, grouped, messageOf, visible } from "./dom.js";
-import { droppedFolder, pickedFolder } from "./folders.js";
+import { droppedFolder, pickedFolder } from "../../../../console/verifier/ui/folders.js";
 import { isLoader, serveScripts } from "./loader.js";
 import { Records } from "./records.js";
 import { showReport } from "./report.js";
 import { claimedSource, verifiedSource } from "./sources.js";
 
-/** @import { Folder, Options, Result, Source } from "../check/types.js" */
+/** @import { Folder, Options, Result, Source } from "../../../../console/verifier/check/types.js" */
 
 const CLAIMS = "The report and the records below are not verified.";
 const HIDDEN = " Trust only the files that are listed below: in a dropped folder, the browser hides some added files, such as shortcuts " +

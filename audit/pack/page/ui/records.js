@@ -1,9 +1,9 @@
 // The paged list of records. It holds one part and one page in memory, and the number of matches in each part.
-import { tableFile } from "../check/names.js";
-import { decodeInteger } from "../check/tables.js";
+import { tableFile } from "../../../../console/verifier/check/names.js";
+import { decodeInteger } from "../../../../console/verifier/check/tables.js";
 import { element, find, foreign, grouped, messageOf } from "./dom.js";
 
-/** @import { Entry, Source } from "../check/types.js" */
+/** @import { Entry, Source } from "../../../../console/verifier/check/types.js" */
 
 const PAGE = 100;
 /** @type {(keyof Entry)[]} */

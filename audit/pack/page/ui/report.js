@@ -1,8 +1,8 @@
 // Shows a report.
-import { describe } from "../check/findings.js";
+import { describe } from "../../../../console/verifier/check/findings.js";
 import { element, find, foreign, grouped } from "./dom.js";
 
-/** @import { Result, Source } from "../check/types.js" */
+/** @import { Result, Source } from "../../../../console/verifier/check/types.js" */
 
 /** @param {(Node | string)[]} nodes */
 const listed = (nodes) => nodes.flatMap((node, i) => (i > 0 ? [", ", node] : [node]));

@@ -1,11 +1,11 @@
 // Where the listed records come from: the scripts next to the page, or a folder that was verified.
 import { Reader, idOf, rawOf } from "../../../../console/verifier/bytes.js";
-import { isLinkable, pageFile } from "../check/names.js";
-import { readSummary } from "../check/report.js";
+import { isLinkable, pageFile } from "../../../../console/verifier/check/names.js";
+import { readSummary } from "../../../../console/verifier/check/report.js";
 import { element, foreign, messageOf } from "./dom.js";
 import { openLoader } from "./loader.js";
 
-/** @import { Folder, Original, Result, Source } from "../check/types.js" */
+/** @import { Folder, Original, Result, Source } from "../../../../console/verifier/check/types.js" */
 
 /** Media types that a browser never runs under the page's origin. Any other is saved as plain bytes, under its own name. */
 const PASSIVE = /^(text\/(plain|csv)|application\/(pdf|json|zip|gzip|msword|vnd\.(openxmlformats-officedocument|oasis\.opendocument)\.[\w.]+)|(image|audio|video)\/\w+)(; ?charset=[\w-]+)?$/;

@@ -1,0 +1,91 @@
+// Says in sentences what a verification has shown, and what it has not.
+import { NOT_PROVEN, describeSearch } from "../events.js";
+import { keyText } from "./csv.js";
+import { USER } from "./ranges.js";
+
+/** @import { Report, Selection } from "./types.js" */
+/** @import { Selector } from "./select.js" */
+
+const COMPANIONS = "S3 metadata, S3 delete, lock, custody record, lane receipt or reason";
+
+/** @param {Selection} selection */
+const filteredValue = ({ pseudonym }) =>
+  pseudonym ? "value of the data subject is missing, and no other version of its key is unlisted." : "value under a hold on a class or a data subject is missing, and no later delete of its key.";
+
+/**
+ * Returns the count of other hours that a report has for a search, or null.
+ * @param {string[]} notes
+ */
+function censusOf(notes) {
+  const n = "(0|[1-9]\\d{0,14})";
+  const form = new RegExp(`^The vault's own count of other hours: untimed ${n}, unsure ${n}, zoneless ${n}, unexamined ${n}\\.$`);
+  const found = notes.map((note) => form.exec(note)).find(Boolean);
+  if (!found) return null;
+  const [untimed, unsure, zoneless, unexamined] = found.slice(1).map(Number);
+  return { untimed, unsure, zoneless, unexamined };
+}
+
+/** @param {Selection} selection */
+export function describe({ prefix, tables = [], hold, pseudonym, from, before, events }) {
+  if (events) return describeSearch(events);
+  const places = tables.map((name) => `the table ${JSON.stringify(name)}`);
+  if (prefix) places.unshift(`the keys that begin with ${JSON.stringify(keyText(prefix))}`);
+  const where = places.join(" and ");
+  const what = hold ? `what the holds of the matter ${JSON.stringify(hold)} cover${where && " in "}${where}` : where || "the whole vault";
+  const dates = [from && `from ${from}`, before && `before ${before}`].filter(Boolean).join(" and ");
+  return (pseudonym ? `the values of the data subject with the pseudonym ${pseudonym} in ` : "") + what + (dates && `, as far as written ${dates}`);
+}
+
+/**
+ * @param {Report} report
+ * @param {Selector} selector
+ * @param {boolean} signed
+ */
+export function proven({ selection, position, counts, notes }, { plan, unproven, omitted }, signed) {
+  const { filtered } = plan;
+  const scopes = plan.scopes.slice(0, 5).map((scope) => JSON.stringify(keyText(scope))).join(", ") + (plan.scopes.length > 5 ? ` and ${plan.scopes.length - 5} more` : "");
+  return [
+    `The package contains ${describe(selection)}, up to record ${position}. Compare that with what you asked for.`,
+    `The key that you entered has signed the checkpoint${signed ? " and the report" : ""}. Every file has the SHA-256 that the report leads to, and none is missing or added.`,
+    "Every entry of the trail is in the log, and every file is the value that its record names.",
+    plan.search && "matches.jsonl has the result. The package also contains all other events of these hours.",
+    ...(plan.search?.proven(position, censusOf(notes)) ?? []),
+    plan.dated && "A version outside the dates is listed in omitted.jsonl without its value, and does not count as missing.",
+    selection.hold && `The list of the matter's holds is complete. In force: ${scopes || "none"}.`,
+    plan.ranges.some(({ low }) => low[0] === USER) &&
+      `None of ${filtered ? "the keys under a hold on a key or a prefix" : "the selected keys"} is missing, deleted ones included, and the history of each is complete.`,
+    plan.tables.length > 0 && `No row of the ${plan.open ? "selected tables" : "tables under a hold on a table"} is missing. The CSV file of a table has its rows at that record, except erased ones.`,
+    filtered && plan.complete && `No ${filteredValue(selection)}`,
+    plan.open && !plan.narrowed && "No table is missing, and no value that was appended without a key.",
+    plan.version > 1 && !unproven && `No ${COMPANIONS} of an entry is missing.`,
+    ...[...omitted].map(([why, count]) => `LEFT OUT, and listed in omitted.jsonl as "${why}": ${count}.`),
+    counts.lost > 0 && `LOST values, which have no file and are in no table: ${counts.lost}. The log has written off their data keys; the trail names the records.`,
+    counts.erased > 0 && "For each erased value, the log has the record that shredded it or disposed of it.",
+    counts.stamped > 0 && "The hash trees of each evidence record lead from the stored value to the imprints of its tokens, and the listed time is that of the first token.",
+  ].filter((sentence) => typeof sentence === "string");
+}
+
+/**
+ * @param {Report} report
+ * @param {Selector} selector
+ * @param {{ signed: boolean, undecodedRows: number, tokensChecked: boolean, hosted: boolean }} found `hosted`: the page is not the package's own, and reports on cosignatures itself
+ */
+export function unchecked({ counts, selection }, { plan, unproven }, { signed, undecodedRows, tokensChecked, hosted }) {
+  return [
+    plan.search && `T${NOT_PROVEN.slice(1)}`,
+    !plan.complete && `That no ${filteredValue(selection)} Only a package with the whole log proves that.`,
+    (plan.version === 1 || unproven) && `That no ${COMPANIONS} of an entry is missing.`,
+    plan.version > 2 && selection.hold && "That the later S3 tags, the file metadata and the versions from before a binding belong to the matter, and that none is missing.",
+    selection.pseudonym && "Whose pseudonym it is, and whether values that were not written for the data subject concern that person.",
+    !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
+    counts.stamped > 0 && !tokensChecked &&
+      "The signatures, certificate chains and expiry of the time stamps. So the times of stamps are not proven here; run graven verify with --tsa-root.",
+    counts.stamped < counts.values && `The age of the values that have no time stamp: ${counts.values - counts.stamped} of ${counts.values}.`,
+    !hosted && "Cosignatures of witnesses, and whether the log has shown another history to others. Run graven verify with the witnesses' keys.",
+    "Times and actors, which are the log's own claims, and that the log's state follows from its records. graven audit checks the state.",
+    undecodedRows > 0 &&
+      `The readable primary key (the column "row") in ${undecodedRows} of the entries, because this page decodes only integers, texts, dates and UUIDs. Their column "key" is checked.`,
+    "Empty folders, symbolic links and files that the browser hides from a page. Files such as .DS_Store are ignored.",
+    !hosted && "This page itself. Whoever could change the package could also change its index.html.",
+  ].filter((sentence) => typeof sentence === "string");
+}

@@ -1,0 +1,80 @@
+// The author, the lane and the reason of a record (§31.9). Its first entry claims them, and its companions prove them.
+import { bytesOf, orNull, rawOf, textOf } from "../bytes.js";
+import { verify } from "../verify.js";
+import { wrong } from "./errors.js";
+import { digestOf } from "./select.js";
+
+/** @import { Op } from "./types.js" */
+/** @import { Selected, Selector } from "./select.js" */
+
+const NOBODY = { author: "", lane: "" };
+const MAX_REASON = 4096;
+const OVERHEAD = 72; // of encryption
+const MAX_RECEIPT = 64 << 20;
+
+/**
+ * @param {Op} op
+ * @param {Selected} selected
+ */
+export const explains = ({ size }, { kind }) => (kind === "reason" && size <= MAX_REASON + OVERHEAD) || (kind === "lane" && size <= MAX_RECEIPT);
+
+/**
+ * Returns the actor of the record that the lane's key has signed in a receipt. It throws if that is malformed.
+ * @param {string} raw
+ */
+function authorIn(raw) {
+  const { name, key, proof } = JSON.parse(textOf(raw));
+  const [{ kind, record }, lane] = [verify(bytesOf(rawOf(proof)), [key]), typeof name === "string" ? name : ""];
+  return kind === "record" && record.kind === "tx" && record.v === 1 && rawOf(lane).length <= 256 ? { author: record.actor ?? "", lane } : NOBODY;
+}
+
+export class Remarks {
+  #seq = 0;
+  #claimed = { ...NOBODY, reason: "" };
+  #proven = this.#claimed;
+  /** @type {Map<string, typeof NOBODY>} of the named receipts */
+  #authors = new Map();
+  #selector;
+
+  /** @param {Selector} selector */
+  constructor(selector) {
+    this.#selector = selector;
+  }
+
+  /**
+   * Returns the remarks that an entry must have.
+   * @param {number} seq
+   * @param {{ author: string, lane: string, reason: string }} claimed
+   */
+  claim(seq, claimed) {
+    if (seq !== this.#seq) {
+      this.check();
+      [this.#seq, this.#claimed, this.#proven] = [seq, claimed, { ...NOBODY, reason: "" }];
+    }
+    return this.#claimed;
+  }
+
+  /**
+   * @param {Op} op
+   * @param {Selected} selected
+   * @param {string} raw its value
+   */
+  explain(op, { kind, accompanies }, raw) {
+    if (kind === "reason") {
+      const [{ reason }, text] = [this.#proven, textOf(raw)];
+      if (text !== null && rawOf(reason).length <= MAX_REASON) this.#proven.reason = reason ? `${reason}; ${text}` : text;
+    } else if (accompanies && op.key.startsWith(".graven-lanes/resolved/")) {
+      const by = this.#authors.get(digestOf(op.stored.replace("resolved", "merged")));
+      this.#selector.unproven ||= !by;
+      Object.assign(this.#proven, by ?? NOBODY);
+    } else {
+      const [by, key] = [orNull(() => authorIn(raw)) ?? NOBODY, digestOf(op.stored)];
+      if (this.#selector.named.has(key)) this.#authors.set(key, by);
+      Object.assign(this.#proven, by);
+    }
+  }
+
+  check() {
+    if (JSON.stringify(this.#claimed) !== JSON.stringify(this.#proven)) throw wrong("trail.jsonl", `record ${this.#seq} has another author, lane or reason than the proofs give`);
+  }
+}

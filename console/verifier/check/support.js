@@ -1,0 +1,109 @@
+// What the supporting records of a part say: classes, and erasures (§31.5, §31.6).
+import { need, rawID } from "../bytes.js";
+import { between, id, integer, object, parse } from "../json.js";
+import { SYSTEM } from "./ranges.js";
+
+/** @import { LogRecord, Op } from "./types.js" */
+/** @typedef {{ seq: number, op: Op, class: string }} Use a put or an append */
+/** @typedef {{ record: number, from: number, to: number, list?: string }} Disposal */
+
+const FACT = SYSTEM + "retention/";
+const disposalShape = object({ v: between(1, 1), record: integer, from: integer, to: integer, "list?": id, table: id });
+
+/**
+ * Returns the id of the data key that an op names, if its value is encrypted (§25).
+ * @param {Op} op
+ */
+export const dataKeyOf = (op) => /^ctr1\.([0-9a-f]{32})$/.exec(op.enc ?? "")?.[1];
+
+/**
+ * Reports whether a disposal names a value (§28.1).
+ * @param {{ disposal: Disposal, block: LogRecord }} target
+ * @param {Use} use
+ */
+function names({ disposal, block }, use) {
+  const inBlock = block.number === undefined ? Boolean(use.op.chunks) && use.op.chunks === disposal.list : !use.op.chunks;
+  return inBlock && use.class === block.class && disposal.from <= use.seq && use.seq <= disposal.to;
+}
+
+/**
+ * @template K, V
+ * @param {Map<K, V[]>} map
+ * @param {K} key
+ * @param {V} value
+ */
+export const push = (map, key, value) => map.get(key)?.push(value) ?? map.set(key, [value]);
+
+export class Support {
+  /** @type {Map<string, { class: string, pseudonym: string }>} by data key */
+  #markers = new Map();
+  /** @type {Map<string, number>} the record that shredded each data key */
+  #shreds = new Map();
+  /** @type {Map<string, number[]>} the records that wrote off each data key */
+  #losses = new Map();
+  /** @type {Map<number, { disposal: Disposal, block: LogRecord }[]>} by the record that put them */
+  #disposals = new Map();
+  /** @type {Map<string, Use[]>} by the value's id */
+  #uses = new Map();
+  #defaultClass;
+
+  /** @param {{ support: LogRecord[], disposals: string[] }} part */
+  constructor({ support, disposals }) {
+    need(support[0].kind === "genesis" && support[0].class, "proof", "its support does not begin with record 0");
+    this.#defaultClass = String(support[0].class);
+    const values = new Map(disposals.map((raw) => [rawID(raw), parse(disposalShape, raw)]));
+    const blocks = new Map(support.filter(({ kind }) => kind === "block").map((block) => [block.seq, block]));
+    for (const record of support) {
+      for (const op of record.disclosed) {
+        if (op.op !== "put" && op.op !== "append") continue;
+        push(this.#uses, op.value, { seq: record.seq, op, class: this.classOf(record) });
+        if (!op.stored?.startsWith(FACT)) continue;
+        const [kind, name, ...rest] = op.stored.slice(FACT.length).split("/");
+        const disposal = values.get(op.value);
+        const block = blocks.get(disposal?.record);
+        if (kind === "key" && rest.length === 2) this.#markers.set(name, { class: rest[0], pseudonym: rest[1] });
+        if (kind === "shred" && rest.length === 0) this.#shreds.set(name, record.seq);
+        if (kind === "lost" && rest.length === 1 && ["key", "shred"].includes(name)) push(this.#losses, rest[0], record.seq);
+        if (kind === "dispose" && rest.length === 0 && block?.id === `sha256:${name}`) push(this.#disposals, record.seq, { disposal, block });
+      }
+    }
+  }
+
+  /** @param {LogRecord} tx */
+  classOf(tx) {
+    return tx.class ?? this.#defaultClass;
+  }
+
+  /** @param {string} dataKey */
+  marker(dataKey) {
+    const marker = this.#markers.get(dataKey);
+    need(marker, "proof", `it lacks the marker of the data key ${dataKey}`);
+    return /** @type {NonNullable<typeof marker>} */ (marker);
+  }
+
+  /**
+   * Reports whether the record `seq` wrote off the data key of an earlier op.
+   * @param {number} seq
+   * @param {LogRecord} tx
+   * @param {Op} op
+   */
+  writesOff(seq, tx, op) {
+    const dataKey = dataKeyOf(op);
+    return seq > tx.seq && Boolean(dataKey && this.#losses.get(dataKey)?.includes(seq));
+  }
+
+  /**
+   * Reports whether the record `seq` shredded the value of an op, or disposed of it.
+   * @param {number} seq
+   * @param {LogRecord} tx
+   * @param {Op} op
+   */
+  erases(seq, tx, op) {
+    if (seq <= tx.seq) return false;
+    const dataKey = dataKeyOf(op);
+    if (dataKey && this.#shreds.get(dataKey) === seq) return true;
+    const own = { seq: tx.seq, op, class: this.classOf(tx) };
+    const uses = [own, ...(this.#uses.get(op.value) ?? []).filter((twin) => twin.class === own.class)];
+    return (this.#disposals.get(seq) ?? []).some((target) => uses.some((use) => names(target, use)));
+  }
+}
