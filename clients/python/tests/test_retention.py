@@ -58,6 +58,31 @@ class RetentionTest(ServerTest):
         self.assertIn("less protection", self.ledger.put("free/1", "v").warnings[0])
         self.assertRaises(ValueError, Tx, reason=" ")
 
+    def test_history_has_time_actor_and_reason(self):
+        token = self.store.run("grant", "Jürgen", "--role", "read,append,prove", "--prefix", "h/").strip()
+        limited, wide = self.store.client(token=token), Tx(reason="für die Akte")
+        for number in range(50):
+            wide.put(f"h/{number}", "v")
+        receipts = [
+            self.ledger.commit(wide),
+            limited.put("h/0", "v"),
+            self.ledger.put("h/0", "v", retention_class="secret", data_subject="hal", reason="private"),
+            self.ledger.delete("h/0", reason="left"),
+        ]
+        self.assertEqual(self.ledger.history("h/0")[1].reason, "private")
+        self.store.run("shred", "--data-subject", "hal", "--reason", "asked")
+        versions = self.ledger.history("h/0")[::-1]
+        self.assertEqual([v.time for v in versions], [self.ledger.record(r.seq).time for r in receipts])
+        self.assertEqual(
+            [(v.actor, v.reason, v.reason_missing) for v in versions],
+            [("admin", "für die Akte", ""), ("Jürgen", "", ""), ("admin", "", "erased"), ("admin", "left", "")],
+        )
+        entry = limited.lookup("h/1")
+        self.assertRaises(graven.AccessError, lambda: entry.actor)
+        proxy = Proxy(self.store, after=lambda request, body: b"lied" if body == b"left" else body)
+        newest = self.store.client(proxy.url).history("h/0")[0]
+        self.assertRaises(graven.VerificationError, lambda: newest.reason)
+
     def test_a_server_that_does_not_encrypt(self):
         def drop_the_subject(request):
             fields = json.loads(request.body)

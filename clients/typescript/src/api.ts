@@ -1,7 +1,8 @@
 // What the package exports in every runtime. node.ts and browser.ts add a Client and a store.
-export type { CallOptions, ClientOptions, ListEntry, ListOptions, ProveOptions, ReadOptions, ValueOptions, WitnessOptions } from "./client.js";
+export type { CallOptions, ClientOptions, HistoryOptions, ListEntry, ListOptions, ProveOptions, ReadOptions, ValueOptions, WitnessOptions } from "./client.js";
 export type { Receipt } from "./commit.js";
 export type { Value } from "./content.js";
+export type { Details } from "./details.js";
 export {
   ConflictError,
   ErasedError,

@@ -1,5 +1,6 @@
 import { type Receipt, commit } from "./commit.js";
 import type { Value } from "./content.js";
+import { type Details, detailsOf } from "./details.js";
 import { Download } from "./download.js";
 import { ErasedError, checked } from "./errors.js";
 import { type Hit, find } from "./find.js";
@@ -39,6 +40,11 @@ export interface WitnessOptions extends CallOptions {
 }
 
 export interface ReadOptions extends Moment, WitnessOptions {}
+
+export interface HistoryOptions extends ReadOptions {
+  /** Also fetch and verify each version's time, actor and reason. That needs the same rights as `record` and `ops`. */
+  details?: boolean;
+}
 
 export interface ListOptions extends ReadOptions {
   prefix?: Bytes;
@@ -165,8 +171,12 @@ export class BaseClient {
   }
 
   /** Returns all versions of a key, the newest first. */
-  async history(key: Bytes, options: ReadOptions = {}): Promise<(Version | Deletion)[]> {
-    return history(this.#session, ...readArguments(key, options));
+  async history(key: Bytes, options: HistoryOptions = {}): Promise<((Version | Deletion) & Partial<Details>)[]> {
+    const { details, at, time, witnesses, signal } = checkOptions(options, "details", ...READ_OPTIONS);
+    const versions = await history(this.#session, ...readArguments(key, { at, time, witnesses, signal }));
+    if (!details) return versions;
+    for (const version of versions) Object.assign(version, await detailsOf(this.#session, version.seq, { signal, witnesses }));
+    return versions;
   }
 
   /**

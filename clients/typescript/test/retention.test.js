@@ -41,6 +41,26 @@ test("an encrypted value is verified by its plaintext", served, async () => {
   assert.deepEqual((await all(ledger.find("plain"))).map(({ keyText }) => keyText), ["e/small"]);
 });
 
+test("history has time, actor and reason", served, async () => {
+  const ledger = server.client();
+  const limited = server.client({ token: await server.command("grant", "Jürgen", "--role", "read,append,prove", "--prefix", "h/") });
+  const wide = new Transaction({ reason: "für die Akte" });
+  for (let number = 0; number < 50; number++) wide.put(`h/${number}`, "v");
+  await ledger.commit(wide);
+  await limited.put("h/0", "v");
+  await ledger.put("h/0", "v", { ...secret("hal"), reason: "private" });
+  const { seq } = await ledger.delete("h/0", { reason: "left" });
+  const detailed = (client) => client.history("h/0", { details: true });
+  assert.equal((await detailed(ledger))[1].reason, "private");
+  await server.command("shred", "--data-subject", "hal", "--reason", "asked");
+  const versions = await detailed(ledger);
+  assert.equal(versions[0].time, JSON.parse((await ledger.record(seq)).line).time);
+  assert.deepEqual(versions.map((v) => `${v.actor}|${v.reason}|${v.reasonMissing}`), ["admin|left|", "admin||erased", "Jürgen||", "admin|für die Akte|"]);
+  assert.deepEqual(Object.keys((await ledger.history("h/0"))[0]), ["key", "keyText", "seq", "n", "deleted"]);
+  const lying = (url, init) => (url.endsWith(`/${seq}/1`) ? new Response("lied") : fetch(url, init));
+  await assert.rejects(detailed(server.client({ fetch: lying })), VerificationError);
+});
+
 test("bindings, reasons and warnings", served, async () => {
   const ledger = server.client();
   await server.command("retention", "bind", "secret", "--prefix", "bound/", "--require-subject");

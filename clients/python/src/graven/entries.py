@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import tempfile
 from dataclasses import dataclass, field
+from datetime import datetime
 from io import BufferedReader, BytesIO
 from typing import IO, TYPE_CHECKING
 
 from .download import Download
 from .errors import NotFoundError, ServerError, VerificationError
 from .listing import Item
+from .reasons import Reason, reason_of
 from .session import Plaintext, Session
-from .verify import KeyResult, Version, subjects
+from .verify import KeyResult, Record, Version, subjects
 from .verify.encryption import StoredHash, key_for
 from .verify.reader import encode64, show
 
@@ -30,7 +32,11 @@ def not_found(key: bytes, version: Version | None, proof: bytes) -> NotFoundErro
 
 @dataclass(frozen=True)
 class Entry(Version):
-    """A proven version of a key. `proof` is the file that shows it to others."""
+    """A proven version of a key. `proof` is the file that shows it to others.
+
+    `time`, `actor` and `reason` come from the version's record, which is fetched and verified when you first ask for
+    one of them. They raise AccessError if your grant does not cover the log.
+    """
 
     proof: bytes = field(repr=False, compare=False)
     _session: Session = field(repr=False, compare=False)
@@ -57,6 +63,42 @@ class Entry(Version):
         plaintext = Plaintext(b"".join(download.parts()), download.key)
         object.__setattr__(self, "_received", plaintext)
         return plaintext
+
+    @property
+    def _record(self) -> Record:
+        record: Record | None = vars(self).get("_kept_record")  # not a field, which would change the constructor
+        if record is None:
+            record = self._session.record(self.seq)
+            if record.kind != "tx" or not record.known:
+                raise VerificationError(f"record {self.seq} is not a transaction")
+            object.__setattr__(self, "_kept_record", record)
+        return record
+
+    @property
+    def _reason(self) -> Reason:
+        reason: Reason = vars(self).get("_kept_reason") or reason_of(self._session, self._record)
+        object.__setattr__(self, "_kept_reason", reason)
+        return reason
+
+    @property
+    def time(self) -> datetime:
+        """When the version was written, by the log's clock."""
+        return self._record.time
+
+    @property
+    def actor(self) -> str:
+        """The author of the version, or "" if its record names none."""
+        return str(self._record.fields["actor"])
+
+    @property
+    def reason(self) -> str:
+        """Why the version was written, or "". See also `reason_missing`."""
+        return self._reason.text
+
+    @property
+    def reason_missing(self) -> str:
+        """Why a reason that the record has cannot be shown: "erased", "lost" or "unreadable". Otherwise it is empty."""
+        return self._reason.missing
 
     @property
     def value(self) -> bytes:
