@@ -87,7 +87,8 @@ var flagUses = []flagUse{
 	{"cluster policy", "output" + serverFlags, "", ""},
 	{"authority sign", "output sign", "", ""},
 	{"grant tenant-key", "output token-file", "", ""},
-	{"verify, cluster new, cluster renew, version", "output", "", ""},
+	{"verify", "output memory", "", ""},
+	{"cluster new, cluster renew, version", "output", "", ""},
 	{"demo, man, manual, completion bash, completion fish, completion powershell, completion zsh", "", "", ""},
 }
 

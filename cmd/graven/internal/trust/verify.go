@@ -39,8 +39,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			"[--signer VKEY|@FILE] [--old FILE] [--handover FILE] [--min-size N] [--holder VKEY|@FILE] " +
 			"[--tsa-root FILE] [--anchor-key VKEY|@FILE [--anchor-clock] | --anchor-policy FILE]",
 		Short: "Verify a proof, without a store or a network",
-		Long: "Verify the proof in FILE (- for standard input), or the audit package in a folder, with the log's\n" +
-			"verifier key. Get that key from a source that you trust, because the result depends on it.\n\n" +
+		Long: "Verify the proof in FILE (- for standard input), or the audit package in a folder or a .zip file,\n" +
+			"with the log's verifier key. Get that key from a source that you trust: the result depends on it.\n\n" +
 			"No store or network is needed. The output starts with \"verified\" and states what was proven and what\n" +
 			"was not. If the proof is invalid, the exit code is 1. Without --subject, a valid proof of anything\n" +
 			"in the log passes, so check the subject that is printed." +

@@ -27,49 +27,45 @@ func isFolder(name string) bool {
 	return name != "-" && err == nil && info.IsDir()
 }
 
-// looksLikePackage reports whether a folder was meant to be a package, even if its report is gone.
-func looksLikePackage(dir string) bool {
-	return slices.ContainsFunc([]string{pack.ReportFile, "trail.jsonl", "proofs/basis.txt"}, func(name string) bool {
-		_, err := os.Lstat(filepath.Join(dir, name))
-		return !errors.Is(err, fs.ErrNotExist)
-	})
-}
-
-// verifyFileOrPackage verifies a proof, or the audit package in a folder.
+// verifyFileOrPackage verifies a proof, or the audit package in a folder or a ZIP archive.
 func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOptions) (err error) {
-	if !isFolder(name) && o.allowUnsigned {
-		return cli.Usage("--allow-unsigned is for an audit package, but %s is not a folder", name)
+	isPackage := isFolder(name) || isZip(name)
+	if !isPackage && o.allowUnsigned {
+		return cli.Usage("--allow-unsigned is for an audit package, but %s is not a folder or a .zip file", name)
 	}
-	if !isFolder(name) && slices.Contains([]string{".zip", ".tar", ".tgz", ".gz", ".7z", ".zst", ".xz"}, strings.ToLower(filepath.Ext(name))) {
+	if !isFolder(name) && slices.Contains([]string{".tar", ".tgz", ".gz", ".7z", ".zst", ".xz"}, strings.ToLower(filepath.Ext(name))) {
 		return cli.Usage("%s is an archive; unpack it, and give the proof or the folder of the audit package", name)
 	}
-	if !isFolder(name) {
+	if !isPackage {
 		err = verify(cmd.Context(), a, name, o)
 		if dir := filepath.Dir(name); err != nil && slices.Contains([]string{"index.html", pack.ReportFile, "SHA256SUMS"}, filepath.Base(name)) && isFolder(filepath.Join(dir, "proofs")) {
 			err = cli.WithHint(err, "This file is part of an audit package. Give the package's folder instead: "+cli.Quote(cli.OneLine(dir)))
 		}
 		return err
 	}
-	if !looksLikePackage(name) {
+	if isFolder(name) && !looksLikePackage(os.DirFS(name)) {
 		return cli.WithHint(cli.Usage("%s is a directory, but not an audit package: it has no %s", name, pack.ReportFile),
 			"Give a proof file, or a folder from graven export --audit-package. To verify a store, use graven check.")
 	}
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && !slices.Contains(strings.Fields(packageVerifyFlags), f.Name) {
-			err = cli.Usage("--%s does not apply to an audit package, and %s is a folder", f.Name, name)
+			err = cli.Usage("--%s does not apply to an audit package, such as %s", f.Name, name)
 		}
 	})
 	if err != nil {
 		return err
 	}
-	err = verifyPackage(cmd.Context(), a, name, o)
+	if isZip(name) {
+		return verifyZip(cmd.Context(), a, name, o)
+	}
+	err = verifyPackage(cmd.Context(), a, name, os.DirFS(name), o)
 	if err != nil && !isFolder(filepath.Join(name, "proofs")) {
 		err = cli.WithHint(err, "The folder has no proofs. An export with --data-subject gets them only with --audit-package.")
 	}
 	return err
 }
 
-func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions) error {
+func verifyPackage(ctx context.Context, a *cli.App, dir string, folder fs.FS, o verifyOptions) error {
 	t, err := trusted(ctx, a, o)
 	if err != nil {
 		return err
@@ -85,7 +81,7 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, o verifyOptions)
 	}
 	bar := a.NewProgress("verified")
 	options.Progress = func(files int, bytes int64) { bar.Show(files, bytes, -1) }
-	r, err := packverify.Package(ctx, os.DirFS(dir), t.verifier.AtLeast(o.minSize), options)
+	r, err := packverify.Package(ctx, folder, t.verifier.AtLeast(o.minSize), options)
 	bar.End()
 	if err == nil {
 		err = r.Proof.CheckCosigners(t.cosigner...)

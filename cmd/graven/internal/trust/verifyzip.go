@@ -1,0 +1,58 @@
+package trust
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"graven/audit/pack"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/trust/zipped"
+)
+
+func isZip(name string) bool {
+	return strings.EqualFold(filepath.Ext(name), ".zip") && !isFolder(name)
+}
+
+// verifyZip verifies the audit package in a ZIP archive.
+func verifyZip(ctx context.Context, a *cli.App, name string, o verifyOptions) error {
+	info, err := os.Stat(name)
+	if err != nil {
+		return err
+	}
+	if !info.Mode().IsRegular() {
+		return cli.Usage("%s: a ZIP archive must be a regular file", name)
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	folder, err := zipped.Open(ctx, file, info.Size(), a.Conf.MemoryBudget())
+	if errors.Is(err, zipped.ErrTooManyEntries) {
+		return cli.Usage("%s: %w; raise --memory, or unpack it and verify the folder", name, err)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if !looksLikePackage(folder) {
+		return cli.Usage("%s has no %s, neither at its top nor in a folder that holds everything; unpack it, and give the proof or the folder of the audit package", name, pack.ReportFile)
+	}
+	if folder.Attributes > 0 {
+		a.Talk("note: ignored %s under __MACOSX, which macOS added", cli.CountOf(folder.Attributes, "file"))
+	}
+	return verifyPackage(ctx, a, name, folder, o)
+}
+
+// looksLikePackage reports whether a folder was meant to be a package, even if its report is gone.
+func looksLikePackage(dir fs.FS) bool {
+	return slices.ContainsFunc([]string{pack.ReportFile, "trail.jsonl", "proofs/basis.txt"}, func(name string) bool {
+		_, err := fs.Lstat(dir, name)
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
