@@ -14,8 +14,13 @@ const (
 	releaseQuery = "query " + withRelease + ": true adds the oldest release that can use the store, for a caller with the server's own token"
 )
 
+func (o *Options) hasNewStore() bool { return o.NewStore && o.Cluster == nil }
+
 // announceRaise tells the operator and the caller that a write has raised the oldest release of its vault.
 func (s *Server) announceRaise(ctx context.Context, notice string) {
+	if s.opts.hasNewStore() {
+		return
+	}
 	s.opts.Logger.Info(notice)
 	formatgate.Tell(ctx, notice)
 	if b, ok := ctx.Value(bodyKey{}).(*body); ok && !b.patient {

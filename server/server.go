@@ -44,6 +44,9 @@ type Options struct {
 	Token string
 	// PublicLogs lets everybody read the logs. They hold keys, and no values.
 	PublicLogs bool
+	// NewStore says that this release created the store. The server then does not announce that a write has made it
+	// unusable for older releases. A cluster ignores this, because its other nodes may be older.
+	NewStore bool
 	// Edges says who may keep mirrors here now, besides who shows Token. It is called for each
 	// request, concurrently. Nil: nobody.
 	Edges func() []Edge

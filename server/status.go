@@ -53,7 +53,11 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 	if d.Root && r.Header().Get(safeguards.ReleaseHeader) == "true" {
 		out.OldestRelease = oldestReleaseOf(ctx, l.s.store)
 	}
-	return connect.NewResponse(out), nil
+	answer := connect.NewResponse(out)
+	if l.s.opts.hasNewStore() {
+		answer.Header().Set(safeguards.NewStoreHeader, "true")
+	}
+	return answer, nil
 }
 
 // oldestReleaseOf returns nil if the store cannot tell. The rest of a status does not depend on the other vaults.

@@ -9,6 +9,9 @@ import (
 // because older servers refuse unknown fields.
 const ReleaseHeader = "Graven-Oldest-Release"
 
+// NewStoreHeader is "true" in the answer of GetStatus if no older release has used the store.
+const NewStoreHeader = "Graven-New-Store"
+
 // StampMessage returns a stamp for a server's status, or nil for nil.
 func StampMessage(s *stamping.Stamp) *ledgerpb.TimeStamp {
 	if s == nil {

@@ -49,6 +49,10 @@ func (s shell) runWatched(script string) oldestRelease {
 	s.t.Helper()
 	now := s.oldest()
 	for _, line := range lines(script) {
+		// A store that this release created would print no notes.
+		if err := os.RemoveAll(s.path("store/vaults/main/meta/host/created")); err != nil {
+			s.t.Fatal(err)
+		}
 		before, output := now.Release, s.run(line).output()
 		if _, err := os.Stat(s.path("store")); err != nil && s.node == nil {
 			continue // the script is about to replace it

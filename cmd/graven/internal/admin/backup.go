@@ -181,6 +181,9 @@ func (b *backupRun) each(ctx context.Context, copyTo copyFunc, advice func(error
 		case diverged[name] && i == 0 && set != nil && set.Extended: // the folder belongs to another copy of the store
 			return errors.Join(advice(err, r), set.Undo())
 		case err != nil:
+			if errors.Is(err, graven.ErrDamaged) {
+				nameDamaged(ctx, b.a, name)
+			}
 			b.fail(name, advice(err, r))
 		}
 	}

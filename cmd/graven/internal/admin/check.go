@@ -145,6 +145,10 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
 	}
 	results, err := c.source.check(ctx, name, o, func(f graven.Finding) {
 		c.progress.End()
+		if c.a.ForPerson() { // the report names the affected keys first
+			c.a.Talk("found damage in %s", cli.OneLine(cmp.Or(f.File, present)))
+			return
+		}
 		c.printed[present]++
 		printErr = cmp.Or(printErr, c.printFindings(present, []graven.Finding{f}))
 	})
@@ -166,6 +170,9 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
 		}
 		newer := errors.Is(r.Err, graven.ErrUnsupported)
 		if r.Report != nil && (r.Err == nil || c.several || newer) {
+			if r.Report.Damaged() {
+				nameDamaged(ctx, c.a, r.Vault)
+			}
 			if err := c.report(r.Report, newer); err != nil {
 				return err
 			}

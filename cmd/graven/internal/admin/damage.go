@@ -2,6 +2,7 @@ package admin
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -9,32 +10,73 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
 	"graven/record"
 )
 
 // printDamage adds to the lines "found" of the status, which say what is wrong.
-func printDamage(w io.Writer, list []graven.Damage) {
-	kinds := map[byte]string{record.SpaceUser: "key", record.SpaceSQL: "SQL key", record.SpaceObject: "S3 metadata of"}
+func printDamage(w io.Writer, list []graven.Damage, withKeys bool) {
 	for _, d := range list {
 		if d.By != "" {
 			place := graven.Finding{File: d.File, Offset: d.Offset, What: "found by " + d.By + " at " + cli.FormatTime(d.Time)}
 			fmt.Fprintf(w, "damage     %s\n", cli.OneLine(place.String()))
 		}
-		for _, k := range d.Keys {
-			what := "a value appended"
-			if len(k.Key) > 0 {
-				what = fmt.Sprintf("%s %q, written", cmp.Or(kinds[k.Space], "internal key"), k.Key)
+		if withKeys {
+			for _, what := range affectedBy(d) {
+				fmt.Fprintf(w, "affects    %s\n", what)
 			}
-			fmt.Fprintf(w, "affects    %s by record %d\n", what, k.Seq)
-		}
-		if d.MoreKeys > 0 {
-			fmt.Fprintf(w, "affects    %s not listed here\n", cli.CountOf(d.MoreKeys, "version"))
 		}
 	}
 	if len(list) > 0 {
 		fmt.Fprintln(w, "damage     is listed until it is repaired or a full check is clean; graven check says what to do")
+	}
+}
+
+// affectedBy describes the versions that a damage affects.
+func affectedBy(d graven.Damage) (list []string) {
+	kinds := map[byte]string{record.SpaceUser: "key", record.SpaceSQL: "SQL key", record.SpaceObject: "S3 metadata of"}
+	for _, k := range d.Keys {
+		what := "a value appended"
+		if len(k.Key) > 0 {
+			what = fmt.Sprintf("%s %q, written", cmp.Or(kinds[k.Space], "internal key"), k.Key)
+		}
+		list = append(list, fmt.Sprintf("%s by record %d", what, k.Seq))
+	}
+	if d.MoreKeys > 0 {
+		list = append(list, cli.CountOf(d.MoreKeys, "version")+" not listed here")
+	}
+	return list
+}
+
+// printAffected names each damaged version once, with a suffix.
+func printAffected(w io.Writer, list []graven.Damage, suffix string) {
+	seen := map[string]bool{}
+	for _, d := range list {
+		for _, what := range affectedBy(d) {
+			if !seen[what] {
+				fmt.Fprintf(w, "damaged    %s\n", cli.OneLine(what+suffix))
+			}
+			seen[what] = true
+		}
+	}
+}
+
+// nameDamaged tells a person which keys the known damage of a vault affects, before a command lists files and hashes.
+func nameDamaged(ctx context.Context, a *cli.App, vault string) {
+	if !a.ForPerson() {
+		return
+	}
+	quiet := a.InAnyVault(vault).With(func(*cli.Config) {})
+	quiet.Err = io.Discard // the command has its own notes on the vault
+	err := target.WithLedger(ctx, quiet, true, func(v target.Ledger) error {
+		status, err := v.Status()
+		printAffected(a.Out, status.Damage, " (vault "+vault+")")
+		return err
+	})
+	if err != nil && ctx.Err() == nil {
+		a.Talk("note: the damaged keys of vault %q cannot be named, because its status cannot be read", vault)
 	}
 }
 
@@ -68,18 +110,25 @@ func noteOtherDamage(a *cli.App) {
 
 // warnOfDamage names the selected vaults of a local store that have known damage. It opens none of them.
 func warnOfDamage(a *cli.App, selected func(name string) bool) {
+	for _, name := range damagedVaults(a, selected) {
+		a.Talk("warning: vault %q has known damage; see it with: graven status --vault %[1]s", name)
+	}
+}
+
+func damagedVaults(a *cli.App, selected func(name string) bool) (names []string) {
 	if a.Conf.Server != "" {
-		return
+		return nil
 	}
 	disk, err := osfs.Open(filepath.Join(a.Conf.Store, "vaults"))
 	if err != nil {
-		return
+		return nil
 	}
 	defer disk.Close()
 	vaults, _ := disk.ReadDir(".") // the command itself has succeeded
 	for _, v := range vaults {
 		if selected(v.Name) && graven.CheckName(v.Name) == nil && graven.HasKnownDamage(fsx.Under(disk, v.Name)) {
-			a.Talk("warning: vault %q has known damage; see it with: graven status --vault %[1]s", v.Name)
+			names = append(names, v.Name)
 		}
 	}
+	return names
 }

@@ -71,6 +71,9 @@ func repairCommand(a *cli.App) *cobra.Command {
 			if err := refuseNode(a, replicaAdvice); err != nil {
 				return err
 			}
+			for _, name := range damagedVaults(a, func(name string) bool { return name == a.Conf.Vault || !a.Conf.VaultGiven }) {
+				nameDamaged(cmd.Context(), a, name)
+			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
 				return repairStore(cmd.Context(), a, s, from, graven.RepairOptions{VKey: key})
 			})

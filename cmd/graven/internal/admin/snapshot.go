@@ -53,7 +53,8 @@ func snapshotCommand(a *cli.App) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				return printSnapshot(snapshotListing(a), info)
+				l := snapshotListing(a)
+				return l.End(printSnapshot(l, info))
 			})
 		},
 	}
@@ -147,15 +148,19 @@ func snapshotItemOf(i graven.SnapshotInfo) snapshotItem {
 }
 
 func snapshotListing(a *cli.App) *cli.Listing {
-	return a.Listing("number", "position", "size", "seq", "time", "manifest", "pages")
+	return a.Listing("number", "position", "size", "seq", "time", "manifest", "pages").
+		Titled("NUMBER", "POSITION", "RECORD", "TIME (UTC)", "PAGES", "MANIFEST")
 }
 
 func printSnapshot(l *cli.Listing, i graven.SnapshotInfo) error {
+	kept := "kept"
+	if !i.Pages {
+		kept = "not kept"
+	}
+	if l.Table != nil {
+		return l.Table.Add(i.Number, i.Position, i.Seq, i.Time, kept, i.Manifest)
+	}
 	return l.Print(snapshotItemOf(i), func(w io.Writer) {
-		kept := "kept"
-		if !i.Pages {
-			kept = "not kept"
-		}
 		fmt.Fprintf(w, "%d  position=%d  seq=%d  %s  %-8s  %v\n", i.Number, i.Position, i.Seq, cli.FormatTime(i.Time), kept, i.Manifest)
 	}, i.Number, i.Position, i.Size, i.Seq, cli.FormatTime(i.Time), i.Manifest, i.Pages)
 }

@@ -25,7 +25,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"written to, the output says why and what to do. It also warns of a wrong clock, of data keys that\n" +
 			"have no backup, and of time stamps that are late or about to expire.\n\n" +
 			"The line \"release\" names the oldest release that can still use the whole store, and the reasons. Read it\n" +
-			"before a rollback. A server tells it only to a caller with its own token.\n\n" +
+			"before a rollback. A server tells it only to a caller with its own token. For a store that this\n" +
+			"release created, only -o json has it.\n\n" +
 			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
 			"Each line \"safeguard\" gives the state, the last success and the present failure of one of these:\n" +
 			"backup, key backup, witness, time stamp, scrub and schedules. Use --server if a server is running.\n\n" +
@@ -36,7 +37,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			writable := func(st graven.Status) bool { return notWritable(st) == "" }
 			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
-				s := &vaultStatus{r}
+				s := &vaultStatus{r, a.ForPerson()}
 				noteOtherDamage(a)
 				return a.Print(s.json(), s.print)
 			})
@@ -45,7 +46,10 @@ func statusCommand(a *cli.App) *cobra.Command {
 }
 
 // vaultStatus renders a report as text and as JSON.
-type vaultStatus struct{ *target.Report }
+type vaultStatus struct {
+	*target.Report
+	forPerson bool // the affected keys come before the findings and their hashes
+}
 
 func (s *vaultStatus) json() map[string]any {
 	out := map[string]any{
@@ -98,7 +102,10 @@ func (s *vaultStatus) json() map[string]any {
 
 func (s *vaultStatus) print(w io.Writer) {
 	s.printContents(w)
-	printOldestRelease(w, s.Oldest)
+	needsNewer := s.Oldest != nil && !formatgate.Release(s.Oldest.Release).Valid()
+	if needsNewer || !s.NewStore {
+		printOldestRelease(w, s.Oldest)
+	}
 	s.printHealth(w)
 	if s.Node != "" {
 		fmt.Fprintf(w, "node       %s\n", cli.OneLine(s.Node))
@@ -141,6 +148,9 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		fmt.Fprintf(w, "missing    files in %s/: %s is slower%s\n", strings.Join(s.Missing, "/, "), slower, how)
 	}
 	fmt.Fprintf(w, "scrub      %s\n", scrubText(s.Scrub))
+	if s.forPerson {
+		printAffected(w, s.Damage, "")
+	}
 	for _, f := range s.Scrub.Findings {
 		fmt.Fprintf(w, "found      %s\n", cli.OneLine(f.String()))
 	}
@@ -148,7 +158,7 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 		fmt.Fprintf(w, "found      %d more; run graven check\n", s.Scrub.More)
 	}
 	cli.PrintPredecessors(w, s.Predecessors...)
-	printDamage(w, s.Damage)
+	printDamage(w, s.Damage, !s.forPerson)
 	if why := notWritable(s.Status); why != "" {
 		fmt.Fprintf(w, "writing    not possible: %s\n", cli.OneLine(why))
 	}

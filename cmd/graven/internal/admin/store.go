@@ -50,6 +50,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			cli.MarkNewStore(a.Conf.Store, v.Name())
 			noteKeyFiles(a, s, v.Name(), origin)
 			return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
 		},

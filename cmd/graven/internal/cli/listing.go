@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"strings"
@@ -17,8 +18,9 @@ func (a *App) CSV() bool { return a.Conf.Output == "csv" }
 type Listing struct {
 	App      *App
 	Columns  []string
-	Terminal bool // standard output is a terminal
-	begun    bool // the header row is written
+	Terminal bool   // standard output is a terminal
+	Table    *Table // for a person, items go here instead of to Print; see [Listing.Titled]
+	begun    bool   // the header row is written
 }
 
 // Listing starts a listing with these CSV columns. Call it before output is buffered.
@@ -31,13 +33,17 @@ func (l *Listing) Print(v any, text func(io.Writer), cells ...any) error {
 	if l.App.CSV() {
 		return l.Row(cells...)
 	}
+	if err := l.Table.Flush(); err != nil {
+		return err
+	}
 	return l.App.Print(v, text)
 }
 
-// End takes the result of the command. If a CSV listing succeeded without rows, it writes the header.
+// End takes the result of the command, and prints the rest of a table. If a CSV listing succeeded without rows, it
+// writes the header.
 func (l *Listing) End(err error) error {
 	if err != nil || !l.App.CSV() {
-		return err
+		return cmp.Or(err, l.Table.print(true))
 	}
 	return l.Header()
 }

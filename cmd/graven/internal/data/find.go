@@ -55,7 +55,8 @@ func findInOne(ctx context.Context, a *cli.App, arg string, scan bool) error {
 	if err != nil {
 		return err
 	}
-	l := a.Listing("seq", "time", "key", "n", "size", "current")
+	l := a.Listing("seq", "time", "key", "n", "size", "current").
+		Titled("RECORD", "TIME (UTC)", "KEY", "STATE")
 	return l.End(target.WithView(ctx, a, "", func(w target.View) error {
 		found, err := search{out: l, view: w}.run(ctx, target.FinderOf(w, scan), id, size)
 		if err == nil && found == 0 {
@@ -132,7 +133,7 @@ type search struct {
 
 // run prints the ops that stored a value, and counts them. size is that of its plaintext, or -1.
 func (s search) run(ctx context.Context, finder target.Finder, id record.ID, size int64) (found int, err error) {
-	uncompared, notes := 0, &goneNotes{a: s.out.App}
+	uncompared, notes := 0, &goneNotes{a: s.out.App, table: s.out.Table}
 	defer notes.end()
 	var encryptedSize uint64
 	if size >= 0 {
@@ -183,7 +184,7 @@ func (s search) run(ctx context.Context, finder target.Finder, id record.ID, siz
 func (s search) printHit(h *graven.Hit, notes *goneNotes) error {
 	op := &h.Op
 	item := map[string]any{"seq": h.Seq, "time": cli.FormatTime(h.Time), "size": op.Size}
-	what, mark := "append", " "
+	what, mark, state := "append", " ", ""
 	if op.Kind == record.OpPut {
 		what = keyOf(op)
 		now, err := s.view.Get(op.Key)
@@ -193,11 +194,17 @@ func (s search) printHit(h *graven.Hit, notes *goneNotes) error {
 		current := err == nil && now.Value == op.Value && op.Space == record.SpaceUser && !whereabouts(s.view.Locate(now)).Gone()
 		item["key"], item["n"], item["current"] = what, op.N, current
 		if current {
-			mark = "*"
+			mark, state = "*", "current"
 		}
 	}
 	if where := notes.add(what, h.Seq, whereabouts(s.view.LocateOp(h.Seq, op))); where != nil {
-		item["whereabouts"] = where
+		item["whereabouts"], state = where, strings.TrimPrefix(state+", "+notes.state(where), ", ")
+	}
+	if s.out.Table != nil && s.vault != "" {
+		return s.out.Table.Add(s.vault, h.Seq, h.Time, what, state)
+	}
+	if s.out.Table != nil {
+		return s.out.Table.Add(h.Seq, h.Time, what, state)
 	}
 	cells := []any{h.Seq, item["time"], item["key"], item["n"], op.Size, item["current"]}
 	if s.vault != "" {

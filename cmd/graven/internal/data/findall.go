@@ -44,7 +44,8 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 	if err != nil {
 		return err
 	}
-	l := a.Listing("vault", "seq", "time", "key", "n", "size", "current")
+	l := a.Listing("vault", "seq", "time", "key", "n", "size", "current").
+		Titled("VAULT", "RECORD", "TIME (UTC)", "KEY", "STATE")
 	searched, found := 0, 0
 	for _, name := range names {
 		err := target.WithView(ctx, a.InAnyVault(name), "", func(w target.View) error {
@@ -56,12 +57,15 @@ func findInAll(ctx context.Context, a *cli.App, arg string, scan bool) error {
 		case err == nil:
 			searched++
 		case ctx.Err() != nil, oserr.Is(err, syscall.EPIPE):
-			return err
+			return l.End(err)
 		case errors.Is(err, graven.ErrDenied) && a.Conf.Server != "":
 			a.Talk("note: vault %q was not searched: %s", name, cli.OneLine(err.Error()))
 		default:
 			failures = append(failures, fmt.Errorf("vault %q was not searched: %w", name, err))
 		}
+	}
+	if err := l.Table.Flush(); err != nil {
+		return err
 	}
 	switch {
 	case len(failures) > 0:

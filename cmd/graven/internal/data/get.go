@@ -55,6 +55,9 @@ func getCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 				val, err := w.Value(e)
+				if errors.Is(err, graven.ErrDamaged) {
+					return fmt.Errorf("key %s: %w", cli.FormatKey(key), err)
+				}
 				if err != nil {
 					return err
 				}

@@ -22,7 +22,8 @@ func historyCommand(a *cli.App) *cobra.Command {
 			"that wrote the version, the version number, the size, the record's time, the value's id (its\n" +
 			"SHA-256 hash) or the word \"deleted\", and the actor, if the record names one. For an encrypted value,\n" +
 			"the size and the id are those of its ciphertext.\n\n" +
-			"If the write has a reason, the line ends with \"reason:\" and the quoted text.",
+			"If the write has a reason, the line ends with \"reason:\" and the quoted text.\n\n" +
+			"On a terminal, the output is a table that marks erased versions and shortens ids and times.",
 		Example:     "  graven history notes/today\n  graven get notes/today --at 17   # the value that record 17 wrote",
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.ExactArgs(1)),
@@ -34,8 +35,9 @@ func historyCommand(a *cli.App) *cobra.Command {
 			if limit < 0 {
 				return cli.Usage("limit %d: expected at least 0", limit)
 			}
-			l := a.Listing("key", "seq", "n", "time", "actor", "deleted", "value", "size", "type")
-			notes := &goneNotes{a: a}
+			l := a.Listing("key", "seq", "n", "time", "actor", "deleted", "value", "size", "type").
+				Titled("RECORD", "VERSION", "TIME (UTC)", "SIZE", "SHA-256", "STATE", "ACTOR", "REASON")
+			notes := &goneNotes{a: a, table: l.Table}
 			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				n, authors := 0, &authors{a: a, view: w}
@@ -90,6 +92,13 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 		}
 	}
 	origin := authors.of(e, tx)
+	if l.Table != nil {
+		if !e.Live {
+			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", actorCell(name), why.words())
+		}
+		state := notes.state(notes.add(item.Key, e.Seq, whereabouts(w.Locate(e))))
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), e.Value.Hex()[:12]+"…", state, actorCell(name), why.words())
+	}
 	if !e.Live {
 		out := map[string]any{"key": item.Key, "seq": item.Seq, "n": item.N, "time": item.Time, "deleted": true}
 		if actor != nil {
@@ -121,4 +130,12 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 	return l.Print(out, func(o io.Writer) {
 		fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s%s\n", item.Seq, item.N, item.Size, item.when(), item.ID, who)
 	}, item.Key, item.Seq, item.N, item.Time, name, false, item.ID, item.Size, item.Type)
+}
+
+// actorCell is an actor's name in a table, where a record without one has an empty cell.
+func actorCell(name string) string {
+	if name == "" {
+		return ""
+	}
+	return cli.FormatActor(name)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -31,6 +32,8 @@ type listed struct {
 	Provisional bool `json:"provisional,omitempty"`
 	// Where is set by listings unless the value is readable from the vault's disk.
 	Where *retention.Whereabouts `json:"whereabouts,omitempty"`
+
+	at time.Time // Time, for a table
 }
 
 // describe is an entry with the time of its record.
@@ -54,7 +57,7 @@ func describeWithRecord(w target.View, e graven.Entry) (listed, *logRecord, erro
 	if err != nil {
 		return listed{}, nil, fmt.Errorf("record %d: %w: %w", e.Seq, graven.ErrDamaged, err)
 	}
-	item.Time = cli.FormatTime(f.Time)
+	item.Time, item.at = cli.FormatTime(f.Time), f.Time
 	return item, &logRecord{Frame: f, line: line, view: w}, nil
 }
 
@@ -91,7 +94,12 @@ func listCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			l := a.Listing("key", "seq", "n", "time", "value", "size", "type")
-			notes := &goneNotes{a: a}
+			if long {
+				l.Titled("RECORD", "VERSION", "TIME (UTC)", "SIZE", "KEY", "STATE")
+			} else {
+				l.Titled("KEY", "STATE")
+			}
+			notes := &goneNotes{a: a, table: l.Table}
 			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				for e, err := range lanes.ListData(w.List, q) {
@@ -101,23 +109,7 @@ func listCommand(a *cli.App) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					name := cli.FormatKey(e.Key)
-					where := notes.add(name, e.Seq, whereabouts(w.Locate(e)))
-					notes.addHidden(w, e, where)
-					if !long && !a.JSON() && !a.CSV() {
-						if _, err := fmt.Fprintln(a.Out, name); err != nil {
-							return err
-						}
-						continue
-					}
-					item, err := describe(w, e)
-					if err != nil {
-						return err
-					}
-					item.Where = where
-					if err := l.Print(item, func(o io.Writer) {
-						fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.Key)
-					}, item.Key, item.Seq, item.N, item.Time, item.ID, item.Size, item.Type); err != nil {
+					if err := printKey(l, w, e, long, notes); err != nil {
 						return err
 					}
 				}
@@ -131,4 +123,29 @@ func listCommand(a *cli.App) *cobra.Command {
 	cmd.Flags().BoolVar(&reverse, "reverse", false, "list in descending order")
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "also show seq, version, size and time")
 	return cmd
+}
+
+// printKey prints one entry of a list. It reads the entry's record only if the output has its time.
+func printKey(l *cli.Listing, w target.View, e graven.Entry, long bool, notes *goneNotes) error {
+	name := cli.FormatKey(e.Key)
+	where := notes.add(name, e.Seq, whereabouts(w.Locate(e)))
+	notes.addHidden(w, e, where)
+	if !long && l.Table != nil {
+		return l.Table.Add(name, notes.state(where))
+	}
+	if !long && !l.App.JSON() && !l.App.CSV() {
+		_, err := fmt.Fprintln(l.App.Out, name)
+		return err
+	}
+	item, err := describe(w, e)
+	if err != nil {
+		return err
+	}
+	if l.Table != nil {
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), name, notes.state(where))
+	}
+	item.Where = where
+	return l.Print(item, func(o io.Writer) {
+		fmt.Fprintf(o, "%-8d %-4d %10d  %s  %s\n", item.Seq, item.N, item.Size, item.when(), item.Key)
+	}, item.Key, item.Seq, item.N, item.Time, item.ID, item.Size, item.Type)
 }

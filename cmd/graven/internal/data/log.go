@@ -41,7 +41,9 @@ func logCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			p := &logPrinter{filter: filter, tables: tableReader{a: a}, out: a.Listing("seq", "time", "kind", "actor", "summary")}
+			p.out.Titled("RECORD", "TIME (UTC)", "KIND", "ACTOR", "SUMMARY")
 			if o.follow {
+				p.live = true
 				return p.out.End(followLog(cmd.Context(), a, p))
 			}
 			return p.out.End(target.WithView(cmd.Context(), a, "", func(w target.View) error { return p.list(cmd.Context(), w) }))
@@ -57,6 +59,7 @@ type logPrinter struct {
 	tables  tableReader
 	out     *cli.Listing
 	printed int
+	live    bool // each record is shown at once
 }
 
 // list prints the matching records of w.
@@ -115,6 +118,12 @@ func (p *logPrinter) offer(r *logRecord) error {
 		text += "; reason: " + words
 	}
 	p.printed++
+	if table := p.out.Table; table != nil {
+		if err := table.Add(r.Seq, r.Time, r.Kind, actor, text); err != nil || !p.live {
+			return err
+		}
+		return table.Flush()
+	}
 	return p.out.Print(nil, func(w io.Writer) {
 		who := ""
 		if actor != "" {

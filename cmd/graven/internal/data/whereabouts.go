@@ -2,6 +2,7 @@ package data
 
 import (
 	"fmt"
+	"strings"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -24,6 +25,7 @@ const maxGoneNotes = 10
 // the columns.
 type goneNotes struct {
 	a             *cli.App
+	table         *cli.Table // if the listing has one, its rows mark what is erased
 	gone, missing int
 }
 
@@ -35,6 +37,9 @@ func (g *goneNotes) add(name string, seq uint64, where retention.Whereabouts) *r
 	if !where.Gone() || g.a.JSON() {
 		return &where
 	}
+	if g.table != nil && where.By != nil {
+		return &where
+	}
 	g.gone++
 	if where.By == nil {
 		g.missing++
@@ -43,6 +48,21 @@ func (g *goneNotes) add(name string, seq uint64, where retention.Whereabouts) *r
 		g.a.Talk("note %s: %sthe value of record %d %s", name, g.source(), seq, fateOf(where))
 	}
 	return &where
+}
+
+// state returns the mark of a version in a table, given the result of add.
+func (g *goneNotes) state(where *retention.Whereabouts) string {
+	if where == nil {
+		return ""
+	}
+	text := string(where.State)
+	if where.By != nil {
+		text = strings.TrimPrefix(fateOf(*where), "was ")
+	}
+	if g.a.Conf.Server != "" {
+		text += " (unverified)"
+	}
+	return text
 }
 
 // addHidden follows the note of a key's newest version, if S3 has deleted that.
@@ -57,7 +77,7 @@ func (g *goneNotes) addHidden(w target.View, e graven.Entry, where *retention.Wh
 
 // end counts the versions if there were too many to name.
 func (g *goneNotes) end() {
-	if g.gone > maxGoneNotes {
+	if g.gone > maxGoneNotes && g.table == nil {
 		g.a.Talk("note: %s%d of the listed values are erased or written off, and %d missing; -o json names all", g.source(), g.gone-g.missing, g.missing)
 	}
 }

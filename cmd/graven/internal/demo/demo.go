@@ -194,7 +194,7 @@ func (d *demo) prove() {
 }
 
 func (d *demo) rescue() {
-	d.say("You can get your data out without Graven. Every vault has a rescue script that needs only a shell and coreutils.")
+	d.say("You can get your data out without Graven. Every vault has a rescue script that needs only a shell and coreutils, and openssl for the signature.")
 	d.script(0, "rescued")
 }
 
@@ -226,6 +226,10 @@ func (d *demo) script(want int, out string) {
 		}
 	}
 	argv := []string{"sh", demoVault + "/rescue.sh", out}
+	help, _ := exec.CommandContext(d.ctx, "openssl", "pkeyutl", "-help").CombinedOutput()
+	if strings.Contains(string(help), "-rawin") { // OpenSSL 3; otherwise the script says that it has verified no signature
+		argv = append(argv, "--vkey", "@key.txt")
+	}
 	d.shell(strings.Join(argv, " "))
 	cmd := exec.CommandContext(d.ctx, argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr = d.a.Out, d.a.Out

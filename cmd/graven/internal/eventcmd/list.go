@@ -1,6 +1,7 @@
 package eventcmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 
@@ -21,7 +22,8 @@ func listCommand(a *cli.App) *cobra.Command {
 		Args:        cli.Args(cobra.NoArgs),
 		Annotations: cli.CSVAnnotation(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			out := a.Listing("name", "time", "subject", "class")
+			out := a.Listing("name", "time", "subject", "class").
+				Titled("STREAM", "TIME FIELD", "SUBJECT FIELD", "CLASS", "LAST ARRIVAL (UTC)", "RULES")
 			return out.End(target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
 				streams, err := target.Streams(cmd.Context(), v)
 				if err == nil && a.Conf.Server != "" {
@@ -38,6 +40,9 @@ func listCommand(a *cli.App) *cobra.Command {
 
 // printActivity keeps standard output at one line for each stream, which scripts rely on.
 func printActivity(out *cli.Listing, s *events.Activity) error {
+	if out.Table != nil {
+		return out.Table.Add(s.Name, cmp.Or(s.TimeField, "(automatic)"), s.SubjectField, s.Class, s.LastArrival, describeRules(&s.Stream))
+	}
 	return out.Print(s, func(w io.Writer) {
 		fmt.Fprintln(w, describe(&s.Stream))
 		if rules := describeRules(&s.Stream); rules != "" {

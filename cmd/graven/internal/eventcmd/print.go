@@ -57,6 +57,9 @@ func newPrinter(a *cli.App, s shape) *printer {
 		columns = s.fields
 	}
 	p := &printer{shape: s, app: a, listing: a.Listing(columns...), counts: map[string]*valueCount{}, seen: map[[16]byte]bool{}}
+	if s.countBy != "" {
+		p.listing.Titled("COUNT", s.countBy)
+	}
 	p.unmet = slices.DeleteFunc(append([]string{s.countBy, s.unique}, s.fields...), func(field string) bool { return field == "" })
 	p.named = len(p.unmet) > 0
 	return p
@@ -191,6 +194,9 @@ func (p *printer) printFields(m *eventlog.Match) error {
 // end prints the counts, the largest first.
 func (p *printer) end() error {
 	row := func(n uint64, value *string) error {
+		if p.listing.Table != nil {
+			return p.listing.Table.Add(n, *cmp.Or(value, new("(none)")))
+		}
 		return p.listing.Print(map[string]any{"count": n, "value": value}, func(w io.Writer) {
 			fmt.Fprintf(w, "%d\t%s\n", n, cli.OneLine(*cmp.Or(value, new("(none)"))))
 		}, n, value)
@@ -206,7 +212,7 @@ func (p *printer) end() error {
 		}
 	}
 	if p.without > 0 {
-		return row(p.without, nil)
+		return p.listing.End(row(p.without, nil))
 	}
 	return p.listing.End(nil)
 }

@@ -28,11 +28,12 @@ func statusCommand(a *cli.App) *cobra.Command {
 }
 
 func status(ctx context.Context, a *cli.App) error {
+	list := a.Listing().Titled("LANE", "MERGED UP TO", "OPEN CONFLICTS", "KEY")
 	return withHomeView(ctx, a, func(w lanes.Reader, lane *lanes.Lane) error {
 		if lane != nil {
 			return deviceStatus(a, lane, lane.Where)
 		}
-		return homeStatus(a, w)
+		return list.End(homeStatus(a, w, list.Table))
 	})
 }
 
@@ -62,7 +63,7 @@ func deviceStatus(a *cli.App, l *lanes.Lane, home string) error {
 	return nil
 }
 
-func homeStatus(a *cli.App, w lanes.Reader) error {
+func homeStatus(a *cli.App, w lanes.Reader, table *cli.Table) error {
 	known, err := lanes.Registrations(w)
 	if err != nil {
 		return err
@@ -75,9 +76,16 @@ func homeStatus(a *cli.App, w lanes.Reader) error {
 		return err
 	}
 	for _, l := range known {
+		key := cmp.Or(l.Key, "(its registration is erased or unreadable)")
+		if table != nil {
+			if err := table.Add(l.Name, l.Merged, counts[l.Lane], key); err != nil {
+				return err
+			}
+			continue
+		}
 		out := map[string]any{"lane": l.Name, "id": l.Lane, "key": l.Key, "merged": l.Merged, "conflicts": counts[l.Lane]}
 		if err := a.Print(out, func(o io.Writer) {
-			fmt.Fprintf(o, "%s  merged up to its record %d, %s  %s\n", cli.OneLine(l.Name), l.Merged, cli.CountOf(counts[l.Lane], "open conflict"), cli.OneLine(cmp.Or(l.Key, "(its registration is erased or unreadable)")))
+			fmt.Fprintf(o, "%s  merged up to its record %d, %s  %s\n", cli.OneLine(l.Name), l.Merged, cli.CountOf(counts[l.Lane], "open conflict"), cli.OneLine(key))
 		}); err != nil {
 			return err
 		}

@@ -185,7 +185,8 @@ func (f holdFilter) leavesOut(h retention.Hold) bool {
 }
 
 func listHolds(ctx context.Context, a *cli.App, at, file string, only holdFilter) error {
-	l := a.Listing("seq", "time", "matter", "scope", "value", "actor", "reason")
+	l := a.Listing("seq", "time", "matter", "scope", "value", "actor", "reason").
+		Titled("RECORD", "TIME (UTC)", "MATTER", "COVERS", "ACTOR", "REASON")
 	return l.End(target.WithLedgerAt(ctx, a, at, func(v target.Ledger, w target.View) (err error) {
 		if only.table != "" {
 			if only.table, err = target.TableName(ctx, v, only.table); err != nil {
@@ -208,6 +209,12 @@ func listHolds(ctx context.Context, a *cli.App, at, file string, only holdFilter
 			a.Talk("No legal hold is in force as of record %d.", seq)
 		}
 		for _, h := range slices.DeleteFunc(holds, only.leavesOut) {
+			if l.Table != nil {
+				if err := l.Table.Add(h.Seq, h.Time, h.Matter, h.Scope, h.Actor, h.Reason); err != nil {
+					return err
+				}
+				continue
+			}
 			if err := l.Print(h, func(o io.Writer) {
 				text := fmt.Sprintf("%s  %v  %s: %s", h.Matter, h.Scope, cli.FormatActor(h.Actor), h.Reason)
 				fmt.Fprintf(o, "%-8d %s  %s\n", h.Seq, formatTime(h.Time), cli.OneLine(text))

@@ -222,8 +222,15 @@ func clusterMembers(ctx context.Context, a *cli.App) error {
 }
 
 func printMembers(a *cli.App, st clusterHealth) error {
-	l := a.Listing("name", "address", "region", "api", "id")
+	l := a.Listing("name", "address", "region", "api", "id").
+		Titled("NODE", "ADDRESS", "REGION", "API")
 	for _, m := range st.Nodes {
+		if l.Table != nil {
+			if err := l.Table.Add(m.Name, m.Address, m.Region, m.API); err != nil {
+				return err
+			}
+			continue
+		}
 		if err := l.Print(m, func(w io.Writer) {
 			fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf("%s\t%s\t%s\t%s", m.Name, m.Address, m.Region, m.API), "\t"))
 		}, m.Name, m.Address, m.Region, m.API, m.ID); err != nil {
@@ -266,10 +273,17 @@ func printResidency(a *cli.App, st clusterHealth, vault string) error {
 			}
 		}
 	}
-	l := a.Listing("vault", "node", "region", "part")
+	l := a.Listing("vault", "node", "region", "part").
+		Titled("NODE", "REGION", "PART")
 	for _, m := range st.Nodes {
 		part, has := members[m.Name]
 		if !has {
+			continue
+		}
+		if l.Table != nil {
+			if err := l.Table.Add(m.Name, m.Region, part); err != nil {
+				return err
+			}
 			continue
 		}
 		item := map[string]string{"vault": vault, "node": m.Name, "region": m.Region, "part": part}

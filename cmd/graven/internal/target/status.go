@@ -41,6 +41,7 @@ type Report struct {
 	Safeguards   []*ledgerpb.Safeguard
 	Lacks        []Lack                // nil if a server is too old to tell
 	Oldest       *graven.OldestRelease // nil if a server does not tell this caller
+	NewStore     bool                  // no older release has used the store
 }
 
 // WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
@@ -80,7 +81,7 @@ func (v Stored) report(ctx context.Context, s *graven.Store, writable func(grave
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Oldest: &oldest, Point: recovery.PointOf(v.Vault)}
+	r := &Report{Oldest: &oldest, NewStore: cli.IsNewStore(v.App.Conf.Store), Point: recovery.PointOf(v.Vault)}
 	if r.Status, err = v.Status(); err != nil {
 		return nil, err
 	}
@@ -110,6 +111,7 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
 		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
 	}
+	report.NewStore = answer.Header().Get(safeguards.NewStoreHeader) == "true"
 	if o := m.OldestRelease; o != nil {
 		report.Oldest = &graven.OldestRelease{Release: o.Release, Because: o.Because, Unchecked: o.Unchecked}
 	}

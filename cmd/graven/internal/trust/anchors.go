@@ -218,7 +218,8 @@ func anchorListCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			a.Unverified("the list of anchors")
-			l := a.Listing("size", "url", "vault", "key", "index", "seq", "recorded")
+			l := a.Listing("size", "url", "vault", "key", "index", "seq", "recorded").
+				Titled("TIME (UTC)", "RECORDS", "LOG", "ENTRY", "PROOF IN RECORD")
 			return l.End(listAnchors(cmd.Context(), m, l))
 		},
 	}
@@ -232,6 +233,12 @@ func listAnchors(ctx context.Context, m anchoring.Manager, l *cli.Listing) error
 		}
 		for _, one := range page {
 			after = one.Size
+			if l.Table != nil {
+				if err := l.Table.Add(one.Recorded, one.Size, one.Log, one.Index, one.Seq); err != nil {
+					return err
+				}
+				continue
+			}
 			text := func(w io.Writer) {
 				fmt.Fprintf(w, "%s  %s\n", one.Recorded.UTC().Format(time.RFC3339), anchorWords(&one))
 			}

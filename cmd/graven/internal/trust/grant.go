@@ -187,8 +187,16 @@ func listGrants(ctx context.Context, a *cli.App) error {
 		if slices.ContainsFunc(list, func(g server.Grant) bool { return len(g.Tables) > 0 }) {
 			columns = append(columns, "tables")
 		}
-		l := a.Listing(columns...)
+		l := a.Listing(columns...).
+			Titled("ACTOR", "ROLES", "PREFIX", "ON EVERY TABLE", "ON SINGLE TABLES", "EXPIRES (UTC)", "CREDENTIAL")
 		for _, g := range list {
+			if l.Table != nil {
+				if err := l.Table.Add(g.Actor, strings.Join(g.Roles, ","), cli.FormatKey([]byte(g.Prefix)),
+					strings.Join(g.RoleActions(), ","), formatTableGrants(g.Tables), g.Expires, g.Credential); err != nil {
+					return err
+				}
+				continue
+			}
 			item := map[string]any{"credential": g.Credential, "actor": g.Actor, "roles": g.Roles, "seq": g.Seq, "all_tables": g.RoleActions()}
 			text := fmt.Sprintf("%s  %s", cli.OneLine(g.Actor), strings.Join(g.Roles, ","))
 			if len(g.Tables) > 0 {

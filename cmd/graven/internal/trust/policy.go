@@ -210,18 +210,18 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 			a.Talk("note: --once does not cover SQL tables; to protect one, run ALTER TABLE name SET (append_only = on)")
 		}
 		if c.appendOnly {
-			a.Talk("note: the rule for append-only tables cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+			a.Talk("note: the rule for append-only tables cannot be removed")
 		}
 		if c.moves {
-			a.Talk("note: the rule for moves cannot be removed, and releases before 0.4.0 open a vault that has it read-only")
+			a.Talk("note: the rule for moves cannot be removed")
 		} else if c.protection || c.pruning {
-			a.Talk("note: the rule for protection cannot be removed, and Graven 0.1.0 and 0.2.0 open a vault that has it read-only")
+			a.Talk("note: the rule for protection cannot be removed")
 		}
 		if c.retention {
-			a.Talk("note: the rule for retention cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+			a.Talk("note: the rule for retention cannot be removed")
 		}
 		if c.timestamps {
-			a.Talk("note: the rule for time stamps cannot be removed, and Graven 0.1.0 opens a vault that has it read-only")
+			a.Talk("note: the rule for time stamps cannot be removed")
 		}
 		if doc.Refuse && !now.Policy.Refuse {
 			a.Talk(`note: a bucket's default retention cannot lock values under this policy; if the vault has one, see "graven manual s3"`)

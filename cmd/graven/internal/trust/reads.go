@@ -197,7 +197,8 @@ func runReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error
 	}
 	l := readsListing(a)
 	if o.summary {
-		l = a.Listing("actor", "reads", "items", "bytes", "refused", "first", "last", "unusual")
+		l = a.Listing("actor", "reads", "items", "bytes", "refused", "first", "last", "unusual").
+			Titled("ACTOR", "READS", "ITEMS", "SIZE", "REFUSED", "FIRST (UTC)", "LAST (UTC)", "UNUSUAL")
 	}
 	return l.End(withReads(ctx, a, func(w readView) error {
 		var list iter.Seq2[reads.Read, error]
@@ -297,13 +298,15 @@ func keptRead(ctx context.Context, a *cli.App, file string) error {
 		if err != nil {
 			return err
 		}
-		return printRead(readsListing(a), r)
+		l := readsListing(a)
+		return l.End(printRead(l, r))
 	})
 }
 
 // readsListing has the columns of reads. A gap uses the first four.
 func readsListing(a *cli.App) *cli.Listing {
-	return a.Listing("type", "seq", "time", "outcome", "actor", "how", "auth", "key", "prefix", "query", "purpose", "case", "count", "bytes", "items", "size", "root")
+	return a.Listing("type", "seq", "time", "outcome", "actor", "how", "auth", "key", "prefix", "query", "purpose", "case", "count", "bytes", "items", "size", "root").
+		Titled("RECORD", "TIME (UTC)", "ACTOR", "HOW", "WHAT", "ITEMS", "SIZE", "PURPOSE", "CASE", "OUTCOME")
 }
 
 func printRead(l *cli.Listing, r reads.Read) error {
@@ -315,6 +318,9 @@ func printRead(l *cli.Listing, r reads.Read) error {
 	if r.Key != nil {
 		what = cli.FormatKey(r.Key) + map[bool]string{true: "…"}[r.Range]
 		out[map[bool]string{false: "key", true: "prefix"}[r.Range]] = cli.FormatKey(r.Key)
+	}
+	if l.Table != nil {
+		return l.Table.Add(r.Seq, r.Time, cli.FormatActor(r.Actor), r.How, what, r.Count, cli.ByteCount(r.Bytes), r.Purpose, r.Case, r.Outcome)
 	}
 	for name, text := range map[string]string{"query": r.Query, "purpose": r.Purpose, "case": r.Case} {
 		if text != "" {

@@ -89,6 +89,12 @@ func printSums(l *cli.Listing, sums readSums) error {
 			continue
 		}
 		unusual := sums.unusual(actor)
+		if l.Table != nil {
+			if err := l.Table.Add(cli.FormatActor(actor), s.reads, s.items, cli.ByteCount(s.bytes), s.refused, s.first, s.last, strings.Join(unusual, "; ")); err != nil {
+				return err
+			}
+			continue
+		}
 		err := l.Print(map[string]any{
 			"actor": actor, "reads": s.reads, "items": s.items, "bytes": s.bytes, "refused": s.refused,
 			"first": cli.FormatTime(s.first), "last": cli.FormatTime(s.last), "unusual": unusual,

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"graven/cmd/graven/internal/cli"
+)
+
+// shows runs a command with both outputs on a terminal. In the pattern, a space stands for one or more, and WHEN for a time.
+func (s scratchStore) shows(pattern string, words ...string) {
+	s.t.Helper()
+	master, tty, err := cli.OpenPty()
+	cli.Must(err)
+	screen := make(chan []byte)
+	go func() {
+		text, _ := io.ReadAll(master) // it ends with an error when the terminal is closed
+		screen <- text
+	}()
+	runFor(s.t.Context(), s.t, append([]string{"--store", s.dir}, words...), strings.NewReader(""), tty, tty)
+	err = tty.Close()
+	got := strings.ReplaceAll(string(<-screen), "\r\n", "\n")
+	cli.Must(errors.Join(err, master.Close()))
+	pattern = strings.NewReplacer(" ", " +", "WHEN", `\d{4}-\d\d-\d\d \d\d:\d\d:\d\d`).Replace(pattern)
+	if !regexp.MustCompile(pattern).MatchString(got) {
+		s.t.Errorf("graven %v: expected %s, got:\n%s", words, pattern, got)
+	}
+}
+
+func TestTablesOnTerminal(t *testing.T) {
+	s := newScratchStore(t)
+	s.ok("", "retention", "set", "people", "--encrypt")
+	s.ok(strings.Repeat("x", 2048), "put", "cv", "--actor", "hr", "--reason", "hired")
+	s.ok("", "delete", "cv")
+	s.ok("private", "put", "cv", "--class", "people", "--data-subject", "ann")
+	s.ok("", "shred", "--data-subject", "ann", "--reason", "asked")
+	s.ok("", "grant", "clerk", "--role", "read")
+	s.shows(`^RECORD VERSION TIME \(UTC\) SIZE SHA-256 STATE ACTOR REASON\n`+
+		` \d+ 3 WHEN 79 B \w{12}… erased by record \d+.*\n \d+ 2 WHEN deleted.*\n \d+ 1 WHEN 2.0 KiB \w{12}… hr "hired"\n$`, "history", "cv")
+	s.shows(`^KEY STATE\ncv erased by record \d+\n$`, "list")
+	s.shows(`^RECORD .*\n \d+ 3 WHEN 79 B cv erased`, "list", "--long")
+	s.shows(`^$`, "list", "nothing")
+	s.shows(`^RECORD TIME \(UTC\) KIND ACTOR SUMMARY\n`, "log")
+	s.shows(`^ACTOR ROLES .*\nclerk read `, "grant", "list")
+	s.shows(`NUMBER POSITION .*\n 1 `, "snapshot", "make")
+	s.shows(`^\{"key":"cv",.*\}\n$`, "list", "-o", "json")
+	s.shows(`key,seq,n,`, "list", "-o", "csv")
+	if got := s.ok("", "list"); got != "cv\n" {
+		t.Errorf("a pipe gets %q", got)
+	}
+}
+
+func TestDamageNamesTheKeyFirst(t *testing.T) {
+	s, saved := newScratchStore(t), t.TempDir()
+	s.ok("signed by both", "put", "contract")
+	s.ok("", "backup", saved)
+	block := filepath.Join(s.dir, "vaults/main/blocks/open/main-00000000.blk")
+	content, err := os.ReadFile(block)
+	cli.Must(errors.Join(err, os.WriteFile(block, bytes.Replace(content, []byte("both"), []byte("none"), 1), 0o600)))
+	for _, words := range [][]string{{"check"}, {"status"}, {"get", "contract"}, {"backup", t.TempDir()}, {"repair", "--from", saved}} {
+		s.shows(`(?s)key "?contract.*sha256:`, words...)
+	}
+}
