@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"graven"
-	packpage "graven/audit/pack/page"
 	"graven/console/verifier"
 	"graven/internal/util/proxy"
 	"graven/tlog"
@@ -131,12 +130,8 @@ func newConsole(hosts []string) *console {
 	}
 	c.load(assets, "")
 	c.load(verifier.Files, "verifier/")
-	c.load(packpage.Modules, "package/")
 	return c
 }
-
-// imports turns paths between the console's modules and those of audit packages from folders of the repository into URLs.
-var imports = strings.NewReplacer("../audit/pack/page/", "package/", "../../../../console/verifier/", "../../verifier/")
 
 // load takes files that are a part of the program: nothing here can fail.
 func (c *console) load(from embed.FS, below string) {
@@ -144,7 +139,6 @@ func (c *console) load(from embed.FS, below string) {
 	_ = fs.WalkDir(from, ".", func(name string, e fs.DirEntry, _ error) error {
 		if !e.IsDir() {
 			plain, _ := from.ReadFile(name)
-			plain = []byte(imports.Replace(string(plain)))
 			var packed bytes.Buffer
 			z.Reset(&packed)
 			_, _ = z.Write(plain)
@@ -176,6 +170,9 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, tenant string) {
 	}
 	if f, is := c.files[name]; is {
 		f.serve(w, r, name)
+		return
+	}
+	if c.redirectMoved(w, name) {
 		return
 	}
 	start := Path
