@@ -83,7 +83,11 @@ func (t *trail) readEntry(r *layout.Record, op *layout.Op, s layout.Selected, re
 }
 
 func (t *trail) newestVersion(op *record.Op) (graven.Entry, error) {
-	for newest, err := range t.then.In(op.Space).History(op.Key) {
+	view := t.then.In(op.Space)
+	if newest, err := view.Get(op.Key); !errors.Is(err, graven.ErrNotFound) { // it is faster, but hides a delete
+		return newest, err
+	}
+	for newest, err := range view.History(op.Key) {
 		return newest, err
 	}
 	return graven.Entry{}, nil
