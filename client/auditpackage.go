@@ -27,6 +27,8 @@ type PackageRequest struct {
 	Unsigned bool
 	// Verified is called after each file that has been verified, with the totals so far. It may be nil.
 	Verified func(files int, bytes int64)
+	// VerifiedShare is called with it, with an estimate of how much is verified, from 0 to 1. It may be nil.
+	VerifiedShare func(done float64)
 	// DataSubject selects the values of one person. It is sent in a header. Only the server can tell its pseudonym, so that
 	// step is not verified.
 	DataSubject string
@@ -73,7 +75,7 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	if err != nil {
 		return nil, err
 	}
-	result, err := verify.Package(ctx, files, verifier, verify.Options{AllowUnsigned: r.Unsigned, Progress: r.Verified})
+	result, err := verify.Package(ctx, files, verifier, verify.Options{AllowUnsigned: r.Unsigned, Progress: r.Verified, Share: r.VerifiedShare})
 	if _, local := errors.AsType[*fs.PathError](err); local || ctx.Err() != nil {
 		return nil, errors.Join(err, ctx.Err())
 	}

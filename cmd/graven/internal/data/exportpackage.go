@@ -147,15 +147,17 @@ func createPackage(ctx context.Context, a *cli.App, dir string, r *packageReques
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, folder.Abort()) }()
-	bar := a.NewProgress("exported")
-	r.options.Now, r.options.Progress = a.Now, func(files int, bytes int64) { bar.Show(files, bytes, -1) }
+	bar := a.NewFilesProgress("exported")
+	r.options.Now, r.options.Progress, r.options.Share = a.Now, bar.Files, bar.Share
 	report, err = writePackage(ctx, a, r, folder)
 	bar.End()
 	if err == nil && !proofs {
 		err = dropProofs(folder, report)
 	}
 	if err == nil {
+		bar.Announce("syncing the files to disk")
 		err = folder.Commit()
+		bar.End()
 	}
 	return report, err
 }

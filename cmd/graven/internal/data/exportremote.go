@@ -20,12 +20,12 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		if err := r.resolve(a, v.View()); err != nil {
 			return err
 		}
-		bar := a.NewProgress("verified")
+		bar := a.NewFilesProgress("verified")
 		defer bar.End()
 		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject}
-		request.Verified = func(files int, bytes int64) { bar.Show(files, bytes, -1) }
+		request.Verified, request.VerifiedShare = bar.Files, bar.Share
 		result, err := v.(*target.Remote).Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
-			return folder.FS(), export.Unpack(archive, &countingSink{Sink: folder, progress: r.options.Progress})
+			return folder.FS(), folder.Unpack(ctx, archive, r.options.Progress)
 		})
 		if err == nil {
 			report = result.Report
@@ -40,18 +40,4 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		err = cli.WithHint(err, "") // the usual advice is about keys
 	}
 	return report, err
-}
-
-// countingSink reports the progress of a download.
-type countingSink struct {
-	export.Sink
-	progress func(files int, bytes int64)
-	files    int
-	bytes    int64
-}
-
-func (s *countingSink) Create(name string, size int64) (io.WriteCloser, error) {
-	s.progress(s.files, s.bytes)
-	s.files, s.bytes = s.files+1, s.bytes+size
-	return s.Sink.Create(name, size)
 }

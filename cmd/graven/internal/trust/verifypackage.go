@@ -17,6 +17,7 @@ import (
 	"graven/audit/pack"
 	packverify "graven/audit/pack/verify"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/util/manyfiles"
 )
 
 // packageVerifyFlags are the flags of verify that apply to an audit package. Any other would be a check that is not made.
@@ -58,7 +59,7 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 	if isZip(name) {
 		return verifyZip(cmd.Context(), a, name, o)
 	}
-	err = verifyPackage(cmd.Context(), a, name, os.DirFS(name), o)
+	err = verifyPackage(cmd.Context(), a, name, manyfiles.NewDir(name), o)
 	if err != nil && !isFolder(filepath.Join(name, "proofs")) {
 		err = cli.WithHint(err, "The folder has no proofs. An export with --data-subject gets them only with --audit-package.")
 	}
@@ -75,12 +76,12 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, folder fs.FS, o 
 			return err
 		}
 	}
-	options := packverify.Options{AllowUnsigned: o.allowUnsigned, Now: a.Now}
+	options := packverify.Options{AllowUnsigned: o.allowUnsigned, Now: a.Now, Concurrent: true}
 	if options.Roots, err = cli.ReadTSARoots(ctx, o.tsaRoots...); err != nil {
 		return err
 	}
-	bar := a.NewProgress("verified")
-	options.Progress = func(files int, bytes int64) { bar.Show(files, bytes, -1) }
+	bar := a.NewFilesProgress("verified")
+	options.Progress, options.Share = bar.Files, bar.Share
 	r, err := packverify.Package(ctx, folder, t.verifier.AtLeast(o.minSize), options)
 	bar.End()
 	if err == nil {
