@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
-
-	"graven/internal/util/durable"
 )
 
 // measurePackageJobs compares the commands that write and verify an audit package with checking its SHA256SUMS.
@@ -16,7 +14,7 @@ func measurePackageJobs(ctx context.Context, d *driver) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.run.Limit)
 	defer cancel()
-	if err := durable.SyncAll(s.dir); err != nil { // the export would wait for what earlier workloads have written
+	if _, _, err := s.measure(ctx, "sync", nil, ""); err != nil { // the export would wait for what earlier workloads have written
 		return err
 	}
 	entries := fmt.Sprintf("entries=%d ", d.run.Entries)
