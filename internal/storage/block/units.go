@@ -80,16 +80,16 @@ func (u *Units) keep(id record.ID, tags []tag) {
 	u.tags.Put(id, tags, tagsOverhead+int64(len(tags)*len(tag{})))
 }
 
-// learn notes the tags of a chunk whose bytes are known to have the id.
-func (u *Units) learn(id record.ID, chunk []byte) {
+// tagsOf returns the tags of a chunk, or nil if it gets none.
+func (u *Units) tagsOf(chunk []byte) []tag {
 	if !u.covers(int64(len(chunk))) {
-		return
+		return nil
 	}
 	tags := make([]tag, 0, (len(chunk)+unitSize-1)/unitSize)
 	for ; len(chunk) > 0; chunk = chunk[min(unitSize, len(chunk)):] {
 		tags = append(tags, u.tagOf(chunk[:min(unitSize, len(chunk))]))
 	}
-	u.keep(id, tags)
+	return tags
 }
 
 var unitBuffers = sync.Pool{New: func() any { return new([unitSize]byte) }}

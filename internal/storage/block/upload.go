@@ -4,10 +4,8 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 
 	"graven/internal/fsx"
-	"graven/internal/storage/hashpair"
 	"graven/record"
 )
 
@@ -35,8 +33,7 @@ type Upload struct {
 	fill  int    // bytes of the chunk so far
 	end   int64  // of the file
 	list  List
-	whole hash.Hash
-	chunk hash.Hash // of the chunk so far
+	ids   valueHasher
 	toc   []Entry
 	seen  map[record.ID]struct{}
 	err   error // the first failure; final
@@ -62,7 +59,7 @@ func (s *uploads) NewUpload(class string, chunk uint64) (*Upload, error) {
 	}
 	u := &Upload{
 		s: s, name: s.name(), class: class,
-		list: List{Chunk: chunk}, whole: sha256.New(), chunk: sha256.New(), seen: map[record.ID]struct{}{},
+		list: List{Chunk: chunk}, ids: valueHasher{whole: sha256.New()}, seen: map[record.ID]struct{}{},
 	}
 	f, err := s.dir.Append(u.name, true)
 	if err != nil {
@@ -134,9 +131,9 @@ func (u *Upload) Write(p []byte) (int, error) {
 			return n, u.err
 		}
 		copy(u.buf[maxFrameHeader+u.fill:], part)
-		hashpair.Write(u.whole, u.chunk, part)
 		u.fill += len(part)
 		n += len(part)
+		u.ids.follow(u.chunk())
 		if uint64(u.fill) == u.list.Chunk {
 			if err := u.flush(); err != nil {
 				return n, err
@@ -145,6 +142,9 @@ func (u *Upload) Write(p []byte) (int, error) {
 	}
 	return n, nil
 }
+
+// chunk returns the bytes of the chunk so far.
+func (u *Upload) chunk() []byte { return u.buf[maxFrameHeader : maxFrameHeader+u.fill] }
 
 // grow makes room for a chunk of n bytes, doubling up to a whole one.
 func (u *Upload) grow(n int) {
@@ -160,8 +160,8 @@ func (u *Upload) grow(n int) {
 
 // flush ends the chunk in the buffer and writes it, unless the file has it.
 func (u *Upload) flush() error {
-	id := record.ID(u.chunk.Sum(nil))
-	u.chunk.Reset()
+	tags := u.s.units.tagsOf(u.chunk()) // while it is being hashed
+	id := u.ids.endChunk(u.chunk())
 	u.list.Chunks = append(u.list.Chunks, id)
 	u.list.Size += uint64(u.fill)
 	size := u.fill
@@ -170,7 +170,9 @@ func (u *Upload) flush() error {
 		u.err = tooLarge("list of a value of "+fmt.Sprint(u.list.Size)+" bytes in chunks of "+fmt.Sprint(u.list.Chunk), MaxList+1, MaxList)
 		return u.err
 	}
-	u.s.units.learn(id, u.buf[maxFrameHeader:maxFrameHeader+size])
+	if tags != nil {
+		u.s.units.keep(id, tags)
+	}
 	if u.err = u.overlap(); u.err != nil {
 		return u.err
 	}
@@ -227,7 +229,7 @@ func (u *Upload) finish() (Uploaded, error) {
 	if u.list.Size == 0 {
 		return Uploaded{}, invalid("an empty value has no chunks")
 	}
-	u.list.Whole = record.ID(u.whole.Sum(nil))
+	u.list.Whole = record.ID(u.ids.whole.Sum(nil))
 	text := AppendList(make([]byte, maxFrameHeader), u.list)
 	list := record.IDOf(text[maxFrameHeader:])
 	if err := u.frame(list, append(text, 0)); err != nil {
@@ -272,6 +274,7 @@ func (u *Upload) Abort() error {
 	if u.f == nil {
 		return nil
 	}
+	u.ids.wait()
 	_, _, _ = u.behind.wait(), u.syncing.wait(), u.back.job.wait() // the file is removed anyway
 	err := u.f.Close()
 	u.f = nil
