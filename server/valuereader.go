@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"graven"
@@ -30,11 +29,7 @@ type valueReader struct {
 	turn   int           // counts leases, so that a late revocation does not end a newer one
 	value  *graven.Value // nil: dropped
 	closed bool
-
-	run       int64          // bytes that were read one after the other,
-	next      int64          // up to this offset
-	preparing [2]atomic.Bool // for the next chunk and the one after it
-	prepared  sync.WaitGroup
+	ahead  chunksAhead
 }
 
 // ReadAt implements [io.ReaderAt], for one goroutine at a time.
@@ -49,31 +44,15 @@ func (v *valueReader) read(ctx context.Context, p []byte, off int64) (int, error
 			return 0, err
 		}
 	}
-	v.prepare(off, int64(len(p)))
+	v.ahead.reading(v.ctx, v.value, off, int64(len(p)))
 	return v.value.ReadAt(p, off)
 }
 
-// prepareEvery is how many bytes a client reads in order before the next chunks are verified, and again after that.
-const prepareEvery = 1 << 20
-
-// prepare lets other goroutines verify the next chunks while this one is sent. The caller holds v.mu.
-func (v *valueReader) prepare(off, size int64) {
-	if off != v.next {
-		v.run = 0
-	}
-	if v.run, v.next = v.run+size, off+size; v.run < prepareEvery {
-		return
-	}
-	v.run = 0
-	value := v.value
-	for i := range v.preparing {
-		if busy := &v.preparing[i]; busy.CompareAndSwap(false, true) {
-			v.prepared.Go(func() {
-				defer busy.Store(false)
-				value.Prepare(off, i+1)
-			})
-		}
-	}
+// Expect announces that a range will be read in order, so that its chunks can be verified at once.
+func (v *valueReader) Expect(off, size int64) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.ahead.expect(off, size)
 }
 
 // load opens the value under a new lease, unless that is revoked first. The caller holds v.mu.
@@ -103,13 +82,13 @@ func (v *valueReader) load(ctx context.Context) (err error) {
 }
 
 func (v *valueReader) drop() {
+	v.ahead.stop() // its memory is part of the lease
 	v.lease.Release()
 	v.lease, v.value = nil, nil
 	v.turn++
 }
 
 func (v *valueReader) close() {
-	defer v.prepared.Wait()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.drop()
