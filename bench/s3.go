@@ -54,6 +54,7 @@ func s3LargeObjects(ctx context.Context, t task) ([]metric, error) {
 		name := fmt.Sprintf("%.4g MiB", float64(len(body))/(1<<20))
 		rateSince := func(start time.Time) float64 { return float64(len(body)) / 1e6 / time.Since(start).Seconds() }
 		random := rand.NewChaCha8([32]byte{})
+		var rates []float64
 		for _, way := range []struct {
 			name  string
 			write func() error
@@ -70,10 +71,12 @@ func s3LargeObjects(ctx context.Context, t task) ([]metric, error) {
 			if err := way.write(); err != nil {
 				return nil, err
 			}
-			metrics = append(metrics, more(way.name, "MB/s", rateSince(start)))
+			rate := rateSince(start)
+			metrics, rates = append(metrics, more(way.name, "MB/s", rate)), append(rates, rate)
 			syscall.Sync()
 			metrics = append(metrics, more(way.name+", then sync(2)", "MB/s", rateSince(start)))
 		}
+		metrics = append(metrics, more("upload in parts / put", "", rates[1]/rates[0]))
 		reads, err := p.readLarge(ctx, body, name)
 		if err != nil {
 			return nil, err
