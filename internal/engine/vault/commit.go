@@ -39,6 +39,8 @@ type committer struct {
 	frames     cache.Buffer // persist: memory for the artifacts of a group
 	markedOpen bool         // persist: meta/host/clean says open
 
+	newKeys atomic.Bool // the last large transaction had only new keys; see finishAhead
+
 	filing sync.Mutex // held by whoever writes to the log files
 
 	persisting sync.Mutex    // held by whoever appends to wal or wipes it; it is taken before the publisher's settling
@@ -140,6 +142,7 @@ func (c *committer) enqueueTransaction(ctx context.Context, r *Request, queued f
 		return err
 	}
 	c.vault.View().PrefetchForCaller(r.Ops)
+	c.finishAhead(r)
 	err := c.enqueue(ctx, r)
 	if err == nil && queued != nil {
 		queued()

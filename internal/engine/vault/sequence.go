@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"graven/internal/engine/base"
@@ -178,9 +179,8 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err != nil {
 		return err
 	}
-	full, joined := ledger.FinishOps(r.lines, chain)
-	size := len(joined)
-	isWide := uint64(size) > com.ledger.Genesis.OpLines
+	lines := com.linesOf(r, chain)
+	isWide := lines.wide != nil
 	facts, err := com.sequenceRetention(g, r, isWide)
 	if err != nil {
 		return err
@@ -194,15 +194,7 @@ func (com *committer) sequence(g *group, r *Request) error {
 	if err != nil {
 		return err
 	}
-	tx := &record.Tx{Actor: r.actor, ID: r.id, Class: r.class, Req: r.req, Sig: r.sig}
-	digests := ledger.DigestsOf(full)
-	var wide, inline []byte
-	if isWide {
-		wide = joined
-		tx.Wide = &record.Wide{Lines: record.IDOf(wide), Size: uint64(size), Count: uint64(len(full)), Root: merkle.RootOf(digests)}
-	} else {
-		inline = joined
-	}
+	tx := &record.Tx{Actor: r.actor, ID: r.id, Class: r.class, Req: r.req, Sig: r.sig, Wide: lines.wide}
 	mark := com.markOf(g)
 	for i := range r.Contents {
 		if err := com.admit(g, r.Contents[i].upload); err != nil {
@@ -218,8 +210,8 @@ func (com *committer) sequence(g *group, r *Request) error {
 	seq := com.ledger.Tip.Next
 	at := com.timeOf(r)
 	encode := record.New(seq, at, tx).Append
-	if wide == nil {
-		encode = func(dst []byte) ([]byte, error) { return record.AppendTx(dst, seq, at, tx, inline) }
+	if !isWide {
+		encode = func(dst []byte) ([]byte, error) { return record.AppendTx(dst, seq, at, tx, lines.joined) }
 	}
 	if err := com.append(g, at, encode); err != nil {
 		if marked { // the markers are in the index and the state already
@@ -229,8 +221,8 @@ func (com *committer) sequence(g *group, r *Request) error {
 		}
 		return err
 	}
-	if wide != nil {
-		com.mention(g, vaultdir.ClassLog, block.Artifact{ID: tx.Wide.Lines, Bytes: wide, Fingerprint: block.FingerprintOf(tx.Wide.Lines, wide)}, 0)
+	if isWide {
+		com.mention(g, vaultdir.ClassLog, lines.artifact, 0)
 	}
 	for i := range r.Contents {
 		if c := &r.Contents[i]; c.bytes != nil && !r.Contents.repeats(i) {
@@ -239,8 +231,8 @@ func (com *committer) sequence(g *group, r *Request) error {
 	}
 	com.ledger.Tip.Tables, com.ledger.Tip.Retention = tables, facts
 	com.ledger.Tip.Run.Ops += uint64(len(r.Ops))
-	com.ledger.Tip.Run.Bytes += uint64(size)
-	if err := com.ledger.ApplyOps(g.edit, seq, r.Ops, digests, chain, &g.touched); err != nil {
+	com.ledger.Tip.Run.Bytes += uint64(len(lines.joined))
+	if err := com.ledger.ApplyOps(g.edit, seq, r.Ops, lines.digests, chain, &g.touched); err != nil {
 		// Half of it may be in index and state: the group can only be taken back.
 		g.broken = err
 		return err
@@ -291,10 +283,14 @@ func (c *committer) mention(g *group, class string, a block.Artifact, forgotten 
 		return
 	}
 	c.pending[key] = struct{}{}
-	if _, ok := g.artifacts[class]; !ok {
+	arts, known := g.artifacts[class]
+	if !known {
 		g.classes = append(g.classes, class)
 	}
-	g.artifacts[class] = append(g.artifacts[class], a)
+	if len(arts) == cap(arts) {
+		arts = slices.Grow(arts, len(arts)+1) // append would grow a long list by only a quarter
+	}
+	g.artifacts[class] = append(arts, a)
 }
 
 // admit writes the block record that makes an uploaded chunk block part of the

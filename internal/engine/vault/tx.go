@@ -268,6 +268,7 @@ type Request struct {
 	errand   *Errand       // or what a snapshot needs of the committer
 	Ops      []record.Op
 	lines    [][]byte // request lines of the ops: without prev, skip, n
+	guessed  *opLines // see finishAhead; may be nil
 	Contents contents
 	absentOK []bool
 	bytes    int // of request lines and inline values
