@@ -91,3 +91,27 @@ func TestOpLineDamaged(t *testing.T) {
 		}
 	}
 }
+
+// The value that a write replaces is found in a wide transaction, whatever a proof has left in the cache.
+func TestPredecessorInWideTransaction(t *testing.T) {
+	s := vaulttest.NewScript(t, fsx.NewMem(), vaulttest.Small)
+	defer s.Close()
+	seq := s.Group(vaulttest.Wide("w", 20))[0].Seq
+	view := s.Vault.View()
+	lines, err := view.OpLines(seq)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, line := range lines {
+		key := storedKeyOf(t, line)
+		if i%3 == 1 {
+			if _, _, _, err := view.ColdOpLine(key, seq, record.OpDigest(line)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		was, err := view.Predecessors(view.Size()).Of(&record.Op{Kind: record.OpDelete, Space: key[0], Key: key[1:]})
+		if err != nil || was.Seq != seq || was.Op.Value != record.IDOf(fmt.Appendf(nil, "value %d of w", i)) {
+			t.Errorf("op %d: %+v, %v", i, was, err)
+		}
+	}
+}
