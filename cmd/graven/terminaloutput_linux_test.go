@@ -46,12 +46,26 @@ func TestTablesOnTerminal(t *testing.T) {
 	s.shows(`^KEY STATE\ncv erased by record \d+\n$`, "list")
 	s.shows(`^RECORD .*\n \d+ 3 WHEN 79 B cv erased`, "list", "--long")
 	s.shows(`^$`, "list", "nothing")
-	s.shows(`^RECORD TIME \(UTC\) KIND ACTOR SUMMARY\n`, "log")
+	s.shows(`^RECORD TIME \(UTC\) WHAT HAPPENED\n \d+ WHEN The vault committed .*\n.* gave clerk the role read\n`, "log")
+	s.shows(`erased data by shredding an encryption key; reason: "asked"\n(?s:.*) hr added the document cv; reason: "hired"\n`, "log")
+	s.shows(`^The vault was created with the name main\n\nrecord 0\n`, "show", "0")
 	s.shows(`^ACTOR ROLES .*\nclerk read `, "grant", "list")
 	s.shows(`NUMBER POSITION .*\n 1 `, "snapshot", "make")
 	s.shows(`^\{"key":"cv",.*\}\n$`, "list", "-o", "json")
 	s.shows(`key,seq,n,`, "list", "-o", "csv")
 	if got := s.ok("", "list"); got != "cv\n" {
+		t.Errorf("a pipe gets %q", got)
+	}
+}
+
+func TestLogDescribesSQLOnTerminal(t *testing.T) {
+	s := newScratchStore(t)
+	for _, statement := range []string{"CREATE TABLE a (id int PRIMARY KEY)", "INSERT INTO a VALUES (7)", "ALTER TABLE a RENAME TO b", "DROP TABLE b"} {
+		s.ok("", "sql", statement)
+	}
+	s.shows(`created the table a\n.*added a row to the table a .*id=7.*\n.*renamed the table a to b\n.*dropped the table b\n$`, "log", "--kind", "tx", "--from", "0")
+	s.shows(`dropped the table b\n.*renamed the table a to b\n.*to the table a .*\n.*created the table a\n$`, "log", "--kind", "tx")
+	if got := s.ok("", "log") + s.ok("", "show", "0"); strings.Contains(got, "The vault") {
 		t.Errorf("a pipe gets %q", got)
 	}
 }

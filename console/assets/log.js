@@ -1,46 +1,41 @@
-import { accompanies, describeFact, isVaultsOwn } from './lib/facts.js';
+import { Activity, sentence, unlessRefused } from './lib/activity.js';
 import { every, query, queryNumber, start } from './lib/page.js';
 import { switchOf } from './lib/parameters.js';
-import { $, code, fill, foreign, link, number, opKey, parseKey, quiet, recordLink, recordTime, row, short, table, time } from './lib/show.js';
-import { Changes, inSQL, significant } from './lib/sql.js';
+import { $, code, fill, h, link, number, parseKey, recordLink, recordTime, row, table, time } from './lib/show.js';
+import { inSQL, significant } from './lib/sql.js';
 import { openVault } from './lib/vault.js';
 
 const shownRows = 50;
 const searched = 10_000; // records that a filter looks through for one page
 const stride = 250; // of them at a time: more would hold up a frame
 const filtered = Boolean(query.kind || query.actor || query.prefix);
-const fetchedOps = 256_000; // bytes of a large transaction's operations that are fetched to name its tables
 
-let retention; // asked once, at the first large transaction
-const retains = async (vault) => (retention ??= await vault.hasRetention());
+/** The primary key of the first row that a transaction changed. */
+async function firstRow(activity, record) {
+  const rows = significant((await activity.ops(record)) ?? []).filter(([, op]) => inSQL(op));
+  const change = rows.length > 0 && (await unlessRefused(activity.changes.describe(record.seq, rows[0][1])));
+  return change?.columns && h('div', { class: 'quiet' }, code(change.text), rows.length > 1 && ` and ${number(rows.length - 1)} more`);
+}
 
-async function keys(vault, changes, record) {
-  if (record.kind === 'commit' && record.state) return quiet('state ', short(record.state));
-  const count = record.wide && quiet(`${number(record.wide.count)} operations`);
-  if (record.wide && (record.wide.size > fetchedOps || ((await changes.tables(record.seq)).size === 0 && !(await retains(vault))))) return count;
-  const all = record.ops ?? (record.wide ? await vault.ops(record) : []);
-  if (record.wide && !all.some((op) => inSQL(op) || describeFact(op))) return count;
-  const ops = significant(all).map(([, op]) => op).filter((op) => op.op !== 'if' && !accompanies(op));
-  if (all.length > 0 && all.every(isVaultsOwn)) return quiet('Bookkeeping: ', foreign(describeFact(ops[0] ?? all[0])), ops.length > 1 && ` and ${ops.length - 1} more`);
-  if (ops.length === 0 && all.some((op) => inSQL(op) && op.op !== 'if')) return quiet('SQL indexes and counters');
-  const shown = new Map(); // the two operations of a rename have one text
-  for (const op of ops.slice(0, 3)) {
-    const fact = describeFact(op);
-    const change = fact ? { text: fact } : await changes.describe(record.seq, op);
-    shown.set(change?.text ?? op, [change ? code(change.text) : [op.op !== 'put' && quiet(`${op.op} `), op.key && opKey(op), op.enc && quiet(' (encrypted)')], ' ']);
-  }
-  return [[...shown.values()], ops.length > 3 && quiet(`and ${ops.length - 3} more`)];
+async function entry(activity, record) {
+  const description = await activity.describe(record);
+  const what = h('div', { class: description.routine ? 'sentence quiet' : 'sentence' }, sentence(description));
+  return { seq: record.seq, row: row([recordLink(record.seq), [what, await firstRow(activity, record)], time(record.time), await activity.reason(record)]) };
 }
 
 start(async () => {
-  const commits = switchOf('commits');
+  const bookkeeping = switchOf('commits') || Boolean(query.kind);
+  $('more').open = Boolean(query.kind || query.to);
   const vault = await openVault();
-  const changes = new Changes(vault);
+  const activity = new Activity(vault);
   const prefix = parseKey(query.prefix ?? '');
   const begins = (op) => op.op !== 'if' && op.key && !op.space && prefix.every((byte, i) => op.key[i] === byte);
   // The filter runs here, on all records of a stretch, so that the server can leave none out.
-  const matches = async (record) => (query.kind ? record.kind === query.kind : commits || record.kind !== 'commit') && (!query.actor || record.actor === query.actor)
-    && (prefix.length === 0 || (Boolean(record.ops ?? record.wide) && (await vault.ops(record)).some(begins)));
+  const matches = async (record) => {
+    if (['kind', 'actor'].some((field) => query[field] && query[field] !== record[field])) return false;
+    if (prefix.length > 0) return ((await activity.ops(record)) ?? (await vault.ops(record))).some(begins);
+    return bookkeeping || !(await activity.describe(record)).routine;
+  };
 
   let shown = []; // the newest first: all that match from low to before high
   let [low, high] = [0, 0];
@@ -48,17 +43,18 @@ start(async () => {
     const found = [];
     let from = end;
     while (from > Math.max(high, end - searched) && found.length < shownRows) {
-      const records = await vault.records(Math.max(high, from - (filtered ? stride : commits ? shownRows : 2 * shownRows)), from);
+      const records = await vault.records(Math.max(high, from - (filtered ? stride : bookkeeping ? shownRows : 2 * shownRows)), from);
       for (let r; found.length < shownRows && (r = records.pop()); from = r.seq) {
-        if (await matches(r)) found.push({ seq: r.seq, row: row([recordLink(r.seq), foreign(r.kind), time(r.time), foreign(r.actor ?? ''), await keys(vault, changes, r)]) });
+        if (await matches(r)) found.push(r);
       }
     }
+    const entries = await Promise.all(found.map((record) => entry(activity, record)));
     if (from > high) [shown, low] = [[], from];
-    [shown, high] = [[...found, ...shown].slice(0, shownRows), end];
+    [shown, high] = [[...entries, ...shown].slice(0, shownRows), end];
     if (shown.length === shownRows) low = shown.at(-1).seq;
     const page = (text, to) => link('log', { kind: query.kind, actor: query.actor, prefix: query.prefix, commits: query.commits, to }, text);
-    fill($('records'), table('Records', ['Record', 'Kind', 'Time', 'Actor', 'Keys'], shown.map((s) => s.row)));
-    fill($('range'), `${filtered ? 'All matches in records' : 'Records'} ${number(low)} to ${number(high - 1)}${commits || filtered ? '' : ', without commit records'}`);
+    fill($('records'), table('Activity', ['Record', 'What happened', 'When', 'Reason'], shown.map((s) => s.row)));
+    fill($('range'), `${filtered ? 'All matches in records' : 'Records'} ${number(low)} to ${number(high - 1)}${bookkeeping ? '' : ', without bookkeeping'}`);
     fill($('pager'), (query.to || query.time) && [page('Live'), !filtered && high < vault.size && page('Newer', high - 1 + shownRows)], low > 0 && page('Older', low - 1));
   };
 

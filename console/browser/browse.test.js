@@ -162,9 +162,9 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   assert.equal((await download(kit, 'Save')).name, '=lease_fdp.exe');
 
   await visit('log?vault=main');
-  assert.ok(!(await columns(page, '#records', 1)).includes('commit'));
-  await leave(kit, () => page.getByLabel('Show commit records').click());
-  assert.equal((await columns(page, '#records', 1))[0], 'commit');
+  assert.ok(!(await columns(page, '#records', 1)).includes('The vault committed the preceding records'));
+  await leave(kit, () => page.getByLabel('Show bookkeeping').click());
+  assert.equal((await columns(page, '#records', 1))[0], 'The vault committed the preceding records');
   await inspect(kit, 'log-commits');
 
   await page.setViewportSize({ width: 340, height: 700 });

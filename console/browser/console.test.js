@@ -127,6 +127,7 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await login(server, vkey, auditor);
   await visit('log?vault=main');
   assert.ok((await column(page, '#records'))[0] > 100_000);
+  await sees('#records', 'set the rights of an access token'); // only an admin may read the grant
   await visit('log?vault=main&to=50000&commits=1');
   await page.click('text=Older');
   await sees('#range', '49,901 to 49,950');
@@ -134,13 +135,16 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await visit('log?vault=main&to=50000&kind=tx&actor=desk-3&prefix=orders/');
   assert.deepEqual(await column(page, '#records'), theirs.filter((r) => r.actor === 'desk-3').slice(0, 50).map((r) => String(r.seq)));
   await page.click('#records td a');
+  await sees('#sentence', 'desk-3 added the document orders/');
+  await calm();
+  await page.click('#evidence > summary');
   await sees('#line', '"actor":"desk-3"');
   await calm();
   for (const tile of new Set((await page.locator('#tree text').allTextContents()).flatMap((text) => text.match(/tile\/.*/) ?? []))) {
     sh(`curl -sf -H "Authorization: Bearer $GRAVEN_TOKEN" ${server.url}/log/main/${tile}`);
   }
   await visit('log?vault=main&to=3');
-  assert.equal((await column(page, '#records', 2)).at(-1), 'genesis');
+  assert.equal((await column(page, '#records', 2)).at(-1), 'The vault was created with the name main');
   await visit('keys?vault=main&prefix=orders/00123');
   await page.click('text=Next');
   await sees('#entries', 'orders/0012399');
@@ -168,16 +172,16 @@ story('changes made in SQL', async ({ page, login, visit, sees, press }) => {
   const tables = await serve('tables');
   await login(tables, key);
   await visit('log?vault=main&kind=tx');
-  assert.deepEqual((await page.locator('#records tbody td:nth-child(5)').allTextContents()).map((text) => text.trim()).reverse(), [
-    'CREATE TABLE orders',
-    'INSERT orders (id=7)',
-    'UPDATE orders (id=7)',
-    'CREATE TABLE "Odd"',
-    `INSERT "Odd" (n=-0.05, t='größer, it''s!', at='2026-01-02 03:04:05+00', f=-0.1, b='\\x00ff')`,
-    'DROP TABLE "Odd"',
-    'RENAME TABLE orders TO sales',
-    'DELETE sales (id=7)',
-    'INSERT sales (id=100) INSERT sales (id=101) INSERT sales (id=102) and 197 more',
+  assert.deepEqual((await page.locator('#records td:nth-child(2)').allInnerTexts()).map((text) => text.replace('Someone unnamed ', '').split('\n')).reverse(), [
+    ['created the table orders'],
+    ['added a row to the table orders', 'INSERT orders (id=7)'],
+    ['wrote a new version of a row in the table orders', 'UPDATE orders (id=7)'],
+    ['created the table Odd'],
+    ['added a row to the table Odd', `INSERT "Odd" (n=-0.05, t='größer, it''s!', at='2026-01-02 03:04:05+00', f=-0.1, b='\\x00ff')`],
+    ['dropped the table Odd'],
+    ['renamed the table orders to sales'],
+    ['deleted a row from the table sales', 'DELETE sales (id=7)'],
+    ['added 200 rows to the table sales', 'INSERT sales (id=100) and 199 more'],
   ]);
   await page.locator('#records tr', { hasText: 'UPDATE' }).locator('a').click();
   await sees('#sql del', '- price = 1.00');
@@ -494,7 +498,7 @@ story('hostile keys, values and names are shown harmlessly', async ({ page, logi
   const { seq } = await server.put(key, `<svg xmlns="http://www.w3.org/2000/svg">${script}\u202e</svg>`, 'image/svg+xml');
   for (const path of ['log?vault=main', `record?vault=main&seq=${seq}`, 'keys?vault=main&prefix=invoice']) {
     await visit(path);
-    await sees('#content a', 'invoiceU+202Efdp.exeU+0000U+001B');
+    await sees('#content a', path.startsWith('log') ? String.raw`invoice\u{202e}fdp.exe\u{0}\u{1b}` : 'invoiceU+202Efdp.exeU+0000U+001B');
     await harmless();
   }
   await page.click('#entries a');
@@ -643,7 +647,8 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   await sees('#kept', /Kept until its holds are released, and at least until 20.*compliance mode for 6 years.*"case-17"/);
   await accessible('kept');
   await visit('log?vault=main');
-  for (const words of ['Bookkeeping: Use data key', 'Place hold case-17 on prefix "t/"', 'Shred data key', 'Set class trades']) await sees('#records', words);
+  for (const words of ['placed the legal hold case-17 on the documents under t/', 'erased data by shredding', 'set the rules of the retention class trades']) await sees('#records', words);
+  assert.doesNotMatch(await text('#records'), /registered an encryption key/);
 
   await visit(`record?vault=main&seq=${erasedLater.seq}`);
   const later = change('Shred', { dataSubject: 'c-3' }).shredded[0];

@@ -6,7 +6,7 @@ import { keyText, literal, primaryKey, quoteName } from './sqlkey.js';
 
 /** @typedef {{ op: string, key: Uint8Array, space?: string, prev: number, value: string, size: number }} Op */
 /** @typedef {{ key: Uint8Array, seq: number, live?: boolean, value: string, size: number }} Version */
-/** @typedef {{ name: string, columns: import('./sqlkey.js').Column[], places: number[], stem: string }} Table */
+/** @typedef {{ name: string, columns: import('./sqlkey.js').Column[], places: number[], stem: string, table: number, earlier?: number[] }} Table */
 /** @typedef {{ column: string, before?: string, after?: string }} ColumnChange */
 /**
  * @typedef {object} Vault What this module needs of the class in vault.js.
@@ -86,7 +86,10 @@ export class Changes {
   async #table(version) {
     if (version.size > largestDefinition) return null;
     const bytes = await this.#vault.sqlValue(version);
-    return orNull(() => readTable(rawOf(bytes)));
+    return orNull(() => {
+      const { table, earlier } = JSON.parse(textOf(bytes) ?? '');
+      return { ...readTable(rawOf(bytes)), table, earlier };
+    });
   }
 
   /**
@@ -125,17 +128,8 @@ export class Changes {
     const stem = [...(op.op === 'put' ? after : before).values()].find((table) => table.name === name)?.stem ?? '';
     const [was, now] = [before.get(stem), after.get(stem)];
     if (was && now && was.name !== now.name) return `RENAME TABLE ${quoteName(was.name)} TO ${quoteName(now.name)}`;
-    if (now && !was && previous && (await this.#renumbered({ ...op, seq }))) return `ALTER TABLE ${quoteName(name)} (truncated or rewritten)`;
+    if (now && !was && previous && now.earlier) return `ALTER TABLE ${quoteName(name)} (truncated or rewritten)`;
     return `${now && !was ? 'CREATE' : action} TABLE ${quoteName(name)}`;
-  }
-
-  /**
-   * Whether a table's definition lists earlier numbers. TRUNCATE and a rewrite of all rows give a table a new one.
-   * @param {Version} version
-   */
-  async #renumbered(version) {
-    const text = textOf(await this.#vault.sqlValue(version)) ?? '';
-    return Boolean(orNull(() => JSON.parse(text).earlier));
   }
 
   /**

@@ -20,6 +20,7 @@ func TestAdditionsOfRelease020(t *testing.T) {
 	t.Parallel()
 	f := fixture{binary: proctest.Program(t), dir: t.TempDir(), home: t.TempDir()}
 	unpackFolder(t, filepath.Join(repository, "testdata", "releases", "store-046d5e4d.tar.xz"), additions, f.dir)
+	checkDescriptions(t, f.dir)
 	f.checkAnswers(t, "store", "")
 	for name, scenario := range map[string]func(*testing.T, fixture){
 		"rules":   testStoredRulesApply,

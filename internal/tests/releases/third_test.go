@@ -20,6 +20,7 @@ func TestAdditionsOfRelease030(t *testing.T) {
 	t.Parallel()
 	f := fixture{binary: proctest.Program(t), dir: t.TempDir(), home: t.TempDir()}
 	unpackFolder(t, filepath.Join(repository, "testdata", "releases", "store-2f9acc6b.tar.xz"), additionsOf030, f.dir)
+	checkDescriptions(t, f.dir)
 	f.checkAnswers(t, "store", "")
 	for name, scenario := range map[string]func(*testing.T, fixture){
 		"rules":      testStoredProtectionApplies,

@@ -40,8 +40,8 @@ func logCommand(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			p := &logPrinter{filter: filter, tables: tableReader{a: a}, out: a.Listing("seq", "time", "kind", "actor", "summary")}
-			p.out.Titled("RECORD", "TIME (UTC)", "KIND", "ACTOR", "SUMMARY")
+			p := &logPrinter{filter: filter, tables: tableReader{a: a}, describer: describer{a: a}, out: a.Listing("seq", "time", "kind", "actor", "summary")}
+			p.out.Titled("RECORD", "TIME (UTC)", "WHAT HAPPENED")
 			if o.follow {
 				p.live = true
 				return p.out.End(followLog(cmd.Context(), a, p))
@@ -60,6 +60,8 @@ type logPrinter struct {
 	out     *cli.Listing
 	printed int
 	live    bool // each record is shown at once
+
+	describer describer
 }
 
 // list prints the matching records of w.
@@ -114,15 +116,12 @@ func (p *logPrinter) offer(r *logRecord) error {
 	if err != nil {
 		return err
 	}
+	p.printed++
+	if p.out.Table != nil {
+		return p.addRow(r, text)
+	}
 	if words := r.reason(p.out.App).words(); words != "" {
 		text += "; reason: " + words
-	}
-	p.printed++
-	if table := p.out.Table; table != nil {
-		if err := table.Add(r.Seq, r.Time, r.Kind, actor, text); err != nil || !p.live {
-			return err
-		}
-		return table.Flush()
 	}
 	return p.out.Print(nil, func(w io.Writer) {
 		who := ""

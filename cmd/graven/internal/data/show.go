@@ -90,6 +90,11 @@ func show(ctx context.Context, a *cli.App, out *cli.Listing, r *logRecord, all b
 	if err != nil {
 		return fmt.Errorf("record %d: %w; print its bytes with --raw", r.Seq, err)
 	}
+	if out.Terminal && !a.JSON() && !a.CSV() {
+		if err := a.Print(nil, func(o io.Writer) { fmt.Fprintf(o, "%s\n\n", (&describer{a: a}).describe(r, rec)) }); err != nil {
+			return err
+		}
+	}
 	if !a.JSON() && !a.CSV() {
 		if err := a.Print(nil, func(o io.Writer) { showFields(o, rec, r.line) }); err != nil {
 			return err
