@@ -100,10 +100,16 @@ func (l *Ledger) UpdateValueIndex(ctx context.Context, job valueindex.Job) (done
 }
 
 // BuildValueIndex writes the whole value index, although the ledger is read-only. The caller must own the folder, as a
-// restore does before the vault has its name.
-func (l *Ledger) BuildValueIndex(ctx context.Context) error {
-	if _, err := l.updateValueIndex(ctx, AllValues); err != nil {
-		return err
+// restore does before the vault has its name. After each step, added receives the number of runs that it has covered.
+func (l *Ledger) BuildValueIndex(ctx context.Context, added func(runs int64)) (err error) {
+	step := ValueStep
+	step.Again = true
+	for done := false; !done; {
+		before := int64(l.Values.Runs())
+		if done, err = l.updateValueIndex(ctx, step); err != nil {
+			return err
+		}
+		added(int64(l.Values.Runs()) - before)
 	}
 	return ctx.Err()
 }

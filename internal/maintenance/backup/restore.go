@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -161,7 +160,11 @@ func (r *restorer) run() (err error) {
 	}
 	defer end()
 	defer func() { err = errors.Join(err, r.closeStage(err)) }()
-	r.copied = r.meter.Pass(r.meter.Total/2, r.meter.Total) // the other half is for verifying
+	copyShare := r.meter.Total / 4 // the rest is for verifying
+	if r.byRanges() {
+		copyShare *= 2 // downloads are slower
+	}
+	r.copied = r.meter.Pass(copyShare, r.meter.Total)
 	if r.o.LeaveBlocks && r.asMirror() {
 		r.o.LeaveBlocks, r.report.Notes = false, append(r.report.Notes, "a mirror cannot have evicted blocks, so its blocks are downloaded")
 	}
@@ -209,7 +212,11 @@ func (r *restorer) isDone() bool {
 func (r *restorer) verifyExisting() error {
 	r.report.Existing, r.report.Keys = true, r.s.Describe(r.name).Keys
 	r.report.Files, r.report.Bytes = len(r.m.Files), r.meter.Total
-	return r.verify(fsx.Under(r.s.Host().Disk, vaultdir.VaultsName+"/"+r.name))
+	d := fsx.Under(r.s.Host().Disk, vaultdir.VaultsName+"/"+r.name)
+	if err := r.check(r.ctx, d); err != nil {
+		return err
+	}
+	return r.finish(d)
 }
 
 // firstManifest reads the manifest, with which every backup begins.
@@ -249,155 +256,44 @@ type restorer struct {
 
 // build copies what is truth, makes the rest, and verifies the whole.
 func (r *restorer) build(d fsx.Disk) error {
-	dir := fsx.NewDir(d, fsx.RestoreRules())
-	fill := func() error { return r.copy(dir.Publish) }
-	if r.salvager != nil {
-		fill = r.salvager.fill
-	} else if r.stage != nil {
-		fill = r.stage.fill
-	}
-	if err := fill(); err != nil {
+	if err := r.fillAndCheck(d); err != nil {
 		return err
 	}
-	if err := r.around(dir); err != nil {
-		return err
-	}
-	if err := r.verify(d); err != nil || !r.asMirror() {
+	if err := r.finish(d); err != nil || !r.asMirror() {
 		return err
 	}
 	// A mirror is never adopted, and a sync could not extend it while it has the mark of a restore.
-	dir = fsx.NewDir(d, fsx.VaultRules())
+	dir := fsx.NewDir(d, fsx.VaultRules())
 	if err := dir.PublishBytes(vaultdir.MirrorFile, []byte(r.m.head.Origin+"\n")); err != nil {
 		return err
 	}
 	return dir.Discard(vaultdir.RestoredFile)
 }
 
-func (r *restorer) asMirror() bool { return r.name != r.m.name }
-
-// madeAgain are the files that a restore makes by itself: of those a backup that was
-// interrupted may hold newer ones than its manifest says.
-func madeAgain(name string) bool {
-	switch name {
-	case "README.txt", "rescue.sh", "checkpoint", vaultdir.PolicyFile, vaultdir.CleanFile, vaultdir.RestoredFile:
-		return true
-	}
-	return false
-}
-
-// copy takes over every file that the manifest lists, and no other, and holds
-// each against its hash.
-func (r *restorer) copy(publish func(name string, write func(io.Writer) error) error) error {
-	seen := make([]bool, len(r.m.Files))
-	for {
-		if err := r.ctx.Err(); err != nil {
+// fillAndCheck writes the files of a vault to an empty folder, and verifies them.
+func (r *restorer) fillAndCheck(d fsx.Disk) (err error) {
+	dir := fsx.NewDir(d, fsx.RestoreRules())
+	complete := func(ctx context.Context) error {
+		if err := r.around(dir); err != nil {
 			return err
 		}
-		name, in, err := r.src.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return err
-		}
-		i, listed := r.m.find(name)
-		if !listed || seen[i] {
-			return fmt.Errorf("%w: the backup holds %q twice, or %s does not list it", base.ErrDamaged, name, ManifestFile)
-		}
-		f := r.m.Files[i]
-		seen[i] = true
-		if madeAgain(name) {
-			if err := r.compare(f, in); err != nil {
-				return err
-			}
-			continue
-		}
-		if err := fits(f, in); err != nil {
-			return err
-		}
-		if err := publish(name, func(w io.Writer) error { return r.take(f, in, w) }); err != nil {
-			return err
-		}
+		return r.check(ctx, d)
 	}
-	for i, f := range r.m.Files {
-		if !seen[i] && !madeAgain(f.Path()) {
-			return missingFile(f.Path())
-		}
-	}
-	_, r.report.Keys = r.m.File(vaultdir.LogKey)
-	r.report.Files = len(r.m.Files)
-	return nil
-}
-
-func missingFile(name string) error {
-	return fmt.Errorf("%w: %s is missing from the backup, although %s lists it", base.ErrDamaged, name, ManifestFile)
-}
-
-// fits refuses a file of another length than the one that is listed.
-func fits(f backedUp, in io.Reader) error {
-	if s, ok := in.(interface{ Size() int64 }); ok && s.Size() != f.Size {
-		return fmt.Errorf("%w: %s of the backup has %d bytes, %s says %d", base.ErrDamaged, f.Path(), s.Size(), ManifestFile, f.Size)
-	}
-	return nil
-}
-
-// take copies a file and holds it against its hash. It takes no byte more than are listed.
-func (r *restorer) take(f backedUp, in io.Reader, w io.Writer) error {
-	sum := sha256.New()
-	in = &ctxReader{r.ctx, in}
-	n, err := io.Copy(io.MultiWriter(w, sum, r.copied), io.LimitReader(in, f.Size))
-	if err == nil && n == f.Size {
-		var more int64
-		more, err = io.CopyN(io.Discard, in, 1)
-		if n += more; errors.Is(err, io.EOF) {
-			err = nil
-		}
+	switch {
+	case r.salvager != nil:
+		err = r.salvager.fill()
+	case r.stage != nil:
+		err = r.stage.fill()
+	default:
+		return r.copyThen(dir, complete)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", f.Path(), err)
+		return err
 	}
-	if n == f.Size {
-		r.report.Bytes += n
-	}
-	return f.matches(n, record.ID(sum.Sum(nil)))
+	return complete(r.ctx)
 }
 
-// matches compares what was read of a file with what the manifest says.
-func (f *backedUp) matches(n int64, got record.ID) error {
-	if n != f.Size {
-		return fmt.Errorf("%w: %s of the backup has %d bytes or more, %s says %d", base.ErrDamaged, f.Path(), n, ManifestFile, f.Size)
-	}
-	if got != f.Hash {
-		return fmt.Errorf("%w: %s of the backup, %d bytes, has SHA-256 %s, %s says %s", base.ErrDamaged, f.Path(), n, got.Hex(), ManifestFile, f.Hash.Hex())
-	}
-	return nil
-}
-
-// compare looks at a file that a restore does not need.
-func (r *restorer) compare(f backedUp, in io.Reader) error {
-	err := fits(f, in)
-	if err == nil {
-		err = r.take(f, in, io.Discard)
-	}
-	if errors.Is(err, base.ErrDamaged) {
-		r.report.Notes = append(r.report.Notes, fmt.Sprintf("%v; it was rebuilt", err))
-		return nil
-	}
-	return err
-}
-
-// ctxReader reads until the context ends.
-type ctxReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-func (c *ctxReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
-}
+func (r *restorer) asMirror() bool { return r.name != r.m.name }
 
 // around makes what stands around log and blocks.
 func (r *restorer) around(dir fsx.Dir) error {
@@ -422,20 +318,23 @@ func (r *restorer) around(dir fsx.Dir) error {
 	return dir.PublishBytes(block.MarkFile, nil)
 }
 
-// verify reads the new folder as a check reads a vault, and opens it. The check leaves the index segments and state
-// pages of its replay there. The folder has no name yet, so a crash leaves none of them in a vault.
-func (r *restorer) verify(d fsx.Disk) error {
+// check verifies the folder as a check verifies a vault. It leaves the index segments and state pages of its replay in
+// a new folder. That has no name yet, so a crash leaves none of them in a vault.
+func (r *restorer) check(ctx context.Context, d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.VaultRules())
 	from, left := r.meter.Done, r.meter.Total-r.meter.Done
+	if !r.report.Existing {
+		left -= left / 10 // for the value index
+	}
 	checked := func(done, total int64) {
 		r.meter.Reach(from + int64(float64(left)*float64(done)/float64(max(total, 1))))
 	}
 	var report *check.Report
 	var err error
 	if r.report.Existing {
-		report, err = check.Copy(r.ctx, dir, r.m.name, check.Options{Progress: checked})
+		report, err = check.Copy(ctx, dir, r.m.name, check.Options{Progress: checked})
 	} else {
-		report, err = check.CopyAndIndex(r.ctx, dir, r.m.name, check.Options{Progress: checked}, *r.s.Options())
+		report, err = check.CopyAndIndex(ctx, dir, r.m.name, check.Options{Progress: checked}, *r.s.Options())
 	}
 	if err != nil {
 		return err
@@ -456,6 +355,12 @@ func (r *restorer) verify(d fsx.Disk) error {
 		}
 		return err
 	}
+	return nil
+}
+
+// finish opens a folder that has passed its check, compares it with the manifest, and writes what is still missing.
+func (r *restorer) finish(d fsx.Disk) error {
+	dir := fsx.NewDir(d, fsx.VaultRules())
 	o := *r.s.Options()
 	o.ReadOnly, o.Scripted = true, true
 	config := vault.Config{Name: r.m.name, Dir: dir, Host: r.s.Host(), Options: o, Alone: true}
@@ -474,7 +379,8 @@ func (r *restorer) verify(d fsx.Disk) error {
 		err = dir.Replace(vaultdir.PolicyFile, append(bytes.Clone(w.Policy().Text), '\n'))
 	}
 	if err == nil && !r.report.Existing {
-		err = errors.Join(v.Ledger().SaveForStartup(), v.Ledger().BuildValueIndex(r.ctx))
+		indexed := r.meter.Pass(r.meter.Total-r.meter.Done, int64(v.Ledger().Startup.Runs))
+		err = errors.Join(v.Ledger().SaveForStartup(), v.Ledger().BuildValueIndex(r.ctx, indexed.Add))
 	}
 	if err == nil {
 		err = r.account(dir, w)

@@ -84,11 +84,11 @@ func (r *restorer) keep(old fsx.Dir, head proof.Checkpoint) error {
 	})
 	if len(keys) > 0 || !r.o.Resume && !r.byRanges() { // the writer of a pipe expects that all is read
 		r.copied = (&base.Meter{}).Pass(0, 1) // the verification has used up the progress
-		err := r.copy(func(name string, write func(io.Writer) error) error {
-			if !keys[name] {
-				return write(io.Discard)
+		err := r.copy(func(f backedUp, in io.Reader) error {
+			if !keys[f.Name] {
+				return r.take(f, in, io.Discard)
 			}
-			return old.Publish(name, write)
+			return old.Publish(f.Name, func(w io.Writer) error { return r.take(f, in, w) })
 		})
 		if err != nil {
 			return err
