@@ -28,7 +28,7 @@ type Auditor struct {
 	pages   *cache.Pages // of all states
 	metrics metrics
 	places  []*place   // URLs that are not known to be of one log
-	telling sync.Mutex // held while Options.Report runs
+	telling sync.Mutex // held while Options.Report or Options.Progress runs
 
 	mu      sync.Mutex // guards what follows, and what changes of a target
 	targets []*target  // only grows

@@ -14,7 +14,10 @@
 //	sweep        the values of all new records, or of all records, if that is asked for
 //	quorum       enough witnesses have cosigned this history, if a policy wants that
 //
-// It ends well, or with a [Finding], or unfinished. A finding is evidence if the log's own
+// Groups and values are fetched, parsed and hashed ahead on several cores. They are judged in the order of the log, so
+// the first finding does not depend on the number of cores.
+//
+// A round ends well, or with a [Finding], or unfinished. A finding is evidence if the log's own
 // signature shows it to everybody, and an alarm if only this auditor has seen it. A server that
 // is away, busy or behind leaves the round unfinished ([ErrAway]), and accuses nobody.
 //

@@ -70,7 +70,8 @@ type Options struct {
 	// Workers is how many logs are audited at a time. Default: 4.
 	Workers int
 	// Memory is for replayed states, in bytes: half for a cache of pages, half for what the workers
-	// have not written yet. Each holds a group and a bundle of records besides. Default: 64 MiB.
+	// have not written yet. Records that are read ahead take up to half as much again, or one group for
+	// each worker if that is more. Default: 64 MiB.
 	Memory int64
 
 	// Token is shown to servers of vaults, and not to logs that are read by tlog-tiles alone.
@@ -86,6 +87,8 @@ type Options struct {
 	Report func(Report)
 	// Logger hears of keys that are trusted at first sight, and of states that are built again.
 	Logger *slog.Logger
+	// Progress is called often during a round, never at the same time as itself or Report. It may be nil.
+	Progress func(Progress)
 }
 
 // Report is what a round over one log has done.

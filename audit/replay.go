@@ -1,22 +1,19 @@
 package audit
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 
 	"graven/internal/storage/statestore"
+	"graven/internal/util/pipeline"
 	"graven/merkle"
 	"graven/proof"
 	"graven/record"
 	"graven/state"
 )
-
-// maxGroup bounds the bytes of records and op lines that a log without commits can make a worker hold.
-// It has room for the widest transaction.
-const maxGroup = 256 << 20
 
 // errState: the auditor's own state is not that of the log.
 var errState = errors.New("the replayed state does not match the log")
@@ -47,18 +44,15 @@ func (r *round) replay(ctx context.Context) error {
 type replayer struct {
 	*round
 	store  *statestore.Store
-	stored uint64      // records that the newest pages stand for
-	state  state.Map   // behind the commit
-	commit []byte      // its line; nil: there was none yet
-	edge   merkle.Tree // of the records before it
+	stored uint64    // records that the newest pages stand for
+	state  state.Map // behind the commit
+	ahead  groupReader
 }
 
 func (p *replayer) run(ctx context.Context) error {
 	err := p.resume(ctx)
-	for err == nil && p.Checked < p.Size {
-		if err = p.step(ctx); err == nil && (p.state.Weight() > p.o.Memory/2/int64(p.o.Workers) || p.due()) {
-			err = p.write()
-		}
+	if err == nil {
+		err = pipeline.Run(ctx, p.memoryAhead(), func(q *pipeline.Queue) error { return p.queueGroups(ctx, q) })
 	}
 	if errors.Is(err, errState) {
 		return err
@@ -69,20 +63,46 @@ func (p *replayer) run(ctx context.Context) error {
 	return err
 }
 
+// queueGroups reads the groups up to the checkpoint. Workers prepare them, and they are applied in order.
+func (p *replayer) queueGroups(ctx context.Context, q *pipeline.Queue) error {
+	for p.ahead.next < p.Size {
+		groups, memory, readErr := p.ahead.batch()
+		err := q.Add(memory, func(ctx context.Context) {
+			for _, g := range groups {
+				if g.err = g.prepare(ctx, p.client); g.err != nil {
+					return
+				}
+			}
+		}, func() error {
+			for _, g := range groups {
+				if err := p.apply(ctx, g); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if err = cmp.Or(err, readErr); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // resume goes on from the newest pages. All else that it takes, the log has under its checkpoint.
 func (p *replayer) resume(ctx context.Context) (err error) {
 	set, ok := p.store.Before(p.Size)
 	p.Checked, p.stored = set.Position, set.Position
+	p.ahead = groupReader{round: p.round, next: p.Checked}
 	if err := p.catchUp(ctx, p.Checked); err != nil || !ok || p.Checked == p.Size {
 		return err
 	}
 	if p.state, err = p.store.Map(set); err != nil {
 		return fmt.Errorf("%w: %v", errState, err)
 	}
-	if p.commit, err = p.tree.entry(p.Checked - 1); err != nil {
+	if p.ahead.commit, err = p.tree.entry(p.Checked - 1); err != nil {
 		return err
 	}
-	p.edge, err = merkle.ReadTree(p.Checked-1, p.tree)
+	p.ahead.edge, err = merkle.ReadTree(p.Checked-1, p.tree)
 	return err
 }
 
@@ -102,13 +122,13 @@ func (p *replayer) write() error {
 	return err
 }
 
-// step checks the next group.
-func (p *replayer) step(ctx context.Context) (err error) {
-	t := proof.TransitionProof{Size: p.Checked, Before: p.commit, Checkpoint: p.note}
-	if t.Group, err = p.group(ctx); err != nil {
-		return err
+// apply checks the next group against the state and the rules.
+func (p *replayer) apply(ctx context.Context, g *group) error {
+	if g.err != nil {
+		return g.err
 	}
-	next, err := t.Replay(p.edge, p.state)
+	t := g.TransitionProof
+	next, err := g.replay(p.state)
 	switch {
 	case errors.Is(err, proof.ErrDamaged):
 		return p.accuse(t, err)
@@ -120,52 +140,19 @@ func (p *replayer) step(ctx context.Context) (err error) {
 	if err := p.watchGroup(ctx, p.Checked, t.Group); err != nil {
 		return err
 	}
-	for _, g := range t.Group {
-		if err := p.authority(ctx, g.Line); err != nil {
+	for _, line := range g.authorities {
+		if err := p.authority(ctx, line); err != nil {
 			return err
 		}
-		if p.commit != nil {
-			p.edge.Append(merkle.LeafHash(p.commit))
-		}
-		p.commit = g.Line // the last one is
 	}
 	n := uint64(len(t.Group))
 	p.state, p.Checked, p.Records = next, p.Checked+n, p.Records+n
-	p.tree.forget(p.Checked - 1)
-	return nil
-}
-
-// group reads the records up to the next commit.
-func (p *replayer) group(ctx context.Context) (group []proof.GroupRecord, err error) {
-	var size uint64
-	for seq := p.Checked; seq < p.Size; seq++ {
-		line, rec, err := p.record(seq)
-		if err != nil {
-			return nil, err
-		}
-		var wide *record.Wide
-		if tx, ok := rec.Body.(*record.Tx); ok && tx.Wide != nil {
-			wide, size = tx.Wide, size+tx.Wide.Size
-		}
-		if size += uint64(len(line)); size > maxGroup {
-			return nil, fmt.Errorf("the group after the first %d records exceeds the replay limit of %d bytes; run graven check on a copy of the vault", p.Checked, maxGroup)
-		}
-		g := proof.GroupRecord{Line: line}
-		if wide != nil {
-			b, err := p.client.OpLines(ctx, seq, wide)
-			if err != nil {
-				return nil, fmt.Errorf("the ops of record %d: %w", seq, err)
-			}
-			b, whole := bytes.CutSuffix(b, []byte{'\n'})
-			if g.Ops = bytes.SplitN(b, []byte{'\n'}, record.MaxOps+1); !whole {
-				return nil, found(Unsound, "the op lines of record %d do not end with a line feed", seq)
-			}
-		}
-		if group = append(group, g); rec.Kind == record.KindCommit {
-			return group, nil
-		}
+	p.tree.forgetBefore(p.Checked - 1)
+	p.groupsChecked()
+	if p.state.Weight() > p.o.Memory/2/int64(p.o.Workers) || p.due() {
+		return p.write()
 	}
-	return nil, found(Unsound, "the log has signed %d records, the last of which is no commit", p.Size)
+	return nil
 }
 
 // accuse completes the proof of a group that breaks a rule, from the auditor's own state and the tiles

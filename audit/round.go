@@ -231,6 +231,7 @@ func (r *round) transitions(ctx context.Context) error {
 		}
 		n := p.Claim().(proof.Transition).Records // NextCommit has seen that it is one
 		r.kept.Commit, r.Checked, r.Records = string(last), r.Checked+n, r.Records+n
+		r.groupsChecked()
 		if r.due() {
 			if err := r.keep(); err != nil {
 				return err

@@ -139,3 +139,10 @@ func (t *tree) forget(seq uint64) {
 		return len(hashes) == merkle.TileWidth && id.Index != seq>>(merkle.TileHeight*(uint(id.Level)+1))
 	})
 }
+
+// forgetBefore is forget for a reader that is ahead of seq: it also keeps the tiles of later entries.
+func (t *tree) forgetBefore(seq uint64) {
+	maps.DeleteFunc(t.tiles, func(id merkle.TileID, _ []merkle.Hash) bool {
+		return id.Index < seq>>(merkle.TileHeight*(uint(id.Level)+1))
+	})
+}

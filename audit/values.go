@@ -11,9 +11,17 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/client"
+	"graven/internal/util/pipeline"
 	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
+)
+
+const (
+	// valuesAtOnce bounds the requests of a sweep that a server must answer at a time.
+	valuesAtOnce = 4
+	// valueMemory is for the buffers through which one value is streamed.
+	valueMemory = 64 << 10
 )
 
 // sample is a record, and which of its values is read.
@@ -53,7 +61,11 @@ func (r *round) sample(ctx context.Context, s sample) error {
 	if r.o.Values == NoValues {
 		return nil
 	}
-	err = r.values(ctx, s.Seq, p.Claim().(proof.RecordProven).Record, s.Pick) // its subject says so
+	values, err := r.valuesOf(ctx, s.Seq, p.Claim().(proof.RecordProven).Record) // its subject says so
+	if len(values) > 0 {
+		v := values[s.Pick%uint32(len(values))]
+		err = r.countValue(ctx, v, r.readValue(ctx, v))
+	}
 	if f := r.judge(err); f != nil {
 		f.proof, f.handover = p.File, r.keptHandover()
 		return f
@@ -67,22 +79,37 @@ func (r *round) sweep(ctx context.Context) error {
 	if next == nil {
 		return nil
 	}
-	for ; *next < r.Size; *next++ {
-		err := r.whole(ctx, *next)
-		if err == nil && r.due() {
-			err = r.keep()
+	first := *next
+	advance := func() error {
+		r.tree.forgetBefore(*next)
+		*next++
+		r.tell(Progress{URL: r.URL, Values: true, Done: *next - first, Total: r.Size - first})
+		if r.due() {
+			return r.keep()
 		}
-		if err != nil {
-			return err
-		}
+		return nil
 	}
-	r.kept.All = 0
-	return nil
+	limited := pipeline.WithWorkers(ctx, min(pipeline.Workers(ctx), valuesAtOnce))
+	err := pipeline.Run(limited, r.memoryAhead(), func(q *pipeline.Queue) error {
+		for seq := first; seq < r.Size; seq++ {
+			if err := r.queueValues(ctx, q, seq); err != nil {
+				return err
+			}
+			if err := q.Add(0, nil, advance); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		r.kept.All = 0
+	}
+	return err
 }
 
-// whole checks a record and all its values.
-func (r *round) whole(ctx context.Context, seq uint64) error {
-	if r.tree.forget(seq); r.client == nil {
+// queueValues checks a record, and adds a step for each of its values.
+func (r *round) queueValues(ctx context.Context, q *pipeline.Queue, seq uint64) error {
+	if r.client == nil {
 		_, err := r.tree.entry(seq)
 		return err
 	}
@@ -90,51 +117,79 @@ func (r *round) whole(ctx context.Context, seq uint64) error {
 	if err != nil {
 		return err
 	}
-	err = r.values(ctx, seq, rec, 0)
-	if f := r.judge(err); f != nil {
-		f.proof, _ = r.proveRecord(seq, line) // the finding stands without it
-		return f
+	withProof := func(err error) error {
+		if f := r.judge(err); f != nil {
+			f.proof, _ = r.proveRecord(seq, line) // the finding stands without it
+			return f
+		}
+		return err
 	}
-	return err
+	values, err := r.valuesOf(ctx, seq, rec)
+	if err != nil {
+		return withProof(err)
+	}
+	for _, v := range values {
+		var readErr error
+		read := func(ctx context.Context) { readErr = r.readValue(ctx, v) }
+		count := func() error { return withProof(r.countValue(ctx, v, readErr)) }
+		memory := int64(valueMemory)
+		if v.tx.Wide != nil { // its values keep all its ops in memory
+			memory += int64(v.tx.Wide.Size) * parsedFactor / int64(len(values))
+		}
+		if err := q.Add(memory, read, count); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
-// values reads one value of a record, as a sample picks it, or with 0 all.
-func (r *round) values(ctx context.Context, seq uint64, rec *record.Record, pick uint32) error {
+// valueOp is an op that has stored a value.
+type valueOp struct {
+	seq    uint64
+	tx     *record.Tx
+	number int // within tx
+	op     *record.Op
+}
+
+// valuesOf lists the values of a record.
+func (r *round) valuesOf(ctx context.Context, seq uint64, rec *record.Record) (values []valueOp, err error) {
 	tx, ok := rec.Body.(*record.Tx)
 	if !ok {
-		return nil
+		return nil, nil
 	}
 	ops, err := r.client.Ops(ctx, seq, tx)
 	if err != nil {
-		return fmt.Errorf("the ops of record %d: %w", seq, err)
+		return nil, fmt.Errorf("the ops of record %d: %w", seq, err)
 	}
-	var numbers []int
 	for i := range ops {
 		if ops[i].HasValue() {
-			numbers = append(numbers, i)
+			values = append(values, valueOp{seq, tx, i, &ops[i]})
 		}
 	}
-	if pick > 0 && len(numbers) > 0 {
-		numbers = numbers[pick%uint32(len(numbers)):][:1]
-	}
-	for _, i := range numbers {
-		value := r.storedValue(ctx, seq, tx, i, &ops[i])
-		_, err := io.Copy(io.Discard, value)
-		var erased *retention.ErasedError
-		switch err = errors.Join(err, value.Close()); {
-		case err == nil:
-			r.Values++
-		case errors.As(err, &erased):
-			if err := r.erasedValue(ctx, seq, tx, &ops[i], erased); err != nil {
-				return err
-			}
-		case ops[i].Enc == "" && errors.Is(err, client.ErrNotDisposed):
-			return found(Lost, "the value of record %d, key %q: %v", seq, ops[i].Key, err)
-		case ops[i].Kind.WritesKey() && ops[i].Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
-			r.Withheld++
-		default:
-			return fmt.Errorf("the value of op %d of record %d, key %q: %w", i, seq, ops[i].Key, err)
-		}
+	return values, nil
+}
+
+// readValue fetches and hashes a value. It may be called concurrently.
+func (r *round) readValue(ctx context.Context, v valueOp) error {
+	value := r.storedValue(ctx, v.seq, v.tx, v.number, v.op)
+	_, err := io.Copy(io.Discard, value)
+	return errors.Join(err, value.Close())
+}
+
+// countValue judges the result of readValue.
+func (r *round) countValue(ctx context.Context, v valueOp, err error) error {
+	var erased *retention.ErasedError
+	switch op := v.op; {
+	case err == nil:
+		r.Values++
+	case errors.As(err, &erased):
+		return r.erasedValue(ctx, v.seq, v.tx, op, erased)
+	case op.Enc == "" && errors.Is(err, client.ErrNotDisposed):
+		return found(Lost, "the value of record %d, key %q: %v", v.seq, op.Key, err)
+	case op.Kind.WritesKey() && op.Space == record.SpaceSystem && connect.CodeOf(err) == connect.CodePermissionDenied:
+		r.Withheld++
+	default:
+		return fmt.Errorf("the value of op %d of record %d, key %q: %w", v.number, v.seq, op.Key, err)
 	}
 	return nil
 }

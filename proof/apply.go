@@ -3,6 +3,7 @@ package proof
 import (
 	"fmt"
 
+	"graven/merkle"
 	"graven/record"
 	"graven/state"
 )
@@ -14,12 +15,25 @@ import (
 // ErrDamaged says that the log contradicts itself; any other is that of the edit. After an
 // error the edit holds the versions up to there.
 func Apply(edit *state.Edit, seq uint64, ops []record.Op, lines [][]byte) error {
+	return applyDigests(edit, seq, ops, digestsOf(lines))
+}
+
+func digestsOf(lines [][]byte) []merkle.Hash {
+	digests := make([]merkle.Hash, len(lines))
+	for i, line := range lines {
+		digests[i] = record.OpDigest(line)
+	}
+	return digests
+}
+
+// applyDigests is [Apply] for op lines that are hashed already.
+func applyDigests(edit *state.Edit, seq uint64, ops []record.Op, digests []merkle.Hash) error {
 	for i := range ops {
 		op := &ops[i]
 		if !op.Kind.WritesKey() {
 			continue
 		}
-		l := state.Leaf{Key: op.StoredKey(), Digest: record.OpDigest(lines[i]), Seq: seq, N: op.N, Created: seq, Live: op.Kind == record.OpPut}
+		l := state.Leaf{Key: op.StoredKey(), Digest: digests[i], Seq: seq, N: op.N, Created: seq, Live: op.Kind == record.OpPut}
 		old, there, err := edit.Get(l.Key)
 		if err != nil {
 			return err

@@ -35,9 +35,9 @@ type groupReader struct {
 }
 
 type groupTx struct {
-	seq   uint64
-	ops   []record.Op
-	lines [][]byte
+	seq     uint64
+	ops     []record.Op
+	digests []merkle.Hash // of their lines
 }
 
 // record takes the next record, which is in the log: what is wrong with it is the log's fault.
@@ -58,7 +58,7 @@ func (g *groupReader) record(r GroupRecord) error {
 		if err := b.VerifyReq(lines); err != nil {
 			return fmt.Errorf("%w %d: %w", ErrDamaged, rec.Seq, err)
 		}
-		g.txs = append(g.txs, groupTx{rec.Seq, ops, lines})
+		g.txs = append(g.txs, groupTx{rec.Seq, ops, digestsOf(lines)})
 		for i := range ops {
 			if ops[i].Kind.WritesKey() {
 				g.keys = append(g.keys, ops[i].StoredKey())
@@ -202,24 +202,34 @@ func (p *TransitionProof) follow(g *groupReader, from merkle.Hash) error {
 // ErrDamaged says that the proof, once it is completed, is evidence against the log. Others are those
 // of Verify, or of the pages of m.
 func (p *TransitionProof) Replay(tree merkle.Tree, m state.Map) (state.Map, error) {
-	if len(p.Group) == 0 {
-		return m, fmt.Errorf("%w: a group without records, expected at least its commit", ErrInvalid)
-	}
+	return p.PrepareReplay(tree)(m)
+}
+
+// PrepareReplay does the part of [TransitionProof.Replay] that needs no state: it parses and hashes the records. The
+// function that it returns does the rest, and reports the errors of both parts. So several groups can be prepared
+// concurrently, and then applied in order.
+func (p *TransitionProof) PrepareReplay(tree merkle.Tree) func(state.Map) (state.Map, error) {
 	g, from, err := p.chained(tree)
-	if err != nil {
-		return m, err
+	if len(p.Group) == 0 {
+		err = fmt.Errorf("%w: a group without records, expected at least its commit", ErrInvalid)
 	}
-	if m.Root() != from {
-		return m, fmt.Errorf("%w: the state has root %v, but after %d records the log has %v", ErrProof, m.Root(), p.Size, from)
+	size := p.Size
+	return func(m state.Map) (state.Map, error) {
+		if err != nil {
+			return m, err
+		}
+		if m.Root() != from {
+			return m, fmt.Errorf("%w: the state has root %v, but after %d records the log has %v", ErrProof, m.Root(), size, from)
+		}
+		return g.apply(m)
 	}
-	return g.apply(m)
 }
 
 // apply puts the versions of a whole group into the state before it, and compares with its commit.
 func (g *groupReader) apply(m state.Map) (next state.Map, err error) {
 	edit := m.Edit()
 	for _, tx := range g.txs {
-		if err = Apply(edit, tx.seq, tx.ops, tx.lines); err != nil {
+		if err = applyDigests(edit, tx.seq, tx.ops, tx.digests); err != nil {
 			break
 		}
 	}
