@@ -50,6 +50,17 @@ func (s *Store) Vaults(ctx context.Context) ([]string, error) { return s.engine(
 // Release closes one vault, so that [Store.Vault] opens and recovers it again. Use it after [ErrPoisoned].
 func (s *Store) Release(name string) error { return s.engine().Release(name) }
 
+// CloseVault is [Store.Release], but returns an error if the vault did not close cleanly. A vault that is not open is
+// no error.
+func (s *Store) CloseVault(name string) error {
+	end, err := s.engine().Claim(name)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return s.engine().CloseVault(name)
+}
+
 // Unlock gives up the shared lock of a store that was opened for reading, which would keep writers out during a long
 // backup or sync. It first recovers the named vault if that is needed. From then on, vaults are read up to their
 // published checkpoints. It does nothing to a store that was opened for writing.

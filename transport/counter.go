@@ -48,8 +48,8 @@ func (c *counter) scan(p []byte) bool {
 
 func (c *counter) parse(line string) {
 	if !c.begun {
-		var goal, skip uint64
-		_, err := fmt.Sscanf(line, "graven-delta 1 %d %d %d %d", &c.from, &goal, &c.to, &skip)
+		var version, goal, skip uint64
+		_, err := fmt.Sscanf(line, "graven-delta %d %d %d %d %d", &version, &c.from, &goal, &c.to, &skip)
 		c.at, c.begun, c.lost = c.from, err == nil, err != nil || skip > 0
 		return
 	}

@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
 	"graven/internal/service/inspect"
+	"graven/internal/util/pipeline"
 	"graven/merkle"
 	"graven/reads"
 )
@@ -94,15 +97,8 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 		}
 		return c.info[name].LogBytes + c.info[name].BlockBytes
 	})
-	c.options.Progress = c.progress.Progress
-	defer c.progress.End()
-	for _, name := range c.names {
-		if of, isLedger := reads.Of(name); isLedger && slices.Contains(c.names, of) && !strings.HasSuffix(of, reads.Suffix) {
-			continue // checked with its vault
-		}
-		if err := c.vaultAndLedger(ctx, name); err != nil {
-			return err
-		}
+	if err := c.checkVaults(ctx); err != nil {
+		return err
 	}
 	if ledger, found := ledgerOf(c.names[0], c.all); found && a.Conf.VaultGiven {
 		a.Talk("note: the files of the read ledger %s were not %s; to include them, %s", ledger, verb, a.Conf.HowToCoverAll())
@@ -128,23 +124,63 @@ func (c *checkRun) json() map[string]any {
 	return out
 }
 
-// vaultAndLedger checks a vault and its read ledger, and then compares them. It returns only errors
-// that end the command.
-func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
+// checkVaults checks several vaults at a time, and prints their results in the order of their names. It returns only
+// errors that end the command.
+func (c *checkRun) checkVaults(ctx context.Context) error {
+	defer c.progress.End()
+	limits, end, err := c.source.beginChecks(ctx, c.options.Rebuild)
+	if err != nil {
+		return err
+	}
+	workers := pipeline.Workers(ctx) // for each vault
+	err = pipeline.Run(pipeline.WithWorkers(ctx, limits.vaults), limits.memory, func(q *pipeline.Queue) error {
+		for _, name := range c.names {
+			if of, isLedger := reads.Of(name); isLedger && slices.Contains(c.names, of) && !strings.HasSuffix(of, reads.Suffix) {
+				continue // checked with its vault
+			}
+			var results []inspect.Result
+			var failure error
+			check := func(ctx context.Context) {
+				results, failure = c.vaultAndLedger(pipeline.WithWorkers(ctx, workers), name)
+			}
+			conclude := func() error {
+				if failure != nil {
+					return failure
+				}
+				return c.conclude(ctx, name, results)
+			}
+			memory := max(limits.memoryOf(c.info[name]), limits.memoryOf(c.info[name+reads.Suffix]))
+			if err := q.Add(memory, check, conclude); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return errors.Join(err, end())
+}
+
+// vaultAndLedger checks a vault and its read ledger, and then compares them. It may run concurrently with itself, unless
+// the source reports findings early.
+func (c *checkRun) vaultAndLedger(ctx context.Context, name string) ([]inspect.Result, error) {
 	_, isLedger := reads.Of(name)
 	_, hasLedger := ledgerOf(name, c.names)
+	progress := c.progress.Fork()
+	defer progress.Finish()
 	var present string
 	var printErr error
 	o := inspect.Options{CheckOptions: c.options, Ledger: hasLedger && !isLedger}
+	o.Progress = progress.Progress
 	o.Begin = func(vault string) {
 		present = vault
-		c.progress.Begin(vault)
+		progress.Begin(vault)
 	}
+	stampsBegan := sync.OnceValue(time.Now)
 	o.Stamps = func(done, total uint64) {
-		c.progress.ShowText(fmt.Sprintf("checked the time stamps of %d of %d records", done, total))
+		left := cli.TimeLeft(done, total, time.Since(stampsBegan()))
+		progress.ShowText(fmt.Sprintf("checked the time stamps of %d of %d records%s", done, total, left))
 	}
 	results, err := c.source.check(ctx, name, o, func(f graven.Finding) {
-		c.progress.End()
+		progress.End()
 		if c.a.ForPerson() { // the report names the affected keys first
 			c.a.Talk("found damage in %s", cli.OneLine(cmp.Or(f.File, present)))
 			return
@@ -152,11 +188,13 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) error {
 		c.printed[present]++
 		printErr = cmp.Or(printErr, c.printFindings(present, []graven.Finding{f}))
 	})
-	c.progress.End()
-	if err = cmp.Or(err, printErr); err != nil {
-		return err
-	}
-	if of, _ := reads.Of(name); isLedger && !c.a.Conf.VaultGiven && results[0].Report != nil {
+	return results, cmp.Or(err, printErr)
+}
+
+// conclude prints the results of vaultAndLedger.
+func (c *checkRun) conclude(ctx context.Context, name string, results []inspect.Result) error {
+	defer c.a.PauseProgress()()
+	if of, isLedger := reads.Of(name); isLedger && !c.a.Conf.VaultGiven && results[0].Report != nil {
 		results[0].Report.Notes = append(results[0].Report.Notes, fmt.Sprintf("this is the read ledger of vault %q, which is missing from this store", of))
 	}
 	for _, r := range results {

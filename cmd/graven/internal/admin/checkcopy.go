@@ -10,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/format/errreason"
+	"graven/reads"
 )
 
 // notRebuilt returns an error if such a key has kept a rebuild from writing.
@@ -27,6 +28,7 @@ type checkedStore struct {
 	*graven.Store
 	open   func(readOnly bool) (*graven.Store, error)
 	reader *graven.Store // nil until it is needed
+	shared bool          // Store stays open for the checks of other vaults
 }
 
 func (s *checkedStore) Vault(ctx context.Context, name string) (*graven.Vault, error) {
@@ -46,9 +48,16 @@ func (s *checkedStore) readOnly(ctx context.Context, name string) (_ *graven.Vau
 	return s.reader.Vault(ctx, name)
 }
 
-func (s *checkedStore) Close() (err error) {
+// release closes all that the check of a vault has opened.
+func (s *checkedStore) release(name string) (err error) {
 	if s.reader != nil {
 		err = s.reader.Close()
 	}
-	return errors.Join(err, s.Store.Close())
+	if !s.shared {
+		return errors.Join(err, s.Close())
+	}
+	if _, isLedger := reads.Of(name); !isLedger {
+		err = errors.Join(err, s.CloseVault(name+reads.Suffix))
+	}
+	return errors.Join(err, s.CloseVault(name))
 }

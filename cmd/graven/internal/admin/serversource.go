@@ -102,6 +102,11 @@ func (s *serverSource) check(ctx context.Context, name string, o inspect.Options
 	return results, nil
 }
 
+// beginChecks allows one check at a time, because the server has other work, and its findings are printed as they come.
+func (s *serverSource) beginChecks(context.Context, bool) (checkLimits, func() error, error) {
+	return checkLimits{vaults: 1}, func() error { return nil }, nil
+}
+
 func (s *serverSource) beginSet(dir string, names, all []string) (*backupset.Writer, error) {
 	return backupset.Begin(s, dir, names, all)
 }

@@ -17,6 +17,8 @@ import (
 
 // source has the vaults that check and backup work on: those of the store, or those of a server.
 type source interface {
+	// beginChecks prepares for calls of check, and says how many may run at a time. end must follow the last one.
+	beginChecks(ctx context.Context, rebuild bool) (limits checkLimits, end func() error, err error)
 	// check may call found for the first findings of a vault, before it returns them in the report.
 	check(ctx context.Context, name string, o inspect.Options, found func(graven.Finding)) ([]inspect.Result, error)
 	// beginSet is [backupset.Begin].
@@ -42,34 +44,43 @@ func openSource(ctx context.Context, a *cli.App) (source, coverage, error) {
 	return &storeSource{a: a, open: open}, c, err
 }
 
-// storeSource opens the store once for each vault.
+// storeSource opens the store once for each vault, except for checks that share its lock.
 type storeSource struct {
-	a        *cli.App
-	open     func(readOnly bool) (*graven.Store, error)
-	readOnly bool // the store could not be opened for writing
+	a      *cli.App
+	open   func(readOnly bool) (*graven.Store, error)
+	locked *graven.Store // for checks; nil if the store cannot be opened for writing
 }
 
-// openForCheck takes the store's lock if it can. With the lock a check can recover and rebuild; without
+// beginChecks takes the store's lock if it can. With the lock a check can recover and rebuild; without
 // it, it only reads.
-func (l *storeSource) openForCheck(rebuild bool) (*graven.Store, error) {
-	s, err := l.open(l.readOnly)
-	if l.readOnly || rebuild || err == nil || !errors.Is(err, graven.ErrLocked) && cli.Code(err) != cli.ExitDenied {
-		return s, err
+func (l *storeSource) beginChecks(ctx context.Context, rebuild bool) (checkLimits, func() error, error) {
+	limits := localCheckLimits(ctx, l.a.Conf.MemoryBudget())
+	if rebuild { // it excludes the other checks of a store
+		limits.vaults = 1
+	}
+	s, err := l.open(false)
+	if err == nil {
+		l.locked, limits.canSpill = s, true
+		return limits, s.Close, nil
+	}
+	unwritable := errors.Is(err, graven.ErrLocked) || cli.Code(err) == cli.ExitDenied
+	if rebuild || !unwritable {
+		return limits, nil, err
 	}
 	l.a.Talk("the store cannot be opened for writing (%v): checking the published data only, and rebuilding nothing", err)
-	l.readOnly = true
-	return l.open(true)
+	return limits, func() error { return nil }, nil
 }
 
-func (l *storeSource) check(ctx context.Context, name string, o inspect.Options, _ func(graven.Finding)) ([]inspect.Result, error) {
-	s, err := l.openForCheck(o.Rebuild)
-	if err != nil {
-		return nil, err
+func (l *storeSource) check(ctx context.Context, name string, o inspect.Options, _ func(graven.Finding)) (_ []inspect.Result, err error) {
+	checked := &checkedStore{Store: l.locked, open: l.open, shared: l.locked != nil}
+	if !checked.shared {
+		if checked.Store, err = l.open(true); err != nil {
+			return nil, err
+		}
 	}
-	checked := &checkedStore{Store: s, open: l.open}
-	o.ReadOnly, o.Files = checked.readOnly, s
+	o.ReadOnly, o.Files = checked.readOnly, checked.Store
 	results := inspect.Run(ctx, checked, name, o)
-	results[0].Err = errors.Join(results[0].Err, checked.Close())
+	results[0].Err = errors.Join(results[0].Err, checked.release(name))
 	return results, nil
 }
 

@@ -95,8 +95,9 @@ type syncProgress struct {
 	a     *cli.App
 	vault string
 
-	mu  sync.Mutex
-	bar *cli.ProgressBar // nil after end
+	mu          sync.Mutex
+	bar         *cli.ProgressBar // nil after end
+	done, total uint64           // records
 }
 
 func newSyncProgress(a *cli.App, vault string) *syncProgress {
@@ -106,6 +107,7 @@ func newSyncProgress(a *cli.App, vault string) *syncProgress {
 func (p *syncProgress) records(done, total uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.done, p.total = done, total
 	if p.bar != nil {
 		p.bar.What = fmt.Sprintf("%s: copied %d of %d records,", p.vault, done, total)
 	}
@@ -115,7 +117,7 @@ func (p *syncProgress) carried(bytes int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.bar != nil {
-		p.bar.Show(0, bytes, 0)
+		p.bar.ShowCarried(bytes, p.done, p.total)
 	}
 }
 

@@ -3,18 +3,22 @@ package cli
 import (
 	"fmt"
 	"io"
+	"sync"
 	"time"
 )
 
 // ProgressBar tells how far a long command is, on standard error: on a terminal
-// often and in place, elsewhere every few seconds on a line of its own.
+// often and in place, elsewhere every few seconds on a line of its own. Its methods are safe for concurrent use.
 type ProgressBar struct {
 	w     io.Writer
 	What  string
 	term  bool
 	start time.Time
-	shown time.Time
-	line  bool // a line stands on the terminal that must be cleared
+
+	mu     sync.Mutex // guards what follows, and the writes to w
+	pauses int
+	shown  time.Time
+	line   bool // a line stands on the terminal that must be cleared
 }
 
 func (a *App) NewProgress(what string) *ProgressBar {
@@ -31,13 +35,20 @@ func (p *ProgressBar) Show(items int, done, total int64) {
 // ShowText is Show for work that is not measured in bytes.
 func (p *ProgressBar) ShowText(text string) { p.show(func(time.Duration) string { return text }) }
 
+// ShowCarried shows bytes whose total is not known. The time left comes from the records that are done.
+func (p *ProgressBar) ShowCarried(bytes int64, done, total uint64) {
+	p.show(func(spent time.Duration) string { return p.text(0, bytes, 0, spent) + TimeLeft(done, total, spent) })
+}
+
 func (p *ProgressBar) show(line func(spent time.Duration) string) {
 	every := 5 * time.Second
 	if p.term {
 		every = 200 * time.Millisecond
 	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	now := time.Now()
-	if now.Sub(p.shown) < every {
+	if p.pauses > 0 || now.Sub(p.shown) < every {
 		return
 	}
 	p.shown = now
@@ -62,50 +73,92 @@ func (p *ProgressBar) text(items int, done, total int64, spent time.Duration) st
 		text += " of " + FormatBytes(total)
 	}
 	text += fmt.Sprintf(", %s/s", FormatBytes(int64(rate)))
-	if done > 0 && total > done {
-		left := time.Duration(float64(total-done) / rate * float64(time.Second))
-		text += fmt.Sprintf(", %v left", left.Round(time.Second))
+	return text + TimeLeft(done, total, spent)
+}
+
+// TimeLeft returns the end of a progress line, such as ", 6s left". It is empty if there is nothing to estimate.
+func TimeLeft[N int64 | uint64](done, total N, spent time.Duration) string {
+	if done <= 0 || total <= done {
+		return ""
 	}
-	return text
+	left := time.Duration(float64(total-done) / float64(done) * float64(spent))
+	return fmt.Sprintf(", %v left", left.Round(time.Second))
 }
 
 // End clears the line that Show left on a terminal.
 func (p *ProgressBar) End() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	if p.line {
 		fmt.Fprint(p.w, "\r\x1b[K")
 		p.line = false
 	}
 }
 
-// VaultsProgress shows the work on several vaults as one progress, with one total.
+// PauseProgress clears the progress line, and keeps other goroutines from drawing it until resume is called.
+func (a *App) PauseProgress() (resume func()) {
+	p := a.root().bar
+	if p == nil {
+		return func() {}
+	}
+	add := func(n int) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.pauses += n
+	}
+	add(1)
+	p.End()
+	return func() { add(-1) }
+}
+
+// VaultsProgress shows the work on several vaults as one progress, with one total. It follows one vault at a time, and
+// belongs to one goroutine; see [VaultsProgress.Fork].
 type VaultsProgress struct {
 	*ProgressBar
-	waiting map[string]int64 // expected bytes of the vaults that have not begun
-	before  int64            // bytes of the vaults before the present one
-	present int64            // bytes of the present one
-	later   int64            // the sum of waiting
+	all         *vaultSums
+	done, total int64 // bytes of the present vault
+}
+
+// vaultSums are the bytes of all vaults.
+type vaultSums struct {
+	mu          sync.Mutex
+	waiting     map[string]int64 // expected bytes of the vaults that have not begun
+	done, total int64
 }
 
 // NewVaultsProgress takes the expected bytes of each vault from size.
 func (a *App) NewVaultsProgress(what string, names []string, size func(name string) int64) *VaultsProgress {
-	p := &VaultsProgress{ProgressBar: a.NewProgress(what), waiting: map[string]int64{}}
+	all := &vaultSums{waiting: map[string]int64{}}
 	for _, name := range names {
-		p.waiting[name] = size(name)
-		p.later += p.waiting[name]
+		all.waiting[name] = size(name)
+		all.total += all.waiting[name]
 	}
-	return p
+	return &VaultsProgress{ProgressBar: a.NewProgress(what), all: all}
+}
+
+// Fork returns a progress for another goroutine, which adds to the same line.
+func (p *VaultsProgress) Fork() *VaultsProgress {
+	return &VaultsProgress{ProgressBar: p.ProgressBar, all: p.all}
 }
 
 // Begin counts the previous vault as done, and starts on the next.
 func (p *VaultsProgress) Begin(name string) {
-	p.before += p.present
-	p.present = p.waiting[name]
-	p.later -= p.present
-	delete(p.waiting, name)
+	p.all.mu.Lock()
+	defer p.all.mu.Unlock()
+	p.all.done += p.total - p.done
+	p.done, p.total = 0, p.all.waiting[name]
+	delete(p.all.waiting, name)
 }
+
+// Finish counts the present vault as done.
+func (p *VaultsProgress) Finish() { p.Begin("") }
 
 // Progress shows how far the present vault is. Its own total replaces the expected one.
 func (p *VaultsProgress) Progress(done, total int64) {
-	p.present = total
-	p.Show(0, p.before+done, p.before+total+p.later)
+	p.all.mu.Lock()
+	defer p.all.mu.Unlock()
+	p.all.done += done - p.done
+	p.all.total += total - p.total
+	p.done, p.total = done, total
+	p.Show(0, p.all.done, p.all.total)
 }

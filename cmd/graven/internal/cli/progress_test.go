@@ -54,3 +54,20 @@ func TestProgress(t *testing.T) {
 		t.Errorf("progress on a terminal %q", got)
 	}
 }
+
+func TestProgressOfConcurrentVaults(t *testing.T) {
+	var out bytes.Buffer
+	app := &App{Err: &out}
+	a := app.NewVaultsProgress("checked", []string{"a", "b", "c"}, func(string) int64 { return 100 })
+	b := a.Fork()
+	a.Begin("a")
+	b.Begin("b")
+	a.shown = time.Time{}
+	resume := app.PauseProgress()
+	a.Progress(10, 120)
+	resume()
+	b.Progress(5, 100)
+	if want := "checked 15 B of 320 B,"; !strings.HasPrefix(out.String(), want) {
+		t.Errorf("got %q, expected %q", &out, want)
+	}
+}

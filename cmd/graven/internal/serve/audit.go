@@ -105,7 +105,13 @@ func runAudit(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 	o.Logger = logger(a)
 	var unsaid error
 	last := map[string]string{} // of each log: a round that brings no news is not told
+	if o.once && cli.IsTerminal(a.Err) {
+		progress := newAuditProgress(a)
+		defer progress.bar.End()
+		o.Progress, o.Logger = progress.show, progress.logger()
+	}
 	o.Report = func(r audit.Report) {
+		defer a.PauseProgress()()
 		if now := fmt.Sprint(r.Result(), r.Size); last[r.URL] != now && unsaid == nil {
 			last[r.URL], unsaid = now, printRound(a, r)
 		}

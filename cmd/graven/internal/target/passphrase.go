@@ -140,6 +140,7 @@ func Ask(ctx context.Context, a *cli.App, what string) (local.Passphrase, error)
 	if err != nil {
 		return "", err
 	}
+	defer a.PauseProgress()()
 	fmt.Fprint(a.Err, what)
 	defer fmt.Fprintln(a.Err)
 	type answer struct {

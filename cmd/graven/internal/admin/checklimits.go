@@ -1,0 +1,42 @@
+package admin
+
+import (
+	"context"
+
+	"graven"
+	"graven/internal/util/pipeline"
+	"graven/internal/util/platform"
+)
+
+// Generous estimates of what the check of one vault holds.
+const (
+	checkFiles       = 512       // descriptors: two indexes, two sets of state pages, and blocks
+	checkBaseMemory  = 8 << 20   // bytes, however small the vault is
+	checkMemoryRatio = 3         // bytes for each byte of its log and blocks
+	checkMaxMemory   = 192 << 20 // bytes, if its replay can spill to disk
+)
+
+// checkLimits bound the vaults that are checked at a time. One vault is always allowed.
+type checkLimits struct {
+	vaults   int
+	memory   int64 // bytes
+	canSpill bool  // the store can be written
+}
+
+// localCheckLimits leaves half of a memory budget to the garbage collector, as a store does.
+func localCheckLimits(ctx context.Context, budget int64) checkLimits {
+	vaults := uint64(pipeline.Workers(ctx))
+	if files, known := platform.OpenFileLimit(); known {
+		vaults = min(vaults, max(1, files/checkFiles))
+	}
+	return checkLimits{vaults: int(vaults), memory: budget / 2}
+}
+
+// memoryOf estimates the memory for checking a vault. One that cannot be written is replayed in memory.
+func (l checkLimits) memoryOf(v graven.VaultInfo) int64 {
+	memory := checkBaseMemory + checkMemoryRatio*(v.LogBytes+v.BlockBytes)
+	if l.canSpill && v.Keys && !v.Mirror && !v.Restored {
+		return min(memory, checkMaxMemory)
+	}
+	return memory
+}
