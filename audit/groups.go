@@ -23,7 +23,7 @@ const (
 )
 
 // memoryAhead returns how many bytes a round may hold of what it has read but not judged.
-func (r *round) memoryAhead() int64 { return r.o.Memory / 2 / int64(r.o.Workers) }
+func (r *round) memoryAhead() int64 { return r.o.Memory / 4 / int64(r.o.Workers) }
 
 // group holds the records up to a commit. They are known to be under the checkpoint.
 type group struct {

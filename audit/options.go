@@ -70,7 +70,7 @@ type Options struct {
 	// Workers is how many logs are audited at a time. Default: 4.
 	Workers int
 	// Memory is for replayed states, in bytes: half for a cache of pages, half for what the workers
-	// have not written yet. Records that are read ahead take up to half as much again, or one group for
+	// have not written yet. Records that are read ahead take up to a quarter more, or one group for
 	// each worker if that is more. Default: 64 MiB.
 	Memory int64
 
