@@ -318,7 +318,7 @@ func (r *restorer) around(dir fsx.Dir) error {
 	return dir.PublishBytes(block.MarkFile, nil)
 }
 
-// check verifies the folder as a check verifies a vault. It leaves the index segments and state pages of its replay in
+// check verifies the folder as a check verifies a vault. It leaves the tiles, index and state pages of its replay in
 // a new folder. That has no name yet, so a crash leaves none of them in a vault.
 func (r *restorer) check(ctx context.Context, d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.VaultRules())
@@ -364,11 +364,6 @@ func (r *restorer) finish(d fsx.Disk) error {
 	o := *r.s.Options()
 	o.ReadOnly, o.Scripted = true, true
 	config := vault.Config{Name: r.m.name, Dir: dir, Host: r.s.Host(), Options: o, Alone: true}
-	if !r.report.Existing && r.m.head.Size >= merkle.TileWidth {
-		if err := writeTiles(config); err != nil {
-			return err
-		}
-	}
 	v, err := vault.Open(config)
 	if err != nil {
 		return err
@@ -390,15 +385,6 @@ func (r *restorer) finish(d fsx.Disk) error {
 	}
 	r.report.VKeys = v.VKeys()
 	return errors.Join(err, v.Close())
-}
-
-// writeTiles writes the Merkle tiles, which a backup does not hold. Without them, every startup reads the whole log.
-func writeTiles(config vault.Config) error {
-	v, err := vault.Open(config)
-	if err != nil {
-		return err
-	}
-	return errors.Join(v.Ledger().Tiles.Flush(), v.Close())
 }
 
 // isWhat holds the opened vault against what the manifest and the caller say.
