@@ -51,14 +51,14 @@ func (g *groupReader) record(r GroupRecord) error {
 	case *record.Commit:
 		g.commit = b
 	case *record.Tx:
-		ops, lines, err := opsOf(r.Line, rec.Seq, b, r.Ops)
+		ops, lines, digests, err := opsOf(r.Line, rec.Seq, b, r.Ops)
 		if err != nil {
 			return err
 		}
 		if err := b.VerifyReq(lines); err != nil {
 			return fmt.Errorf("%w %d: %w", ErrDamaged, rec.Seq, err)
 		}
-		g.txs = append(g.txs, groupTx{rec.Seq, ops, digestsOf(lines)})
+		g.txs = append(g.txs, groupTx{rec.Seq, ops, digests})
 		for i := range ops {
 			if ops[i].Kind.WritesKey() {
 				g.keys = append(g.keys, ops[i].StoredKey())
@@ -190,7 +190,7 @@ func (p *TransitionProof) follow(g *groupReader, from merkle.Hash) error {
 	if err != nil {
 		return fmt.Errorf("%w: the state before the group: %w", ErrProof, err)
 	}
-	if _, err = g.apply(m); err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrUnknownVersion) {
+	if _, err = g.apply(m, m.Edit()); err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrUnknownVersion) {
 		return fmt.Errorf("%w: %w", ErrProof, err)
 	}
 	return err
@@ -221,13 +221,14 @@ func (p *TransitionProof) PrepareReplay(tree merkle.Tree) func(state.Map) (state
 		if m.Root() != from {
 			return m, fmt.Errorf("%w: the state has root %v, but after %d records the log has %v", ErrProof, m.Root(), size, from)
 		}
-		return g.apply(m)
+		edit := m.Edit()
+		edit.Fetch(g.keys)
+		return g.apply(m, edit)
 	}
 }
 
-// apply puts the versions of a whole group into the state before it, and compares with its commit.
-func (g *groupReader) apply(m state.Map) (next state.Map, err error) {
-	edit := m.Edit()
+// apply puts the versions of a whole group into an edit of the state before it, and compares with its commit.
+func (g *groupReader) apply(m state.Map, edit *state.Edit) (next state.Map, err error) {
 	for _, tx := range g.txs {
 		if err = applyDigests(edit, tx.seq, tx.ops, tx.digests); err != nil {
 			break

@@ -170,7 +170,7 @@ func (p *SignedProof) prove(seq uint64, c Checkpoint) (Signed, error) {
 	if tx.Sig == nil {
 		return Signed{}, fmt.Errorf("%w: the transaction of record %d is not signed", ErrProof, seq)
 	}
-	_, lines, err := opsOf(p.Record, seq, tx, p.Ops)
+	_, lines, _, err := opsOf(p.Record, seq, tx, p.Ops)
 	if err != nil {
 		return Signed{}, err
 	}

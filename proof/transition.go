@@ -172,22 +172,22 @@ func (p *TransitionProof) parseGroup(r *lineReader) error {
 }
 
 // opsOf returns the ops of the transaction that a line holds, and their lines: its own, or
-// those that stand beside it if they are the ones that it names.
-func opsOf(line []byte, seq uint64, tx *record.Tx, beside [][]byte) ([]record.Op, [][]byte, error) {
+// those that stand beside it if they are the ones that it names. The hashes are their digests.
+func opsOf(line []byte, seq uint64, tx *record.Tx, beside [][]byte) ([]record.Op, [][]byte, []merkle.Hash, error) {
 	if tx.Wide == nil {
 		if len(beside) > 0 {
-			return nil, nil, fmt.Errorf("%w proof file: op lines are given for record %d, which contains its own ops", ErrFormat, seq)
+			return nil, nil, nil, fmt.Errorf("%w proof file: op lines are given for record %d, which contains its own ops", ErrFormat, seq)
 		}
 		lines, err := record.InlineOps(line)
-		return tx.Ops, lines, err
+		return tx.Ops, lines, digestsOf(lines), err
 	}
 	artifact := append(bytes.Join(beside, []byte{'\n'}), '\n')
-	ops, lines, err := tx.Wide.Open(artifact)
+	ops, lines, digests, err := tx.Wide.OpenWithDigests(artifact)
 	if err != nil && record.IDOf(artifact) == tx.Wide.Lines {
-		return nil, nil, fmt.Errorf("%w %d: its op lines: %w", ErrDamaged, seq, err)
+		return nil, nil, nil, fmt.Errorf("%w %d: its op lines: %w", ErrDamaged, seq, err)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w: the op lines of record %d: %w", ErrProof, seq, err)
+		return nil, nil, nil, fmt.Errorf("%w: the op lines of record %d: %w", ErrProof, seq, err)
 	}
-	return ops, lines, nil
+	return ops, lines, digests, nil
 }
