@@ -41,6 +41,22 @@ type Origin interface {
 	Place(seq uint64) (journal.Pos, error)
 }
 
+// preparing is an [Origin] that may have parsed and hashed records ahead.
+type preparing interface {
+	// Prepared returns the records of a group without its commit, or nil.
+	Prepared(*logscan.Group) []*ledger.Prepared
+}
+
+// prepared returns record i of a group, ready to be applied.
+func (f *follower) prepared(in *logscan.Group, i int) *ledger.Prepared {
+	if from, ok := f.from.(preparing); ok {
+		if records := from.Prepared(in); records != nil {
+			return records[i]
+		}
+	}
+	return f.v.ledger.Prepare(in.First+uint64(i), in.Line(i))
+}
+
 // Moved counts what came over.
 type Moved struct {
 	Artifacts uint64 // values, documents, op lines; chunk blocks count with all of theirs
@@ -246,7 +262,7 @@ func (f *follower) records(g *group, e *arrivals, in *logscan.Group) error {
 	}
 	last, authority := len(in.Ends)-1, v.ledger.Tip.Authority
 	for i := range last {
-		if err := r.Line(in.First+uint64(i), in.Line(i)); err != nil {
+		if err := r.Apply(f.prepared(in, i)); err != nil {
 			return err
 		}
 		if err := v.ledger.Newer(); err != nil { // before the next record is judged by old rules

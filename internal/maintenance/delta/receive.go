@@ -326,6 +326,9 @@ func (r *receiver) apply(ctx context.Context, v Vault, t *stretch) error {
 			return fmt.Errorf("%w: the source has signed records that differ from the mirror's first %d; sync again from the mirror's current position to get the evidence", base.ErrFork, v.Ledger().Tip.Next)
 		}
 	}
+	if err := t.prepare(ctx, v.Ledger(), groups); err != nil {
+		return err
+	}
 	for len(groups) > 0 {
 		if groups[0].First != v.Ledger().Tip.Next {
 			return r.movedOn()

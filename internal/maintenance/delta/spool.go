@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
@@ -129,8 +129,8 @@ func (s *spool) clear() error {
 type stretch struct {
 	groups    []*logscan.Group
 	ended     map[vault.BlockNumber]uint64
-	artifacts *bufio.Reader
-	left      int64 // bytes of artifacts, at most
+	artifacts artifactReader
+	prepared  map[*logscan.Group][]*ledger.Prepared
 	blocks    map[record.ID]*io.SectionReader
 	mirror    Vault // nil until offerStubs
 }
@@ -150,7 +150,7 @@ func (s *spool) rest(groups []*logscan.Group, stubs bool) (*stretch, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.artifacts, t.left = bufio.NewReaderSize(artifacts, int(min(artifacts.Size(), 64<<10))), artifacts.Size()
+	t.artifacts = artifactReader{in: bufio.NewReaderSize(artifacts, int(min(artifacts.Size(), 64<<10))), left: artifacts.Size()}
 	for _, g := range groups {
 		for _, rec := range g.Blocks {
 			kind := blockFrame(rec)
@@ -171,23 +171,18 @@ func (s *spool) rest(groups []*logscan.Group, stubs bool) (*stretch, error) {
 // Artifact passes over those that the mirror does not ask for: it has them.
 func (t *stretch) Artifact(id record.ID) ([]byte, error) {
 	for {
-		line, err := headerLine(t.artifacts)
-		if err != nil && !errors.Is(err, io.EOF) {
+		a, err := t.artifacts.next()
+		switch {
+		case errors.Is(err, errNoArtifact):
+			return nil, fmt.Errorf("%w: no artifact in the delta has the hash %v", base.ErrDamaged, id)
+		case err != nil:
 			return nil, err
-		}
-		if bytes.HasPrefix(line, []byte("disposed ")) {
-			if b, is, err := t.placeholder(line, id); is {
+		case a.disposed:
+			if b, is, err := t.placeholder(a.bytes, id); is {
 				return b, err
 			}
-			continue
-		}
-		length, err := strconv.ParseUint(string(bytes.TrimSuffix(line, []byte{'\n'})), 10, 31)
-		if t.left -= int64(len(line)) + int64(length); err != nil || t.left < 0 {
-			return nil, fmt.Errorf("%w: no artifact in the delta has the hash %v", base.ErrDamaged, id)
-		}
-		b := make([]byte, length)
-		if _, err := io.ReadFull(t.artifacts, b); err != nil || record.IDOf(b) == id {
-			return b, err
+		case a.id == id:
+			return a.bytes, nil
 		}
 	}
 }
