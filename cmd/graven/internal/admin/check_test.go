@@ -34,7 +34,7 @@ func storeOfVaults(t *testing.T) string {
 		must(err)
 	}
 	must(store.Close())
-	for _, pattern := range []string{"vaults/v1/blocks/open/main*", "vaults/v3/log/*"} {
+	for _, pattern := range []string{"vaults/v1/blocks/open/main*", "vaults/v3/log/*.jsonl"} {
 		files, err := filepath.Glob(filepath.Join(dir, pattern))
 		must(err)
 		text, err := os.ReadFile(files[0])
