@@ -23,8 +23,8 @@ func TestMain(m *testing.M) {
 func TestClaims(t *testing.T) {
 	stores := []string{"commit", "growth", "load", "get", "open"}
 	want := map[string][]string{
-		"graven":           append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "check", "package", "commands", "size", "budget"}, stores...),
-		"graven-plain":     append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "check", "package", "commands", "size", "budget"}, stores...),
+		"graven":           append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "check", "handover", "nothing-due", "proofs", "subjects", "kills", "package", "commands", "size", "budget"}, stores...),
+		"graven-plain":     append([]string{"guarded", "append", "vaults", "verify", "list", "stamp", "bindings", "dispose", "archive", "check", "handover", "nothing-due", "proofs", "subjects", "kills", "package", "commands", "size", "budget"}, stores...),
 		"graven-encrypted": append([]string{"shred"}, stores...),
 		"graven-subjects":  append([]string{"shred"}, stores...),
 		"graven-server":    append([]string{"call", "guarded", "append", "vaults", "verify", "list"}, stores...),
@@ -37,7 +37,7 @@ func TestClaims(t *testing.T) {
 		"graven-follower":  {"cluster"},
 		"graven-join":      {"join"},
 		"etcd-cluster":     {"cluster"},
-		"immudb":           append([]string{"guarded", "verify", "events"}, stores...),
+		"immudb":           append([]string{"guarded", "verify", "events", "kills"}, stores...),
 		"immudb-server":    append([]string{"verify"}, stores...),
 		"tessera":          {"append"},
 		"bbolt":            stores,

@@ -56,7 +56,10 @@ func shortForm() settings {
 		Entries: 100_000, Rounds: 3, Phase: 700 * time.Millisecond,
 		Peers: []string{"graven", "immudb", "tessera", "raw"},
 		Only: slices.DeleteFunc(allWork(), func(name string) bool {
-			return slices.Contains([]string{growthWork, commandsWork, sizeWork, bindingsWork, disposeWork, archiveWork, reportsWork, budgetWork, eventsWork, checkWork}, name)
+			return slices.Contains([]string{
+				growthWork, commandsWork, sizeWork, bindingsWork, disposeWork, archiveWork, reportsWork, budgetWork, eventsWork,
+				checkWork, handoverWork, nothingDueWork, proofsWork, subjectsWork, killsWork,
+			}, name)
 		}),
 	}
 }

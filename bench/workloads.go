@@ -40,6 +40,11 @@ const (
 	eventsWork   = "events"   // is for the long form
 	sizeWork     = "size"     // is for the long form
 	checkWork    = "check"    // is for the long form
+
+	handoverWork   = "handover"    // is for the long form
+	nothingDueWork = "nothing-due" // is for the long form
+	proofsWork     = "proofs"      // is for the long form
+	subjectsWork   = "subjects"    // is for the long form
 )
 
 // workloads are all there are, in their order within a round.
@@ -71,6 +76,10 @@ func workloads() []workload {
 		{name: disposeWork, fits: can[*gravenPeer], parts: []part{{measure: disposalPauses}}},
 		{name: archiveWork, fits: can[*gravenPeer], parts: []part{{measure: archiveUploads}}},
 		{name: checkWork, fits: can[*gravenPeer], parts: []part{{measure: loadJobStore}}, drive: measureCheck},
+		{name: handoverWork, fits: can[*gravenPeer], drive: measurePackageJobs},
+		{name: nothingDueWork, fits: can[*gravenPeer], parts: nothingDueParts(), drive: measureNothingDue},
+		{name: proofsWork, fits: can[*gravenPeer], parts: []part{{measure: proofsByWidth}}},
+		{name: subjectsWork, fits: can[*gravenPeer], parts: []part{{measure: subjectCost}}},
 		{name: "package", fits: can[*gravenPeer], parts: packageParts()},
 		{name: "sql", fits: can[Relational], parts: []part{{measure: relational}}},
 		{name: "bulk", fits: can[BulkLoader], parts: []part{{measure: bulkCopy}, {measure: bulkInsert}}},
@@ -83,6 +92,7 @@ func workloads() []workload {
 			{loaded: true, killed: true, measure: hold},
 			{label: "after a kill", loaded: true, equal: true, measure: reopen(lastHeld)},
 		}},
+		killsWorkload(),
 		{name: commandsWork, fits: can[*gravenPeer], parts: []part{{measure: loadTyped}}, drive: measureCommands},
 		{name: sizeWork, fits: can[*gravenPeer], parts: sizeParts(), drive: measureSizes},
 	}
