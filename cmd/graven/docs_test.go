@@ -98,6 +98,7 @@ var docsNeeds = []struct {
 	{"python3", []string{"python3"}},
 	{"by-hand", []string{"basenc", "base64", "sha256sum"}},
 	{"rescue", []string{"basenc", "base64", "sha256sum", "split", "paste"}},
+	{"rescue.sh rescued --vkey", []string{"openssl"}},
 }
 
 // docsMissing names the tool that a block needs and this machine does not
