@@ -129,7 +129,7 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   assert.ok((await column(page, '#records'))[0] > 100_000);
   await sees('#records', 'set the rights of an access token'); // only an admin may read the grant
   await visit('log?vault=main&to=50000&commits=1');
-  await page.click('text=Older');
+  await page.click('#pager >> text=Older');
   await sees('#range', '49,901 to 49,950');
   const theirs = sh(`${remote} log --from 49000 -n 1001 -o json`).split('\n').map(JSON.parse).reverse();
   await visit('log?vault=main&to=50000&kind=tx&actor=desk-3&prefix=orders/');
@@ -190,6 +190,9 @@ story('changes made in SQL', async ({ page, login, visit, sees, press }) => {
   assert.equal(await page.locator('#sql tbody tr').count(), 1); // without the index entry
   await press('Show all operations as stored');
   await sees('#ops', 'space 73');
+  sh(`graven --server ${tables.url} --log-key ${key} put memo - --reason 'price change'`, 'text');
+  await visit('log?vault=main&prefix=memo');
+  await sees('#records tr', /admin added the document memo.*price change/);
   await tables.stop();
 });
 
