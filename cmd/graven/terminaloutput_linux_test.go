@@ -81,3 +81,14 @@ func TestDamageNamesTheKeyFirst(t *testing.T) {
 		s.shows(`(?s)key "?contract.*sha256:`, words...)
 	}
 }
+
+func TestPackageVerdictOnTerminal(t *testing.T) {
+	s, folder := newScratchStore(t), filepath.Join(t.TempDir(), "package")
+	s.ok("text", "put", "cv")
+	s.ok("", "export", folder, "--audit-package")
+	vkey, _, _ := strings.Cut(s.ok("", "key"), "\n")
+	s.shows(`Verified as genuine.*\nThis package contains all documents and tables, as of WHEN UTC \(1 file\).\nIt is intact: .*\nThis rests on .*\n`, "verify", folder, "--vkey", vkey)
+	if got := s.ok("", "verify", folder, "--vkey", vkey); !strings.HasPrefix(got, "verified\n\nselection  the whole vault\n") {
+		t.Errorf("a pipe gets %q", got)
+	}
+}

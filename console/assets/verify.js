@@ -1,11 +1,8 @@
 // The Verify page: evidence of any kind, verified without the server. Red is for evidence that fails a check. All else
-// that keeps it from being verified is amber; see verify/gaps.js.
-import { pickedFolder } from '../verifier/ui/folders.js';
-import { droppedFolder } from '../verifier/ui/dropped.js';
+// that keeps it from being verified is amber; see verifier/evidence/gaps.js.
 import { checkFile, checkFolder } from './verify/file.js';
 import { retract, takeKeyFile } from './verify/form.js';
-import { judge } from './verify/gaps.js';
-import { outcomeView } from './verify/result.js';
+import { judge, outcomeView } from './verify/result.js';
 import { action, alarm, button, isLie, latest, start } from './lib/page.js';
 import { $, fill, foreign } from './lib/show.js';
 
@@ -49,7 +46,7 @@ const chooseFolder = (name, folder) => choose(name, (gaps, signal) => checkFolde
 async function changed(field) {
   withdraw();
   if (field === $('file') && field.files.length > 0) chooseFile(field.files[0]);
-  if (field === $('folder') && field.files.length > 0) chooseFolder(field.files[0].webkitRelativePath.split('/')[0], pickedFolder(field.files));
+  if (field === $('folder') && field.files.length > 0) chooseFolder(field.files[0].webkitRelativePath.split('/')[0], [...field.files]);
   if (field === $('file') || field === $('folder')) field.value = ''; // so that the same one can be chosen again after it has changed
   await judge(() => takeKeyFile(field));
   return verify();
@@ -61,7 +58,7 @@ async function dropped({ dataTransfer, target }) {
   if (dataTransfer.files.length > 1 && !field.multiple) throw new Error(`You dropped ${dataTransfer.files.length} files. Drop one at a time.`);
   const entry = dataTransfer.items[0]?.webkitGetAsEntry();
   if (entry?.isDirectory) {
-    chooseFolder(entry.name, droppedFolder(entry));
+    chooseFolder(entry.name, entry);
     return verify();
   }
   if (field === $('file')) {

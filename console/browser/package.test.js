@@ -60,7 +60,8 @@ story('a package lists its records as text, and as not verified', async (kit) =>
   const { base, listed, marks, keys, search } = await open(kit, 'whole');
   await listed('Entries 1 to 100 of 1,016.');
   assert.deepEqual([await text('#headline'), await marks(), await page.inputValue('#key')], ['Not verified', ['not verified'], '']);
-  assert.match(await text('#report'), /the whole vault.*entries: 1,016, keys: 1,011, values: 1,014, erased: 1, stamped: 14, tables: 1, rows: 2/);
+  assert.match(await text('#report'), /all documents and tables/);
+  assert.match(await text('#technical'), /entries: 1,016, keys: 1,011, values: 1,014, erased: 1, stamped: 14, tables: 1, rows: 2/);
   assert.deepEqual((await keys()).slice(4, 16), [
     'gone', markup, 'javascript:alert(1)', '../../x.html', '=1+1', 'fdp.\\u202eexe', 'b64:/wA=', 'people/ann', 'people/bob', '<b>orders', 'id=-7, item=ripe pears!', 'id=2, item=figs',
   ]);
@@ -89,7 +90,7 @@ story('a package fits a phone', async (kit) => {
   const { page, text, picture } = kit;
   await page.setViewportSize({ width: 390, height: 900 });
   await (await open(kit, 'whole')).listed('Entries 1 to 100');
-  assert.match(await text('#report'), /Positionrecord \d+, committed at \S+ by the log's own clock/);
+  assert.match(await text('#technical'), /Positionrecord \d+, committed at \S+ by the log's own clock/);
   assert.deepEqual(await page.locator('html, .scroll').evaluateAll((all) => all.map((e) => e.scrollWidth - e.clientWidth)), [0, 0]);
   const labels = await page.locator('#entries tr:first-child td').evaluateAll((all) => all.map((td) => ['::before', '::after'].map((part) => getComputedStyle(td, part).content.replace(/^none$|"/g, '')).join('')));
   assert.deepEqual(labels, await page.locator('#records th').allTextContents());
@@ -103,7 +104,9 @@ story('a package verifies, also on the page of another package', async (kit) => 
   const { listed, marks, search, drop, verdict } = await open(kit, 'trades');
   await listed('of 3.');
   await page.fill('#key', `\ufeff ${vkey} `);
-  assert.match(await drop('whole'), /^Verified, but hidden files were not checked: The folder "whole" holds the whole vault .* This is not the package next to this page/);
+  assert.match(await drop('whole'), /^Verified, but hidden files were not checked: This package contains all documents and tables, .* Its records are intact/);
+  assert.match(await page.innerText('#limits'), /"whole". This is not the package next to this page.*hides some added files.*Erased: the content of 1 version.*who issued the time stamps.*this page itself/s);
+  assert.equal(await page.isVisible('#proven'), false);
   await listed('Entries 1 to 100 of 1,016.');
   assert.deepEqual(await marks(), ['verified']);
   assert.match(await text('#unchecked'), /certificate chains.*1000 of 1014.*Cosignatures.*This page itself/);
@@ -114,6 +117,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   assert.equal(read(await download.path()), 'Ann, London\n'.repeat(100_000));
   assert.match(download.suggestedFilename(), /^ann\.\w+$/);
   await assertAccessible(page);
+  await page.evaluate(() => dispatchEvent(new Event('beforeprint')));
   await page.emulateMedia({ media: 'print' });
   assert.deepEqual(await Promise.all(['#verify', '#search', '#verdict', '#unchecked', '#entries'].map((id) => page.isVisible(id))), [false, false, true, true, true]);
   await page.emulateMedia({ media: 'screen' });
@@ -132,7 +136,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   assert.match(await verdict(), /^The package could not be verified: .* not the one that you entered/);
   await page.fill('#key', vkey);
   await page.keyboard.press('Enter');
-  assert.match(await verdict(), /^Verified: The folder "trades" holds the keys that begin with "trades\/" of \S+ up to record \d+\. The report/);
+  assert.match(await verdict(), /^Verified as genuine: This package contains the documents whose names begin with "trades\/", as of .* \(3 files\)\. It is intact: .* This rests on .* that you entered\. $/);
 });
 
 /** Makes SHA256SUMS, the report and the page's index fit a changed package. Only the signature cannot be made again. */
@@ -212,7 +216,7 @@ story('a package with a removed, added or changed record fails', async (kit) => 
 
   writeFileSync(`${copy('trades', 'files')}/files/.DS_Store`, '');
   for (const give of [pick, drop]) {
-    assert.match(await give('files'), give === pick ? /^Verified:/ : /^Verified, but hidden files were not checked:/);
+    assert.match(await give('files'), give === pick ? /^Verified as genuine:/ : /^Verified, but hidden files were not checked:/);
     writeFileSync('files/files/000001/extra.txt', '');
     assert.match(await give('files'), /^Verification failed: .*files\/000001\/extra.txt: it is not part of the package/);
     rmSync('files/files/000001/extra.txt');
@@ -254,8 +258,8 @@ story('the page of a package is red only for tampering, and nothing hides that',
   await expect('failed', 'disguised', 'report.txt: the file is missing');
   await expect('inconclusive', 'trades/proofs', 'not an audit package');
   await assertAccessible(page);
-  assert.match(await drop('trades'), /^Verified, but hidden files were not checked: .* hides some added files/);
-  assert.match(await pick('trades'), /^Verified: .* from that folder\.$/);
+  assert.match(await drop('trades'), /^Verified, but hidden files were not checked:/);
+  assert.match(await pick('trades'), /^Verified as genuine:/);
 });
 
 story('the scripts of a package cannot change its page', async (kit) => {
@@ -273,6 +277,6 @@ story('the scripts of a package cannot change its page', async (kit) => {
   await page.reload();
   await listed('pages/index.js is missing');
   await page.fill('#key', vkey);
-  assert.match(await pick('trades'), /^Verified:/);
+  assert.match(await pick('trades'), /^Verified as genuine:/);
   await listed('Entries 1 to 3 of 3.');
 });

@@ -208,7 +208,7 @@ const times = [
 ];
 
 const packages = [
-  ['green', 0, 'package --vkey @old.vkey --handover handover.proof --tsa-root root.pem --min-size 5', 'has stamped every value'], ['green', 0, `person ${LOG}`],
+  ['green', 0, 'package --vkey @old.vkey --handover handover.proof --tsa-root root.pem --min-size 5', 'has stamped every value'], ['green', 0, `person ${LOG}`, 'genuine This package contains the records of the person'],
   ['red', 1, `changed ${LOG}`], ['amber', 1, `package ${LOG} --tsa-root impostor.pem`, 'a root that you trust'], ['amber', 1, `package ${LOG} --min-size 100000`, 'rolled back'], ['amber', 1, 'package --vkey @impostor.vkey', 'forgery'],
   ['amber', 1, `unsigned ${LOG}`, 'accept it below'], ['green', 0, `unsigned ${LOG} --allow-unsigned`, 'is not signed'], ['amber', 2, `papers ${LOG}`, 'not an audit package'],
   ['green', 0, `events ${LOG}`, 'matches.jsonl'], ['red', 1, `thinned ${LOG}`],

@@ -59,6 +59,12 @@ func TestFormatSamples(t *testing.T) {
 	runNode[any](t, "golden.js")
 }
 
+func TestPackageVerdicts(t *testing.T) {
+	tally.FromCI(t)
+	needNode(t, 0)
+	runNode[any](t, "verdicts.js")
+}
+
 // TestEd25519EdgeCases holds keys and signatures on which libraries differ against package proof.
 func TestEd25519EdgeCases(t *testing.T) {
 	tally.FromCI(t)

@@ -7,7 +7,6 @@ import { subjects } from '../../verifier/index.js';
 import { code, foreign, h, number, size, table } from '../lib/show.js';
 import * as form from './form.js';
 import { compareWithMemory } from './trust.js';
-import { storedForm } from './value.js';
 
 /** @import { Holding, Link } from '../../verifier/evidence/custody.js' */
 /** @import { Gaps } from '../../verifier/evidence/gaps.js' */
@@ -22,7 +21,7 @@ async function checkValue(holdings, file, gaps) {
   for (const [i, holding] of holdings.entries()) {
     if (!file || holding.reference) continue;
     if (holding.enc && !holding.valueKey) gaps.add(`Link ${i + 1} is about an encrypted value, and the chain lacks its key, so the document cannot be compared. Ask for a chain that has the key.`);
-    else need(await isValue(await storedForm(file, holding.valueKey), holding), 'proof', `The document does not match the value of link ${i + 1}.`);
+    else need(await isValue(await form.storedForm(file, holding.valueKey), holding), 'proof', `The document does not match the value of link ${i + 1}.`);
   }
 }
 

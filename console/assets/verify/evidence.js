@@ -2,11 +2,10 @@
 import { hex, need } from '../../verifier/bytes.js';
 import { requireWebCrypto } from '../../verifier/evidence/value.js';
 import { checkRecord, describeStamp } from '../../verifier/timestamp/record.js';
-import { readCertificates } from '../../verifier/timestamp/x509.js';
+import { readCertificates } from '../../verifier/timestamp/certificate.js';
 import { plainly } from '../lib/keyfile.js';
 import { foreign, number } from '../lib/show.js';
 import * as form from './form.js';
-import { chosenValueKey, storedForm } from './value.js';
 
 /** @import { Gaps } from '../../verifier/evidence/gaps.js' */
 /** @import { Outcome } from './result.js' */
@@ -28,11 +27,11 @@ export async function checkEvidenceRecord(raw, gaps) {
   need(raw[head + 2] === '\x01', 'version', 'The evidence record has an unknown version. Ask for one that follows RFC 4998.');
   if (parseInt(hex(raw.slice(2, head)), 16) > raw.length - head) throw new Error('The evidence record is truncated, so nothing was verified. Get the complete file.');
   form.offer('document', 'value-key', 'tsa-root');
-  const [[file], valueKey, roots] = [form.files('document'), chosenValueKey(), await chosenRoots()];
+  const [[file], valueKey, roots] = [form.files('document'), form.chosenValueKey(), await chosenRoots()];
   const missing = [!file && 'the document', roots.length === 0 && 'the root certificate of the time-stamp authority'].filter(Boolean);
   if (missing.length > 0) gaps.add(`This is an evidence record, which proves when a document existed. To verify it, choose ${missing.join(' and ')} below.`);
   requireWebCrypto('a time stamp');
-  const stamped = await checkRecord(raw, file && (await storedForm(file, valueKey)), roots, gaps, () => {
+  const stamped = await checkRecord(raw, file && (await form.storedForm(file, valueKey)), roots, gaps, () => {
     need(!valueKey, 'proof', 'The evidence record is not about this document. Either the document was changed, or the value key belongs to another value.');
     need(!form.checked('unencrypted'), 'proof', 'The evidence record is not about this document. One of them was changed, or they do not belong together.');
     gaps.add('The evidence record does not match this document as it is. Either the document was changed or forged, or it was stored encrypted. An evidence record does not say which, so this page cannot tell. Enter the document\'s value key below, or select that it was stored without encryption.');

@@ -7,7 +7,6 @@ import { readTimed } from '../../verifier/evidence/timed.js';
 import { originOf } from '../../verifier/index.js';
 import { parseKey } from '../../verifier/note.js';
 import { isEvidenceRecord } from '../../verifier/timestamp/record.js';
-import { zipFolder } from '../../verifier/ui/zip.js';
 import { checkCustody } from './custody.js';
 import { checkEvidenceRecord } from './evidence.js';
 import * as form from './form.js';
@@ -17,10 +16,9 @@ import { chosenSubject } from './subject.js';
 import { openTimed } from './timed.js';
 import { chosenTrust } from './trust.js';
 
-/** @import { Folder } from '../../verifier/check/types.js' */
 /** @import { Gaps } from '../../verifier/evidence/gaps.js' */
 /** @import { Trust } from '../../verifier/evidence/trust.js' */
-/** @import { Outcome } from './result.js' */
+/** @import { Outcome, PackageOutcome } from './result.js' */
 
 /**
  * A kind of text file. `open` does the checks that damage in transit would fail, and returns the rest of the work.
@@ -64,19 +62,19 @@ const kindOf = (raw) => KINDS.find(({ header }) => header.test(raw));
 
 /**
  * The verifier of packages is a quarter of the page's weight, so it is loaded with the first package.
- * @type {(folder: Folder, name: string, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>}
+ * @type {(chosen: File | File[] | FileSystemDirectoryEntry, name: string, gaps: Gaps, signal: AbortSignal) => Promise<PackageOutcome>}
  */
-export async function checkFolder(folder, name, gaps, signal) {
-  const { checkPackage } = await import('./package.js').catch((cause) => {
+export async function checkFolder(chosen, name, gaps, signal) {
+  const { checkPackage, openFolder } = await import('./package.js').catch((cause) => {
     throw new Error('The code that verifies packages could not be loaded from the server. Connect to the network, and reload this page.', { cause });
   });
-  return checkPackage(folder, name, gaps, signal);
+  return checkPackage(await openFolder(chosen), name, gaps, signal);
 }
 
-/** @type {(file: File, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>} */
+/** @type {(file: File, gaps: Gaps, signal: AbortSignal) => Promise<Outcome | PackageOutcome>} */
 export async function checkFile(file, gaps, signal) {
   const start = rawOf(await form.content(new File([file.slice(0, 8)], file.name)));
-  if (start.startsWith('PK\x03\x04') && !/\.(docx|xlsx|pptx|od[tsp])$/i.test(file.name)) return checkFolder(await zipFolder(file), file.name, gaps, signal);
+  if (start.startsWith('PK\x03\x04') && !/\.(docx|xlsx|pptx|od[tsp])$/i.test(file.name)) return checkFolder(file, file.name, gaps, signal);
   if (/\.(tar|tgz|gz|7z|zst|xz)$/i.test(file.name)) throw new Error(`${file.name} is an archive that this page cannot open. Unpack it, and choose the proof or the folder of the audit package.`);
   const bytes = await form.content(file, MAX_PROOF);
   if (isEvidenceRecord(start)) return checkEvidenceRecord(rawOf(bytes), gaps);

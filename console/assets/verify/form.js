@@ -1,5 +1,8 @@
 // The inputs of the Verify page. An input appears when a check first reads it, so the page asks only for what the
 // evidence can use, and a hidden input never affects a verdict.
+import { encrypt } from '../../verifier/encrypted.js';
+import { Policy } from '../../verifier/evidence/policy.js';
+import { encOf, requireWebCrypto } from '../../verifier/evidence/value.js';
 import { LOG, MLDSA, WITNESS } from '../../verifier/note.js';
 import { readText, readVKey } from '../../verifier/saved.js';
 import { fillFromFile, plainly } from '../lib/keyfile.js';
@@ -83,4 +86,27 @@ export async function takeKeyFile(chooser) {
   if (!id) return;
   const before = id === 'holders' ? `${input(id).value.trim()}\n`.trimStart() : '';
   await fillFromFile(chooser, input(id), (bytes) => before + (KEYS[id] ? readVKey(bytes, KEYS[id].types) : readText(bytes).trim()));
+}
+
+/** The policy in a file input, if one is chosen. @param {string} id */
+export async function chosenPolicy(id) {
+  const [file] = files(id);
+  const bytes = file && (await content(file));
+  return bytes && plainly(() => new Policy(bytes), (message) => `${file.name} is not a valid witness policy: ${message}.`);
+}
+
+const MAX_ENCRYPTED = 256e6; // held in a tab
+
+/** The value key in the form, or ''. */
+export function chosenValueKey() {
+  const valueKey = text('value-key').trim();
+  if (valueKey && !encOf(valueKey)) throw new Error('This is not a value key. Ask whoever made the evidence for the line that graven get --value-key prints.');
+  return valueKey;
+}
+
+/** The bytes that a vault stores for a document. @type {(file: File, valueKey?: string) => Promise<Blob>} */
+export async function storedForm(file, valueKey) {
+  if (!valueKey) return file;
+  requireWebCrypto('an encrypted value');
+  return new Blob([/** @type {Uint8Array<ArrayBuffer>} */ (await encrypt(await content(file, MAX_ENCRYPTED), valueKey))]);
 }

@@ -1,12 +1,15 @@
-// Audit packages and event proofs (§31). The package's own page has the verifier. This module adds what that page leaves
+// Audit packages and event proofs (§31). This module adds what the package's own page leaves
 // to graven verify: handovers, cosignatures, a least size, and the signatures of time stamps.
 import { ProofError, bytesOf } from '../../verifier/bytes.js';
-import { describe } from '../../verifier/check/findings.js';
 import { isPackage, verifyPackage } from '../../verifier/check/package.js';
+import { verdictOf } from '../../verifier/check/verdict.js';
 import { moment } from '../../verifier/check/wording.js';
 import { hasWebCrypto } from '../../verifier/encrypted.js';
 import { Authorities, refuseLapsed } from '../../verifier/timestamp/record.js';
-import { readCertificates } from '../../verifier/timestamp/x509.js';
+import { readCertificates } from '../../verifier/timestamp/certificate.js';
+import { droppedFolder } from '../../verifier/ui/dropped.js';
+import { pickedFolder } from '../../verifier/ui/folders.js';
+import { zipFolder } from '../../verifier/ui/zip.js';
 import { $, fill, foreign, number, size } from '../lib/show.js';
 import { chosenRoots } from './evidence.js';
 import * as form from './form.js';
@@ -15,15 +18,15 @@ import { chosenTrust, compareWithMemory } from './trust.js';
 /** @import { Folder, Options } from '../../verifier/check/types.js' */
 /** @import { Gaps } from '../../verifier/evidence/gaps.js' */
 /** @import { Checkpoint } from '../../verifier/index.js' */
-/** @import { Certificate } from '../../verifier/timestamp/x509.js' */
-/** @import { Outcome } from './result.js' */
+/** @import { Certificate } from '../../verifier/timestamp/certificate.js' */
+/** @import { PackageOutcome } from './result.js' */
 
 /** Checks the tokens of a package: under the viewer's roots, or else under its own, which shows only that they are intact. */
 class Stamps {
   /** @type {Authorities | undefined} */
   #authorities;
   #span = { first: '~', last: '', expires: '~' };
-  #lapsed = 0;
+  lapsed = 0;
 
   /**
    * @param {Certificate[]} roots
@@ -40,22 +43,23 @@ class Stamps {
     this.#authorities ??= new Authorities(own ? readCertificates(bytesOf(own)) : []);
     const stamped = await this.#authorities.verify(chains).catch((error) => Promise.reject(Object.assign(error, { message: `${name}: ${error.message}` })));
     if (this.trusted) refuseLapsed(stamped, this.gaps);
-    if (stamped.lapsed) this.#lapsed++;
+    if (stamped.lapsed) this.lapsed++;
     const { first, last, expires } = this.#span;
     this.#span = { first: [first, stamped.time].sort()[0], last: [last, stamped.time].sort()[1], expires: [expires, stamped.expires].sort()[0] };
   };
 
-  /** @type {(outcome: Required<Outcome>) => void} */
-  report({ checked, open, limits }) {
+  /** @type {(outcome: PackageOutcome) => void} */
+  report({ checked, open }) {
     const { first, last, expires } = this.#span;
-    if (this.trusted) {
-      checked.push(`An authority that you trust has stamped every value, between ${moment(first)} and ${moment(last)}. The evidence is valid until ${moment(expires)}.`);
-      limits.push('That no certificate of the time-stamp authority was revoked.');
-    } else {
-      open.push('The package has time stamps, but their authority is its own claim. To trust their times, choose the authority\'s root certificate.');
-    }
-    if (this.#lapsed > 0) limits.push(`The time of values whose evidence was not renewed before a certificate expired: ${number(this.#lapsed)}.`);
+    checked.push(`An authority that you trust has stamped every value, between ${moment(first)} and ${moment(last)}. The evidence is valid until ${moment(expires)}.`);
+    open.push('Not checked: whether a certificate of the time-stamp authority was revoked.');
   }
+}
+
+/** @param {File | File[] | FileSystemDirectoryEntry} chosen a ZIP archive, the files of a picked folder, or a dropped folder */
+export async function openFolder(chosen) {
+  if (chosen instanceof File) return zipFolder(chosen);
+  return Array.isArray(chosen) ? pickedFolder(chosen) : droppedFolder(chosen);
 }
 
 /** The report as it claims to be, to choose the inputs by. @type {(folder: Folder, name: string) => Promise<string>} */
@@ -66,7 +70,7 @@ async function claimedReport(folder, name) {
   return (await report.slice(0, 512 << 10).text()).replaceAll('\r\n', '\n');
 }
 
-/** @type {(folder: Folder, name: string, gaps: Gaps, signal: AbortSignal) => Promise<Outcome>} */
+/** @type {(folder: Folder, name: string, gaps: Gaps, signal: AbortSignal) => Promise<PackageOutcome>} */
 export async function checkPackage(folder, name, gaps, signal) {
   const claimed = await claimedReport(folder, name);
   const origin = /^origin (.+)$/m.exec(claimed)?.[1];
@@ -82,7 +86,7 @@ export async function checkPackage(folder, name, gaps, signal) {
 
   /** @type {Checkpoint | undefined} */
   let checkpoint;
-  const { report, signed, proven, unchecked } = await verifyPackage(folder, isUnknown ? [key] : trust.logs, {
+  const result = await verifyPackage(folder, isUnknown ? [key] : trust.logs, {
     allowUnsigned: unsigned,
     gap: (sentence) => gaps.add(sentence),
     checkCheckpoint: (listed) => {
@@ -96,17 +100,18 @@ export async function checkPackage(folder, name, gaps, signal) {
     },
   });
   if (!checkpoint) throw new ProofError('proof', 'the package has no proof of a list');
+  const { report, signed, proven, unchecked } = result;
   const { counts } = report;
   if (stamps.trusted && counts.stamped < counts.values) {
     gaps.add(`Only ${number(counts.stamped)} of ${number(counts.values)} values have a time stamp. Ask for a package that was written after the next stamp, or remove the root certificate to verify all else.`);
   }
   const seen = await compareWithMemory(trust, checkpoint);
-  /** @type {Required<Outcome>} */
+  const { sentences, caveats } = verdictOf(result, { basis: trust.basis, cosigners: trust.cosignersOf(checkpoint), stampsTrusted: stamps.trusted, lapsed: stamps.lapsed });
+  /** @type {PackageOutcome} */
   const outcome = {
-    basis: trust.basis, doubtful: trust.doubtful || !signed || !report.complete, claim: proven[0], details: [],
-    open: [...(signed ? [] : ['The report is not signed, so anyone may have chosen the selection.']), ...(report.complete ? [] : ['The package is not proven complete.'])],
+    sentences, open: caveats, doubtful: trust.doubtful || !signed || !report.complete,
     facts: {
-      Package: foreign(name), Selection: foreign(describe(report.selection)), Log: foreign(report.origin),
+      Package: foreign(name), Log: foreign(report.origin),
       Position: `record ${number(report.position)}, committed at ${moment(report.time)} by the log's own clock`,
       Checkpoint: [`${number(report.size)} records. `, foreign(seen)],
       Contents: /** @type {const} */ (['entries', 'keys', 'values', 'erased', 'tables', 'rows']).filter((what) => counts[what] > 0).map((what) => `${what}: ${number(counts[what])}`).join(', ') || 'no entries',
@@ -115,6 +120,6 @@ export async function checkPackage(folder, name, gaps, signal) {
     checked: [...proven.slice(1), ...trust.cosigned(checkpoint)],
     limits: [...unchecked, 'That others were shown the same log.'],
   };
-  if (counts.stamped > 0) stamps.report(outcome);
+  if (stamps.trusted) stamps.report(outcome);
   return outcome;
 }

@@ -11,7 +11,6 @@ import { growing } from '../lib/page.js';
 import { code, foreign, h, number, pre, short, signatures, size } from '../lib/show.js';
 import * as form from './form.js';
 import { compareWithMemory } from './trust.js';
-import { chosenValueKey, storedForm } from './value.js';
 
 /** @import { Trust } from '../../verifier/evidence/trust.js' */
 /** @import { Result, Version } from '../../verifier/index.js' */
@@ -54,13 +53,13 @@ function valueIn(r) {
 async function checkDocument(r) {
   const proven = valueIn(r);
   if (proven === undefined) return false;
-  const [[file], valueKey] = [form.files('document'), proven?.enc ? chosenValueKey() : ''];
+  const [[file], valueKey] = [form.files('document'), proven?.enc ? form.chosenValueKey() : ''];
   if (!file) return false;
   if (!proven) throw new ProofError('proof', 'The proof shows that the key has no value. It does not prove the document.');
   const mismatch = 'The document does not match the proven value.';
   if (String(proven.enc).startsWith('ctr1.')) need([file.size, file.size + OVERHEAD].includes(Number(proven.size)), 'proof', `${mismatch} It has another size.`);
   if (valueKey && encOf(valueKey) !== proven.enc) throw new Error('This value key belongs to another value, so the document was not compared. Ask for the value key of the version in this proof.');
-  if (await isValue(await storedForm(file, valueKey), proven)) return true;
+  if (await isValue(await form.storedForm(file, valueKey), proven)) return true;
   if (proven.enc && !valueKey) throw new Error('The value is stored encrypted, so this page cannot tell yet whether the document is genuine. To compare it, enter its value key below. Whoever made the proof gets it from graven get --value-key.');
   throw new ProofError('proof', `${mismatch}${valueKey ? ' Either the document was changed, or the value key belongs to another value.' : ''}`);
 }

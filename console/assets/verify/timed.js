@@ -6,13 +6,12 @@ import { readNote } from '../../verifier/note.js';
 import { checkRecord, describeStamp } from '../../verifier/timestamp/record.js';
 import { chosenRoots } from './evidence.js';
 import * as form from './form.js';
-import { chosenPolicy } from './policy.js';
 import { checkProof } from './proof.js';
 
 /** @import { Trust } from '../../verifier/evidence/trust.js' */
 /** @import { Outcome } from './result.js' */
 
-const chosenAnchorLog = async () => ({ vkey: form.key('anchor-key'), policy: await chosenPolicy('anchor-policy'), trustsClock: () => form.checked('anchor-clock') });
+const chosenAnchorLog = async () => ({ vkey: form.key('anchor-key'), policy: await form.chosenPolicy('anchor-policy'), trustsClock: () => form.checked('anchor-clock') });
 
 /** @type {(raw: string, trust: Trust, subject?: string) => () => Promise<Outcome>} */
 export function openTimed(raw, trust, subject) {

@@ -8,7 +8,6 @@ import { readNote } from '../../verifier/note.js';
 import { number } from '../lib/show.js';
 import { evidence, given, memory, witnesses } from '../lib/trusted.js';
 import * as form from './form.js';
-import { chosenPolicy } from './policy.js';
 
 /** @import { Gaps } from '../../verifier/evidence/gaps.js' */
 /** @import { Checkpoint } from '../../verifier/index.js' */
@@ -64,7 +63,7 @@ async function followChosen(trust, file) {
 export async function chosenTrust(origin, gaps, { cosigner = true, policy: withPolicy = true } = {}) {
   form.offer('handover', 'min-size', ...(cosigner ? ['cosigner'] : []), ...(withPolicy ? ['policy'] : []));
   const typed = form.key('vkey');
-  const policy = withPolicy ? await chosenPolicy('policy') : undefined;
+  const policy = withPolicy ? await form.chosenPolicy('policy') : undefined;
   const vkey = typed || memory.known(origin)?.vkey;
   if (policy && typed && !policy.logs.includes(typed)) throw new Error('The witness policy replaces the verifier key, but does not list the key that you entered. Clear the key, or remove the policy.');
   if (!policy && !vkey) throw new Error(`The file names the log ${origin}, but this browser does not know its verifier key. Enter the verifier key below.`);

@@ -116,6 +116,12 @@ export function only(raw, tag = SEQUENCE) {
   return fields;
 }
 
+/** Reports whether the body of an INTEGER is not negative, and has its shortest form. @param {string} body */
+export const isNatural = (body) => /^(\0$|\0[\x80-\xff]|[^\0\x80-\xff])/.test(body);
+
+/** Returns an INTEGER, or -1 if it is negative, malformed or beyond 63 bits. @param {{ body: string }} value */
+export const integerOf = ({ body }) => (isNatural(body) && body.length <= 8 ? parseInt(hex(body), 16) : -1);
+
 /** Returns an object identifier in dotted form. @param {Value} value */
 export function dotted({ body }) {
   if (!/^(?:(?:[\x81-\xff][\x80-\xff]*)?[^\x80-\xff])+$/.test(body)) throw malformed();

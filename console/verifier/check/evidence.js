@@ -29,7 +29,7 @@ function hashOf(algorithm, hashes) {
  * Follows RFC 5652 sections 3 and 5.1, and RFC 3161 section 2.4.2.
  * @type {(der: string, hashes: Hashes) => Token}
  */
-function readToken(der, hashes) {
+export function readToken(der, hashes) {
   need(der.length <= MAX_TOKEN, "format", "a token has more than 256 KiB");
   const outer = only(definite(der));
   need(dotted(outer.next(OID)) === "1.2.840.113549.1.7.2", "format", "a token is not a CMS SignedData");

@@ -1,7 +1,8 @@
 // Says in sentences what a verification has shown, and what it has not.
-import { NOT_PROVEN, describeSearch } from "../events.js";
+import { NOT_PROVEN } from "../events.js";
 import { keyText } from "./csv.js";
 import { USER } from "./ranges.js";
+import { describe } from "./verdict.js";
 
 /** @import { Report, Selection } from "./types.js" */
 /** @import { Selector } from "./select.js" */
@@ -25,15 +26,20 @@ function censusOf(notes) {
   return { untimed, unsure, zoneless, unexamined };
 }
 
-/** @param {Selection} selection */
-export function describe({ prefix, tables = [], hold, pseudonym, from, before, events }) {
-  if (events) return describeSearch(events);
-  const places = tables.map((name) => `the table ${JSON.stringify(name)}`);
-  if (prefix) places.unshift(`the keys that begin with ${JSON.stringify(keyText(prefix))}`);
-  const where = places.join(" and ");
-  const what = hold ? `what the holds of the matter ${JSON.stringify(hold)} cover${where && " in "}${where}` : where || "the whole vault";
-  const dates = [from && `from ${from}`, before && `before ${before}`].filter(Boolean).join(" and ");
-  return (pseudonym ? `the values of the data subject with the pseudonym ${pseudonym} in ` : "") + what + (dates && `, as far as written ${dates}`);
+/**
+ * The limits of this package that its report does not show, in short. `proven` and `unchecked` have them in full.
+ * @type {(report: Report, selector: Selector, undecodedRows: number) => string[]}
+ */
+export function doubts({ selection, position, notes }, { plan, unproven }, undecodedRows) {
+  const hasAttachments = plan.version > 2 && Boolean(selection.hold);
+  return [
+    notes.some((note) => note.startsWith("NEW ORIGIN ")) && "The vault declares that it lost records and was recovered; see the details.",
+    ...(plan.search?.proven(position, censusOf(notes)).slice(1) ?? []),
+    plan.search && "Not proven: that every event reached the vault in time, or that what it says is true.",
+    (plan.version === 1 || unproven || hasAttachments) && "Not proven: that the notes on the records, such as reasons, locks and tags, are complete.",
+    selection.pseudonym && "Not proven: whose pseudonym this is, or that no other record concerns that person.",
+    undecodedRows > 0 && 'Not checked: some labels in the column "row" of the list of records.',
+  ].filter((sentence) => typeof sentence === "string");
 }
 
 /**

@@ -5,7 +5,7 @@ import { quote } from "../json.js";
 import { openNote, parseKey } from "../note.js";
 import { FileError, within, wrong } from "./errors.js";
 import { Files, SUMS } from "./files.js";
-import { proven, unchecked } from "./findings.js";
+import { doubts, proven, unchecked } from "./findings.js";
 import { withOriginalLineEndings } from "./lineendings.js";
 import { readBasis, readNamed } from "./part.js";
 import { Plan } from "./plan.js";
@@ -79,7 +79,10 @@ async function checkFiles(folder, vkeys, { allowUnsigned = false, gap, progress,
   await files.end();
   await refuseStrays(files, gap);
   const found = { signed, undecodedRows, tokensChecked: Boolean(checkTokens), hosted: Boolean(checkCheckpoint) };
-  return { report, signed, pages, tables, proven: proven(report, selector, signed), unchecked: unchecked(report, selector, found) };
+  return {
+    report, signed, pages, tables, matches: plan.search?.tally.matches ?? 0,
+    proven: proven(report, selector, signed), unchecked: unchecked(report, selector, found), doubts: doubts(report, selector, undecodedRows),
+  };
 }
 
 /**

@@ -140,6 +140,9 @@ export interface Result {
   /** Sentences from the verifier, unlike the notes of the report. */
   proven: string[];
   unchecked: string[];
+  doubts: string[];
+  /** The events that a search has found; 0 for other selections. */
+  matches: number;
   /** The number of entries of each part, and the SHA-256 of its script in hex. */
   pages: { entries: number; sum: string }[];
   tables: { name: string; file: string; rows: number }[];

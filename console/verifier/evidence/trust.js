@@ -67,6 +67,11 @@ export class Trust {
     return signersOf(readNote(rawOf(checkpoint.note)), this.witnesses);
   }
 
+  /** The names of those whose cosignatures are verified. @param {Checkpoint} checkpoint */
+  cosignersOf(checkpoint) {
+    return this.#signers(checkpoint).map(({ vkey }) => nameOf(vkey));
+  }
+
   /** Requires the viewer's cosigner, and says who has cosigned. @type {(checkpoint: Checkpoint) => string[]} */
   cosigned(checkpoint) {
     const signers = this.#signers(checkpoint);

@@ -9,7 +9,7 @@ import { verifyToken } from './token.js';
 /** @import { Chain } from '../check/evidence.js' */
 /** @import { Gaps } from '../evidence/gaps.js' */
 /** @import { Verified } from './token.js' */
-/** @import { Certificate } from './x509.js' */
+/** @import { Certificate } from './certificate.js' */
 /** @typedef {Verified & { time: string, stamps: number, lapsed: string }} Stamped `lapsed` is when a stamp expired without a renewal, or '' */
 
 const NEVER = '~'; // sorts after every time

@@ -1,11 +1,13 @@
 // The signature and the certificates of an RFC 3161 token, with the checks of package proof/tsa.
 import { ProofError, bytesOf, need, orNull, rawOf } from '../bytes.js';
-import { BOOLEAN, Fields, INTEGER, OCTETS, OID, SEQUENCE, SET, dotted, encode, field, timeOf } from '../check/der.js';
+import { BOOLEAN, Fields, INTEGER, OCTETS, OID, SEQUENCE, SET, dotted, encode, field, integerOf, timeOf } from '../check/der.js';
 import { TST_INFO } from '../check/evidence.js';
-import { ALGORITHMS, EC, HASH_NAMES, PSS, RSA, TIME_STAMPING, chainsOf, hasSigned, integerOf, pssParameters, readCertificate, readExtensions } from './x509.js';
+import { ALGORITHMS, EC, HASH_NAMES, PSS, RSA, TIME_STAMPING, pssParameters, readCertificate } from './certificate.js';
+import { readExtensions } from './extensions.js';
+import { chainsOf, hasSigned } from './x509.js';
 
 /** @import { Token } from '../check/evidence.js' */
-/** @import { Algorithm, Certificate } from './x509.js' */
+/** @import { Algorithm, Certificate } from './certificate.js' */
 /** @typedef {{ authority: string, expires: string, accuracy: number }} Verified `accuracy` is in seconds, or 0 */
 
 const [CONTENT_TYPE, MESSAGE_DIGEST, SIGNING_TIME, CERTIFICATE_V1, CERTIFICATE_V2] = ['3', '4', '5', '16.2.12', '16.2.47'].map((arcs) => `1.2.840.113549.1.9.${arcs}`);
@@ -104,5 +106,7 @@ export async function verifyToken(token, roots) {
   const stated = signer.attribute(CERTIFICATE_V2) && signer.algorithmID !== PSS && signer.attribute(SIGNING_TIME);
   const signedAt = stated && timeOf(stated.rest[0]);
   need(!signedAt || chains.some((chain) => chain.every((c) => c.notBefore <= signedAt && signedAt <= c.notAfter)), 'proof', 'its signing time is outside the validity of its certificates');
-  return { authority: name, expires: String(chains.map(expiryOf).sort().at(-1)), accuracy };
+  // Under a single root, package tsa goes by the first chain, and vaults have recorded that expiry.
+  const counted = roots.length > 1 ? chains : chains.slice(0, 1);
+  return { authority: name, expires: String(counted.map(expiryOf).sort().at(-1)), accuracy };
 }

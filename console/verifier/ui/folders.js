@@ -4,7 +4,7 @@
 
 /**
  * The files of an `<input webkitdirectory>`. The browser lists all of them at once.
- * @param {FileList} files
+ * @param {Iterable<File>} files
  * @returns {Folder}
  */
 export function pickedFolder(files) {

@@ -1,9 +1,9 @@
 // The page of an audit package. It lists what the folder next to it claims, until a chosen folder is verified. From
 // then on it shows only that folder. A change of the key, the folder or the options withdraws the verdict.
 import { showsTampering } from "../../../../console/verifier/check/errors.js";
-import { describe } from "../../../../console/verifier/check/findings.js";
 import { verifyPackage } from "../../../../console/verifier/check/package.js";
 import { readKeys } from "../../../../console/verifier/check/report.js";
+import { verdictOf } from "../../../../console/verifier/check/verdict.js";
 import { element, find, grouped, messageOf, visible } from "./dom.js";
 import { droppedFolder, pickedFolder } from "../../../../console/verifier/ui/folders.js";
 import { isLoader, serveScripts } from "./loader.js";
@@ -14,8 +14,7 @@ import { claimedSource, verifiedSource } from "./sources.js";
 /** @import { Folder, Options, Result, Source } from "../../../../console/verifier/check/types.js" */
 
 const CLAIMS = "The report and the records below are not verified.";
-const HIDDEN = " Trust only the files that are listed below: in a dropped folder, the browser hides some added files, such as shortcuts " +
-  "and names that begin with ~. To check for those too, choose the folder with the button.";
+const OWN_PAGE = "Not checked: this page itself. If it came with the package, confirm the verdict in your own Graven console or with graven verify.";
 const [keyInput, folderInput, unsignedInput] = ["key", "folder", "unsigned"].map((id) => find(id, HTMLInputElement));
 const [chooseButton, startButton, stopButton] = ["choose", "start", "stop"].map((id) => find(id, HTMLButtonElement));
 const records = new Records();
@@ -31,14 +30,14 @@ let showsVerified = false;
 /**
  * @param {"unverified" | "running" | "inconclusive" | "failed" | "verified" | "partial"} state
  * @param {string} headline
- * @param {string} detail
+ * @param {string[]} sentences
  */
-function announce(state, headline, detail) {
+function announce(state, headline, ...sentences) {
   document.body.dataset.state = state;
   find("headline", HTMLElement).textContent = headline;
-  find("detail", HTMLElement).textContent = visible(detail);
+  find("detail", HTMLElement).replaceChildren(...sentences.flatMap((sentence) => [element("p", visible(sentence)), " "]));
   for (const mark of document.querySelectorAll(".mark")) mark.textContent = showsVerified ? "verified" : "not verified";
-  find("findings", HTMLElement).hidden = !showsVerified;
+  for (const id of ["limits", "checks"]) find(id, HTMLElement).hidden = !showsVerified;
   if (document.activeElement === stopButton) startButton.focus();
   find("running", HTMLElement).hidden = stopButton.hidden = state !== "running";
 }
@@ -65,13 +64,15 @@ function showResult({ name, folder }, result) {
   showsVerified = true;
   showReport(source, result);
   records.show(source);
-  for (const list of /** @type {const} */ (["proven", "unchecked"])) {
-    find(list, HTMLElement).replaceChildren(...result[list].map((sentence) => element("li", visible(sentence))));
+  const { sentences, caveats } = verdictOf(result, { basis: "the verifier key that you entered", hidesFiles: folder.hidesFiles });
+  for (const [id, list] of Object.entries({ caveats: [...caveats, OWN_PAGE], proven: result.proven, unchecked: result.unchecked })) {
+    find(id, HTMLElement).replaceChildren(...list.map((sentence) => element("li", visible(sentence))));
   }
   const limits = [!signed && "the report is not signed", !report.complete && "not proven complete", folder.hidesFiles && "hidden files were not checked"].filter(Boolean).join(", and ");
   const other = claimed.source?.report.summary === report.summary ? "" : " This is not the package next to this page.";
-  const detail = `The folder ${JSON.stringify(name)} holds ${describe(report.selection)} of ${report.origin}, up to record ${report.position}.`;
-  announce(limits ? "partial" : "verified", limits ? `Verified, but ${limits}` : "Verified", `${detail}${other} The report and the records below are from that folder.${folder.hidesFiles ? HIDDEN : ""}`);
+  find("source", HTMLElement).textContent = visible(`The verdict and the records below are about the folder ${JSON.stringify(name)}.${other}`);
+  if (limits) announce("partial", `Verified, but ${limits}`, ...sentences);
+  else announce("verified", "Verified as genuine", ...sentences);
 }
 
 /**
@@ -111,7 +112,7 @@ async function verify() {
   } catch (error) {
     if (signal.aborted) return;
     const detail = `In the folder ${JSON.stringify(target.name)}: ${messageOf(error).replace(/\.$/, "")}.`;
-    if (showsTampering(error)) announce("failed", "Verification failed", `${detail} ${CLAIMS}`);
+    if (showsTampering(error)) announce("failed", "Verification failed", "This package was changed or damaged. Do not rely on it, and ask the sender for a new one.", detail, CLAIMS);
     else announce("inconclusive", "The package could not be verified", `${detail} Do not rely on it until this page has verified it. ${CLAIMS}`);
   }
   if (!signal.aborted) find("verdict", HTMLElement).scrollIntoView({ block: "nearest" });
@@ -145,6 +146,7 @@ function listen() {
     if (handle?.kind === "directory") return choose(handle.name, droppedFolder(/** @type {FileSystemDirectoryHandle} */ (handle)));
     reset(handle ? "Drop the package's folder, not a file." : "This browser cannot read the dropped folder. Choose it with the button.");
   };
+  window.onbeforeprint = () => document.querySelectorAll("details").forEach((details) => (details.open = true));
   keyInput.oninput = unsignedInput.onchange = () => reset();
   stopButton.onclick = () => reset(`The verification was stopped. ${CLAIMS}`);
   find("verify", HTMLFormElement).onsubmit = (event) => {

@@ -1,5 +1,5 @@
 // Shows a report.
-import { describe } from "../../../../console/verifier/check/findings.js";
+import { describe } from "../../../../console/verifier/check/verdict.js";
 import { element, find, foreign, grouped } from "./dom.js";
 
 /** @import { Result, Source } from "../../../../console/verifier/check/types.js" */
@@ -7,24 +7,29 @@ import { element, find, foreign, grouped } from "./dom.js";
 /** @param {(Node | string)[]} nodes */
 const listed = (nodes) => nodes.flatMap((node, i) => (i > 0 ? [", ", node] : [node]));
 
+/** Empties a list, and returns a function that adds to it. @type {(id: string) => (name: string, ...value: (Node | string)[]) => void} */
+function refill(id) {
+  const list = find(id, HTMLElement);
+  list.replaceChildren();
+  return (name, ...value) => list.append(element("dt", name), element("dd", ...value));
+}
+
 /**
  * @param {Source | null} source
  * @param {Result} [result] if the source is verified
  */
 export function showReport(source, result) {
-  const list = find("report", HTMLElement);
-  list.replaceChildren();
+  const [add, addTechnical] = ["report", "technical"].map(refill);
   if (!source) return;
-  const add = (/** @type {string} */ name, /** @type {(Node | string)[]} */ ...value) => list.append(element("dt", name), element("dd", ...value));
   const { origin, key, selection, position, time, size, root, created, complete, counts } = source.report;
-  add("Log", foreign(origin));
+  add("Vault", foreign(origin));
   for (const note of source.report.notes.filter((text) => text.startsWith("NEW ORIGIN "))) add("Predecessor", foreign(note));
-  add("Key", foreign(key), result ? "" : element("small", "This is the package's own claim. Do not verify with a key that you copied from here."));
+  addTechnical("Key", foreign(key), result ? "" : element("small", "This is the package's own claim. Do not verify with a key that you copied from here."));
   add("Selection", foreign(describe(selection)), selection.log ? ", with the whole log" : "", complete ? "" : " (not proven complete)");
-  add("Position", `record ${position}, committed at ${time} by the log's own clock`);
-  add("Checkpoint", `${grouped(size)} records, root ${root}`);
-  add("Created", `${created}, by the writer's clock`);
-  add("Counts", /** @type {const} */ (["entries", "keys", "values", "erased", "stamped", "tables", "rows"]).map((name) => `${name}: ${grouped(counts[name])}`).join(", "));
+  addTechnical("Position", `record ${position}, committed at ${time} by the log's own clock`);
+  addTechnical("Checkpoint", `${grouped(size)} records, root ${root}`);
+  addTechnical("Created", `${created}, by the writer's clock`);
+  addTechnical("Counts", /** @type {const} */ (["entries", "keys", "values", "erased", "stamped", "tables", "rows"]).map((name) => `${name}: ${grouped(counts[name])}`).join(", "));
   add("Files", ...listed(["report.txt", "trail.csv", "trail.jsonl"].map((name) => source.link(name, name))));
   if (selection.events) add("Result of the search", source.link("matches.jsonl", "matches.jsonl"));
   if (counts.lost > 0) add("Lost values", grouped(counts.lost));

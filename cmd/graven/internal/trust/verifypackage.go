@@ -123,6 +123,10 @@ func packageVerdict(a *cli.App, r *packverify.Result, t trust, o verifyOptions) 
 		out["cosigned"] = t.cosignedItems(r.Proof)
 	}
 	return a.Print(out, func(w io.Writer) {
+		if a.ForPerson() {
+			printPackageSummary(w, a, r, t, o, says)
+			return
+		}
 		fmt.Fprintf(w, "verified\n\nselection  %s\n", a.Bold(cli.OneLine(report.Selection.String())))
 		fmt.Fprintf(w, "position   record %d, committed at %s by the log's clock\n", report.Position, cli.FormatTime(report.Time))
 		fmt.Fprintf(w, "log        %s, with %s\n", cli.OneLine(report.Checkpoint.Origin), cli.CountOf(report.Checkpoint.Size, "record"))
