@@ -36,12 +36,7 @@ func (p *FilesProgress) Share(done float64) {
 }
 
 func (p *FilesProgress) describe(spent time.Duration) string {
-	text := p.text(p.files, p.bytes, -1, spent)
-	if p.share <= 0 || p.share >= 1 {
-		return text
-	}
-	left := time.Duration(float64(time.Since(p.began)) * (1 - p.share) / p.share)
-	return text + ", " + left.Round(time.Second).String() + " left"
+	return p.text(p.files, p.bytes, -1, spent) + TimeLeft(p.share, 1, time.Since(p.began))
 }
 
 // Announce names a last phase that reports no progress, if the job has taken long enough to show any on a terminal.
@@ -49,6 +44,8 @@ func (p *FilesProgress) Announce(phase string) {
 	if !p.term {
 		return
 	}
+	p.mu.Lock()
 	p.shown = p.start
+	p.mu.Unlock()
 	p.ShowText(phase)
 }

@@ -77,7 +77,7 @@ func (p *ProgressBar) text(items int, done, total int64, spent time.Duration) st
 }
 
 // TimeLeft returns the end of a progress line, such as ", 6s left". It is empty if there is nothing to estimate.
-func TimeLeft[N int64 | uint64](done, total N, spent time.Duration) string {
+func TimeLeft[N int64 | uint64 | float64](done, total N, spent time.Duration) string {
 	if done <= 0 || total <= done {
 		return ""
 	}

@@ -38,11 +38,6 @@ func (p *recoveryProgress) show(vault string, done, total uint64, now time.Time)
 	case !known:
 		p.began[vault] = now
 	case spent >= patience:
-		text := fmt.Sprintf("recovering vault %q: %d%%", vault, 100*done/total)
-		if done > 0 {
-			left := time.Duration(float64(spent) * float64(total-done) / float64(done))
-			text += fmt.Sprintf(", %v left", left.Round(time.Second))
-		}
-		p.bar.ShowText(text)
+		p.bar.ShowText(fmt.Sprintf("recovering vault %q: %d%%%s", vault, 100*done/total, TimeLeft(done, total, spent)))
 	}
 }
