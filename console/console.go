@@ -38,65 +38,6 @@ var (
 const policy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' blob:; frame-src blob:; " +
 	"form-action 'self'; base-uri 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-// page is what a template is told.
-type page struct {
-	Name, Title string
-	OfVault     bool   // it is about one
-	Listed      bool   // in the menu
-	Group       string // of the menu; empty: the first
-	Vault       string // that one, which has a name that vaults may have
-	Tenant      string // empty on a server without tenants
-	SignIn      bool   // there is a [Provider]
-}
-
-// pages are in the order of the menu.
-var pages = []page{
-	{Name: "overview", Title: "Overview", Listed: true},
-	{Name: "search", Title: "Search", OfVault: true, Listed: true},
-	{Name: "keys", Title: "Keys", OfVault: true, Listed: true},
-	{Name: "key", Title: "Key", OfVault: true},
-	{Name: "tables", Title: "Tables", OfVault: true, Listed: true},
-	{Name: "row", Title: "Row", OfVault: true},
-	{Name: "events", Title: "Events", OfVault: true, Listed: true},
-	{Name: "log", Title: "Log", OfVault: true, Listed: true},
-	{Name: "record", Title: "Record", OfVault: true},
-	{Name: "compare", Title: "Compare", OfVault: true, Listed: true},
-	{Name: "reads", Title: "Reads", OfVault: true, Listed: true},
-	{Name: "retention", Title: "Retention", OfVault: true, Listed: true},
-	{Name: "verify", Title: "Verify a file", Listed: true},
-	{Name: "access", Title: "Access", OfVault: true, Listed: true, Group: "Manage"},
-	{Name: "expiry", Title: "Expiry", OfVault: true, Listed: true, Group: "Manage"},
-	{Name: "holds", Title: "Legal holds", OfVault: true, Listed: true, Group: "Manage"},
-	{Name: "approvals", Title: "Approvals", OfVault: true, Listed: true, Group: "Manage"},
-	{Name: "erase", Title: "Erase a person", OfVault: true, Listed: true, Group: "Manage"},
-	{Name: "upload", Title: "Upload", OfVault: true, Listed: true, Group: "Manage"},
-	{Name: "checkpoints", Title: "Checkpoints", OfVault: true, Listed: true, Group: "Technical"},
-	{Name: "storage", Title: "Storage", OfVault: true, Listed: true, Group: "Technical"},
-	{Name: "charts", Title: "Charts", OfVault: true, Listed: true, Group: "Technical"},
-	{Name: "trust", Title: "Trust", Listed: true, Group: "Technical"},
-	{Name: "login", Title: "Log in"},
-}
-
-// menuGroup is a part of the menu.
-type menuGroup struct {
-	Title string
-	Pages []page
-}
-
-// Menu is where one can go from a page: the everyday pages, those that manage a vault, and the technical ones.
-func (p page) Menu() []menuGroup {
-	var menu []menuGroup
-	for _, group := range []string{"", "Manage", "Technical"} {
-		listed := slices.DeleteFunc(slices.Clone(pages), func(to page) bool {
-			return !to.Listed || to.Group != group || to.OfVault && p.Vault == ""
-		})
-		if len(listed) > 0 {
-			menu = append(menu, menuGroup{cmp.Or(group, "Everyday"), listed})
-		}
-	}
-	return menu
-}
-
 type console struct {
 	hosts    []string
 	provider Provider // nil: none

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
@@ -43,6 +44,8 @@ type versionSearch struct {
 	at           uint64 // 0 means now
 	below        uint64 // of the key keys.From, only versions before this record are left
 	limit        int
+	unaccent     bool
+	status       statusFilter
 }
 
 // foundVersion is a version of a key, with the time and the actor of its record.
@@ -57,6 +60,8 @@ type foundVersion struct {
 	Type    string    `json:"type,omitempty"`
 	Time    time.Time `json:"time"`
 	Actor   *string   `json:"actor,omitempty"` // nil if the caller may not know it
+
+	Status *versionStatus `json:"status,omitempty"`
 }
 
 type foundVersions struct {
@@ -69,11 +74,34 @@ type foundVersions struct {
 // foldText makes texts equal that differ only in case, or in how their accents are encoded.
 func foldText(s string) string { return strings.ToLower(strings.ToUpper(norm.NFC.String(s))) }
 
+// plainLetters spells out the lower-case letters that Unicode does not decompose.
+var plainLetters = strings.NewReplacer("ß", "ss", "æ", "ae", "œ", "oe", "ø", "o", "ł", "l", "đ", "d", "ħ", "h")
+
+// fold is foldText, and on request removes accents. It keeps the marks of other scripts, such as Devanagari's vowels.
+func (s *versionSearch) fold(text string) string {
+	text = foldText(text)
+	if !s.unaccent || utf8.RuneCountInString(text) == len(text) {
+		return text
+	}
+	dropAccent := func(r rune) rune {
+		if r >= 0x300 && r <= 0x36f { // Combining Diacritical Marks
+			return -1
+		}
+		return r
+	}
+	return plainLetters.Replace(norm.NFC.String(strings.Map(dropAccent, norm.NFD.String(text))))
+}
+
 func parseVersionSearch(q url.Values) (s versionSearch, err error) {
 	if len(q.Get("name"))+len(q.Get("actor")) > maxSearchText {
 		return s, invalid("the query parameters name and actor have more than %d bytes", maxSearchText)
 	}
-	s.words, s.actor = strings.Fields(foldText(q.Get("name"))), foldText(q.Get("actor"))
+	if s.status, err = parseStatusFilter(q); err != nil {
+		return s, err
+	}
+	if q.Has("start") {
+		s.keys.From, s.below = []byte(q.Get("start")), math.MaxInt64
+	}
 	s.keys.Prefix = []byte(q.Get("prefix"))
 	if q.Has("key") {
 		if q.Has("prefix") || q.Get("key") == "" {
@@ -81,9 +109,10 @@ func parseVersionSearch(q url.Values) (s versionSearch, err error) {
 		}
 		s.keys.Prefix, s.keys.To = []byte(q.Get("key")), []byte(q.Get("key")+"\x00")
 	}
-	if err := flagsOf(q, map[string]*bool{"history": &s.history, "deleted": &s.keys.Deleted}); err != nil {
+	if err := flagsOf(q, map[string]*bool{"history": &s.history, "deleted": &s.keys.Deleted, "unaccent": &s.unaccent}); err != nil {
 		return s, err
 	}
+	s.words, s.actor = strings.Fields(s.fold(q.Get("name"))), s.fold(q.Get("actor"))
 	s.keys.Deleted = s.keys.Deleted || s.history
 	if err := timesOf(q, map[string]*time.Time{"from": &s.from, "before": &s.before}); err != nil {
 		return s, err
@@ -141,6 +170,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	search.status.vault = v
 	found, err := search.run(ctx, w, searchWork)
 	if done(); err != nil {
 		return nil, err
@@ -199,16 +229,28 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 					return nil, err
 				}
 			}
-			if tx, ok := last.Body.(*record.Tx); ok && strings.Contains(foldText(tx.Actor), s.actor) {
-				version := foundVersion{
-					Key: bytes.Clone(newest.Key), Seq: e.Seq, N: e.N, Newest: e.Seq == newest.Seq, Deleted: !e.Live,
-					Value: entryOf(e).Value, Size: e.Size, Type: e.Type, Time: last.Time,
-				}
-				if !s.anonymous {
-					version.Actor = &tx.Actor
-				}
-				found.Versions = append(found.Versions, version)
+			tx, ok := last.Body.(*record.Tx)
+			if !ok || !strings.Contains(s.fold(tx.Actor), s.actor) {
+				continue
 			}
+			status, selected, err := s.status.apply(e)
+			if err != nil {
+				return nil, err
+			}
+			if status != nil {
+				work -= statusWork
+			}
+			if !selected {
+				continue
+			}
+			version := foundVersion{
+				Key: bytes.Clone(newest.Key), Seq: e.Seq, N: e.N, Newest: e.Seq == newest.Seq, Deleted: !e.Live,
+				Value: entryOf(e).Value, Size: e.Size, Type: e.Type, Time: last.Time, Status: status,
+			}
+			if !s.anonymous {
+				version.Actor = &tx.Actor
+			}
+			found.Versions = append(found.Versions, version)
 		}
 		work--
 	}
@@ -240,7 +282,7 @@ func (s *versionSearch) matchesName(key []byte) bool {
 	if len(s.words) == 0 {
 		return true
 	}
-	name := foldText(string(key))
+	name := s.fold(string(key))
 	for _, word := range s.words {
 		if !strings.Contains(name, word) {
 			return false

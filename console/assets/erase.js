@@ -1,5 +1,6 @@
-// Erases one person's data, after a preview.
+// Lists what was erased, and erases one person's data, after a preview.
 import { withApproval } from './lib/approvers.js';
+import { showErasures } from './lib/erasures.js';
 import { factPrefix } from './lib/facts.js';
 import { field, offer, receipt, retain, rightsIn, tell } from './lib/manage.js';
 import { start } from './lib/page.js';
@@ -48,6 +49,8 @@ start(async () => {
       show(null);
       const seq = done.shredded?.at(-1)?.seq;
       tell(seq ? await receipt(vault, seq, 'put', (key) => key.startsWith(`${factPrefix}shred/`), `The erasure of ${countValues(done.shredded)} is recorded.`) : h('p', { class: 'doubt' }, 'Nothing was left to erase.'), reportView(done, 'Erased'));
+      await showErasures(vault);
+      field('done').scrollIntoView({ block: 'nearest' });
     });
   });
   show(null);
@@ -57,4 +60,5 @@ start(async () => {
     const report = await dryRun(dataSubject);
     if (field('person').value === dataSubject) show({ dataSubject, report });
   });
+  await showErasures(vault);
 });

@@ -4,6 +4,8 @@ import { retain, rightsIn } from './lib/manage.js';
 import { growing, ifAllowed, query, start } from './lib/page.js';
 import { placesView } from './lib/places.js';
 import { $, fill, foreign, h, link, number, roundUp, utc } from './lib/show.js';
+import { marks } from './lib/status.js';
+import { listByStatus } from './lib/statuslist.js';
 import { openVault } from './lib/vault.js';
 
 /** @typedef {{ kind: string, name: string, class: string, ended: boolean, values: number, held: number, first: string, last: string }} Group */
@@ -29,6 +31,20 @@ async function planView(vault) {
   ];
 }
 
+/**
+ * Lists the documents that some groups count.
+ * @param {HTMLElement | null} element @param {string} label @param {Group[]} groups @param {import('./lib/parameters.js').Query} search
+ */
+async function listDocuments(element, label, groups, search) {
+  if (!groups.some(({ kind }) => kind.includes('prefix'))) return;
+  await listByStatus(element, {
+    label,
+    search: { ...search, prefix: query.prefix },
+    heads: ['Class', 'End of retention'],
+    cells: (status) => [foreign(status.class), [utc(roundUp(status.until)), marks({ ...status, locked: false })]],
+  });
+}
+
 start(async () => {
   const vault = await openVault();
   const asked = new URLSearchParams(['days', 'prefix'].filter((name) => query[name]).map((name) => [name, query[name]]));
@@ -37,8 +53,12 @@ start(async () => {
   /** @type {{ before: string, groups: Group[] }} */
   const { before, groups } = await answer.json();
   fill($('range'), `Retention ends by ${utc(before).slice(0, 10)}`);
-  const heads = ['Where', 'Class', 'Values', 'Under a hold', 'First end', 'Last end'];
-  await growing($('soon'), 'Ends soon', heads, groups.filter((group) => !group.ended).map(cells).values(), 100);
-  await growing($('ended'), 'Has ended', heads, groups.filter((group) => group.ended).map(cells).values(), 100);
+  const [soon, ended] = [groups.filter((group) => !group.ended), groups.filter((group) => group.ended)];
+  const heads = ['Where', 'Class', 'Versions', 'Under a hold', 'First end', 'Last end'];
+  await growing($('soon'), 'Ends soon', heads, soon.map(cells).values(), 100);
+  await growing($('ended'), 'Has ended', heads, ended.map(cells).values(), 100);
+  const seq = vault.size - 1;
+  await listDocuments($('soon-documents'), 'Documents that expire soon', soon, { status: 'locked', endsBefore: before, seq });
+  await listDocuments($('ended-documents'), 'Expired documents', ended, { status: 'expired', seq });
   fill($('plan'), await planView(vault));
 });

@@ -6,9 +6,11 @@ import { offerCSV } from './lib/csv.js';
 import { baseName } from './lib/download.js';
 import { statePath } from './lib/draw.js';
 import { keptView } from './lib/kept.js';
+import { slash } from './lib/keybytes.js';
 import { action, button, growing, ifAllowed, proofFile, query, start } from './lib/page.js';
-import { $, code, facts, fill, foreign, h, number, parseKey, quiet, recordLink, recordTime, size, time, word } from './lib/show.js';
+import { $, code, facts, fill, foreign, h, link, number, parseKey, quiet, recordLink, recordTime, size, time, word } from './lib/show.js';
 import { slider } from './lib/slider.js';
+import { badge } from './lib/status.js';
 import { differenceView, plainSize, valueView } from './lib/value.js';
 import { openVault } from './lib/vault.js';
 import { changeOf, provenVersion, saidPage, saidPages, versionListing } from './lib/versions.js';
@@ -39,15 +41,20 @@ async function* history(vault, key, newest, said) {
   else for await (const page of saidPages({ key, history: true, seq: newest.seq, limit: 50 })) yield* page;
 }
 
-async function* historyRows(vault, key, versions, move) {
+async function* historyRows(vault, key, versions, move, kept) {
   for await (const version of versions) {
     const [writer] = await writersOf(vault, [version]);
     const compare = async () => {
       const [before, after] = await Promise.all([versionAt(vault, key, version.seq - 1), writer.said ? versionAt(vault, key, version.seq) : { version }]);
       fill($('difference'), h('h2', {}, `Changes in version ${after.version?.n}`), await differenceView(vault, before.version, after.version)).focus();
     };
+    const erased = kept?.some((said) => said.erased && Number(said.seq) === version.seq);
+    const show = async () => {
+      await move(version.seq);
+      $('main').scrollIntoView();
+    };
     yield [number(version.n), writer.said ? number(version.seq) : recordLink(version.seq), time(writer.time), actorView(writer), (await reasonViews(vault, writer)).map((reason) => h('div', {}, reason)),
-      version.live ? size(plainSize(version)) : 'deleted', [button('Show', () => move(version.seq)), button('Show changes', compare)]];
+      version.live ? [size(plainSize(version)), erased && [badge('erased', 'erased'), markIf(true)]] : 'deleted', [button('Show', show), button('Show changes', compare)]];
   }
 }
 
@@ -67,8 +74,10 @@ function offerDownloads(vault, key, at) {
 
 start(async () => {
   const key = parseKey(query.key ?? '');
-  if (key.length === 0) throw new Error('No key is selected. Choose one on the Keys page.');
-  fill($('subject'), foreign(key));
+  if (key.length === 0) throw new Error('No document is selected. Choose one under Documents.');
+  fill($('page-title'));
+  fill($('subject'), foreign(key.subarray(key.lastIndexOf(slash, -2) + 1)));
+  fill($('folders'), breadcrumbs(key, {}));
   const vault = await openVault();
   const now = await vault.key(key);
   fill($('tree'), statePath(now));
@@ -82,13 +91,14 @@ start(async () => {
   const move = await slider(vault, 'input', async (at) => {
     const proven = moves++ > 0 || at ? await versionAt(vault, key, at) : now;
     const { version } = proven;
-    const absent = h('p', {}, version ? `No value. The proof shows that record ${number(version.seq)} deleted this key.` : `No value. The proof shows that this key ${at ? 'had not been written yet' : 'has never been written'}.`);
+    const absent = h('p', { class: 'empty' }, version ? `The proof shows that record ${number(version.seq)} deleted this document. Its earlier versions are listed below.` : `The proof shows that this document ${at ? 'had not been written yet' : 'has never been written'}.`);
     const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'Your access token does not allow reading values.'));
     const change = version && version.seq !== shown && (await changeView(vault, version));
     return () => {
       if (!version || version.seq !== shown) fill($('change'), change);
       shown = version?.seq;
       fill($('folders'), breadcrumbs(key, { at }));
+      fill($('outdated'), (version?.n ?? 0) < now.version?.n && h('p', { class: 'doubt' }, 'You are viewing the past. ', link('key', { key: query.key }, 'Show the current version'), '.'));
       if (view) fill($('value'), view);
       fill($('version'), version && facts({
         Number: version.n <= now.version?.n ? `${number(version.n)} of ${number(now.version.n)}` : `${number(version.n)}, newer than the history below`,
@@ -107,5 +117,5 @@ start(async () => {
   });
   await offerChanges(vault, 'key', key);
   fill($('listed'), said && h('p', {}, 'Your access token gets no proofs of records, so this list is ', word(), '. A version is verified when you show it.'));
-  await growing($('history'), 'History', ['Version', 'Record', 'Time', 'Author', 'Reason', 'Size', 'Value'], historyRows(vault, key, history(vault, key, now.version, said), move));
+  await growing($('history'), 'History', ['Version', 'Record', 'Time', 'Author', 'Reason', 'Size', 'Content'], historyRows(vault, key, history(vault, key, now.version, said), move, kept));
 });

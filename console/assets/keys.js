@@ -4,6 +4,7 @@ import { breadcrumbs } from './lib/breadcrumbs.js';
 import { offerChanges } from './lib/changelinks.js';
 import { offerCSV } from './lib/csv.js';
 import { baseName } from './lib/download.js';
+import { typeName } from './lib/filetypes.js';
 import { listFolder } from './lib/folders.js';
 import { slash } from './lib/keybytes.js';
 import { ifAllowed, proofFile, query, start } from './lib/page.js';
@@ -12,6 +13,7 @@ import { switchOf } from './lib/parameters.js';
 import { $, fill, foreign, formatKey, h, link, number, parseKey, quiet, recordLink, size, table, time } from './lib/show.js';
 import { slider } from './lib/slider.js';
 import { Snapshot } from './lib/snapshot.js';
+import { badge, folderMarks, legend } from './lib/status.js';
 import { plainSize } from './lib/value.js';
 import { openVault } from './lib/vault.js';
 import { saidPage, versionListing } from './lib/versions.js';
@@ -28,11 +30,11 @@ async function goToGranted(prefix, refusal) {
 
 function offerDownloads(vault, prefix, deleted, snapshot, at) {
   const name = baseName(prefix) || vault.name;
-  offerCSV(() => ({ ...versionListing(name, { prefix, deleted, seq: snapshot.at }), note: () => 'The file includes the keys in subfolders.' }));
+  offerCSV(() => ({ ...versionListing(name, { prefix, deleted, seq: snapshot.at }), note: () => 'The file includes the documents in subfolders.' }));
   offerPackage({
     name,
     selection: { prefix, seq: at && snapshot.at },
-    contents: () => (prefix.length > 0 ? ['every version of the keys that begin with ', foreign(prefix)] : 'every version of all keys and tables of this vault'),
+    contents: () => (prefix.length > 0 ? ['every version of the documents whose names begin with ', foreign(prefix)] : 'every version of all documents and tables of this vault'),
   });
 }
 
@@ -42,30 +44,33 @@ start(async () => {
   const vault = await openVault();
   const [prefix, bounds, flat] = [parseKey(query.prefix ?? ''), pageBounds(), query.view === 'flat'];
   const name = (key) => foreign(!flat && prefix.at(-1) === slash && key.length > prefix.length ? key.subarray(prefix.length) : key);
+  $('past').open = flat || (prefix.at(-1) ?? slash) !== slash;
   // A state of the past may have to be built again, so only where the slider comes to rest.
   await slider(vault, 'change', async (at) => {
     const snapshot = await Snapshot.open(vault, at, prefix);
     const [{ items, rest, files }, count] = await Promise.all([listFolder(snapshot, { prefix, ...bounds, limit: shownRows, deleted }, flat), snapshot.count({ prefix })]);
     if (bounds.reverse) items.reverse();
     const keys = items.filter((item) => item.single).map((item) => item.first); // a folder with one key would only cost a click
-    const writers = await writersOf(vault, keys);
+    const [writers, marksOf] = await Promise.all([writersOf(vault, keys), folderMarks(vault, items, prefix, snapshot.at)]);
     const kept = { view: query.view, deleted: deleted ? 1 : undefined, at };
     const keyCells = (e, writer) => [
-      [link('key', { key: formatKey(e.key), at: at && snapshot.at }, name(e.key)), !e.live && [' ', h('span', { class: 'gone' }, 'deleted')]], writer && time(writer.time), writer && actorView(writer),
-      e.live && [size(plainSize(e)), e.enc && quiet(' encrypted')], foreign(e.type ?? ''), number(e.n), writer && !writer.said ? recordLink(e.seq) : number(e.seq)];
+      [link('key', { key: formatKey(e.key), at: at && snapshot.at }, name(e.key)), e.live ? marksOf(e) : badge('gone', 'deleted')], writer && time(writer.time), writer && actorView(writer),
+      e.live && [size(plainSize(e)), e.enc && quiet(' encrypted')], typeName(e.type ?? ''), number(e.n), writer && !writer.said ? recordLink(e.seq) : number(e.seq)];
     const cells = ({ folder, first, single, count: inside }) => (single ? keyCells(first, writers[keys.indexOf(first)])
-      : [h('span', { class: 'folder' }, link('keys', { prefix: formatKey(folder), ...kept }, name(folder))), '', '', inside !== null && `${number(inside)} ${inside === 1 ? 'key' : 'keys'}`, quiet('folder'), '', '']);
+      : [h('span', { class: 'folder' }, link('keys', { prefix: formatKey(folder), ...kept }, name(folder))), '', '', inside !== null && `${number(inside)} ${inside === 1 ? 'document' : 'documents'}`, 'Folder', '', '']);
     const counted = count !== null && items.every((item) => item.count !== null);
     const said = writers.some((writer) => writer?.said);
     return () => {
       $('form').onformdata = ({ formData }) => at && formData.set('at', at);
       fill($('folders'), breadcrumbs(prefix, kept));
-      fill($('range'), counted ? `${number(items.reduce((sum, item) => sum + item.count, 0))} of ${number(count)} keys` : 'Keys', deleted && ' with a value, and the deleted ones', `, as of record ${number(snapshot.at)}. The proof shows that no key is omitted`,
+      fill($('range'), counted ? `${number(items.reduce((sum, item) => sum + item.count, 0))} of ${number(count)} documents` : 'Documents', deleted && ', and the deleted ones', `, as of record ${number(snapshot.at)}. The proof shows that none is omitted`,
         bounds.from && [', starting at ', foreign(bounds.from)], bounds.to && [', ending before ', foreign(bounds.to)], '.');
       fill($('pager'), pageLinks('keys', { prefix: query.prefix, ...kept }, rest));
-      fill($('entries'), table('Keys', ['Key', ['Last change', markIf(said)], ['Author', markIf(said)], 'Size', 'Type', 'Version', 'Record'], items.map(cells)));
+      fill($('legend'), keys.some((key) => marksOf(key).length > 0) && legend());
+      $('entries').classList.toggle('folders-only', keys.length === 0);
+      fill($('entries'), table('Documents', ['Name', ['Last change', markIf(said)], ['Author', markIf(said)], 'Size', 'Type', 'Version', 'Record'], items.map(cells)));
       fill($('proof'), files.length === 1 && snapshot.signed ? proofFile({ file: files[0] })
-        : h('p', { class: 'quiet' }, 'This page combines several proofs. For a single proof file, ', link('keys', { prefix: query.prefix, ...kept, view: 'flat' }, 'show every key'), ' as of a commit record.'));
+        : h('details', {}, h('summary', {}, 'Proof file'), 'This page combines several proofs. For a single proof file, ', link('keys', { prefix: query.prefix, ...kept, view: 'flat' }, 'show every document'), ' as of a commit record.'));
       offerDownloads(vault, prefix, deleted, snapshot, at);
     };
   }).catch((error) => goToGranted(prefix, error));

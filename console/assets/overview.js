@@ -2,11 +2,12 @@ import { answers } from './lib/answers.js';
 import { listVaults } from './lib/api.js';
 import { Unverified, alarm, button, every, ifAllowed, isLie, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, short, size, time, word } from './lib/show.js';
+import { summaryOf } from './lib/summary.js';
 import { memory, origins } from './lib/trusted.js';
 import { openVault } from './lib/vault.js';
 
 const atOnce = 8; // vaults
-const entrances = { search: 'Search', keys: 'Keys', tables: 'Tables', log: 'Log', upload: 'Upload', holds: 'Legal holds', erase: 'Erase a person', checkpoints: 'Checkpoints', charts: 'Charts' };
+const entrances = { keys: 'Documents', tables: 'Tables', log: 'Activity', holds: 'Compliance' };
 const statusEvery = 10_000; // milliseconds; the log itself is looked at more often
 
 const figures = (published, status, rate) => h('p', { class: 'figures quiet' },
@@ -28,10 +29,11 @@ function refresh(body, parts) {
 /** Adds the card of a vault, and keeps it up to date. One that fails leaves the others alone. */
 async function card(listed) {
   const body = h('div', { class: 'questions' });
+  const summary = h('div', {});
   const to = (page, text) => link(page, { vault: listed.name }, text);
   $('vaults').append(h('section', { class: 'card' },
-    h('div', { class: 'between' }, h('h2', {}, to('log', foreign(listed.name))), h('span', {}, Object.entries(entrances).map(([page, text], i) => [i > 0 && ' · ', to(page, text)]))),
-    body));
+    h('div', { class: 'between' }, h('h2', {}, to('keys', foreign(listed.name))), h('span', {}, Object.entries(entrances).map(([page, text], i) => [i > 0 && ' · ', to(page, text)]))),
+    summary, body));
   let vault;
   let last;
   const look = async () => {
@@ -43,9 +45,11 @@ async function card(listed) {
       const [published, status] = await Promise.all([due || now.size !== last.published.size ? vault.published() : last.published, due ? ifAllowed(vault.saidStatus()) : last.status]);
       const rate = last && (1000 * (now.size - last.size)) / (now.at - last.at);
       refresh(body, [...answers(listed, vault.showVerdict(h('p', {})), published, status), figures(published, status, rate)]);
+      if (!last) fill(summary, await summaryOf(vault)); // only once, because a vault may record these reads
       last = { ...now, published, status, asked: due ? now.at : last.asked };
     } catch (error) {
       fill(body, h('p', { class: 'problem' }, error instanceof Unverified && h('strong', {}, 'Not verified. '), foreign(error.message)));
+      if (isLie(error)) fill(summary);
       if (isLie(error)) alarm(Object.assign(error, { message: `${listed.name}: ${error.message}` }));
       return !isLie(error);
     }
@@ -55,17 +59,27 @@ async function card(listed) {
   every(2000, async () => (honest &&= await look()));
 }
 
+/** Points the side bar and the search box at a vault. */
+function choose(name) {
+  for (const a of $('menu').children) Object.assign(a, { search: new URLSearchParams({ vault: name }), hidden: false });
+  $('quick').elements.vault.value = name;
+  $('quick').hidden = false;
+  fill($('vault-name'), '/ ', foreign(name));
+}
+
 start(async () => {
   const caught = origins.keys().find((name) => memory.known(origins.get(name))?.alarm); // whether the server lists it or not
   if (caught) await openVault(caught).catch((error) => alarm(Object.assign(error, { message: `${caught}: ${error.message}` })));
   const { vaults, gap } = await listVaults();
+  const usual = vaults.find((v) => v.name === 'main') ?? vaults[0];
+  if (usual && !document.body.dataset.vault) choose(usual.name);
   const gone = origins.keys().filter((name) => !vaults.some((v) => v.name === name));
   if (gap) fill($('problem'), gap);
   else if (gone.length > 0) fill($('problem'), 'This browser has seen these vaults before, but the server does not list them for your access token: ', foreign(gone.join(', ')));
   if (vaults.length === 0 && !gap) fill($('vaults'), 'Your access token does not give access to any vault.');
   const more = async () => {
     const cards = vaults.splice(0, atOnce).map(card);
-    fill($('more'), vaults.length > 0 && [button('More', more), vaults.map((v) => [link('log', { vault: v.name }, foreign(v.name)), ' '])]);
+    fill($('more'), vaults.length > 0 && [button('More', more), vaults.map((v) => [link('keys', { vault: v.name }, foreign(v.name)), ' '])]);
     await Promise.all(cards);
   };
   await more();

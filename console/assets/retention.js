@@ -1,5 +1,5 @@
 import { authorCells, listed } from './lib/factlist.js';
-import { cut, factPrefix, periodText, readNote, scopeText } from './lib/facts.js';
+import { cut, factPrefix, periodText, scopeText } from './lib/facts.js';
 import { growing, ifAllowed, proofFile, start } from './lib/page.js';
 import { $, facts, fill, foreign, h, number, recordLink, time, word } from './lib/show.js';
 import { slider } from './lib/slider.js';
@@ -24,19 +24,6 @@ async function* holdRows(vault, page) {
   for await (const { seq, name, note } of listed(vault, 'hold', page)) {
     const [matter, scope] = cut(name, '/');
     yield [foreign(matter), foreign(scopeText(scope)), foreign(note.reason ?? ''), ...(await authorCells(vault, seq))];
-  }
-}
-
-/**
- * Every transaction that shreds keys or disposes of blocks also writes one fact, so the versions of that fact list them.
- * @param {Vault} vault
- * @param {'erasure' | 'disposal' | 'write-off'} name
- * @param {number} at
- */
-async function* erasureRows(vault, name, at) {
-  const key = factPrefix + name;
-  for (let fact = await vault.fact(key, at); fact?.live; fact = fact.n > 1 ? await vault.fact(key, fact.seq - 1) : null) {
-    yield [foreign(readNote(await vault.factValue(fact)).reason ?? ''), ...(await authorCells(vault, fact.seq))];
   }
 }
 
@@ -74,17 +61,11 @@ start(async () => {
     const tables = await Promise.all([
       tableOf('Classes', ['Class', 'Kept for', 'Mode', 'Encrypted', 'New values', 'Can override', 'Record'], classRows(vault, await vault.facts(`${factPrefix}class/`, seq))),
       tableOf('Legal holds', ['Matter', 'Covers', 'Reason', 'Placed by', 'Time', 'Record'], holdRows(vault, holds)),
-      tableOf('Shreds', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'erasure', seq)),
-      tableOf('Disposals', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'disposal', seq)),
-      tableOf('Write-offs of lost keys', ['Reason', 'Actor', 'Time', 'Record'], erasureRows(vault, 'write-off', seq)),
     ]);
     return () => {
       fill($('range'), `The list is as of the commit in record ${number(seq)}. The proof shows that no hold is omitted.`);
       fill($('classes'), tables[0]);
       fill($('holds'), tables[1], proofFile(holds));
-      fill($('erasures'), tables[2]);
-      fill($('disposals'), tables[3]);
-      fill($('write-offs'), tables[4]);
     };
   });
 });

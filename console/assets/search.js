@@ -16,7 +16,7 @@ import { openVault } from './lib/vault.js';
 const pieceBytes = 4 << 20;
 const mostHits = 1000;
 const largestDecrypted = 256e6;
-const heads = ['Record', 'Time', 'Author', 'Key', 'Size', 'Now'];
+const heads = ['Record', 'Time', 'Author', 'Document', 'Size', 'Now'];
 
 let chosen = 0; // counts files, so that a later one stops the hashing of an earlier one
 

@@ -1,5 +1,6 @@
+import { damagedList } from './lib/damage.js';
 import { growing, start } from './lib/page.js';
-import { $, facts, fill, foreign, fromBase64, h, hex, number, opKey, recordLink, short, size, time } from './lib/show.js';
+import { $, facts, fill, foreign, h, number, recordLink, short, size, time, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 const columns = {
@@ -12,23 +13,17 @@ async function* rows(vault, kind) {
   for await (const r of vault.ofKind(kind)) yield [recordLink(r.seq), time(r.time), ...Object.values(columns[kind]).map((cell) => cell(r))];
 }
 
-const userSpace = 0x6b;
-
-function affected({ keys = [], moreKeys }) {
-  const name = ({ space = 0, key }) => (key ? opKey({ space: space === userSpace ? '' : hex(space), key: fromBase64(key) }) : 'an appended value');
-  return [keys.map((k) => h('div', {}, name(k), ' in record ', recordLink(k.seq))), moreKeys && h('div', {}, `Versions not listed here: ${number(moreKeys)}`)];
-}
-
 start(async () => {
   const vault = await openVault();
   const said = await vault.saidStatus();
+  const damaged = damagedList(vault.name, said.damage);
+  fill($('damage'), damaged && h('section', { class: 'card' }, h('h2', {}, 'Damaged documents ', word()), damaged));
   fill($('disk'), facts({
     Log: `${size(said.logBytes)}, ${number(said.size)} records`,
     Blocks: `${size(said.blockBytes)}, ${number(said.artifacts)} artifacts`,
     Keys: `${number(said.keys)} with a value, ${number(said.versions)} versions (including internal keys, such as grants)`,
     'Last full integrity check': said.scrubFinished ? time(said.scrubFinished) : 'not yet',
     Damage: said.findings?.map(foreign) ?? 'none known',
-    'Affected keys': said.damage?.some((d) => d.keys || d.moreKeys) && said.damage.map(affected),
   }));
   await Promise.all(Object.keys(columns).map((kind) => growing($(kind), `Records of kind ${kind}`, ['Record', 'Time', ...Object.keys(columns[kind])], rows(vault, kind), 5)));
 });

@@ -1,5 +1,6 @@
 // The overview's four questions about a vault. Green is only for what this browser has verified. What the server reports
 // is marked as unverified, and is at worst amber: red is for the alarms of page.js.
+import { damagedList } from './damage.js';
 import { foreign, h, link, number, table, time, utc, word } from './show.js';
 
 /**
@@ -8,7 +9,7 @@ import { foreign, h, link, number, table, time, utc, word } from './show.js';
  * @typedef {{kind: string, state: string, lastSuccess?: string, failure?: string, cause?: string, detail?: string, node?: string}} Check
  * @typedef {{backup?: {kind: string, size?: string, time?: string}, signingKeys?: string, dataKeys?: string,
  *   attesters?: Attester[], lacks?: Lack[], closed?: boolean, checks?: Check[]}} Safeguards
- * @typedef {{size: string, mirror?: string, notWritable?: string, findings?: string[], warnings?: string[], damage?: unknown[],
+ * @typedef {{size: string, mirror?: string, notWritable?: string, findings?: string[], warnings?: string[], damage?: import('./damage.js').Damage[],
  *   scrubFinished?: string, recoveryPoint?: {size?: string, heldBack?: string}, safeguards?: Safeguards}} Status
  * @typedef {{origin: string, size: number, signatures: {name: string, checked: boolean}[]}} Checkpoint
  */
@@ -42,9 +43,9 @@ function intact(name, verdict, status) {
   if (damaged) verdict.className = 'answer'; // the log's signature says nothing of the damaged files
   const checked = status?.scrubFinished ? ['The server last checked all stored data at ', time(status.scrubFinished), '.'] : 'The server\'s background check has not yet read all stored data.';
   return section('Is it intact?',
-    damaged && [claim(false, 'No. The server reports damaged files.'), h('p', {}, link('storage', { vault: name }, 'See what is affected'), '.')],
+    damaged && [claim(false, 'No. The server reports damaged files.'), damagedList(name, status?.damage, 5), h('p', {}, link('storage', { vault: name }, 'See what is affected'), '.')],
     verdict,
-    h('p', { class: 'quiet' }, 'This covers the log\'s signature, and that the log has only grown since this browser first saw it. A value is verified when you open it.'),
+    h('p', { class: 'quiet' }, 'This covers the log\'s signature, and that the log has only grown since this browser first saw it. A document is verified when you open it.'),
     status ? !damaged && h('p', {}, 'No damage is known. ', checked, ' ', word()) : hidden('damage reports'));
 }
 
@@ -75,7 +76,7 @@ function backedUp(status) {
   const { backup } = status.safeguards;
   return section(question, claim(...backupAnswer(status, status.safeguards)),
     list([
-      backup?.size && [`${backupKinds.get(backup.kind) ?? backupKinds.get('copy')} ${number(backup.size)} of the ${records(status.size)}`, backup.time && [', as of ', time(backup.time)], '.'],
+      backup?.size && [`${backupKinds.get(backup.kind) ?? backupKinds.get('copy')} ${number(backup.size)} of the log's ${records(status.size)}`, backup.time && [', as of ', time(backup.time)], '.'],
       signingKeys.get(status.safeguards.signingKeys ?? ''),
       !status.mirror && dataKeys.get(status.safeguards.dataKeys ?? ''),
     ]),

@@ -83,5 +83,5 @@ export async function provenErasure(vault, version, said) {
 
 /** @param {Erasure} erasure */
 export const erasedView = ({ seq, time: when, disposed, lost }) => h('p', { class: 'card' }, lost ? lostText({ seq, time: when, disposed, lost }) : [
-  h('strong', {}, 'Erased.'), ' Record ', recordLink(seq), disposed ? [' disposed of blocks on ', time(when), '. That one of them held this value is ', word(), '.'] : [' shredded the data key of this value on ', time(when), '.']],
+  h('strong', {}, 'Erased.'), ' Record ', recordLink(seq), disposed ? [' disposed of blocks on ', time(when), '. That one of them held this value is ', word(), '.'] : [' destroyed the key to this content on ', time(when), ', so it can no longer be read.']],
   ' The proofs of this version remain valid.');

@@ -27,17 +27,17 @@ export function keptView(said) {
   if (!said) return null;
   const [holds, periods] = [true, false].map((held) => (said.rules ?? []).filter((rule) => (rule.kind === 'hold') === held));
   return [
-    h('h2', {}, 'Retention of this version ', word()),
+    h('h2', {}, 'Retention ', word()),
     facts({
       Status: status(said, holds, periods),
       [said.state === 'missing' ? 'Cause' : 'Not checked']: said.cause && foreign(said.cause),
       Stored: said.state === 'evicted' && 'only in the archive',
       'Data key': said.lost && ['written off by record ', recordLink(Number(said.lost.seq))],
       Class: foreign(said.class),
-      'Data subject': said.pseudonym && ['pseudonym ', foreign(said.pseudonym)],
-      Periods: ruleList(periods),
       'Legal holds': !said.erased && (ruleList(holds) || 'none'),
     }),
-    h('p', { class: 'quiet' }, 'The ', link('retention', {}, 'Retention'), ' page has the classes and holds with proofs.'),
+    h('details', {}, h('summary', {}, 'Rules in detail'),
+      facts({ Periods: ruleList(periods), 'Data subject': said.pseudonym && ['pseudonym ', foreign(said.pseudonym)] }),
+      h('p', { class: 'quiet' }, 'The ', link('retention', {}, 'Retention'), ' page has the classes and holds with proofs.')),
   ];
 }

@@ -5,6 +5,7 @@ import { offerCSV } from './csv.js';
 import { button, query } from './page.js';
 import { dayRange } from './parameters.js';
 import { $, fill, foreign, formatKey, h, keyLink, number, parseKey, quiet, recordLink, row, size, table, time, word } from './show.js';
+import { legend, marks } from './status.js';
 import { plainSize } from './value.js';
 import { changeOf, provenVersion, saidPage, versionListing } from './versions.js';
 
@@ -13,7 +14,7 @@ import { changeOf, provenVersion, saidPage, versionListing } from './versions.js
 
 const shownRows = 25;
 
-export const asksByName = () => ['name', 'actor', 'first', 'last', 'prefix'].some((field) => field in query);
+export const asksByName = () => ['name', 'actor', 'first', 'last', 'prefix', 'status'].some((field) => field in query);
 
 /** @param {SaidVersion} hit */
 const lie = ({ key, seq }) => new ProofError('proof', `The server's report of ${formatKey(key)} in record ${seq} contradicts the log.`);
@@ -39,11 +40,12 @@ async function verifiedRows(vault, hits, at) {
     const [writer = { ...hit, said: true }, { version, current }] = [writers[i], proofs[i]];
     if (writer.actor !== hit.actor || Date.parse(writer.time) !== Date.parse(hit.time)) throw lie(hit);
     const shown = version ?? hit;
+    const marked = shown.live ? marks(hit.status) : [];
     const cells = [
-      keyLink(hit.key, current ? undefined : hit.seq), [changeOf(shown), markIf(!version)], time(writer.time), actorView(writer),
+      [keyLink(hit.key, current ? undefined : hit.seq), marked], [changeOf(shown), markIf(!version)], time(writer.time), actorView(writer),
       shown.live && size(plainSize(shown)), [number(shown.n), current && quiet(' (newest)')], writer.said ? number(hit.seq) : recordLink(hit.seq),
     ];
-    return { row: row(cells), said: Boolean(writer.said) };
+    return { row: row(cells), said: Boolean(writer.said), marked: marked.length > 0 };
   });
 }
 
@@ -51,7 +53,10 @@ async function verifiedRows(vault, hits, at) {
 export async function searchByName(vault) {
   const at = vault.size - 1;
   const prefix = parseKey(query.prefix ?? '');
-  const search = { name: query.name, actor: query.actor?.trim(), ...dayRange(query.first, query.last), prefix, history: query.versions !== 'current', seq: at };
+  const search = {
+    name: query.name, actor: query.actor?.trim(), ...dayRange(query.first, query.last), prefix, history: query.versions !== 'current', seq: at,
+    unaccent: true, status: query.status,
+  };
   /** @type {Awaited<ReturnType<typeof verifiedRows>>} */
   const rows = [];
   /** @type {string | undefined} */
@@ -62,7 +67,7 @@ export async function searchByName(vault) {
     let page;
     try {
       do {
-        page = await saidPage({ ...search, cursor: page?.cursor ?? cursor, limit: shownRows - hits.length });
+        page = await saidPage({ ...search, status: search.status || 'any', cursor: page?.cursor ?? cursor, limit: shownRows - hits.length });
         hits.push(...page.versions);
       } while (page.cursor && hits.length < shownRows);
       rows.push(...(await verifiedRows(vault, hits, at)));
@@ -75,8 +80,8 @@ export async function searchByName(vault) {
     fill($('summary'), h('h2', {}, cursor ? `The first ${number(rows.length)} matches` : `${number(rows.length)} ${rows.length === 1 ? 'match' : 'matches'}`), rows.length === 0
       ? h('p', { class: 'doubt' }, h('strong', {}, 'Not verified by this browser.'), ' The server reports that nothing matches.', within)
       : h('p', {}, said ? 'This browser verified what is not marked. Your access token gets no authors, and no proofs of times.' : '✓ Each match below is verified, with its time and author.',
-        ' The server did the search. That it omits no match is ', word(), '.', within));
-    fill($('hits'), rows.length > 0 && table('Matches', ['Key', 'Change', ['Time', markIf(said)], ['Author', markIf(said)], 'Size', 'Version', 'Record'], rows.map((it) => it.row)),
+        ' The server did the search. That it omits no match is ', word(), '.', within, rows.some((it) => it.marked) && [' ', legend()]));
+    fill($('hits'), rows.length > 0 && table('Matches', ['Document', 'Change', ['Time', markIf(said)], ['Author', markIf(said)], 'Size', 'Version', 'Record'], rows.map((it) => it.row)),
       cursor && h('p', {}, button('More', async (/** @type {{ target: HTMLButtonElement }} */ { target }) => {
         target.disabled = true;
         await more().finally(() => (target.disabled = false));

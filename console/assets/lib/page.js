@@ -118,7 +118,7 @@ export const action = (work) => async (event) => {
 
 /** Begins a page. */
 export function start(work) {
-  for (const field of document.querySelectorAll('form [name]:not([type=hidden])')) field.value = query[field.name] ?? '';
+  for (const field of document.querySelectorAll('main form [name]:not([type=hidden])')) field.value = query[field.name] ?? '';
   $('logout').hidden = !session.open();
   $('logout').onclick = () => {
     session.end();

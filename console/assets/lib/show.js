@@ -113,9 +113,12 @@ export const row = (cells) => h('tr', {}, cells.map((cell) => h('td', {}, cell))
 
 /** Rows are lists of cells, or what row() has made of one. */
 export function table(label, heads, rows) {
-  if (rows.length === 0) return h('p', { class: 'quiet' }, 'None.');
+  if (rows.length === 0) return h('p', { class: 'empty' }, 'None.');
   const head = h('thead', {}, h('tr', {}, heads.map((text) => h('th', { scope: 'col' }, text))));
-  return scroll(label, h('table', {}, head, h('tbody', {}, rows.map((r) => (Array.isArray(r) ? row(r) : r)))));
+  const body = h('tbody', {}, rows.map((r) => (Array.isArray(r) ? row(r) : r)));
+  const labels = Array.from(head.rows[0].cells, (cell) => cell.textContent); // a phone shows them in place of the head
+  for (const { cells } of body.rows) labels.forEach((text, i) => cells[i]?.textContent && cells[i].setAttribute('data-label', text));
+  return scroll(label, h('table', {}, head, body));
 }
 
 /** Names and what they are; those without anything are left out. */

@@ -16,6 +16,7 @@ export async function slider(vault, event, show) {
       throw error;
     });
     draw();
+    if (at) $('past').open = true; // a page about the past must say so
     fill($('moment'), at ? [`record ${number(at)}`, then && [', ', time(then.record.time)]] : 'now');
     input.ariaValueText = $('moment').textContent;
     remember('at', (shown = at));

@@ -1,11 +1,13 @@
-// Values, and what differs between two. A value is text until the viewer asks for more.
+// Values, and what differs between two. Only verified bytes are shown, and never as markup.
 import { OVERHEAD, hasWebCrypto } from '../../verifier/encrypted.js';
 import { fileName } from './download.js';
 import { erasedView, provenErasure, shredOf } from './erased.js';
+import { csvView, isCSV } from './filetypes.js';
 import { button, ifAllowed, saveButton } from './page.js';
 import { code, fill, h, hex, number, pre, quiet, size, textOf, visible, word } from './show.js';
 
-const shownBytes = 32_000; // fetched unasked, and shown as text
+const shownBytes = 32_000; // shown as text
+const unaskedBytes = 8e6; // fetched when a document is opened
 const mostBytes = 256e6; // held in a tab
 const comparedBytes = 1e6;
 const briefLength = 200; // characters of a value in a cell of a table
@@ -47,7 +49,33 @@ let previewed; // the address of the one preview that is held in memory
 function preview(bytes, type) {
   URL.revokeObjectURL(previewed);
   previewed = URL.createObjectURL(new Blob([bytes], { type }));
-  return type === 'application/pdf' ? h('iframe', { src: `${previewed}#navpanes=0`, title: 'The value as a PDF' }) : h('img', { src: previewed, alt: 'The value as an image' });
+  return type === 'application/pdf' ? h('iframe', { src: `${previewed}#navpanes=0&view=FitH`, title: 'The document as a PDF' }) : h('img', { src: previewed, alt: 'The document as an image' });
+}
+
+const noPreview = () => h('p', { class: 'empty' }, 'This file has no preview here. It is verified: save it, and open it in its own program.');
+
+/** Verified bytes as what they are, with a switch to their raw form. */
+function contentView(version, bytes) {
+  const type = previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
+  const isText = textOf(bytes.subarray(0, shownBytes), bytes.length > shownBytes)?.includes('\0') === false;
+  const text = isText && bytes.length <= comparedBytes ? (textOf(bytes) ?? '') : '';
+  const json = bytes.length <= shownBytes && indented(text);
+  const render = () => {
+    if (type === 'application/pdf' && !navigator.pdfViewerEnabled) return noPreview(); // a frame would start a download
+    if (type) return preview(bytes, type);
+    if (!isText) return noPreview();
+    return json ? pre(json) : isCSV(version) && csvView(text);
+  };
+  const rendered = render();
+  const body = h('div', {}, rendered || asText(bytes));
+  const raw = Object.assign(button('Raw', () => {
+    const wasRaw = raw.ariaPressed === 'true';
+    raw.ariaPressed = String(!wasRaw);
+    fill(body, wasRaw ? rendered : asText(bytes));
+  }), { ariaPressed: 'false' });
+  const textType = json ? 'application/json' : 'text/plain';
+  const name = fileName(version, type ?? (version.type || (isText ? textType : '')));
+  return [h('p', { class: 'actions' }, saveButton('Save', name, bytes), rendered && raw, quiet(size(bytes.length), version.enc && ', stored encrypted')), body];
 }
 
 /** The length of a version's plaintext. */
@@ -75,18 +103,9 @@ export async function valueView(vault, version) {
   const view = h('div', {});
   const load = async () => {
     const bytes = await bytesOrErased(vault, version);
-    if (bytes instanceof Element) return fill(view, bytes);
-    const body = h('div', {}, asText(bytes));
-    const type = previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
-    const json = bytes.length <= shownBytes && indented(textOf(bytes) ?? '');
-    return fill(view, h('p', {},
-      Boolean(type || json) && button('Raw', () => fill(body, asText(bytes))),
-      Boolean(json) && button('As JSON', () => fill(body, pre(json))),
-      type && button(type === 'application/pdf' ? 'As PDF' : 'As image', () => fill(body, preview(bytes, type))),
-      saveButton('Save', fileName(version, type ?? (version.type || (json ? 'application/json' : textOf(bytes.subarray(0, shownBytes), true) ? 'text/plain' : ''))), bytes)), body,
-    version.enc && h('p', { class: 'quiet' }, 'This value is stored encrypted. This browser encrypted the bytes above with the value\'s key, and arrived at the proven hash.'));
+    fill(view, bytes instanceof Element ? bytes : contentView(version, bytes));
   };
-  if (version.size <= shownBytes) await load();
+  if (version.size <= unaskedBytes) await load();
   else if (version.size <= mostBytes) fill(view, h('p', {}, button(`Fetch and verify ${size(version.size)}`, load)));
   else fill(view, h('p', {}, `This value is too large for a browser (${size(version.size)}). Use the command graven get to fetch and verify it.`));
   return view;

@@ -5,7 +5,7 @@ import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, 
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
 import { Unverified } from './page.js';
-import { $, fill, foreign, formatKey, fromBase64, hex, link, number, textOf, toBase64 } from './show.js';
+import { $, fill, foreign, formatKey, fromBase64, hex, link, textOf, toBase64 } from './show.js';
 import { firstMessages } from './stream.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
 
@@ -126,7 +126,7 @@ class Vault {
     const which = name !== this.name && (name ? [' However, this log belongs to the vault ', foreign(name), `, not to ${this.name}.`] : ` The server's claim that this log belongs to the vault ${this.name} is unverified.`);
     const unused = given.keys().filter((origin) => !memory.known(origin)?.checkpoint);
     element.className = own && !which ? 'good' : 'doubt';
-    return fill(element, '✓ Verified in this browser: ', foreign(this.origin), ` with ${number(this.size)} records, `,
+    return fill(element, '✓ Verified in this browser: the history of ', foreign(this.origin), ', ',
       own ? ['using the verifier key that you entered.', which] : ['using the verifier key that the server supplied on your first visit. ', link('trust', {}, 'Compare it with your own copy'), '.'],
       !own && unused.length > 0 && [' You entered no verifier key for this log, only for: ', foreign(unused.join(', '))]);
   }
@@ -322,7 +322,12 @@ class Vault {
 
   /** Whether the vault has any retention fact. */
   async hasRetention() {
-    return (await this.#proveSystem('Number of retention facts', subjects.count({ space: '00', prefix: 'retention/' }))).count > 0;
+    return (await this.countFacts('retention/')) > 0;
+  }
+
+  /** How many retention facts have a prefix. */
+  async countFacts(prefix) {
+    return (await this.#proveSystem('Number of retention facts', subjects.count({ space: '00', prefix }))).count;
   }
 
   #proveSystem(what, subject) {

@@ -9,7 +9,7 @@ import { Snapshot } from './snapshot.js';
 /** @typedef {import('./snapshot.js').Vault} Vault */
 /** @typedef {import('./snapshot.js').Version} Version */
 /** @typedef {import('./parameters.js').Query} Query */
-/** @typedef {Version & { newest: boolean, time: string, actor?: string }} SaidVersion */
+/** @typedef {Version & { newest: boolean, time: string, actor?: string, status?: import('./status.js').Status }} SaidVersion */
 
 /** One page of a search. Nothing in it is verified. @param {Query} search */
 export async function saidPage(search) {
@@ -17,8 +17,10 @@ export async function saidPage(search) {
   /** @type {SaidVersion[]} */
   const versions = said.versions.map((/** @type {any} */ v) => ({
     key: fromBase64(v.key64), seq: Number(v.seq), n: Number(v.n), live: !v.deleted, value: v.value ?? null, size: Number(v.size), type: String(v.type ?? ''),
-    newest: Boolean(v.newest), time: String(v.time), actor: v.actor === undefined ? undefined : String(v.actor),
+    newest: Boolean(v.newest), time: String(v.time), actor: v.actor === undefined ? undefined : String(v.actor), status: v.status,
   }));
+  const selectsByStatus = search.status && search.status !== 'any';
+  if (selectsByStatus && versions.some((v) => !v.status)) throw new Error('The node that answered cannot search by status. Upgrade all nodes of the cluster.');
   return { versions, prefix: fromBase64(said.prefix64 ?? ''), cursor: /** @type {string | undefined} */ (said.cursor) };
 }
 

@@ -1,0 +1,87 @@
+package server
+
+import (
+	"errors"
+	"net/url"
+	"slices"
+	"time"
+
+	"graven"
+	"graven/record/retention"
+)
+
+// statusWork is what the status of a version adds to the work of a search. It reads op lines and retention facts.
+const statusWork = 100
+
+// versionStatus says whether a version's value still exists, and what keeps it.
+type versionStatus struct {
+	State  retention.State        `json:"state,omitempty"`
+	Erased *retention.ErasedError `json:"erased,omitempty"`
+	Class  string                 `json:"class,omitempty"`
+	Held   bool                   `json:"held,omitempty"`
+	Locked bool                   `json:"locked,omitempty"` // a period, an extension or an object lock has not ended
+	Until  time.Time              `json:"until,omitzero"`   // zero if there is no period, or one has no end yet
+}
+
+// statusFilter selects versions by their present status, even in a search of the past.
+type statusFilter struct {
+	want                   string // empty if the search does not ask for the status
+	erasedFrom, endsBefore time.Time
+	vault                  *graven.Vault
+}
+
+func parseStatusFilter(q url.Values) (f statusFilter, err error) {
+	f.want = q.Get("status")
+	if !slices.Contains([]string{"", "any", "erased", "held", "locked", "expired"}, f.want) {
+		return f, invalid("query parameter status is %.40q; expected any, erased, held, locked or expired", f.want)
+	}
+	if q.Has("erasedFrom") && f.want != "erased" {
+		return f, invalid("query parameter erasedFrom requires status=erased")
+	}
+	if q.Has("endsBefore") && f.want != "locked" {
+		return f, invalid("query parameter endsBefore requires status=locked")
+	}
+	err = timesOf(q, map[string]*time.Time{"erasedFrom": &f.erasedFrom, "endsBefore": &f.endsBefore})
+	return f, err
+}
+
+// apply returns the status of a version, and whether the filter selects it. A delete has no status.
+func (f *statusFilter) apply(e graven.Entry) (status *versionStatus, selected bool, err error) {
+	selectsAll := f.want == "" || f.want == "any"
+	if f.want == "" || !e.Live {
+		return nil, selectsAll, nil
+	}
+	v, now, err := f.vault.Retention().Explain(f.vault.View(), e)
+	if selectsAll && errors.Is(err, graven.ErrDamaged) { // one unknown status must not hide the list
+		return nil, true, nil
+	}
+	if err != nil {
+		return nil, false, err
+	}
+	status = &versionStatus{State: v.State, Erased: v.Erased, Class: v.Class, Until: v.Until}
+	for _, rule := range v.Rules {
+		if rule.Kind == retention.ByHold {
+			status.Held = true
+		} else if rule.Binds(now) {
+			status.Locked = true
+		}
+	}
+	return status, f.selects(status), nil
+}
+
+func (f *statusFilter) selects(s *versionStatus) bool {
+	switch f.want {
+	case "erased":
+		return s.Erased != nil && !s.Erased.Time.Before(f.erasedFrom)
+	case "held":
+		return s.Held
+	case "locked":
+		if f.endsBefore.IsZero() {
+			return s.Locked
+		}
+		return s.Locked && !s.Until.IsZero() && s.Until.Before(f.endsBefore)
+	case "expired":
+		return !s.Locked && !s.Until.IsZero()
+	}
+	return true
+}
