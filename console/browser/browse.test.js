@@ -33,6 +33,7 @@ await write(ada, 'contracts/old.txt', 'obsolete', 'text/plain');
 await write(bob, 'contracts/old.txt', undefined, 'text/plain', { 'Graven-Reason': 'Filed by mistake' });
 await write(ada, 'contracts/page', page1, 'text/html');
 for (const who of ['c-1', 'c-2']) await write(ada, `contracts/${who}.txt`, `about ${who}`, 'text/plain', { 'Graven-Class': 'people', 'Graven-Data-Subject': who });
+await write(ada, 'rates.csv', 'name;rate\r\n"<b>A;""1""";1,5\r\nB;', 'text/csv');
 await write(ada, '=lease\u202efdp.exe', 'x', 'text/plain');
 await send(bob, 'POST', '/graven.v1.LedgerService/Commit', JSON.stringify({ vault: 'main', ops: Array.from({ length: 1100 }, (_, i) => ({ put: { key: `scans/${1000 + i}.txt`, text: 'scan' } })) }));
 await send(token, 'POST', '/graven.v1.RetentionService/Shred', JSON.stringify({ vault: 'main', dataSubject: 'c-2' }));
@@ -69,7 +70,7 @@ story('browse: find a document, see who changed it and why, and verify its packa
   const { page, context, resume, visit, text, press, sees } = kit;
   await resume(secure, vkey, auditor);
   await visit('search?vault=main');
-  await page.getByLabel('Name contains').fill('lease MÜLL');
+  await page.getByLabel('Name contains').fill('léase MULL');
   await leave(kit, () => page.keyboard.press('Enter'));
   assert.deepEqual(await columns(page, '#hits', 0, 1, 3, 5), [`${contract}|changed|bob|2 (newest)`, `${contract}|created|ada|1`]);
   assert.match(await text('#summary'), /2 matches✓ Each match below is verified.*omits no match is unverified/);
@@ -139,10 +140,10 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   const { page, resume, visit, text, press, picture } = kit;
   await resume(secure, vkey, auditor);
   await visit('keys?vault=main&prefix=contracts/');
-  const live = ['Müller Lease.pdf|bob', 'c-1.txt|ada', 'c-2.txt|ada', 'page|ada'];
+  const live = ['Müller Lease.pdf|bob', 'c-1.txt|ada', 'c-2.txt erased|ada', 'page|ada'];
   assert.deepEqual(await columns(page, '#entries', 0, 2), live);
   assert.equal(await page.locator('#entries time').count(), 4);
-  await leave(kit, () => page.getByLabel('Show deleted keys').click());
+  await leave(kit, () => page.getByLabel('Show deleted documents').click());
   assert.deepEqual(await columns(page, '#entries', 0, 2), live.toSpliced(3, 0, 'old.txt deleted|bob'));
   assert.equal(await page.locator('#entries .word').count(), 0);
   const listing = await download(kit, 'Download CSV');
@@ -156,8 +157,11 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   assert.match(await text('#change'), /^Deleted bybob.*Filed by mistake$/);
   await visit('key?vault=main&key=contracts/page');
   assert.match(await text('#change'), /^Created byada.*No reason was given\.$/);
+  assert.equal(await text('#value pre'), page1);
   const html = await download(kit, 'Save');
   assert.deepEqual([html.name, html.text], ['page.html', page1]);
+  await visit('key?vault=main&key=rates.csv');
+  assert.deepEqual(await cells(page, '#value'), [['<b>A;"1"', '1,5'], ['B', '']]);
   await visit(`key?vault=main&key=${encodeURIComponent('=lease\u202efdp.exe')}`);
   assert.equal((await download(kit, 'Save')).name, '=lease_fdp.exe');
 
@@ -172,7 +176,8 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   await press('Menu');
   assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => v.id), []);
   await picture('menu');
-  await page.getByRole('group', { name: 'Technical' }).getByRole('link', { name: 'Trust' }).click();
+  assert.deepEqual(await page.locator('#menu a').allTextContents(), ['Overview', 'Documents', 'Tables', 'Events', 'Activity', 'Compliance', 'Verify a file', 'Technical']);
+  await page.getByRole('link', { name: 'Technical' }).click();
   await page.waitForURL(/trust/);
 });
 

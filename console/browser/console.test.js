@@ -48,9 +48,9 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   await page.waitForURL(/\/keys/); // the address of the login has next=keys
   await calm();
   await sees('#verdict.doubt', 'the verifier key that the server supplied on your first visit');
-  for (const key of ['Tab', 'Enter', 'Tab', 'Tab']) await page.keyboard.press(key); // past the menu and the link in the verdict
+  for (const key of ['Tab', 'Enter', ...Array(7).fill('Tab'), 'Enter', 'Tab']) await page.keyboard.press(key); // skip the menu, and unfold the form
   await page.keyboard.type('limits/\n');
-  await sees('#range', '1 of 1 keys');
+  await sees('#range', '1 of 1 documents');
   assert.deepEqual(await context.cookies(), []);
   assert.ok(!(await page.evaluate(() => JSON.stringify(localStorage))).includes(auditor));
   await press('Log out');
@@ -148,7 +148,7 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await visit('keys?vault=main&prefix=orders/00123');
   await page.click('text=Next');
   await sees('#entries', 'orders/0012399');
-  await sees('#range', '50 of 100 keys');
+  await sees('#range', '50 of 100 documents');
   await visit('search?vault=main&name=ORDERS+0099999&actor=desk');
   assert.deepEqual(await column(page, '#hits'), ['orders/0099999']);
   await visit('storage?vault=main');
@@ -200,7 +200,7 @@ story('who has read what, and what a reader is told', async ({ page, login, visi
   await login(server, '', doctor);
   await sees('#vaults', 'Your role cannot see damage reports');
   await sees('#vaults', 'Your role cannot see backups');
-  await sees('#vaults a', /^Log$/);
+  await sees('#vaults a', /^Activity$/);
   await visit('checkpoints?vault=trial');
   await sees('#changes', 'requires the audit role');
   await page.setViewportSize({ width: 380, height: 800 });
@@ -217,44 +217,45 @@ story('who has read what, and what a reader is told', async ({ page, login, visi
   await sees('#latency', 'Waiting for writes');
 });
 
-story('travelling in time', async ({ page, login, visit, sees, press, picture }) => {
+story('travelling in time', async ({ page, unfold, login, visit, sees, press, picture }) => {
   const [first, second] = written.limits;
   await login(server, vkey);
   await visit(pages.key);
-  await sees('#value', '"limit":900');
+  await sees('#value', '"limit": 900');
+  assert.equal(await page.locator('#slider:visible, #version:visible').count(), 0);
+  await unfold();
   await page.fill('#slider', String(first.seq));
-  await sees('#value', '"limit":100');
+  await sees('#value', '"limit": 100');
+  await sees('#outdated', 'You are viewing the past');
   await page.press('#slider', 'ArrowLeft');
   await sees('#value', 'had not been written yet');
   await page.fill('#time', new Date(Date.parse(second.time) + 1000).toISOString().slice(0, 19).replace(/:00$/, ''));
   await press('Go');
-  await press('As JSON');
   await sees('#value', '"id": 12345678901234567890, "limit": 250');
   await press('Show changes');
   assert.deepEqual(await page.locator('#difference :is(del, ins)').allTextContents(), ['-   "limit": 250', '+   "limit": 900']);
   await picture('key', true);
   await visit(`keys?vault=main&prefix=limits/&at=${first.seq - 1}`);
-  await sees('#range', '0 of 0 keys');
+  await sees('#range', '0 of 0 documents');
   await page.press('#slider', 'End');
-  await sees('#range', '1 of 1 keys');
+  await sees('#range', '1 of 1 documents');
 });
 
 story("a PDF's history, and an image", async ({ page, login, visit, sees, press, picture }) => {
   await login(server, vkey);
   await visit('key?vault=main&key=contracts/7.pdf');
   assert.deepEqual(await column(page, '#history'), ['3', '2', '1']);
-  assert.equal(await page.locator('iframe').count(), 0);
+  assert.equal(await page.locator('iframe').count(), 1);
   await press('Show', 2);
+  await press('Raw');
   await sees('#value', 'draft 1');
-  await press('As PDF');
+  await press('Raw');
   const frame = await (await page.locator('iframe').elementHandle()).contentFrame();
   await frame.waitForURL(/^blob:/);
   assert.equal(await frame.evaluate(() => document.contentType), 'application/pdf');
   await sleep(2000); // for the picture alone
   await server.put('picture', await picture('pdf'), 'text/html');
   await visit('key?vault=main&key=picture');
-  await press(/^Fetch and verify/);
-  await press('As image');
   assert.equal(await page.locator('#value img').evaluate((img) => img.decode().then(() => img.naturalWidth)), 1200);
 });
 
@@ -403,10 +404,11 @@ story('an honest server: it is written to while a key is shown', async ({ page, 
   assert.equal(await text('#value pre'), 'third');
 });
 
-story('an honest server: it is away for a moment', async ({ page, context, login, visit, idle, text, press }) => {
+story('an honest server: it is away for a moment', async ({ page, unfold, context, login, visit, idle, text, press }) => {
   for (let i = 0; i < 13; i++) await server.put('often', String(i));
   await login(server, vkey);
   await visit('key?vault=main&key=often');
+  await unfold();
   const position = await page.inputValue('#slider');
   await context.setOffline(true);
   await press('More');
@@ -640,14 +642,25 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   await visit('retention?vault=main');
   await sees('#classes tr', /trades6 yearscomplianceyes/);
   await sees('#holds tr', /case-17prefix "t\/"a subpoenaadmin/);
-  await sees('#erasures', 'request 88');
   await sees('#warnings', 'backup');
   await accessible('retention');
+  const values = [];
+  page.on('request', (asked) => /\/values\/|\/Get$/.test(asked.url()) && values.push(asked.url()));
+  await visit('keys?vault=main&view=flat');
+  assert.match((await column(page, '#entries')).join('|'), /^p\/2 erased\|p\/3\|t\/1 legal hold locked until [\d-]+$/);
+  await sees('#legend .word', 'unverified');
+  await visit('erase?vault=main&days=7');
+  await sees('#erasures tr', /adminrequest 88/);
+  assert.deepEqual([await column(page, '#erased'), values], [['p/2'], []]);
+  await page.route('**/versions/**', (route) => route.fulfill({ status: 500, json: {} }));
+  await visit('keys?vault=main&prefix=p/');
+  assert.deepEqual(await column(page, '#entries'), ['2 status unknown', '3 status unknown']);
+  await page.unrouteAll();
   await visit(`retention?vault=main&at=${hold.seq - 1}`);
   await sees('#holds', 'None.');
   await visit('key?vault=main&key=t/1');
   assert.equal(await text('#value pre'), 'buy 100');
-  await sees('#kept', /Kept until its holds are released, and at least until 20.*compliance mode for 6 years.*"case-17"/);
+  await sees('#kept', /Kept until its holds are released, and at least until 20.*"case-17".*compliance mode for 6 years/);
   await accessible('kept');
   await visit('log?vault=main');
   for (const words of ['placed the legal hold case-17 on the documents under t/', 'erased data by shredding', 'set the rules of the retention class trades']) await sees('#records', words);
@@ -656,7 +669,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   await visit(`record?vault=main&seq=${erasedLater.seq}`);
   const later = change('Shred', { dataSubject: 'c-3' }).shredded[0];
   await press('Show');
-  await sees('#value', `Erased. Record ${later.seq} shredded`);
+  await sees('#value', `Erased. Record ${later.seq} destroyed`);
 
   await page.route('**/values/**', (route) => route.fulfill({ status: 410, json: { code: 'failed_precondition', erased: { seq: Number(shred.seq) } } }));
   await visit('key?vault=main&key=t/1', idle);
@@ -671,7 +684,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   await visit('key?vault=main&key=t/1');
   await sees('#value', 'requires WebCrypto');
   await visit('key?vault=main&key=p/2');
-  await sees('#value', `Erased. Record ${shred.seq} shredded the data key`);
+  await sees('#value', `Erased. Record ${shred.seq} destroyed the key`);
   await press('Show changes');
   await sees('#difference', 'cannot be compared');
   await page.goto('about:blank');

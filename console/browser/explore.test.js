@@ -89,6 +89,7 @@ story('tables: pages of rows, the past, and the history of a row', async (kit) =
   await follow(kit, 'Previous');
   assert.deepEqual(await cells(page, '#rows'), first);
 
+  await kit.unfold();
   await page.fill('#slider', String(created));
   await sees('#range', `as of record ${created}.`);
   assert.deepEqual((await cells(page, '#rows')).slice(0, 2).map((row) => row[0]), ['1 version', '1 version']);
@@ -144,7 +145,7 @@ story('a record inside a group of transactions is shown exactly', async ({ page,
   const { entries } = await call('List', { vault: 'busy', at: { seq: at } });
   await resume(server);
   await visit(`keys?vault=busy&at=${at}`);
-  await sees('#range', `50 of ${entries.length} keys, as of record ${at}.`);
+  await sees('#range', `50 of ${entries.length} documents, as of record ${at}.`);
   const shown = async () => (await cells(page, '#entries')).map((row) => [row[0], row[6]]);
   assert.deepEqual(await shown(), entries.slice(0, 50).map((e) => [e.key, e.seq]));
   await visit(`keys?vault=busy&at=${at}&before=z`);
@@ -160,7 +161,7 @@ story('a record inside a group of transactions is shown exactly', async ({ page,
     await route.continue();
   });
   await visit('keys?vault=busy&prefix=late/');
-  await sees('#range', '0 of 0 keys');
+  await sees('#range', '0 of 0 documents');
   assert.ok(written > 1);
 });
 
@@ -225,18 +226,18 @@ story('folders: breadcrumbs, paging, and few requests for many keys', async (kit
   page.on('request', (request) => (lists += Number(Boolean(request.postData()?.includes('"list:')))));
   await visit(`keys?vault=main&at=${after}`);
   assert.deepEqual((await cells(page, '#entries')).map((row) => [row[0], row[3]]),
-    [['config/', '3 keys'], ['contracts/2026/acme.txt', '5 MB'], ['events/', '1,050 keys'], ['readme', '7 B'], ['users/', '110 keys'], ['zones/', '2 keys']]);
+    [['config/', '3 documents'], ['contracts/2026/acme.txt', '5 MB'], ['events/', '1,050 documents'], ['readme', '7 B'], ['users/', '110 documents'], ['zones/', '2 documents']]);
   assert.equal(lists, 3);
   await inspect(kit, 'folders');
   await follow(kit, 'users/');
-  await sees('#range', `100 of 110 keys, as of record ${after}.`);
+  await sees('#range', `100 of 110 documents, as of record ${after}.`);
   await follow(kit, 'Next');
   assert.deepEqual(await column(page, '#entries'), range(5, (i) => `${padded(50 + i)}/`));
   await follow(kit, 'Previous');
   assert.deepEqual(await column(page, '#entries'), range(50, (i) => `${padded(i)}/`));
   assert.deepEqual(await page.locator('#pager a').allTextContents(), ['Next']);
   await follow(kit, '0007/');
-  assert.deepEqual(await page.locator('#folders a').allTextContents(), ['All keys', 'users/', '0007/']);
+  assert.deepEqual(await page.locator('#folders a').allTextContents(), ['All documents', 'users/', '0007/']);
 });
 
 story('search: by a file that is never uploaded, and by a hash', async (kit) => {
@@ -361,7 +362,7 @@ story('hostile keys, values, tables and columns in folders, tables, search and c
   assert.deepEqual(prefixes.map((prefix) => (prefix.startsWith('b64:') ? Buffer.from(prefix.slice(4), 'base64') : Buffer.from(prefix))), folders);
   for (const href of links.filter((_, i) => deep || /^(#|b64:\/)/.test(prefixes[i]))) {
     await visit(href);
-    await sees('#range', '2 of 2 keys');
+    await sees('#range', '2 of 2 documents');
     await harmless();
   }
   await visit('compare?vault=hostile&from=1');

@@ -77,6 +77,7 @@ export function story(name, tell) {
         await page.getByRole('button', { name, exact: true }).nth(nth).click();
         await idle();
       },
+      unfold: () => page.locator('#past:not([open]) > summary').click(),
       login: async (server, vkey = '', as = token) => {
         site = server.site;
         await visit('login');

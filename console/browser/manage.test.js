@@ -84,7 +84,7 @@ story('a document is found, held and packaged, and its hold is released only aft
     await calm();
   };
   await arrive(kit, 'olga', 'search?vault=main');
-  await page.fill('[name=name]', 'LEASE');
+  await page.fill('#by-name [name=name]', 'LEASE');
   await leave(() => page.keyboard.press('Enter'));
   await leave(() => page.getByRole('link', { name: 'contracts/lease.txt' }).click());
   assert.match(await text('#change'), /Created bydana.*signed by both parties/);
@@ -217,6 +217,7 @@ story('a person is erased after a preview and an approval', async (kit) => {
   await confirm('c-1');
   await calm();
   assert.match(await text('#done .good'), /erasure of 3 values is recorded/);
+  assert.deepEqual(await page.locator('#erased td:first-child').allTextContents(), ['letters/1', 'letters/2', 'letters/4']);
   assert.throws(() => remote('get letters/1'), /erased/);
   assert.equal(remote('get letters/3'), 'about c-2');
 });
@@ -317,6 +318,7 @@ story('an auditor sees who has access and what expires, and is offered no change
   await visit('expiry?vault=main');
   assert.match(await text('#soon tbody'), /^invoices\/invoices10/);
   assert.match(await text('#ended tbody'), /^drafts\/brief10/);
+  assert.deepEqual(await page.locator('#soon-documents a, #ended-documents a').allTextContents(), ['invoices/17.txt', 'drafts/old.txt']);
   await accessible(kit, 'expiry');
   await visit('expiry?vault=main&days=5');
   assert.equal(await text('#soon'), 'None.');

@@ -32,6 +32,9 @@ story('the first page answers four questions for each vault', async ({ page, log
   assert.match(backedUp, /^Is it backed up\?Yes, except for the newest records\. unverified.*The signing keys were backed up/);
   assert.match(vouched, /^Who else vouches for it\?1 outside party\. unverifiedWitness witness.example\/notary: \d+ records/);
   assert.equal(attention, 'What needs attention?Nothing. unverified');
+  assert.equal(await page.locator('.tiles a').first().textContent(), 'Documents 2');
+  assert.match(await page.locator('.recent li').first().textContent(), /^admin .*contracts\/2/);
+  assert.equal(await page.locator('#menu a[href$="vault=main"]:visible').count(), 8);
 
   const lacking = await answersOf(page, 'new');
   assert.match(lacking[1], /No backup is known/);
@@ -40,7 +43,7 @@ story('the first page answers four questions for each vault', async ({ page, log
   assert.ok(lacking[3].includes(`graven timestamp now --vault new --server ${server.site}`));
 
   const damaged = await answersOf(page, 'scans');
-  assert.match(damaged[0], /^Is it intact\?No\. The server reports damaged files\. unverified/);
+  assert.match(damaged[0], /^Is it intact\?No\. The server reports damaged files\. unverifiedpage, written in record/);
   assert.match(damaged[3], /Found in storage: blocks\/open.*repair the damage first/);
   assert.equal(await page.locator('.card:has-text("damaged files") .good, .alarmed').count(), 0);
 
