@@ -52,3 +52,13 @@ func (v *Vault) BeginUpload() (end func()) { return v.engine().BeginUpload() }
 func (r *Retention) HasSubject(ctx context.Context, subject string) (bool, error) {
 	return publicResult(r.engine().HasSubject(ctx, subject))
 }
+
+// Explainer returns [Retention.Explain] for many versions of one view. It is faster for consecutive versions that one
+// transaction wrote. The function is not safe for concurrent use.
+func (r *Retention) Explainer(w *View) func(Entry) (v retention.Version, now time.Time, err error) {
+	x := r.engine().Explainer(w.engine())
+	return func(e Entry) (retention.Version, time.Time, error) {
+		v, now, err := x.Explain(e.engine())
+		return v, now, public(err)
+	}
+}

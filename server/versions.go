@@ -170,7 +170,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	search.status.vault = v
+	search.status.explain = v.Retention().Explainer(v.View())
 	found, err := search.run(ctx, w, searchWork)
 	if done(); err != nil {
 		return nil, err
@@ -238,7 +238,7 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 				return nil, err
 			}
 			if status != nil {
-				work -= statusWork
+				work -= s.status.work(tx)
 			}
 			if !selected {
 				continue

@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"graven"
+	"graven/record"
 	"graven/record/retention"
 )
 
-// statusWork is what the status of a version adds to the work of a search. It reads op lines and retention facts.
-const statusWork = 100
+// statusWork is what the status of a version adds to the work of a search. It reads retention facts.
+const statusWork = 20
 
 // versionStatus says whether a version's value still exists, and what keeps it.
 type versionStatus struct {
@@ -27,7 +28,8 @@ type versionStatus struct {
 type statusFilter struct {
 	want                   string // empty if the search does not ask for the status
 	erasedFrom, endsBefore time.Time
-	vault                  *graven.Vault
+	explain                func(graven.Entry) (retention.Version, time.Time, error)
+	charged                *record.Tx // the last transaction whose op lines were counted as work
 }
 
 func parseStatusFilter(q url.Values) (f statusFilter, err error) {
@@ -51,7 +53,7 @@ func (f *statusFilter) apply(e graven.Entry) (status *versionStatus, selected bo
 	if f.want == "" || !e.Live {
 		return nil, selectsAll, nil
 	}
-	v, now, err := f.vault.Retention().Explain(f.vault.View(), e)
+	v, now, err := f.explain(e)
 	if selectsAll && errors.Is(err, graven.ErrDamaged) { // one unknown status must not hide the list
 		return nil, true, nil
 	}
@@ -67,6 +69,15 @@ func (f *statusFilter) apply(e graven.Entry) (status *versionStatus, selected bo
 		}
 	}
 	return status, f.selects(status), nil
+}
+
+// work returns the cost of one status. Consecutive versions of a transaction share the reading of its op lines.
+func (f *statusFilter) work(tx *record.Tx) int {
+	if tx.Wide == nil || tx == f.charged {
+		return statusWork
+	}
+	f.charged = tx
+	return statusWork + int(tx.Wide.Count)
 }
 
 func (f *statusFilter) selects(s *versionStatus) bool {

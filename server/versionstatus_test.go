@@ -1,10 +1,13 @@
 package server_test
 
 import (
+	"fmt"
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
+	"graven"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/retention"
 )
@@ -49,6 +52,33 @@ func TestSearchByStatus(t *testing.T) {
 		}
 		if got := strings.Join(versions, " "); got != c.want {
 			t.Errorf("status=%s: got %q, expected %q", c.query, got, c.want)
+		}
+	}
+}
+
+func TestExplainerAgreesWithExplain(t *testing.T) {
+	_, f := startRetaining(t)
+	f.Class("month", "30d", retention.Compliance, false)
+	for step, class := range []string{"month", "people", ""} {
+		tx := &graven.Tx{Class: class}
+		for i := 0; i < 120; i += 3*step + 1 {
+			tx.Put(fmt.Appendf(nil, "k/%03d", i), graven.Bytes([]byte("v")), graven.PutOptions{})
+		}
+		_, err := f.Vault.Commit(t.Context(), tx)
+		f.Must(err)
+	}
+	_, err := f.Vault.Retention().PlaceHold(t.Context(), "case", retention.Scope{Kind: retention.OfPrefix, Value: "k/01"}, retentiontest.By)
+	f.Must(err)
+	w := f.Vault.View()
+	explain := f.Vault.Retention().Explainer(w)
+	for i := range 120 {
+		for e, err := range w.History(fmt.Appendf(nil, "k/%03d", i)) {
+			f.Must(err)
+			want, _, err := f.Vault.Retention().Explain(w, e)
+			f.Must(err)
+			if got, _, err := explain(e); err != nil || !reflect.DeepEqual(got, want) {
+				t.Fatalf("%s of record %d: got %+v, %v; expected %+v", e.Key, e.Seq, got, err, want)
+			}
 		}
 	}
 }

@@ -2,7 +2,7 @@
 import { ApiError } from './api.js';
 import { ifAllowed } from './page.js';
 import { h, roundUp, toBase64, word } from './show.js';
-import { saidPage } from './versions.js';
+import { saidPages } from './versions.js';
 
 /** @typedef {import('./snapshot.js').Version} Version */
 /** @typedef {{ state?: string, erased?: { seq: number, time?: string }, class?: string, held?: boolean, locked?: boolean, until?: string }} Status */
@@ -25,7 +25,7 @@ export function marks(status) {
   ].filter(Boolean);
 }
 
-export const legend = () => ['The marks for erased, held and locked documents are the server\'s report as of today: ', word()];
+export const legend = () => ['Marks are the server\'s report as of today: ', word()];
 
 /** @param {Version} version */
 const nameOf = ({ key, seq }) => `${seq} ${toBase64(key)}`;
@@ -52,8 +52,12 @@ export async function folderMarks(vault, items, prefix, at) {
   const statuses = new Map();
   try {
     for (const run of runs) {
-      const { versions } = await saidPage({ prefix, start: run[0].key, limit: run.length, seq: at, status: 'any' });
-      for (const version of versions) statuses.set(nameOf(version), version.status);
+      let left = run.length;
+      for await (const versions of saidPages({ prefix, start: run[0].key, limit: run.length, seq: at, status: 'any' })) {
+        for (const version of versions) statuses.set(nameOf(version), version.status);
+        left -= versions.length;
+        if (left <= 0) break;
+      }
     }
   } catch (error) {
     if (!(error instanceof ApiError)) throw error; // otherwise the list stays, and says that the status is unknown

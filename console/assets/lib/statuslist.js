@@ -37,5 +37,9 @@ export async function listByStatus(element, { label, search, heads, cells }) {
     await more().finally(() => (target.disabled = false));
     /** @type {HTMLElement | null | undefined} */ (element?.querySelector('p > button') ?? element?.firstChild)?.focus();
   };
-  await more();
+  fill(element, h('p', { class: 'empty' }, 'Searching…'));
+  await more().catch((error) => {
+    fill(element);
+    throw error;
+  });
 }

@@ -49,7 +49,7 @@ let previewed; // the address of the one preview that is held in memory
 function preview(bytes, type) {
   URL.revokeObjectURL(previewed);
   previewed = URL.createObjectURL(new Blob([bytes], { type }));
-  return type === 'application/pdf' ? h('iframe', { src: `${previewed}#navpanes=0&view=FitH`, title: 'The document as a PDF' }) : h('img', { src: previewed, alt: 'The document as an image' });
+  return type === 'application/pdf' ? h('iframe', { src: `${previewed}#toolbar=0&navpanes=0&view=FitH`, title: 'The document as a PDF' }) : h('img', { src: previewed, alt: 'The document as an image' });
 }
 
 const noPreview = () => h('p', { class: 'empty' }, 'This file has no preview here. It is verified: save it, and open it in its own program.');

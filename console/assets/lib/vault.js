@@ -126,7 +126,7 @@ class Vault {
     const which = name !== this.name && (name ? [' However, this log belongs to the vault ', foreign(name), `, not to ${this.name}.`] : ` The server's claim that this log belongs to the vault ${this.name} is unverified.`);
     const unused = given.keys().filter((origin) => !memory.known(origin)?.checkpoint);
     element.className = own && !which ? 'good' : 'doubt';
-    return fill(element, '✓ Verified in this browser: the history of ', foreign(this.origin), ', ',
+    return fill(element, '✓ Verified in this browser: the log of ', foreign(this.origin), ', ',
       own ? ['using the verifier key that you entered.', which] : ['using the verifier key that the server supplied on your first visit. ', link('trust', {}, 'Compare it with your own copy'), '.'],
       !own && unused.length > 0 && [' You entered no verifier key for this log, only for: ', foreign(unused.join(', '))]);
   }

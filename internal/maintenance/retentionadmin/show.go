@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -41,6 +42,10 @@ func (s *state) version(e ledger.Entry) (retention.Version, error) {
 	if err != nil {
 		return retention.Version{}, err
 	}
+	return s.versionOf(e, u)
+}
+
+func (s *state) versionOf(e ledger.Entry, u retain.Use) (retention.Version, error) {
 	p, err := s.reader.Protection(u)
 	v := retention.Version{Seq: e.Seq, N: e.N, Written: u.Time, Class: p.Class, Pseudonym: p.Pseudonym, Rules: []retention.Rule{}}
 	if err != nil {

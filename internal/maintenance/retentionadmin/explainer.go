@@ -1,0 +1,60 @@
+package retentionadmin
+
+import (
+	"time"
+
+	"graven/internal/engine/ledger"
+	"graven/internal/format/retain"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Explainer is [Admin.Explain] for many versions. It reads the rules once, and keeps the ops of the last transaction.
+type Explainer struct {
+	admin *Admin
+	view  *ledger.View
+	state *state                // nil before the first version
+	uses  map[string]retain.Use // of one record, by users' keys
+}
+
+// Explainer returns an explainer for one goroutine.
+func (a *Admin) Explainer(w *ledger.View) *Explainer { return &Explainer{admin: a, view: w} }
+
+// Explain returns what [Admin.Explain] does.
+func (x *Explainer) Explain(e ledger.Entry) (v retention.Version, now time.Time, err error) {
+	if !x.view.Policy().Retains() {
+		return x.admin.Explain(x.view, e)
+	}
+	if x.state == nil {
+		s, err := x.admin.readAt(x.view)
+		if err != nil {
+			return v, now, err
+		}
+		x.state = s
+	}
+	u, err := x.useOf(e)
+	if err != nil {
+		return v, now, err
+	}
+	v, err = x.state.versionOf(e, u)
+	return v, x.state.now, err
+}
+
+func (x *Explainer) useOf(e ledger.Entry) (retain.Use, error) {
+	if u, known := x.uses[string(e.Key)]; known && u.Seq == e.Seq {
+		return u, nil
+	}
+	x.uses = map[string]retain.Use{}
+	for u, err := range retain.Values(x.view.Facts(), x.admin.vault.Ledger().Genesis.Class, nil, e.Seq, e.Seq) {
+		if err != nil {
+			return u, err
+		}
+		if u.Op.Space == record.SpaceUser {
+			x.uses[string(u.Op.Key)] = u
+		}
+	}
+	if u, known := x.uses[string(e.Key)]; known {
+		return u, nil
+	}
+	return x.view.UseOf(e) // it reports the damage
+}
