@@ -132,7 +132,7 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, tenant string) {
 		return
 	}
 	h.Set("Content-Type", "text/html; charset=utf-8")
-	_ = c.pages[name].Execute(w, p) // who has gone reads nothing
+	c.render(w, r, p)
 }
 
 // refusal is why a request gets nothing; status 0: it does.
