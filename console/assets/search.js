@@ -144,6 +144,7 @@ start(async () => {
   document.ondragover = (event) => event.preventDefault();
   document.ondrop = action((/** @type {DragEvent} */ { dataTransfer }) => searchFile(dataTransfer?.files));
   element('by-content', HTMLDetailsElement).open = Boolean(query.hash);
+  element('filters', HTMLDetailsElement).open = ['actor', 'first', 'last', 'prefix', 'status'].some((name) => query[name]);
   const vault = await openVault();
   if (!query.hash) return asksByName() ? searchByName(vault) : undefined;
   const hash = parseHash(query.hash);

@@ -8,7 +8,7 @@ const mostColumns = 100;
 const names = [
   [/^application\/pdf/, 'PDF'], [/^image\//, 'Image'], [/^text\/csv/, 'CSV'], [/^application\/json/, 'JSON'], [/^text\/html/, 'Web page'],
   [/^text\/(plain|markdown)/, 'Text'], [/msword|wordprocessingml/, 'Word'], [/ms-excel|spreadsheet/, 'Spreadsheet'], [/presentation/, 'Presentation'],
-  [/^message\/rfc822/, 'Email'], [/^application\/zip/, 'ZIP'], [/^application\/octet-stream/, 'File'],
+  [/^message\/rfc822/, 'Email'], [/^application\/zip/, 'ZIP'], [/^application\/octet-stream/, 'File'], [/^application\/vnd\.graven\.events/, 'Events'],
 ];
 
 /** The everyday name of a media type. @param {string} type */

@@ -12,7 +12,7 @@ function status(said, holds, periods) {
   if (said.erased) return 'Erased';
   if (said.state === 'missing') return 'Missing: the value is gone, and no record accounts for that';
   if (said.lost) return 'Lost: the value cannot be read';
-  if (!said.kept) return 'Not kept: no rule forbids erasing it';
+  if (!said.kept) return 'No rule forbids erasing it';
   if (periods.length > 0 && !said.until) return 'Kept, with no end date yet';
   const until = said.until && Date.parse(said.until) > Date.now() && time(roundUp(said.until));
   if (holds.length > 0) return ['Kept until its holds are released', until && [', and at least until ', until]];

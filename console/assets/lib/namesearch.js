@@ -76,11 +76,12 @@ export async function searchByName(vault) {
     }
     ({ cursor } = page);
     const said = rows.some((it) => it.said);
+    const current = !search.history && ' Deleted documents and earlier versions were not searched.';
     const within = page.prefix.length > prefix.length && [' Your access token covers only the keys that begin with ', foreign(page.prefix), '.'];
     fill($('summary'), h('h2', {}, cursor ? `The first ${number(rows.length)} matches` : `${number(rows.length)} ${rows.length === 1 ? 'match' : 'matches'}`), rows.length === 0
-      ? h('p', { class: 'doubt' }, h('strong', {}, 'Not verified by this browser.'), ' The server reports that nothing matches.', within)
+      ? h('p', { class: 'doubt' }, h('strong', {}, 'Not verified by this browser.'), ' The server reports that nothing matches.', current, within)
       : h('p', {}, said ? 'This browser verified what is not marked. Your access token gets no authors, and no proofs of times.' : '✓ Each match below is verified, with its time and author.',
-        ' The server did the search. That it omits no match is ', word(), '.', within, rows.some((it) => it.marked) && [' ', legend()]));
+        ' The server did the search. That it omits no match is ', word(), '.', current, within, rows.some((it) => it.marked) && [' ', legend()]));
     fill($('hits'), rows.length > 0 && table('Matches', ['Document', 'Change', ['Time', markIf(said)], ['Author', markIf(said)], 'Size', 'Version', 'Record'], rows.map((it) => it.row)),
       cursor && h('p', {}, button('More', async (/** @type {{ target: HTMLButtonElement }} */ { target }) => {
         target.disabled = true;

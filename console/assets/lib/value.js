@@ -2,7 +2,7 @@
 import { OVERHEAD, hasWebCrypto } from '../../verifier/encrypted.js';
 import { fileName } from './download.js';
 import { erasedView, provenErasure, shredOf } from './erased.js';
-import { csvView, isCSV } from './filetypes.js';
+import { csvView, isCSV, typeName } from './filetypes.js';
 import { button, ifAllowed, saveButton } from './page.js';
 import { code, fill, h, hex, number, pre, quiet, size, textOf, visible, word } from './show.js';
 
@@ -16,6 +16,8 @@ const briefLength = 200; // characters of a value in a cell of a table
 const previews = [
   [/^%PDF-/, 'application/pdf'], [/^\x89PNG/, 'image/png'], [/^\xff\xd8\xff/, 'image/jpeg'], [/^GIF8/, 'image/gif'], [/^RIFF.{4}WEBP/s, 'image/webp'],
 ];
+
+const previewType = (bytes) => previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
 
 /** JSON with a line for each member; null if it is none. Numbers and strings stay as they are written. */
 function indented(text) {
@@ -56,7 +58,7 @@ const noPreview = () => h('p', { class: 'empty' }, 'This file has no preview her
 
 /** Verified bytes as what they are, with a switch to their raw form. */
 function contentView(version, bytes) {
-  const type = previews.find(([magic]) => magic.test(String.fromCharCode(...bytes.subarray(0, 12))))?.[1];
+  const type = previewType(bytes);
   const isText = textOf(bytes.subarray(0, shownBytes), bytes.length > shownBytes)?.includes('\0') === false;
   const text = isText && bytes.length <= comparedBytes ? (textOf(bytes) ?? '') : '';
   const json = bytes.length <= shownBytes && indented(text);
@@ -118,6 +120,8 @@ export async function briefView(vault, version, show = briefText) {
   const bytes = (await unreadable(vault, version)) ?? (version.size <= shownBytes ? await bytesOrErased(vault, version) : null);
   if (bytes instanceof Element) return bytes;
   if (!bytes?.length) return quiet(bytes ? 'empty' : `${size(plainSize(version))}, not fetched`);
+  const type = previewType(bytes);
+  if (type && version.key) return quiet(typeName(type), `, ${size(bytes.length)}`);
   const text = textOf(bytes);
   if (text === null) return [quiet(`${size(bytes.length)}, binary: `), code(Array.from(bytes.subarray(0, 16), hex).join(' ') + (bytes.length > 16 ? ' …' : ''))];
   return show(text);
