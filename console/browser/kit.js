@@ -91,7 +91,8 @@ export function story(name, tell) {
       resume: async (server, vkey = '', as = token) => {
         if (process.env.GRAVEN_SCREENSHOTS) return kit.login(server, vkey, as);
         site = server.site;
-        return page.addInitScript((it) => sessionStorage.setItem(`graven ${location.origin}`, JSON.stringify({ token: it })), as);
+        // The script also runs in the frames of the PDF viewer, which have no storage.
+        return page.addInitScript((it) => window === top && sessionStorage.setItem(`graven ${location.origin}`, JSON.stringify({ token: it })), as);
       },
       red: async (why) => {
         await page.locator('#alarm', { hasText: why }).waitFor();
