@@ -10,7 +10,7 @@ import { h, recordLink, textOf, time, word } from './show.js';
  * @property {(key: string) => Promise<{ seq: number, live: boolean } | null>} fact
  * @property {(seq: number) => Promise<{ record: { time: string, kind: string, count?: number, number?: number } }>} record
  * @property {(fact: { key: Uint8Array, seq: number, value: string }) => Promise<Uint8Array>} factValue
- * @property {(record: object) => Promise<import('./facts.js').Op[]>} ops
+ * @property {(record: object) => Promise<{ op: string, key?: Uint8Array, space?: string }[]>} ops
  */
 
 /**
