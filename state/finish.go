@@ -31,10 +31,10 @@ func (e *Edit) finish() {
 	e.work = nil
 }
 
-// forksFor returns the levels of a tree at which to divide the work for so many puts: into two parts for each core,
-// unless those would be small.
+// forksFor returns the levels of a tree at which to divide the work for so many puts: into several parts for each core,
+// because subtrees differ in size, unless the parts would be small.
 func forksFor(puts int) int {
-	return bits.Len(uint(min(runtime.GOMAXPROCS(0), puts/manyPuts)))
+	return bits.Len(uint(min(4*runtime.GOMAXPROCS(0), puts/manyPuts)))
 }
 
 // finisher hashes and packs nodes in one goroutine.

@@ -324,7 +324,7 @@ func (r *restorer) check(ctx context.Context, d fsx.Disk) error {
 	dir := fsx.NewDir(d, fsx.VaultRules())
 	from, left := r.meter.Done, r.meter.Total-r.meter.Done
 	if !r.report.Existing {
-		left -= left / 10 // for the value index
+		left -= left / 30 // for the rest of the value index
 	}
 	checked := func(done, total int64) {
 		r.meter.Reach(from + int64(float64(left)*float64(done)/float64(max(total, 1))))

@@ -92,7 +92,7 @@ type openBlocks struct {
 func (c *checker) startOpenBlocks(blocks *block.Store) *openBlocks {
 	o := &openBlocks{results: map[block.OpenBlock]openResult{}}
 	all := blocks.OpenBlocks()
-	o.Task = pipeline.Start(c.ctx, func(ctx context.Context) {
+	o.Task = c.startTask(func(ctx context.Context) {
 		for _, b := range all {
 			o.results[b] = c.verifyOpen(ctx, blocks, b)
 		}

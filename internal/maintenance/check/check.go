@@ -272,6 +272,7 @@ type checker struct {
 	blocks    []record.Block         // of all block records
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
 	order     *block.Order           // of the replay
+	turns     chan struct{}          // see startTask
 	inTables  uint64                 // artifacts of the numbered blocks that were loaded
 	meter     checkMeter
 	newer     error    // about the first data of a newer release

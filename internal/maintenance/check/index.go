@@ -28,13 +28,13 @@ type derivedFiles struct {
 
 func (c *checker) startDerived(x *index.Index, pages *statestore.Store) *derivedFiles {
 	d := &derivedFiles{}
-	d.index = pipeline.Start(c.ctx, func(ctx context.Context) {
+	d.index = c.startTask(func(ctx context.Context) {
 		d.indexErr = x.Check(ctx, func(err error) error {
 			d.inIndex = append(d.inIndex, err)
 			return nil
 		})
 	})
-	d.pages = pipeline.Start(c.ctx, func(ctx context.Context) { d.inPages = c.readPages(ctx, pages) })
+	d.pages = c.startTask(func(ctx context.Context) { d.inPages = c.readPages(ctx, pages) })
 	return d
 }
 

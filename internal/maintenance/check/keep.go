@@ -3,12 +3,15 @@ package check
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/fsx"
 	"graven/internal/storage/statestore"
+	"graven/internal/storage/valueindex"
+	"graven/record"
 )
 
 // CopyAndIndex is [Copy] for a folder that has no index, tiles or state pages yet. Its replay writes them there, within
@@ -43,6 +46,24 @@ func (s *stateChecker) keepState() error {
 		}
 	}
 	return cmp.Or(s.ledger.Pages.Finish(s.size), s.keepTiles())
+}
+
+// keepValueIndex writes the value index during the replay, up to the first op lines that are not simply to be read.
+// [ledger.Ledger.BuildValueIndex] adds the rest.
+func (c *checker) keepValueIndex(ctx context.Context, v *ledger.Ledger, size uint64) error {
+	notAtHand := errors.New("the op lines are not at hand")
+	opLines := func(id record.ID) ([]byte, error) {
+		b := v.UnverifiedArtifact(id, record.MaxInt)
+		if record.IDOf(b) != id {
+			return nil, notAtHand
+		}
+		return b, nil
+	}
+	_, err := valueindex.New(c.dir, c.genesis).Update(ctx, checkedLog{c, size, opLines}, valueindex.Job{To: size})
+	if errors.Is(err, notAtHand) {
+		return nil
+	}
+	return err
 }
 
 // keepTiles writes the tiles that the replay has filled, if the vault is to keep them.

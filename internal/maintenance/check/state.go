@@ -90,7 +90,11 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	} else if err := c.order.Finish(); err != nil {
 		c.find("blocks", -1, "%v", err)
 	}
-	c.checkValueIndex(v, values)
+	if !c.keeps {
+		c.checkValueIndex(v, values)
+	} else if values.err != nil {
+		return fmt.Errorf("value index: %w", values.err)
+	}
 	if s.docErr == nil && size > 0 {
 		c.checkStubs(v, size, size == c.report.Size)
 	}

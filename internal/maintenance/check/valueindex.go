@@ -24,7 +24,11 @@ type valueIndexCheck struct {
 func (c *checker) startValueIndex(v *ledger.Ledger, size uint64) *valueIndexCheck {
 	firstCopy := func(id record.ID) ([]byte, error) { return v.UnverifiedArtifact(id, record.MaxInt), nil }
 	x := &valueIndexCheck{size: size}
-	x.Task = pipeline.Start(c.ctx, func(ctx context.Context) {
+	x.Task = c.startTask(func(ctx context.Context) {
+		if c.keeps {
+			x.err = c.keepValueIndex(ctx, v, size)
+			return
+		}
 		x.faults, x.err = valueindex.New(c.dir, c.genesis).Check(ctx, checkedLog{c, size, firstCopy})
 	})
 	return x
