@@ -27,7 +27,7 @@ function refresh(body, parts) {
 }
 
 /** Adds the card of a vault, and keeps it up to date. One that fails leaves the others alone. */
-async function card(listed) {
+async function card(listed, recordsReads) {
   const body = h('div', { class: 'questions' });
   const summary = h('div', {});
   const to = (page, text) => link(page, { vault: listed.name }, text);
@@ -45,7 +45,10 @@ async function card(listed) {
       const [published, status] = await Promise.all([due || now.size !== last.published.size ? vault.published() : last.published, due ? ifAllowed(vault.saidStatus()) : last.status]);
       const rate = last && (1000 * (now.size - last.size)) / (now.at - last.at);
       refresh(body, [...answers(listed, vault.showVerdict(h('p', {})), published, status), figures(published, status, rate)]);
-      if (!last) fill(summary, await summaryOf(vault)); // only once, because a vault may record these reads
+      const summarise = async () => fill(summary, await summaryOf(vault, Boolean(status)));
+      const mayBeRecorded = recordsReads || !status; // only an auditor sees whether there is a read ledger
+      if (!last && mayBeRecorded) fill(summary, h('p', {}, button('Show the summary', summarise), recordsReads && 'This vault records what you read.'));
+      else if (!last) await summarise();
       last = { ...now, published, status, asked: due ? now.at : last.asked };
     } catch (error) {
       fill(body, h('p', { class: 'problem' }, error instanceof Unverified && h('strong', {}, 'Not verified. '), foreign(error.message)));
@@ -77,8 +80,9 @@ start(async () => {
   if (gap) fill($('problem'), gap);
   else if (gone.length > 0) fill($('problem'), 'This browser has seen these vaults before, but the server does not list them for your access token: ', foreign(gone.join(', ')));
   if (vaults.length === 0 && !gap) fill($('vaults'), 'Your access token does not give access to any vault.');
+  const names = new Set(vaults.map((v) => v.name));
   const more = async () => {
-    const cards = vaults.splice(0, atOnce).map(card);
+    const cards = vaults.splice(0, atOnce).map((v) => card(v, names.has(`${v.name}.reads`)));
     fill($('more'), vaults.length > 0 && [button('More', more), vaults.map((v) => [link('keys', { vault: v.name }, foreign(v.name)), ' '])]);
     await Promise.all(cards);
   };

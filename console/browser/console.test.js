@@ -419,6 +419,7 @@ story('an honest server: it is away for a moment', async ({ page, unfold, contex
 
 story('an honest server: looking at a read ledger does not fill it', async ({ page, login, visit }) => {
   await login(server);
+  assert.equal(await page.locator('.card:has-text("records what you read"):not(:has(.tiles))').count(), 1);
   await visit('log?vault=trial.reads');
   assert.equal(await page.getAttribute('#pause', 'aria-pressed'), 'true');
 });

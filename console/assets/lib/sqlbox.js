@@ -33,7 +33,7 @@ async function resultView({ columns, rows, tag, erased = [] }, wrote) {
   return [
     h('p', { class: 'doubt', role: 'status' }, h('strong', {}, 'Not verified by this browser.'), ' The server reports ',
       columns.length > 0 ? `${number(rows.length)} ${rows.length === 1 ? 'row' : 'rows'}` : foreign(tag), '. ',
-      wrote ? 'The Log page shows what was written.' : ['Nothing was committed. To verify a query, use ', code('graven sql --server'), '.'],
+      wrote ? 'The Activity page shows what was written.' : ['Nothing was committed. To verify a query, use ', code('graven sql --server'), '.'],
       !rawJSON && ' This browser rounds numbers of more than 15 digits; cast them to text.'),
     erased.map((notice) => h('p', {}, foreign(notice), ' ', word())), body,
   ];
@@ -44,7 +44,7 @@ function errorView(error, wrote) {
   const { code: kind, message } = error;
   const needsWrite = message.endsWith('(25006)') || refusedFor(error, 'after-commit'); // the SQLSTATE ends every message
   let advice = '';
-  if (wrote && (!kind || kind === 'unavailable' || kind === 'deadline_exceeded')) advice = 'The statement may have been committed. Check the Log page before you run it again.';
+  if (wrote && (!kind || kind === 'unavailable' || kind === 'deadline_exceeded')) advice = 'The statement may have been committed. Check the Activity page before you run it again.';
   else if (!wrote && needsWrite) advice = 'Statements are read-only unless you select "Allow this statement to write".';
   return h('div', { class: 'problem', role: 'alert' }, foreign(message.replace('The server returned an error: ', 'The statement failed: ')), advice && h('div', {}, advice));
 }

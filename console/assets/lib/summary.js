@@ -49,5 +49,5 @@ async function recent(vault) {
     items.length > 0 ? h('ul', {}, items) : h('p', { class: 'quiet' }, 'The newest records are only the server\'s bookkeeping.'));
 }
 
-/** A read ledger has no documents, and reading it would add to it. @param {Vault} vault */
-export const summaryOf = (vault) => Promise.all(vault.name.endsWith('.reads') ? [] : [tiles(vault), optional(recent(vault))]);
+/** A read ledger has no documents, and reading it would add to it. @param {Vault} vault @param {boolean} mayReadLog */
+export const summaryOf = (vault, mayReadLog) => Promise.all(vault.name.endsWith('.reads') ? [] : [tiles(vault), mayReadLog && optional(recent(vault))]);
