@@ -156,8 +156,8 @@ test-clients: ## the Python and TypeScript clients: their suites, the lying serv
 browser: ## the console in Chromium; needs node, npm and chromium
 	$(TEST) $(TESTFLAGS) -tags browser -timeout 30m ./console/browser
 
-screenshots: ## the same, and write its pictures to docs/console
-	GRAVEN_SCREENSHOTS=$(CURDIR)/docs/console $(MAKE) browser
+screenshots: ## the same, and write its pictures to bin/screenshots
+	GRAVEN_SCREENSHOTS=$(CURDIR)/bin/screenshots $(MAKE) browser
 
 .PHONY: fuzz
 fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be a number of inputs (5000x)

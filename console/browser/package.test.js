@@ -96,7 +96,7 @@ story('a package fits a phone', async (kit) => {
   assert.deepEqual(labels, await page.locator('#records th').allTextContents());
   await assertAccessible(page);
   await page.locator('#entries tr').nth(3).evaluate((row) => row.scrollIntoView());
-  if (!process.env.GRAVEN_SCREENSHOTS) await picture('package-phone');
+  await picture('package-phone');
 });
 
 story('a package verifies, also on the page of another package', async (kit) => {

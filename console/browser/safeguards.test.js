@@ -68,7 +68,7 @@ story('each broken safeguard shows everywhere, until it is repaired', async ({ t
 
   await resume(server);
   await shows('schedules');
-  if (!process.env.GRAVEN_SCREENSHOTS) await picture('safeguards', true);
+  await picture('safeguards', true);
   graven('hold confirm');
   for (const kind of ['backup', 'key_backup']) {
     sh(`ln -sfn token guarded-${kind}`); // a file in place of the disk

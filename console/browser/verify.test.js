@@ -363,7 +363,7 @@ story('the Verify page asks only for what the evidence needs, accessibly', async
       await page.setViewportSize({ width, height: 800 });
       assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${name}: ${v.id}: ${v.nodes[0].html}`), []);
       assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than ${width}`);
-      if (!process.env.GRAVEN_SCREENSHOTS) await picture(`verify-${name}-${width}`, true);
+      await picture(`verify-${name}-${width}`, true);
     }
   }
   await onPage(kit, `plain0.proof ${LOG} --value other.txt`);
