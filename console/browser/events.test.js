@@ -69,7 +69,9 @@ story('events are searched, shown as text and saved with their proof', async ({ 
     await page.locator('body:is([data-state=verified], [data-state=failed])').waitFor();
     return page.locator('body').innerText();
   };
-  assert.match(await verdict(), /^Verified$.*86 of the 600 events/ms);
+  assert.match(await verdict(), /^Verified as genuine$.*\(86 events\)/ms);
+  await page.getByText('Details of the verification').click();
+  assert.match(await page.locator('details[open]').innerText(), /86 of the 600 events/);
   appendFileSync('search/matches.jsonl', `${lines[0]}\n`);
   assert.match(await verdict(), /Verification failed.*matches\.jsonl/s);
 });
