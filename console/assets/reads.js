@@ -1,8 +1,9 @@
 // Reports from a read ledger, whose keys and events docs/format.md has in section 20.
 import { idOf } from '../verifier/index.js';
-import { ask } from './lib/api.js';
-import { growing, query, start } from './lib/page.js';
-import { $, fill, foreign, formatKey, fromBase64, h, keyLink, link, number, parseKey, recordLink, textOf, time, utf8 } from './lib/show.js';
+import { ask, listVaults } from './lib/api.js';
+import { growing, ifAllowed, query, start } from './lib/page.js';
+import { $, fill, foreign, formatKey, fromBase64, h, keyLink, link, number, parseKey, recordLink, textOf, time, utf8, word } from './lib/show.js';
+import { origins } from './lib/trusted.js';
 import { openVault } from './lib/vault.js';
 
 const FAILED = utf8('elsewhere');
@@ -68,10 +69,27 @@ async function showUnrecorded(ledger) {
   fill($('unrecorded'), periods ?? h('p', {}, 'The server did not say whether reads were always recorded, so a report may be incomplete.'));
 }
 
+/** Whether the server says that a vault records no reads and has no read ledger. A ledger that this browser has seen must still exist. */
+async function recordingIsOff(name) {
+  if (origins.get(`${name}.reads`)) return false;
+  const { vaults, gap } = await listVaults();
+  const names = new Set(vaults.map((v) => v.name));
+  if (gap || !names.has(name) || names.has(`${name}.reads`)) return false;
+  const answer = await ifAllowed(ask('Vault policy', null, `/policy/${encodeURIComponent(name)}`));
+  return Boolean(answer) && !JSON.parse((await answer.json()).document).reads;
+}
+
 start(async () => {
-  const ledger = await openVault(`${document.body.dataset.vault}.reads`).catch((error) => {
+  const { vault } = document.body.dataset;
+  const ledger = await openVault(`${vault}.reads`).catch(async (error) => {
+    if (!error.code && (await recordingIsOff(vault))) return null;
     throw error.code ? error : new Error(`${error.message} Reads are recorded only after an operator turns recording on (graven policy set --reads strict). Viewing them requires the audit role.`);
   });
+  if (!ledger) {
+    $('form').hidden = $('source').hidden = true;
+    fill($('report'), h('p', { class: 'empty' }, 'This vault does not record reads. ', word(), h('br', {}), 'An operator can turn recording on with ', h('code', {}, `graven --vault ${vault} policy set --reads strict`), '.'));
+    return;
+  }
   await showUnrecorded(ledger);
   if (query.report) {
     await growing($('report'), 'Reads', ['Record', 'Time', 'Reader', 'Method', 'Data requested', 'Purpose', 'Outcome'], events(ledger, keysOf(query.report, parseKey(query.of ?? ''))));

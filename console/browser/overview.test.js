@@ -33,6 +33,7 @@ story('the first page answers four questions for each vault', async ({ page, log
   assert.match(vouched, /^Who else vouches for it\?1 outside party\. unverifiedWitness witness.example\/notary: \d+ records/);
   assert.equal(attention, 'What needs attention?Nothing. unverified');
   assert.equal(await page.locator('.tiles a').first().textContent(), 'Documents 2');
+  assert.match(await page.locator('.tiles + p').first().textContent(), /includes any that were erased.*batch of events/);
   assert.match(await page.locator('.recent li').first().textContent(), /^admin .*contracts\/2/);
   assert.equal(await page.locator('#menu a[href$="vault=main"]:visible').count(), 8);
 
@@ -59,7 +60,7 @@ story('the first page answers four questions for each vault', async ({ page, log
     await page.setViewportSize({ width, height: 800 });
     assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
-    if (!process.env.GRAVEN_SCREENSHOTS) await picture(`questions-${width}`, true);
+    await picture(`questions-${width}`, true);
   }
 });
 
@@ -69,6 +70,18 @@ story('a role that cannot see the status gets no false answer', async ({ page, l
   assert.deepEqual(answers.map((text) => text.includes('Your role cannot see')), [true, true, true, true]);
   assert.match(answers[2], /a signature in the name of witness.example\/notary, which this browser has not checked/);
   assert.doesNotMatch(answers.join(), /No damage|No backup|No witness|Nothing\./);
+});
+
+story('a vault that records no reads says so without an error, to a role that can know', async ({ page, login, visit, idle, text, picture }) => {
+  await login(server, vkey, auditor);
+  await visit('reads?vault=main');
+  assert.match(await text('#report'), /^This vault does not record reads\. unverified/);
+  assert.equal(await page.locator('#form:visible, #source:visible').count(), 0);
+  await picture('reads-off');
+  await login(server, vkey, reader);
+  await visit('reads?vault=main', idle);
+  assert.match(await text('#problem'), /requires the audit role/);
+  assert.equal(await text('#report'), '');
 });
 
 story('what the server only claims is neither green nor red', async ({ page, resume, visit, picture }) => {
@@ -94,5 +107,5 @@ story('what the server only claims is neither green nor red', async ({ page, res
   assert.match(vouched, /A witness reports a different history.*Time-stamp authority <img.*Renewal is due by 2031-02-01.*Anchor in the log log.example: 2 records\. It is turned off/);
   assert.match(attention, /5 items.*different history.*failed when it was last asked.*the disk is full.*no such bucket.*expires at 2031/);
   assert.equal(await page.locator('main img, .question .good, .alarmed').count(), 0);
-  if (!process.env.GRAVEN_SCREENSHOTS) await picture('questions-claims');
+  await picture('questions-claims');
 });

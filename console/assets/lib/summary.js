@@ -28,11 +28,13 @@ async function tiles(vault) {
     const figure = await optional(pending);
     return figure && link(page, { vault: vault.name, ...query }, h('span', {}, label), ' ', h('strong', {}, figure));
   };
-  return h('div', { class: 'tiles' }, await Promise.all([
+  const [documents, ...others] = await Promise.all([
     tile('keys', 'Documents', vault.count(new Uint8Array()).then(counted)),
     tile('holds', 'Legal holds', vault.countFacts(`${factPrefix}hold/`).then(number)),
     tile('erase', 'Last erasure', lastErasure(vault), { days: 'all' }),
-  ]));
+  ]);
+  return h('div', {}, h('div', { class: 'tiles' }, documents, others),
+    documents && h('p', { class: 'quiet' }, 'The number of documents includes any that were erased, and counts each batch of events as one.'));
 }
 
 /** @param {Vault} vault */
