@@ -18,7 +18,11 @@ import (
 	"graven/record"
 )
 
-func (c *checker) addDamage(d *block.Damage) { c.add(BlockFinding(d)) }
+func (c *checker) addDamage(d *block.Damage) {
+	f := BlockFinding(d)
+	c.noteUnreadable("blocks", f.Facts)
+	c.add(f)
+}
 
 // tableBytes is roughly the memory for verifying a block of so many artifacts.
 func tableBytes(artifacts uint64) int64 { return 128<<10 + 100*int64(artifacts) }

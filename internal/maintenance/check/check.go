@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -273,6 +274,7 @@ type checker struct {
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
 	order     *block.Order           // of the replay
 	turns     chan struct{}          // see startTask
+	reliable  *int                   // findings before the process ran out of descriptors; nil if it has not
 	inTables  uint64                 // artifacts of the numbered blocks that were loaded
 	meter     checkMeter
 	newer     error    // about the first data of a newer release
@@ -338,6 +340,7 @@ func (c *checker) checkMark() error {
 }
 
 func (c *checker) find(file string, offset int64, format string, args ...any) {
+	c.noteCauses(args...)
 	c.add(base.Findingf(file, offset, format, args...))
 }
 
@@ -354,7 +357,8 @@ func (c *checker) read(n int64) error {
 	return c.ctx.Err()
 }
 
-func (c *checker) run() error {
+func (c *checker) run() (err error) {
+	defer func() { err = cmp.Or(c.dropUnreliable(), err) }()
 	c.broken = base.NoLimit
 	g, err := vaultdir.ReadGenesis(c.dir)
 	if err == nil {

@@ -24,7 +24,7 @@ func Live(ctx context.Context, v *vault.Vault, o Options, found func(base.Findin
 	pass := v.Damage().Begin(damage.Source{By: "check"})
 	told := 0
 	c.opts.Progress = func(done, total int64) {
-		for ; told < len(c.report.Findings) && !v.Closed(); told++ {
+		for ; told < len(c.report.Findings) && c.reliable == nil && !v.Closed(); told++ {
 			found(c.report.Findings[told])
 		}
 		if o.Progress != nil {

@@ -106,6 +106,9 @@ func (j *segmentJob) compare(ctx context.Context, file string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // merged meanwhile
 	}
+	if errors.Is(err, fsx.ErrTooManyFiles) {
+		return err
+	}
 	want, _, ownErr := vaultdir.HashFile(ctx, j.dir, own)
 	if ownErr != nil {
 		return ownErr

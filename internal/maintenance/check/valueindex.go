@@ -44,6 +44,9 @@ func (c *checker) checkValueIndex(v *ledger.Ledger, ahead *valueIndexCheck) {
 	if err != nil && c.ctx.Err() == nil && !c.report.Damaged() { // else the cause was reported already
 		c.find(valueindex.Folder, -1, "%v", err)
 	}
+	for _, f := range faults {
+		c.noteUnreadable(valueindex.Folder, f.Facts)
+	}
 	if c.live != nil {
 		for _, f := range faults { // all of them first, so that no merge builds on one
 			c.live.Ledger().Values.Condemn(f)

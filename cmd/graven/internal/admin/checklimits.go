@@ -14,6 +14,7 @@ const (
 	checkBaseMemory  = 8 << 20   // bytes, however small the vault is
 	checkMemoryRatio = 3         // bytes for each byte of its log and blocks
 	checkMaxMemory   = 192 << 20 // bytes, if its replay can spill to disk
+	passphraseMemory = 64 << 20  // bytes, for scrypt
 )
 
 // checkLimits bound the vaults that are checked at a time. One vault is always allowed.
@@ -21,6 +22,7 @@ type checkLimits struct {
 	vaults   int
 	memory   int64 // bytes
 	canSpill bool  // the store can be written
+	least    int64 // bytes for any vault
 }
 
 // localCheckLimits leaves half of a memory budget to the garbage collector, as a store does.
@@ -34,7 +36,7 @@ func localCheckLimits(ctx context.Context, budget int64) checkLimits {
 
 // memoryOf estimates the memory for checking a vault. One that cannot be written is replayed in memory.
 func (l checkLimits) memoryOf(v graven.VaultInfo) int64 {
-	memory := checkBaseMemory + checkMemoryRatio*(v.LogBytes+v.BlockBytes)
+	memory := max(l.least, checkBaseMemory+checkMemoryRatio*(v.LogBytes+v.BlockBytes))
 	if l.canSpill && v.Keys && !v.Mirror && !v.Restored {
 		return min(memory, checkMaxMemory)
 	}

@@ -55,6 +55,9 @@ type storeSource struct {
 // it, it only reads.
 func (l *storeSource) beginChecks(ctx context.Context, rebuild bool) (checkLimits, func() error, error) {
 	limits := localCheckLimits(ctx, l.a.Conf.MemoryBudget())
+	if l.a.Conf.Passphrase().Given() {
+		limits.least = passphraseMemory
+	}
 	if rebuild { // it excludes the other checks of a store
 		limits.vaults = 1
 	}

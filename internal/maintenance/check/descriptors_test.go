@@ -1,0 +1,42 @@
+package check_test
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"graven/internal/fsx"
+	"graven/internal/maintenance/check"
+	"graven/internal/testkit/tally"
+	"graven/internal/testkit/vaulttest"
+)
+
+func TestTooFewDescriptorsAreNoDamage(t *testing.T) {
+	mem, _ := vaulttest.Settled(t, 3)
+	unfinished := 0
+	for allowed, refused := 0, true; refused; allowed += tally.Cases(7, 3, 1) {
+		var left atomic.Int64
+		left.Store(1 << 30)
+		disk := fsx.Fault(mem.Clone(), func(c fsx.Call) error {
+			opens := c.Op == "open" || c.Op == "create" || c.Op == "readdir"
+			if opens && left.Add(-1) < 0 {
+				return fsx.ErrTooManyFiles
+			}
+			return nil
+		})
+		store, _ := vaulttest.OpenMain(t, disk, vaulttest.ScriptOptions())
+		left.Store(int64(allowed))
+		report, err := check.Run(t.Context(), store, "main", check.Options{})
+		refused = left.Swap(1<<30) < 0
+		_ = store.Close() // a failed write may have made the vault read-only
+		if report != nil && report.Damaged() {
+			t.Errorf("after %d opens: %v, %v", allowed, report.Findings, err)
+		}
+		if errors.Is(err, fsx.ErrTooManyFiles) {
+			unfinished++
+		}
+	}
+	if unfinished == 0 {
+		t.Error("no check ran out of descriptors")
+	}
+}
