@@ -9,6 +9,7 @@ const shownRows = 50;
 const searched = 10_000; // records that a filter looks through for one page
 const stride = 250; // of them at a time: more would hold up a frame
 const filtered = Boolean(query.kind || query.actor || query.prefix);
+const matched = query.prefix ? 'All matching writes and deletes in records' : 'All matches in records';
 
 /** The primary key of the first row that a transaction changed. */
 async function firstRow(activity, record) {
@@ -26,6 +27,7 @@ async function entry(activity, record) {
 start(async () => {
   const bookkeeping = switchOf('commits') || Boolean(query.kind);
   $('more').open = Boolean(query.kind || query.to);
+  $('scope').hidden = !query.prefix;
   const vault = await openVault();
   const activity = new Activity(vault);
   const prefix = parseKey(query.prefix ?? '');
@@ -54,7 +56,7 @@ start(async () => {
     if (shown.length === shownRows) low = shown.at(-1).seq;
     const page = (text, to) => link('log', { kind: query.kind, actor: query.actor, prefix: query.prefix, commits: query.commits, to }, text);
     fill($('records'), table('Activity', ['Record', 'What happened', 'When', 'Reason'], shown.map((s) => s.row)));
-    fill($('range'), `${filtered ? 'All matches in records' : 'Records'} ${number(low)} to ${number(high - 1)}${bookkeeping ? '' : ', without bookkeeping'}`);
+    fill($('range'), `${filtered ? matched : 'Records'} ${number(low)} to ${number(high - 1)}${bookkeeping ? '' : ', without bookkeeping'}`);
     fill($('pager'), (query.to || query.time) && [page('Live'), !filtered && high < vault.size && page('Newer', high - 1 + shownRows)], low > 0 && page('Older', low - 1));
   };
 

@@ -32,7 +32,7 @@ await write(bob, contract, pdf('Signed'), 'application/pdf', { 'Graven-Reason': 
 await write(ada, 'contracts/old.txt', 'obsolete', 'text/plain');
 await write(bob, 'contracts/old.txt', undefined, 'text/plain', { 'Graven-Reason': 'Filed by mistake' });
 await write(ada, 'contracts/page', page1, 'text/html');
-for (const who of ['c-1', 'c-2']) await write(ada, `contracts/${who}.txt`, `about ${who}`, 'text/plain', { 'Graven-Class': 'people', 'Graven-Data-Subject': who });
+for (const who of ['c-1', 'c-2']) await write(ada, `contracts/${who}.txt`, `about ${who}`, 'text/plain', { 'Graven-Class': 'people', 'Graven-Data-Subject': who, 'Graven-Reason': `Asked by ${who}` });
 await write(ada, 'rates.csv', 'name;rate\r\n"<b>A;""1""";1,5\r\nB;', 'text/csv');
 await write(ada, '=lease\u202efdp.exe', 'x', 'text/plain');
 await send(bob, 'POST', '/graven.v1.LedgerService/Commit', JSON.stringify({ vault: 'main', ops: Array.from({ length: 1100 }, (_, i) => ({ put: { key: `scans/${1000 + i}.txt`, text: 'scan' } })) }));
@@ -90,6 +90,7 @@ story('browse: find a document, see who changed it and why, and verify its packa
   await page.fill('#package-last', '2999-01-01');
   const archive = await download(kit, 'Download zip');
   assert.equal(archive.name, `Müller Lease.pdf-audit-package-from-${firstDay}-to-2999-01-01.zip`);
+  await sees('#saved a[href^=verify]', 'Verify a file');
   await inspect(kit, 'who-and-why');
   sh(`python3 -m zipfile -e ${archive.path} browse-package`);
   sh(`graven verify browse-package --vkey '${vkey}'`);
@@ -165,7 +166,12 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   await visit(`key?vault=main&key=${encodeURIComponent('=lease\u202efdp.exe')}`);
   assert.equal((await download(kit, 'Save')).name, '=lease_fdp.exe');
 
+  await visit('log?vault=main&prefix=contracts/c-2');
+  assert.match((await columns(page, '#records', 3))[0], /^The reason was erased\. Record/);
+  assert.match(await text('#range'), /^All matching writes and deletes/);
+  assert.deepEqual(await page.locator('#scope a:visible').allTextContents(), ['Legal holds', 'Erasures']);
   await visit('log?vault=main');
+  assert.equal(await page.isVisible('#scope'), false);
   assert.ok(!(await columns(page, '#records', 1)).includes('The vault committed the preceding records'));
   await leave(kit, () => page.getByLabel('Show bookkeeping').click());
   assert.equal((await columns(page, '#records', 1))[0], 'The vault committed the preceding records');

@@ -4,7 +4,7 @@ import { save } from './download.js';
 import { element } from './element.js';
 import { action, button } from './page.js';
 import { dayRange, queryString } from './parameters.js';
-import { $, code, fill, foreign, h, size } from './show.js';
+import { $, code, fill, foreign, h, link, size } from './show.js';
 
 /**
  * @typedef {object} Offer
@@ -21,7 +21,8 @@ async function download(name, parameters) {
     throw new ApiError('unavailable', 'The transfer of the package was broken off. Try again. If it fails again, a value may be damaged or lack its data key: graven export --audit-package gives the cause.');
   });
   save(name, [archive]);
-  fill($('saved'), 'Saved ', foreign(name), `, ${size(archive.size)}. To verify it, extract all its files into an empty folder that does not hold the zip file itself, open `, code('index.html'), ' there, enter the verifier key, and choose that folder. That needs no network.');
+  fill($('saved'), 'Saved ', foreign(name), `, ${size(archive.size)}. To verify it, drop the zip file as it is on `, link('verify', {}, 'Verify a file'),
+    '. Without a console, extract all its files into an empty folder that does not hold the zip file itself, open ', code('index.html'), ' there, enter the verifier key, and choose that folder. That needs no network.');
 }
 
 /** @param {string} name @param {import('./parameters.js').Query} parameters */

@@ -9,6 +9,7 @@ import { saidPage } from './versions.js';
 /** @typedef {{ seq: number, time: string, actor?: string, id?: string, sig?: { key: string }, wide?: { count: number }, said?: boolean }} Writer A record; with `said`, what the server reports of it. */
 
 const reasonType = 'text/vnd.graven.reason';
+const reasonErased = 'The reason was erased.';
 const mostOps = 1000; // fetched only to look for a reason
 const widestGap = 10; // records that cost about as much to fetch as one proof
 
@@ -66,7 +67,7 @@ async function saidReasons(seq) {
     return [[reasonText(await answer.text()), ' ', word()]];
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (error.erased) return [[quiet('erased '), word()]];
+    if (error.erased) return [[quiet(reasonErased), ' ', word()]];
     if (error.code === 'not_found') return [[quiet('none given '), word()]];
     return [quiet(error.code === 'permission_denied' ? 'not available to your access token' : 'unreadable')];
   }
@@ -81,7 +82,7 @@ export async function reasonViews(vault, writer) {
   if (!ops) return saidReasons(writer.seq);
   const views = [];
   for (const [i, op] of ops.entries()) {
-    if (op.op === 'append' && op.type === reasonType) views.push(await unlessRefused(briefView(vault, { ...op, seq: writer.seq, op: i }, reasonText), quiet('unreadable')));
+    if (op.op === 'append' && op.type === reasonType) views.push(await unlessRefused(briefView(vault, { ...op, seq: writer.seq, op: i }, reasonText, reasonErased), quiet('unreadable')));
   }
   return views;
 }

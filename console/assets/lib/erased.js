@@ -81,7 +81,7 @@ export async function provenErasure(vault, version, said) {
   throw new ProofError('proof', `The server says that record ${seq} erased the value of record ${version.seq}, but the log shows no such erasure.`);
 }
 
-/** @param {Erasure} erasure */
-export const erasedView = ({ seq, time: when, disposed, lost }) => h('p', { class: 'card' }, lost ? lostText({ seq, time: when, disposed, lost }) : [
-  h('strong', {}, 'Erased.'), ' Record ', recordLink(seq), disposed ? [' disposed of blocks on ', time(when), '. That one of them held this value is ', word(), '.'] : [' destroyed the key to this content on ', time(when), ', so it can no longer be read.']],
+/** @param {Erasure} erasure @param {string} headline */
+export const erasedView = ({ seq, time: when, disposed, lost }, headline) => h('p', { class: 'card' }, lost ? lostText({ seq, time: when, disposed, lost }) : [
+  h('strong', {}, headline), ' Record ', recordLink(seq), disposed ? [' disposed of blocks on ', time(when), '. That one of them held this value is ', word(), '.'] : [' destroyed the key to this content on ', time(when), ', so it can no longer be read.']],
   ' The proofs of this version remain valid.');

@@ -84,18 +84,18 @@ function contentView(version, bytes) {
 export const plainSize = (version) => (version.enc ? Math.max(0, version.size - OVERHEAD) : version.size);
 
 /** An element that says why the value of an encrypted version cannot be shown, or null if it can be fetched. */
-async function unreadable(vault, version) {
+async function unreadable(vault, version, headline = 'Erased.') {
   const shred = await shredOf(vault, version);
-  if (shred) return erasedView(shred);
+  if (shred) return erasedView(shred, headline);
   return !version.enc || hasWebCrypto() ? null : h('p', { class: 'doubt' },
     'This value is encrypted. Verifying it requires WebCrypto, which browsers offer only over HTTPS and on localhost. Open the console that way, or use the command graven get.');
 }
 
 /** The bytes of a version, or an element that says which record erased them. */
-const bytesOrErased = (vault, version) => vault.value(version).catch(async (error) => {
+const bytesOrErased = (vault, version, headline = 'Erased.') => vault.value(version).catch(async (error) => {
   if (!error.erased) throw error;
   const erasure = await ifAllowed(provenErasure(vault, version, error.erased)); // a grant for a prefix may not read that record
-  return erasure ? erasedView(erasure) : h('p', { class: 'card' }, h('strong', {}, 'Erased.'), ` The server reports that record ${number(error.erased.seq)} erased this value: `, word());
+  return erasure ? erasedView(erasure, headline) : h('p', { class: 'card' }, h('strong', {}, headline), ` The server reports that record ${number(error.erased.seq)} erased this value: `, word());
 });
 
 /** An element with the value of a version. */
@@ -115,9 +115,9 @@ export async function valueView(vault, version) {
 
 const briefText = (text) => code(text.length > briefLength ? `${text.slice(0, briefLength).toWellFormed()}…` : text);
 
-/** The start of a version's value, for a cell of a table. `show` makes the element of a text. */
-export async function briefView(vault, version, show = briefText) {
-  const bytes = (await unreadable(vault, version)) ?? (version.size <= shownBytes ? await bytesOrErased(vault, version) : null);
+/** The start of a version's value, for a cell of a table. `show` makes the element of a text, and `headline` begins the notice of an erasure. */
+export async function briefView(vault, version, show = briefText, headline = 'Erased.') {
+  const bytes = (await unreadable(vault, version, headline)) ?? (version.size <= shownBytes ? await bytesOrErased(vault, version, headline) : null);
   if (bytes instanceof Element) return bytes;
   if (!bytes?.length) return quiet(bytes ? 'empty' : `${size(plainSize(version))}, not fetched`);
   const type = previewType(bytes);
