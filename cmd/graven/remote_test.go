@@ -59,7 +59,11 @@ type ran struct {
 	out, talked string
 }
 
+// reminder matches the line after a hint that names --store or --server.
+var reminder = regexp.MustCompile(`(?m)^To run a command named above .*\n`)
+
 func (r ran) compare(ts *testscript.TestScript, other ran) {
+	r.talked, other.talked = reminder.ReplaceAllString(r.talked, ""), reminder.ReplaceAllString(other.talked, "")
 	if r != other {
 		ts.Fatalf("of the store: code %d\n%s%s\nof the server: code %d\n%s%s", r.code, r.out, r.talked, other.code, other.out, other.talked)
 	}

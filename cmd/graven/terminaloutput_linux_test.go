@@ -39,12 +39,13 @@ func TestTablesOnTerminal(t *testing.T) {
 	s.ok(strings.Repeat("x", 2048), "put", "cv", "--actor", "hr", "--reason", "hired")
 	s.ok("", "delete", "cv")
 	s.ok("private", "put", "cv", "--class", "people", "--data-subject", "ann")
+	s.shows(`WHEN 79 B cv encrypted\n$`, "list", "--long")
 	s.ok("", "shred", "--data-subject", "ann", "--reason", "asked")
 	s.ok("", "grant", "clerk", "--role", "read")
 	s.shows(`^RECORD VERSION TIME \(UTC\) SIZE SHA-256 STATE ACTOR REASON\n`+
-		` \d+ 3 WHEN 79 B \w{12}… erased by record \d+.*\n \d+ 2 WHEN deleted.*\n \d+ 1 WHEN 2.0 KiB \w{12}… hr "hired"\n$`, "history", "cv")
+		` \d+ 3 WHEN 79 B encrypted, erased by record \d+.*\n \d+ 2 WHEN deleted.*\n \d+ 1 WHEN 2.0 KiB \w{12}… hr "hired"\n$`, "history", "cv")
 	s.shows(`^KEY STATE\ncv erased by record \d+\n$`, "list")
-	s.shows(`^RECORD .*\n \d+ 3 WHEN 79 B cv erased`, "list", "--long")
+	s.shows(`^RECORD .*\n \d+ 3 WHEN 79 B cv encrypted, erased`, "list", "--long")
 	s.shows(`^$`, "list", "nothing")
 	s.shows(`^RECORD TIME \(UTC\) WHAT HAPPENED\n \d+ WHEN The vault committed .*\n.* gave clerk the role read\n`, "log")
 	s.shows(`erased data by shredding an encryption key; reason: "asked"\n(?s:.*) hr added the document cv; reason: "hired"\n`, "log")
@@ -77,6 +78,8 @@ func TestDamageNamesTheKeyFirst(t *testing.T) {
 	block := filepath.Join(s.dir, "vaults/main/blocks/open/main-00000000.blk")
 	content, err := os.ReadFile(block)
 	cli.Must(errors.Join(err, os.WriteFile(block, bytes.Replace(content, []byte("both"), []byte("none"), 1), 0o600)))
+	s.shows(`(?s)graven repair --from BACKUP\n.*on this store, add: --store '?`+regexp.QuoteMeta(s.dir), "check")
+	s.shows(`(?s)graven check\n.*on this store, add: --store `, "get", "contract")
 	for _, words := range [][]string{{"check"}, {"status"}, {"get", "contract"}, {"backup", t.TempDir()}, {"repair", "--from", saved}} {
 		s.shows(`(?s)key "?contract.*sha256:`, words...)
 	}
@@ -87,8 +90,10 @@ func TestPackageVerdictOnTerminal(t *testing.T) {
 	s.ok("text", "put", "cv")
 	s.ok("", "export", folder, "--audit-package")
 	vkey, _, _ := strings.Cut(s.ok("", "key"), "\n")
-	s.shows(`Verified as genuine.*\nThis package contains all documents and tables, as of WHEN UTC \(1 file\).\nIt is intact: .*\nThis rests on .*\n`, "verify", folder, "--vkey", vkey)
+	s.shows(`Verified as genuine.*\nThis package contains all documents and tables, as of WHEN UTC \(1 file, counting versions and notes such as reasons\).\nIt is intact: .*\nThis rests on .*\n`, "verify", folder, "--vkey", vkey)
 	if got := s.ok("", "verify", folder, "--vkey", vkey); !strings.HasPrefix(got, "verified\n\nselection  the whole vault\n") {
 		t.Errorf("a pipe gets %q", got)
 	}
+	cli.Must(os.WriteFile(filepath.Join(folder, "added.txt"), nil, 0o600))
+	s.shows(`Verification failed.*\ngraven: .*added.txt`, "verify", folder, "--vkey", vkey)
 }

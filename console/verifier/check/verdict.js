@@ -21,6 +21,8 @@ const quoted = (text) => JSON.stringify(text);
 const listed = (items) => (items.length > 1 ? `${items.slice(0, -1).join(", ")} and ${items.at(-1)}` : items.join(""));
 /** @type {(n: number, noun: string) => string} */
 const counted = (n, noun) => `${number(n)} ${noun}${n === 1 ? "" : "s"}`;
+/** @param {number} n */
+const versionsOrNotes = (n) => `${counted(n, "version")} or ${n === 1 ? "note" : "notes"}`;
 /** A bound of a selection, which is never rounded. @param {string} time */
 const bound = (time) => time.replace("T", " ").replace(/\.?0*Z$/, " UTC");
 
@@ -50,8 +52,8 @@ function caveatsOf({ report: { complete, counts }, signed, doubts }, { stampsTru
     !signed && "The report is not signed, so anyone may have chosen what the package contains.",
     !complete && "Not proven: that no record is missing. For that, ask for a package with the whole log.",
     hidesFiles && "Not checked: in a dropped folder, the browser hides some added files. To check for those too, choose the folder with the button.",
-    counts.erased > 0 && `Erased: the content of ${counted(counts.erased, "version")}. The vault has recorded each erasure.`,
-    counts.lost > 0 && `Lost: the content of ${counted(counts.lost, "version")}. The vault has recorded each loss.`,
+    counts.erased > 0 && `Erased: the content of ${versionsOrNotes(counts.erased)}. The vault has recorded each erasure.`,
+    counts.lost > 0 && `Lost: the content of ${versionsOrNotes(counts.lost)}. The vault has recorded each loss.`,
     counts.omitted > 0 && `Left out: ${counted(counts.omitted, "change")}. The file omitted.jsonl lists each with the reason.`,
     ...doubts,
     counts.stamped > 0 && !stampsTrusted && "Not checked: who issued the time stamps. That requires the root certificate of their authority.",
@@ -67,7 +69,7 @@ function caveatsOf({ report: { complete, counts }, signed, doubts }, { stampsTru
  */
 export function verdictOf(result, grounds) {
   const { selection, time, counts, origin, complete } = result.report;
-  const amount = selection.events ? counted(result.matches, "event") : counted(counts.values, "file");
+  const amount = selection.events ? counted(result.matches, "event") : `${counted(counts.values, "file")}, counting versions and notes such as reasons`;
   const isSealed = result.signed && complete && !grounds.hidesFiles;
   const signers = [...new Set([origin, ...(grounds.cosigners ?? [])])].map((name, i) => `the ${i > 0 ? "witness" : "vault"} ${quoted(name)}`);
   const sentences = [

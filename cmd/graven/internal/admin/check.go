@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
 	"graven/internal/service/inspect"
+	"graven/internal/util/oserr"
 	"graven/internal/util/pipeline"
 	"graven/merkle"
 	"graven/reads"
@@ -77,8 +79,16 @@ type checkRun struct {
 	printed  map[string]int // the number of findings of each vault that were printed before its report
 }
 
+// vaultCheck is the check of one vault and its read ledger.
+type vaultCheck struct {
+	name    string
+	results []inspect.Result // nil before the check and after they are printed
+	err     error            // why it did not finish
+}
+
 // checkStore checks, or rebuilds, the chosen vault or else all.
 func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err error) {
+	defer func() { err = cli.IfInterrupted(err, unfinishedCheck(o)) }()
 	c := &checkRun{options: o, findings: []finding{}, printed: map[string]int{}}
 	if c.source, c.coverage, err = openSource(ctx, a); err != nil {
 		return err
@@ -107,13 +117,18 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 		a.Talk("note: the contents of values were not read; to verify them, leave out --quick")
 	}
 	if failedOneOfSeveral := c.several && len(c.errs) > 0; failedOneOfSeveral || c.gap != nil {
-		for i, line := range c.lines { // a script that looks for "ok" must not find it
-			if rest, ok := strings.CutPrefix(line, "ok: "); ok {
-				c.lines[i] = "intact: " + rest
-			}
-		}
+		c.withholdOK()
 	}
 	return errors.Join(c.print(c.json), c.err(command), c.gap)
+}
+
+// withholdOK rewords the verdicts on intact vaults, so that a script that looks for "ok" does not find it.
+func (c *checkRun) withholdOK() {
+	for i, line := range c.lines {
+		if rest, ok := strings.CutPrefix(line, "ok: "); ok {
+			c.lines[i] = "intact: " + rest
+		}
+	}
 }
 
 func (c *checkRun) json() map[string]any {
@@ -132,23 +147,20 @@ func (c *checkRun) checkVaults(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	var checks []*vaultCheck
 	workers := pipeline.Workers(ctx) // for each vault
 	err = pipeline.Run(pipeline.WithWorkers(ctx, limits.vaults), limits.memory, func(q *pipeline.Queue) error {
 		for _, name := range c.names {
 			if of, isLedger := reads.Of(name); isLedger && slices.Contains(c.names, of) && !strings.HasSuffix(of, reads.Suffix) {
 				continue // checked with its vault
 			}
-			var results []inspect.Result
-			var failure error
+			v := &vaultCheck{name: name}
+			checks = append(checks, v)
 			check := func(ctx context.Context) {
-				results, failure = c.vaultAndLedger(pipeline.WithWorkers(ctx, workers), name)
+				v.results, v.err = c.vaultAndLedger(pipeline.WithWorkers(ctx, workers), name)
+				v.err = cmp.Or(v.err, ctx.Err())
 			}
-			conclude := func() error {
-				if failure != nil {
-					return failure
-				}
-				return c.conclude(ctx, name, results)
-			}
+			conclude := func() error { return c.conclude(ctx, v) }
 			memory := max(limits.memoryOf(c.info[name]), limits.memoryOf(c.info[name+reads.Suffix]))
 			if err := q.Add(memory, check, conclude); err != nil {
 				return err
@@ -156,6 +168,9 @@ func (c *checkRun) checkVaults(ctx context.Context) error {
 		}
 		return nil
 	})
+	if err != nil && ctx.Err() != nil {
+		err = errors.Join(err, c.reportInterrupted(ctx, checks))
+	}
 	return errors.Join(err, end())
 }
 
@@ -192,13 +207,18 @@ func (c *checkRun) vaultAndLedger(ctx context.Context, name string) ([]inspect.R
 }
 
 // conclude prints the results of vaultAndLedger.
-func (c *checkRun) conclude(ctx context.Context, name string, results []inspect.Result) error {
+func (c *checkRun) conclude(ctx context.Context, v *vaultCheck) error {
+	if v.err != nil {
+		return v.err
+	}
+	name, results := v.name, v.results
+	v.results = nil
 	defer c.a.PauseProgress()()
 	if of, isLedger := reads.Of(name); isLedger && !c.a.Conf.VaultGiven && results[0].Report != nil {
 		results[0].Report.Notes = append(results[0].Report.Notes, fmt.Sprintf("this is the read ledger of vault %q, which is missing from this store", of))
 	}
 	for _, r := range results {
-		if endsCommand(ctx, r.Err) {
+		if oserr.Is(r.Err, syscall.EPIPE) {
 			return r.Err
 		}
 	}
@@ -236,6 +256,7 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 	}
 	return c.a.Print(nil, func(w io.Writer) {
 		for _, f := range findings {
+			c.a.NoteAdvice(f.What)
 			fmt.Fprintln(w, cli.OneLine(f.String())+c.suffix(vault))
 		}
 	})

@@ -7,11 +7,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/inspect"
 	"graven/internal/testkit/retentiontest"
 	"graven/internal/util/pipeline"
 	"graven/local"
@@ -90,5 +92,49 @@ func TestLargeVaultInMemoryIsCheckedAlone(t *testing.T) {
 	limits.canSpill = true
 	if 2*limits.memoryOf(large) > limits.memory {
 		t.Error("it is alone although its replay can spill")
+	}
+}
+
+// interruptingSource lets two workers finish v0 and v1 while main is under way, and interrupts at the end of v3's files.
+type interruptingSource struct {
+	source
+	interrupt func()
+}
+
+func (s interruptingSource) beginChecks(ctx context.Context, rebuild bool) (checkLimits, func() error, error) {
+	limits, end, err := s.source.beginChecks(ctx, rebuild)
+	limits.vaults = 2
+	return limits, end, err
+}
+
+func (s interruptingSource) check(ctx context.Context, name string, o inspect.Options, found func(graven.Finding)) ([]inspect.Result, error) {
+	if name == "main" {
+		<-ctx.Done()
+	}
+	o.Progress = func(done, total int64) {
+		if name == "v3" && done > 0 && done == total {
+			s.interrupt()
+		}
+	}
+	return s.source.check(ctx, name, o, found)
+}
+
+func TestInterruptedCheckReportsWhatItKnows(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var out strings.Builder
+	a := &cli.App{Out: &out, Err: &out, Conf: cli.Config{Store: storeOfVaults(t), Vault: "main"}}
+	a.Conf.UseMemory(1 << 30)
+	from, covered, err := openSource(ctx, a)
+	if err != nil {
+		t.Fatal(err)
+	}
+	covered.names = []string{"main", "v0", "v1", "v3"}
+	c := &checkRun{outcomes: outcomes{a: a, several: true}, coverage: covered, source: interruptingSource{from, cancel}}
+	c.progress = a.NewVaultsProgress("checked", nil, nil)
+	err = c.checkVaults(ctx)
+	want := regexp.MustCompile(`\nfound so far: .*\(vault v3\)\nintact: .*\(vault v0\)\nDAMAGED: .*\(vault v1\)\n$`)
+	if !errors.Is(err, context.Canceled) || !want.MatchString(out.String()) || strings.Contains(out.String(), "(vault main)") {
+		t.Errorf("%v\n%s", err, &out)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -143,7 +144,7 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 		}
 	}
 	if f.drill {
-		return r.runDrill(ctx, f, archived)
+		return cli.IfInterrupted(r.runDrill(ctx, f, archived), "The drill did not finish, so there is no verdict on the backup.")
 	}
 	inSource := source
 	if source == "-" || s3archive.IsURL(source) {
@@ -157,7 +158,16 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 	if err := refuseNode(a, nodeRestoreAdvice); err != nil {
 		return err
 	}
-	return r.run(ctx, archived, r.finish)
+	err = r.run(ctx, archived, r.finish)
+	return cli.IfInterrupted(err, r.restoredSoFar())
+}
+
+// restoredSoFar says what an interrupted restore leaves behind.
+func (r *restoreRun) restoredSoFar() string {
+	if len(r.restored) == 0 {
+		return "Nothing was restored by this run. To restore, run the same command again."
+	}
+	return "The restore did not finish. Vaults restored so far: " + cli.OneLine(strings.Join(r.restored, ", ")) + ". To finish, run the same command again."
 }
 
 // run restores the ledgers and then their keys. It calls finish while the store is still open.

@@ -32,6 +32,7 @@ type App struct {
 	exposed  sync.Once            // says that a token is sent without TLS
 	warnings warnings
 	raises   raises
+	advised  advisedCommands
 
 	unverified string // the last such note, which is not repeated for each vault
 	parent     *App   // that this one is a copy of, if any; bar and the notes are those of the root
@@ -83,7 +84,9 @@ func (a *App) Talk(format string, args ...any) {
 	if bar := a.root().bar; bar != nil {
 		bar.End()
 	}
-	fmt.Fprintln(a.Err, signingKey.ReplaceAllString(fmt.Sprintf(format, args...), "PRIVATE+KEY+… (a signing key, which is not shown)"))
+	text := fmt.Sprintf(format, args...)
+	a.NoteAdvice(text)
+	fmt.Fprintln(a.Err, signingKey.ReplaceAllString(text, "PRIVATE+KEY+… (a signing key, which is not shown)"))
 }
 
 // signingKey finds a key that somebody gave where something else was wanted: it is

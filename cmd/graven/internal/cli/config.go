@@ -132,7 +132,11 @@ func IsStoreless(cmd *cobra.Command) bool {
 	for cmd.HasParent() && cmd.Parent().HasParent() {
 		cmd = cmd.Parent()
 	}
-	switch cmd.Name() {
+	return isStorelessName(cmd.Name())
+}
+
+func isStorelessName(command string) bool {
+	switch command {
 	case "graven", "verify", "audit", "keygen", "demo", "sync", "man", "manual", "version", "cluster", "signer", "help", "completion", cobra.ShellCompRequestCmd, cobra.ShellCompNoDescRequestCmd:
 		return true
 	}

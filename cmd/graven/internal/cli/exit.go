@@ -118,6 +118,9 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	var start *StartError
 	switch {
 	case err == nil:
+		if a.advised.recovery.Load() { // other notes of a success are too common for a reminder
+			a.remindOfStore(cmd)
+		}
 		return ExitOK
 	case errors.As(err, &ended):
 		return int(ended)
@@ -133,6 +136,12 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 		return ExitUsage
 	case (errors.Is(err, context.Canceled) || errors.As(err, &s)) && errors.As(context.Cause(ctx), &s):
 		a.Talk("graven: %v; every acknowledged write is durable", s)
+		if unfinished, ok := errors.AsType[*unfinishedError](err); ok {
+			a.Talk("%s", unfinished.outcome)
+		}
+		if a.advised.recovery.Load() {
+			a.remindOfStore(cmd)
+		}
 		return s.code()
 	}
 	a.Talk("graven: %s", OneLine(strings.ReplaceAll(err.Error(), "\n", "; ")))
@@ -141,6 +150,9 @@ func (a *App) Finish(ctx context.Context, cmd *cobra.Command, err error) int {
 	}
 	if hint := cmp.Or(a.owner(err).addressHint(cmd, err), a.Hint(err)); hint != "" {
 		a.Talk("%s", hint)
+	}
+	if a.advised.onStore.Load() {
+		a.remindOfStore(cmd)
 	}
 	a.explainExposed(err)
 	return Code(err)

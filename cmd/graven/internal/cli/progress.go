@@ -76,9 +76,13 @@ func (p *ProgressBar) text(items int, done, total int64, spent time.Duration) st
 	return text + TimeLeft(done, total, spent)
 }
 
-// TimeLeft returns the end of a progress line, such as ", 6s left". It is empty if there is nothing to estimate.
+// TimeLeft returns the end of a progress line, such as ", 6s left". It is empty if there is nothing to estimate,
+// or while the start of the work would distort the estimate.
 func TimeLeft[N int64 | uint64 | float64](done, total N, spent time.Duration) string {
 	if done <= 0 || total <= done {
+		return ""
+	}
+	if tooEarly := spent < 10*time.Second && float64(done) < float64(total)/100; tooEarly {
 		return ""
 	}
 	left := time.Duration(float64(total-done) / float64(done) * float64(spent))

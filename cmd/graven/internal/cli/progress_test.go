@@ -71,3 +71,15 @@ func TestProgressOfConcurrentVaults(t *testing.T) {
 		t.Errorf("got %q, expected %q", &out, want)
 	}
 }
+
+func TestNoEarlyEstimate(t *testing.T) {
+	for _, c := range []struct {
+		done  int64
+		spent time.Duration
+		want  string
+	}{{1, time.Second, ""}, {10, time.Second, ", 1m39s left"}, {5, time.Minute, ", 3h19m0s left"}} {
+		if got := TimeLeft(c.done, 1000, c.spent); got != c.want {
+			t.Errorf("%+v: got %q", c, got)
+		}
+	}
+}

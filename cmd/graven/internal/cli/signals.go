@@ -18,6 +18,21 @@ func (e SignalError) Error() string { return fmt.Sprintf("interrupted by %v", e.
 // code is what a shell makes of a process that a signal ended.
 func (e SignalError) code() int { return 128 + int(e.Signal) }
 
+type unfinishedError struct {
+	error
+	outcome string
+}
+
+func (e *unfinishedError) Unwrap() error { return e.error }
+
+// IfInterrupted adds to err what the command leaves behind. That is printed only if a signal has caused err. It keeps nil.
+func IfInterrupted(err error, outcome string) error {
+	if err == nil {
+		return nil
+	}
+	return &unfinishedError{err, outcome}
+}
+
 // echoWithin is for how long another signal counts as the first once more:
 // timeout(1) sends one to its child, and then to the child's group.
 const echoWithin = time.Second

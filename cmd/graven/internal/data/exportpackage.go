@@ -159,7 +159,7 @@ func createPackage(ctx context.Context, a *cli.App, dir string, r *packageReques
 		err = folder.Commit()
 		bar.End()
 	}
-	return report, err
+	return report, cli.IfInterrupted(err, "No package was written.")
 }
 
 // dropProofs leaves a plain export. That has no report, so a file of its own tells the recipient how to read compressed events.

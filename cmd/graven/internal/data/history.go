@@ -96,8 +96,8 @@ func printVersion(l *cli.Listing, w target.View, e graven.Entry, authors *author
 		if !e.Live {
 			return l.Table.Add(e.Seq, e.N, item.at, nil, nil, "deleted", actorCell(name), why.words())
 		}
-		state := notes.state(notes.add(item.Key, e.Seq, whereabouts(w.Locate(e))))
-		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), e.Value.Hex()[:12]+"…", state, actorCell(name), why.words())
+		hash, state := notes.hashAndState(w, e, notes.add(item.Key, e.Seq, whereabouts(w.Locate(e))))
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), hash, state, actorCell(name), why.words())
 	}
 	if !e.Live {
 		out := map[string]any{"key": item.Key, "seq": item.Seq, "n": item.N, "time": item.Time, "deleted": true}

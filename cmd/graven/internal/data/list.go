@@ -142,7 +142,8 @@ func printKey(l *cli.Listing, w target.View, e graven.Entry, long bool, notes *g
 		return err
 	}
 	if l.Table != nil {
-		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), name, notes.state(where))
+		_, state := notes.hashAndState(w, e, where)
+		return l.Table.Add(e.Seq, e.N, item.at, cli.ByteCount(e.Size), name, state)
 	}
 	item.Where = where
 	return l.Print(item, func(o io.Writer) {

@@ -27,6 +27,7 @@ type goneNotes struct {
 	a             *cli.App
 	table         *cli.Table // if the listing has one, its rows mark what is erased
 	gone, missing int
+	ciphertexts   target.Ciphertexts
 }
 
 // add notes a version of record seq, and returns its member for JSON, which is nil if the value is readable.
@@ -63,6 +64,24 @@ func (g *goneNotes) state(where *retention.Whereabouts) string {
 		text += " (unverified)"
 	}
 	return text
+}
+
+// hashAndState is state for a table with sizes, which also marks what is encrypted. Such a version gets no hash,
+// because that of its ciphertext matches no file of the user's.
+func (g *goneNotes) hashAndState(w target.View, e graven.Entry, where *retention.Whereabouts) (hash, state string) {
+	encrypted, err := g.ciphertexts.Has(w, e)
+	switch {
+	case err != nil: // the version is still listed
+		state = "possibly encrypted"
+	case encrypted:
+		state = "encrypted"
+	default:
+		return e.Value.Hex()[:12] + "…", g.state(where)
+	}
+	if where != nil {
+		state += ", " + g.state(where)
+	}
+	return "", state
 }
 
 // addHidden follows the note of a key's newest version, if S3 has deleted that.

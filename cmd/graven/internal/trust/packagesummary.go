@@ -54,7 +54,7 @@ func (s packageSummary) isSealed() bool { return s.Signed && s.Report.Complete }
 
 // sentences says what the package holds, that it is intact, and whom that rests on.
 func (s packageSummary) sentences() []string {
-	amount := groupedCount(s.Report.Values, "file")
+	amount := groupedCount(s.Report.Values, "file") + ", counting versions and notes such as reasons"
 	if s.Events != nil {
 		amount = groupedCount(s.Events.Matches, "event")
 	}
@@ -86,8 +86,8 @@ func (s packageSummary) caveats() (caveats []string) {
 	r := s.Report
 	add(!s.Signed, "The report is not signed, so anyone may have chosen what the package contains.")
 	add(!r.Complete, "Not proven: that no record is missing. For that, ask for a package with the whole log.")
-	add(r.Erased > 0, "Erased: the content of "+groupedCount(r.Erased, "version")+". The vault has recorded each erasure.")
-	add(r.Lost > 0, "Lost: the content of "+groupedCount(r.Lost, "version")+". The vault has recorded each loss.")
+	add(r.Erased > 0, "Erased: the content of "+versionsOrNotes(r.Erased)+". The vault has recorded each erasure.")
+	add(r.Lost > 0, "Lost: the content of "+versionsOrNotes(r.Lost)+". The vault has recorded each loss.")
 	add(r.Omitted > 0, "Left out: "+groupedCount(r.Omitted, "change")+". The file omitted.jsonl lists each with the reason.")
 	add(r.Stamped > 0 && !s.stampsTrusted, "Not checked: who issued the time stamps. That requires the root certificate of their authority.")
 	add(s.Lapsed > 0, "Expired: the time stamps of "+groupedCount(s.Lapsed, "file")+".")
@@ -148,6 +148,14 @@ func joinWithAnd(items []string) string {
 		return strings.Join(items[:last], ", ") + " and " + items[last]
 	}
 	return strings.Join(items, "")
+}
+
+// versionsOrNotes counts values. A report does not tell documents from what accompanies them.
+func versionsOrNotes(n uint64) string {
+	if n == 1 {
+		return "1 version or note"
+	}
+	return groupedCount(n, "version") + " or notes"
 }
 
 // groupedCount returns a text such as "1 file" or "1,200 files".

@@ -57,11 +57,19 @@ func verifyFileOrPackage(cmd *cobra.Command, a *cli.App, name string, o verifyOp
 		return err
 	}
 	if isZip(name) {
-		return verifyZip(cmd.Context(), a, name, o)
+		return announceFailure(a, verifyZip(cmd.Context(), a, name, o))
 	}
 	err = verifyPackage(cmd.Context(), a, name, manyfiles.NewDir(name), o)
 	if err != nil && !isFolder(filepath.Join(name, "proofs")) {
 		err = cli.WithHint(err, "The folder has no proofs. An export with --data-subject gets them only with --audit-package.")
+	}
+	return announceFailure(a, err)
+}
+
+// announceFailure gives a person a headline if err is a verdict on the package. It returns err.
+func announceFailure(a *cli.App, err error) error {
+	if err != nil && a.ForPerson() && cli.Code(err) == cli.ExitDamage && !errors.As(err, new(*cli.UsageError)) {
+		fmt.Fprintln(a.Out, a.Bold("Verification failed"))
 	}
 	return err
 }

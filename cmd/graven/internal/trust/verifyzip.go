@@ -34,6 +34,9 @@ func verifyZip(ctx context.Context, a *cli.App, name string, o verifyOptions) er
 	}
 	defer file.Close()
 	folder, err := zipped.Open(ctx, file, info.Size(), a.Conf.MemoryBudget())
+	if errors.Is(err, zipped.ErrUnreadable) {
+		return cli.Usage("%s: %w; unpack it, and verify the folder", name, err)
+	}
 	if errors.Is(err, zipped.ErrTooManyEntries) {
 		return cli.Usage("%s: %w; raise --memory, or unpack it and verify the folder", name, err)
 	}

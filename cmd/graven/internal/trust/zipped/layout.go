@@ -32,7 +32,7 @@ func checkLayout(in io.ReaderAt, entries []*zip.File) error {
 	list := make([]placed, len(entries))
 	for i, entry := range entries {
 		if entry.Flags&flagEncrypted != 0 || !slices.Contains([]uint16{zip.Store, zip.Deflate}, entry.Method) {
-			return errors.New("it has a password or an unusual compression; unpack it, and verify the folder")
+			return ErrUnreadable
 		}
 		data, err := entry.DataOffset()
 		if err != nil {

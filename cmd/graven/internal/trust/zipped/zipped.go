@@ -14,6 +14,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,6 +23,12 @@ import (
 
 // ErrTooManyEntries means that the list of an archive's entries does not fit into the given memory.
 var ErrTooManyEntries = errors.New("the archive has too many entries for the memory budget")
+
+// ErrUnreadable means that an archive may be intact, but needs another program to unpack it.
+var ErrUnreadable = errors.New("the archive has a password or an unusual compression")
+
+// drive matches a name that Windows would unpack on another drive.
+var drive = regexp.MustCompile(`^[A-Za-z]:`)
 
 const (
 	// memoryPerByte is about the most that package zip keeps for each byte of an archive's directory.
@@ -52,16 +59,32 @@ func Open(ctx context.Context, file io.ReaderAt, size, memory int64) (*Folder, e
 	if err := checkLayout(in, archive.File); err != nil {
 		return nil, classify(err)
 	}
-	for _, entry := range archive.File {
-		entry.Name = strings.ReplaceAll(entry.Name, `\`, "/") // as Windows PowerShell writes them
-	}
+	archive.File = normalize(archive.File)
 	if err := checkNames(archive.File, &budget); err != nil {
 		return nil, classify(err)
 	}
 	f := &Folder{archive: archive}
 	f.dropAttributes()
 	f.enterTop()
+	for _, entry := range archive.File {
+		if strings.Contains(entry.Name, ":") { // only the top folder is named by a person
+			return nil, classify(leadsOut(entry))
+		}
+	}
 	return f, nil
+}
+
+// normalize rewrites the backslashes of Windows PowerShell, and removes the leading "./" of bsdtar.
+func normalize(entries []*zip.File) []*zip.File {
+	entries = slices.DeleteFunc(entries, func(entry *zip.File) bool { return entry.Name == "./" })
+	for _, entry := range entries {
+		entry.Name = strings.TrimPrefix(strings.ReplaceAll(entry.Name, `\`, "/"), "./")
+	}
+	return entries
+}
+
+func leadsOut(entry *zip.File) error {
+	return fmt.Errorf("the name %.200q may lead out of the folder", entry.Name)
 }
 
 // checkNames requires that each entry has a place of its own inside the folder.
@@ -69,8 +92,8 @@ func checkNames(entries []*zip.File, budget *allowance) error {
 	isFile := make(map[string]bool, len(entries))
 	for _, entry := range entries {
 		name, folder := strings.CutSuffix(entry.Name, "/")
-		if !fs.ValidPath(name) || name == "." || strings.ContainsAny(name, ":\x00") {
-			return fmt.Errorf("the name %.200q may lead out of the folder", entry.Name)
+		if !fs.ValidPath(name) || name == "." || drive.MatchString(name) || strings.Contains(name, "\x00") {
+			return leadsOut(entry)
 		}
 		if _, seen := isFile[name]; seen {
 			return fmt.Errorf("it has %.200q twice", name)
@@ -152,9 +175,9 @@ func (f entryFile) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// classify blames the archive for an error, unless that is about the disk, a missing name, the memory or the context.
+// classify blames the archive for an error, unless that is about the disk, a missing name, this reader's limits or the context.
 func classify(err error) error {
-	if errors.As(err, new(*fs.PathError)) || errors.Is(err, ErrTooManyEntries) {
+	if errors.As(err, new(*fs.PathError)) || errors.Is(err, ErrTooManyEntries) || errors.Is(err, ErrUnreadable) {
 		return err
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
