@@ -88,6 +88,7 @@ esac
 for tool in sha256sum basenc base64 split head tail tr cut sort join paste wc cat cp mv rm mkdir ls yes; do
 	command -v "$tool" >/dev/null || die "$tool is missing: GNU coreutils 8.31 or newer are needed"
 done
+OUT_NAME=$(say "${1%/}" | plain) # for messages: as the user wrote it
 mkdir -p -- "$OUT" || die "cannot make $OUT"
 OUT=$(cd -- "$OUT" && pwd -P) || die "cannot enter $1"
 [ -z "$(ls -A -- "$OUT")" ] || die "$1 holds something; choose an empty folder, or one that is yet to be made"
@@ -886,7 +887,7 @@ newest_groups() { # those that the log lacks, in order, to OUT/wal-groups.jsonl
 			bad "$at: it begins with record $first, but log/ and wal/ hold only $expect before it"
 			break
 		fi
-		note "$at: records $first-$((first + n - 1)) stand only here; see OUT/wal-groups.jsonl"
+		note "$at: records $first-$((first + n - 1)) stand only here; see $OUT_NAME/wal-groups.jsonl"
 		cat -- "${one%.at}" >>"$OUT/wal-groups.jsonl"
 		expect=$((first + n))
 	done
@@ -1189,7 +1190,7 @@ list_erased() { # the ledger decides what is erased, also if an old copy of the 
 	done | sort -s -u -k 1,1n -k 2,2 >"$W/erased"
 	[ -s "$W/erased" ] || return 0
 	mv -- "$W/erased" "$OUT/erased.txt"
-	say "erased  $(wc -l <"$OUT/erased.txt" | tr -d ' ') values were shredded or disposed of; see OUT/erased.txt"
+	say "erased  $(wc -l <"$OUT/erased.txt" | tr -d ' ') values were shredded or disposed of; see $OUT_NAME/erased.txt"
 }
 decrypt_values() {
 	[ -s "$W/encrypted" ] || [ -s "$W/gone" ] || return 0
@@ -1209,7 +1210,7 @@ decrypt_values() {
 		fi
 		if [ -n "$secrets" ] && recover "$hex"; then decrypted=$((decrypted + 1)); else LOCKED=$((LOCKED + 1)); fi
 	done <"$W/live"
-	say "plain   $decrypted encrypted values were decrypted into OUT/plain"
+	say "plain   $decrypted encrypted values were decrypted into $OUT_NAME/plain"
 	if [ "$LOCKED" -gt 0 ]; then note "$LOCKED values stay encrypted: $locked"; fi
 }
 
@@ -1245,7 +1246,7 @@ fi
 join_chunks
 judge_artifacts
 say "log     $committed records in whole groups"
-say "found   $(sort -u "$W/have" | wc -l | tr -d ' ') artifacts, parts of large values included, each with the hash that its name says; versions of keys: OUT/keys.txt"
+say "found   $(sort -u "$W/have" | wc -l | tr -d ' ') artifacts, parts of large values included, each with the hash that its name says; versions of keys: $OUT_NAME/keys.txt"
 decrypt_values
 check_signature
 if [ -n "$unverified" ]; then say "signed  NOT VERIFIED: $unverified"; fi

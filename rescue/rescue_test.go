@@ -207,7 +207,7 @@ func TestNewestInWAL(t *testing.T) {
 	delete(v.values, sum("lost\n"))
 	v.write(n, false)
 	out, folder, code := run(t, v.dir)
-	if code != 0 || !strings.Contains(out, fmt.Sprintf("records %d-%d stand only here", n, n+1)) {
+	if code != 0 || !strings.Contains(out, fmt.Sprintf("records %d-%d stand only here; see %s/wal-groups.jsonl", n, n+1, folder)) {
 		t.Fatalf("exit code %d:\n%s", code, out)
 	}
 	found(t, v, folder)

@@ -148,6 +148,10 @@ func TestReadme(t *testing.T) {
 	tx.Put([]byte("a/file.txt"), graven.Bytes([]byte("content")), graven.PutOptions{})
 	receipt, err := v.Commit(t.Context(), tx)
 	must(t, err)
+	tx = &graven.Tx{}
+	tx.Put([]byte(`a "b".txt`), graven.Bytes([]byte("quoted")), graven.PutOptions{})
+	_, err = v.Commit(t.Context(), tx)
+	must(t, err)
 	must(t, store.Close())
 	dir = filepath.Join(dir, "vaults/main")
 	expectVerdict(t, dir, "@"+dir+"/meta/keys/pub/log.vkey", 0, "has a valid signature")
@@ -169,5 +173,9 @@ func TestReadme(t *testing.T) {
 	line := shell(strings.Replace(commands[2], "sha256:<64 hex>", strings.Fields(artifact)[0], 1))
 	if !strings.Contains(line, fmt.Sprintf(`"seq":%d,`, receipt.Seq)) {
 		t.Errorf("the second command found %q", line)
+	}
+	line = shell(regexp.MustCompile(`grep '.*u0022.*`).FindString(string(readme)))
+	if !strings.Contains(line, id("quoted")) {
+		t.Errorf("the command for an escaped key found %q", line)
 	}
 }
