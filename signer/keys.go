@@ -19,7 +19,8 @@ import (
 type keyFolder struct {
 	dir     fsx.Dir
 	options graven.Options
-	devices bool // references are loaded
+	// deviceKey loads a reference, or is nil. As a value, it keeps the clients of devices out of programs that use none.
+	deviceKey func(file []byte) (*key, error)
 
 	loading sync.Mutex
 	read    map[string][]byte // guarded by loading: the files as they were last read, so that each is decrypted once
@@ -36,7 +37,7 @@ func (f *keyFolder) load() error {
 	defer f.loading.Unlock()
 	entries, err := f.dir.ReadDir(".")
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name, ".skey") || f.devices && strings.HasSuffix(e.Name, ".keyref") {
+		if strings.HasSuffix(e.Name, ".skey") || f.deviceKey != nil && strings.HasSuffix(e.Name, ".keyref") {
 			err = errors.Join(err, f.loadFile(e.Name))
 		}
 	}
@@ -54,8 +55,8 @@ func (f *keyFolder) loadFile(name string) error {
 		return err
 	}
 	var k *key
-	if f.devices && (strings.HasSuffix(name, ".keyref") || device.IsReference(file)) {
-		k, err = deviceKey(file)
+	if f.deviceKey != nil && (strings.HasSuffix(name, ".keyref") || device.IsReference(file)) {
+		k, err = f.deviceKey(file)
 	} else if skey, readErr := f.options.ReadKey(name, file); readErr != nil {
 		f.read[name] = file // the passphrase does not change
 		return readErr

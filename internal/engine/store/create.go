@@ -21,6 +21,17 @@ import (
 	"graven/state"
 )
 
+// Found writes the files of a new store to an empty disk that nobody else uses. Unlike [Create] it does not open the
+// vault, so a program that calls only this links little of the engine.
+func Found(host base.Host, c base.CreateOptions) error {
+	s := newStore(host, base.Options{}, nil)
+	f, err := s.Draft(c)
+	if err != nil {
+		return err
+	}
+	return s.Plant(f)
+}
+
 // Draft prepares a vault without making it.
 func (s *Store) Draft(c base.CreateOptions) (*vault.Founding, error) {
 	c.Vault = cmp.Or(c.Vault, vaultdir.DefaultVault)
