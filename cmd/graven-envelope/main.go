@@ -92,6 +92,8 @@ func exitCode(err error) int {
 // advise adds what to do to an error of opening an envelope.
 func advise(err error, folder string) error {
 	switch {
+	case errors.Is(err, graven.ErrLocked) && envelope.Folder(folder).IsAppliance():
+		return fmt.Errorf("%w; the appliance is probably running, so stop its server and then the appliance", err)
 	case errors.Is(err, graven.ErrLocked):
 		return fmt.Errorf("%w; another graven-envelope is probably serving %s, so stop it first", err, folder)
 	case errors.Is(err, graven.ErrRefused):
@@ -107,24 +109,30 @@ func invalid(format string, args ...any) error {
 
 func initCommand() *cobra.Command {
 	var o envelope.InitOptions
-	var onImage bool
+	var onImage, appliance bool
 	imageSize := size(1 << 30)
 	cmd := &cobra.Command{
 		Use:   "init FOLDER",
 		Short: "Create an envelope and print its log's verifier key",
 		Long: "Create an envelope in FOLDER, which must be missing or empty, and print its log's verifier key.\n" +
 			"The signing keys go to FOLDER/keys. The store goes to FOLDER/store, or with --image to the file\n" +
-			"FOLDER/store.img, or with --device to a raw device.",
+			"FOLDER/store.img, or with --device to a raw device.\n\n" +
+			"With --appliance, create only the two empty disks of the seL4 appliance. It makes its key at its\n" +
+			"first boot, and prints the verifier key on its console. See \"graven manual sel4\".",
 		Example: "  graven-envelope init ledger > log.vkey\n  graven-envelope init ledger --image --size 10G > log.vkey",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			switch {
-			case cmd.Flags().Changed("size") && !onImage:
-				return invalid("--size requires --image")
+			case cmd.Flags().Changed("size") && !onImage && !appliance:
+				return invalid("--size requires --image or --appliance")
 			case o.Force && o.Device == "":
 				return invalid("--force requires --device")
-			case onImage && imageSize < envelope.MinImage:
+			case imageSize < envelope.MinImage:
 				return invalid("--size is %v, but a store needs at least %v", &imageSize, new(size(envelope.MinImage)))
+			case appliance && o.Origin != "":
+				return invalid("the appliance names its log itself; build it with make sel4 SEL4_ORIGIN=%s", o.Origin)
+			case appliance:
+				return envelope.Folder(args[0]).InitAppliance(int64(imageSize))
 			case onImage:
 				o.ImageSize = int64(imageSize)
 			}
@@ -145,7 +153,9 @@ func initCommand() *cobra.Command {
 	f.Var(&imageSize, "size", "size of the image, at least 64M")
 	f.StringVar(&o.Device, "device", "", "keep the store on this raw device, which must hold only zeros")
 	f.BoolVar(&o.Force, "force", false, "format the device even if it holds data")
+	f.BoolVar(&appliance, "appliance", false, "create the empty disks of a seL4 appliance")
 	cmd.MarkFlagsMutuallyExclusive("image", "device")
+	cmd.MarkFlagsMutuallyExclusive("appliance", "device")
 	return cmd
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"graven"
 	"graven/internal/envelope"
 	"graven/internal/envelope/web"
 )
@@ -28,7 +29,7 @@ import (
 type serveFlags struct {
 	guestFlags
 	listen, tokenFile, tlsCert, tlsKey    string
-	tenants                               bool
+	tenants, appliance                    bool
 	publicLogs, publicReads, publicWrites bool
 	memory                                size
 	timeout                               time.Duration
@@ -41,7 +42,8 @@ func serveCommand() *cobra.Command {
 		Short: "Serve an envelope over HTTP",
 		Long: "Serve the envelope in FOLDER over HTTP until the process receives SIGINT or SIGTERM: values,\n" +
 			"transactions, proofs, and the log as C2SP tlog-tiles. With --tenants, serve each envelope in\n" +
-			"FOLDER under /t/NAME, with a guest, a store and keys of its own.\n\n" +
+			"FOLDER under /t/NAME, with a guest, a store and keys of its own. With --appliance, FOLDER is\n" +
+			"the socket of a running seL4 appliance, and this server holds no key and no data.\n\n" +
 			"The server's token allows everything. Without --token-file, a token is generated and printed\n" +
 			"once at startup. A file named token in an envelope's folder holds a token for that envelope\n" +
 			"alone. Listening on a non-loopback address requires TLS and --token-file.",
@@ -54,6 +56,7 @@ func serveCommand() *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&o.listen, "listen", "127.0.0.1:7410", "address and port to listen on; port 0 picks a free port")
 	f.BoolVar(&o.tenants, "tenants", false, "FOLDER holds one envelope for each tenant")
+	f.BoolVar(&o.appliance, "appliance", false, "FOLDER is the Unix socket of a seL4 appliance's serial channel")
 	f.StringVar(&o.tokenFile, "token-file", "", "file with the server's token (at least 16 bytes); must be readable only by its owner")
 	f.BoolVar(&o.publicLogs, "public-logs", false, "let anyone read the log without a token")
 	f.BoolVar(&o.publicReads, "public-reads", false, "let anyone read the log, values and proofs without a token")
@@ -64,6 +67,9 @@ func serveCommand() *cobra.Command {
 	f.DurationVar(&o.timeout, "timeout", envelope.DefaultTimeout, "how long a guest may take to answer before it is restarted")
 	o.add(f)
 	cmd.MarkFlagsRequiredTogether("tls-cert", "tls-key")
+	for _, hosted := range []string{"tenants", "memory", "guest", "cache"} {
+		cmd.MarkFlagsMutuallyExclusive("appliance", hosted)
+	}
 	return cmd
 }
 
@@ -89,11 +95,7 @@ func (o *serveFlags) serve(cmd *cobra.Command, top string) (err error) {
 		return err
 	}
 	defer listener.Close()
-	options := envelope.Options{Memory: uint64(o.memory), Timeout: o.timeout}
-	if err := o.load(cmd, &options); err != nil {
-		return err
-	}
-	handler, guests, err := o.start(cmd.Context(), tenants, options)
+	handler, guests, err := o.start(cmd, tenants)
 	if err != nil {
 		return err
 	}
@@ -163,7 +165,13 @@ var tenantName = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,39}$`)
 
 // findTenants returns the envelopes to serve. A mistake in one tenant's folder does not hold up the others.
 func (o *serveFlags) findTenants(cmd *cobra.Command, top, token string) (tenants []tenant, err error) {
+	if o.appliance {
+		return []tenant{{envelope.Folder(top), o.access(token)}}, nil
+	}
 	entries, err := os.ReadDir(top)
+	if info, _ := os.Stat(top); info != nil && info.Mode().Type() == fs.ModeSocket {
+		return nil, invalid("%s is a socket; to serve an appliance, add --appliance", top)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w; name the folder of an envelope, which graven-envelope init creates", err)
 	}
@@ -192,7 +200,7 @@ func (o *serveFlags) findTenants(cmd *cobra.Command, top, token string) (tenants
 		return nil, invalid("no tenant in %s can be served", top)
 	}
 	for _, folder := range folders {
-		access := web.Access{Tokens: map[string]string{token: "admin"}, Public: o.public()}
+		access := o.access(token)
 		if own, err := readToken(filepath.Join(folder, "token")); err == nil && own != token {
 			access.Tokens[own] = "tenant"
 		} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -226,6 +234,10 @@ func withoutCopies(cmd *cobra.Command, folders []string) (distinct []string) {
 	return distinct
 }
 
+func (o *serveFlags) access(token string) web.Access {
+	return web.Access{Tokens: map[string]string{token: "admin"}, Public: o.public()}
+}
+
 func (o *serveFlags) public() web.Level {
 	switch {
 	case o.publicWrites:
@@ -239,11 +251,17 @@ func (o *serveFlags) public() web.Level {
 }
 
 // start starts the guests. A single envelope must open, but one tenant that fails does not hold up the others.
-func (o *serveFlags) start(ctx context.Context, tenants []tenant, options envelope.Options) (http.Handler, []*envelope.Guest, error) {
+func (o *serveFlags) start(cmd *cobra.Command, tenants []tenant) (http.Handler, []*envelope.Guest, error) {
+	options := envelope.Options{Memory: uint64(o.memory), Timeout: o.timeout, Log: cmd.ErrOrStderr()}
+	if !o.appliance {
+		if err := o.load(cmd, &options); err != nil {
+			return nil, nil, err
+		}
+	}
 	if !o.tenants {
-		g, err := envelope.Start(ctx, tenants[0].folder, options)
+		g, err := o.startOne(cmd, string(tenants[0].folder), options)
 		if err != nil {
-			return nil, nil, advise(err, string(tenants[0].folder))
+			return nil, nil, err
 		}
 		return web.New(g, envelope.Vault, tenants[0].access), []*envelope.Guest{g}, nil
 	}
@@ -254,4 +272,17 @@ func (o *serveFlags) start(ctx context.Context, tenants []tenant, options envelo
 		guests, routes[filepath.Base(string(t.folder))] = append(guests, g), web.New(g, envelope.Vault, t.access)
 	}
 	return web.Tenants(routes), guests, nil
+}
+
+func (o *serveFlags) startOne(cmd *cobra.Command, path string, options envelope.Options) (*envelope.Guest, error) {
+	if !o.appliance {
+		g, err := envelope.Start(cmd.Context(), envelope.Folder(path), options)
+		return g, advise(err, path)
+	}
+	cmd.PrintErrln("Waiting for the appliance to open its vault")
+	g, err := envelope.Attach(cmd.Context(), path, options)
+	if errors.Is(err, graven.ErrRefused) {
+		err = fmt.Errorf("%w\nAn appliance opens only the newest store.img that belongs to its keys.img; see \"graven manual sel4\"", err)
+	}
+	return g, err
 }

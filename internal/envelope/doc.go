@@ -9,7 +9,8 @@
 //
 // A [Folder] holds one tenant: a store and, outside it, the signer's folder. [Start] gives it a
 // worker, which is a second process of the same program; see [RunIfWorker]. A [Guest] sends the
-// requests of its callers as they come, and passes each reply to its caller.
+// requests of its callers as they come, and passes each reply to its caller. With [Attach], the
+// seL4 appliance takes the place of the worker, and a serial channel that of the pipes.
 //
 // Invariants:
 //   - The guest is not trusted. Its replies are bounded in size and time, and are checked for form.

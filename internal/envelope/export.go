@@ -8,20 +8,22 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"graven"
 	"graven/internal/envelope/guest"
 	"graven/internal/envelope/host"
 	"graven/internal/envelope/image"
+	"graven/internal/envelope/logsigner"
 	"graven/internal/envelope/port"
 	"graven/internal/envelope/wire"
 	"graven/internal/fsx"
 	"graven/local"
 )
 
-// Export copies an image to an ordinary store folder, which must be missing or empty. source is an
-// envelope's folder, an image file or a device.
+// Export copies an image to an ordinary store folder, which must be missing or empty. source is the
+// folder of an envelope or an appliance, an image file or a device.
 //
 // A store without its keys shows only what its published checkpoint covers. So after a crash, Export
 // first recovers an envelope's vault. If it cannot, it calls warn and copies the files as they are.
@@ -30,14 +32,10 @@ func Export(source, target string, warn func(error)) error {
 	if info, err := os.Stat(source); err != nil {
 		return err
 	} else if !info.IsDir() {
-		disk, err := image.OpenFile(source, image.Options{ReadOnly: true})
-		if err != nil {
-			return err
-		}
-		if crashed(disk) {
-			warn(errors.New("the vault was not closed, so its last commits may be only in the write-ahead log; export the envelope's folder to recover them"))
-		}
-		return errors.Join(image.Export(disk, target), disk.Close())
+		return exportImage(source, target, warn)
+	}
+	if folder.IsAppliance() {
+		return exportImage(folder.path(imageName), target, warn)
 	}
 	if folder.Exists() && !folder.hasImage() {
 		return fmt.Errorf("%w: %s has no image; %s is already an ordinary store", graven.ErrInvalid, source, folder.path(storeName))
@@ -52,6 +50,25 @@ func Export(source, target string, warn func(error)) error {
 		}
 	}
 	return errors.Join(image.Export(t.Disk.(*image.Disk), target), t.Close())
+}
+
+// exportImage copies an image without its signer, and so without recovering it.
+func exportImage(name, target string, warn func(error)) error {
+	disk, err := image.OpenFile(name, image.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	if _, err := disk.Stat(logsigner.KeyDiskFolder); err == nil {
+		return errors.Join(fmt.Errorf("%w: %s is the key disk of an appliance; export its %s", graven.ErrInvalid, name, imageName), disk.Close())
+	}
+	if crashed(disk) {
+		advice := "export the envelope's folder to recover them"
+		if Folder(filepath.Dir(name)).IsAppliance() {
+			advice = "to recover them, boot the appliance, start and stop its server, and export it again"
+		}
+		warn(fmt.Errorf("the vault was not closed, so its last commits may be only in the write-ahead log; %s", advice))
+	}
+	return errors.Join(image.Export(disk, target), disk.Close())
 }
 
 // CheckExport verifies an exported store as graven check does, and changes nothing in it.

@@ -9,19 +9,15 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"maps"
 	"os"
-	"path"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"graven"
 	"graven/internal/envelope/image"
+	"graven/internal/envelope/logsigner"
 	"graven/internal/fsx"
 	"graven/internal/fsx/osfs"
-	"graven/proof"
-	"graven/signer"
 )
 
 // Folder is the path of one tenant's folder:
@@ -32,7 +28,7 @@ import (
 type Folder string
 
 // Vault is the name of the one vault in an envelope's store.
-const Vault = "main"
+const Vault = logsigner.Vault
 
 // MinImage is the smallest useful image, in bytes. The write-ahead log alone reserves several MiB.
 const MinImage = 64 << 20
@@ -44,8 +40,7 @@ const (
 	// newKeysName is the signer's folder until all else is durable, so an interrupted Init leaves no envelope.
 	newKeysName = "keys.new"
 
-	vaultPath   = "vaults/" + Vault
-	privateKeys = vaultPath + "/meta/keys/priv"
+	vaultPath = "vaults/" + Vault
 )
 
 func (f Folder) path(name string) string { return filepath.Join(string(f), name) }
@@ -58,6 +53,10 @@ func (f Folder) Exists() bool {
 
 // Missing returns the error for a folder that holds no envelope.
 func (f Folder) Missing() error {
+	if f.IsAppliance() {
+		return fmt.Errorf("%w: %s has the disks of a seL4 appliance; boot it, read the verifier key from its console, "+
+			"and give its socket to graven-envelope serve --appliance", graven.ErrInvalid, f)
+	}
 	_, unfinished := os.Stat(f.path(newKeysName))
 	if _, err := os.Stat(f.path(storeName)); unfinished != nil && (err == nil || f.hasImage()) {
 		return fmt.Errorf("%w: %s has a store, but %s is missing; restore it from your backup", graven.ErrNotFound, f, f.path(keysName))
@@ -75,16 +74,11 @@ func (f Folder) VKey() (string, error) {
 		return "", err
 	}
 	defer keys.Close()
-	skeys, err := new(graven.Options).ReadKeys(fsx.NewDir(keys, nil))
+	vkey, err := logsigner.VKey(keys)
 	if err != nil {
 		return "", fmt.Errorf("%s: %w", f.path(keysName), err)
 	}
-	for _, name := range slices.Sorted(maps.Keys(skeys)) {
-		if log, err := proof.NewSigner(skeys[name]); err == nil { // it refuses the cosigner's key
-			return log.VKey(), nil
-		}
-	}
-	return "", fmt.Errorf("%w: %s has no valid signing key of a log; restore it from your backup", graven.ErrNotFound, f.path(keysName))
+	return vkey, nil
 }
 
 func (f Folder) hasImage() bool {
@@ -128,23 +122,18 @@ func (f Folder) Init(ctx context.Context, o InitOptions) (vkey string, err error
 	if o.Rand == nil {
 		founded.Rand = rand.Reader
 	}
-	vkey, checkpoint, err := found(ctx, founded, o.Origin)
+	vkey, err = found(ctx, founded, o.Origin)
 	if err != nil {
 		return "", err
 	}
-	if entries, err := os.ReadDir(string(f)); len(entries) > 0 {
-		return "", fmt.Errorf("%s: %w: it holds %q", f, graven.ErrNotEmpty, entries[0].Name())
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", err
-	}
-	if err := os.MkdirAll(string(f), 0o755); err != nil {
+	if err := f.makeEmpty(); err != nil {
 		return "", err
 	}
 	if err := os.Mkdir(f.path(newKeysName), 0o700); err != nil { // of two at once, only one gets further
 		return "", err
 	}
 	if err = f.makeStore(founded.Disk, o); err == nil {
-		err = f.makeSigner(founded.Disk, checkpoint)
+		err = f.makeSigner(founded.Disk)
 	}
 	if err != nil {
 		for _, name := range []string{storeName, imageName, newKeysName} {
@@ -155,17 +144,27 @@ func (f Folder) Init(ctx context.Context, o InitOptions) (vkey string, err error
 	return vkey, nil
 }
 
-// found creates a store, and returns its log's key and first checkpoint.
-func found(ctx context.Context, h graven.Host, origin string) (vkey string, checkpoint []byte, err error) {
+// makeEmpty creates the folder if it is missing, and refuses it if it holds anything.
+func (f Folder) makeEmpty() error {
+	if entries, err := os.ReadDir(string(f)); len(entries) > 0 {
+		return fmt.Errorf("%s: %w: it holds %q", f, graven.ErrNotEmpty, entries[0].Name())
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return os.MkdirAll(string(f), 0o755)
+}
+
+// found creates a store, and returns its log's key.
+func found(ctx context.Context, h graven.Host, origin string) (vkey string, err error) {
 	store, err := graven.Create(ctx, h, graven.CreateOptions{Vault: Vault, Origin: origin}, graven.Options{})
 	if err != nil {
-		return "", nil, err
+		return "", err
 	}
 	vault, err := store.Vault(ctx, Vault)
 	if err == nil {
-		vkey, checkpoint = vault.VKeys()[0], vault.View().Checkpoint()
+		vkey = vault.VKeys()[0]
 	}
-	return vkey, checkpoint, errors.Join(err, store.Close())
+	return vkey, errors.Join(err, store.Close())
 }
 
 func (f Folder) makeStore(founded fsx.Disk, o InitOptions) (err error) {
@@ -190,25 +189,16 @@ func (f Folder) makeStore(founded fsx.Disk, o InitOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	return errors.Join(copyFolder(store, founded, "."), store.Close())
+	return errors.Join(logsigner.CopyStore(store, founded), store.Close())
 }
 
-func (f Folder) makeSigner(founded fsx.Disk, checkpoint []byte) error {
+func (f Folder) makeSigner(founded fsx.Disk) error {
 	top, err := osfs.Open(string(f))
 	if err != nil {
 		return err
 	}
 	defer top.Close()
-	keys := fsx.Under(top, newKeysName)
-	if err := copyFolder(keys, fsx.Under(founded, privateKeys), "."); err != nil {
-		return err
-	}
-	s, err := signer.Open(graven.Host{Disk: keys, Owner: "graven-envelope init"}, graven.Options{})
-	if err != nil {
-		return err
-	}
-	_, _, err = s.Accept(checkpoint)
-	if err := errors.Join(err, s.Close(), top.SyncDir(".")); err != nil {
+	if err := errors.Join(logsigner.CopyKeys(fsx.Under(top, newKeysName), founded), top.SyncDir(".")); err != nil {
 		return err
 	}
 	if err := top.Rename(newKeysName, keysName); err != nil {
@@ -223,46 +213,4 @@ func syncFolder(name string) error {
 		return err
 	}
 	return errors.Join(folder.Sync(), folder.Close())
-}
-
-// copyFolder copies small files and folders durably. It leaves the folder of the signing keys empty.
-func copyFolder(to, from fsx.Disk, folder string) error {
-	entries, err := from.ReadDir(folder)
-	if err != nil || folder == privateKeys {
-		return err
-	}
-	for _, e := range entries {
-		name := path.Join(folder, e.Name)
-		info, err := from.Stat(name)
-		if err == nil && !e.Dir {
-			err = copyFile(to, from, name, info)
-		} else if err == nil {
-			if err = to.Mkdir(name, info.Private); err == nil {
-				err = copyFolder(to, from, name)
-			}
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return to.SyncDir(folder)
-}
-
-func copyFile(to, from fsx.Disk, name string, info fsx.Info) error {
-	content, err := fsx.NewDir(from, nil).ReadFile(name, info.Size)
-	if err != nil {
-		return err
-	}
-	mode := fsx.Create
-	if info.Private {
-		mode = fsx.CreatePrivate
-	}
-	file, err := to.Open(name, mode)
-	if err != nil {
-		return err
-	}
-	if _, err = file.WriteAt(content, 0); err == nil {
-		err = file.Sync()
-	}
-	return errors.Join(err, file.Close())
 }

@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"time"
@@ -26,13 +27,15 @@ type worker struct {
 	exited  chan struct{} // closed when the process has ended
 }
 
+func (f Folder) logName() slog.Attr { return slog.String("folder", string(f)) }
+
 // startWorker starts a worker, and waits until its guest has opened the vault.
-func startWorker(ctx context.Context, folder Folder, o Options) (*worker, error) {
-	w, err := spawn(folder, o)
+func (f Folder) startWorker(ctx context.Context, o Options) (session, error) {
+	w, err := spawn(f, o)
 	if err != nil {
 		return nil, fmt.Errorf("starting a worker process: %w", err)
 	}
-	defer context.AfterFunc(ctx, func() { _ = w.process.Process.Kill() })()
+	defer context.AfterFunc(ctx, w.interrupt)()
 	if err = w.load(o.Wasm, o.Timeout+slowStep); err != nil {
 		if w.kill(); ctx.Err() != nil {
 			err = ctx.Err()
@@ -91,41 +94,22 @@ func (w *worker) load(module []byte, timeout time.Duration) error {
 }
 
 func (w *worker) send(parcel []byte, timeout time.Duration) error {
-	err := w.in.SetWriteDeadline(time.Now().Add(timeout))
-	if err == nil {
-		_, err = w.in.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(parcel))), parcel...))
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return hung(timeout)
-	}
-	return nil // after any other error the worker has ended, and receive says why
+	return writeWithin(w.in, w.in.SetWriteDeadline, append(binary.BigEndian.AppendUint32(nil, uint32(len(parcel))), parcel...), timeout)
 }
 
-// receive returns the next frame. A failure with the id 0 is an error.
 func (w *worker) receive() (uint32, wire.Message, error) {
-	id, m, err := wire.Read(w.replies)
-	switch failure, failed := m.(*wire.Failure); {
-	case failed && id == 0:
-		return 0, nil, failure
-	case err == nil:
-		return id, m, nil
-	case errors.Is(err, os.ErrDeadlineExceeded):
-		return 0, nil, err
-	case errors.Is(err, wire.ErrMalformed), errors.Is(err, wire.ErrVersion):
-		return 0, nil, fmt.Errorf("the guest broke the protocol: %w", err)
-	}
-	_ = w.process.Process.Kill() // its pipe has ended, so it almost certainly has too
-	<-w.exited
-	return 0, nil, fmt.Errorf("the guest's process has ended (%v)", w.process.ProcessState)
+	return readReply(w.replies, func(error) error {
+		w.interrupt() // its pipe has ended, so it almost certainly has too
+		<-w.exited
+		return fmt.Errorf("the guest's process has ended (%v)", w.process.ProcessState)
+	})
 }
 
-func hung(timeout time.Duration) error {
-	return fmt.Errorf("the guest did not answer within %v", timeout)
-}
+func (w *worker) interrupt() { _ = w.process.Process.Kill() } // it may have ended already
 
 // kill ends the process and waits for that, so its locks are free afterwards.
 func (w *worker) kill() {
-	_ = w.process.Process.Kill() // it may have ended already
+	w.interrupt()
 	<-w.exited
 	_, _ = w.in.Close(), w.out.Close()
 }

@@ -44,7 +44,7 @@ const (
 
 // Guest is a running guest. It is restarted whenever it fails. It is safe for concurrent use.
 type Guest struct {
-	folder  Folder
+	start   func(context.Context, Options) (session, error) // returns when the vault is open
 	options Options
 	log     *slog.Logger
 	queue   chan *request
@@ -67,11 +67,14 @@ type result struct {
 
 // Start starts the guest of a folder, and returns when its vault is open. ctx limits only the start.
 func Start(ctx context.Context, folder Folder, o Options) (*Guest, error) {
-	g := newGuest(folder, o)
-	w, err := startWorker(ctx, folder, g.options)
+	return newGuest(folder.startWorker, folder.logName(), o).open(ctx)
+}
+
+func (g *Guest) open(ctx context.Context) (*Guest, error) {
+	w, err := g.start(ctx, g.options)
 	for end := time.Now().Add(lockWait); errors.Is(err, graven.ErrLocked) && time.Now().Before(end); {
 		time.Sleep(lockWait / 20)
-		w, err = startWorker(ctx, folder, g.options)
+		w, err = g.start(ctx, g.options)
 	}
 	if err != nil {
 		return nil, err
@@ -82,24 +85,24 @@ func Start(ctx context.Context, folder Folder, o Options) (*Guest, error) {
 
 // StartInBackground is [Start] without waiting. A failed start is logged and retried.
 func StartInBackground(folder Folder, o Options) *Guest {
-	g := newGuest(folder, o)
+	g := newGuest(folder.startWorker, folder.logName(), o)
 	g.run(nil)
 	return g
 }
 
-func newGuest(folder Folder, o Options) *Guest {
+func newGuest(start func(context.Context, Options) (session, error), name slog.Attr, o Options) *Guest {
 	o.Memory, o.Timeout = cmp.Or(o.Memory, DefaultMemory), cmp.Or(o.Timeout, DefaultTimeout)
 	if o.Log == nil {
 		o.Log = io.Discard
 	}
-	return &Guest{folder: folder, options: o, log: logger(o.Log, folder), queue: make(chan *request, pendingRequests), done: make(chan struct{})}
+	return &Guest{start: start, options: o, log: logger(o.Log, name), queue: make(chan *request, pendingRequests), done: make(chan struct{})}
 }
 
-func logger(w io.Writer, folder Folder) *slog.Logger {
-	return slog.New(slog.NewTextHandler(w, nil)).With("folder", string(folder))
+func logger(w io.Writer, name slog.Attr) *slog.Logger {
+	return slog.New(slog.NewTextHandler(w, nil)).With(name)
 }
 
-func (g *Guest) run(w *worker) {
+func (g *Guest) run(w session) {
 	var ctx context.Context
 	ctx, g.stop = context.WithCancel(context.Background())
 	go func() {
@@ -150,12 +153,12 @@ func (r *request) lost(why error) error {
 }
 
 // supervise keeps a worker running until ctx ends. w is the first one, or nil.
-func (g *Guest) supervise(ctx context.Context, w *worker) error {
+func (g *Guest) supervise(ctx context.Context, w session) error {
 	var backoff time.Duration
 	for {
 		var err error
 		if w == nil {
-			w, err = startWorker(ctx, g.folder, g.options)
+			w, err = g.start(ctx, g.options)
 		}
 		if err == nil {
 			began := time.Now()
@@ -197,7 +200,7 @@ func (g *Guest) refuseFor(ctx context.Context, d time.Duration, why error) bool 
 
 // serve passes requests to a worker until it fails or ctx ends, and then ends the worker.
 // After ctx has ended, the result is that of closing the vault.
-func (g *Guest) serve(ctx context.Context, w *worker) (stopped bool, err error) {
+func (g *Guest) serve(ctx context.Context, w session) (stopped bool, err error) {
 	p, broken := newPending(), make(chan error, 1)
 	var reader sync.WaitGroup
 	reader.Go(func() {
@@ -208,7 +211,7 @@ func (g *Guest) serve(ctx context.Context, w *worker) (stopped bool, err error) 
 			}
 			if err != nil {
 				broken <- err
-				_ = w.process.Process.Kill() // which ends a send that is waiting for it
+				w.interrupt()
 				return
 			}
 		}
@@ -225,7 +228,7 @@ func (g *Guest) serve(ctx context.Context, w *worker) (stopped bool, err error) 
 }
 
 // forward sends requests as they come, without waiting for replies. It returns nil when ctx ends.
-func (g *Guest) forward(ctx context.Context, w *worker, p *pending, broken <-chan error) error {
+func (g *Guest) forward(ctx context.Context, w session, p *pending, broken <-chan error) error {
 	timeout := g.options.Timeout
 	watch := time.NewTicker(max(timeout/8, time.Millisecond))
 	defer watch.Stop()
@@ -258,7 +261,7 @@ func (g *Guest) forward(ctx context.Context, w *worker, p *pending, broken <-cha
 }
 
 // stopWorker asks the guest to answer what it has, and to close its vault.
-func (g *Guest) stopWorker(w *worker, p *pending, broken <-chan error) error {
+func (g *Guest) stopWorker(w session, p *pending, broken <-chan error) error {
 	r, timeout := &request{message: &wire.Stop{}, reply: make(chan result, 1)}, g.options.Timeout+slowStep
 	if err := w.send(p.add(nil, r, time.Now()), timeout); err != nil {
 		return err

@@ -6,12 +6,9 @@ import (
 	"errors"
 	"fmt"
 
-	"graven"
-	"graven/internal/envelope/wire"
+	"graven/internal/envelope/logsigner"
 	"graven/internal/fsx"
 	"graven/local"
-	"graven/proof"
-	"graven/signer"
 )
 
 // Tenant is an open [Folder]: the host's side of one guest. Only one process can have it open.
@@ -19,8 +16,8 @@ type Tenant struct {
 	// Disk is the store, without the rules of the port.
 	Disk fsx.Disk
 
-	signer *signer.Signer
-	keys   []proof.VKey
+	*logsigner.Signer
+
 	closes []func() error
 }
 
@@ -42,19 +39,10 @@ func (t *Tenant) open(f Folder) error {
 		return err
 	}
 	t.closes = append(t.closes, keys.Close)
-	if t.signer, err = signer.Open(keys, graven.Options{}); err != nil {
+	if t.Signer, err = logsigner.Open(keys); err != nil {
 		return fmt.Errorf("%s: %w", keysName, err)
 	}
-	t.closes = append(t.closes, t.signer.Close)
-	for _, text := range t.signer.VKeys() {
-		key, err := proof.ParseVKey(text)
-		if err != nil {
-			return err
-		}
-		if t.keys = append(t.keys, key); key.Name() != t.keys[0].Name() {
-			return fmt.Errorf("%w: %s has keys of the logs %q and %q, but a guest gets the signatures of only one", graven.ErrInvalid, keysName, t.keys[0].Name(), key.Name())
-		}
-	}
+	t.closes = append(t.closes, t.Signer.Close)
 	store, err := f.openStore()
 	if err != nil {
 		return err
@@ -70,32 +58,4 @@ func (t *Tenant) Close() (err error) {
 	}
 	t.closes = nil
 	return err
-}
-
-// Start returns the first request for a guest with so many bytes of memory.
-func (t *Tenant) Start(memory uint64) *wire.Start {
-	last, _ := t.signer.Last(t.keys[0].Name()) // if there is none, the signer says so when it is asked
-	return &wire.Start{Vault: Vault, VKeys: t.signer.VKeys(), Signed: last.Size, Memory: memory}
-}
-
-// Sign answers the frame of a [wire.Sign]. report receives the reason of a refusal.
-func (t *Tenant) Sign(request []byte, report func(error)) (reply []byte) {
-	id, m, rest, err := wire.Cut(request)
-	var sig []byte
-	switch m, ok := m.(*wire.Sign); {
-	case err != nil:
-	case !ok, len(rest) > 0, int(m.Key) >= len(t.keys):
-		err = fmt.Errorf("%w: expected one request for a signature by one of %d keys", graven.ErrRefused, len(t.keys))
-	case m.Head.Origin != t.keys[0].Name():
-		err = fmt.Errorf("%w: the checkpoint is of the log %.300q, not of %q", graven.ErrRefused, m.Head.Origin, t.keys[0].Name())
-	case m.Head.Size > proof.MaxSize: // the signer could not read it back
-		err = fmt.Errorf("%w: a checkpoint cannot have the size %d", graven.ErrRefused, m.Head.Size)
-	default:
-		sig, err = t.signer.SignCheckpoint(t.keys[m.Key], m.Head, m.Seconds, m.Old, m.Path)
-	}
-	if err != nil {
-		report(err)
-		return wire.Append(nil, id, wire.Fail(err))
-	}
-	return wire.Append(nil, id, &wire.Data{Bytes: sig})
 }

@@ -23,7 +23,7 @@ func TestHostSignsOneHistory(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first, _ := tenant.signer.Last(origin)
+	first := tenant.Last()
 	// extend returns the request for the first two records and the subtree of two more.
 	extend := func(records string) *wire.Sign {
 		more := merkle.LeafHash([]byte(records))

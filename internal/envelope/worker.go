@@ -50,7 +50,7 @@ func RunIfWorker() {
 
 // work runs the guest of a folder on the parcels of standard input.
 func work(folder Folder, settings workerSettings) error {
-	log, parent := logger(os.Stderr, folder), bufio.NewReaderSize(os.Stdin, 64<<10)
+	log, parent := logger(os.Stderr, folder.logName()), bufio.NewReaderSize(os.Stdin, 64<<10)
 	wasm, err := appendParcel(nil, parent)
 	if err != nil {
 		return err

@@ -20,13 +20,17 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
 const mainPackage = "./internal/envelope/guest/wasm"
 
-// edits are the changes to the standard library. Each replaces every match of its pattern.
-var edits = []struct{ file, pattern, replacement string }{
+// edit is a change to the standard library. It replaces every match of its pattern.
+type edit struct{ file, pattern, replacement string }
+
+// edits apply to every module.
+var edits = []edit{
 	{
 		"syscall/fs_wasip1.go",
 		`//go:wasmimport wasi_snapshot_preview1 (?:fd|path)_\w+\n//go:noescape\n(func .* Errno)\n`,
@@ -59,6 +63,10 @@ $0
 		return sum
 	}`,
 	},
+}
+
+// guestEdits apply to the guest alone.
+var guestEdits = []edit{
 	{
 		"crypto/ed25519/ed25519.go",
 		`func Verify\(publicKey PublicKey, message, sig \[\]byte\) bool {`,
@@ -85,6 +93,16 @@ func SourceAbove(path string) (source string, found bool) {
 
 // Build returns the module. The same source and Go release give the same bytes.
 func Build(ctx context.Context, source string) ([]byte, error) {
+	return build(ctx, source, slices.Concat(edits, guestEdits), mainPackage)
+}
+
+// BuildLibrary builds another main package in the same way, as a module whose host calls its exports.
+// That module verifies signatures itself.
+func BuildLibrary(ctx context.Context, source, pkg string) ([]byte, error) {
+	return build(ctx, source, edits, "-buildmode=c-shared", pkg)
+}
+
+func build(ctx context.Context, source string, edits []edit, args ...string) ([]byte, error) {
 	temp, err := os.MkdirTemp("", "graven-guest-")
 	if err != nil {
 		return nil, err
@@ -99,18 +117,19 @@ func Build(ctx context.Context, source string) ([]byte, error) {
 	if err := os.Symlink(strings.TrimSpace(goroot), link); err != nil {
 		return nil, err
 	}
-	if err := writeOverlay(overlay, link); err != nil {
+	if err := writeOverlay(overlay, link, edits); err != nil {
 		return nil, err
 	}
 	env := []string{"GOROOT=" + link, "GOOS=wasip1", "GOARCH=wasm", "CGO_ENABLED=0"}
-	if _, err := run(ctx, source, env, filepath.Join(link, "bin", "go"), "build", "-overlay", overlay, "-trimpath", "-buildvcs=false", "-o", module, mainPackage); err != nil {
+	args = append([]string{"build", "-overlay", overlay, "-trimpath", "-buildvcs=false", "-o", module}, args...)
+	if _, err := run(ctx, source, env, filepath.Join(link, "bin", "go"), args...); err != nil {
 		return nil, err
 	}
 	return os.ReadFile(module)
 }
 
 // writeOverlay writes the file for go build's -overlay, and the edited files next to it.
-func writeOverlay(name, goroot string) error {
+func writeOverlay(name, goroot string, edits []edit) error {
 	replace := map[string]string{}
 	for _, e := range edits {
 		original, edited := filepath.Join(goroot, "src", e.file), filepath.Join(filepath.Dir(name), filepath.Base(e.file))

@@ -1,0 +1,99 @@
+package logsigner
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+
+	"graven"
+	"graven/internal/fsx"
+	"graven/proof"
+	"graven/signer"
+)
+
+// KeyDiskFolder is the only folder at the top of an appliance's key disk. No store has it.
+const KeyDiskFolder = "signer"
+
+const (
+	vaultPath     = "vaults/" + Vault
+	privateKeys   = vaultPath + "/meta/keys/priv"
+	maxCheckpoint = 64 << 10
+)
+
+// VKey returns the log's verifier key from a signer's folder. It takes no lock.
+func VKey(folder fsx.Disk) (string, error) {
+	skeys, err := new(graven.Options).ReadKeys(fsx.NewDir(folder, nil))
+	if err != nil {
+		return "", err
+	}
+	for _, name := range slices.Sorted(maps.Keys(skeys)) {
+		if log, err := proof.NewSigner(skeys[name]); err == nil { // it refuses the cosigner's key
+			return log.VKey(), nil
+		}
+	}
+	return "", fmt.Errorf("%w: it has no valid signing key of a log; restore it from your backup", graven.ErrNotFound)
+}
+
+// CopyKeys makes an empty folder the signer's folder of a store that was just founded.
+func CopyKeys(to, founded fsx.Disk) error {
+	checkpoint, err := fsx.NewDir(founded, nil).ReadFile(vaultPath+"/checkpoint", maxCheckpoint)
+	if err != nil {
+		return err
+	}
+	if err := copyFolder(to, fsx.Under(founded, privateKeys), "."); err != nil {
+		return err
+	}
+	s, err := signer.Open(graven.Host{Disk: to, Owner: "graven-envelope init"}, graven.Options{})
+	if err != nil {
+		return err
+	}
+	_, _, err = s.Accept(checkpoint)
+	return errors.Join(err, s.Close())
+}
+
+// CopyStore copies a store that was just founded, without its signing keys, to an empty folder.
+func CopyStore(to, founded fsx.Disk) error { return copyFolder(to, founded, ".") }
+
+// copyFolder copies small files and folders durably. It leaves the folder of the signing keys empty.
+func copyFolder(to, from fsx.Disk, folder string) error {
+	entries, err := from.ReadDir(folder)
+	if err != nil || folder == privateKeys {
+		return err
+	}
+	for _, e := range entries {
+		name := path.Join(folder, e.Name)
+		info, err := from.Stat(name)
+		if err == nil && !e.Dir {
+			err = copyFile(to, from, name, info)
+		} else if err == nil {
+			if err = to.Mkdir(name, info.Private); err == nil {
+				err = copyFolder(to, from, name)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return to.SyncDir(folder)
+}
+
+func copyFile(to, from fsx.Disk, name string, info fsx.Info) error {
+	content, err := fsx.NewDir(from, nil).ReadFile(name, info.Size)
+	if err != nil {
+		return err
+	}
+	mode := fsx.Create
+	if info.Private {
+		mode = fsx.CreatePrivate
+	}
+	file, err := to.Open(name, mode)
+	if err != nil {
+		return err
+	}
+	if _, err = file.WriteAt(content, 0); err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}
