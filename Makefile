@@ -44,9 +44,10 @@ TABLE = $(GO) run ./internal/testkit/tally/table
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 include packaging/packaging.mk
+include sel4/sel4.mk
 
 .PHONY: demo
 demo: ## run the demonstration

@@ -33,9 +33,9 @@ var layers = []struct {
 	{"maintenance", []string{"internal/maintenance"}},
 	{"API", []string{"graven", "local"}},
 	{"service", []string{"internal/service", "audit", "client", "console", "cosign", "mirror", "reads", "signer", "sql", "tlog", "transport", "witness", "server/accesskey", "server/ledgerpb", "server/maintenance"}},
-	{"deployment", []string{"server", "cluster", "tenants", "internal/envelope"}},
-	{"command", []string{"cmd", "docs", "packaging"}},
-	{"test", []string{"internal/testkit", "internal/tests", "faults", "clients"}},
+	{"deployment", []string{"server", "cluster", "tenants", "internal/envelope", "sel4"}},
+	{"command", []string{"cmd", "docs", "packaging", "sel4/internal/modules"}},
+	{"test", []string{"internal/testkit", "internal/tests", "faults", "clients", "sel4/tests"}},
 }
 
 // under reports whether a package of this module is in one of the folders, or below one.
@@ -190,7 +190,7 @@ func hostUtility(path string) bool {
 
 func TestNoAmbientAuthority(t *testing.T) {
 	for _, r := range rooms(t) {
-		if slices.Contains(hosts, r.ImportPath) || hostUtility(r.ImportPath) || under(r.ImportPath, "cmd", "packaging", "server/internal") || layerOf(r.ImportPath) == len(layers)-1 {
+		if slices.Contains(hosts, r.ImportPath) || hostUtility(r.ImportPath) || under(r.ImportPath, "cmd", "packaging", "server/internal", "sel4/internal/modules") || layerOf(r.ImportPath) == len(layers)-1 {
 			continue
 		}
 		for _, i := range r.Imports {
@@ -313,7 +313,7 @@ var engine = []string{"budget", "base", "damage", "vaultdir", "logscan", "rules"
 
 // TestEngineLayers keeps the engine's packages in their order. Other packages use the engine through the root package.
 // Only the cluster, which replicates below that API, and the key backup, whose secrets that API never reveals, use it
-// directly. The envelope's guest sizes its groups with pace.
+// directly. The envelope's guest sizes its groups with pace, and the appliance's signer founds a vault without opening it.
 func TestEngineLayers(t *testing.T) {
 	order := func(path string) int {
 		return slices.Index(engine, strings.TrimPrefix(path, "graven/internal/engine/"))
@@ -323,7 +323,7 @@ func TestEngineLayers(t *testing.T) {
 		if inside && order(r.ImportPath) < 0 {
 			t.Errorf("%s is missing from the order of the engine", r.ImportPath)
 		}
-		direct := inside || under(r.ImportPath, "graven", "internal/maintenance", "cluster", "internal/service/keybackup", "internal/testkit")
+		direct := inside || under(r.ImportPath, "graven", "internal/maintenance", "cluster", "internal/service/keybackup", "internal/testkit", "sel4/internal/services")
 		for _, i := range r.Imports {
 			private := under(i, "internal/engine", "internal/maintenance") && i != "graven/internal/engine/pace"
 			if private && !direct || inside && order(i) > order(r.ImportPath) {
