@@ -1,4 +1,4 @@
-// How protection domains call each other. docs/spec/envelope.md has the messages.
+// How protection domains call each other.
 //
 // Every call has a label, two integers, input bytes and an output buffer, as a message of the storage port has. The
 // bytes travel through a window that only the two domains map. platform/kernel.c implements this header on the

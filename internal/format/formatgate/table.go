@@ -100,6 +100,7 @@ var Table = []*Feature{
 	{Name: "member-releases/1", Since: V040, Effect: Ignored},
 	{Name: "sql-copy-marks/1", Since: V040, Effect: Ignored},
 	{Name: "package/3", Since: V040, Effect: Outside},
+	{Name: "appliance/1", Since: V040, Effect: Outside},
 }
 
 func inPolicy(name string, since Release, what string) *Feature {
