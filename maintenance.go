@@ -42,6 +42,9 @@ type CheckOptions struct {
 	Resume   bool                    // continue an interrupted check, without the sealed blocks that it verified
 	Rebuild  bool                    // rebuild every derived file that differs, not only tiles and documents
 	Progress func(done, total int64) // receives the bytes of log and blocks that are checked; may be nil
+	// Scratch is a temporary folder that [Store.Check] uses if it cannot write to the vault. Without it, such a check
+	// needs memory for all keys. Only one check may use it at a time, and the caller removes it.
+	Scratch Disk
 }
 
 // Report is the result of a check.

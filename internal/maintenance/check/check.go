@@ -30,6 +30,7 @@ type Options struct {
 	Resume   bool                    // go on with a check that was interrupted: sealed blocks that it verified are not read again
 	Rebuild  bool                    // make every derived file that differs again, not only tiles and documents
 	Progress func(done, total int64) // told how many bytes of log and blocks are checked; may be nil
+	Scratch  fsx.Disk                // for the replay of a vault that cannot be written; may be nil
 }
 
 // Report is what a check found.
@@ -82,6 +83,9 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 			return nil, base.OfVault(name, fmt.Errorf("the vault cannot be checked: %w; run the check as a user who can read the vault's entire directory", err))
 		}
 	}
+	if o.Scratch != nil {
+		c.borrowed = &borrowedDisk{Disk: o.Scratch}
+	}
 	pass := s.Damage(name).Begin(damage.Source{By: "check"})
 	err = func() error {
 		defer s.BeginCheck()()
@@ -91,6 +95,9 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 		err := c.run()
 		return errors.Join(err, c.endRun(errors.Join(err, c.archive.why)))
 	}()
+	if failure := c.borrowed.failed(); failure != nil {
+		return runInMemory(ctx, s, name, o, failure)
+	}
 	if err == nil {
 		err = c.remake(s)
 	}
@@ -233,6 +240,9 @@ func (c *checker) openFirst(s Store, name string) bool {
 
 // checker is one check under way.
 type checker struct {
+	borrowed  *borrowedDisk // nil without Options.Scratch
+	replayDir fsx.Dir       // has checkFolder, if the replay writes there
+
 	archive  archiveReader
 	replayed func(v *ledger.Ledger, size uint64)
 

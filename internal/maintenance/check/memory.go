@@ -20,7 +20,7 @@ func (c *checker) forSteps() int64 {
 // The first two blocks of a class stay, because the two documents that genesis names are read before any mention.
 func (c *checker) limitTables(rec record.Block) {
 	const artifactBytes = 70
-	writesIndex := c.keeps || c.live != nil // otherwise all tables end up in memory anyway
+	writesIndex := c.keeps || c.live != nil || c.borrowed != nil // otherwise all tables end up in memory anyway
 	if !writesIndex || rec.Number == nil {
 		return
 	}

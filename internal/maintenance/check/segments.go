@@ -21,11 +21,12 @@ import (
 // compares each new segment with the vault's own.
 type segmentJob struct {
 	*pipeline.Task
-	seal  *ledger.Seal
-	last  uint64       // the run's last record
-	dir   fsx.Dir      // the vault's
-	own   *index.Index // the replay's
-	files []string     // of the vault's index, sorted
+	seal   *ledger.Seal
+	last   uint64       // the run's last record
+	dir    fsx.Dir      // the vault's
+	ownDir fsx.Dir      // has checkFolder
+	own    *index.Index // the replay's
+	files  []string     // of the vault's index, sorted
 
 	suspects []base.Finding
 	sealErr  error
@@ -44,7 +45,7 @@ func (s *stateChecker) startSegment(seq uint64) error {
 	if err != nil {
 		return s.stopped(seq, err)
 	}
-	job := &segmentJob{seal: seal, last: seq, dir: s.dir, own: s.ledger.Index, files: s.files}
+	job := &segmentJob{seal: seal, last: seq, dir: s.dir, ownDir: s.replayDir, own: s.ledger.Index, files: s.files}
 	job.Task, s.segment = pipeline.Start(s.ctx, job.run), job
 	return nil
 }
@@ -97,9 +98,8 @@ func (j *segmentJob) compareAndMerge(ctx context.Context, made []index.Made) (er
 
 // compare compares a file of the replay's index with the vault's, if the vault has it.
 func (j *segmentJob) compare(ctx context.Context, file string) error {
-	own := checkFolder + "/" + file
 	_, inUse := slices.BinarySearch(j.files, file)
-	if !inUse || equalFiles(ctx, j.dir, file, own) {
+	if !inUse || equalFiles(ctx, j.dir, j.ownDir.Sub(checkFolder), file) {
 		return nil
 	}
 	got, _, err := vaultdir.HashFile(ctx, j.dir, file)
@@ -109,7 +109,7 @@ func (j *segmentJob) compare(ctx context.Context, file string) error {
 	if errors.Is(err, fsx.ErrTooManyFiles) {
 		return err
 	}
-	want, _, ownErr := vaultdir.HashFile(ctx, j.dir, own)
+	want, _, ownErr := vaultdir.HashFile(ctx, j.ownDir, checkFolder+"/"+file)
 	if ownErr != nil {
 		return ownErr
 	}
@@ -120,13 +120,13 @@ func (j *segmentJob) compare(ctx context.Context, file string) error {
 }
 
 // equalFiles reports whether two files could be read to their ends, and have the same bytes.
-func equalFiles(ctx context.Context, dir fsx.Dir, first, second string) bool {
-	a, err := dir.Open(first)
+func equalFiles(ctx context.Context, first, second fsx.Dir, name string) bool {
+	a, err := first.Open(name)
 	if err != nil {
 		return false
 	}
 	defer a.Close()
-	b, err := dir.Open(second)
+	b, err := second.Open(name)
 	if err != nil {
 		return false
 	}

@@ -11,6 +11,7 @@ import (
 	"graven/internal/engine/logscan"
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/savedrun"
@@ -132,30 +133,32 @@ func (c *checker) gridPlace(seq uint64) (uint64, journal.Pos, error) {
 }
 
 // scratchRooms gives the replay its index and state: on disk if this process may write
-// here and no other check has them, in memory otherwise.
+// here and no other check has them, or if it has borrowed a disk; in memory otherwise.
 func (c *checker) scratchRooms(v *ledger.Ledger) (err error) {
 	v.Index = index.New()
-	if c.keeps {
+	switch {
+	case c.keeps:
 		return c.openKept(v)
-	}
-	if c.live == nil {
+	case c.live == nil && c.borrowed != nil:
+		c.replayDir = fsx.NewDir(c.borrowed, fsx.VaultRules())
+	case c.live == nil:
 		return nil
-	}
-	if !c.live.ClaimScratch() {
+	case c.live.ClaimScratch():
+		c.scratched, c.replayDir = true, c.dir
+	default:
 		c.note("another check of this vault is running, so this check replays the log in memory")
 		return nil
 	}
-	c.scratched = true
-	if err := c.dir.DiscardAll(checkFolder); err != nil {
+	if err := c.replayDir.DiscardAll(checkFolder); err != nil {
 		return err
 	}
 	read := c.replayCache()
-	empty, _, err := ledger.OpenIndex(c.dir.Sub(checkFolder+"/index"), c.genesis, read)
+	empty, _, err := ledger.OpenIndex(c.replayDir.Sub(checkFolder+"/index"), c.genesis, read)
 	if err != nil {
 		return err
 	}
 	v.Index = empty
-	v.Pages, _, err = statestore.Open(c.dir.Sub(checkFolder+"/state"), c.genesis.Vault, statestore.Options{Cache: read})
+	v.Pages, _, err = statestore.Open(c.replayDir.Sub(checkFolder+"/state"), c.genesis.Vault, statestore.Options{Cache: read})
 	v.Blocks.SetFinder(ledger.Finder{X: v.Index}) // for those that have left memory
 	return err
 }
@@ -163,6 +166,9 @@ func (c *checker) scratchRooms(v *ledger.Ledger) (err error) {
 // dropScratch removes what scratchRooms made. If the vault was closed meanwhile the
 // folder may be another process's, whose open empties it.
 func (c *checker) dropScratch() error {
+	if c.live == nil && c.borrowed != nil { // its owner removes what is left
+		_ = fsx.NewDir(c.borrowed.Disk, fsx.VaultRules()).DiscardAll(checkFolder)
+	}
 	if !c.scratched {
 		return nil
 	}

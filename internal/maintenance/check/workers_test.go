@@ -44,6 +44,12 @@ func sameWithAnyWorkers(t *testing.T, mem *fsx.Mem, readOnly bool) *check.Report
 			t.Errorf("%d workers report\n%+v\nand one reports\n%+v", workers, got, want)
 		}
 	}
+	if readOnly {
+		got, inMemory := checkOnScratch(t, before.Clone(), fsx.NewMem())
+		if inMemory || got.Damaged() != want.Damaged() || got.State != want.State {
+			t.Errorf("on a borrowed disk the report is\n%+v\ninstead of\n%+v", got, want)
+		}
+	}
 	o.StateBytes = 1 // every table is set aside, and every commit writes state pages
 	if got := checkWith(t, before, 2, o); got.Damaged() != want.Damaged() || got.State != want.State {
 		t.Errorf("with little memory the report is\n%+v\ninstead of\n%+v", got, want)

@@ -157,7 +157,11 @@ func (c *checkRun) checkVaults(ctx context.Context) error {
 			v := &vaultCheck{name: name}
 			checks = append(checks, v)
 			check := func(ctx context.Context) {
-				v.results, v.err = c.vaultAndLedger(pipeline.WithWorkers(ctx, workers), name)
+				options := c.options
+				if limits.needsScratch(c.info[name]) || limits.needsScratch(c.info[name+reads.Suffix]) {
+					defer lendScratch(c.a, &options)()
+				}
+				v.results, v.err = c.vaultAndLedger(pipeline.WithWorkers(ctx, workers), name, options)
 				v.err = cmp.Or(v.err, ctx.Err())
 			}
 			conclude := func() error { return c.conclude(ctx, v) }
@@ -176,14 +180,14 @@ func (c *checkRun) checkVaults(ctx context.Context) error {
 
 // vaultAndLedger checks a vault and its read ledger, and then compares them. It may run concurrently with itself, unless
 // the source reports findings early.
-func (c *checkRun) vaultAndLedger(ctx context.Context, name string) ([]inspect.Result, error) {
+func (c *checkRun) vaultAndLedger(ctx context.Context, name string, options graven.CheckOptions) ([]inspect.Result, error) {
 	_, isLedger := reads.Of(name)
 	_, hasLedger := ledgerOf(name, c.names)
 	progress := c.progress.Fork()
 	defer progress.Finish()
 	var present string
 	var printErr error
-	o := inspect.Options{CheckOptions: c.options, Ledger: hasLedger && !isLedger}
+	o := inspect.Options{CheckOptions: options, Ledger: hasLedger && !isLedger}
 	o.Progress = progress.Progress
 	o.Begin = func(vault string) {
 		present = vault

@@ -21,6 +21,7 @@ const (
 type checkLimits struct {
 	vaults   int
 	memory   int64 // bytes
+	local    bool  // this process does the checks
 	canSpill bool  // the store can be written
 	least    int64 // bytes for any vault
 }
@@ -31,14 +32,23 @@ func localCheckLimits(ctx context.Context, budget int64) checkLimits {
 	if files, known := platform.OpenFileLimit(); known {
 		vaults = min(vaults, max(1, files/checkFiles))
 	}
-	return checkLimits{vaults: int(vaults), memory: budget / 2}
+	return checkLimits{vaults: int(vaults), memory: budget / 2, local: true}
 }
 
-// memoryOf estimates the memory for checking a vault. One that cannot be written is replayed in memory.
+// memoryOf estimates the memory for checking a vault.
 func (l checkLimits) memoryOf(v graven.VaultInfo) int64 {
 	memory := max(l.least, checkBaseMemory+checkMemoryRatio*(v.LogBytes+v.BlockBytes))
-	if l.canSpill && v.Keys && !v.Mirror && !v.Restored {
+	if l.spillsInPlace(v) {
 		return min(memory, checkMaxMemory)
 	}
 	return memory
+}
+
+func (l checkLimits) spillsInPlace(v graven.VaultInfo) bool {
+	return l.canSpill && v.Keys && !v.Mirror && !v.Restored
+}
+
+// needsScratch reports whether a vault cannot be written, and may be too large to be replayed in memory.
+func (l checkLimits) needsScratch(v graven.VaultInfo) bool {
+	return l.local && !l.spillsInPlace(v) && checkMemoryRatio*(v.LogBytes+v.BlockBytes) > l.memory
 }
