@@ -1,3 +1,5 @@
+//go:build !wasip1
+
 package signer
 
 import (
@@ -24,6 +26,10 @@ const (
 	// idleFor is how long a working device may go without signing before it is probed.
 	idleFor = 5 * time.Second
 )
+
+const maxKeyFile = device.MaxReference
+
+func isReference(file []byte) bool { return device.IsReference(file) }
 
 // watchedKey is a key in a device, with the outcome of its last call.
 type watchedKey struct {

@@ -11,7 +11,6 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/fsx"
-	"graven/signer/device"
 )
 
 // keyFolder has the keys in a signer's folder. Keys are added while the signer runs, but never removed: a vault that
@@ -19,8 +18,7 @@ import (
 type keyFolder struct {
 	dir     fsx.Dir
 	options graven.Options
-	// deviceKey loads a reference, or is nil. As a value, it keeps the clients of devices out of programs that use none.
-	deviceKey func(file []byte) (*key, error)
+	devices bool // references are loaded
 
 	loading sync.Mutex
 	read    map[string][]byte // guarded by loading: the files as they were last read, so that each is decrypted once
@@ -37,7 +35,7 @@ func (f *keyFolder) load() error {
 	defer f.loading.Unlock()
 	entries, err := f.dir.ReadDir(".")
 	for _, e := range entries {
-		if strings.HasSuffix(e.Name, ".skey") || f.deviceKey != nil && strings.HasSuffix(e.Name, ".keyref") {
+		if strings.HasSuffix(e.Name, ".skey") || f.devices && strings.HasSuffix(e.Name, ".keyref") {
 			err = errors.Join(err, f.loadFile(e.Name))
 		}
 	}
@@ -50,13 +48,13 @@ func (f *keyFolder) loadFile(name string) error {
 	} else if !info.Private {
 		return errreason.ExposedFile.Errorf("%w: other users can read %s; restrict it with chmod 600 and consider the key exposed", graven.ErrInvalid, name)
 	}
-	file, err := f.dir.ReadFile(name, device.MaxReference)
+	file, err := f.dir.ReadFile(name, maxKeyFile)
 	if before, seen := f.read[name]; err != nil || seen && bytes.Equal(before, file) {
 		return err
 	}
 	var k *key
-	if f.deviceKey != nil && (strings.HasSuffix(name, ".keyref") || device.IsReference(file)) {
-		k, err = f.deviceKey(file)
+	if f.devices && (strings.HasSuffix(name, ".keyref") || isReference(file)) {
+		k, err = deviceKey(file)
 	} else if skey, readErr := f.options.ReadKey(name, file); readErr != nil {
 		f.read[name] = file // the passphrase does not change
 		return readErr

@@ -37,17 +37,15 @@ var rules = fsx.Rules{{Pattern: headsFile, Verbs: fsx.Append | fsx.Replace | fsx
 // Open opens the folder of a signer: its keys, each in a file that ends with .skey and that only its
 // owner can read, as a vault has them under meta/keys/priv, and its memory. Of the options it takes
 // OpenKey. The owner names this process to others.
-func Open(host graven.Host, o graven.Options) (s *Signer, err error) { return open(host, o, nil) }
+func Open(host graven.Host, o graven.Options) (s *Signer, err error) { return open(host, o, false) }
 
 // OpenWithDevices is [Open], and also loads each [graven/signer/device.Reference] in a file that ends with .keyref. The
 // folder must be trusted, because a reference names files and addresses. The devices need not be running yet.
-func OpenWithDevices(host graven.Host, o graven.Options) (*Signer, error) {
-	return open(host, o, deviceKey)
-}
+func OpenWithDevices(host graven.Host, o graven.Options) (*Signer, error) { return open(host, o, true) }
 
-func open(host graven.Host, o graven.Options, devices func([]byte) (*key, error)) (s *Signer, err error) {
+func open(host graven.Host, o graven.Options, devices bool) (s *Signer, err error) {
 	dir := fsx.NewDir(host.Disk, rules)
-	s = &Signer{keys: &keyFolder{dir: dir, options: o, deviceKey: devices, read: map[string][]byte{}, byName: map[string]*key{}, turns: map[string]*sync.Mutex{}}}
+	s = &Signer{keys: &keyFolder{dir: dir, options: o, devices: devices, read: map[string][]byte{}, byName: map[string]*key{}, turns: map[string]*sync.Mutex{}}}
 	if s.lock, err = host.Disk.Lock(lockFile, host.Owner); err != nil {
 		return nil, err
 	}
