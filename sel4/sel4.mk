@@ -1,5 +1,7 @@
 # The targets of the seL4 appliance, for the Makefile in the top folder.
 export SEL4_ORIGIN
+# .ci/install-sel4 puts wasm2c here.
+sel4 sel4-demo test-sel4: export PATH := $(CURDIR)/tools/.sel4/bin:$(PATH)
 
 .PHONY: sel4
 sel4: ## build the seL4 appliance and its server into ./bin; needs the Microkit SDK in MICROKIT_SDK
@@ -20,3 +22,4 @@ test-sel4: ## the appliance under QEMU: requests, kills, a misbehaving engine an
 	@$(MAKE) --no-print-directory sel4 build
 	@$(MAKE) -s -C sel4 MICROKIT_SDK='$(abspath $(MICROKIT_SDK))' rogue
 	$(TEST) $(TESTFLAGS) -tags sel4 -timeout 120m ./sel4/tests/qemu
+	@cat bin/sel4/rates.txt

@@ -11,7 +11,7 @@ import (
 // In WebAssembly, a signer is called directly and has only key files. Its socket, the clients of devices and master
 // keys are left out, so that the seL4 appliance's trusted code has no network stack.
 
-const maxKeyFile = 64 << 10
+const maxKeyFile = 16 << 10
 
 type watchedKey struct{}
 

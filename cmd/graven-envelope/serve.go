@@ -281,7 +281,7 @@ func (o *serveFlags) startOne(cmd *cobra.Command, path string, options envelope.
 	}
 	cmd.PrintErrln("Waiting for the appliance to open its vault")
 	g, err := envelope.Attach(cmd.Context(), path, options)
-	if errors.Is(err, graven.ErrRefused) {
+	if errors.Is(err, graven.ErrRefused) || errors.Is(err, graven.ErrReadOnly) {
 		err = fmt.Errorf("%w\nAn appliance opens only the newest store.img that belongs to its keys.img; see \"graven manual sel4\"", err)
 	}
 	return g, err

@@ -16,14 +16,16 @@ import (
 	"graven"
 	"graven/internal/envelope/image"
 	"graven/internal/envelope/link"
+	"graven/internal/envelope/logsigner"
 	"graven/internal/envelope/wire"
 )
 
 const (
-	keyImageName  = "keys.img"
-	keyImageBytes = 4 << 20
+	keyImageName = "keys.img"
 	// bootWait is how long an appliance may take to boot, in addition to [Options.Timeout].
 	bootWait = time.Minute
+	// reconnectEvery bounds the time in which a booted appliance is not served. Trying costs little.
+	reconnectEvery = 2 * time.Second
 )
 
 // InitAppliance creates the two empty disks of an appliance in a folder that is missing or empty.
@@ -35,7 +37,7 @@ func (f Folder) InitAppliance(storeBytes int64) error {
 	if err := image.FormatFile(f.path(imageName), storeBytes, false); err != nil {
 		return err
 	}
-	if err := image.FormatFile(f.path(keyImageName), keyImageBytes, false); err != nil {
+	if err := image.FormatFile(f.path(keyImageName), logsigner.KeyDiskBytes, false); err != nil {
 		return errors.Join(err, os.Remove(f.path(imageName)))
 	}
 	return syncFolder(f.path(".."))
@@ -54,7 +56,9 @@ func Attach(ctx context.Context, socket string, o Options) (*Guest, error) {
 		return nil, fmt.Errorf("%w: %s is not a socket; name the channel.sock of a running appliance", graven.ErrInvalid, socket)
 	}
 	start := func(ctx context.Context, o Options) (session, error) { return connect(ctx, socket, o.Timeout) }
-	return newGuest(start, slog.String("appliance", socket), o).open(ctx)
+	g := newGuest(start, slog.String("appliance", socket), o)
+	g.longestPause = reconnectEvery
+	return g.open(ctx)
 }
 
 // channel is a connection to an appliance. The engine keeps running after it ends, until the next one restarts it.

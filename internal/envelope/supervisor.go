@@ -44,13 +44,14 @@ const (
 
 // Guest is a running guest. It is restarted whenever it fails. It is safe for concurrent use.
 type Guest struct {
-	start   func(context.Context, Options) (session, error) // returns when the vault is open
-	options Options
-	log     *slog.Logger
-	queue   chan *request
-	stop    context.CancelFunc
-	done    chan struct{} // closed when the supervisor has ended
-	err     error         // of stopping; set before done is closed
+	start        func(context.Context, Options) (session, error) // returns when the vault is open
+	options      Options
+	longestPause time.Duration // between two starts
+	log          *slog.Logger
+	queue        chan *request
+	stop         context.CancelFunc
+	done         chan struct{} // closed when the supervisor has ended
+	err          error         // of stopping; set before done is closed
 }
 
 type request struct {
@@ -95,7 +96,10 @@ func newGuest(start func(context.Context, Options) (session, error), name slog.A
 	if o.Log == nil {
 		o.Log = io.Discard
 	}
-	return &Guest{start: start, options: o, log: logger(o.Log, name), queue: make(chan *request, pendingRequests), done: make(chan struct{})}
+	return &Guest{
+		start: start, options: o, longestPause: maxBackoff, log: logger(o.Log, name),
+		queue: make(chan *request, pendingRequests), done: make(chan struct{}),
+	}
 }
 
 func logger(w io.Writer, name slog.Attr) *slog.Logger {
@@ -177,7 +181,7 @@ func (g *Guest) supervise(ctx context.Context, w session) error {
 		if !g.refuseFor(ctx, backoff, err) {
 			return nil
 		}
-		w, backoff = nil, min(max(2*backoff, 250*time.Millisecond), maxBackoff)
+		w, backoff = nil, min(max(2*backoff, 250*time.Millisecond), g.longestPause)
 	}
 }
 

@@ -29,6 +29,7 @@ enum {
   CONFIG = 0x100,
 };
 enum { STATUS_ACKNOWLEDGE = 1, STATUS_DRIVER = 2, STATUS_DRIVER_OK = 4, STATUS_FEATURES_OK = 8 };
+enum { KNOWN_INTERRUPTS = 3 };
 enum { DESCRIPTOR_NEXT = 1, DESCRIPTOR_WRITE = 2 };
 enum { MAGIC_VALUE = 0x74726976, MODERN = 2, FEATURE_VERSION_1 = 1 /* in the second word */ };
 
@@ -54,9 +55,11 @@ static void require_features(uint32_t word, uint32_t features) {
 }
 
 void virtio_reset(uint32_t type, uint32_t features) {
-  if (device_read(MAGIC) != MAGIC_VALUE || device_read(DEVICE_ID) != type) fail("the device is missing from its slot");
+  if (device_read(MAGIC) != MAGIC_VALUE) fail("the device is missing from its slot");
   if (device_read(VERSION) != MODERN) fail("the device has the legacy interface, but Virtio 1 is required");
+  if (device_read(DEVICE_ID) != type) fail("the device is missing from its slot");
   device_write(STATUS, 0);
+  while (device_read(STATUS) != 0) continue;
   add_status(STATUS_ACKNOWLEDGE);
   add_status(STATUS_DRIVER);
   require_features(0, features);
@@ -88,7 +91,7 @@ uint64_t virtio_config(void) {
 }
 
 void virtio_acknowledge(void) {
-  device_write(INTERRUPT_ACK, device_read(INTERRUPT_STATUS));
+  device_write(INTERRUPT_ACK, device_read(INTERRUPT_STATUS) & KNOWN_INTERRUPTS);
   unmask_interrupt();
 }
 

@@ -16,6 +16,9 @@ import (
 // KeyDiskFolder is the only folder at the top of an appliance's key disk. No store has it.
 const KeyDiskFolder = "signer"
 
+// KeyDiskBytes is the size of a new key disk. It is less than that of any store's disk.
+const KeyDiskBytes = 4 << 20
+
 const (
 	vaultPath     = "vaults/" + Vault
 	privateKeys   = vaultPath + "/meta/keys/priv"

@@ -43,8 +43,8 @@ func run(ctx context.Context, folder, origin string) error {
 		return err
 	}
 	return errors.Join(
-		update(filepath.Join(folder, "guest.wasm"), guest),
-		update(filepath.Join(folder, "services.wasm"), services),
+		updateModule(filepath.Join(folder, "guest.wasm"), guest),
+		updateModule(filepath.Join(folder, "services.wasm"), services),
 		update(filepath.Join(folder, "origin.c"), fmt.Appendf(nil, "const char service_origin[] = %q;\n", origin)),
 	)
 }
@@ -57,6 +57,14 @@ func checkOrigin(origin string) error {
 		return fmt.Errorf("the console cannot show %q; use at most %d ASCII characters", origin, maxOrigin)
 	}
 	return proof.ValidOrigin(origin)
+}
+
+func updateModule(name string, module []byte) error {
+	joined, err := joinData(module)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	return update(name, joined)
 }
 
 func update(name string, content []byte) error {

@@ -117,6 +117,9 @@ func (s *Signer) found() error {
 }
 
 func (s *Signer) fill(to fsx.Disk) error {
+	if size := s.disk.device.size; size > logsigner.KeyDiskBytes { // or the key would be in a file that is not kept secret
+		return fmt.Errorf("%w: it has %d bytes, expected %d; the disks may be swapped", graven.ErrInvalid, size, logsigner.KeyDiskBytes)
+	}
 	founded := base.Host{Disk: fsx.NewMem(), Now: s.domain.Now, Rand: s.domain.Rand}
 	if err := store.Found(founded, base.CreateOptions{Vault: logsigner.Vault, Origin: s.origin}); err != nil {
 		return err
