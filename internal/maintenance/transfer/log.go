@@ -90,33 +90,34 @@ func (c *copier) scanFile(ctx context.Context, f File) error {
 		l.files = l.files[:len(l.files)-1]
 	}
 	l.files = append(l.files, f)
-	err = logscan.HashAhead(ctx, io.NewSectionReader(file, at.Offset, f.Size-at.Offset), func(line *logscan.Hashed) error {
-		if l.cursor.Pos() != at {
+	lines := logscan.NewLineReader(io.NewSectionReader(file, at.Offset, f.Size-at.Offset))
+	for at.Offset < f.Size {
+		line, err := lines.Next()
+		switch {
+		case errors.Is(err, io.EOF), errors.Is(err, logscan.ErrLongLine):
+			return logscan.LineError(l.scan.Next, at, "the line has no end")
+		case err != nil:
+			return err
+		case l.cursor.Pos() != at:
 			return logscan.LineError(l.scan.Next, at, "unexpected bytes after the group that fills the file")
 		}
 		if err := c.scanLine(line, at); err != nil {
 			return err
 		}
-		at.Offset += int64(len(line.Text)) + 1
-		if len(l.leaves) == tileBatch {
-			return l.flushTiles()
+		if at.Offset += int64(len(line)); len(l.leaves) == tileBatch {
+			if err := errors.Join(l.flushTiles(), ctx.Err()); err != nil {
+				return err
+			}
 		}
-		return nil
-	})
-	switch {
-	case errors.Is(err, io.EOF) && at.Offset == f.Size:
-		return nil
-	case errors.Is(err, io.EOF), errors.Is(err, logscan.ErrLongLine):
-		return logscan.LineError(l.scan.Next, at, "the line has no end")
 	}
-	return err
+	return nil
 }
 
-// scanLine takes one line.
-func (c *copier) scanLine(line *logscan.Hashed, at journal.Pos) error {
-	l, text := c.log, line.Text
+// scanLine takes one line with its line feed.
+func (c *copier) scanLine(line []byte, at journal.Pos) error {
+	l, text := c.log, line[:len(line)-1]
 	seq := l.scan.Next
-	if err := l.scan.Take(line, at); err != nil {
+	if err := l.scan.Line(seq, text, at); err != nil {
 		return err
 	}
 	if seq == 0 {
@@ -126,7 +127,7 @@ func (c *copier) scanLine(line *logscan.Hashed, at journal.Pos) error {
 		}
 		l.cursor = journal.NewCursor(journal.Options{FileRecords: g.FileRecords, FileBytes: g.FileBytes})
 	}
-	l.cursor.Add(int64(len(text))+1, 1)
+	l.cursor.Add(int64(len(line)), 1)
 	if l.scan.Size == l.scan.Next {
 		l.cursor.EndGroup()
 	} else if bytes.Contains(text[:min(len(text), 128)], []byte(`"kind":"segment"`)) {
