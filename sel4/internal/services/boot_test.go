@@ -97,6 +97,7 @@ func TestWrongDisksAreRefused(t *testing.T) {
 		says        string
 	}{
 		{"swapped", used.keys, used.store, graven.ErrInvalid, "the disks may be swapped"},
+		{"swapped at the first boot", empty.keys, empty.store, graven.ErrInvalid, "the disks may be swapped"},
 		{"two stores", used.store, other.store, graven.ErrInvalid, "the disks may be swapped"},
 		{"empty key disk", used.store, empty.keys, graven.ErrNotFound, "attach the keys.img of that vault"},
 		{"empty store", empty.store, used.keys, graven.ErrRefused, "attach the store.img of that log"},
@@ -109,8 +110,9 @@ func TestWrongDisksAreRefused(t *testing.T) {
 			if !errors.Is(err, c.is) || !strings.Contains(err.Error(), c.says) {
 				t.Errorf("got %v, expected %q and %q", err, c.is, c.says)
 			}
-			if c.keys == empty.keys && m.vkey() != "" {
-				t.Error("a second key was made")
+			hadNoKey := c.keys == empty.keys || c.keys == empty.store
+			if hadNoKey && m.vkey() != "" {
+				t.Error("a key was made")
 			}
 			// The mistake has not harmed the right disks.
 			after := map[*simdevice.Device]*simdevice.Device{used.store: used.store, used.keys: used.keys}

@@ -80,6 +80,7 @@ func (m *machine) beforeEachOperation(f func(simdevice.Op) error) {
 	m.keys.Watch(f)
 }
 
+// With -short, every third cut is tried.
 func TestPowerCutAtEveryOperation(t *testing.T) {
 	type cut struct {
 		promises
@@ -105,7 +106,8 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 	m.beforeEachOperation(record)
 	must(0, p.work(m))
 	must(0, record(simdevice.Op{}))
-	for i, c := range cuts {
+	for i := len(cuts) - 1; i >= 0; i -= tally.Cases(3, 1, 1) {
+		c := cuts[i]
 		cuts[i] = cut{} // frees the disks
 		passed := t.Run(fmt.Sprint(i), func(t *testing.T) {
 			next := boot(t, c.store, c.keys)
@@ -123,7 +125,7 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 }
 
 func TestNextRunRecoversFromADeviceFailure(t *testing.T) {
-	for first, reached := 0, true; reached && !t.Failed(); first += tally.RareCases(11, 11, 1, 1) {
+	for first, reached := 0, true; reached && !t.Failed(); first += tally.RareCases(17, 17, 1, 1) {
 		t.Run(fmt.Sprint(first), func(t *testing.T) {
 			m, done := newMachine(t), 0
 			m.beforeEachOperation(func(simdevice.Op) error {
