@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"math"
 	"math/rand/v2"
 	"strconv"
 	"testing"
@@ -36,6 +37,7 @@ type machine struct {
 
 	piece   int    // the most bytes that move at once
 	sending []byte // what the driver has taken, and the server has not read
+	lag     uint32 // how many writes of the next event the driver refuses, although all is read
 
 	running  bool
 	hung     bool // the engine makes no calls by itself
@@ -57,7 +59,12 @@ func boot(t *testing.T, program string, inboxBytes int, seed uint64) *machine {
 
 // event runs the supervisor once, and returns the result and the output of a call.
 func (m *machine) event(kind uint32, in []byte, outLen int) (result int, out []byte) {
-	head, err := binary.Append(nil, binary.NativeEndian, []uint32{kind, uint32(len(in)), uint32(outLen), uint32(len(m.sending))})
+	refusals := m.lag
+	m.lag = 0
+	if len(m.sending) > 0 {
+		refusals = math.MaxUint32
+	}
+	head, err := binary.Append(nil, binary.NativeEndian, []uint32{kind, uint32(len(in)), uint32(outLen), refusals})
 	must(m.t, err)
 	_, err = m.events.Write(append(head, in...))
 	must(m.t, err)

@@ -35,6 +35,7 @@ func testSupervisor(t *testing.T, program string) {
 		{"overflow", smallInbox, overflow},
 		{"malformed input", smallInbox, malformedInput},
 		{"full outbox", smallInbox, fullOutbox},
+		{"driver finishes during a call", smallInbox, finishDuringCall},
 		{"hostile engine", smallInbox, hostileEngine},
 	} {
 		for seed := range tally.RareCases(1, 2, 30, 300) {
@@ -239,6 +240,20 @@ func fullOutbox(t *testing.T, m *machine) {
 	fillOutbox(m, 0)
 	m.send([]byte("\xfestart next\n"))
 	expectReplies(t, m, []byte("\xfestarted 1 next\n"), errIdle)
+}
+
+func finishDuringCall(t *testing.T, m *machine) {
+	for lag := range uint32(3) {
+		start(t, m)
+		fillOutbox(m, 0)
+		m.sending, m.lag = nil, lag
+		m.replies, m.asleep = []byte("last"), false
+		m.step()
+		m.event(interrupt, nil, 0)
+		if sent, err := io.ReadAll(m); !bytes.HasSuffix(sent, []byte("last")) {
+			t.Fatalf("after %d refused writes, the last reply is missing: %v", lag, err)
+		}
+	}
 }
 
 func hostileEngine(t *testing.T, m *machine) {

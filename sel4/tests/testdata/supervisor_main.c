@@ -17,7 +17,10 @@ static const uint32_t labels[] = {
 };
 
 // The input follows: that of a call, or what the driver has received.
-static struct event { uint32_t kind, in_len, out_len, driver_busy; } event;
+static struct event {
+  uint32_t kind, in_len, out_len;
+  uint32_t refusals; // for how many writes the driver stays busy
+} event;
 
 // The output of a call follows, and then what the driver has taken.
 static struct effects {
@@ -47,11 +50,15 @@ int64_t answer_call(enum peer to, struct message m) {
   }
   if (m.label == STREAM_DISCARD) {
     effects.discarded = true;
-    effects.sent_len = event.driver_busy = 0;
+    effects.sent_len = event.refusals = 0;
     return 0;
   }
   CHECK(m.label == STREAM_WRITE);
-  if (event.driver_busy || effects.sent_len > 0) return 0;
+  if (event.refusals > 0) {
+    event.refusals--;
+    return 0;
+  }
+  event.refusals = UINT32_MAX;
   memcpy(sent, m.in, m.in_len);
   effects.sent_len = (uint32_t)m.in_len;
   return effects.sent_len;
