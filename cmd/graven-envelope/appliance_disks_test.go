@@ -61,6 +61,7 @@ func TestApplianceMistakes(t *testing.T) {
 		{"init new --appliance --device box/store.img", 2, "none of the others"},
 		{"init new --appliance --force", 2, "requires --device"},
 		{"key box", 2, "read the verifier key from its console"},
+		{"export box new", 3, "boot"},
 		{serve + "box", 2, "serve --appliance"},
 		{serve + applianceSocket, 2, "add --appliance"},
 		{serve + "--appliance", 2, "--help"},
@@ -93,6 +94,7 @@ func TestApplianceExport(t *testing.T) {
 	expectCommand(t, "export box/keys.img refused", 2, "is the key disk")
 	store := must(image.OpenFile("box/store.img", image.Options{}))
 	expectCommand(t, "export box refused", 5, "stop its server and then the appliance")
+	expectCommand(t, "export box/store.img refused", 5, "stop its server and then the appliance")
 	expectMissing(t, "refused")
 
 	mark := must(store.Open("vaults/main/meta/host/clean", fsx.ReadWrite))

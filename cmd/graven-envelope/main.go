@@ -12,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -91,8 +92,9 @@ func exitCode(err error) int {
 
 // advise adds what to do to an error of opening an envelope.
 func advise(err error, folder string) error {
+	appliance := envelope.Folder(folder).IsAppliance() || envelope.Folder(filepath.Dir(folder)).IsAppliance()
 	switch {
-	case errors.Is(err, graven.ErrLocked) && envelope.Folder(folder).IsAppliance():
+	case errors.Is(err, graven.ErrLocked) && appliance:
 		return fmt.Errorf("%w; the appliance is probably running, so stop its server and then the appliance", err)
 	case errors.Is(err, graven.ErrLocked):
 		return fmt.Errorf("%w; another graven-envelope is probably serving %s, so stop it first", err, folder)

@@ -61,9 +61,13 @@ func exportImage(name, target string, warn func(error)) error {
 	if _, err := disk.Stat(logsigner.KeyDiskFolder); err == nil {
 		return errors.Join(fmt.Errorf("%w: %s is the key disk of an appliance; export its %s", graven.ErrInvalid, name, imageName), disk.Close())
 	}
+	appliance := Folder(filepath.Dir(name)).IsAppliance()
+	if _, err := disk.Stat(vaultPath); appliance && errors.Is(err, os.ErrNotExist) {
+		return errors.Join(fmt.Errorf("%w: %s has no vault; an appliance creates it at its first boot", graven.ErrNotFound, name), disk.Close())
+	}
 	if crashed(disk) {
 		advice := "export the envelope's folder to recover them"
-		if Folder(filepath.Dir(name)).IsAppliance() {
+		if appliance {
 			advice = "to recover them, boot the appliance, start and stop its server, and export it again"
 		}
 		warn(fmt.Errorf("the vault was not closed, so its last commits may be only in the write-ahead log; %s", advice))
