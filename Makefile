@@ -135,6 +135,10 @@ test-arm-64 test-arm-32:
 test-windows: ## graven.exe under Wine, against a Linux server; needs .ci/install-wine
 	$(TEST) $(TESTFLAGS) -tags wine -timeout 30m ./internal/tests/windows
 
+.PHONY: test-zfs
+test-zfs: ## a server on zfs-fuse: a full pool, kills and rollbacks; needs root and .ci/install-zfs
+	$(TEST) $(TESTFLAGS) -tags zfs -timeout 30m -run '^TestZFS$$' ./faults
+
 .PHONY: test-race
 test-race: ## all tests, at the sizes of make test, under the race detector; needs a C compiler
 	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) -race -short -skip 'TestScale$$' -timeout 120m ./...

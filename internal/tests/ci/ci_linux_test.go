@@ -38,7 +38,7 @@ func newCheckout(t *testing.T) checkout {
 		c.must(err)
 		c.write("source/.ci/"+name, string(text))
 	}
-	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-qemu install-kubernetes lint-test prebuild") {
+	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-qemu install-kubernetes lint-test prebuild") {
 		c.write("source/.ci/"+name, recorder)
 	}
 	c.write("bin/make", recorder)
