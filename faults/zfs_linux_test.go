@@ -18,7 +18,10 @@ import (
 	"graven/record"
 )
 
-const zfsKills = 10
+const (
+	zfsKills    = 10
+	zfsSnapshot = "@earlier"
+)
 
 // TestZFS shows what docs/operate/filesystems.md says about zfs-fuse. Each case runs in a child process, with its own
 // daemon and pool.
@@ -162,14 +165,16 @@ func snapshotRunning(s *zfsStore, name string) (before []receipt) {
 }
 
 // loseWrites takes a snapshot, writes more, stops the server and rolls back. It returns the writes before the snapshot,
-// and the state file of a client that saw the last write.
+// and the state file of a client that saw the last write. That checkpoint is also saved in the file "newest".
 func loseWrites(s *zfsStore, take snapshotter) (kept []receipt, state string) {
-	snapshot, state := s.name+"@earlier", filepath.Join(s.home, "state")
+	snapshot, state := s.name+zfsSnapshot, filepath.Join(s.home, "state")
 	s.startServer()
 	kept = take(s, snapshot)
 	s.noError(s.writeMany(10))
 	holder := s.newClient(state)
 	s.noError(errors.Join(holder.Update(s.t.Context()), holder.Close(), s.server.Stop()))
+	_, newest := holder.Checkpoint()
+	s.noError(os.WriteFile(filepath.Join(s.home, "newest"), newest, 0o600))
 	s.rollBack(snapshot)
 	return kept, state
 }
@@ -197,6 +202,14 @@ func zfsRollback(s *zfsStore, take snapshotter) {
 	if err := intact(s.dir, all); !errors.Is(err, errLost) {
 		s.t.Errorf("the receipts do not show the loss: %v", err)
 	}
+	s.rollBack(s.name + zfsSnapshot)
+	adoptAfterRollback(s, kept)
+}
+
+// adoptAfterRollback follows the manual's advice.
+func adoptAfterRollback(s *zfsStore, kept []receipt) {
+	s.expect(0, "continues under the new origin", "adopt", "--vault", "main", "--new-origin", "--newest", "newest", "--reason", "rollback")
+	s.noError(intact(s.dir, kept))
 }
 
 // zfsRollbackWithSigner shows that a signer outside the pool prevents a second history.
