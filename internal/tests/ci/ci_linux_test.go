@@ -38,7 +38,7 @@ func newCheckout(t *testing.T) checkout {
 		c.must(err)
 		c.write("source/.ci/"+name, string(text))
 	}
-	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-qemu install-kubernetes lint-test prebuild") {
+	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-sel4 install-qemu install-kubernetes lint-test prebuild") {
 		c.write("source/.ci/"+name, recorder)
 	}
 	c.write("bin/make", recorder)
@@ -102,6 +102,10 @@ func TestReleaseResumes(t *testing.T) {
 
 	c.run(".ci/release test-faults-counts", 0, "test-faults-counts +skipped: .*")
 	c.run(`WHEN=make ACT='echo "faults of $2" >>$GRAVEN_TALLY' .ci/release test-faults-2`, 0)
+	c.run(".ci/release test-sel4", 0, "test-sel4 +skipped: .*MICROKIT_SDK", "steps: .* 2 skipped, .*")
+	c.called()
+	c.run("MICROKIT_SDK=sdk .ci/release test-sel4", 0, `test-sel4 +ok in \d+ s`)
+	c.called("install-sel4", "make test-sel4")
 	c.run(".ci/release", 0, "faults of PART=2/8", `steps: \d+ passed, 0 failed, 0 skipped, 0 not run`)
 	c.run(".ci/release test-chart test-ar", 2, ".*no part 'test-ar'.* test-upgrade .*")
 }
