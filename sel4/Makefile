@@ -32,7 +32,7 @@ rogue: $(BUILD)/rogue/appliance.img
 
 # A program in the image's own folder takes precedence.
 %/appliance.img: %/engine.elf $(PROGRAMS) appliance.system
-	$(MICROKIT_SDK)/bin/microkit appliance.system --search-path $* $(BUILD) --board $(BOARD) --config $(CONFIG) -o $@ -r $*/report.txt
+	$(MICROKIT_SDK)/bin/microkit appliance.system --search-path $* $(BUILD) --board $(BOARD) --config $(CONFIG) -o $@ -r $*/report.txt >/dev/null
 
 $(BUILD)/board.elf: $(TRUSTED) $(call objects,platform/device domains/board)
 	$(LINK)

@@ -35,6 +35,7 @@ static void transmit(const char *text) {
 
 // end_line limits the rate, so that the engine cannot fill the disk that records the console.
 static void end_line(struct writer *w, const char *name) {
+  if (w->line.length == 0) return;
   uint64_t minute = uptime() / (60 * SECOND);
   w->lines = minute == w->minute ? w->lines + 1 : 1;
   w->minute = minute;

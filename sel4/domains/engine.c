@@ -56,6 +56,7 @@ static void open_service(enum peer service) {
 
 void on_boot(void) {
   memset(&run, 0, sizeof run);
+  print("\n", 1); // the previous run may have been stopped within a line
   open_service(STORAGE);
   open_service(SIGNER);
   w2c_module_0x5Fstart(module_instantiate());

@@ -94,12 +94,17 @@ void await_until(uint64_t deadline) {
 static seL4_UserContext first_registers;
 enum { REGISTERS = sizeof first_registers / sizeof(seL4_Word), ENGINE_THREAD = BASE_TCB_CAP + ENGINE_CHILD };
 
-void stop_engine(void) {
-  microkit_pd_stop(ENGINE_CHILD);
-  if (first_registers.pc != 0) return;
-  if (seL4_TCB_ReadRegisters(ENGINE_THREAD, false, 0, REGISTERS, &first_registers) != seL4_NoError) {
+static seL4_UserContext engine_registers(void) {
+  seL4_UserContext registers;
+  if (seL4_TCB_ReadRegisters(ENGINE_THREAD, false, 0, REGISTERS, &registers) != seL4_NoError) {
     fail("the engine's registers cannot be read");
   }
+  return registers;
+}
+
+void stop_engine(void) {
+  microkit_pd_stop(ENGINE_CHILD);
+  if (first_registers.pc == 0) first_registers = engine_registers();
 }
 
 void restart_engine(void) {
@@ -117,11 +122,8 @@ seL4_Bool fault(microkit_child child, microkit_msginfo msginfo, microkit_msginfo
   case seL4_Fault_CapFault:
     on_engine_fault("a capability fault", microkit_mr_get(seL4_CapFault_Addr));
     break;
-  case seL4_Fault_UnknownSyscall:
-    on_engine_fault("an unknown system call", microkit_mr_get(seL4_UnknownSyscall_FaultIP));
-    break;
   default:
-    on_engine_fault("an exception", microkit_mr_get(seL4_UserException_FaultIP));
+    on_engine_fault("an exception", engine_registers().pc);
   }
   return seL4_False;
 }

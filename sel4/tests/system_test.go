@@ -203,7 +203,8 @@ func TestEachDeviceHasItsOwnPage(t *testing.T) {
 		}
 		expectSet(t, driver+" gives its device", s.domains[driver].values("setvar", "region_paddr"), driver+"_dma")
 	}
-	owners := map[int64][]string{}
+	const ramStart, ramEnd = 1 << 30, 3 << 30
+	owners, placed := map[int64][]string{}, map[int64]int64{}
 	for name, region := range s.regions {
 		if address, isDevice := addresses[name]; isDevice {
 			expectNumber(t, "the address of "+name, region.get("phys_addr"), address)
@@ -211,8 +212,18 @@ func TestEachDeviceHasItsOwnPage(t *testing.T) {
 			owners[address/page] = append(owners[address/page], name)
 			expectSet(t, "the devices in one page", owners[address/page], name)
 		} else if region.get("phys_addr") != "" {
-			t.Errorf("%s has a physical address, but is no device", name)
+			start := number(t, region.get("phys_addr"))
+			placed[start] = start + number(t, region.get("size"))
+			owners[start/page] = append(owners[start/page], name)
+			expectSet(t, "the regions at one address", owners[start/page], name)
 		}
+	}
+	free := int64(ramStart)
+	for _, start := range slices.Sorted(maps.Keys(placed)) {
+		if start < free || placed[start] > ramEnd {
+			t.Errorf("the region at %#x overlaps another, or is not in RAM", start)
+		}
+		free = placed[start]
 	}
 }
 

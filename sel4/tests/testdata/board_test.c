@@ -51,9 +51,10 @@ static void no_domain_prints_under_another_name(void) {
   CHECK(shows(SIGNER, "verifier key ", ""));
   CHECK(shows(ENGINE, "forged\nforged", "engine: forged\n"));
   CHECK(shows(SIGNER, "real\n", "signer: verifier key real\n"));
-  CHECK(shows(STORAGE, "\n", "storage: \n") && shows(SUPERVISOR, "\n", "supervisor: \n"));
-  CHECK(shows(STORE_DISK, "\n", "store-disk: \n") && shows(KEY_DISK, "\n", "key-disk: \n"));
-  CHECK(shows(SERIAL, "\n", "serial: \n") && shows(ENTROPY, "\n", "entropy: \n"));
+  CHECK(shows(STORAGE, "x\n", "storage: x\n") && shows(SUPERVISOR, "x\n", "supervisor: x\n"));
+  CHECK(shows(STORE_DISK, "x\n", "store-disk: x\n") && shows(KEY_DISK, "x\n", "key-disk: x\n"));
+  CHECK(shows(SERIAL, "x\n", "serial: x\n") && shows(ENTROPY, "x\n", "entropy: x\n"));
+  CHECK(shows(SERIAL, "\n", ""));
 }
 
 static void no_byte_controls_the_terminal(void) {
