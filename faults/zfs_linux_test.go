@@ -220,6 +220,7 @@ func zfsRollbackWithSigner(s *zfsStore, take snapshotter) {
 	signed := string(must(os.ReadFile(heads)))
 	const refusal = "the signer has signed records that this vault does not have"
 	s.expect(0, refusal, "check")
+	s.expect(0, `"warnings":["the files are intact, but the signer refuses`, "check", "-o", "json")
 	s.expect(4, refusal, "put", "another", os.DevNull)
 	s.startServer()
 	if err := s.writeOne(); !refusedAs(err, graven.ErrReadOnly) {

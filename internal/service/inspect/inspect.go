@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"graven"
 	"graven/cosign/timestamps"
@@ -43,6 +44,11 @@ type Result struct {
 	Report *graven.Report
 	Err    error
 }
+
+// SignerRefuses is the note on a vault that its signer does not accept. That is no damage, because an older copy is
+// refused too. But for the live vault it is the only sign of a rollback.
+const SignerRefuses = "the files are intact, but the signer refuses this vault or its read ledger; " +
+	"unless it is a copy or new to the signer, it was rolled back and has lost acknowledged writes"
 
 // StampsPrefix begins the findings and notes about time stamps.
 const StampsPrefix = "time stamps: "
@@ -92,6 +98,9 @@ type contents struct {
 
 func (c *contents) open(ctx context.Context, name string) (*graven.Vault, error) {
 	v, err := c.store.Vault(ctx, name)
+	if errors.Is(err, graven.ErrRefused) && !slices.Contains(c.report.Notes, SignerRefuses) {
+		c.report.Notes = append(c.report.Notes, SignerRefuses)
+	}
 	if errors.Is(err, graven.ErrReadOnly) {
 		c.unwritable = c.unwritable || name == c.report.Vault
 		if c.ReadOnly != nil {

@@ -269,7 +269,7 @@ func (c *checkRun) printFindings(vault string, findings []graven.Finding) error 
 // printNotes prints the notes of a report, and returns those that are warnings.
 func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
 	for _, note := range r.Notes {
-		if errreason.IsExposedKeyNote(note) {
+		if errreason.IsExposedKeyNote(note) || note == inspect.SignerRefuses {
 			warnings = append(warnings, note)
 		} else if _, refused := errreason.ExposedKeyRefusal(note); !refused { // that would repeat the warning
 			c.vaultNote(r.Vault, note)
@@ -278,7 +278,7 @@ func (c *checkRun) printNotes(r *graven.Report) (warnings []string) {
 	for _, text := range warnings {
 		c.a.Talk("warning: %s%s", cli.OneLine(text), c.suffix(r.Vault))
 	}
-	if len(warnings) > 0 {
+	if slices.ContainsFunc(warnings, errreason.IsExposedKeyNote) {
 		c.a.ExplainChmod()
 	}
 	return warnings

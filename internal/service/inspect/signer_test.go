@@ -1,0 +1,29 @@
+package inspect_test
+
+import (
+	"context"
+	"slices"
+	"testing"
+
+	"graven"
+	"graven/internal/service/inspect"
+)
+
+// unopenable is a store with intact files.
+type unopenable struct{ why error }
+
+func (unopenable) Check(_ context.Context, name string, _ graven.CheckOptions) (*graven.Report, error) {
+	return &graven.Report{Vault: name}, nil
+}
+
+func (s unopenable) Vault(context.Context, string) (*graven.Vault, error) { return nil, s.why }
+
+func TestOnlyARefusalWarnsOfARollback(t *testing.T) {
+	for why, want := range map[error]int{graven.ErrRefused: 1, graven.ErrReadOnly: 0} {
+		result := inspect.Run(t.Context(), unopenable{why}, "main", inspect.Options{Begin: func(string) {}})[0]
+		warnings := slices.DeleteFunc(result.Report.Notes, func(note string) bool { return note != inspect.SignerRefuses })
+		if result.Err != nil || len(warnings) != want {
+			t.Errorf("%v: %d warnings, expected %d; error %v", why, len(warnings), want, result.Err)
+		}
+	}
+}
