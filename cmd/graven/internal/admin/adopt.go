@@ -103,7 +103,11 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 	return target.WithStore(ctx, a, false, func(s *graven.Store) error {
 		r, err := s.Adopt(ctx, a.Conf.Vault, o)
 		if errors.Is(err, graven.ErrLost) {
-			return cli.WithHint(err, "Nothing was changed. The vault can still be read. Look for a newer backup, or for the disk that held the vault.")
+			hint := "Nothing was changed. The vault can still be read. Look for a newer backup, or for the disk that held the vault."
+			if len(newest) > 0 { // a vault that was rolled back has no other sign of its loss
+				hint += "\nWith --new-origin, also give --newest " + cli.Quote(cli.OneLine(newest[0]))
+			}
+			return cli.WithHint(err, hint)
 		}
 		if errors.Is(err, graven.ErrInvalid) && !a.Conf.VaultGiven { // another vault may be meant
 			err = errors.Join(err, noteUnadopted(ctx, a, s))
