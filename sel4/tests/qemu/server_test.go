@@ -133,7 +133,8 @@ func (s *server) checkAbsent(t *testing.T, key string) {
 func (s *server) checkValues(t *testing.T) {
 	t.Helper()
 	writes := s.promises.acknowledged()
-	concurrently(t, len(writes), manyClients, func(i int) error {
+	const readers = 3 // a request waits for those before it, and a large value takes many seconds
+	concurrently(t, len(writes), readers, func(i int) error {
 		value, err := s.get("/values/main/" + writes[i].key)
 		if err == nil && digest(value) != writes[i].digest {
 			return fmt.Errorf("%s has another value than was written: %d bytes, %.100q", writes[i].key, len(value), value)
