@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { appendFileSync, readFileSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import axe from 'axe-core';
+import { assertAccessible, assertUsableAt } from './accessible.js';
 import { pdf, serve, sh, story, token } from './kit.js';
 
 const vkey = sh('graven init --store browse --origin ledger.example/browse');
@@ -56,12 +56,8 @@ async function download({ page, press, calm }, name) {
 }
 
 async function inspect({ page, picture }, name) {
-  await page.evaluate(axe.source);
   for (const [colorScheme, width] of [['dark', 340], ['light', 1200]]) {
-    await page.emulateMedia({ colorScheme });
-    await page.setViewportSize({ width, height: 800 });
-    assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${name}, ${width}: ${v.id}: ${v.nodes[0].html}`), []);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than ${width}`);
+    await assertUsableAt(page, name, width, colorScheme);
     await picture(width < 500 ? `${name}-narrow` : name);
   }
 }
@@ -137,8 +133,8 @@ story('browse: search by author and date, whole results as CSV, and a server tha
   }
 });
 
-story('browse: folders with dates, authors and deleted files; the log; the menu', async (kit) => {
-  const { page, resume, visit, text, press, picture } = kit;
+story('browse: folders with dates, authors and deleted files', async (kit) => {
+  const { page, resume, visit, text, press } = kit;
   await resume(secure, vkey, auditor);
   await visit('keys?vault=main&prefix=contracts/');
   const live = ['Müller Lease.pdf|bob', 'c-1.txt|ada', 'c-2.txt erased|ada', 'page|ada'];
@@ -165,7 +161,11 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   assert.deepEqual(await cells(page, '#value'), [['<b>A;"1"', '1,5'], ['B', '']]);
   await visit(`key?vault=main&key=${encodeURIComponent('=lease\u202efdp.exe')}`);
   assert.equal((await download(kit, 'Save')).name, '=lease_fdp.exe');
+});
 
+story('browse: the log and the menu', async (kit) => {
+  const { page, resume, visit, text, press, picture } = kit;
+  await resume(secure, vkey, auditor);
   await visit('log?vault=main&prefix=contracts/c-2');
   assert.match((await columns(page, '#records', 3))[0], /^The reason was erased\. Record/);
   assert.match(await text('#range'), /^All matching writes and deletes/);
@@ -180,7 +180,7 @@ story('browse: folders with dates, authors and deleted files; the log; the menu'
   await page.setViewportSize({ width: 340, height: 700 });
   assert.equal(await page.locator('#menu').isVisible(), false);
   await press('Menu');
-  assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => v.id), []);
+  await assertAccessible(page, 'menu');
   await picture('menu');
   assert.deepEqual(await page.locator('#menu a').allTextContents(), ['Overview', 'Documents', 'Tables', 'Events', 'Activity', 'Compliance', 'Verify a file', 'Technical']);
   await page.getByRole('link', { name: 'Technical' }).click();
@@ -217,21 +217,23 @@ story('browse: a grant for a prefix finds its own documents, and is told what is
   await sees('#value', /Erased\..*unverified/);
 });
 
-story('browse: tables filter and sort without SQL, and download as CSV and as a package', async (kit) => {
-  const { page, resume, visit, text, press, sees, idle } = kit;
-  const filter = async (column, test, value) => {
-    await page.selectOption('#filter-column', column);
-    await page.selectOption('#filter-test', test);
-    if (value) await page.fill('#filter-value', value);
-    await leave(kit, () => page.getByRole('button', { name: 'Add filter' }).click());
-  };
+async function filter(kit, column, test, value) {
+  const { page } = kit;
+  await page.selectOption('#filter-column', column);
+  await page.selectOption('#filter-test', test);
+  if (value) await page.fill('#filter-value', value);
+  await leave(kit, () => page.getByRole('button', { name: 'Add filter' }).click());
+}
+
+story('browse: tables filter and sort without SQL, and download as CSV', async (kit) => {
+  const { page, resume, visit, text, sees, idle } = kit;
   await resume(secure, vkey, auditor);
   await visit('tables?vault=main&table=orders');
   const whole = await download(kit, 'Download CSV');
   assert.deepEqual([whole.name, whole.text], ['orders.csv', `\ufeff${ordersCSV}\r\n`]);
   await sees('#saved', '600 rows. ✓ This browser verified each');
 
-  await filter('customer', 'contains', 'müller (b');
+  await filter(kit, 'customer', 'contains', 'müller (b');
   await follow(kit, 'price');
   await follow(kit, 'price');
   assert.match(await text('#range'), /^Rows 1 to 50 of 200 rows.*unverified/);
@@ -244,21 +246,25 @@ story('browse: tables filter and sort without SQL, and download as CSV and as a 
     ? route.fulfill({ status: 429, json: { message: 'the result exceeds 16777216 bytes' } }) : route.continue()));
   assert.equal((await download(kit, 'Download CSV')).text, `\ufeff${[head, ...rows.filter((row) => row.includes('Bau')).reverse()].join('\r\n')}\r\n`);
   await page.unrouteAll();
-  await filter(oddColumn, 'is', 'a;"b"');
+  await filter(kit, oddColumn, 'is', 'a;"b"');
   await sees('#range', /^50 rows/);
   await inspect(kit, 'filter');
   await follow(kit, 'Remove');
-  await filter('customer', 'is', "O'Neil\\");
+  await filter(kit, 'customer', 'is', "O'Neil\\");
   assert.equal((await columns(page, '#rows', 1, 2))[0], "593|O'Neil\\");
-  await filter('price', 'is at least', "1' OR '1'='1");
+  await filter(kit, 'price', 'is at least', "1' OR '1'='1");
   await sees('#rows .problem', 'invalid input syntax');
   await visit(`tables?vault=main&table=orders&filter=${encodeURIComponent('[["id","= 1 OR",""]]')}`, idle);
   await sees('#problem', 'malformed');
+});
 
+story('browse: a table with an erased row downloads as CSV and as a package', async (kit) => {
+  const { page, resume, visit, press, sees } = kit;
+  await resume(secure, vkey, auditor);
   await visit(`tables?vault=main&table=people&at=${draft.seq}`);
   assert.equal((await download(kit, 'Download CSV')).text, '\ufeffid,who\r\n1,c-1\r\n');
   await sees('#saved .problem', 'omits 1 row');
-  await filter('who', 'is not empty');
+  await filter(kit, 'who', 'is not empty');
   await sees('#rows', '1 erased row');
   await press('Download audit package…');
   await page.fill('#package-first', '2001-01-01');

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer, request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
-import axe from 'axe-core';
-import { edited, pdf, serve, sh, start, story, tamperWith, token } from './kit.js';
+import { assertAccessible, assertUsableAt } from './accessible.js';
+import { edited, pdf, screenshots, serve, sh, start, story, tamperWith, token } from './kit.js';
 
 const measured = process.env.MEASURED === 'true'; // bounds on time apply in BenchmarkBrowser only
 const vkey = sh('graven key | head -n 1');
@@ -25,11 +25,10 @@ for (const [i, limit] of [100, 250, 900].entries()) {
   await sleep(1100); // a form knows seconds
 }
 
-const pages = {
-  login: 'login', overview: 'overview', log: 'log?vault=main', record: 'record?vault=main&seq=' + written.limits[1].seq, keys: 'keys?vault=main&prefix=orders/',
-  key: 'key?vault=main&key=limits/desk-1', checkpoints: 'checkpoints?vault=main', reads: 'reads?vault=trial&report=key&of=patients/17',
-  storage: 'storage?vault=main', charts: 'charts?vault=main', verify: 'verify', trust: 'trust',
-};
+const entryPages = { login: 'login', overview: 'overview', verify: 'verify', trust: 'trust' };
+const contentPages = { log: 'log?vault=main', record: `record?vault=main&seq=${written.limits[1].seq}`, keys: 'keys?vault=main&prefix=orders/', key: 'key?vault=main&key=limits/desk-1' };
+const reportPages = { checkpoints: 'checkpoints?vault=main', reads: 'reads?vault=trial&report=key&of=patients/17', storage: 'storage?vault=main', charts: 'charts?vault=main' };
+const pages = { ...entryPages, ...contentPages, ...reportPages };
 const column = async (page, table, n = 1) => (await page.locator(`${table} tbody td:nth-child(${n})`).allTextContents()).map((text) => text.replaceAll(',', ''));
 const quantile = (list, q) => list.toSorted((a, b) => a - b)[Math.floor(q * (list.length - 1))];
 
@@ -72,7 +71,8 @@ story('logging in and out, by the keyboard', async ({ page, context, sees, calm,
   await sees('#logs', other);
 });
 
-story('every page: weight, first paint, accessibility, narrow screens', async ({ t, page, context, login, visit, press, picture }) => {
+/** Checks the weight, the first paint and the accessibility of some pages, also on a narrow screen. */
+async function inspect({ t, page, context, login, visit, press, picture }, paths) {
   await login(server, vkey);
   await visit('trust');
   await page.fill('#vkey', witness.vkeys[0]);
@@ -83,30 +83,29 @@ story('every page: weight, first paint, accessibility, narrow screens', async ({
   let bytes;
   devtools.on('Network.loadingFinished', (e) => (bytes += e.encodedDataLength));
   await page.addInitScript(() => new MutationObserver(() => document.querySelector('main[aria-busy=false]') && (window.filled ??= performance.now())).observe(document, { subtree: true, attributeFilter: ['aria-busy'] }));
-  for (const [name, path] of Object.entries(pages)) {
+  for (const [name, path] of Object.entries(paths)) {
     const [paints, fills] = [[], []];
-    while (paints.length < 3) {
+    while (paints.length < (measured ? 3 : 1)) {
       bytes = 0;
       await visit(path);
       assert.ok(bytes < 200_000, `${name}: ${bytes} bytes`);
-      paints.push(await page.evaluate(() => new Promise((seen) => new PerformanceObserver((list) => list.getEntriesByName('first-contentful-paint').forEach((e) => seen(e.startTime))).observe({ type: 'paint', buffered: true }))));
+      const painted = await page.waitForFunction(() => performance.getEntriesByName('first-contentful-paint')[0]?.startTime);
+      paints.push(await painted.jsonValue());
       fills.push(await page.evaluate(() => window.filled));
     }
     t.diagnostic(`${name}: ${Math.round(bytes / 1000)} kB, painted after ${Math.round(quantile(paints, 0.5))} ms, all verified after ${Math.round(quantile(fills, 0.5))}`);
     if (measured) assert.ok(Math.min(...paints) < 300, `${name}: ${paints}`); // the least: others use this machine too
     await picture(name, ['record', 'checkpoints'].includes(name));
-    await page.evaluate(axe.source);
     for (const [colorScheme, width] of [['dark', 340], ['light', 1200]]) {
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize({ width, height: 800 });
-      const { violations, passes } = await page.evaluate(() => window.axe.run({ preload: false }));
-      assert.deepEqual(violations.map((v) => `${name}, ${colorScheme}: ${v.id}: ${v.nodes[0].html}`), []);
-      assert.ok(passes.some((rule) => rule.id === 'color-contrast'));
-      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than ${width}`);
+      await assertUsableAt(page, name, width, colorScheme);
       if (name === 'key' && width < 500) await picture('narrow');
     }
   }
-});
+}
+
+story('entry pages: weight, first paint, accessibility, narrow screens', async (kit) => inspect(kit, entryPages));
+story('content pages: weight, first paint, accessibility, narrow screens', async (kit) => inspect(kit, contentPages));
+story('report pages: weight, first paint, accessibility, narrow screens', async (kit) => inspect(kit, reportPages));
 
 story('what pages show as curl and as CLI runs', async ({ page, login, visit }) => {
   const odd = `it's $(touch pwned) "größer"`;
@@ -123,8 +122,8 @@ story('what pages show as curl and as CLI runs', async ({ page, login, visit }) 
   for (const line of lines) assert.notEqual(sh(`${line.replace(server.site, server.url)}; test ! -e pwned`), '', line);
 });
 
-story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
-  await login(server, vkey, auditor);
+story('browsing a large log', async ({ page, resume, visit, calm, sees }) => {
+  await resume(server, vkey, auditor);
   await visit('log?vault=main');
   assert.ok((await column(page, '#records'))[0] > 100_000);
   await sees('#records', 'set the rights of an access token'); // only an admin may read the grant
@@ -158,7 +157,7 @@ story('browsing a large log', async ({ page, login, visit, calm, sees }) => {
   await sees('#changes', 'witness 1');
 });
 
-story('changes made in SQL', async ({ page, login, visit, sees, press }) => {
+story('changes made in SQL', async ({ page, resume, visit, sees, press }) => {
   const key = sh('graven init --store tables --origin ledger.example/tables');
   sh('graven --store tables sql', `CREATE TABLE orders (id int PRIMARY KEY, price numeric(8,2), note text UNIQUE);
     INSERT INTO orders VALUES (7, 1, '<b>x</b>');
@@ -170,7 +169,7 @@ story('changes made in SQL', async ({ page, login, visit, sees, press }) => {
     DELETE FROM sales;
     INSERT INTO sales SELECT i, 0, i::text FROM generate_series(100, 299) i;`);
   const tables = await serve('tables');
-  await login(tables, key);
+  await resume(tables, key);
   await visit('log?vault=main&kind=tx');
   assert.deepEqual((await page.locator('#records td:nth-child(2)').allInnerTexts()).map((text) => text.replace('Someone unnamed ', '').split('\n')).reverse(), [
     ['created the table orders'],
@@ -217,9 +216,9 @@ story('who has read what, and what a reader is told', async ({ page, login, visi
   await sees('#latency', 'Waiting for writes');
 });
 
-story('travelling in time', async ({ page, unfold, login, visit, sees, press, picture }) => {
+story('travelling in time', async ({ page, unfold, resume, visit, sees, press, picture }) => {
   const [first, second] = written.limits;
-  await login(server, vkey);
+  await resume(server, vkey);
   await visit(pages.key);
   await sees('#value', '"limit": 900');
   assert.equal(await page.locator('#slider:visible, #version:visible').count(), 0);
@@ -241,8 +240,8 @@ story('travelling in time', async ({ page, unfold, login, visit, sees, press, pi
   await sees('#range', '1 of 1 documents');
 });
 
-story("a PDF's history, and an image", async ({ page, login, visit, sees, press, picture }) => {
-  await login(server, vkey);
+story("a PDF's history, and an image", async ({ page, resume, visit, sees, press, picture }) => {
+  await resume(server, vkey);
   await visit('key?vault=main&key=contracts/7.pdf');
   assert.deepEqual(await column(page, '#history'), ['3', '2', '1']);
   assert.equal(await page.locator('iframe').count(), 1);
@@ -253,8 +252,9 @@ story("a PDF's history, and an image", async ({ page, login, visit, sees, press,
   const frame = await (await page.locator('iframe').elementHandle()).contentFrame();
   await frame.waitForURL(/^blob:/);
   assert.equal(await frame.evaluate(() => document.contentType), 'application/pdf');
-  await sleep(2000); // for the picture alone
-  await server.put('picture', await picture('pdf'), 'text/html');
+  if (screenshots) await sleep(2000); // the viewer draws
+  await picture('pdf');
+  await server.put('picture', await page.screenshot({ caret: 'initial' }), 'text/html');
   await visit('key?vault=main&key=picture');
   assert.equal(await page.locator('#value img').evaluate((img) => img.decode().then(() => img.naturalWidth)), 1200);
 });
@@ -388,9 +388,9 @@ story('an honest server: its key changes between two answers', async ({ page, lo
   await turning.stop();
 });
 
-story('an honest server: it is written to while a key is shown', async ({ page, login, visit, idle, text, press }) => {
+story('an honest server: it is written to while a key is shown', async ({ page, resume, visit, idle, text, press }) => {
   const first = await server.put('moving', 'first');
-  await login(server, vkey);
+  await resume(server, vkey);
   await visit(`key?vault=main&key=moving&at=${first.seq - 1}`);
   await server.put('moving', 'second');
   await page.press('#slider', 'End');
@@ -404,9 +404,9 @@ story('an honest server: it is written to while a key is shown', async ({ page, 
   assert.equal(await text('#value pre'), 'third');
 });
 
-story('an honest server: it is away for a moment', async ({ page, unfold, context, login, visit, idle, text, press }) => {
+story('an honest server: it is away for a moment', async ({ page, unfold, context, resume, visit, idle, text, press }) => {
   for (let i = 0; i < 13; i++) await server.put('often', String(i));
-  await login(server, vkey);
+  await resume(server, vkey);
   await visit('key?vault=main&key=often');
   await unfold();
   const position = await page.inputValue('#slider');
@@ -492,7 +492,7 @@ story('misleading: an alarm holds in every tab and on every page', async ({ page
   await one.stop();
 });
 
-story('hostile keys, values and names are shown harmlessly', async ({ page, login, visit, idle, sees, press, text, picture }) => {
+story('hostile keys, values and names are shown harmlessly', async ({ page, resume, visit, idle, sees, press, text, picture }) => {
   const script = '<script>alert(1)</script><img src=x onerror=alert(2)>';
   const key = `invoice\u202efdp.exe\u0000\u001b[2J\nשלום${script}`;
   const harmless = async () => {
@@ -500,7 +500,7 @@ story('hostile keys, values and names are shown harmlessly', async ({ page, logi
     assert.doesNotMatch(await text('main'), /[\u202e\u0000\u001b]/);
     assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
   };
-  await login(server, vkey);
+  await resume(server, vkey);
   const { seq } = await server.put(key, `<svg xmlns="http://www.w3.org/2000/svg">${script}\u202e</svg>`, 'image/svg+xml');
   for (const path of ['log?vault=main', `record?vault=main&seq=${seq}`, 'keys?vault=main&prefix=invoice']) {
     await visit(path);
@@ -533,8 +533,8 @@ story('hostile keys, values and names are shown harmlessly', async ({ page, logi
   assert.equal(await page.evaluate(() => document.contentType), 'text/plain');
 });
 
-story('the log stays smooth while 1,000 records a second arrive', async ({ t, page, login, visit, sees, calm, picture }) => {
-  await login(server, vkey);
+story('the log stays smooth while 1,000 records a second arrive', async ({ t, page, resume, visit, sees, calm, picture }) => {
+  await resume(server, vkey);
   await visit('log?vault=main');
   const [began, first] = [performance.now(), Number((await server.put('live/first', 'v')).size)];
   await sees('#records', 'live/first');
@@ -566,7 +566,7 @@ story('the log stays smooth while 1,000 records a second arrive', async ({ t, pa
     await calm();
     await visit('charts?vault=main');
     await sees('#latency svg', ' ms');
-    await sleep(4000); // for the picture alone
+    if (screenshots) await sleep(4000); // the curves grow
     await picture('charts', true);
     await visit('overview');
     await sees('#vaults', measured ? /\d{3}(\.\d)? records\/s/ : /[1-9]\d*(\.\d)? records\/s/);
@@ -635,8 +635,7 @@ story('retention: holds, encrypted values and erased ones', async ({ page, login
   const reader = sh(`graven --server ${own.url} --log-key ${key} grant regulator --role audit`);
   const accessible = async (name) => {
     await picture(name, true);
-    await page.evaluate(axe.source);
-    assert.deepEqual((await page.evaluate(() => window.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
+    await assertAccessible(page, name);
   };
 
   await login(secure, key, reader);
@@ -735,29 +734,6 @@ story('tenants share an origin and nothing else', async ({ page, login, visit, c
   await gateway.stop();
 });
 
-story('a cluster node that does not lead', async ({ page, login, visit, sees, text }) => {
-  const listeners = await Promise.all([0, 1, 2].map(async () => {
-    const listener = createServer().listen(0, '127.0.0.1');
-    await once(listener, 'listening');
-    return listener;
-  }));
-  sh(`graven cluster new tickets --shards 1 ${listeners.map((l, i) => `--node n${i}=127.0.0.1:${l.address().port}`).join(' ')}`);
-  await Promise.all(listeners.map((l) => once(l.close(), 'close')));
-  const nodes = await Promise.all([0, 1, 2].map((i) => start('serve', '--store', `n${i}`, '--cluster', `tickets/n${i}`, '--listen', '127.0.0.1:0', '--token-file', 'token', '--drain', '0s')));
-  for (const { url } of nodes) sh(`curl -sf --retry 60 --retry-delay 1 ${url}/readyz`);
-  const key = sh(`graven --server ${nodes[0].url} vault create main`);
-  sh(`graven --server ${nodes[1].url} --log-key ${key} put owner -`, 'three nodes');
-  for (const { url } of nodes) { // two of them do not lead
-    await login({ site: url.replace('127.0.0.1', 'localhost') }, key);
-    for (const name of ['overview', 'log', 'keys', 'checkpoints', 'retention', 'storage', 'charts']) await visit(`${name}?vault=main`);
-    await visit('key?vault=main&key=owner');
-    await sees('#verdict.good', 'the verifier key that you entered');
-    assert.equal(await text('#value pre'), 'three nodes');
-  }
-  await page.goto('about:blank');
-  await Promise.all(nodes.map((node) => node.stop()));
-});
-
 story('a new origin is followed only with its key', async ({ page, resume, visit, idle, sees }) => {
   sh('graven --store burned init --origin ledger.example/burned; graven --store burned backup burned-backup --with-keys');
   const first = await serve('burned');
@@ -777,3 +753,34 @@ story('a new origin is followed only with its key', async ({ page, resume, visit
   await visit('overview', () => sees('main', 'ledger.example/continued'));
   await second.stop();
 });
+
+async function startCluster() {
+  const listeners = await Promise.all([0, 1, 2].map(async () => {
+    const listener = createServer().listen(0, '127.0.0.1');
+    await once(listener, 'listening');
+    return listener;
+  }));
+  sh(`graven cluster new tickets --shards 1 ${listeners.map((l, i) => `--node n${i}=127.0.0.1:${l.address().port}`).join(' ')}`);
+  await Promise.all(listeners.map((l) => once(l.close(), 'close')));
+  const nodes = await Promise.all([0, 1, 2].map((i) => start('serve', '--store', `n${i}`, '--cluster', `tickets/n${i}`, '--listen', '127.0.0.1:0', '--token-file', 'token', '--drain', '0s')));
+  for (const { url } of nodes) sh(`curl -sf --retry 60 --retry-delay 1 ${url}/readyz`);
+  const key = sh(`graven --server ${nodes[0].url} vault create main`);
+  sh(`graven --server ${nodes[1].url} --log-key ${key} put owner -`, 'three nodes');
+  return { nodes, key };
+}
+
+let cluster; // it runs until the file ends, so its stories come last
+
+/** Uses the console of one node. Two of the three do not lead. */
+async function browseNode({ login, visit, sees, text }, index) {
+  const { nodes, key } = await (cluster ??= startCluster());
+  await login({ site: nodes[index].url.replace('127.0.0.1', 'localhost') }, key);
+  for (const name of ['overview', 'log', 'keys', 'checkpoints', 'retention', 'storage', 'charts']) await visit(`${name}?vault=main`);
+  await visit('key?vault=main&key=owner');
+  await sees('#verdict.good', 'the verifier key that you entered');
+  assert.equal(await text('#value pre'), 'three nodes');
+}
+
+story('a cluster: the first node', async (kit) => browseNode(kit, 0));
+story('a cluster: the second node', async (kit) => browseNode(kit, 1));
+story('a cluster: the third node', async (kit) => browseNode(kit, 2));

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import axe from 'axe-core';
+import { assertUsableAt } from './accessible.js';
 import { serve, sh, story, tamperWith } from './kit.js';
 
 const vkey = sh('graven init --store audit --origin ledger.example/audit');
@@ -43,12 +43,7 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   assert.equal(await page.locator('main img').count(), 0);
   const bars = await page.locator('.bar title').allTextContents();
   assert.equal(bars.reduce((sum, title) => sum + Number(title.split(': ')[1]), 0), 86);
-  await page.evaluate(axe.source);
-  for (const width of [380, 1200]) {
-    await page.setViewportSize({ width, height: 800 });
-    assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
-  }
+  for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
   await picture('events');
 
   const saved = async (name) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
-import axe from 'axe-core';
+import { assertUsableAt } from './accessible.js';
 import { edited, serve, sh, story, tamperWith, token } from './kit.js';
 
 const deep = Boolean(process.env.GRAVEN_DEEP); // every page that is loaded costs half a second
@@ -66,12 +66,8 @@ async function run({ page, press }, text) {
 
 /** Takes a picture, and checks accessibility on a narrow, dark screen. */
 async function inspect({ page, picture }, name) {
-  if (process.env.GRAVEN_SCREENSHOTS) await picture(name, name === 'compare');
-  await page.emulateMedia({ colorScheme: 'dark' });
-  await page.setViewportSize({ width: 340, height: 800 });
-  await page.evaluate(axe.source);
-  assert.deepEqual((await page.evaluate(() => window.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
-  assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is too wide`);
+  await picture(name, name === 'compare');
+  await assertUsableAt(page, name, 340, 'dark');
   await page.emulateMedia({ colorScheme: 'light' });
   await page.setViewportSize({ width: 1200, height: 800 });
 }

@@ -11,6 +11,8 @@ import { after, test } from 'node:test';
 import { chromium } from 'playwright-core';
 
 process.chdir(process.env.WORK);
+/** The folder for pictures. Without one, none are taken. */
+export const screenshots = process.env.GRAVEN_SCREENSHOTS;
 export const token = 'the-token-of-this-test';
 writeFileSync('token', token, { mode: 0o600 });
 const env = { ...process.env, PATH: `${process.cwd()}:${process.env.PATH}`, GRAVEN_TOKEN: token, XDG_STATE_HOME: `${process.cwd()}/state` };
@@ -43,14 +45,27 @@ export async function serve(store, port = 0) {
   return { ...server, put, port: new URL(server.url).port, site: server.url.replace('127.0.0.1', 'ledger.example') };
 }
 
-const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND', '--no-proxy-server', '--disable-gpu'] });
+// Chromium reads only the last --disable-features, so this list repeats what Playwright turns off.
+const unwanted = [
+  'WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', // hidden pages of the address bar, which every story's window would load
+  'AimEnabled', 'LensOverlay', 'MediaRouter', 'NetworkTimeServiceQuerying', 'OptimizationHints', 'PreconnectToSearch',
+  'AvoidCorsURLLoaderRestartOnRedirect', 'AvoidUnnecessaryBeforeUnloadCheckSync', 'DestroyProfileOnBrowserClose',
+  'HttpsFirstBalancedModeAutoEnable', 'HttpsUpgrades', 'PaintHolding', 'ThirdPartyStoragePartitioning',
+];
+const browser = await chromium.launch({
+  executablePath: process.env.CHROMIUM,
+  args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND', '--no-proxy-server', '--disable-gpu', `--disable-features=${unwanted}`],
+});
 
 after(async () => {
   await browser.close();
   running.forEach((child) => child.kill('SIGKILL'));
 });
 
-/** A test with a browser that knows nothing yet. It fails if a script throws, a dialog opens, or the policy is broken. */
+/**
+ * A test with a browser that knows nothing yet. It fails if a script throws, a dialog opens, or the policy is broken.
+ * Each page load and each accessibility check costs about a CPU second, and CI has a third of a core, so keep a story to about 20 of them.
+ */
 export function story(name, tell) {
   test(name, { timeout: 240_000, skip: !name.match(process.env.GRAVEN_STORY ?? '') }, async (t) => {
     const context = await browser.newContext({ viewport: { width: 1200, height: 800 }, locale: 'en-GB', timezoneId: 'Europe/Berlin' });
@@ -89,7 +104,7 @@ export function story(name, tell) {
       },
       /** Like login, but without loading two pages, and with one token for the whole story. Screenshots use the form, so that they show an entered verifier key. */
       resume: async (server, vkey = '', as = token) => {
-        if (process.env.GRAVEN_SCREENSHOTS) return kit.login(server, vkey, as);
+        if (screenshots) return kit.login(server, vkey, as);
         site = server.site;
         // The script also runs in the frames of the PDF viewer, which have no storage.
         return page.addInitScript((it) => window === top && sessionStorage.setItem(`graven ${location.origin}`, JSON.stringify({ token: it })), as);
@@ -99,7 +114,9 @@ export function story(name, tell) {
         assert.equal(await page.locator('#alarm').evaluate((e) => getComputedStyle(e).backgroundColor), 'rgb(163, 18, 27)');
         assert.equal(await page.locator('#verdict').isVisible(), false);
       },
-      picture: (file, fullPage = false) => page.screenshot({ path: `${process.env.GRAVEN_SCREENSHOTS ?? 'pictures'}/${file}.png`, fullPage, caret: 'initial' }),
+      picture: async (file, fullPage = false) => {
+        if (screenshots) await page.screenshot({ path: `${screenshots}/${file}.png`, fullPage, caret: 'initial' });
+      },
     };
     try {
       await tell(kit);

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import axe from 'axe-core';
+import { assertUsableAt } from './accessible.js';
 import { serve, sh, start, story, token } from './kit.js';
 import { provider } from './provider.js';
 
@@ -34,12 +34,7 @@ const server = { site: url };
 const remote = (words) => sh(`graven --server ${served.url} --vkey '${vkey.split('\n')[0]}' ${words}`);
 
 async function accessible({ page, picture }, name) {
-  await page.evaluate(axe.source);
-  for (const width of [380, 1200]) {
-    await page.setViewportSize({ width, height: 800 });
-    assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
-  }
+  for (const width of [380, 1200]) await assertUsableAt(page, name, width);
   await picture(name);
 }
 
@@ -126,10 +121,15 @@ story('a document is found, held and packaged, and its hold is released only aft
   await press('Approve');
   assert.match(await text('#done .good'), /Approved: Release hold case 17/);
 
-  await arrive(kit, 'olga', 'holds?vault=main&prefix=contrcts/');
+  await arrive(kit, 'olga', 'holds?vault=main');
   await release();
   assert.match(await text('#done .good'), /case 17 is released/);
   assert.doesNotMatch(remote('hold list'), /case 17/);
+});
+
+story('a hold that may miss its target is placed with a warning', async ({ page, press, text, calm, resume, visit }) => {
+  await resume(server, vkey);
+  await visit('holds?vault=main&prefix=contrcts/');
   await page.fill('#matter', 'misspelled');
   await page.fill('#reason', 'a slip');
   await press('Place the hold');
@@ -147,10 +147,10 @@ story('a document is found, held and packaged, and its hold is released only aft
   assert.match(await text('#rows'), /infinity/);
 });
 
-story('a refused form removes the previous success', async ({ page, press, text, login, visit }) => {
+story('a refused form removes the previous success', async ({ page, press, text, resume, visit }) => {
   remote('put withdrawn token');
   remote('delete withdrawn');
-  await login(server, vkey, token);
+  await resume(server, vkey, token);
   await visit('holds?vault=main&key=withdrawn');
   await page.fill('#reason', 'a dispute');
   for (const [i, [refused, byBrowser]] of [['24/7', true], ['x'.repeat(129), false]].entries()) {
@@ -163,8 +163,8 @@ story('a refused form removes the previous success', async ({ page, press, text,
   }
 });
 
-story('the end of a period is never shown too early', async ({ page, text, login, visit }) => {
-  await login(server, vkey, token);
+story('the end of a period is never shown too early', async ({ page, text, resume, visit }) => {
+  await resume(server, vkey, token);
   await visit('key?vault=main&key=invoices/17.txt');
   const end = /until (\S+)T(\S+)Z/.exec(await text('#kept')).slice(1).join(' ');
   assert.match(await text('#kept'), new RegExp(`Kept until ${end}`));

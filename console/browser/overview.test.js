@@ -1,7 +1,7 @@
 // The four questions of the first page.
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
-import axe from 'axe-core';
+import { assertUsableAt } from './accessible.js';
 import { serve, sh, start, story, tamperWith } from './kit.js';
 
 const vkey = sh('graven init --store firm --origin ledger.example/firm');
@@ -55,11 +55,8 @@ story('the first page answers four questions for each vault', async ({ page, log
   await visit('overview');
   assert.match((await answersOf(page, 'main'))[2], /^Who else vouches for it\?✓ Verified in this browser: witness.example\/notary cosigned the first \d+ records\.$/);
   await page.locator('.commands summary').nth(1).click();
-  await page.evaluate(axe.source);
   for (const width of [380, 1200]) {
-    await page.setViewportSize({ width, height: 800 });
-    assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${v.id}: ${v.nodes[0].html}`), []);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth));
+    await assertUsableAt(page, 'overview', width);
     await picture(`questions-${width}`, true);
   }
 });

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { appendFileSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import axe from 'axe-core';
+import { assertAccessible } from './accessible.js';
 import { dropOn, sh, story } from './kit.js';
 
 const otherKey = sh('graven key | head -n 1');
@@ -49,11 +49,7 @@ async function open({ page, context, text }, dir) {
   };
 }
 
-async function assertAccessible(page) {
-  await page.evaluate(axe.source);
-  const { violations } = await page.evaluate(() => globalThis.axe.run({ iframes: false, preload: false }));
-  assert.deepEqual(violations.map(({ id, nodes }) => `${id} ${nodes[0].html}`), []);
-}
+const inspect = (page) => assertAccessible(page, 'package', { iframes: false });
 
 story('a package lists its records as text, and as not verified', async (kit) => {
   const { page, text } = kit;
@@ -83,7 +79,7 @@ story('a package lists its records as text, and as not verified', async (kit) =>
   await listed('of 2 that match');
   const [opened] = await Promise.all([page.context().waitForEvent('page'), page.locator('#entries a').first().click()]);
   assert.equal(await opened.locator('pre').textContent(), 'buy 200');
-  await assertAccessible(page);
+  await inspect(page);
 });
 
 story('a package fits a phone', async (kit) => {
@@ -94,7 +90,7 @@ story('a package fits a phone', async (kit) => {
   assert.deepEqual(await page.locator('html, .scroll').evaluateAll((all) => all.map((e) => e.scrollWidth - e.clientWidth)), [0, 0]);
   const labels = await page.locator('#entries tr:first-child td').evaluateAll((all) => all.map((td) => ['::before', '::after'].map((part) => getComputedStyle(td, part).content.replace(/^none$|"/g, '')).join('')));
   assert.deepEqual(labels, await page.locator('#records th').allTextContents());
-  await assertAccessible(page);
+  await inspect(page);
   await page.locator('#entries tr').nth(3).evaluate((row) => row.scrollIntoView());
   await picture('package-phone');
 });
@@ -116,7 +112,7 @@ story('a package verifies, also on the page of another package', async (kit) => 
   const [download] = await Promise.all([page.waitForEvent('download'), page.locator('#entries .link').first().press('Enter')]);
   assert.equal(read(await download.path()), 'Ann, London\n'.repeat(100_000));
   assert.match(download.suggestedFilename(), /^ann\.\w+$/);
-  await assertAccessible(page);
+  await inspect(page);
   await page.evaluate(() => dispatchEvent(new Event('beforeprint')));
   await page.emulateMedia({ media: 'print' });
   assert.deepEqual(await Promise.all(['#verify', '#search', '#verdict', '#unchecked', '#entries'].map((id) => page.isVisible(id))), [false, false, true, true, true]);
@@ -225,7 +221,8 @@ story('a package with a removed, added or changed record fails', async (kit) => 
   for (const give of [pick, drop]) assert.match(await give('files'), /^Verification failed: .*trades_2.txt: the file is missing/);
 });
 
-story('the page of a package is red only for tampering, and nothing hides that', async (kit) => {
+/** Gives the page a package with each harmless gap, and then also tampers with that package. */
+async function tryGaps(kit, name, gaps) {
   const { page } = kit;
   const { marks, pick, drop } = await open(kit, 'trades');
   const expect = async (state, dir, words) => {
@@ -233,17 +230,8 @@ story('the page of a package is red only for tampering, and nothing hides that',
     assert.ok(said.includes(words), `${dir}: ${said}`);
     assert.deepEqual([await page.getAttribute('body', 'data-state'), await marks()], [state, ['not verified']], said);
   };
-  const texts = [...read('trades/SHA256SUMS').match(/(?<= {2})(?!files|evidence).*/g), 'SHA256SUMS'];
-  const convert = (names) => (dir) => names.forEach((name) => edit(`${dir}/${name}`, (text) => text.replaceAll('\n', '\r\n')));
-  const gaps = [
-    [() => page.fill('#key', otherKey), 'cannot tell that from a forgery'],
-    [(dir) => reseal(dir, false), 'is not signed'],
-    ...['.~lock.trail.csv#', 'files/000001/~$0-a.docx'].map((name) => [(dir) => writeFileSync(`${dir}/${name}`, 'Ann'), 'while a document is open']),
-    ...texts.map((name) => [convert([name]), `Line endings were converted, first in ${name}`]),
-    [convert(texts), 'Line endings were converted'],
-  ];
   for (const [i, [cause, words]] of gaps.entries()) {
-    const dir = copy('trades', `gap${i}`);
+    const dir = copy('trades', `${name}${i}`);
     await page.fill('#key', vkey);
     await cause(dir);
     await expect('inconclusive', dir, words);
@@ -252,12 +240,31 @@ story('the page of a package is red only for tampering, and nothing hides that',
     writeFileSync(`${dir}/${last.file}`, 'sell 99');
     await expect('failed', dir, `${last.file}: the file was changed`);
   }
+  return { expect, pick, drop };
+}
+
+story('converted line endings do not turn a package red, and hide no tampering', async (kit) => {
+  const texts = [...read('trades/SHA256SUMS').match(/(?<= {2})(?!files|evidence).*/g), 'SHA256SUMS'];
+  const convert = (names) => (dir) => names.forEach((name) => edit(`${dir}/${name}`, (text) => text.replaceAll('\n', '\r\n')));
+  await tryGaps(kit, 'converted', [
+    ...texts.map((name) => [convert([name]), `Line endings were converted, first in ${name}`]),
+    [convert(texts), 'Line endings were converted'],
+  ]);
+});
+
+story('the page of a package is red only for tampering, and nothing hides that', async (kit) => {
+  const { page } = kit;
+  const { expect, pick, drop } = await tryGaps(kit, 'gap', [
+    [() => page.fill('#key', otherKey), 'cannot tell that from a forgery'],
+    [(dir) => reseal(dir, false), 'is not signed'],
+    ...['.~lock.trail.csv#', 'files/000001/~$0-a.docx'].map((name) => [(dir) => writeFileSync(`${dir}/${name}`, 'Ann'), 'while a document is open']),
+  ]);
   writeFileSync(`${copy('trades', 'disguised')}/~$letter.docx`, 'x'.repeat(1025));
   await expect('failed', 'disguised', 'it is not part of the package');
   rmSync('disguised/report.txt');
   await expect('failed', 'disguised', 'report.txt: the file is missing');
   await expect('inconclusive', 'trades/proofs', 'not an audit package');
-  await assertAccessible(page);
+  await inspect(page);
   assert.match(await drop('trades'), /^Verified, but hidden files were not checked:/);
   assert.match(await pick('trades'), /^Verified as genuine:/);
 });

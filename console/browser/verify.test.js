@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import axe from 'axe-core';
+import { assertUsableAt } from './accessible.js';
 import { dropOn, edited, serve, sh, start, story, tamperWith } from './kit.js';
 
 const vectors = new URL('../../testdata/format', import.meta.url).pathname;
@@ -289,7 +289,7 @@ const open = async ({ page, idle }, site = notary.url.replace('127.0.0.1', 'loca
 
 async function compare(kit, cases) {
   await open(kit);
-  await kit.context.setOffline(!cases.includes(packages[0]) && cases !== gaps);
+  await kit.context.setOffline(cases !== packages && cases !== gaps);
   const codes = run(cases.map(([, , line]) => `graven verify '${line.replace(' --unencrypted', '').replaceAll(' ', "' '")}' >/dev/null 2>&1 && echo 0 || echo $?`).join('\n')).split('\n');
   const disagreements = [];
   for (const [i, [expected, code, line, words = '']] of cases.entries()) {
@@ -303,7 +303,8 @@ async function compare(kit, cases) {
 story('the page agrees with the command: proofs, documents and rows', async (kit) => compare(kit, proofs));
 story('the page agrees with the command: signers, handovers and witnesses', async (kit) => compare(kit, keys));
 story('the page agrees with the command: time stamps, anchors and evidence records', async (kit) => compare(kit, times));
-story('the page agrees with the command: custody, packages and event proofs', async (kit) => compare(kit, [...chains, ...packages]));
+story('the page agrees with the command: chains of custody', async (kit) => compare(kit, chains));
+story('the page agrees with the command: packages and event proofs', async (kit) => compare(kit, packages));
 story('the page agrees with the command: a missing input hides no forgery', async (kit) => compare(kit, gaps));
 story('the page agrees with the command: damage in transit is no alarm', async (kit) => compare(kit, transit));
 
@@ -348,7 +349,6 @@ story('a dropped package hides no added file, also over plain HTTP', async (kit)
 story('the Verify page asks only for what the evidence needs, accessibly', async (kit) => {
   const { page, picture } = kit;
   await open(kit);
-  await page.evaluate(axe.source);
   for (const [name, line, asked] of [
     ['encrypted', `secret.proof ${LOG} --value letter.txt`, ['vkey', 'document', 'value-key']],
     ['timed', `timed0.proof ${LOG} --value letter.txt --tsa-root root.pem --anchor-key @notary.vkey`, ['vkey', 'document', 'tsa-root', 'anchor-key', 'anchor-clock']],
@@ -359,10 +359,7 @@ story('the Verify page asks only for what the evidence needs, accessibly', async
     await onPage(kit, line);
     assert.deepEqual(await page.locator('form > fieldset:visible').evaluateAll((groups) => groups.map((group) => group.elements[0].id)), asked);
     for (const [colorScheme, width] of [['dark', 340], ['light', 1200]]) {
-      await page.emulateMedia({ colorScheme });
-      await page.setViewportSize({ width, height: 800 });
-      assert.deepEqual((await page.evaluate(() => globalThis.axe.run({ preload: false }))).violations.map((v) => `${name}: ${v.id}: ${v.nodes[0].html}`), []);
-      assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), `${name} is wider than ${width}`);
+      await assertUsableAt(page, name, width, colorScheme);
       await picture(`verify-${name}-${width}`, true);
     }
   }
