@@ -43,7 +43,7 @@ func (s *stateChecker) startSegment(seq uint64) error {
 	}
 	seal, err := s.ledger.BeginSeal(seq + 1)
 	if err != nil {
-		return s.stopped(seq, err)
+		return s.sealFailed(seq, err)
 	}
 	job := &segmentJob{seal: seal, last: seq, dir: s.dir, ownDir: s.replayDir, own: s.ledger.Index, files: s.files}
 	job.Task, s.segment = pipeline.Start(s.ctx, job.run), job
@@ -62,7 +62,7 @@ func (s *stateChecker) finishSegment() error {
 		return &outside{err}
 	}
 	if job.sealErr != nil {
-		return s.stopped(job.last, job.sealErr)
+		return s.sealFailed(job.last, job.sealErr)
 	}
 	job.seal.Finish()
 	s.suspects = append(s.suspects, job.suspects...)
@@ -70,6 +70,14 @@ func (s *stateChecker) finishSegment() error {
 		return &outside{job.err}
 	}
 	return nil
+}
+
+// sealFailed ends the replay. A run with a lost value has no segment, but a replay in memory needs none and gets further.
+func (s *stateChecker) sealFailed(seq uint64, err error) error {
+	if s.live == nil && s.borrowed != nil {
+		s.borrowed.failure.CompareAndSwap(nil, &err)
+	}
+	return s.stopped(seq, err)
 }
 
 func (j *segmentJob) run(ctx context.Context) {

@@ -46,7 +46,8 @@ func sameWithAnyWorkers(t *testing.T, mem *fsx.Mem, readOnly bool) *check.Report
 	}
 	if readOnly {
 		got, inMemory := checkOnScratch(t, before.Clone(), fsx.NewMem())
-		if inMemory || got.Damaged() != want.Damaged() || got.State != want.State {
+		needlessly := inMemory && !want.Damaged()
+		if needlessly || got.Damaged() != want.Damaged() || got.State != want.State {
 			t.Errorf("on a borrowed disk the report is\n%+v\ninstead of\n%+v", got, want)
 		}
 	}

@@ -29,7 +29,7 @@ func unfinishedCheck(o graven.CheckOptions) string {
 	if o.Rebuild {
 		return "The rebuild did not finish. Run it again."
 	}
-	return "The check did not finish, so there is no verdict on the store. To continue, run it again with --resume."
+	return "The check did not finish, so there is no verdict on the store. To continue, run it again with --resume. Without write access to the store, it starts over."
 }
 
 // reportInterrupted prints what is known once all checks have stopped. Verdicts go to standard error, so that no script

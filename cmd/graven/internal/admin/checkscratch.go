@@ -1,29 +1,32 @@
 package admin
 
 import (
+	"errors"
 	"os"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/restoring"
 	"graven/local"
 )
 
 // lendScratch gives a check a temporary folder, until remove is called. Without one, the check still works.
+// The folder is of a drill's kind, so the next check or drill removes it if this process is killed.
 func lendScratch(a *cli.App, o *graven.CheckOptions) (remove func()) {
 	var host graven.Host
-	dir, err := cli.MakeTempDir("graven-check-")
+	dir, removeDir, err := restoring.TempStore("")
 	if err == nil {
-		host, err = local.Host(dir)
+		if host, err = local.Host(dir); err != nil {
+			_ = removeDir() // it is empty
+		}
 	}
 	if err != nil {
-		a.Talk("this check may exceed the memory budget: %v", err)
+		a.Talk("this check may exceed the memory budget, because it cannot create temporary files in %s", os.TempDir())
+		return func() {}
 	}
 	o.Scratch = host.Disk
 	return func() {
-		if host.Close != nil {
-			_ = host.Close() // nothing in it is needed
-		}
-		if err := os.RemoveAll(dir); err != nil {
+		if err := errors.Join(host.Close(), removeDir()); err != nil {
 			a.Talk("the check has left temporary files: %v", err)
 		}
 	}
