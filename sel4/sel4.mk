@@ -9,6 +9,7 @@ sel4: ## build the seL4 appliance and its server into ./bin; needs the Microkit 
 	$(GO) build -buildvcs=false -ldflags -s -o bin/graven-envelope ./cmd/graven-envelope
 	@$(MAKE) -s -C sel4 MICROKIT_SDK='$(abspath $(MICROKIT_SDK))' image
 	@echo "The appliance is bin/sel4/appliance.img. Boot it with sel4/boot."
+	@echo "On new disks, this build names the log $${SEL4_ORIGIN:-graven.local/ID; SEL4_ORIGIN sets another name}."
 
 .PHONY: sel4-demo
 sel4-demo: ## boot the appliance under QEMU, store a file and verify its proof

@@ -279,7 +279,7 @@ func (o *serveFlags) startOne(cmd *cobra.Command, path string, options envelope.
 		g, err := envelope.Start(cmd.Context(), envelope.Folder(path), options)
 		return g, advise(err, path)
 	}
-	cmd.PrintErrln("Waiting for the appliance to open its vault")
+	cmd.PrintErrln("Waiting for the appliance to open its vault. It answers only one server at a time.")
 	g, err := envelope.Attach(cmd.Context(), path, options)
 	if errors.Is(err, graven.ErrRefused) || errors.Is(err, graven.ErrReadOnly) {
 		err = fmt.Errorf("%w\nAn appliance opens only the newest store.img that belongs to its keys.img; see \"graven manual sel4\"", err)

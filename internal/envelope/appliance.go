@@ -69,6 +69,9 @@ type channel struct {
 
 func connect(ctx context.Context, socket string, timeout time.Duration) (session, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w; each boot makes a new socket, so give it to this user again with chown", err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("the appliance is not running, or another server is using it: %w", err)
 	}
