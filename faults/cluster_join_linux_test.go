@@ -26,7 +26,7 @@ import (
 // killed at any moment of its copy, and started again, until it is there. It never loses the blocks it has got,
 // nor gets them again; what it serves in the end is proven, and its files are those of the others.
 func TestClusterJoin(t *testing.T) {
-	tally.FromCI(t)
+	tally.FromRelease(t)
 	mebibytes := tally.Cases(200, 200, 5<<10) // a smaller vault is copied before the node can be killed
 	newWires(t, 1, tally.Kills, 3)
 	c := newNodes(t, proctest.Program(t), 3, tally.Kills, 3)

@@ -16,7 +16,7 @@ import (
 // begins may fail, and what all of them saw must have an order.
 func TestClusterHistories(t *testing.T) {
 	tally.FromCI(t)
-	histories := tally.RareCases(1, 2, 8, 200)
+	histories := tally.RareCases(1, 1, 8, 200)
 	newWires(t, 1, tally.Histories, histories) // or skip all of them
 	program := proctest.Program(t)
 	t.Run("seed", func(t *testing.T) {

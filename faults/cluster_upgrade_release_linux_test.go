@@ -33,7 +33,7 @@ import (
 //
 // It builds the release from the repository's history, unless OLD_GRAVEN names its binary.
 func TestUpgradeFromFirstRelease(t *testing.T) {
-	tally.FromCI(t)
+	tally.FromRelease(t)
 	newWires(t, 1, tally.Histories, 1)
 	older, newer := buildFirstRelease(t), proctest.Program(t)
 	c := newNodes(t, older, 3, tally.Histories, 1)

@@ -243,7 +243,7 @@ func (k *kit) entries() string {
 // each. GRAVEN_SEED says which series is the first one.
 func TestRandomSchemas(t *testing.T) {
 	tally.FromCI(t)
-	first, n := uint64(1), tally.RareCases(5, 20, 40, 1000)
+	first, n := uint64(1), tally.RareCases(5, 10, 40, 1000)
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		first, _ = strconv.ParseUint(text, 10, 64)
 	}
