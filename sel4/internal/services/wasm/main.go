@@ -25,9 +25,11 @@ var (
 
 func main() {}
 
+//lint:ignore U1000 the host calls it
 //go:wasmexport buffer
 func buffer() unsafe.Pointer { return unsafe.Pointer(&buffers) }
 
+//lint:ignore U1000 the host calls it
 //go:wasmexport boot
 func boot(role services.Peer, memory int64, originLen uint32) {
 	debug.SetGCPercent(400)
@@ -40,6 +42,7 @@ func boot(role services.Peer, memory int64, originLen uint32) {
 	}
 }
 
+//lint:ignore U1000 the host calls it
 //go:wasmexport serve
 func serve(from services.Peer, label services.Label, a, b int64, inLen, outLen uint32) int64 {
 	runtime.Gosched() // the garbage collector's goroutines run only during a call
