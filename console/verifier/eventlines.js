@@ -4,7 +4,7 @@ import { rawOf } from "./bytes.js";
 /** @typedef {[name: string, value: string]} Member the name is decoded, and the value is as it is written */
 
 const MAX_DEPTH = 256;
-/** An event keeps so many members. */
+/** An event keeps so many members. One with more is read again for each field. */
 const MAX_INDEXED = 512;
 export const MAX_SECONDS = 9214646400;
 export const TIME_FIELDS = [
@@ -103,7 +103,7 @@ function lastMembers(object, wanted) {
 }
 
 /**
- * Reports whether a test holds for a value of a field.
+ * Reports whether a test holds for a value of a field. It tries the values in their order.
  * @param {Member[]} members
  * @param {string} field
  * @param {(value: string) => boolean} test
@@ -113,6 +113,7 @@ const someIn = (members, field, test) =>
   members.some(([name, value], i) => leadsTo(name, field) && !isRepeated(members, i) && someAt(value, field.slice(name.length), test));
 
 /**
+ * Reports whether a later member has the same name.
  * @param {Member[]} members
  * @param {number} i
  */
