@@ -1,0 +1,91 @@
+package tally
+
+import (
+	"fmt"
+	"iter"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// Slices is the number of slices in .ci/slices. A test of a slice runs once in so many rounds.
+const Slices = 4
+
+// startDir is the folder of the test's package. A test may change to another.
+var startDir, _ = os.Getwd()
+
+// Round returns the number that chooses seeds and the cases of thinned sweeps: GRAVEN_ROUND, or else the committed
+// number in .ci/round. So a plain go test repeats what CI tried. It panics if it finds no valid number.
+//
+// Call it within a test, where Go's test cache notices what it reads.
+var Round = sync.OnceValue(func() int {
+	round, err := readRound(os.Getenv("GRAVEN_ROUND"), startDir)
+	if err != nil {
+		panic(err)
+	}
+	return round
+})
+
+func readRound(text, dir string) (int, error) {
+	for source := "GRAVEN_ROUND"; ; dir = filepath.Dir(dir) {
+		if text == "" {
+			source = filepath.Join(dir, ".ci", "round")
+			content, err := os.ReadFile(source)
+			if os.IsNotExist(err) && dir != filepath.Dir(dir) {
+				continue
+			} else if err != nil {
+				return 0, fmt.Errorf("run the tests in the source tree, or set GRAVEN_ROUND: %w", err)
+			}
+			text = strings.TrimSpace(string(content))
+		}
+		round, err := strconv.Atoi(text)
+		if err != nil || round < 0 {
+			return 0, fmt.Errorf("%s is %q, expected a whole number, such as 7", source, text)
+		}
+		return round, nil
+	}
+}
+
+// Seed returns this round's seed for a generator whose seed in round 0 is base.
+func Seed(base uint64) uint64 { return base + uint64(Round())<<32 }
+
+// Seeds yields n consecutive seeds that no other round gets. Those of round 0 start at 0.
+func Seeds[N int | uint64](n N) iter.Seq[N] {
+	return func(yield func(N) bool) {
+		for i := range uint64(n) {
+			if !yield(N(Round())*n + N(i)) {
+				return
+			}
+		}
+	}
+}
+
+// Offset returns where a sweep that takes one case in step starts in this round: from 0 to step-1.
+// A sweep in a slice has tried every case after step runs.
+func Offset(step int) int { return offset(Round(), step) }
+
+func offset(round, step int) int {
+	// If step and Slices have a common factor, round%step alone gives a slice only some of the offsets.
+	// So the offsets shift by one whenever both cycles end together.
+	cycle := step
+	for cycle%Slices != 0 {
+		cycle += step
+	}
+	return (round + round/cycle) % step
+}
+
+// Chosen reports whether this round tries case i of a sweep that takes one case in step.
+func Chosen(i, step int) bool { return i%step == Offset(step) }
+
+// Every yields the cases from 0 to n-1 that are [Chosen].
+func Every(step, n int) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for i := Offset(step); i < n; i += step {
+			if !yield(i) {
+				return
+			}
+		}
+	}
+}
