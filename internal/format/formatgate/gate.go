@@ -32,8 +32,9 @@ const (
 	V020 Release = "0.2.0"
 	V030 Release = "0.3.0"
 	V040 Release = "0.4.0"
+	V050 Release = "0.5.0"
 	// Current is the release that this source tree is, or will become.
-	Current = V040
+	Current = V050
 	// Later stands for a release that this program does not know. It is after all others.
 	Later Release = "newer than " + Current
 )
