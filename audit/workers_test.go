@@ -64,7 +64,7 @@ func TestReplayWorkersAgree(t *testing.T) {
 		},
 		func(f *forger) { f.line([]byte("no record")) },
 	}
-	for seed := range tally.RareCases(4, 4, 16, 200) {
+	for seed := range tally.Seeds(tally.RareCases(4, 4, 16, 200)) {
 		f, random := newForger("main"), rand.New(rand.NewPCG(uint64(seed), 0))
 		f.honest(80 + random.IntN(80))
 		intact := f.tree.Size()

@@ -111,7 +111,7 @@ func TestDamagedFirstRecords(t *testing.T) {
 		for _, field := range []string{`"vault":"`, `"name":"`, `"v":`} {
 			offsets = append(offsets, strings.Index(text, field)+len(field))
 		}
-		for at := 0; at < len(lines[0])+len(lines[1]); at += tally.Cases(400, 40, 1) {
+		for at := range tally.Every(tally.Cases(400, 40, 1), len(lines[0])+len(lines[1])) {
 			offsets = append(offsets, at)
 		}
 		for _, at := range offsets {

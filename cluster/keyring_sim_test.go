@@ -19,7 +19,7 @@ import (
 // value is readable on every node unless its shred was tried, and no disk has a key whose shred was acknowledged.
 func TestKeyringsUnderTrouble(t *testing.T) {
 	tally.FromCI(t)
-	for seed := range uint64(tally.RareCases(1, 4, 8, 300)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(1, 4, 8, 300))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				l := begin(t, 800+seed, func(o *Options, _ *graven.Options) { o.CutEntries = 10 }, "", "", "")

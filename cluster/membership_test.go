@@ -285,7 +285,7 @@ func TestSignedChurn(t *testing.T) {
 	if testing.Short() {
 		seeds = 2
 	}
-	for seed := range seeds {
+	for seed := range tally.Seeds(seeds) {
 		synctest.Test(t, func(t *testing.T) {
 			var tickets sync.Map
 			l := begin(t, seed, func(o *Options, _ *graven.Options) {

@@ -292,7 +292,7 @@ func TestPushesAmidCrashes(t *testing.T) {
 	if tally.Release() {
 		seeds = 20
 	}
-	for seed := range seeds {
+	for seed := range tally.Seeds(seeds) {
 		synctest.Test(t, func(t *testing.T) {
 			l := begin(t, 210+seed, func(o *Options, _ *graven.Options) { o.CutEntries = 4 }, "", "", "")
 			l.net.be(simnet.Link{Delay: 2 * time.Millisecond, Jitter: 2 * time.Millisecond})

@@ -43,7 +43,8 @@ const scrubPeriod = 10 * time.Second
 func TestSimulation(t *testing.T) {
 	tally.FromCI(t)
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	first, n := uint64(1), tally.RareCases(3, 8, 100, 5000)
+	n := tally.RareCases(3, 8, 100, 5000)
+	first := 1 + tally.FirstSeed(uint64(n))
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		var err error
 		if first, err = strconv.ParseUint(text, 10, 64); err != nil {

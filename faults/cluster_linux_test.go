@@ -20,7 +20,7 @@ func TestClusterHistories(t *testing.T) {
 	newWires(t, 1, tally.Histories, histories) // or skip all of them
 	program := proctest.Program(t)
 	t.Run("seed", func(t *testing.T) {
-		for seed := range histories {
+		for seed := range tally.Seeds(histories) {
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
 				t.Parallel()
 				if err := history(t, program, 3+2*(seed%2), rand.New(rand.NewPCG(uint64(seed), 0))); err != nil {

@@ -27,7 +27,7 @@ func TestDiskErrors(t *testing.T) {
 		}
 		t.Fatal(err)
 	}
-	r := rand.New(rand.NewPCG(5, 5))
+	r := rand.New(rand.NewPCG(tally.Seed(5), 5))
 	lives, receipts := tally.RareCases(2, 6, 12, 100), 0
 	for n := range lives {
 		d := emptyDisk(t, tally.FailedCalls, lives)

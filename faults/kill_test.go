@@ -19,7 +19,7 @@ func TestKills(t *testing.T) {
 		t.Fatal(writeOn(dir))
 	}
 	const lives = 25 // of one store
-	r := rand.New(rand.NewPCG(9, 9))
+	r := rand.New(rand.NewPCG(tally.Seed(9), 9))
 	kills, kept := 0, 0
 	for want := tally.Cases(4, 30, 600); kills < want; {
 		dir := filepath.Join(t.TempDir(), "store")

@@ -30,7 +30,7 @@ func TestPowerCuts(t *testing.T) {
 		t.Fatal(writeOn(dir))
 	}
 	const lives, cutsOfALife = 4, 5 // of one disk
-	r := rand.New(rand.NewPCG(3, 3))
+	r := rand.New(rand.NewPCG(tally.Seed(3), 3))
 	cuts, receipts, writes := 0, 0, 0
 	for want := tally.RareCases(2, 12, 20, 200); cuts < want; {
 		d := emptyDisk(t, tally.PowerCuts, want)

@@ -30,7 +30,7 @@ func TestKillAtEveryCall(t *testing.T) {
 	}
 	step := tally.Cases(101, 9, 1) // odd, so that both sides of the calls are met
 	kills, kept := 0, 0
-	for n := 0; ; n += step {
+	for n := tally.Offset(step); ; n += step {
 		dir := filepath.Join(t.TempDir(), "store")
 		var out bytes.Buffer
 		cmd := life(t, dir)

@@ -50,7 +50,7 @@ func TestCrash(t *testing.T) {
 		check(t, m.bring(h, size))
 		mem.Mark(size)
 	}
-	states := cutEverywhere(t, mem, h, fsx.CrashOptions{MaxPerPrefix: tally.Cases(16, 16, 128)})
+	states := cutEverywhere(t, mem, h, fsx.CrashOptions{MaxPerPrefix: tally.Cases(16, 16, 128), Seed: tally.Seed(0)})
 	if t.Logf("%d states", states); states < 100 {
 		t.Error("too few")
 	}
@@ -91,7 +91,7 @@ func TestFailedCalls(t *testing.T) {
 			check(t, m.bring(h, 300))
 			mem.Mark(uint64(300))
 			if calls++; cause == killed && fail%tally.Cases(7, 1, 1) == 0 {
-				cutEverywhere(t, mem, h, fsx.CrashOptions{From: from, MaxPerPrefix: tally.Cases(1, 2, 32)})
+				cutEverywhere(t, mem, h, fsx.CrashOptions{From: from, MaxPerPrefix: tally.Cases(1, 2, 32), Seed: tally.Seed(0)})
 			}
 		}
 	}

@@ -453,7 +453,7 @@ func TestVerifyForeignOp(t *testing.T) {
 
 // chosen says whether a run tries change k, of ten, at byte i of a file: all of them take
 // minutes, so that it is another half of them at each byte, or one at each third byte.
-func chosen(i, k int) bool { return (i+3*k)%30 < tally.RareCases(1, 6, 15, 30) }
+func chosen(i, k int) bool { return (i+3*k+7*tally.Offset(30))%30 < tally.RareCases(1, 6, 15, 30) }
 
 // cannotLie changes every byte and every line of a file, with the sum as it was and
 // made right again. With the old sum nothing passes; with a new one what passes is

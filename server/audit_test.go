@@ -336,7 +336,8 @@ func TestNoLedgerNoAnswer(t *testing.T) {
 	t.Parallel()
 	for _, how := range record.ReadModes {
 		for _, onwards := range []bool{false, true} {
-			for n := 0; ; n += tally.Cases(16, 4, 1) {
+			step := tally.Cases(16, 4, 1)
+			for n := tally.Offset(step); ; n += step {
 				f := newFailing(t, how)
 				f.fail(n, onwards)
 				got := 0

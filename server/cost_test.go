@@ -121,7 +121,7 @@ func (h hostileRoute) check(t *testing.T, s *server.Server, sample []byte, input
 	n, stride := h.random().IntN(5), tally.RareCases(5, 5, 1, 1)
 	for name, body := range inputs {
 		n++
-		if n%stride != 0 {
+		if !tally.Chosen(n, stride) {
 			continue
 		}
 		var w *httptest.ResponseRecorder

@@ -79,7 +79,7 @@ func (k *kit) entriesOf(name string) (list []string) {
 
 // A sorted build gives the entries that a build in one transaction gives, whatever others write meanwhile.
 func TestSortedBuildAgainstFill(t *testing.T) {
-	for seed := range uint64(tally.RareCases(6, 10, 60, 600)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(6, 10, 60, 600))) {
 		g, k := mrand.New(mrand.NewPCG(seed, 2)), newKit(t)
 		k.must("CREATE TABLE t (id int PRIMARY KEY, x int, s text)")
 		k.must("INSERT INTO t SELECT 2 * i, nullif(i * 7919 % 211, 5), 'a long common prefix ' || nullif(i % 13, 0) FROM generate_series(1, 200) i")

@@ -67,7 +67,7 @@ ROLLBACK`, "\n")
 // the catalogue of each session must equal one that is read afresh.
 func TestDerivedCatalogs(t *testing.T) {
 	blank, succeeded := regexp.MustCompile("[#@]"), map[string]bool{}
-	for seed := range tally.Cases(1, 16, 400) {
+	for seed := range tally.MixedSeeds(16, tally.Cases(1, 20, 400)) {
 		g, first := rand.New(rand.NewPCG(uint64(seed), 79)), newKit(t)
 		k := first.reopened(Vault{first.vault}, seed%2 == 1)
 		if seed%4 > 1 {

@@ -189,7 +189,7 @@ func TestCopyRandomAgainstPostgres(t *testing.T) {
 	p := newCopyPair(t, "CREATE TABLE t (a text, b text, c int)")
 	loaded, cases := 0, tally.RareCases(60, 400, 1000, 50_000)
 	for seed := 0; seed < cases && !t.Failed(); seed++ {
-		r := rand.New(rand.NewPCG(34, uint64(seed)))
+		r := rand.New(rand.NewPCG(tally.Seed(34), uint64(seed)))
 		pick := func(list ...string) string { return list[r.IntN(len(list))] }
 		options := func(csvOnly ...string) (text, delimiter string) {
 			format := pick("text", "csv")

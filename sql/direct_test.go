@@ -16,7 +16,7 @@ func TestDirect(t *testing.T) {
 	k := newKit(t)
 	k.must(`CREATE TABLE a (id int PRIMARY KEY, n int, b bigint, s varchar(9), p numeric(6,2), d date, r real, x text NOT NULL);
 		CREATE INDEX ON a (n, s); CREATE INDEX ON a (s); CREATE UNIQUE INDEX ON a (b, id); CREATE INDEX ON a (p); CREATE INDEX ON a (x, d)`)
-	g := rand.New(rand.NewPCG(1, 2))
+	g := rand.New(rand.NewPCG(tally.Seed(1), 2))
 	values := map[string][]string{
 		"id": {"5", "$1", "17", "200", "5.0", "'9'"}, "n": {"3", "$1", "7", "NULL", "2 + 1", "3000000000"}, "b": {"4", "$1", "4::smallint"}, "s": {"'a'", "'b'", "'bb'", "''", "'a'::text"},
 		"p": {"1.5", "2", "1.50", "$1"}, "d": {"'2026-01-03'", "'2026-01-02'::date + 1"}, "r": {"1.5", "0.1", "0.1::real"}, "x": {"'q'", "'r'"},

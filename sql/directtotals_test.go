@@ -67,7 +67,7 @@ func randomTotals(g *rand.Rand) string {
 // writes, and with a cache that holds all, a part or nothing of the table.
 func TestTotalsAgainstEngine(t *testing.T) {
 	tally.FromCI(t)
-	for seed := range uint64(tally.RareCases(3, 6, 30, 300)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(3, 6, 30, 300))) {
 		g, k := rand.New(rand.NewPCG(seed, 1)), newKit(t)
 		k.db.memo.Columns.MaxBytes = []int{0, 3000, 1}[seed%3]
 		k.totalsTable(g, 70)

@@ -156,7 +156,7 @@ func TestKillDuringLargeTransaction(t *testing.T) {
 // TestRandomLargeTransactions compares transactions that write early with the same ones in memory.
 func TestRandomLargeTransactions(t *testing.T) {
 	tally.FromCI(t)
-	for seed := range tally.RareCases(4, 4, 40, 1000) {
+	for seed := range tally.Seeds(tally.RareCases(4, 4, 40, 1000)) {
 		random := rand.New(rand.NewPCG(uint64(seed), 41))
 		plain, base := newKit(t), newKit(t)
 		k, _ := base.cramped(seed%2 == 0)

@@ -59,7 +59,7 @@ func (l *logicTest) do(text string, every int) {
 					continue
 				}
 				if w[0] == "query" {
-					if queries++; queries%every != 0 {
+					if queries++; !tally.Chosen(queries, every) {
 						lines = nil
 						continue
 					}

@@ -46,7 +46,10 @@ func operands(tokens []string) (ranges [][2]int) {
 // TestMutatedQueries replaces parts of valid queries with parts of others. Most results are invalid, and none may end
 // with an internal error.
 func TestMutatedQueries(t *testing.T) {
-	seed, _ := strconv.ParseUint(os.Getenv("GRAVEN_SEED"), 10, 64)
+	seed, err := strconv.ParseUint(os.Getenv("GRAVEN_SEED"), 10, 64)
+	if err != nil {
+		seed = tally.Seed(0)
+	}
 	g := generator{rand.New(rand.NewPCG(seed, 6))}
 	text, err := os.ReadFile("testdata/oracle-query.sql")
 	if err != nil {

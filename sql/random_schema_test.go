@@ -243,7 +243,8 @@ func (k *kit) entries() string {
 // each. GRAVEN_SEED says which series is the first one.
 func TestRandomSchemas(t *testing.T) {
 	tally.FromCI(t)
-	first, n := uint64(1), tally.RareCases(5, 10, 40, 1000)
+	n := tally.RareCases(5, 10, 40, 1000)
+	first := 1 + tally.FirstSeed(uint64(n))
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		first, _ = strconv.ParseUint(text, 10, 64)
 	}

@@ -129,7 +129,7 @@ func (g generator) query() string {
 // TestRandomQueries asks random questions of random tables, here and in PostgreSQL.
 func TestRandomQueries(t *testing.T) {
 	tally.FromCI(t)
-	first, n := uint64(1), tally.RareCases(200, 400, 3000, 100_000)
+	first, n := tally.Seed(1), tally.RareCases(200, 400, 3000, 100_000)
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		first, _ = strconv.ParseUint(text, 10, 64)
 	}

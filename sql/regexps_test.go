@@ -38,7 +38,7 @@ func randomRegexp(r *rand.Rand, depth int) (pattern string) {
 func TestRegexpsAgainstPostgres(t *testing.T) {
 	tally.FromCI(t)
 	k, o := newKit(t), newOracle(t)
-	for seed := range tally.Cases(3, 8, 300) {
+	for seed := range tally.Seeds(tally.Cases(3, 8, 300)) {
 		r := rand.New(rand.NewPCG(uint64(seed), 55))
 		var cases []string
 		for i := range 100 {

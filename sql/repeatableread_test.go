@@ -38,7 +38,7 @@ func TestActionsAtRepeatableRead(t *testing.T) {
 			"DELETE FROM c; INSERT INTO c VALUES (2, 1)", "UPDATE p SET n = 1 WHERE id = 3", "DELETE FROM p WHERE id = 3",
 		} {
 			for j, ours := range []string{"DELETE FROM p WHERE id = 1", "DELETE FROM top WHERE id = 1", "INSERT INTO c VALUES (5, 1); UPDATE top SET id = 9 WHERE id = 1"} {
-				if (a+i+j)%tally.Cases(3, 3, 1) != 0 {
+				if !tally.Chosen(a+i+j, tally.Cases(3, 3, 1)) {
 					continue
 				}
 				name := fmt.Sprintf("%s after %s", action, theirs)

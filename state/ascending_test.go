@@ -26,7 +26,7 @@ func stretches(rng *rand.Rand, seq uint64) (leaves []Leaf) {
 // PutAll gives the tree of the reference implementation, in memory and on pages, and leaves
 // earlier maps as they were.
 func TestPutAllAgainstPut(t *testing.T) {
-	for seed := range uint64(tally.Cases(4, 40, 400)) {
+	for seed := range tally.Seeds(uint64(tally.Cases(4, 40, 400))) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var one, all Map
 		files, cache := &shelf{}, NewCache(1<<16)

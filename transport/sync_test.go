@@ -47,7 +47,7 @@ func TestCutAtEveryOffset(t *testing.T) {
 			return bytes
 		}
 		whole, worst, step := cutAt(math.MaxInt), 0, tally.Cases(499, 41, 1)
-		for offset := 0; offset < whole && !t.Failed(); offset += step {
+		for offset := tally.Offset(step); offset < whole && !t.Failed(); offset += step {
 			worst = max(worst, cutAt(offset)-whole)
 		}
 		if t.Logf("%s: %d bytes, cut at every %d; a cut costs at most %d more", way, whole, step, worst); worst > 1500 || worst == 0 {

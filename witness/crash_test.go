@@ -93,7 +93,7 @@ func TestCrash(t *testing.T) {
 	mem, states := fsx.NewMem(), 0
 	mem.Record()
 	lives(t, mem, func(s said) { mem.Mark(s) })
-	for c := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(16, 16, 128)}) {
+	for c := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(16, 16, 128), Seed: tally.Seed(0)}) {
 		states++
 		holds(t, c.Disk, c.Events, c.Desc)
 	}

@@ -23,7 +23,11 @@ func TestChaos(t *testing.T) {
 	}
 	for _, nodes := range []int{3, 5} {
 		var total counts
-		for seed := *first; seed < *first+uint64(*seeds) && !t.Failed(); seed++ {
+		for seed := range tally.MixedSeeds(6, uint64(*seeds)) {
+			if t.Failed() {
+				break
+			}
+			seed += *first
 			t.Run(fmt.Sprintf("%d/%d", nodes, seed), func(t *testing.T) {
 				cryptotest.SetGlobalRandom(t, seed)
 				if err := simulate(seed, nodes, seed%4 == 0, &total); err != nil {

@@ -152,7 +152,7 @@ func TestEveryFlagHasAnEffect(t *testing.T) {
 		}
 		if flagSamples[name] == nil {
 			t.Errorf("flagSamples has no call of %s", name)
-		} else if i%tally.RareCases(32, 16, 1, 1) == 0 {
+		} else if tally.Chosen(i, tally.RareCases(32, 16, 1, 1)) {
 			t.Run(name, func(t *testing.T) { checkFlagEffects(t, fixture, cmd, use) })
 		}
 	}

@@ -29,7 +29,7 @@ import (
 // TestLife compares whole lives of a vault with a model. GRAVEN_SEED is the first seed, and GRAVEN_SEEDS their number.
 func TestLife(t *testing.T) {
 	t.Parallel()
-	first, seeds := lifeSetting(t, "GRAVEN_SEED", 0), lifeSetting(t, "GRAVEN_SEEDS", tally.RareCases(2, lifetest.SeedsForAll, 100, 1000))
+	first, seeds := lifeSetting(t, "GRAVEN_SEED", 0), lifeSetting(t, "GRAVEN_SEEDS", tally.RareCases(2, lifetest.SeedsForAll+2, 100, 1000))
 	var mu sync.Mutex
 	total, lived := lifetest.Counts{}, 0
 	t.Cleanup(func() {
@@ -42,7 +42,12 @@ func TestLife(t *testing.T) {
 		}
 		tally.Add(t, tally.Histories, lived)
 	})
-	for seed := first; seed < first+seeds; seed++ {
+	fixed := lifetest.SeedsForAll
+	if os.Getenv("GRAVEN_SEED") != "" {
+		fixed = seeds
+	}
+	for seed := range tally.MixedSeeds(fixed, seeds) {
+		seed += first
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
 			o := lifeOptions(t, seed)
@@ -62,7 +67,7 @@ func TestLife(t *testing.T) {
 func TestLifeDeployed(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	first, seeds := lifeSetting(t, "GRAVEN_SEED", 1), lifeSetting(t, "GRAVEN_SEEDS", tally.RareCases(1, 1, 3, 20))
+	first, seeds := lifeSetting(t, "GRAVEN_SEED", 1+tally.FirstSeed(1)), lifeSetting(t, "GRAVEN_SEEDS", tally.RareCases(1, 1, 3, 20))
 	program := proctest.Program(t)
 	for _, kind := range []deploy.Kind{deploy.Tenant, deploy.Cluster} {
 		for seed := first; seed < first+seeds; seed++ {

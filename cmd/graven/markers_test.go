@@ -28,7 +28,7 @@ import (
 func TestWhatLeftIsOnRecord(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	for seed := range tally.RareCases(1, 1, 4, 40) {
+	for seed := range tally.Seeds(tally.RareCases(1, 1, 4, 40)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m, kill := plantMarkers(t, uint64(seed))
 			m.tryRoutes()

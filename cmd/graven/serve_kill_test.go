@@ -75,7 +75,7 @@ func serveKilled(t *testing.T, apart bool) {
 		all[i] = &writer{client: connect()}
 	}
 	name := func(w, i int) string { return fmt.Sprintf("%d/%d", w, i) }
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(tally.Seed(1), 2))
 	for round := range rounds + 1 {
 		cmd, s := startServer(t, store, args...)
 		var acknowledged atomic.Int64

@@ -73,7 +73,7 @@ func TestSQLKilled(t *testing.T) {
 			return nil
 		})
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(tally.Seed(1), 2))
 	for round := range rounds {
 		var writing sync.WaitGroup
 		for who := range writers {

@@ -196,7 +196,7 @@ func TestChainsAgreeWithGo(t *testing.T) {
 	usual, unusual := certKeys()
 	var cases []object
 	verdicts := map[string]bool{}
-	for seed := range tally.Cases(270, 270, 9000) {
+	for seed := range tally.MixedSeeds(270, tally.Cases(270, 360, 9000)) {
 		d, theme := &dice{Rand: rand.New(rand.NewPCG(uint64(seed), 509))}, chainThemes[seed%len(chainThemes)]
 		m := &chainMaker{dice: d, usual: usual, unusual: unusual, nameKind: pick[byte](d, 0x81, 0x82, 0x86, 0x87, 0xa4)}
 		m.themes = []string{theme, pick(d, theme, theme, "mutation", pick(d, chainThemes...))}

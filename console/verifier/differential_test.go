@@ -193,7 +193,7 @@ func recordVectors(t *testing.T, n int) (all []vector) {
 			}
 		}
 	}
-	d := &dice{Rand: rand.New(rand.NewPCG(1, 1))}
+	d := &dice{Rand: rand.New(rand.NewPCG(tally.Seed(1), 1))}
 	for i := range n {
 		v := vector{Name: fmt.Sprint("record alone: ", i), File: []byte(d.mutate(pick(d, lines...)))}
 		if r, err := record.Parse(v.File); err != nil {

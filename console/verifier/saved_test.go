@@ -98,7 +98,7 @@ func (l *ledger) forgery(t *testing.T, file string) vector {
 func TestSavedForms(t *testing.T) {
 	tally.FromCI(t)
 	c := &savedCases{t: t}
-	for seed := range uint64(tally.Cases(1, 4, 20)) {
+	for seed := range tally.Seeds(uint64(tally.Cases(1, 4, 20))) {
 		l := newLedger(seed, "")
 		for i, prove := range proofs {
 			file := prove(l)

@@ -92,7 +92,7 @@ func TestCrashesWhileStamping(t *testing.T) {
 	f, mem := closedWithValues(t)
 	mem.Record()
 	f.Must(f.story(mem, mem.Mark))
-	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 4, 100), Seed: 1})
+	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 4, 100), Seed: tally.Seed(1)})
 	if n := vaulttest.EachCut(t, states, func(s *fsx.CrashState, _ int) error { return f.examine(s.Disk, s.Events) }); n < 40 {
 		t.Errorf("%d crash states are too few", n)
 	}
@@ -104,7 +104,8 @@ func TestFailedCallsWhileStamping(t *testing.T) {
 	t.Parallel()
 	f, start := closedWithValues(t)
 	failed := 0
-	for n := int64(0); ; n += int64(tally.Cases(23, 5, 1)) {
+	step := tally.Cases(23, 5, 1)
+	for n := int64(tally.Offset(step)); ; n += int64(step) {
 		mem, calls := start.Clone(), new(atomic.Int64)
 		var events []any
 		_ = f.story(fsx.Fault(mem, func(fsx.Call) error {

@@ -56,7 +56,7 @@ func TestProtection(t *testing.T) {
 				"AWS_ENDPOINT_URL=http://" + outside.nodes[0].flag("--s3-listen"), "AWS_EC2_METADATA_DISABLED=true",
 				"AWS_ACCESS_KEY_ID=" + bucketOwner.s3.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + bucketOwner.s3.SecretAccessKey,
 			}
-			s, source, random := newSite(t, program, d), newCell(t, outside, "source"), rand.New(rand.NewPCG(uint64(i), 54))
+			s, source, random := newSite(t, program, d), newCell(t, outside, "source"), rand.New(rand.NewPCG(uint64(i), tally.Seed(54)))
 			for _, vault := range []string{"encrypted", "clear"} {
 				t.Run(vault, func(t *testing.T) {
 					r := &trial{cell: newCell(t, s, vault), encrypted: vault == "encrypted", source: source, bucket: newCell(t, outside, vault), programs: others}

@@ -36,7 +36,7 @@ func asked() (sealed, names []string) {
 // TestRandom asks for anything in any order, without files being immutable: what is sealed stays.
 func TestRandom(t *testing.T) {
 	rounds := tally.Cases(30, 200, 3000)
-	seed := rand.Uint64()
+	seed := tally.Seed(1)
 	t.Logf("seed %d", seed)
 	r := rand.New(rand.NewPCG(seed, 0)) //nolint:gosec // not a secret
 	sealed, names := asked()

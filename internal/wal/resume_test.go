@@ -141,7 +141,7 @@ func TestResumeCrash(t *testing.T) {
 				t.Fatal(err)
 			}
 			states, torn := 0, 0
-			for c := range m.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(8, 64, 64), Seed: 7}) {
+			for c := range m.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(8, 64, 64), Seed: tally.Seed(7)}) {
 				states++
 				if err := s.judge(c.Disk, c.Events, opts); err != nil {
 					t.Fatalf("%s: %v", c.Desc, err)

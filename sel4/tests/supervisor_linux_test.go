@@ -38,7 +38,7 @@ func testSupervisor(t *testing.T, program string) {
 		{"driver finishes during a call", smallInbox, finishDuringCall},
 		{"hostile engine", smallInbox, hostileEngine},
 	} {
-		for seed := range tally.RareCases(1, 2, 30, 300) {
+		for seed := range tally.Seeds(tally.RareCases(1, 2, 30, 300)) {
 			t.Run(fmt.Sprintf("%s, seed %d", c.name, seed), func(t *testing.T) { c.run(t, boot(t, program, c.inbox, uint64(seed))) })
 		}
 	}

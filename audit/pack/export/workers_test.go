@@ -154,7 +154,7 @@ func (m memory) spoil(random *rand.Rand) {
 }
 
 func TestWorkersFindTheSameForgery(t *testing.T) {
-	random := rand.New(rand.NewPCG(5, 6))
+	random := rand.New(rand.NewPCG(tally.Seed(5), 6))
 	f, good := varied(t, random), memory{}
 	f.Must(f.writeWith(2, pack.Selection{}, good))
 	for i := range tally.RareCases(4, 8, 40, 300) {

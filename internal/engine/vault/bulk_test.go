@@ -109,7 +109,7 @@ func listAll(t *testing.T, w *ledger.View) (entries []ledger.Entry) {
 // Transactions of many ascending keys give the links, conflicts, state and values of the
 // general rules, live and after a replay.
 func TestBulkAgainstModel(t *testing.T) {
-	for seed := range uint64(tally.RareCases(2, 3, 20, 200)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(2, 3, 20, 200))) {
 		rng := rand.New(rand.NewPCG(seed, 3))
 		s := vaulttest.NewScript(t, fsx.NewMem(), func(g *record.Genesis) { g.RunOps, g.BlockBytes = 300, 20_000 })
 		m := &bulkModel{values: map[string]string{}}

@@ -20,7 +20,7 @@ func TestCrashStates(t *testing.T) {
 	perPrefix, least := tally.RareCases(1, 8, 60, 1000), tally.RareCases(500, 3_000, 8_000, 50_000)
 	mem := fsx.NewMem()
 	vaulttest.Story(t, mem)
-	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), func(state *fsx.CrashState, n int) error {
+	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(1)}), func(state *fsx.CrashState, n int) error {
 		// Not the log: looking up one old record reads up to 256 lines, which is more than these files have.
 		return vaulttest.ExamineCost(state, n%64 == 0, "blocks", "wal")
 	})
@@ -54,7 +54,7 @@ func TestCrashesInRecovery(t *testing.T) {
 			if err := vaulttest.Examine(&fsx.CrashState{Events: state.Events, Disk: disk}, false); err != nil {
 				t.Fatalf("the first crash, after operation %d (%s): %v", state.Prefix, state.Desc, err)
 			}
-			for again := range disk.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}) {
+			for again := range disk.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(1)}) {
 				if len(again.Events) < len(state.Events) {
 					continue // before the marks were set
 				}
@@ -92,7 +92,7 @@ func TestKillsThenPowerCuts(t *testing.T) {
 	perPrefix, stride := tally.Cases(1, 2, 3), tally.RareCases(83, 37, 9, 1) // of all calls every so many
 	kills := 0
 	states := vaulttest.EachCut(t, func(yield func(*fsx.CrashState) bool) {
-		for n := 0; n < count.Calls(); n += stride {
+		for n := range tally.Every(stride, count.Calls()) {
 			mem := fsx.NewMem()
 			mem.Record()
 			changes, dead := false, false

@@ -70,7 +70,7 @@ func TestFlippedBitsInTruth(t *testing.T) {
 			continue // a hint
 		}
 		content := vaulttest.ReadAll(mem, file)
-		for off := flips % step; off < len(content); off += step {
+		for off := (flips + tally.Offset(step)) % step; off < len(content); off += step {
 			bit := byte(1) << (off % 8)
 			disk := mem.Clone()
 			vaulttest.Overwrite(t, disk, file, int64(off), []byte{content[off] ^ bit})

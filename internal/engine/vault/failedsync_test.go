@@ -111,7 +111,7 @@ func TestFailedSyncBesideAnother(t *testing.T) {
 				_ = commit(vaulttest.Put("c", strings.Repeat("y", 3000*(i+1))))
 			}
 			states := 0
-			for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.RareCases(2, 6, 12, 24), Seed: 1}) {
+			for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.RareCases(2, 6, 12, 24), Seed: tally.Seed(1)}) {
 				if err := vaulttest.Examine(state, false); err != nil {
 					t.Fatal(err)
 				}

@@ -344,18 +344,18 @@ func TestMendCrashStates(t *testing.T) {
 		all++
 		switch name := ops[state.Prefix-1].Name; {
 		case strings.HasPrefix(name, indexFolder):
-			if all%each != 0 {
+			if !tally.Chosen(all, each) {
 				return false
 			}
 			placed++
-		case all%every != 0:
+		case !tally.Chosen(all, every):
 			return false
 		case strings.Contains(name, ledger.Scratch+"/mend"):
 			aside++
 		}
 		return true
 	}
-	n := vaulttest.EachCut(t, vaulttest.Some(1, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 6, From: from}), fits), func(state *fsx.CrashState, n int) error {
+	n := vaulttest.EachCut(t, vaulttest.Some(1, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(6), From: from}), fits), func(state *fsx.CrashState, n int) error {
 		return crashes.examine(state, n%8 == 0)
 	})
 	if n < least || aside < least/8 || placed < least/4 {

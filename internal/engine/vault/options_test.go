@@ -41,7 +41,7 @@ func TestOptionsChangeNothing(t *testing.T) {
 		}},
 		{"goroutines and no scrubbing", func(o *base.Options) { *o = base.Options{ScrubPeriod: -1, ClosePuts: 1, BatchOps: 1} }},
 	}
-	for seed := range seeds {
+	for seed := range tally.Seeds(seeds) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			t.Parallel()
 			var want []string

@@ -38,7 +38,7 @@ func TestCrashesInASealAreCheap(t *testing.T) {
 	if err := s.Vault.Publisher().Settle(); err != nil {
 		t.Fatal(err)
 	}
-	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 3, 64), Seed: 1, From: from})
+	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 3, 64), Seed: tally.Seed(1), From: from})
 	vaulttest.EachCut(t, states, func(state *fsx.CrashState, _ int) error {
 		return vaulttest.ExamineCost(state, false, "blocks", "wal", "log")
 	})

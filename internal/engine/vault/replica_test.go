@@ -66,7 +66,7 @@ func (e elder) Block(_ context.Context, b record.Block) (fsx.File, error) { retu
 // of them, replicas fall behind and lose power: in the end all have the same files.
 func TestReplicasHaveEqualBytes(t *testing.T) {
 	tally.FromCI(t)
-	for seed := range uint64(tally.RareCases(3, 6, 12, 200)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(3, 6, 12, 200))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			random := rand.New(rand.NewPCG(seed, 1))
 			all := vaulttest.Replicas(t, 3)

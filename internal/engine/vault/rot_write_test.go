@@ -120,7 +120,7 @@ func TestFlippedWrites(t *testing.T) {
 		if x.after = bytesBelow(t, mem); lie != nil || len(said) > 0 {
 			t.Fatal(lie, said, more)
 		}
-		for i := 0; i < len(writes)*bits; i += step {
+		for i := range tally.Every(step, len(writes)*bits) {
 			call := writes[i/bits]
 			flip := fsx.Flip((i%bits*call.Len/bits*8 + i*7919) % (call.Len * 8)) // spread over the write
 			disk := fsx.NewMem()

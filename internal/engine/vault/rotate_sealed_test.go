@@ -43,7 +43,7 @@ func TestBackupsOfSealedKeysFollowARotation(t *testing.T) {
 	}
 	s.Close()
 	var took, busy atomic.Int32
-	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 4, 40), Seed: 2}), func(state *fsx.CrashState, _ int) error {
+	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 4, 40), Seed: tally.Seed(2)}), func(state *fsx.CrashState, _ int) error {
 		reader, err := vaulttest.Open(ctx, vaulttest.ScriptHost(state.Disk, 2), vaulttest.ReadingOptions())
 		if err != nil {
 			return err
@@ -87,7 +87,7 @@ func TestNoKeyIsLeftBehind(t *testing.T) {
 	s.Rotate()
 	s.Close()
 	var changed atomic.Int32
-	vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 4, 40), Seed: 3}), func(state *fsx.CrashState, n int) error {
+	vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 4, 40), Seed: tally.Seed(3)}), func(state *fsx.CrashState, n int) error {
 		o := vaulttest.ScriptOptions()
 		if n%2 == 0 {
 			o = locked

@@ -462,7 +462,7 @@ func TestRotationCrashStates(t *testing.T) {
 	s.Reopen()
 	rotate()
 	s.Close()
-	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 9}), func(state *fsx.CrashState, n int) error {
+	n := vaulttest.EachCut(t, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(9)}), func(state *fsx.CrashState, n int) error {
 		var knows []any
 		number := rotated(0)
 		for _, e := range state.Events {

@@ -196,7 +196,7 @@ func TestSnapshotCrashStates(t *testing.T) {
 	mem := fsx.NewMem()
 	snapCrashStory(t, mem)
 	told := func(state *fsx.CrashState) bool { return len(state.Events) > 0 }
-	n := vaulttest.EachCut(t, vaulttest.Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 5}), told), func(state *fsx.CrashState, n int) error {
+	n := vaulttest.EachCut(t, vaulttest.Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(5)}), told), func(state *fsx.CrashState, n int) error {
 		return examineSnapshots(state, n%64 == 0)
 	})
 	if n < least {

@@ -297,7 +297,7 @@ func TestArbitraryMessages(t *testing.T) {
 	w := newWorld(t)
 	results := map[[2]int64]int{}
 	sequences := tally.RareCases(1500, 8_000, 100_000, 1_000_000)
-	for seed := range sequences {
+	for seed := range tally.Seeds(sequences) {
 		g := generator{w.newTrial(), rand.New(rand.NewPCG(40, uint64(seed)))}
 		g.results = results
 		for range 4 + g.IntN(24) {

@@ -114,7 +114,7 @@ func TestPowerCutsOnAFolder(t *testing.T) {
 	must(t, err)
 	story(t, g.vault, func(a vaulttest.Acknowledged) { mem.Mark(a) })
 	must(t, g.close())
-	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 2, 64), Seed: 40})
+	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 2, 64), Seed: tally.Seed(40)})
 	cuts := vaulttest.EachCut(t, vaulttest.Some(tally.Cases(17, 1, 1), states, nil), func(state *fsx.CrashState, _ int) error {
 		return recoverGuest(state.Disk, keys, state.Events)
 	})

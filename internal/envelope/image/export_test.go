@@ -33,7 +33,7 @@ func TestExportIsCompleteOrNoStore(t *testing.T) {
 	must(t, export(d, folder))
 	folder.Mark("done")
 	states := 0
-	for s := range folder.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(8, 64, 512)}) {
+	for s := range folder.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(8, 64, 512), Seed: tally.Seed(0)}) {
 		states++
 		if _, err := s.Disk.Stat("vaults"); err != nil && len(s.Events) == 0 {
 			continue

@@ -247,7 +247,7 @@ func checkVersions(data []byte, versions [][]byte) error {
 func TestModel(t *testing.T) {
 	tally.FromCI(t)
 	seeds, checked := tally.Cases(6, 60, 3000), 0
-	for seed := range seeds {
+	for seed := range tally.Seeds(seeds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			// So few data blocks that they run out and are reused all the time.
 			dev := simdevice.New((2 + 2*minAreaBlocks + 16) * blockSize)

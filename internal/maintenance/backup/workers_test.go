@@ -42,7 +42,7 @@ func TestRestoreWorkersAgree(t *testing.T) {
 	s.Backup(intact, backup.Options{})
 	s.Close()
 	files := slices.Concat(vaulttest.FilesUnder(t, intact, "blocks"), vaulttest.FilesUnder(t, intact, "log"))
-	for seed := range uint64(tally.RareCases(9, 9, 40, 400)) {
+	for seed := range tally.MixedSeeds(1, uint64(tally.RareCases(9, 9, 40, 400))) {
 		d, order := intact.Clone(), rand.New(rand.NewPCG(seed, 0)).Perm(len(files))
 		hurt := []string{files[order[0]], files[order[1]]}
 		damaged, forged := seed > 0, seed%2 == 1

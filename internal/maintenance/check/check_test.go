@@ -110,7 +110,7 @@ func TestCheckBesideAWriter(t *testing.T) {
 	perPrefix, of := tally.Cases(1, 2, 2), tally.Cases(4, 1, 1)
 	born := func(state *fsx.CrashState) bool { return slices.Contains(state.Events, any(vaulttest.Created{})) }
 	states := 0
-	for state := range vaulttest.Some(of, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 5}), born) {
+	for state := range vaulttest.Some(of, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(5)}), born) {
 		states++
 		if r := vaulttest.CheckAll(t, fsx.ReadOnly(state.Disk), true); len(r.Findings) > 0 {
 			t.Fatalf("operation %d (%s): %v", state.Prefix, state.Desc, r.Findings)
@@ -129,7 +129,7 @@ func TestCheckBesideAWriter(t *testing.T) {
 		if err := step(); err != nil {
 			t.Fatal(err)
 		}
-		if i%3 > 0 && i < 60 || i%every > 0 { // the first tile fills behind the 60th
+		if i%3 > 0 && i < 60 || !tally.Chosen(i, every) { // the first tile fills behind the 60th
 			continue
 		}
 		for _, readOnly := range []bool{true, false} {

@@ -14,7 +14,8 @@ import (
 func TestTooFewDescriptorsAreNoDamage(t *testing.T) {
 	mem, _ := vaulttest.Settled(t, 3)
 	unfinished := 0
-	for allowed, refused := 0, true; refused; allowed += tally.Cases(7, 3, 1) {
+	step := tally.Cases(7, 3, 1)
+	for allowed, refused := tally.Offset(step), true; refused; allowed += step {
 		var left atomic.Int64
 		left.Store(1 << 30)
 		disk := fsx.Fault(mem.Clone(), func(c fsx.Call) error {

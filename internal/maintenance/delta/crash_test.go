@@ -37,7 +37,7 @@ func TestSyncCrashStates(t *testing.T) {
 		to.Record()
 		vaulttest.MustSync(t, from, &vaulttest.Shown{Disk: to, Mem: to})
 		every := tally.RareCases(7, 5, 1, 1)
-		states := vaulttest.EachCut(t, vaulttest.Some(every, to.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 4}), nil), func(state *fsx.CrashState, _ int) error {
+		states := vaulttest.EachCut(t, vaulttest.Some(every, to.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(4)}), nil), func(state *fsx.CrashState, _ int) error {
 			size := uint64(0)
 			for _, e := range state.Events {
 				size = max(size, e.(uint64))

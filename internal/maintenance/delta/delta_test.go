@@ -122,7 +122,7 @@ func TestDeltaDamaged(t *testing.T) {
 		want := vaulttest.LedgerOf(t, from)
 		_, v := vaulttest.OpenMain(t, from.Clone(), vaulttest.ReadingOptions())
 		delta := deltaFor(t, v, mirrorOn(t, to.Clone()))
-		places := rand.New(rand.NewPCG(1, 2)).Perm(len(delta))[:tally.RareCases(15, 40, 100, len(delta))]
+		places := rand.New(rand.NewPCG(tally.Seed(1), 2)).Perm(len(delta))[:tally.RareCases(15, 40, 100, len(delta))]
 		ended := regexp.MustCompile(`ended [1-9]\d*\n\S+ \d+ \d`).FindIndex(delta)
 		refused := 0
 		for i, at := range append(places, ended[1]-1) {
@@ -278,7 +278,7 @@ func longStory(t testing.TB, seed uint64, groups int) (from *fsx.Mem, delta []by
 
 // TestJoinedGroups: a mirror makes many groups durable with one sync, and has the same bytes.
 func TestJoinedGroups(t *testing.T) {
-	for seed := range uint64(tally.RareCases(3, 8, 20, 500)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(3, 8, 20, 500))) {
 		from, delta := longStory(t, seed, 150)
 		to, frames := fsx.NewMem(), 0
 		m := mirrorOn(t, to)
@@ -298,7 +298,7 @@ func TestJoinedCrashStates(t *testing.T) {
 	to, want := fsx.NewMem(), vaulttest.LedgerOf(t, from)
 	to.Record()
 	take(mirrorOn(t, to), t, delta)
-	states := vaulttest.Some(tally.RareCases(9, 3, 1, 1), to.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 2, 50), Seed: 4}), nil)
+	states := vaulttest.Some(tally.RareCases(9, 3, 1, 1), to.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 2, 50), Seed: tally.Seed(4)}), nil)
 	if n := vaulttest.EachCut(t, states, func(state *fsx.CrashState, _ int) error {
 		return vaulttest.SyncGoesOn(from.Clone(), want, state.Disk, 0, 0)
 	}); n < 20 {

@@ -56,7 +56,7 @@ func liveOn(s *vaulttest.Script, random *rand.Rand) {
 // and the source of a second one.
 func TestLifeOfAMirror(t *testing.T) {
 	tally.FromCI(t)
-	for seed := range uint64(tally.Cases(1, 3, 100)) {
+	for seed := range tally.Seeds(uint64(tally.Cases(1, 3, 100))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			from, to, third, random := fsx.NewMem(), fsx.NewMem(), fsx.NewMem(), rand.New(rand.NewPCG(seed, 0))
 			s := vaulttest.NewScript(t, from, func(g *record.Genesis) {

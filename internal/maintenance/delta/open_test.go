@@ -52,7 +52,8 @@ func TestRottenFrameOfJoinedGroups(t *testing.T) {
 func TestOpenMirrorOutlastsAFullDisk(t *testing.T) {
 	from, to, _ := syncStory(t, false)
 	_, source := vaulttest.OpenMain(t, from.Clone(), vaulttest.ReadingOptions())
-	for full := 1; !t.Failed(); full += tally.Cases(41, 9, 1) {
+	step := tally.Cases(41, 9, 1)
+	for full := 1 + tally.Offset(step); !t.Failed(); full += step {
 		mem, calls := to.Clone(), math.MinInt
 		m := mirrorOn(t, fsx.Fault(mem, func(c fsx.Call) error {
 			if slices.Contains([]string{"reserve", "write", "create", "mkdir", "link"}, c.Op) {

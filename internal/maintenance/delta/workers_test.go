@@ -19,7 +19,7 @@ func TestSyncWorkersAgree(t *testing.T) {
 	if opLines < 0 {
 		t.Fatal("the story has no wide transaction")
 	}
-	random, places := rand.New(rand.NewPCG(1, 2)), []int{-1, opLines, len(intact) / 4}
+	random, places := rand.New(rand.NewPCG(tally.Seed(1), 2)), []int{-1, opLines, len(intact) / 4}
 	for range tally.RareCases(4, 4, 40, 1000) {
 		places = append(places, artifacts+random.IntN(len(intact)-artifacts))
 	}

@@ -29,11 +29,11 @@ func due(t *testing.T) *fixture {
 
 // eachCrash examines what a power cut may leave of a recorded disk; under -short, a sample of it.
 func eachCrash(t *testing.T, f *fixture, short int, examine func(g *fixture, acknowledged bool) error) {
-	mem, options := f.Disk.(*fsx.Mem), fsx.CrashOptions{MaxPerPrefix: tally.Cases(4, 12, 128)}
+	mem, options := f.Disk.(*fsx.Mem), fsx.CrashOptions{MaxPerPrefix: tally.Cases(4, 12, 128), Seed: tally.Seed(0)}
 	every := max(1, mem.CountCrashStates(options).States/tally.RareCases(short, 600, 1500, 1<<30))
 	n, tried := 0, 0
 	for state := range mem.CrashStates(options) {
-		if n++; n%every != 0 {
+		if n++; !tally.Chosen(n, every) {
 			continue
 		}
 		g := f.on(state.Disk)

@@ -58,7 +58,7 @@ var dueRules = []func(*history){
 
 func TestPrecheckAgreesWithTheSurvey(t *testing.T) {
 	var seen outcomes
-	for seed := range len(dueRules) * tally.RareCases(1, 2, 8, 60) {
+	for seed := range tally.MixedSeeds(len(dueRules), len(dueRules)*tally.RareCases(1, 2, 8, 60)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := &history{fixture: newFixture(t), random: rand.New(rand.NewPCG(uint64(seed), 7)), seen: &seen}
 			h.class(retention.Class{Name: "long", Keep: retention.Period{Months: 72}})

@@ -39,7 +39,7 @@ type pruneModel struct {
 func TestRandomPruning(t *testing.T) {
 	tally.FromCI(t)
 	histories, disposed := tally.RareCases(4, 15, 60, 400), 0
-	for seed := range uint64(histories) {
+	for seed := range tally.Seeds(uint64(histories)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			m := &pruneModel{pruning(t, seed%4 == 3), rand.New(rand.NewPCG(seed, 59)), map[string][]*modelVersion{}, map[string]bool{}, 0}
 			m.run()

@@ -29,7 +29,7 @@ func TestRepairOfAnyDamage(t *testing.T) {
 	s.Group(vaulttest.Put("x", "the last"))
 	unsettled := closed.Clone()
 	s.Close()
-	random := rand.New(rand.NewPCG(3, 3))
+	random := rand.New(rand.NewPCG(tally.Seed(3), 3))
 	repaired := 0
 	for n := range cases {
 		sound := []*fsx.Mem{closed, killed, unsettled}[n%3]

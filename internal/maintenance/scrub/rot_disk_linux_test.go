@@ -62,7 +62,7 @@ func TestNotTheFile(t *testing.T) {
 		mem, want := smallStory(t, 1, killed)
 		for _, file := range vaulttest.Walk(t, mem, "vaults/main") {
 			for _, s := range strangers {
-				if tried++; tried%step != 0 {
+				if tried++; !tally.Chosen(tried, step) {
 					continue
 				}
 				folder, aside := t.TempDir(), filepath.Join(t.TempDir(), "aside")

@@ -18,7 +18,7 @@ func TestEveryExchange(t *testing.T) {
 		tried := 0
 		try := func(file string, b []byte, what, twin string) {
 			a := vaulttest.ReadAll(mem, file)
-			if tried++; string(a) == string(b) || tried%step != 0 {
+			if tried++; string(a) == string(b) || !tally.Chosen(tried, step) {
 				return
 			}
 			disk, harmed := mem.Clone(), []string{file}

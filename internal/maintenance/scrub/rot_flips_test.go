@@ -183,12 +183,12 @@ func TestFlippedBits(t *testing.T) {
 				length, hashed, seeded := len(content), hashedBytes(file, content), make([]byte, len(content))
 				_, _ = random.Read(seeded)
 				size += length
-				for i := 0; i < length*bits; i += step {
+				for i := range tally.Every(step, length*bits) {
 					off, bit := i/bits, i%bits
 					if bits == 1 {
 						bit = off % 8
 					}
-					if thinned && hashed[off] && bit != int(seeded[off]%8) {
+					if thinned && hashed[off] && bit != (int(seeded[off])+tally.Offset(8))%8 {
 						continue
 					}
 					flips <- flip{file, off, bit, vault.killed || (off/8+bit)%8 == 0}

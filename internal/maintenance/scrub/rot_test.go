@@ -222,7 +222,7 @@ func TestRot(t *testing.T) {
 			}
 			content := string(vaulttest.ReadAll(mem, file))
 			for j, h := range whole {
-				if (i+j)%of > 1 {
+				if (i+j+tally.Offset(of))%of > 1 {
 					continue
 				}
 				disk := mem.Clone()

@@ -55,7 +55,7 @@ func TestScrubFindsEveryFlippedByte(t *testing.T) {
 			}
 			content := vaulttest.ReadAll(disk, file)
 			kind, _, _ := strings.Cut(name, "/")
-			for off := flips % step; off < len(content); off += step {
+			for off := (flips + tally.Offset(step)) % step; off < len(content); off += step {
 				*vaulttest.ScrubberOf(v).State() = scrub.ScrubState{}
 				v.Damage().Clear(func(damage.Entry) bool { return true })
 				vaulttest.Overwrite(t, disk, file, int64(off), []byte{content[off] ^ 1<<(off%8)})

@@ -64,7 +64,7 @@ func TestModel(t *testing.T) {
 	tally.FromCI(t)
 	seen := map[string]int{}
 	seeds := tally.RareCases(2, 8, 15, 1000)
-	for seed := range seeds {
+	for seed := range tally.MixedSeeds(2, seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := &world{
 				t: t, r: rand.New(rand.NewPCG(uint64(seed), 40)), home: newHome(t), seen: seen,
@@ -317,7 +317,7 @@ func TestPowerCuts(t *testing.T) {
 	must(Merge(t.Context(), h, lane))
 	h.restart(disk.Clone())
 	n, every := 0, tally.Cases(4, 1, 1)
-	for state := range disk.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 2, 32)}) {
+	for state := range disk.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(1, 2, 32), Seed: tally.Seed(0)}) {
 		if state.Prefix%every != 0 {
 			continue
 		}

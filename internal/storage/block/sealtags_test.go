@@ -69,7 +69,7 @@ func sealGenerated(t *testing.T, seed uint64, units *Units) string {
 
 func TestTagsChangeNoSeal(t *testing.T) {
 	units := NewUnits(rand.NewChaCha8([32]byte{}))
-	for seed := range uint64(tally.Cases(12, 24, 600)) {
+	for seed := range tally.Seeds(uint64(tally.Cases(12, 24, 600))) {
 		if tagged, plain := sealGenerated(t, seed, units), sealGenerated(t, seed, nil); tagged != plain {
 			t.Errorf("seed %d:\nwith tags: %s\nwithout:   %s", seed, tagged, plain)
 		}

@@ -75,7 +75,7 @@ func (m tableModel) check(t *testing.T, table *table, pos uint64, reverse bool) 
 
 // Runs end, groups are refused and segments are sealed at unrelated points.
 func TestTableAgainstModel(t *testing.T) {
-	for seed := range uint64(tally.RareCases(3, 10, 30, 300)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(3, 10, 30, 300))) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		table, m := newTable(), tableModel{}
 		for seq := uint64(1); seq < 600; {

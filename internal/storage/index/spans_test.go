@@ -40,7 +40,7 @@ func (h *history) writeMany(rng *rand.Rand) (items []Item) {
 
 // Versions in spans give the same answers, and the same segments, as versions in the tree.
 func TestAddAllAgainstAdd(t *testing.T) {
-	for seed := range uint64(tally.RareCases(2, 8, 20, 200)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(2, 8, 20, 200))) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		h, disk, mostSpans := &history{opts: Options{Version: 1}}, fsx.NewMem(), 0 // version 1 has no places, as the model
 		x := mustOpen(t, disk, h.opts)

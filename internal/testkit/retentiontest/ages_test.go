@@ -65,7 +65,7 @@ type agedHistory struct {
 func TestRestoreWithBackupsOfAnyTwoAges(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
-	for seed := range uint64(tally.Cases(1, 1, 30)) {
+	for seed := range tally.Seeds(uint64(tally.Cases(1, 1, 30))) {
 		for _, encrypted := range []bool{false, true} {
 			t.Run(fmt.Sprintf("seed %d, recovery key %v", seed, encrypted), func(t *testing.T) {
 				t.Parallel()

@@ -155,7 +155,7 @@ func TestCrashesWithKeys(t *testing.T) {
 	if err := keyStory(mem, mem.Mark); err != nil {
 		t.Fatal(err)
 	}
-	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 8, 200), Seed: 1})
+	states := mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 8, 200), Seed: tally.Seed(1)})
 	if n := vaulttest.EachCut(t, states, func(s *fsx.CrashState, _ int) error { return examineKeys(t, s.Disk, s.Events) }); n < 100 {
 		t.Errorf("%d crash states are too few", n)
 	}

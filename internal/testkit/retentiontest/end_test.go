@@ -263,7 +263,7 @@ func TestCrashesOfARemoval(t *testing.T) {
 	}})
 	f.Must(err)
 	intact, removed := 0, 0
-	for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 4, 200), Seed: 1}) {
+	for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: tally.Cases(2, 4, 200), Seed: tally.Seed(1)}) {
 		after := &Fixture{T: t, Disk: state.Disk, Clock: f.Clock}
 		after.Store, err = graven.Open(ctx, after.Host(), f.Options)
 		f.Must(err)

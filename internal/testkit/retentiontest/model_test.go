@@ -268,7 +268,7 @@ func TestRandomCommandsAndClocks(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	histories, early := tally.RareCases(15, 30, 60, 2000), 0
-	for seed := range histories {
+	for seed := range tally.Seeds(histories) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &model{
 				Fixture: New(t, graven.Options{}), random: rand.New(rand.NewPCG(uint64(seed), 36)),

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
 )
 
 // Slices is the number of slices in .ci/slices. A test of a slice runs once in so many rounds.
@@ -19,8 +20,11 @@ var startDir, _ = os.Getwd()
 // Round returns the number that chooses seeds and the cases of thinned sweeps: GRAVEN_ROUND, or else the committed
 // number in .ci/round. So a plain go test repeats what CI tried. It panics if it finds no valid number.
 //
-// Call it within a test, where Go's test cache notices what it reads.
+// With -short it returns 0. Those samples are too small to reach every branch by chance, and planted bugs rely on them.
 var Round = sync.OnceValue(func() int {
+	if testing.Short() {
+		return 0
+	}
 	round, err := readRound(os.Getenv("GRAVEN_ROUND"), startDir)
 	if err != nil {
 		panic(err)
@@ -51,11 +55,25 @@ func readRound(text, dir string) (int, error) {
 // Seed returns this round's seed for a generator whose seed in round 0 is base.
 func Seed(base uint64) uint64 { return base + uint64(Round())<<32 }
 
-// Seeds yields n consecutive seeds that no other round gets. Those of round 0 start at 0.
-func Seeds[N int | uint64](n N) iter.Seq[N] {
+// FirstSeed returns the first of n consecutive seeds that no other round gets. It is 0 in round 0.
+func FirstSeed[N int | uint64](n N) N {
+	// Without the quotient, a slice would get only even or only odd seeds, and tests choose variants by that.
+	return N(Round()+Round()/Slices) * n
+}
+
+// Seeds yields the n seeds from [FirstSeed] on.
+func Seeds[N int | uint64](n N) iter.Seq[N] { return MixedSeeds(0, n) }
+
+// MixedSeeds is like [Seeds], but begins with the seeds below fixed in every round. It is for a test that requires
+// every kind of event to occur, which fresh seeds could miss by chance.
+func MixedSeeds[N int | uint64](fixed, n N) iter.Seq[N] {
 	return func(yield func(N) bool) {
-		for i := range uint64(n) {
-			if !yield(N(Round())*n + N(i)) {
+		for i := N(0); i < n; i++ {
+			seed := i
+			if i >= fixed {
+				seed += FirstSeed(n)
+			}
+			if !yield(seed) {
 				return
 			}
 		}
@@ -64,16 +82,14 @@ func Seeds[N int | uint64](n N) iter.Seq[N] {
 
 // Offset returns where a sweep that takes one case in step starts in this round: from 0 to step-1.
 // A sweep in a slice has tried every case after step runs.
-func Offset(step int) int { return offset(Round(), step) }
-
-func offset(round, step int) int {
-	// If step and Slices have a common factor, round%step alone gives a slice only some of the offsets.
+func Offset(step int) int {
+	// If step and Slices have a common factor, Round()%step alone gives a slice only some of the offsets.
 	// So the offsets shift by one whenever both cycles end together.
 	cycle := step
 	for cycle%Slices != 0 {
 		cycle += step
 	}
-	return (round + round/cycle) % step
+	return (Round() + Round()/cycle) % step
 }
 
 // Chosen reports whether this round tries case i of a sweep that takes one case in step.

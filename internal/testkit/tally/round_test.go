@@ -48,6 +48,22 @@ func TestRoundsShareNoSeed(t *testing.T) {
 	}
 }
 
+func TestMixedSeeds(t *testing.T) {
+	setRound(t, 2)
+	if seeds := slices.Collect(MixedSeeds(2, 4)); !slices.Equal(seeds, []int{0, 1, 10, 11}) {
+		t.Errorf("got %v", seeds)
+	}
+}
+
+func TestSliceGetsEvenAndOddSeeds(t *testing.T) {
+	setRound(t, 1)
+	first := FirstSeed(1)
+	setRound(t, 1+Slices)
+	if second := FirstSeed(1); first%2 == second%2 {
+		t.Errorf("two runs got the seeds %d and %d", first, second)
+	}
+}
+
 func TestReadRound(t *testing.T) {
 	for _, c := range []struct {
 		variable, file string

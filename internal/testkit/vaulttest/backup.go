@@ -112,7 +112,7 @@ func Folders(t testing.TB, mem *fsx.Mem, names ...string) {
 func EachCrash(t *testing.T, mem *fsx.Mem, perPrefix int, examine func(state *fsx.CrashState, n int) error) {
 	t.Helper()
 	perPrefix, every := tally.RareCases(1, min(perPrefix, 2), perPrefix, perPrefix), tally.Cases(5, 1, 1)
-	n := EachCut(t, Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: 1}), nil), examine)
+	n := EachCut(t, Some(every, mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(1)}), nil), examine)
 	if n < len(mem.Ops())/every/2 {
 		t.Errorf("%d states are too few", n)
 	}

@@ -54,7 +54,7 @@ func EachCut(t testing.TB, states iter.Seq[*fsx.CrashState], examine func(state 
 	return cuts
 }
 
-// Some takes every so many states, of those that fit.
+// Some takes every so many states, of those that fit. The round chooses which.
 func Some(every int, states iter.Seq[*fsx.CrashState], fits func(*fsx.CrashState) bool) iter.Seq[*fsx.CrashState] {
 	return func(yield func(*fsx.CrashState) bool) {
 		n := 0
@@ -62,7 +62,7 @@ func Some(every int, states iter.Seq[*fsx.CrashState], fits func(*fsx.CrashState
 			if fits != nil && !fits(state) {
 				continue
 			}
-			if n++; n%every == 0 && !yield(state) {
+			if n++; tally.Chosen(n, every) && !yield(state) {
 				return
 			}
 		}
@@ -96,11 +96,11 @@ func EachCall(t testing.TB, from, calls, ways, step int, run func(f Failure) err
 		workers.Go(func() {
 			for !t.Failed() {
 				i := int(next.Add(1) - 1)
-				call := from + i/ways*step
+				call := from + tally.Offset(step) + i/ways*step
 				if call >= calls {
 					return
 				}
-				way := i % ways
+				way := i%ways + tally.Offset(8)
 				f := Failure{call, errs[(call+way/2)%4], (call/4+way)%2 == 0}
 				runs.Add(1)
 				if err := run(f); err != nil {

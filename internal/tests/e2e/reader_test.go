@@ -129,7 +129,7 @@ func TestSecondReader(t *testing.T) {
 				dir, want := memoryDir(t), ""
 				var folders []string
 				for life := range deal {
-					mem, says := vaulttest.RandomLife(t, uint64(i*deal+life))
+					mem, says := vaulttest.RandomLife(t, uint64(tally.FirstSeed(lives)+i*deal+life))
 					files := lifeFilesOf(t, mem)
 					folder := filepath.Join(dir, fmt.Sprint(life))
 					files.write(t, folder)

@@ -52,7 +52,7 @@ func TestReportsTellTheTruth(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	histories, ran, events := tally.Cases(3, 9, 600), 0, map[string]int{}
-	for seed := range histories {
+	for seed := range tally.MixedSeeds(3, histories) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			newHistory(t, uint64(seed), events).run(seed%3 == 1)
 			ran++

@@ -130,7 +130,7 @@ func TestArbitraryCallsDoNotPanic(t *testing.T) {
 	recorded.boot()
 	store, keys := clone(recorded.store), clone(recorded.keys)
 	recorded.session(10, 5000)
-	for seed := range uint64(tally.RareCases(12, 12, 600, 6000)) {
+	for seed := range tally.Seeds(uint64(tally.RareCases(12, 12, 600, 6000))) {
 		r, m := rand.New(rand.NewPCG(seed, 0)), newMachine(t)
 		switch seed % 6 {
 		case 0: // the first boot

@@ -125,7 +125,8 @@ func TestPowerCutAtEveryOperation(t *testing.T) {
 }
 
 func TestNextRunRecoversFromADeviceFailure(t *testing.T) {
-	for first, reached := 0, true; reached && !t.Failed(); first += tally.RareCases(17, 17, 1, 1) {
+	step := tally.RareCases(17, 17, 1, 1)
+	for first, reached := tally.Offset(step), true; reached && !t.Failed(); first += step {
 		t.Run(fmt.Sprint(first), func(t *testing.T) {
 			m, done := newMachine(t), 0
 			m.beforeEachOperation(func(simdevice.Op) error {

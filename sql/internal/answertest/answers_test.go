@@ -21,7 +21,7 @@ import (
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
 // TestSameAnswers is a sample that needs no PostgreSQL.
-func TestSameAnswers(t *testing.T) { compare(t, 1500, nil) }
+func TestSameAnswers(t *testing.T) { compare(t, 1, 1500, nil) }
 
 func TestSameAnswersAsPostgreSQL(t *testing.T) {
 	tally.FromCI(t)
@@ -30,7 +30,8 @@ func TestSameAnswersAsPostgreSQL(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close(context.Background()) })
-	compare(t, tally.RareCases(12_000, 12_000, 100_000, 500_000), &database{name: "PostgreSQL", dialect: sqlgen.Dialect{Postgres: true}, conn: remote{c}})
+	statements := tally.RareCases(12_000, 12_000, 100_000, 500_000)
+	compare(t, 1+tally.FirstSeed(statements/perScript), statements, &database{name: "PostgreSQL", dialect: sqlgen.Dialect{Postgres: true}, conn: remote{c}})
 }
 
 // setting returns the number in an environment variable, or a default.
@@ -51,12 +52,13 @@ type totals struct {
 	taken      [fastpath.Count]int64
 }
 
-// compare runs scripts until it has compared so many statements, or one has a fault.
-func compare(t *testing.T, statements int, postgres *database) {
-	const perScript = 150
+const perScript = 150 // statements
+
+// compare runs scripts, from the seed first on, until it has compared so many statements, or one has a fault.
+func compare(t *testing.T, first, statements int, postgres *database) {
 	statements = setting(t, "GRAVEN_STATEMENTS", statements)
 	sum := totals{outcomes: map[outcome]int{}, leftOut: map[string]int{}}
-	for seed := uint64(setting(t, "GRAVEN_SEED", 1)); sum.statements < statements; seed++ {
+	for seed := uint64(setting(t, "GRAVEN_SEED", first)); sum.statements < statements; seed++ {
 		r, steps := newTrial(t, seed, postgres), sqlgen.Script(seed, perScript)
 		for i, step := range steps {
 			v := r.run(step)

@@ -171,7 +171,7 @@ func (m *model) change() change {
 // TestIndexChangesNoHistory compares the rows with a model, and the history with that of an ingest without indexes.
 func TestIndexChangesNoHistory(t *testing.T) {
 	tally.FromCI(t)
-	for seed := range uint64(tally.Cases(2, 4, 400)) {
+	for seed := range tally.Seeds(uint64(tally.Cases(2, 4, 400))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			randomHistory(t, seed, false, 8) // where it is divided depends on what a transaction has read
 			if with, without := randomHistory(t, seed, false, 0), randomHistory(t, seed, true, 0); with != without {

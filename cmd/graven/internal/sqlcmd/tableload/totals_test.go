@@ -138,7 +138,7 @@ func randomExport(r *rand.Rand) (text, total string) {
 
 func TestTotalsInGeneratedFiles(t *testing.T) {
 	tally.FromCI(t)
-	files, r := tally.Cases(1000, 1000, 50000), rand.New(rand.NewPCG(1, 2))
+	files, r := tally.Cases(1000, 1000, 50000), rand.New(rand.NewPCG(tally.Seed(1), 2))
 	falseNotes, missed := 0, map[string]int{}
 	for range files {
 		text, total := randomExport(r)
