@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"slices"
+	"sync"
 	"testing"
+	"time"
 
 	"graven"
 	"graven/internal/format/retain"
@@ -82,24 +84,76 @@ func (w whilePlanning) Err() error {
 	return nil
 }
 
-func TestExpirationSparesAnObjectThatChangesMeanwhile(t *testing.T) {
+// expectSpared makes a change after the objects "idle" and "spared" were found due, and requires that only the first is
+// deleted. change gets the record of the current version of "spared". Each test makes one kind of change, because any
+// conflict has all objects judged again.
+func expectSpared(t *testing.T, change func(f *fixture, current uint64)) {
+	t.Helper()
 	f := lapsing(t)
-	var last uint64
-	for _, key := range []string{"idle", "written", "hidden", "hidden"} {
-		last = f.putObject(key, []byte(key), retention.Lock{})
+	var current uint64
+	for _, key := range []string{"idle", "spared", "spared"} {
+		current = f.putObject(key, []byte(key), retention.Lock{})
 	}
 	f.Clock.Pass(2 * day)
-	r, err := f.Vault.Retention().Dispose(whilePlanning{ctx, func() {
-		if last != 0 {
-			f.putObject("written", []byte("new"), retention.Lock{})
-			f.hide("hidden", last)
-			last = 0
-		}
-	}}, retention.DisposeRequest{Change: retentiontest.By})
+	meanwhile := whilePlanning{ctx, sync.OnceFunc(func() { change(f, current) })}
+	r, err := f.Vault.Retention().Dispose(meanwhile, retention.DisposeRequest{Change: retentiontest.By})
 	f.Must(err)
 	if r.Deleted != 1 {
-		t.Errorf("%d objects were deleted", r.Deleted)
+		t.Errorf("%d objects were deleted, expected 1", r.Deleted)
 	}
 	f.expectCurrent(false, "idle")
-	f.expectCurrent(true, "written", "hidden")
+	f.expectCurrent(true, "spared")
+}
+
+func TestExpirationSparesAnObjectThatIsRewrittenMeanwhile(t *testing.T) {
+	rewrite := func(f *fixture) uint64 { return f.putObject("spared", []byte("new"), retention.Lock{}) }
+	t.Run("the new version is young", func(t *testing.T) {
+		expectSpared(t, func(f *fixture, _ uint64) { rewrite(f) })
+	})
+	t.Run("the new version is due, but not planned", func(t *testing.T) {
+		expectSpared(t, func(f *fixture, _ uint64) {
+			rewrite(f)
+			f.Clock.Pass(2 * day)
+		})
+	})
+	t.Run("the new version is hidden again", func(t *testing.T) {
+		expectSpared(t, func(f *fixture, _ uint64) { f.hide("spared", rewrite(f)) })
+	})
+}
+
+func TestExpirationSparesAnObjectWhoseVersionIsHiddenMeanwhile(t *testing.T) {
+	expectSpared(t, func(f *fixture, current uint64) { f.hide("spared", current) })
+}
+
+func TestExpirationSparesAnObjectWhoseRuleIsRemovedMeanwhile(t *testing.T) {
+	expectSpared(t, func(f *fixture, _ uint64) {
+		f.commit(func(_ *object.Bucket, tx *graven.Tx) error {
+			return tx.SetPruneRules([]retention.PruneRule{{Prefix: "idle", ExpireDays: 1}})
+		})
+	})
+}
+
+func TestExpirationOfOneClassSparesTheOthers(t *testing.T) {
+	f := lapsing(t)
+	f.Class("chosen", "1d", retention.Governance, false)
+	f.Put("inside", []byte("a"), "chosen", "")
+	f.Put("outside", []byte("b"), "", "")
+	f.Clock.Pass(2 * day)
+	_, err := f.Vault.Retention().Dispose(ctx, retention.DisposeRequest{Class: "chosen", Change: retentiontest.By})
+	f.Must(err)
+	f.expectCurrent(false, "inside")
+	f.expectCurrent(true, "outside")
+}
+
+func TestExpirationWaitsForTheMidnightAfterItsDays(t *testing.T) {
+	f := lapsing(t)
+	midnight := f.Clock.Now().Truncate(day).Add(day)
+	f.Clock.Pass(midnight.Sub(f.Clock.Now()) + 12*time.Hour)
+	f.putObject("key", []byte("written at noon"), retention.Lock{})
+	f.Clock.Pass(36*time.Hour - time.Second)
+	f.dispose(false)
+	f.expectCurrent(true, "key")
+	f.Clock.Pass(time.Second)
+	f.dispose(false)
+	f.expectCurrent(false, "key")
 }
