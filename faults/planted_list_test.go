@@ -7,11 +7,12 @@ import (
 
 // subsystems has every planted bug. The rows are in the other planted_* files.
 var subsystems = []subsystem{
-	storageBugs,
-	engineBugs, maintenanceBugs,
+	storageBugs, sealTagBugs, sealedBlockBugs,
+	engineBugs, maintenanceBugs, parallelCheckBugs, pipelineBugs,
 	proofBugs, clientBugs, witnessBugs, timestampBugs, auditPackageBugs,
 	clusterBugs, gateBugs,
 	retentionBugs, disposalBugs, archiveBugs,
+	moveBugs, expirationBugs, headroomBugs,
 	serverBugs, s3Bugs, sqlBugs, eventBugs, consoleBugs, commandBugs,
 	ingestBugs, laneBugs,
 	signerBugs, envelopeBugs,
