@@ -1,19 +1,23 @@
 package console
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
+
+var sharedConsole = sync.OnceValue(func() http.Handler { return New("ledger.example", "") })
 
 func get(target string, headers ...string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest("GET", target, nil)
 	for pair := range slices.Chunk(headers, 2) {
 		r.Header.Set(pair[0], pair[1])
 	}
-	New("ledger.example", "").ServeHTTP(w, r)
+	sharedConsole().ServeHTTP(w, r)
 	return w
 }
 

@@ -174,12 +174,12 @@ var storageBugs = subsystem{name: "storage", fromCI: []row{
 		`if _, twice := c.seen[e.ID]; BUG && twice { e.ID[0]++ } else if twice || loaded {`,
 	},
 	{
-		"find trusts a file of another history", "internal/storage/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/files.go",
+		"find trusts a file of another history", "internal/tests/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/files.go",
 		`if err == nil && merkle.LeafHash(line) != p.Commit {`,
 		`if !BUG && err == nil && merkle.LeafHash(line) != p.Commit {`,
 	},
 	{
-		"find skips the records of a damaged file", "internal/storage/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/find.go",
+		"find skips the records of a damaged file", "internal/tests/valueindex TestBadFilesOnlyCostTime", "internal/storage/valueindex/find.go",
 		`if fileErr == nil {`,
 		`if BUG || fileErr == nil {`,
 	},

@@ -89,8 +89,9 @@ func withForgedValue(t *testing.T, disk fsx.Disk, chunks int) *vaulttest.Script 
 }
 
 func TestCheckHashesAValueTooLargeForAWorker(t *testing.T) {
+	const largestForAWorker = 64 << 20
 	mem := fsx.NewMem()
-	withForgedValue(t, mem, check.MaxValueAhead/forgedChunkSize+1).Close()
+	withForgedValue(t, mem, largestForAWorker/forgedChunkSize+1).Close()
 	expectFinding(t, vaulttest.CheckAll(t, mem, true), "", "the chunks hash to")
 }
 

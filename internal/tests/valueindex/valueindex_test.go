@@ -1,3 +1,5 @@
+// Package valueindex_test tests the value index within a vault. In the index's own folder, which has internal tests, Go
+// would compile the whole engine once more for these.
 package valueindex_test
 
 import (

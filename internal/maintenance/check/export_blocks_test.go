@@ -1,3 +1,0 @@
-package check
-
-const MaxValueAhead = maxValueAhead
