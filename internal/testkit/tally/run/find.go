@@ -32,7 +32,7 @@ func find(source fs.FS, markers ...string) (map[string][]string, error) {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", "node_modules", "testdata"}, d.Name()):
+		case d.IsDir() && isIgnored(d.Name()):
 			return fs.SkipDir
 		case !strings.HasSuffix(name, "_test.go") && !isFixture(name):
 			return nil
@@ -71,6 +71,11 @@ func find(source fs.FS, markers ...string) (map[string][]string, error) {
 		names[folder] = u.tests(markers)
 	}
 	return names, err
+}
+
+// isIgnored reports whether a folder of this name has no tests of the project.
+func isIgnored(folder string) bool {
+	return folder == "node_modules" || folder == "testdata" || folder != "." && folder[0] == '.'
 }
 
 // isFixture reports whether a file belongs to a package of test helpers, such as internal/testkit/vaulttest.

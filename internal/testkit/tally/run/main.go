@@ -13,6 +13,8 @@
 //	-select all         all tests
 //	-part I/N           of the selected tests, every Nth, starting with the Ith
 //	-without ./PACKAGE  leave a package out of the selection
+//	-plan FILE          run nothing, but append the names of the selected tests to a file
+//	-check-plan FILE    run nothing, but fail if such a file lacks a test of the source tree
 //
 // It prints a line for each package, the output of each test that failed, and a last line with the numbers of tests
 // and subtests by outcome. It fails if go test fails, or if there was no test. It appends the tests' counts of faults
@@ -45,17 +47,42 @@ func main() {
 // options is the command line.
 type options struct {
 	dir, selection, part, without string
+	plan, checkPlan               string
 	rest                          []string // for go test
 }
 
 func parse(args []string) options {
 	o := options{dir: ".", part: "1/1"}
-	values := map[string]*string{"-C": &o.dir, "-select": &o.selection, "-part": &o.part, "-without": &o.without}
+	values := map[string]*string{
+		"-C": &o.dir, "-select": &o.selection, "-part": &o.part, "-without": &o.without,
+		"-plan": &o.plan, "-check-plan": &o.checkPlan,
+	}
 	for len(args) > 1 && values[args[0]] != nil {
 		*values[args[0]], args = args[1], args[2:]
 	}
 	o.rest = args
 	return o
+}
+
+// split returns the flags of go test, and the packages after them.
+func (o options) split() (flags, patterns []string, err error) {
+	first := slices.IndexFunc(o.rest, func(arg string) bool { return strings.HasPrefix(arg, ".") })
+	if first < 0 {
+		return nil, nil, errors.New("-select and -plan require packages, such as ./..., as the last arguments")
+	}
+	return o.rest[:first], o.rest[first:], nil
+}
+
+// flagValue returns the last value of a flag of go test, or "".
+func flagValue(args []string, name string) (value string) {
+	for i, arg := range args {
+		if text, found := strings.CutPrefix(arg, name+"="); found {
+			value = text
+		} else if arg == name && i+1 < len(args) {
+			value = args[i+1]
+		}
+	}
+	return value
 }
 
 // timed returns the flag that runs each test binary with more arguments, and then prints the CPU time that it and
@@ -67,27 +94,35 @@ func timed(arguments string) string {
 // run runs go test, and reports to r.
 func run(r *report, args []string) error {
 	o := parse(args)
-	if o.selection == "" {
+	switch {
+	case o.checkPlan != "":
+		return checkPlan(r.w, o.dir, o.checkPlan)
+	case o.plan != "":
+		lines, err := plan(o)
+		return errors.Join(err, appendTo(o.plan, lines))
+	case o.selection == "":
 		return goTest(r, o.dir, nil, append([]string{timed("")}, o.rest...))
 	}
-	first := slices.IndexFunc(o.rest, func(arg string) bool { return strings.HasPrefix(arg, ".") })
-	if first < 0 {
-		return errors.New("-select requires packages, such as ./..., as the last arguments")
+	flags, names, err := o.split()
+	if err != nil {
+		return err
 	}
-	flags := o.rest[:first]
-	packages, err := list(o, o.rest[first:])
+	packages, err := list(o, names)
 	if err != nil {
 		return err
 	}
 	if o.selection == "shallow" {
 		return goTest(r, o.dir, nil, slices.Concat(flags, shallow(r, packages)))
 	}
+	if packages, err = choose(o, packages); err != nil {
+		return err
+	}
 	patterns, err := os.MkdirTemp("", "graven-tests")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(patterns)
-	selected, err := writePatterns(patterns, o, packages)
+	selected, err := writePatterns(patterns, packages)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,11 @@ func list(o options, patterns []string) ([]testPackage, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := exec.Command("go", append([]string{"list", "-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}, patterns...)...)
+	args := []string{"list", "-find", "-json=ImportPath,Dir,TestGoFiles,XTestGoFiles"}
+	if tags := flagValue(o.rest, "-tags"); tags != "" {
+		args = append(args, "-tags", tags)
+	}
+	cmd := exec.Command("go", append(args, patterns...)...)
 	cmd.Dir, cmd.Stderr = top, os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
@@ -111,11 +115,8 @@ func shallow(r *report, packages []testPackage) []string {
 // selections maps the values of -select to the markers of which a test must reach one.
 var selections = map[string][]string{"all": nil, "sweeps": {sweep}, "deeper": {sweep, deeper}, "concurrent": {goroutines}}
 
-const patternFile = ".pattern"
-
-// writePatterns returns the packages that have selected tests. It writes each one's pattern for -run to
-// into/ABSOLUTE FOLDER/patternFile, because one pattern for all would also select namesakes in other packages.
-func writePatterns(into string, o options, packages []testPackage) ([]string, error) {
+// choose returns the packages that have selected tests, each with only those tests.
+func choose(o options, packages []testPackage) ([]testPackage, error) {
 	markers, known := selections[o.selection]
 	if !known {
 		return nil, fmt.Errorf("-select %s: expected shallow, sweeps, deeper, concurrent or all", o.selection)
@@ -128,21 +129,40 @@ func writePatterns(into string, o options, packages []testPackage) ([]string, er
 	if err != nil {
 		return nil, err
 	}
-	var paths []string
+	var chosen []testPackage
 	count := 0
 	for _, p := range packages {
-		var names []string
+		var tests []test
 		for _, t := range p.tests {
 			if markers != nil && !slices.Contains(marked[p.folder], t.name) {
 				continue
 			}
 			if count%parts == part-1 {
-				names = append(names, t.name)
+				tests = append(tests, t)
 			}
 			count++
 		}
-		if len(names) == 0 {
-			continue
+		if len(tests) > 0 {
+			p.tests = tests
+			chosen = append(chosen, p)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("-select %s -part %s: these packages have no such test", o.selection, o.part)
+	}
+	return chosen, nil
+}
+
+const patternFile = ".pattern"
+
+// writePatterns returns the import paths of the packages. It writes each one's pattern for -run to
+// into/ABSOLUTE FOLDER/patternFile, because one pattern for all would also select namesakes in other packages.
+func writePatterns(into string, packages []testPackage) ([]string, error) {
+	var paths []string
+	for _, p := range packages {
+		var names []string
+		for _, t := range p.tests {
+			names = append(names, t.name)
 		}
 		folder := filepath.Join(into, p.Dir)
 		if err := os.MkdirAll(folder, 0o700); err != nil {
@@ -152,9 +172,6 @@ func writePatterns(into string, o options, packages []testPackage) ([]string, er
 			return nil, err
 		}
 		paths = append(paths, p.ImportPath)
-	}
-	if len(paths) == 0 {
-		return nil, fmt.Errorf("-select %s -part %s: these packages have no such test", o.selection, o.part)
 	}
 	return paths, nil
 }

@@ -1,7 +1,7 @@
 // Command table adds up what the tests of a run tried to break, and fails if that was too
 // little to mean anything:
 //
-//	go run ./internal/testkit/tally/table [-sample | -deep] FILE
+//	go run ./internal/testkit/tally/table [-sample | -deep | -least KIND=N,...] FILE
 package main
 
 import (
@@ -13,6 +13,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	"graven/internal/testkit/tally"
@@ -33,7 +34,7 @@ var least = []struct {
 	{tally.Kills, 50, 1_000},
 	{tally.PowerCuts, 10, 200},
 	{tally.Histories, 500, 1_500},
-	{tally.PlantedBugs, 160, 220},
+	{tally.PlantedBugs, 192, 252},
 	{tally.Visits, 33, 33},
 }
 
@@ -53,12 +54,53 @@ const (
 	deepest              // make test-deep
 )
 
+// counts has a number of cases for some kinds.
+type counts map[tally.Kind]int
+
+func (d depth) required() counts {
+	required := counts{}
+	for _, l := range least {
+		want := l.test
+		switch {
+		case d == deepest:
+			want = l.deep
+		case d == release && l.kind == tally.Flips:
+			want = releaseFlips
+		case d == sampled && !slices.Contains(sampledKinds, l.kind):
+			continue
+		case d == sampled:
+			want = 1
+		}
+		required[l.kind] = want
+	}
+	return required
+}
+
+// parseCounts reads a list such as "kills=50, power cuts=10".
+func parseCounts(text string) (counts, error) {
+	parsed, known := counts{}, full.required()
+	for item := range strings.SplitSeq(text, ",") {
+		kind, number, _ := strings.Cut(strings.TrimSpace(item), "=")
+		n, err := strconv.Atoi(number)
+		if err != nil || n < 1 || known[tally.Kind(kind)] == 0 {
+			return nil, fmt.Errorf("%q is not a kind of fault with a number, such as %s=50", item, tally.Kills)
+		}
+		parsed[tally.Kind(kind)] = n
+	}
+	return parsed, nil
+}
+
 func main() {
 	deep := flag.Bool("deep", false, "hold the run against what a deep one must have")
 	sample := flag.Bool("sample", false, "require one case of each kind that needs only Go, as make test does")
+	var share counts
+	flag.Func("least", "require these numbers of cases, as a step of .ci/slices does", func(text string) (err error) {
+		share, err = parseCounts(text)
+		return err
+	})
 	flag.Parse()
-	if flag.NArg() != 1 || *deep && *sample {
-		fmt.Fprintln(os.Stderr, "usage: table [-sample | -deep] FILE")
+	if flag.NArg() != 1 || flag.NFlag() > 1 {
+		fmt.Fprintln(os.Stderr, "usage: table [-sample | -deep | -least KIND=N,...] FILE")
 		os.Exit(2)
 	}
 	f, err := os.Open(flag.Arg(0))
@@ -72,7 +114,10 @@ func main() {
 		} else if tally.Release() {
 			depth = release
 		}
-		err = table(os.Stdout, f, depth)
+		if share == nil {
+			share = depth.required()
+		}
+		err = table(os.Stdout, f, share)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "tally:", err)
@@ -81,7 +126,7 @@ func main() {
 }
 
 // table writes a row for each kind, and returns what is missing.
-func table(w io.Writer, notes io.Reader, d depth) error {
+func table(w io.Writer, notes io.Reader, required counts) error {
 	sums, skipped := map[tally.Kind]int{}, map[tally.Kind]int{}
 	tests, skips := map[tally.Kind][]string{}, []string{}
 	for dec := json.NewDecoder(notes); ; {
@@ -108,16 +153,9 @@ func table(w io.Writer, notes io.Reader, d depth) error {
 	var missing []error
 	fmt.Fprintf(w, "| %-15s | %9s | %9s | tests |\n| --- | ---: | ---: | --- |\n", "faults", "tried", "at least")
 	for _, l := range least {
-		want := l.test
-		switch {
-		case d == deepest:
-			want = l.deep
-		case d == release && l.kind == tally.Flips:
-			want = releaseFlips
-		case d == sampled && !slices.Contains(sampledKinds, l.kind):
+		want := required[l.kind]
+		if want == 0 && sums[l.kind] == 0 {
 			continue
-		case d == sampled:
-			want = 1
 		}
 		slices.Sort(tests[l.kind])
 		fmt.Fprintf(w, "| %-15s | %9d | %9d | %s |\n", l.kind, sums[l.kind], want, strings.Join(tests[l.kind], ", "))

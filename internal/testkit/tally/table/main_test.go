@@ -28,7 +28,7 @@ func TestTable(t *testing.T) {
 	tally.Skip(r, tally.Kills, 1, "no root")
 	sum := func() (string, error) {
 		var out strings.Builder
-		err := table(&out, strings.NewReader(r.notes), full)
+		err := table(&out, strings.NewReader(r.notes), full.required())
 		return out.String(), err
 	}
 	_, err := sum()
@@ -42,7 +42,7 @@ func TestTable(t *testing.T) {
 	if err != nil || !strings.Contains(out, "skipped: TestTable, 2 power cuts: no root\nskipped: TestTable, 1 kills: no root\n2 fault tests skipped\n") {
 		t.Errorf("%v\n%s", err, out)
 	}
-	if table(io.Discard, strings.NewReader(r.notes), release) == nil {
+	if table(io.Discard, strings.NewReader(r.notes), release.required()) == nil {
 		t.Error("the flipped bits of CI were enough for a release")
 	}
 }
@@ -55,11 +55,11 @@ func TestSampledTable(t *testing.T) {
 			fmt.Fprintf(&notes, `{"kind":%q,"test":"T","n":1}`, l.kind)
 		}
 	}
-	if err := table(io.Discard, strings.NewReader(notes.String()), sampled); err == nil || err.Error() != "0 flipped bits are too few, expected 1" {
+	if err := table(io.Discard, strings.NewReader(notes.String()), sampled.required()); err == nil || err.Error() != "0 flipped bits are too few, expected 1" {
 		t.Errorf("a sample without flipped bits: %v", err)
 	}
 	fmt.Fprintf(&notes, `{"kind":%q,"test":"T","n":1}`, tally.Flips)
-	if err := table(io.Discard, strings.NewReader(notes.String()), sampled); err != nil {
+	if err := table(io.Discard, strings.NewReader(notes.String()), sampled.required()); err != nil {
 		t.Error(err)
 	}
 }
