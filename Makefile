@@ -13,7 +13,9 @@ FUZZED ?= ./...
 # Collecting garbage less often, and returning memory lazily, saves about a quarter of the time.
 # Tests that bound memory go back to the defaults.
 RUNNER = ./internal/testkit/tally/run
-TEST = GOGC=400 GODEBUG=madvdontneed=0 $(GO) run $(RUNNER)
+# The compiler and the linker run briefly, so they collect garbage only at a limit. That changes nothing in the build cache.
+LAZY_TOOLS = '-toolexec=env GOGC=off GOMEMLIMIT=1500MiB'
+TEST = GOFLAGS="$(LAZY_TOOLS) $$GOFLAGS" GOGC=400 GODEBUG=madvdontneed=0 $(GO) run $(RUNNER)
 TESTFLAGS = -vet=off -count=1
 # With this, -short gives the sizes of make test, but leaves no test to .ci/run.
 ALL_TESTS = GRAVEN_ALL_TESTS=1
@@ -28,8 +30,8 @@ CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 LARGE_TESTS = ^(TestClusterFourTimesItsDisks|TestPushes)$$
 PLANTED_TESTS = ^TestPlantedBugs$$
 UPGRADE = ./internal/tests/upgrade
-# In a release, these three have parts of their own.
-NOT_SWEPT = $(if $(GRAVEN_RELEASE),-without $(UPGRADE) -skip '$(CLIENT_TESTS)|$(LARGE_TESTS)|$(PLANTED_TESTS)',-skip '$(CLIENT_TESTS)')
+# The planted bugs have a target of their own. In a release, so have the large tests and the upgrade.
+NOT_SWEPT = $(if $(GRAVEN_RELEASE),-without $(UPGRADE) -skip '$(CLIENT_TESTS)|$(LARGE_TESTS)|$(PLANTED_TESTS)',-skip '$(CLIENT_TESTS)|$(PLANTED_TESTS)')
 DEPLOYMENTS = cluster tenant
 # The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
@@ -60,7 +62,9 @@ fmt: ## format the Go source
 .PHONY: lint
 lint: export GODEBUG = madvdontneed=0
 lint: ## go vet, then linters and type checkers on new files; .ci/install-linters installs them
+ifeq ($(filter-out main,$(LINT_PART)),)
 	$(GO) vet ./...
+endif
 	.ci/lint
 
 .PHONY: test
@@ -72,12 +76,12 @@ test-sweeps: ## the fault sweeps, and the tests that make test leaves to .ci/run
 	$(TEST) -select deeper -part $(PART) $(NOT_SWEPT) $(TESTFLAGS) -timeout 120m $(PACKAGES)
 
 .PHONY: test-planted
-test-planted: ## the planted bugs of test-sweeps alone; with GRAVEN_RELEASE=1, all of them
+test-planted: ## the planted bugs of CI; with GRAVEN_RELEASE=1, all of them
 	$(TEST) $(TESTFLAGS) -run '$(PLANTED_TESTS)' -timeout 60m ./faults
 
 .PHONY: test-faults
-test-faults: ## test-sweeps, browser and fuzz-sample, with the minimum counts of faults
-	@$(TALLY) $(MAKE) test-sweeps $(if $(GRAVEN_RELEASE),test-planted) browser fuzz-sample && $(TABLE) "$$GRAVEN_TALLY"
+test-faults: ## test-sweeps, test-planted, browser and fuzz-sample, with the minimum counts of faults
+	@$(TALLY) $(MAKE) test-sweeps test-planted browser fuzz-sample && $(TABLE) "$$GRAVEN_TALLY"
 
 .PHONY: test-cgo
 test-cgo: ## process confinement in a build with cgo, and with GRAVEN_RELEASE=1 the tenants; needs a C compiler
@@ -88,14 +92,16 @@ ifdef GRAVEN_RELEASE
 endif
 
 .PHONY: test-concurrent
-test-concurrent: ## the concurrent tests of the server and SQL under the race detector; needs a C compiler
+test-concurrent: ## the engine, the pipeline and the concurrent tests of the server and SQL under the race detector; needs a C compiler
 	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) -select concurrent $(TESTFLAGS) $(RACE) -short -timeout 20m $(CONCURRENT)
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 30m ./internal/engine/... ./internal/util/pipeline
+	CGO_ENABLED=1 $(ALL_TESTS) $(TEST) $(TESTFLAGS) $(RACE) -short -timeout 20m -run Workers ./internal/maintenance/check
 
 BUDGETS ?= 33554432 2000000000
 .PHONY: test-budgets
 test-budgets: ## the sweeps for crashes, damage and planted bugs, with each of BUDGETS as the memory of every store
-	@set -e; for bytes in $(BUDGETS); do echo "== $$bytes bytes"; \
-	  GOFLAGS="$$GOFLAGS -tags=testbudget" GRAVEN_TEST_MEMORY=$$bytes $(ALL_TESTS) $(TEST) -select sweeps -part $(PART) $(TESTFLAGS) -timeout 120m \
+	@set -e; GOFLAGS="$$GOFLAGS -tags=testbudget"; for bytes in $(BUDGETS); do echo "== $$bytes bytes"; \
+	  GRAVEN_TEST_MEMORY=$$bytes $(ALL_TESTS) $(TEST) -select sweeps -part $(PART) $(TESTFLAGS) -timeout 120m \
 	  ./faults ./internal/engine/... ./internal/maintenance/...; done
 
 .PHONY: test-release
@@ -178,6 +184,11 @@ fuzz-sample: ## a short fuzzing run of the verifier packages
 .PHONY: test-immudb
 test-immudb: ## graven ingest against a real immudb, whose modules it fetches
 	$(TEST) -C bench $(TESTFLAGS) -timeout 15m ./immudbingest
+
+.PHONY: test-bench
+test-bench: ## the tests in bench/, with test-immudb, and every step of bench/figures at a tiny size; needs .ci/install-bench
+	$(TEST) -C bench $(TESTFLAGS) -timeout 30m ./...
+	@out=$$(mktemp -d) && trap 'rm -rf "$$out"' EXIT && bench/figures --tiny "$$out"
 
 .PHONY: bench
 bench: ## benchmarks, including the bounds on time; run them on a quiet machine

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # What .ci/run and .ci/release share. They set results to a folder, in which each step leaves three files:
 #
-#   STEP.result    "ok in 12 s", "FAILED in 12 s" or "skipped: REASON"
+#   STEP.result    "ok in 12 s and 20 CPU s", the same with "FAILED", or "skipped: REASON"
 #   STEP.outcomes  a line for each test: its outcome, its name and a detail, separated by tabs
 #   STEP.tally     the faults that the tests injected
 results=
@@ -25,39 +25,49 @@ needs() {
   done
 }
 
+# part NAME INSTALLERS COMMAND... declares a step, which run_part NAME runs.
+parts=()
+declare -A installers commands
+part() {
+  parts+=("$1")
+  installers[$1]=$2
+  commands[$1]=$(printf '%q ' "${@:3}")
+}
+
+needs_of() {
+  local names
+  read -ra names <<<"${installers[$1]}"
+  needs "${names[@]}"
+}
+
+run_part() { needs_of "$1" && eval "${commands[$1]}"; }
+
+# read_cpu sets cpu to the seconds that this shell's finished children have used. In a subshell, times would give 0.
+read_cpu() {
+  local file=$results/times.$BASHPID
+  times >"$file"
+  cpu=$(awk -F '[ms ]+' 'END { printf "%.0f", 60 * ($1 + $3) + $2 + $4 }' "$file")
+  rm "$file"
+}
+
 # run_step STEP COMMAND... records the result of a command. Bash ignores set -e within the command.
 run_step() {
-  local step=$1 began=$SECONDS result=ok skipped=
+  local step=$1 began=$SECONDS result=ok skipped='' cpu cpu_before
   shift
+  read_cpu
+  cpu_before=$cpu
   echo "== $step"
   rm -f "$results/$step".{result,outcomes,tally}
   touch "$results/$step".{outcomes,tally}
   GRAVEN_OUTCOMES=$results/$step.outcomes GRAVEN_TALLY=$results/$step.tally "$@" || result=FAILED
-  echo "${skipped:-$result in $((SECONDS - began)) s}" >"$results/$step.result"
+  read_cpu
+  echo "${skipped:-$result in $((SECONDS - began)) s and $((cpu - cpu_before)) CPU s}" >"$results/$step.result"
   echo "== $step: $(cat "$results/$step.result")"
   [ "$result" = ok ]
 }
 
 # skip REASON says that the current step cannot run.
 skip() { skipped="skipped: $1"; }
-
-# passed STEP... reports whether all these steps have passed.
-passed() {
-  local step
-  for step in "$@"; do
-    grep -qs '^ok ' "$results/$step.result" || return
-  done
-}
-
-# fault_table STEP... prints the faults that these steps injected, and fails if they were too few.
-fault_table() {
-  local step
-  if passed "$@"; then
-    for step in "$@"; do cat "$results/$step.tally"; done | go run ./internal/testkit/tally/table /dev/stdin
-  else
-    skip "it needs the results of $*"
-  fi
-}
 
 # summary STEP... prints the tests that were skipped and passed in no other step, and the result of each step.
 declare -A remarks
