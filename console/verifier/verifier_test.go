@@ -2,7 +2,6 @@ package verifier
 
 import (
 	"bytes"
-	"compress/gzip"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -114,7 +113,7 @@ func TestAPI(t *testing.T) {
 }
 
 // TestSize measures modules, one behind the other, in one stream of gzip -9: all that index.js may
-// load, and those that each optional entry point adds.
+// load, and those that each optional entry point adds. Comments and layout do not count.
 func TestSize(t *testing.T) {
 	saved, encrypted, within := []string{"damage.js", "saved.js"}, []string{"encrypted.js"}, []string{"within.js"}
 	origin, events := []string{"origin.js"}, []string{"eventlines.js", "events.js"}
@@ -123,16 +122,16 @@ func TestSize(t *testing.T) {
 	batches := []string{"eventbatch.js", "eventtimes.js", "eventlayout.js"}
 	optional := slices.Concat(saved, encrypted, within, origin, events, batches, extra, policy)
 	core := slices.DeleteFunc(append(must(fs.Glob(Files, "*.js")), must(fs.Glob(Files, "third_party/*.js"))...), func(name string) bool { return slices.Contains(optional, name) })
-	for limit, names := range map[int][]string{30_000: core, 7_500: saved, 1_500: encrypted, 1_200: within, 1_800: origin, 5_500: events, 8_000: batches, 13_000: extra, 2_500: policy} {
-		var packed bytes.Buffer
-		w := must(gzip.NewWriterLevel(&packed, gzip.BestCompression))
+	for limit, names := range map[int][]string{26_100: core, 5_550: saved, 1_050: encrypted, 800: within, 1_300: origin, 3_940: events, 6_340: batches, 12_250: extra, 1_900: policy} {
+		var sources []string
 		for _, name := range names {
-			must(w.Write(must(Files.ReadFile(name))))
+			sources = append(sources, string(must(Files.ReadFile(name))))
 		}
-		if err := w.Close(); err != nil || packed.Len() > limit {
-			t.Errorf("wanted at most %d bytes: %v", limit, err)
+		size := codeSize(t, sources...)
+		if size > limit {
+			t.Errorf("%v have %d bytes of compressed code, expected at most %d", names, size, limit)
 		}
-		t.Log(packed.Len(), "bytes")
+		t.Log(names, size, "bytes")
 	}
 	for _, name := range core {
 		for _, other := range slices.Concat(optional, []string{"check/", "evidence/", "timestamp/", "ui/"}) {
