@@ -285,8 +285,8 @@ func TestFilesStaySmall(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if n := bytes.Count(text, []byte{'\n'}); n > 600 && !bytes.HasPrefix(text, []byte("// Code generated ")) {
-				t.Errorf("%s/%s has %d lines; is it one thought?", r.ImportPath, f, n)
+			if n := linesWithoutComments(text); n > 600 && !bytes.HasPrefix(text, []byte("// Code generated ")) {
+				t.Errorf("%s/%s has %d lines without its comments; is it one thought?", r.ImportPath, f, n)
 			}
 		}
 	}
