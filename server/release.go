@@ -6,6 +6,7 @@ import (
 
 	"graven"
 	"graven/internal/format/formatgate"
+	"graven/internal/service/creator"
 )
 
 // withRelease is the query of GET /status that asks for the store's oldest release. That reads from every vault.
@@ -14,11 +15,19 @@ const (
 	releaseQuery = "query " + withRelease + ": true adds the oldest release that can use the store, for a caller with the server's own token"
 )
 
-func (o *Options) hasNewStore() bool { return o.NewStore && o.Cluster == nil }
+func (o *Options) storeCreator() creator.Release {
+	switch {
+	case o.Cluster != nil:
+		return ""
+	case o.NewStore:
+		return creator.Release(formatgate.Current)
+	}
+	return creator.Release(o.CreatedBy)
+}
 
 // announceRaise tells the operator and the caller that a write has raised the oldest release of its vault.
 func (s *Server) announceRaise(ctx context.Context, notice string) {
-	if s.opts.hasNewStore() {
+	if s.opts.storeCreator().Hides(notice) {
 		return
 	}
 	s.opts.Logger.Info(notice)

@@ -47,6 +47,9 @@ type Options struct {
 	// NewStore says that this release created the store. The server then does not announce that a write has made it
 	// unusable for older releases. A cluster ignores this, because its other nodes may be older.
 	NewStore bool
+	// CreatedBy is the release that created the store, such as "0.4.0", or empty if that is not known. The server
+	// announces only writes that need a later release. NewStore overrides it, and a cluster ignores it.
+	CreatedBy string
 	// Edges says who may keep mirrors here now, besides who shows Token. It is called for each
 	// request, concurrently. Nil: nobody.
 	Edges func() []Edge

@@ -54,7 +54,7 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 		out.OldestRelease = oldestReleaseOf(ctx, l.s.store)
 	}
 	answer := connect.NewResponse(out)
-	if l.s.opts.hasNewStore() {
+	if l.s.opts.storeCreator().Covers(out.OldestRelease.GetRelease()) {
 		answer.Header().Set(safeguards.NewStoreHeader, "true")
 	}
 	return answer, nil

@@ -9,7 +9,7 @@ import (
 // because older servers refuse unknown fields.
 const ReleaseHeader = "Graven-Oldest-Release"
 
-// NewStoreHeader is "true" in the answer of GetStatus if no older release has used the store.
+// NewStoreHeader is "true" in the answer of GetStatus if the store's creator is known and the answer names no later release.
 const NewStoreHeader = "Graven-New-Store"
 
 // StampMessage returns a stamp for a server's status, or nil for nil.

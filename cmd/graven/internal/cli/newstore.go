@@ -4,9 +4,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
+	"strings"
 
 	"graven/internal/format/formatgate"
+	"graven/internal/service/creator"
 )
 
 // createdFile names the release that created a store. It is in the folder of the first vault, where older releases
@@ -21,23 +22,33 @@ func MarkNewStore(store, vault string) {
 	_ = os.WriteFile(filepath.Join(store, "vaults", vault, createdFile), []byte(createdText), 0o644) // as harmless as losing it
 }
 
-// IsNewStore reports whether this release has created a store, so that there is no older one to roll back to. That
-// does not follow for the store of a cluster node.
-func IsNewStore(store string) bool {
+// StoreCreator returns the release that created a store. The result is empty if the store does not say, and wherever an
+// older release may use the store too: on a cluster node, and after a rollback from the creator to this release.
+func StoreCreator(store string) creator.Release {
 	dir := os.DirFS(store)
 	if _, err := fs.Stat(dir, "cluster"); err == nil {
-		return false
+		return ""
 	}
+	// A vault that was moved here from another store brings its own mark. The oldest mark hides the fewest notes.
+	var oldest formatgate.Release
 	marks, _ := fs.Glob(dir, "vaults/*/"+createdFile) // the pattern is valid
-	return slices.ContainsFunc(marks, func(name string) bool {
+	for _, name := range marks {
 		text, err := fs.ReadFile(dir, name)
-		return err == nil && string(text) == createdText
-	})
+		release := formatgate.Release(strings.TrimSuffix(string(text), "\n"))
+		if err != nil || !release.Valid() || formatgate.Current.Before(release) {
+			continue
+		}
+		if oldest == "" || release.Before(oldest) {
+			oldest = release
+		}
+	}
+	return creator.Release(oldest)
 }
 
-// NoteStoreRaise is [App.NoteRaise] for a vault of the chosen local store. It drops the notice if that store is new.
+// NoteStoreRaise is [App.NoteRaise] for a vault of the chosen local store. It drops the notice if the release that
+// created the store can still use the vault.
 func (a *App) NoteStoreRaise(notice string) {
-	if !IsNewStore(a.Conf.Store) {
+	if !StoreCreator(a.Conf.Store).Hides(notice) {
 		a.NoteRaise(notice)
 	}
 }

@@ -41,7 +41,7 @@ type Report struct {
 	Safeguards   []*ledgerpb.Safeguard
 	Lacks        []Lack                // nil if a server is too old to tell
 	Oldest       *graven.OldestRelease // nil if a server does not tell this caller
-	NewStore     bool                  // no older release has used the store
+	NewStore     bool                  // Oldest is no later than the release that created the store
 }
 
 // WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
@@ -81,7 +81,7 @@ func (v Stored) report(ctx context.Context, s *graven.Store, writable func(grave
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Oldest: &oldest, NewStore: cli.IsNewStore(v.App.Conf.Store), Point: recovery.PointOf(v.Vault)}
+	r := &Report{Oldest: &oldest, NewStore: cli.StoreCreator(v.App.Conf.Store).Covers(oldest.Release), Point: recovery.PointOf(v.Vault)}
 	if r.Status, err = v.Status(); err != nil {
 		return nil, err
 	}
