@@ -52,6 +52,20 @@ func TestTableMatchesTheCompatibilityPage(t *testing.T) {
 	}
 }
 
+// A new row under a released version would let a cluster store a feature that the nodes of that version lack.
+func TestReleasedFeaturesAreFrozen(t *testing.T) {
+	released := map[Release]int{V010: 6, V020: 27, V030: 29, V040: 8}
+	rows := map[Release]int{}
+	for _, f := range Table {
+		if f.Since != Current {
+			rows[f.Since]++
+		}
+	}
+	if !maps.Equal(rows, released) {
+		t.Errorf("the releases have %v features, expected %v; a new feature belongs to %s", rows, released, Current)
+	}
+}
+
 // Watches has a shortcut for keys that no mark is about today.
 func TestEveryMarkIsWatched(t *testing.T) {
 	for _, f := range Marked {

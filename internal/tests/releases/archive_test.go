@@ -41,7 +41,7 @@ func unpackFolder(t *testing.T, archive, folder, dir string) {
 		must(t, err)
 		_, name, _ := strings.Cut(header.Name, "/")
 		name, inside := strings.CutPrefix(name, folder)
-		added := strings.HasPrefix(name, additions) || strings.HasPrefix(name, additionsOf030)
+		added := strings.HasPrefix(name, additions) || strings.HasPrefix(name, additionsOf030) || strings.HasPrefix(name, additionsOf040)
 		if !inside || name == "" || added {
 			continue
 		}
