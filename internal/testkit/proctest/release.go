@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 )
 
 // releaseCommits has the commit of each released version.
@@ -15,17 +16,26 @@ var releaseCommits = map[string]string{
 	"0.1.0": "70446cf167b30cbabd17385f98722b0dfb5f5c48",
 	"0.2.0": "046d5e4d18ecfe1267b4a39b3399b6c76e3f2079",
 	"0.3.0": "2f9acc6b078179d330624956afe65545dcfcbbf8",
+	"0.4.0": "05c132346d90d0073fe37c405fc8b14bb05a6b87",
 }
 
 // ErrNoHistory is the error of [BuildRelease] in a source archive or a shallow clone. A test should skip.
 var ErrNoHistory = errors.New("building a release requires git and the repository's history")
 
-// BuildRelease puts graven of a released version, such as "0.1.0", into dir and returns its path.
+// BuildRelease returns the path of graven of a released version, such as "0.1.0". The caller must not change the file.
+//
+// A release is built once, in dir, and then kept in ${XDG_CACHE_HOME:-~/.cache}/graven/releases. Concurrent callers,
+// also in other processes, wait for one build.
 func BuildRelease(dir, version string) (string, error) {
 	commit, ok := releaseCommits[version]
 	if !ok {
 		return "", fmt.Errorf("the commit of release %q is not known; add it to releaseCommits", version)
 	}
+	name := fmt.Sprintf("graven-%s-%s-%s", commit, runtime.GOOS, runtime.GOARCH)
+	return cachedRelease(name, func() (string, error) { return buildCommit(dir, version, commit) })
+}
+
+func buildCommit(dir, version, commit string) (string, error) {
 	root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", "graven")
 	if err != nil {
 		return "", err
