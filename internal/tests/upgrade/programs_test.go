@@ -1,8 +1,9 @@
 // Package upgrade_test runs released programs together with the current one. They are the oracle for formatgate.Table.
 //
-// `make test-upgrade` runs these tests. It builds the releases from the repository's history. To save that time, set
-// GRAVEN_BINARIES to the absolute path of a folder with files such as graven-0.3.0. A release that the folder lacks is
-// built. A file with the version of this tree is tested in place of the source.
+// `make test-upgrade` runs these tests. It builds the releases from the repository's history, and keeps them in the
+// user's cache folder. To use other binaries, set GRAVEN_BINARIES to the absolute path of a folder with files such as
+// graven-0.4.0. A release that the folder lacks is built. A file with the version of this tree is tested in place of
+// the source.
 package upgrade_test
 
 import (
@@ -21,7 +22,7 @@ import (
 const current = formatgate.Current
 
 // released lists the releases before the current one, oldest first.
-var released = []formatgate.Release{formatgate.V010, formatgate.V020, formatgate.V030}
+var released = []formatgate.Release{formatgate.V010, formatgate.V020, formatgate.V030, formatgate.V040}
 
 // previous returns the release before r, or "" for the first.
 func previous(r formatgate.Release) (before formatgate.Release) {

@@ -13,11 +13,17 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// TestUpgradeAndRollBack replaces the nodes of the previous release one at a time, and then goes back in the same way.
+// TestUpgradeAndRollBack replaces the nodes of an earlier release one at a time, and then goes back in the same way.
 // Clients write keys and rows through all nodes meanwhile.
 func TestUpgradeAndRollBack(t *testing.T) {
 	tally.FromRelease(t)
-	old := previous(current)
+	// Nodes of 0.3.0 neither say their own release nor keep those of others, so newer nodes treat them differently.
+	for _, old := range []formatgate.Release{formatgate.V030, previous(current)} {
+		t.Run(string(old), func(t *testing.T) { testUpgradeAndRollBack(t, old) })
+	}
+}
+
+func testUpgradeAndRollBack(t *testing.T, old formatgate.Release) {
 	program(t, old)
 	program(t, current) // not while the load runs
 	c := newCluster(t, old)
@@ -56,7 +62,7 @@ func TestUpgradeAndRollBack(t *testing.T) {
 	c.stopAndCheck(t, old)
 }
 
-// awaitReleases waits until every node of this release shows the release of each member.
+// awaitReleases waits until every node of 0.4.0 or later shows the release of each member.
 func awaitReleases(t *testing.T, c *cluster) {
 	t.Helper()
 	var expected []string
@@ -68,7 +74,7 @@ func awaitReleases(t *testing.T, c *cluster) {
 		expected = append(expected, line)
 	}
 	for _, n := range c.nodes {
-		if n.release != current || !n.up() {
+		if n.release.Before(formatgate.V040) || !n.up() {
 			continue
 		}
 		n.process.Await(t, func() error {

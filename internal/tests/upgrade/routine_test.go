@@ -18,6 +18,7 @@ func TestRoutineWork(t *testing.T) {
 	ownFeatures := map[formatgate.Release]string{
 		formatgate.V020: encrypted,
 		formatgate.V030: encrypted + "\n" + scenarios["sql/3"].store,
+		formatgate.V040: encrypted + "\n" + scenarios["events/2"].store,
 	}
 	for _, release := range released {
 		t.Run(string(release), func(t *testing.T) {

@@ -49,7 +49,7 @@ func (s shell) runWatched(script string) oldestRelease {
 	s.t.Helper()
 	now := s.oldest()
 	for _, line := range lines(script) {
-		// A store that this release created would print no notes.
+		// A store prints no notes about releases up to the one that created it.
 		if err := os.RemoveAll(s.path("store/vaults/main/meta/host/created")); err != nil {
 			s.t.Fatal(err)
 		}
@@ -122,6 +122,9 @@ func TestFeaturesInAStore(t *testing.T) {
 				t.Errorf("%s can use the store and the feature, but the table requires %s", before, since)
 			}
 			t.Logf("too old: %v", err)
+		}
+		if since == previous(current) {
+			s.inCopy().run(all) // most mixed clusters refuse the newest features, so this tree rarely uses them there
 		}
 		s.as(since).run(all)
 	})
