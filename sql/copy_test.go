@@ -169,6 +169,7 @@ func TestCopyOptionsAgainstPostgres(t *testing.T) {
 }
 
 func TestCopyEncodingsAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	p := newCopyPair(t, "CREATE TABLE t (n int, a text)")
 	names := strings.Fields("WIN1252 LATIN1 LATIN9 KOI8U WIN1255 LATIN2 LATIN3 LATIN4 LATIN5 LATIN6 LATIN7 LATIN8 LATIN10 ISO_8859_5 ISO_8859_6 " +
 		"ISO_8859_7 ISO_8859_8 KOI8R WIN866 WIN874 WIN1250 WIN1251 WIN1253 WIN1254 WIN1256 WIN1257 WIN1258")
@@ -186,6 +187,7 @@ func TestCopyEncodingsAgainstPostgres(t *testing.T) {
 // TestCopyRandomAgainstPostgres loads data made of the pieces that mean something in some format,
 // and writes the rows out again with other options.
 func TestCopyRandomAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	p := newCopyPair(t, "CREATE TABLE t (a text, b text, c int)")
 	loaded, cases := 0, tally.RareCases(60, 400, 1000, 50_000)
 	for seed := 0; seed < cases && !t.Failed(); seed++ {

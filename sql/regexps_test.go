@@ -134,6 +134,7 @@ func TestIndexWithEarlierClasses(t *testing.T) {
 }
 
 func TestClassesAgainstPostgres(t *testing.T) {
+	tally.FromCI(t)
 	k, o := newKit(t), newOracle(t)
 	for _, pattern := range strings.Fields(`\s \S [\s] [^\S] [a\S] []\s] [a:]|\s \\s [\\s] \d [\d_] \w\y \t [[:alpha:]_] [^[:digit:]%] []_] [^]%] [a]%`) {
 		k.agrees(o, fmt.Sprintf(`SELECT s ~ '%s', regexp_replace(s, '%[1]s', '+') = s, s SIMILAR TO '%[1]s'
