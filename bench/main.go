@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -207,7 +208,11 @@ func (s settings) makeRoom() error {
 
 // measure does all rounds, in a directory that is gone afterwards.
 func measure(ctx context.Context, s settings, progress io.Writer) (_ *report, err error) {
-	dir, err := os.MkdirTemp(s.dir, "graven-bench-")
+	parent, err := filepath.Abs(s.dir) // some programs run in another folder
+	if err != nil {
+		return nil, err
+	}
+	dir, err := os.MkdirTemp(parent, "graven-bench-")
 	if err != nil {
 		return nil, err
 	}

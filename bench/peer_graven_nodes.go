@@ -112,14 +112,28 @@ const programVariable = "GRAVEN_BENCH_PROGRAM"
 // buildGraven builds the command of the module that this program was built with.
 func buildGraven(ctx context.Context, dir string) (string, error) {
 	if given := os.Getenv(programVariable); given != "" {
-		return given, nil
+		path, err := exec.LookPath(given)
+		if err != nil {
+			return "", fmt.Errorf("%s: %w", programVariable, err)
+		}
+		return filepath.Abs(path) // some commands run in another folder
 	}
 	module, err := exec.CommandContext(ctx, "go", "list", "-m", "-f", "{{.Dir}}", "graven").Output()
 	if err != nil {
 		return "", fmt.Errorf("the servers are built from their source, so this must run in its module: %w", err)
 	}
-	graven := filepath.Join(dir, "graven")
-	return graven, command(ctx, "go", "build", "-C", strings.TrimSpace(string(module)), "-o", graven, "./cmd/graven")
+	return buildProgram(ctx, dir, strings.TrimSpace(string(module)), "./cmd/graven")
+}
+
+// buildProgram builds a main package of the module in the folder source, and returns the program's absolute path.
+// Programs get a folder of their own in dir, because the folder of a peer can have the same name as its program.
+func buildProgram(ctx context.Context, dir, source, pkg string, flags ...string) (string, error) {
+	bin, err := filepath.Abs(filepath.Join(dir, "bin"))
+	if err != nil {
+		return "", err
+	}
+	args := slices.Concat([]string{"build", "-C", source, "-o", bin + "/"}, flags, []string{pkg})
+	return filepath.Join(bin, filepath.Base(pkg)), command(ctx, "go", args...)
 }
 
 func command(ctx context.Context, program string, args ...string) error {

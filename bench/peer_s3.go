@@ -139,9 +139,9 @@ func minio(_ context.Context, dir, address string) (*exec.Cmd, error) {
 func versitygw(ctx context.Context, dir, address string) (*exec.Cmd, error) {
 	path := os.Getenv("GRAVEN_VERSITYGW")
 	if path == "" {
-		path = filepath.Join(dir, "versitygw")
 		const main = "github.com/versity/versitygw/cmd/versitygw"
-		if err := command(ctx, "go", "build", "-C", "../interop", "-modfile=versitygw.mod", "-o", path, main); err != nil {
+		var err error
+		if path, err = buildProgram(ctx, dir, "../interop", main, "-modfile=versitygw.mod"); err != nil {
 			return nil, err
 		}
 	}
