@@ -61,7 +61,7 @@ func streaming(ctx context.Context, d time.Duration, p Calls, clients, ahead int
 		sent := make(chan error, 1)
 		go func() {
 			defer close(window)
-			for time.Since(began) < d {
+			for first := true; first || time.Since(began) < d; first = false {
 				window <- struct{}{}
 				if err := send(from.entry()); err != nil {
 					sent <- err

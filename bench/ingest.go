@@ -48,6 +48,12 @@ func ingests(ctx context.Context, t task) ([]metric, error) {
 		if err := command(ctx, "pgbench", "--initialize", "--quiet", "--scale", fmt.Sprint(scale), p.url); err != nil {
 			return nil, err
 		}
+		accounts := min(t.N, scale*100_000)
+		if accounts < 100_000 { // pgbench has no smaller scale
+			if _, err := p.server.Answer(ctx, fmt.Sprint("DELETE FROM pgbench_accounts WHERE aid > ", accounts)); err != nil {
+				return nil, err
+			}
+		}
 		if _, err := p.server.Answer(ctx, "CREATE PUBLICATION bench FOR ALL TABLES"); err != nil {
 			return nil, err
 		}
@@ -55,7 +61,7 @@ func ingests(ctx context.Context, t task) ([]metric, error) {
 		if err := command(ctx, p.graven, p.arguments("--once")...); err != nil {
 			return nil, err
 		}
-		copied := more("first copy", "rows/s", float64(scale*100_011)/time.Since(began).Seconds())
+		copied := more("first copy", "rows/s", float64(accounts+scale*11)/time.Since(began).Seconds())
 		following, err := p.following(ctx, t)
 		if err != nil {
 			return nil, err
@@ -114,8 +120,12 @@ func ingestRates(how string, transactions float64, pgbench, ingest time.Duration
 
 // pgbench runs the built-in transaction on four connections, as fast as it can.
 func (p *ingestPeer) pgbench(ctx context.Context, t task) (transactions float64, took time.Duration, err error) {
+	length := fmt.Sprint("--time=", int(t.Phase.Seconds()))
+	if t.Phase < time.Second { // which pgbench cannot time
+		length = "--transactions=25"
+	}
 	began := time.Now()
-	out, err := exec.CommandContext(ctx, "pgbench", "--no-vacuum", "--client", "4", "--jobs", "2", "--time", fmt.Sprint(max(1, int(t.Phase.Seconds()))), p.url).CombinedOutput()
+	out, err := exec.CommandContext(ctx, "pgbench", "--no-vacuum", "--client", "4", "--jobs", "2", length, p.url).CombinedOutput()
 	took = time.Since(began)
 	match := regexp.MustCompile(`actually processed: (\d+)`).FindSubmatch(out)
 	if err != nil || match == nil {

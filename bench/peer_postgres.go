@@ -129,7 +129,7 @@ func startPostgres(ctx context.Context, dir string, settings ...string) (*sqlSer
 		return nil, err
 	}
 	address := "host=127.0.0.1 port=" + port + " user=postgres dbname=postgres sslmode=disable"
-	for range 200 {
+	for range 2400 { // two minutes, for a busy machine
 		conn, err := pgx.Connect(ctx, address)
 		if err == nil {
 			_ = conn.Close(ctx)

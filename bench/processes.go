@@ -4,13 +4,14 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
+
+	"graven/internal/testkit/proctest"
 )
 
 // process is a server that a child of this program runs.
@@ -79,12 +80,12 @@ func (all processes) Work() ([]time.Duration, error) {
 func freeAddresses(n int) ([]string, error) {
 	var addresses []string
 	for range n {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
+		// A port that the kernel assigns could go to another process before the server starts or restarts.
+		address, err := proctest.Reserve()
 		if err != nil {
 			return nil, err
 		}
-		defer l.Close() // only when all are found, so that they differ
-		addresses = append(addresses, l.Addr().String())
+		addresses = append(addresses, address)
 	}
 	return addresses, nil
 }
