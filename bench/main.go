@@ -49,6 +49,8 @@ type settings struct {
 	from  string // file with the figures of an earlier run, to be shown instead of a new one
 
 	profiles string // directory for the profiles of the child processes; empty: none
+
+	strict bool // a run fails if it leaves out anything that was asked for
 }
 
 // shortForm takes less than five minutes on two cores.
@@ -97,6 +99,7 @@ func parse(args []string, complaints io.Writer) (settings, error) {
 	flags.StringVar(&s.plots, "plots", "", "directory for plots, as SVG files")
 	flags.StringVar(&s.profiles, "profiles", "", "directory for a CPU and an allocation profile of each part, for go tool pprof")
 	flags.StringVar(&s.from, "from", "", "show the figures in this file of an earlier -json, and measure nothing")
+	flags.BoolVar(&s.strict, "strict", false, "fail if a peer has no workload, a workload has no peer, or a workload stops early")
 	if err := flags.Parse(args); err != nil {
 		return s, err
 	}
@@ -134,6 +137,9 @@ func parse(args []string, complaints io.Writer) (settings, error) {
 		return slices.ContainsFunc(s.Peers, func(peer string) bool { return s.wants(w, peer) })
 	}) {
 		return s, fmt.Errorf("none of the peers %s can do any of the workloads %s", *peers, *only)
+	}
+	if s.strict {
+		return s, s.checkAllUsed()
 	}
 	return s, nil
 }
@@ -220,5 +226,8 @@ func measure(ctx context.Context, s settings, progress io.Writer) (_ *report, er
 	r := newRun(s, dir, progress)
 	r.report.Machine = describeMachine(dir, s.Peers)
 	r.rounds(ctx)
+	if ctx.Err() == nil && len(r.report.Failures) == 0 {
+		r.report.checkComplete()
+	}
 	return r.report, nil
 }
