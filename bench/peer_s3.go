@@ -120,12 +120,15 @@ func gravenS3(ctx context.Context, dir, address string) (*exec.Cmd, error) {
 	return exec.Command(graven, "--store", store, "serve", "--listen", "127.0.0.1:0", "--s3-listen", address, "--token-file", token), err
 }
 
-// minio is the program that GRAVEN_MINIO names, or the one on PATH, on one drive. Its console and
+// minio is the program that GRAVEN_MINIO names, or the one on PATH or from .ci/install-bench, on one drive. Its console and
 // its check for updates are off.
 func minio(_ context.Context, dir, address string) (*exec.Cmd, error) {
 	path, err := exec.LookPath(cmp.Or(os.Getenv("GRAVEN_MINIO"), "minio"))
+	if err != nil && os.Getenv("GRAVEN_MINIO") == "" {
+		path, err = exec.LookPath("../tools/.bench/bin/minio")
+	}
 	if err != nil {
-		return nil, fmt.Errorf("install conda-forge's minio-server, and put it on PATH or name it in GRAVEN_MINIO: %w", err)
+		return nil, fmt.Errorf("run .ci/install-bench, or put conda-forge's minio-server on PATH or name it in GRAVEN_MINIO: %w", err)
 	}
 	cmd := exec.Command(path, "server", "--quiet", "--address", address, filepath.Join(dir, "data"))
 	cmd.Env = []string{

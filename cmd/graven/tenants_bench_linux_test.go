@@ -69,7 +69,11 @@ func BenchmarkTenants(b *testing.B) {
 // ask asks servers in turn, and returns how long each answer took.
 func ask(b *testing.B, urls ...string) [][]time.Duration {
 	took := make([][]time.Duration, len(urls))
-	for range 3000 {
+	requests := 3000
+	if testing.Short() {
+		requests = 50
+	}
+	for range requests {
 		for i, url := range urls {
 			began := time.Now()
 			if err := request(b.Context(), "GET", url, ""); err != nil {
