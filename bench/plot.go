@@ -143,7 +143,7 @@ func looks() []look {
 		{"#0e93a7", "8 3 2 3"},
 	}
 	all := slices.Clone(first)
-	for _, dashes := range []string{"4 4", "12 3 2 3 2 3"} {
+	for _, dashes := range []string{"4 4", "12 3 2 3 2 3", "16 4"} {
 		for _, l := range first {
 			all = append(all, look{l.colour, dashes})
 		}
