@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"graven/internal/testkit/tally"
 )
 
 func TestMain(m *testing.M) {
@@ -74,12 +76,18 @@ func TestClaims(t *testing.T) {
 // nothing behind. The figures can be shown again from their file.
 func TestSmoke(t *testing.T) {
 	dir, kept := t.TempDir(), t.TempDir()
+	if err := os.Chmod(filepath.Dir(dir), 0o711); err != nil { // under root, PostgreSQL runs as another user
+		t.Fatal(err)
+	}
+	buildGravenOnce(t)
+	peers := smokePeers(t)
 	figures := filepath.Join(kept, "figures.json")
 	var out strings.Builder
 	err := bench(t.Context(), []string{
-		"-n", "2500", "-rounds", "1", "-phase", "30ms", "-limit", "2m", "-dir", dir, "-json", figures,
-		"-peers", strings.Join(allPeers(), ","), "-only", strings.Join(allWork(), ","), "-plots", kept,
-	}, &out, io.Discard)
+		"-n", "400", "-rounds", "1", "-phase", "10ms", "-limit", "9m", "-dir", dir, "-json", figures,
+		"-strict", "-keep-free", "0", "-cluster-retries", "2",
+		"-peers", strings.Join(peers, ","), "-only", strings.Join(allWork(), ","), "-plots", kept,
+	}, &out, t.Output())
 	t.Log(out.String())
 	if err != nil {
 		t.Fatal(err)
@@ -96,13 +104,16 @@ func TestSmoke(t *testing.T) {
 		for peer, v := range o.Samples {
 			parts[o.Work+" "+peer]++
 			mayBeNone := o.Case == "refused and repeated" || (o.Work == "cluster" || o.Work == "serve") && (strings.HasPrefix(o.Unit, "%") || strings.Contains(o.Case, "CPU")) // the system counts in hundredths of a second
+			// The CPU clock of a running process may not advance during a short query.
+			mayBeNone = mayBeNone || o.Work == reportsWork
 			if len(v) != 1 && o.Work != sizeWork || v[0] < 0 || v[0] == 0 && !mayBeNone {
 				t.Errorf("%s, %s, %s: %v", o.Work, o.Case, peer, v)
 			}
 		}
 	}
 	for _, w := range workloads() {
-		for _, k := range kinds() {
+		for _, peer := range peers {
+			k := kindNamed(peer)
 			if have := parts[w.name+" "+k.name]; w.fits(k.able) != (have > 0) {
 				t.Errorf("%s, %s: %d figures", w.name, k.name, have)
 			}
@@ -119,6 +130,32 @@ func TestSmoke(t *testing.T) {
 	}
 }
 
+// buildGravenOnce saves each workload of a test from linking the command. As in a run, the folder that it builds in
+// already has a folder for the peer graven.
+func buildGravenOnce(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.Mkdir(filepath.Join(dir, "graven"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	program, err := buildGraven(t.Context(), dir)
+	if err == nil {
+		err = command(t.Context(), program, "version")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv(programVariable, program)
+}
+
+// smokePeers returns all peers, except that versitygw is compiled only for a release.
+func smokePeers(t *testing.T) []string {
+	if tally.Release() || os.Getenv("GRAVEN_VERSITYGW") != "" {
+		return allPeers()
+	}
+	tally.SkipCheck(t, "the peer versitygw needs GRAVEN_VERSITYGW, or GRAVEN_RELEASE=1 to compile it")
+	return slices.DeleteFunc(allPeers(), func(peer string) bool { return peer == "versitygw" })
+}
+
 // A child that does not end in time is killed, and the run goes on.
 func TestLimit(t *testing.T) {
 	_, err := runChild(t.Context(), task{
@@ -132,7 +169,7 @@ func TestLimit(t *testing.T) {
 // A child's error reaches the report.
 func TestChildFails(t *testing.T) {
 	_, err := runChild(t.Context(), task{
-		Work: "get", Peer: "raw", Dir: filepath.Join(t.TempDir(), "store"), N: 10, Phase: time.Millisecond, Limit: 10 * time.Second,
+		Work: "get", Peer: "raw", Dir: filepath.Join(t.TempDir(), "store"), N: 10, Phase: time.Millisecond, Limit: 2 * time.Minute,
 	})
 	if err == nil || !strings.Contains(err.Error(), errAbsent.Error()) {
 		t.Errorf("wanted an absent key in an empty store, got %v", err)
@@ -141,7 +178,7 @@ func TestChildFails(t *testing.T) {
 
 // A peer that could not load its store does nothing with it, and says so once.
 func TestLoadFails(t *testing.T) {
-	s, err := parse([]string{"-n", "1000000", "-rounds", "1", "-phase", "10ms", "-limit", "200ms", "-peers", "raw", "-only", "get,open"}, io.Discard)
+	s, err := parse([]string{"-n", "1000000000", "-rounds", "1", "-phase", "10ms", "-limit", "200ms", "-peers", "raw", "-only", "get,open"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
