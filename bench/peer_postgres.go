@@ -137,9 +137,17 @@ func startPostgres(ctx context.Context, dir string, settings ...string) (*sqlSer
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	conn, err := dialPostgres(ctx, address, processes{server}.Close)
+	conn, err := dialPostgres(ctx, address, func() error { return stopPostgres(server) })
 	if err != nil {
 		return nil, err
 	}
 	return &sqlServer{pgPeer: conn}, nil
+}
+
+// stopPostgres asks for an immediate shutdown. After a kill, the server's shared memory would stay allocated.
+func stopPostgres(server *process) error {
+	if err := errors.Join(server.cmd.Process.Signal(syscall.SIGQUIT), server.cmd.Wait()); err != nil {
+		return errors.Join(fmt.Errorf("stopping PostgreSQL: %w", err), lastLines(server.complaint.String()))
+	}
+	return nil
 }
