@@ -53,6 +53,10 @@ func ingests(ctx context.Context, t task) ([]metric, error) {
 			if _, err := p.server.Answer(ctx, fmt.Sprint("DELETE FROM pgbench_accounts WHERE aid > ", accounts)); err != nil {
 				return nil, err
 			}
+			// Otherwise the first copy would prune the dead rows, and then wait for that WAL to be flushed.
+			if _, err := p.server.Answer(ctx, "VACUUM pgbench_accounts"); err != nil {
+				return nil, err
+			}
 		}
 		if _, err := p.server.Answer(ctx, "CREATE PUBLICATION bench FOR ALL TABLES"); err != nil {
 			return nil, err
