@@ -85,7 +85,7 @@ func TestSmoke(t *testing.T) {
 	var out strings.Builder
 	err := bench(t.Context(), []string{
 		"-n", "400", "-rounds", "1", "-phase", "10ms", "-limit", "9m", "-dir", dir, "-json", figures,
-		"-strict", "-keep-free", "0", "-cluster-retries", "2",
+		"-strict", "-keep-free", "0",
 		"-peers", strings.Join(peers, ","), "-only", strings.Join(allWork(), ","), "-plots", kept,
 	}, &out, t.Output())
 	t.Log(out.String())

@@ -51,8 +51,6 @@ type settings struct {
 	profiles string // directory for the profiles of the child processes; empty: none
 
 	strict bool // a run fails if it leaves out anything that was asked for
-
-	clusterRetries int // how often a workload that failed on a cluster starts again
 }
 
 // shortForm takes less than five minutes on two cores.
@@ -102,7 +100,6 @@ func parse(args []string, complaints io.Writer) (settings, error) {
 	flags.StringVar(&s.profiles, "profiles", "", "directory for a CPU and an allocation profile of each part, for go tool pprof")
 	flags.StringVar(&s.from, "from", "", "show the figures in this file of an earlier -json, and measure nothing")
 	flags.BoolVar(&s.strict, "strict", false, "fail if a peer has no workload, a workload has no peer, or a workload stops early")
-	flags.IntVar(&s.clusterRetries, "cluster-retries", 0, "how often to repeat a failed workload cluster or join; on a busy machine an election can fail a write")
 	if err := flags.Parse(args); err != nil {
 		return s, err
 	}

@@ -36,7 +36,7 @@ func (r *run) rounds(ctx context.Context) {
 					continue
 				}
 				fmt.Fprintf(r.progress, "%6.0fs  round %d of %d: %s, %s\n", time.Since(start).Seconds(), round+1, r.Rounds, w.name, peer)
-				if err := r.doWithRetries(ctx, w, peer); err != nil {
+				if err := r.do(ctx, w, peer); err != nil {
 					r.report.fail(w.name, peer, err)
 				}
 			}
@@ -58,18 +58,6 @@ func (s settings) wants(w workload, peer string) bool {
 	return slices.Contains(s.Only, w.name) || w.name == loadWork && slices.ContainsFunc(workloads(), func(o workload) bool {
 		return o.name != loadWork && o.usesLoad() && s.wants(o, peer)
 	})
-}
-
-// doWithRetries repeats a workload that an election can fail, each time in a new cluster.
-func (r *run) doWithRetries(ctx context.Context, w workload, peer string) error {
-	for retries := 0; ; retries++ {
-		err := r.do(ctx, w, peer)
-		outOfTime := ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded)
-		if err == nil || outOfTime || !w.elects || retries >= r.clusterRetries {
-			return err
-		}
-		fmt.Fprintf(r.progress, "RETRY: %s, %s: %v\n", w.name, peer, err)
-	}
 }
 
 // do has one peer do one workload, without the parts whose store could not be loaded.

@@ -13,9 +13,6 @@ type workload struct {
 	fits  func(Peer) bool // whether a peer can do it, by its type alone
 	parts []part          // one after the other
 
-	// elects is set if the peers can lose their leader, which fails the writes that are under way.
-	elects bool
-
 	// drive, if set, decides which parts run and when.
 	drive func(context.Context, *driver) error
 }
@@ -57,8 +54,8 @@ func workloads() []workload {
 		{name: "commit", fits: func(p Peer) bool { return durable(p) || can[*gravenEnvelope](p) }, parts: []part{{measure: commits}}},
 		{name: "call", fits: can[Caller], parts: []part{{measure: calls}}},
 		{name: "serve", fits: can[LoneServer], parts: []part{{measure: serving}}},
-		{name: "cluster", fits: can[Served], parts: []part{{measure: clusters}}, elects: true},
-		{name: "join", fits: can[*gravenJoin], parts: []part{{measure: joins}}, elects: true},
+		{name: "cluster", fits: can[Served], parts: []part{{measure: clusters}}},
+		{name: "join", fits: can[*gravenJoin], parts: []part{{measure: joins}}},
 		{name: "guarded", fits: can[Guarder], parts: []part{{measure: guarded}}},
 		{name: "append", fits: can[Appender], parts: []part{{measure: appends}}},
 		{name: "vaults", fits: can[Splitter], parts: []part{{measure: vaults}}},
