@@ -58,8 +58,11 @@ func findUnpacked(t *testing.T, name string) string {
 
 func TestShipperCollector(t *testing.T) {
 	t.Parallel()
-	collector := filepath.Join(t.TempDir(), "collector")
-	execute(t, "go", "-C", "testdata/collector", "build", "-ldflags=-s", "-o", collector, ".")
+	collector := os.Getenv("GRAVEN_COLLECTOR")
+	if collector == "" {
+		collector = filepath.Join(t.TempDir(), "collector")
+		execute(t, "go", "-C", "testdata/collector", "build", "-ldflags=-s", "-o", collector, ".")
+	}
 	for name, encoding := range map[string]string{"protobuf": "proto", "JSON to a tenant": "json"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -114,7 +114,7 @@ func TestKillsThenPowerCuts(t *testing.T) {
 			if err := secondLife(mem); err != nil {
 				t.Fatalf("killed at call %d: %v", n, err)
 			}
-			for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: uint64(n), From: from}) {
+			for state := range mem.CrashStates(fsx.CrashOptions{MaxPerPrefix: perPrefix, Seed: tally.Seed(uint64(n)), From: from}) {
 				state.Events = slices.Concat(acks, state.Events)
 				state.Desc = fmt.Sprintf("%s, killed at call %d before", state.Desc, n)
 				if !yield(state) {

@@ -64,6 +64,13 @@ func TestSliceGetsEvenAndOddSeeds(t *testing.T) {
 	}
 }
 
+func TestSlicesMatchTheTable(t *testing.T) {
+	table, err := os.ReadFile("../../../.ci/slices")
+	if n := strings.Count(string(table), "\nslice ") - 1; err != nil || n != Slices {
+		t.Errorf(".ci/slices has the core and %d slices, but Slices is %d (error: %v)", n, Slices, err)
+	}
+}
+
 func TestReadRound(t *testing.T) {
 	for _, c := range []struct {
 		variable, file string
