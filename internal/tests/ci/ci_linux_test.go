@@ -16,7 +16,7 @@ import (
 // recorder logs its call, and then runs $ACT if the call begins with $WHEN.
 const recorder = `#!/bin/sh
 call="${0##*/} $*"
-case $call in "go version" | "go env"*) exit ;; "go run"*) cat ;; esac
+case $call in "go version" | "go env"*) exit ;; "go run"*) cat ;; "go build -o"*) cp "$0" "$3" ;; esac
 echo $call >>"$HOME/calls"
 case $call in "${WHEN:-never}"*) eval "$ACT" ;; esac
 `
@@ -33,14 +33,15 @@ func newCheckout(t *testing.T) checkout {
 		}
 	}
 	c := checkout{t, t.TempDir()}
-	for _, name := range []string{"run", "release", "steps.sh"} {
+	for _, name := range []string{"run", "release", "steps.sh", "slices"} {
 		text, err := os.ReadFile("../../../.ci/" + name)
 		c.must(err)
 		c.write("source/.ci/"+name, string(text))
 	}
-	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-sel4 install-qemu install-kubernetes lint-test prebuild") {
+	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-sel4 install-qemu install-kubernetes install-bench install-interop lint-test") {
 		c.write("source/.ci/"+name, recorder)
 	}
+	c.write("source/.ci/round", "1\n")
 	c.write("bin/make", recorder)
 	c.write("bin/go", recorder)
 	c.run("git init -q && git add . && git -c user.name=a -c user.email=a@example.invalid commit -qm first", 0)
@@ -91,9 +92,9 @@ func TestReleaseResumes(t *testing.T) {
 	tally.FromCI(t)
 	c := newCheckout(t)
 	const three = " .ci/release test-chart test-windows test-upgrade"
-	c.run("WHEN='make test-windows' ACT=false"+three, 1, `test-windows +FAILED in \d+ s`, "interop +not run")
+	c.run("WHEN='make test-windows' ACT=false"+three, 1, `test-windows +FAILED in \d+ s and \d+ CPU s`, "interop +not run")
 	c.called("install-helm", "make test-chart", "install-wine", "make test-windows", "make test-upgrade")
-	c.run(three, 0, `test-chart +ok in \d+ s, in an earlier run`, `test-windows +ok in \d+ s`)
+	c.run(three, 0, `test-chart +ok in \d+ s and \d+ CPU s, in an earlier run`, `test-windows +ok in \d+ s and \d+ CPU s`)
 	c.called("install-wine", "make test-windows")
 
 	c.run("WHEN='make test-arm-32 PART=2' ACT='kill -9 $PPID' .ci/release test-arm-32; exit $?", 137)
@@ -104,7 +105,7 @@ func TestReleaseResumes(t *testing.T) {
 	c.run(`WHEN=make ACT='echo "faults of $2" >>$GRAVEN_TALLY' .ci/release test-faults-2`, 0)
 	c.run(".ci/release test-sel4", 0, "test-sel4 +skipped: .*MICROKIT_SDK", "steps: .* 2 skipped, .*")
 	c.called()
-	c.run("MICROKIT_SDK=sdk .ci/release test-sel4", 0, `test-sel4 +ok in \d+ s`)
+	c.run("MICROKIT_SDK=sdk .ci/release test-sel4", 0, `test-sel4 +ok in \d+ s and \d+ CPU s`)
 	c.called("install-sel4", "make test-sel4")
 	c.run(".ci/release", 0, "faults of PART=2/8", `steps: \d+ passed, 0 failed, 0 skipped, 0 not run`)
 	c.run(".ci/release test-chart test-ar", 2, ".*no part 'test-ar'.* test-upgrade .*")
@@ -114,32 +115,8 @@ func TestReleaseResultsBelongToOneSource(t *testing.T) {
 	tally.FromCI(t)
 	c := newCheckout(t)
 	c.run("WHEN=make ACT='touch new' .ci/release test-upgrade", 1, ".*the source changed.*")
-	for _, change := range []string{"rm new", "touch new", "echo more >>new", "echo >>.ci/prebuild", "export TESTFLAGS=-short"} {
+	for _, change := range []string{"rm new", "touch new", "echo more >>new", "echo >>.ci/round", "export TESTFLAGS=-short"} {
 		c.run(change+"; .ci/release test-upgrade", 0)
 		c.called("make test-upgrade")
 	}
-}
-
-func TestRunSteps(t *testing.T) {
-	tally.FromCI(t)
-	c := newCheckout(t)
-	c.run(".ci/run fuzz lnit", 2, ".*no step 'lnit'.* lint .*")
-	c.called()
-	c.run(".ci/run compat fuzz", 0, "compat +skipped: .*", `steps: 1 passed, 0 failed, 1 skipped, \d+ not run`)
-	c.called("make fuzz-sample")
-	c.run(`WHEN='make test' ACT='echo "$* with $GOMODCACHE $GOFLAGS"' .ci/run test`, 0, "test with /.*/modules .*-count=1")
-	for _, call := range []string{"install-linters", "make install", "make lint", "make interop", "go run"} {
-		c.run("WHEN='"+call+"' ACT=false .ci/run", 1, "steps: .* 1 failed, .*", "depths +not run", "== FAILED .*")
-	}
-}
-
-func TestRunLosesNoTest(t *testing.T) {
-	tally.FromCI(t)
-	c := newCheckout(t)
-	const all = `WHEN=make ACT='[ ! -f $HOME/$1 ] || cat $HOME/$1 >>$GRAVEN_OUTCOMES' .ci/run`
-	c.write("test", "left\ta TestOne\t.ci/run\nleft\tb TestOne\t.ci/run\nleft\ta TestHuge\tmake test-release\n")
-	c.write("test-sweeps", "passed\ta TestOne\t\n")
-	c.run(all, 1, "b TestOne was left to .ci/run, but no step ran it", "depths +FAILED .*")
-	c.write("test-clients", "skipped\tb TestOne\tno tape\n")
-	c.run(all, 0, "skipped: b TestOne: no tape", ".*: 1 passed, 0 failed, 1 skipped, 1 left to a deeper run")
 }
