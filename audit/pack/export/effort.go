@@ -51,6 +51,7 @@ func (e *effort) surveyed(seq, last uint64) {
 func (e *effort) spend(cost uint64) {
 	e.done += cost
 	if e.report != nil {
-		e.report(surveyShare + (1-surveyShare)*float64(e.done)/float64(max(e.total, e.done, 1)))
+		share := surveyShare + (1-surveyShare)*float64(e.done)/float64(max(e.total, e.done, 1))
+		e.report(min(share, 1)) // rounding can exceed 1
 	}
 }
