@@ -172,8 +172,9 @@ screenshots: ## the same, and write its pictures to bin/screenshots
 
 .PHONY: fuzz
 fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be a number of inputs (5000x)
-	@set -e; for pkg in $$($(GO) list $(FUZZED)); do \
-	  for target in $$($(GO) test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
+	@set -e; packages=$$($(GO) list $(FUZZED)); for pkg in $$packages; do \
+	  listed=$$($(GO) test -vet=off -list '^Fuzz' $$pkg); \
+	  for target in $$(echo "$$listed" | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$target"; $(GO) test -vet=off -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 2s $$pkg; \
 	  done; done
 

@@ -9,6 +9,10 @@ cache=${XDG_CACHE_HOME:-$HOME/.cache}/graven
 unpacked=$cache/debian-$(cat /etc/debian_version 2>/dev/null || echo none)
 PATH=$PATH:$unpacked/usr/bin
 export GRAVEN_S3_CLIENTS=required GRAVEN_KEY_DEVICES=required
+if [[ ${MAKEFLAGS:-} =~ ^-?[a-zA-Z]*[inqt][a-zA-Z]*( |$) ]]; then
+  echo "$0: with MAKEFLAGS='$MAKEFLAGS', make would skip commands or ignore failures; run without -i, -n, -q and -t" >&2
+  exit 2
+fi
 
 # needs NAME... runs each .ci/install-NAME once. The name "programs" stands for .ci/install.
 declare -A installed
@@ -29,6 +33,10 @@ needs() {
 parts=()
 declare -A installers commands
 part() {
+  if [ -n "${commands[$1]:-}" ]; then
+    echo "$0: the step $1 is declared twice; merge the two lines, or rename one" >&2
+    exit 2
+  fi
   parts+=("$1")
   installers[$1]=$2
   commands[$1]=$(printf '%q ' "${@:3}")
@@ -59,6 +67,7 @@ run_step() {
   echo "== $step"
   rm -f "$results/$step".{result,outcomes,tally}
   touch "$results/$step".{outcomes,tally}
+  echo 'FAILED to finish' >"$results/$step.result" # stays if the run is interrupted
   GRAVEN_OUTCOMES=$results/$step.outcomes GRAVEN_TALLY=$results/$step.tally "$@" || result=FAILED
   read_cpu
   echo "${skipped:-$result in $((SECONDS - began)) s and $((cpu - cpu_before)) CPU s}" >"$results/$step.result"

@@ -43,6 +43,12 @@ func TestRunRefusesABadRound(t *testing.T) {
 	}
 }
 
+func TestRunRefusesTwoStepsWithOneName(t *testing.T) {
+	tally.FromCI(t)
+	c := withTwoSlices(t)
+	c.run("printf 'sweeps ./%s\\n' a b >>.ci/slices; .ci/run", 2, ".*sweeps-blue is declared twice.*")
+}
+
 func TestRunSelectsByName(t *testing.T) {
 	tally.FromCI(t)
 	c := withTwoSlices(t)
@@ -80,9 +86,22 @@ func TestRunLosesNoTest(t *testing.T) {
 	}
 }
 
+func TestNoStepPassesWithoutItsWork(t *testing.T) {
+	tally.FromCI(t)
+	c := withTwoSlices(t)
+	for _, command := range []string{"MAKEFLAGS=n .ci/run", "MAKEFLAGS='ik -j2' .ci/release test-zfs"} {
+		c.run(command, 2, ".*make would skip commands or ignore failures.*")
+	}
+	c.run("MAKEFLAGS='s -- PART=lint' .ci/run", 0)
+	c.write("short", "left\ta TestOne\t.ci/run\n")
+	c.run(`WHEN=make ACT='cat $HOME/short >>$GRAVEN_OUTCOMES' .ci/run red`, 1, "paint-red +FAILED .*")
+	c.run(`WHEN=make ACT='kill $PPID' .ci/run red; exit $?`, 143, "paint-red +FAILED to finish")
+}
+
 func TestSummaryCountsEachTestOnce(t *testing.T) {
 	tally.FromCI(t)
 	c := withTwoSlices(t)
+	c.run("sed -i 's/step always/step test/' .ci/slices", 0)
 	c.write("always", "left\ta TestOne\t.ci/run\nleft\tb TestOne\t.ci/run\nleft\ta TestHuge\tmake test-release\n")
 	c.write("red", "passed\ta TestOne\t\n")
 	c.write("blue", "skipped\tb TestOne\tno tape\n")

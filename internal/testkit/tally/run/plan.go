@@ -18,11 +18,12 @@ import (
 	"graven/internal/testkit/tally"
 )
 
-// A plan says which tests some runs would reach. Its lines have the form of outcomes, with one of these two words for
+// A plan says which tests some runs would reach. Its lines have the form of outcomes, with one of these words for
 // the outcome. It may also have the real outcomes of make test.
 const (
-	plannedShort = "short"
-	plannedFull  = "full"
+	plannedShort   = "short"
+	plannedFull    = "full"
+	plannedRelease = "release" // .ci/run puts this in place of plannedFull for the targets of a release
 )
 
 // planName names a test as in an outcome, but takes the package from its folder, also in a nested module.
@@ -66,7 +67,7 @@ func checkPlan(w io.Writer, top, planFile string) error {
 	if err != nil {
 		return err
 	}
-	short, full, left := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	short, full, release, left := map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for line := range strings.SplitSeq(string(text), "\n") {
 		outcome, rest, _ := strings.Cut(line, "\t")
 		name, detail, _ := strings.Cut(rest, "\t")
@@ -75,6 +76,8 @@ func checkPlan(w io.Writer, top, planFile string) error {
 			short[name] = true
 		case outcome == plannedFull:
 			full[name] = true
+		case outcome == plannedRelease:
+			release[name] = true
 		case outcome == "left" && detail == tally.CICommand:
 			pkg, subtest, _ := strings.Cut(name, " ")
 			test, _, _ := strings.Cut(subtest, "/")
@@ -87,18 +90,23 @@ func checkPlan(w io.Writer, top, planFile string) error {
 	}
 	var lost []error
 	count := 0
-	err = eachTest(top, func(file, test string) {
+	err = eachTest(top, func(file string, t test) {
+		test := t.name
 		name := planName(path.Dir(file), test)
 		needsFull := left[name] || slices.Contains(marked[path.Dir(file)], test)
 		switch {
 		case isForAnotherPlatform(filepath.Join(top, file)):
-			fmt.Fprintf(w, "not for this platform: %s in %s\n", test, file)
+			fmt.Fprintf(w, "not checked, because it is for another platform: %s in %s\n", test, file)
+		case t.leftTo == tally.ReleaseCommand && release[name]:
+			count++
+		case t.leftTo == tally.ReleaseCommand:
+			lost = append(lost, fmt.Errorf("%s in %s is in no part of a release; add its target of make to .ci/release, and to the step depths in .ci/slices", test, file))
 		case full[name], short[name] && !needsFull:
 			count++
 		case short[name]:
-			lost = append(lost, fmt.Errorf("%s in %s is in no slice; add its package to a line of sweeps in .ci/slices", test, file))
+			lost = append(lost, fmt.Errorf("%s in %s is in no slice; add its package to an existing line of sweeps in .ci/slices", test, file))
 		default:
-			lost = append(lost, fmt.Errorf("%s in %s is in no slice; give its module or build tag a target of make, and a step in .ci/slices", test, file))
+			lost = append(lost, fmt.Errorf("%s in %s is in no slice; add a target of make that runs its module or build tag with $(TEST), and a step for it in .ci/slices", test, file))
 		}
 	})
 	fmt.Fprintf(w, "%d tests are in a step, and %d in none\n", count, len(lost))
@@ -106,7 +114,7 @@ func checkPlan(w io.Writer, top, planFile string) error {
 }
 
 // eachTest visits the tests of all modules below top, whatever their build tags.
-func eachTest(top string, visit func(file, test string)) error {
+func eachTest(top string, visit func(file string, t test)) error {
 	return fs.WalkDir(os.DirFS(top), ".", func(name string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -121,7 +129,7 @@ func eachTest(top string, visit func(file, test string)) error {
 			return err
 		}
 		for _, t := range testsIn(file) {
-			visit(name, t.name)
+			visit(name, t)
 		}
 		return nil
 	})

@@ -36,16 +36,20 @@ func TestPlanFindsTestsInNoStep(t *testing.T) {
 	for _, step := range []struct{ args, lost string }{
 		{"-select shallow -short ./...", "TestPlain TestHuge TestSweep TestRoot TestSlow TestTape TestNested"},
 		{"-select deeper -skip=^TestSlow$ ./mixed", "TestPlain TestHuge TestSlow TestTape TestNested"},
-		{"-select deeper ./deep", "TestSlow TestTape TestNested"},
-		{"-tags tape -run Tape ./mixed", "TestSlow TestNested"},
-		{"-C nested ./...", "TestSlow"},
-		{"-run Slow ./mixed", ""},
+		{"-select deeper ./deep", "TestHuge TestSlow TestTape TestNested"},
+		{"-tags tape -run Tape ./mixed", "TestHuge TestSlow TestNested"},
+		{"-C nested ./...", "TestHuge TestSlow"},
+		{"-run Slow ./mixed", "TestHuge"},
 	} {
 		if err := run(newReport(io.Discard), append([]string{"-plan", planFile}, strings.Fields(step.args)...)); err != nil {
 			t.Fatal(err)
 		}
 		expectLost(step.args, step.lost)
 	}
+	if err := appendTo(planFile, []string{"release\tgraven/deep TestHuge\t"}); err != nil {
+		t.Fatal(err)
+	}
+	expectLost("a part of a release", "")
 	if err := appendTo(planFile, []string{"left\tgraven/mixed TestPlain/part\t.ci/run"}); err != nil {
 		t.Fatal(err)
 	}
