@@ -17,7 +17,7 @@ const Slices = 4
 // startDir is the folder of the test's package. A test may change to another.
 var startDir, _ = os.Getwd()
 
-// Round returns the number that chooses seeds and the cases of thinned sweeps: GRAVEN_ROUND, or else the committed
+// Round returns the number that chooses seeds and the cases of thinned sweeps: GRAVEN_TEST_ROUND, or else the committed
 // number in .ci/round. So a plain go test repeats what CI tried. It panics if it finds no valid number.
 //
 // With -short it returns 0. Those samples are too small to reach every branch by chance, and planted bugs rely on them.
@@ -25,7 +25,7 @@ var Round = sync.OnceValue(func() int {
 	if testing.Short() {
 		return 0
 	}
-	round, err := readRound(os.Getenv("GRAVEN_ROUND"), startDir)
+	round, err := readRound(os.Getenv("GRAVEN_TEST_ROUND"), startDir)
 	if err != nil {
 		panic(err)
 	}
@@ -33,14 +33,14 @@ var Round = sync.OnceValue(func() int {
 })
 
 func readRound(text, dir string) (int, error) {
-	for source := "GRAVEN_ROUND"; ; dir = filepath.Dir(dir) {
+	for source := "GRAVEN_TEST_ROUND"; ; dir = filepath.Dir(dir) {
 		if text == "" {
 			source = filepath.Join(dir, ".ci", "round")
 			content, err := os.ReadFile(source)
 			if os.IsNotExist(err) && dir != filepath.Dir(dir) {
 				continue
 			} else if err != nil {
-				return 0, fmt.Errorf("run the tests in the source tree, or set GRAVEN_ROUND: %w", err)
+				return 0, fmt.Errorf("run the tests in the source tree, or set GRAVEN_TEST_ROUND: %w", err)
 			}
 			text = strings.TrimSpace(string(content))
 		}

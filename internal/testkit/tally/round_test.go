@@ -80,7 +80,7 @@ func TestReadRound(t *testing.T) {
 		{"", "7\n", 7, ""},
 		{"", "08\r\n", 8, ""},
 		{"0", "7\n", 0, ""},
-		{"-1", "7\n", 0, `GRAVEN_ROUND is "-1"`},
+		{"-1", "7\n", 0, `GRAVEN_TEST_ROUND is "-1"`},
 		{"", "", 0, `round is ""`},
 		{"", "7\n8\n", 0, `round is "7\n8"`},
 	} {

@@ -27,9 +27,9 @@ func TestRoundChoosesOneSlice(t *testing.T) {
 	c.run(".ci/run", 0, "not in this run: paint-blue", "== passed in round 1 .*")
 	c.called("install-linters", "make always", "install-wine", "make red")
 	c.write("source/.ci/round", "08\r\n")
-	c.run(`WHEN='make blue' ACT='echo "tests get $GRAVEN_ROUND"' .ci/run`, 0, "tests get 8")
+	c.run(`WHEN='make blue' ACT='echo "tests get $GRAVEN_TEST_ROUND"' .ci/run`, 0, "tests get 8")
 	c.called("install-linters", "make always", "make blue")
-	c.run("GRAVEN_ROUND=3 .ci/run list", 0, "blue +paint-blue", "Round 3 runs the core and the slice red.")
+	c.run("GRAVEN_TEST_ROUND=3 .ci/run list", 0, "blue +paint-blue", "Round 3 runs the core and the slice red.")
 	c.called()
 }
 
