@@ -2,6 +2,7 @@
 import { Reader, base64, hash64, hex, need, rawOf, textOf } from "../bytes.js";
 import { array, id, integer, key, matching, object, parse, sized, sorted, time, yes } from "../json.js";
 import { LOG, parseKey, signs } from "../note.js";
+import { showsTampering } from "./errors.js";
 
 /** @import { Counts, Gap, Report } from "./types.js" */
 
@@ -55,6 +56,24 @@ export function readKeys(text) {
 }
 
 /**
+ * Tells the report of a newer release from one whose version was changed. Every version is a signed note, so a
+ * signature that names a trusted key must be right.
+ * @param {string} raw
+ * @param {string[]} vkeys
+ */
+function refuseChangedVersion(raw, vkeys) {
+  const end = raw.lastIndexOf("\n\n") + 1;
+  const lines = end > 0 ? raw.slice(end + 1).split("\n") : [];
+  for (const signer of vkeys.map(parseKey)) {
+    const start = rawOf(`— ${signer.name} `);
+    const signatures = lines.filter((line) => line.startsWith(start)).map((line) => base64(line.slice(start.length)));
+    for (const signature of signatures.filter((each) => hex(each.slice(0, 4)) === signer.id)) {
+      need(signs(signer, raw.slice(0, end), signature.slice(4)), "signature", "it claims another version of the format, but its signature is wrong, so the report was changed");
+    }
+  }
+}
+
+/**
  * Reads report.txt, and checks its signature under the key that it names. An unknown key or no signature is a gap.
  * @param {string} raw
  * @param {string[]} vkeys
@@ -64,7 +83,13 @@ export function readKeys(text) {
  */
 export function openReport(raw, vkeys, allowUnsigned, gap) {
   const r = new Reader(raw);
-  const report = readSummary(r);
+  let report;
+  try {
+    report = readSummary(r);
+  } catch (error) {
+    if (!showsTampering(error)) refuseChangedVersion(raw, vkeys);
+    throw error;
+  }
   const sums = parse(id, `"${r.line("sums")}"`).slice("sha256:".length);
   const [text, signed, signer] = [raw.slice(0, r.at), r.more, parseKey(report.key)];
   need(signer.type === LOG && signer.name === report.origin, "signature", `the key ${signer.label} is not a key of the log that the report names`);

@@ -1,30 +1,18 @@
 // What the supporting records of a part say: classes, and erasures (§31.5, §31.6).
 import { need, rawID } from "../bytes.js";
-import { between, id, integer, object, parse } from "../json.js";
+import { names, parseDisposal } from "./disposal.js";
 import { SYSTEM } from "./ranges.js";
 
 /** @import { LogRecord, Op } from "./types.js" */
-/** @typedef {{ seq: number, op: Op, class: string }} Use a put or an append */
-/** @typedef {{ record: number, from: number, to: number, list?: string }} Disposal */
+/** @import { Disposal, Use } from "./disposal.js" */
 
 const FACT = SYSTEM + "retention/";
-const disposalShape = object({ v: between(1, 1), record: integer, from: integer, to: integer, "list?": id, table: id });
 
 /**
  * Returns the id of the data key that an op names, if its value is encrypted (§25).
  * @param {Op} op
  */
 export const dataKeyOf = (op) => /^ctr1\.([0-9a-f]{32})$/.exec(op.enc ?? "")?.[1];
-
-/**
- * Reports whether a disposal names a value (§28.1).
- * @param {{ disposal: Disposal, block: LogRecord }} target
- * @param {Use} use
- */
-function names({ disposal, block }, use) {
-  const inBlock = block.number === undefined ? Boolean(use.op.chunks) && use.op.chunks === disposal.list : !use.op.chunks;
-  return inBlock && use.class === block.class && disposal.from <= use.seq && use.seq <= disposal.to;
-}
 
 /**
  * @template K, V
@@ -51,7 +39,7 @@ export class Support {
   constructor({ support, disposals }) {
     need(support[0].kind === "genesis" && support[0].class, "proof", "its support does not begin with record 0");
     this.#defaultClass = String(support[0].class);
-    const values = new Map(disposals.map((raw) => [rawID(raw), parse(disposalShape, raw)]));
+    const values = new Map(disposals.map((raw) => [rawID(raw), parseDisposal(raw)]));
     const blocks = new Map(support.filter(({ kind }) => kind === "block").map((block) => [block.seq, block]));
     for (const record of support) {
       for (const op of record.disclosed) {
