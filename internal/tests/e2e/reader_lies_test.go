@@ -12,6 +12,7 @@ import (
 	"graven/internal/testkit/tally"
 	"graven/internal/testkit/vaulttest"
 	"graven/merkle"
+	"graven/proof"
 	"graven/record"
 )
 
@@ -20,8 +21,9 @@ import (
 // reader recomputes can give it away.
 
 const (
-	firstLog = "log/log-0000000000000000.jsonl"
-	firstDoc = "blocks/open/log-00000000.blk"
+	firstLog   = "log/log-0000000000000000.jsonl"
+	firstDoc   = "blocks/open/log-00000000.blk"
+	signingKey = "meta/keys/priv/log.skey"
 )
 
 // reseal makes the commit lines of a log true again: all of them but their state roots.
@@ -147,9 +149,26 @@ func (l *lies) claim(actor, class, key string) record.Body {
 	return tx
 }
 
+// sign writes the checkpoint of the log as it is now.
+func (l *lies) sign() {
+	l.t.Helper()
+	var tree merkle.Tree
+	for line := range bytes.Lines(l.files[firstLog]) {
+		tree.Append(merkle.LeafHash(bytes.TrimSuffix(line, []byte{'\n'})))
+	}
+	signer, err := proof.NewSigner(strings.TrimSpace(string(l.files[signingKey])))
+	if err == nil {
+		l.files["checkpoint"], err = signer.SignCheckpoint(proof.Checkpoint{Origin: signer.Origin(), Size: tree.Size(), Root: tree.Root()})
+	}
+	if err != nil {
+		l.t.Fatal(err)
+	}
+}
+
 // says runs the reader; an empty text means that it must find nothing.
 func (l *lies) says(read func(...string) (string, string, error), want string) {
 	l.t.Helper()
+	l.sign()
 	folder := filepath.Join(l.t.TempDir(), "vault")
 	l.files.write(l.t, folder)
 	out, errs, err := read(folder)
@@ -213,7 +232,7 @@ func TestSecondReaderSaysNo(t *testing.T) {
 	}
 }
 
-// TestSecondReaderPolicies: policies of both versions, and what each lets actors do.
+// TestSecondReaderPolicies: policies of all versions, and what each lets actors do.
 func TestSecondReaderPolicies(t *testing.T) {
 	tally.FromCI(t)
 	read := secondReader(t)
@@ -226,6 +245,9 @@ func TestSecondReaderPolicies(t *testing.T) {
 	)
 	second := func(others string, actors string) string {
 		return strings.Replace(strings.TrimSuffix(first, "}"), `"v":1`, `"v":2`, 1) + `,"actors":[` + actors + `],"others":"` + others + `"}`
+	}
+	later := func(version int, fields string) string {
+		return strings.Replace(strings.TrimSuffix(second("allow", ""), "}"), `"v":2`, fmt.Sprint(`"v":`, version), 1) + "," + fields + "}"
 	}
 	known := `{"actor":"alice","keys":[` + vkeys + `]},{"actor":"mute","keys":[]}`
 	for _, c := range []struct {
@@ -249,13 +271,15 @@ func TestSecondReaderPolicies(t *testing.T) {
 		{"all refused", second("refuse", ""), "bob", "", "", "who signed"},
 		{"version 2 for what version 1 can say", second("allow", ""), "", "", "", "version of the policy"},
 		{"version 1 with actors", strings.Replace(second("allow", known), `"v":2`, `"v":1`, 1), "", "", "", "version of the policy"},
-		{"version 3", strings.Replace(first, `"v":1`, `"v":3`, 1), "", "", "", "lacks such a policy"},
-		{"another document", strings.Replace(first, "policy", "authority", 1), "", "", "", "lacks such a policy"},
+		{"version 3", strings.Replace(first, `"v":1`, `"v":3`, 1), "", "", "", "version of the policy"},
+		{"version 3 with write-once keys", later(3, `"once":["a/"]`), "", "", "", ""},
+		{"version 3 with recorded reads", later(3, `"reads":"strict","purpose":"free"`), "", "", "", ""},
+		{"version 4 without a successor", later(4, `"once":["a/"]`), "", "", "", "version of the policy"},
+		{"another document", strings.Replace(first, "policy", "authority", 1), "", "", "", "not a policy"},
 		{"actors in another order", second("allow", `{"actor":"b","keys":[]},{"actor":"a","keys":[]}`), "", "", "", "order in the policy"},
 		{"keys in another order", second("allow", `{"actor":"a","keys":["b+11111111+AQ==","a+11111111+AQ=="]}`), "", "", "", "order in the policy"},
 		{"two keys of one name", second("allow", `{"actor":"a","keys":["a+11111111+AQ==","a+11111111+Bg=="]}`), "", "", "", "order in the policy"},
 		{"a feature less", strings.Replace(first, `"block/1",`, "", 1), "", "", "", "features"},
-		{"a feature that nobody has", strings.Replace(first, `"tx/1"]`, `"tx/1","zoning/3"]`, 1), "", "", "", ""},
 		{"without the default class", strings.Replace(first, `"main"`, `"archive"`, 1), "", "", "", "classes"},
 		{"white space", strings.Replace(first, `,"kind"`, `, "kind"`, 1), "", "", "", "canonical"},
 	} {

@@ -50,7 +50,8 @@ type lifeFiles map[string][]byte
 func lifeFilesOf(t testing.TB, d fsx.Disk) lifeFiles {
 	t.Helper()
 	files := lifeFiles{}
-	for _, name := range slices.Concat(vaulttest.Walk(t, d, "vaults/main/log"), vaulttest.Walk(t, d, "vaults/main/blocks")) {
+	others := []string{"vaults/main/checkpoint", "vaults/main/meta/host/clean", "vaults/main/" + signingKey}
+	for _, name := range slices.Concat(vaulttest.Walk(t, d, "vaults/main/log"), vaulttest.Walk(t, d, "vaults/main/blocks"), others) {
 		files[strings.TrimPrefix(name, "vaults/main/")] = vaulttest.ReadAll(d, name)
 	}
 	return files
