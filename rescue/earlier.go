@@ -15,6 +15,7 @@ var earlier = []string{
 	"b2a6c23112d8a32c41927f9021e89fd8fe3f757113f8f490e71e59ddac67eeb7",
 	"8ac581981f41f236aa6cecddb3f0ddfb4c94910f90532d16676e38ff6b627990",
 	"8717d29ebef56a1e8d030cb3cddaafed8d49a7773ce40cde222d12d6e7595ccc",
+	"15b5bb3fb76e181f6d9c0b43cf4b855602c6e8aed7fb9931101d2b960552d56e",
 }
 
 // IsEarlier reports whether a text is the README.txt or the rescue.sh of an earlier release.

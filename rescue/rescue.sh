@@ -24,8 +24,8 @@
 # It recomputes the RFC 6962 root of the log and compares it with `checkpoint`. It prints a line for each damage
 # (DAMAGED file: what) and ends with exit code 1 if there is any; 2 means that it could not work at all.
 # 3 means that the vault is intact, but the keys that the options name did not decrypt every value.
-# 4 means that --vkey was given, but openssl cannot verify signatures, or the newest records are not signed.
-# It cannot check cosignatures, the state roots in commit lines, and the checksums in wal/.
+# 4 means that it cannot tell: a newer release wrote the vault; `checkpoint` is missing; or --vkey was given, but openssl
+# cannot verify signatures, or the newest records are not signed. The line `skipped` says what it never checks.
 #
 # Method: the shell splits lines in memory. What is to be hashed goes to small files in OUT/.work, and one
 # sha256sum reads thousands of them. basenc turns hex into bytes, many hashes at a time.
@@ -50,6 +50,11 @@ note() { printf 'note    %s\n' "$*" | plain; }
 bad() {
 	DAMAGE=$((DAMAGE + 1))
 	printf 'DAMAGED %s\n' "$*" | plain
+}
+newer='' # the formats of a newer release that the vault has
+add_newer() { case ", $newer, " in *", $1, "*) ;; *) newer=${newer:+$newer, }$1 ;; esac }
+unexplained() { # TEXT: something is missing or out of place, which a newer format may allow
+	if [ -n "$newer" ]; then note "$*; the newer format may explain that"; else bad "$*"; fi
 }
 
 KEYRING='' MASTER='' MASTER_KEY='' RECOVERY_KEY='' VKEYS=''
@@ -96,12 +101,18 @@ case $OUT in *"$NL"*) die "$OUT: choose a folder without a line end in its path"
 cd -- "${VAULT:-/}" || die "cannot enter $VAULT"
 [ -d log ] && [ -d blocks ] || die "no log/ and blocks/ in $(pwd): rescue.sh must lie in a vault's folder, or --vault must name one"
 set +f
+for one in checkpoint log log/* blocks blocks/* blocks/*/* blocks/sealed/*/*; do # or they would seem to be missing
+	[ ! -e "$one" ] || { [ -r "$one" ] && { [ ! -d "$one" ] || [ -x "$one" ]; }; } ||
+		die "cannot read $(say "$one" | plain), so nothing was checked; run this as the owner of the vault, or on a copy that you can read"
+done
+lost=''
 for stub in blocks/evicted/*.stub; do # the second line of each ends with the block's location
 	name=${stub##*/}
 	name=${name%.stub}
 	f=blocks/sealed/${name%"${name#??}"}/$name.blk
 	[ -f "$stub" ] && [ ! -f "$f" ] && [ ! -f "blocks/disposed/$name.stub" ] || continue
-	say "$f $(head -n 2 -- "$stub" | tail -n 1 | cut -d ' ' -f 5)" | plain >>"$OUT/evicted.txt"
+	where=$(head -n 2 -- "$stub" | tail -n 1 | cut -d ' ' -f 5)
+	if [ "$where" = lost ]; then lost=$lost$stub$NL; else say "$f $where" | plain >>"$OUT/evicted.txt"; fi
 done
 set -f
 if [ -f "$OUT/evicted.txt" ]; then
@@ -176,6 +187,7 @@ groups_waiting=0      # the same for W/group and W/commit
 trouble=              # complaints about the group at hand: they count only if it gets its commit line
 loose=                # odd bytes: they count unless they lie behind the last whole group
 genesis= vault= origin= authorities= class0=main
+documents=''          # the hash of each authority, policy and list of witnesses
 last_root= last_where=
 tail_file= tail_at=0
 
@@ -216,15 +228,28 @@ log_line() {
 	'{"v":1,"kind":"commit",'*)
 		commit_line
 		;;
+	'{"v":'[0-9]*',"kind":"commit","seq":'*)
+		newer_commit
+		;;
 	*)
 		printf '%s\n' "$line" >>"$W/group/$group_name"
 		case $line in
 		'{"v":1,"kind":"block",'*) printf '%s %s\n' $seq "$line" >>"$W/blocks" ;;
 		'{"v":1,"kind":"authority",'*) authorities=$authorities$line ;;
 		esac
+		case $line in
+		'{"v":1,"kind":"genesis",'*) note_documents authority policy ;;
+		'{"v":1,"kind":"authority",'* | '{"v":1,"kind":"policy",'* | '{"v":1,"kind":"witness",'*) note_documents doc ;;
+		esac
 		;;
 	esac
 	seq=$((seq + 1))
+}
+note_documents() { # MEMBER...: the members of line that name documents
+	for one in "$@"; do
+		member "$one"
+		documents=$documents${got#sha256:}$NL
+	done
 }
 misplaced() { # a line without the seq that its place gives it; of lines all shifted alike only the first is told
 	own=${line#*',"seq":'}
@@ -256,9 +281,20 @@ commit_line() {
 	groups_waiting=$((groups_waiting + 1))
 	if [ $groups_waiting -ge $BATCH ]; then hash_groups; fi
 }
+newer_commit() { # its fields are unknown, so only the checkpoint shows a change in its group
+	version=${line#'{"v":'}
+	add_newer "commit/${version%%,*}"
+	for one in $trouble; do bad "$one"; done
+	committed=$((seq + 1)) group_seq=$((seq + 1)) tail_file=$f tail_at=$((at + ${#line} + 1)) last_root=''
+	restart_chain
+}
 break_chain() { # WHY: what follows does not continue what was read
 	bad "$1"
-	gap=1 trouble=
+	gap=1
+	restart_chain
+}
+restart_chain() {
+	trouble=
 	rm -f -- "$W/group/$((100000 + groups_waiting))"
 	hash_groups
 	printf '%064d\n' 0 >>"$W/commits"
@@ -276,6 +312,10 @@ read_genesis() { # without it an open block tells to which vault the files belon
 		class0=$got
 		member vault
 		vault=$got
+		;;
+	'{"v":'[0-9]*',"kind":"genesis","seq":0,'*)
+		version=${line#'{"v":'} genesis=1
+		add_newer "genesis/${version%%,*}"
 		;;
 	esac
 	is_hex "$vault" 32 && return
@@ -387,9 +427,7 @@ check_roots() {
 		is_num "$covered" || { bad "checkpoint: line 2 is not a size" && covered=; }
 		# A new origin is the name of a key that has signed an authority record.
 		case $authorities in *"\"key\":\"$cp_origin+"* | *\\*) origin=$cp_origin ;; esac
-		case $origin in *\\*) ;; *) [ "$cp_origin" = "$origin" ] || bad "checkpoint: line 1 is \"$cp_origin\", the log's origin is \"$origin\"" ;; esac
-	else
-		bad "checkpoint: it is missing, so the root has nothing to agree with"
+		case $origin in '' | *\\*) ;; *) [ "$cp_origin" = "$origin" ] || bad "checkpoint: line 1 is \"$cp_origin\", the log's origin is \"$origin\"" ;; esac
 	fi
 	if [ -n "$gap" ]; then
 		say "root    cannot be computed: records are missing"
@@ -406,7 +444,7 @@ check_roots() {
 	if [ "${covered:--}" = $at_size ] && [ "$cp_root" != "$root" ]; then
 		bad "checkpoint: its root for $covered records is $cp_root, that of the log is $root: the log or the checkpoint was changed"
 	fi
-	if [ $committed -gt $at_size ]; then
+	if [ $committed -gt $at_size ] && [ -n "$last_root" ]; then
 		root_of $((committed - 1))
 		if [ "$root" = "$last_root" ]; then
 			say "        and from the $((committed - 1)) before the last commit line, which agrees"
@@ -438,6 +476,43 @@ check_tail() { # what lies behind the last whole group; none of it was acknowled
 	fi
 }
 
+# ---- versions and features -----------------------------------------------------------------------------------
+# A release announces a new kind of record, block or rule with a feature in the policy.
+
+skipped='cosignatures and the signatures in records; the state; the vault policy; what values mean; derived files; the checksums in wal/'
+skip() { case $skipped in *"$1"*) ;; *) skipped="$1; $skipped" ;; esac }
+read_documents() {
+	for hex in $documents; do
+		is_hex "$hex" 64 && [ -f "$OUT/$hex" ] || continue # it is reported as missing
+		line=$(tr -d '\000' <"$OUT/$hex")
+		version=${line#'{"v":'}
+		member kind
+		format=$got/${version%%,*}
+		case $format in
+		authority/[12] | witness/1) ;;
+		policy/[1-4]) read_features ;;
+		*) add_newer "$format" ;;
+		esac
+	done
+}
+read_features() { # line: a policy
+	case $line in *'"features":['*) features=${line#*'"features":['} ;; *) return ;; esac
+	for feature in $(say "${features%%]*}" | tr -d '"' | tr , '\n'); do
+		case $feature in
+		authority/1 | block/1 | commit/1 | genesis/1 | policy/1 | tx/1 | segment/1 | snapshot/1 | witness/1) ;;
+		append-only/1) skip 'the rule of append-only tables' ;;
+		retention/1) skip 'the rules of retention' ;;
+		locks/1) skip 'the rules of locks' ;;
+		protection/1) skip 'the rules of bindings and approvals' ;;
+		write-off/1) skip 'the rules of write-offs' ;;
+		prune/1 | prune/2) skip 'the rules of pruning' ;;
+		closed/1) skip 'the rules of closed vaults' ;;
+		timestamps/1) skip 'time stamps and anchors' ;;
+		*) add_newer "$feature" ;;
+		esac
+	done
+}
+
 # ---- the signature -----------------------------------------------------------------------------------------
 # A key is NAME+ID+base64(type, public key). A line of the checkpoint is `— NAME base64(ID, signature)`.
 # Only the keys of --vkey count, because anyone who can forge the log can also replace the keys in this folder.
@@ -466,7 +541,7 @@ can_verify() { # openssl fails alike for a wrong signature and for an unknown al
 	printf r | ed25519 "$@" && ! printf s | ed25519 "$@"
 }
 signatures() { # prints NAME+ID+key+signature for each line of the checkpoint that names one of log_keys
-	[ -f checkpoint ] && [ -z "$cp_end" ] || return 0
+	[ -z "$cp_end" ] || return 0
 	for line in $(tail -n +5 checkpoint | head -n 100 | tr -d '\000'); do
 		[ "${line% *}" = "— $cp_origin" ] || continue
 		hex=$(say "${line##* }" | base64 -d 2>/dev/null | to_hex)
@@ -478,6 +553,10 @@ signatures() { # prints NAME+ID+key+signature for each line of the checkpoint th
 }
 check_signature() { # sets unverified to what the keys of --vkey could not confirm
 	unverified=''
+	if [ ! -f checkpoint ]; then
+		unverified="checkpoint: it is missing, so the root has nothing to agree with, and the log may have been shortened or rewritten"
+		return
+	fi
 	if [ -z "$log_keys" ]; then
 		say "signed  NOT VERIFIED: anyone could have written this log; to verify its signature, add --vkey KEY or --vkey @FILE"
 		return
@@ -621,6 +700,20 @@ chunk_block() { # f: a chunk block that its transaction made durable, before it 
 	exec 3<&-
 	check_taken
 }
+lost_block() { # f: the stub that a salvage left of a block. It has the intact spans; zeros take the place of the others.
+	spans=$(head -n 2 -- "$f" | tail -n 1 | cut -d ' ' -f 4) size=$(head -n 2 -- "$f" | tail -n 1 | cut -d ' ' -f 2)
+	is_num "$spans" && is_num "$size" || return 0
+	at=$(($(head -n $((spans + 2)) -- "$f" | wc -c))) end=0
+	for span in $(head -n $((spans + 2)) -- "$f" | tail -n +3); do
+		start=${span%% *} len=${span#* }
+		is_num "$start" && is_num "$len" && [ "$start" -ge $end ] && [ "$start" -le "$size" ] || break
+		head -c $((start - end)) /dev/zero
+		tail -c +$((at + 1)) -- "$f" | head -c "$len"
+		at=$((at + len)) end=$((start + len))
+	done >"$W/lost"
+	kind=lost f=$W/lost # the lost values are reported as missing
+	by_contents
+}
 open_block() { # f: notes class, number, count, off, end in W/opens
 	kind=open class=${f#blocks/open/}
 	class=${class%.blk}
@@ -656,6 +749,7 @@ read_blocks() {
 			sealed_block
 		done
 	done
+	for f in $lost; do lost_block; done
 	files blocks/open '*.blk'
 	for f in $found; do open_block; done
 	files blocks/healed '*/*'
@@ -684,7 +778,7 @@ block_record() { # one: seq and line of a block record; the file that it names m
 	elif [ -f "blocks/disposed/$name.stub" ]; then
 		say "$name" >>"$W/stubs"
 	else
-		bad "$f: it is missing; record ${one%% *} names it"
+		unexplained "$f: it is missing; record ${one%% *} names it"
 	fi
 }
 
@@ -808,6 +902,7 @@ read_wal() { # EVERY: not empty: take the artifacts of all groups, not only of t
 			IFS=' '
 			set -- "${1-}" $frame
 			IFS=$NL
+			case "${2-} ${3-}" in 'graven-wal '[3-9]) add_newer "a write-ahead log of version $3" ;; esac
 			case "$# ${2-} ${3-} ${4-}" in "15 graven-wal 1 $vault" | "16 graven-wal 2 $vault") ;; *) break ;; esac
 			[ "${generation:-$5}" = "$5" ] || break
 			is_num "$7" && is_num "$8" && is_num "${11}" && is_num "${12}" && is_num "${13}" && is_num "${14}" || break
@@ -1002,7 +1097,7 @@ judge_artifacts() {
 		text="$f: offset $start: $len bytes that must be sha256:$hex are sha256:$actual"
 		if [ -f "$OUT/$hex" ]; then text="$text; a good copy was found elsewhere"; fi
 		case $kind in
-		spare) continue ;;
+		spare | lost) continue ;;
 		open)
 			if [ -f "$W/spare/$hex" ]; then
 				note "$text; wal/ holds it"
@@ -1019,7 +1114,7 @@ judge_artifacts() {
 		len=${one%% *} one=${one#* }
 		seq=${one%% *}
 		case $one in *' '*' '*) key=", key ${one#* * }" ;; *) key= ;; esac
-		bad "blocks/: sha256:$hex is missing ($len bytes, class $class, record $seq$key)"
+		unexplained "blocks/: sha256:$hex is missing ($len bytes, class $class, record $seq$key)"
 	done
 	for seq in $(printf %s "$unread" | tr ' ' '\n'); do
 		bad "log/: what record $seq did is not known: the artifact of its ops is missing"
@@ -1046,7 +1141,7 @@ join_chunks() {
 			[ -n "$text" ] || break
 		done
 		if [ -z "$text" ]; then
-			bad "$f: sha256:$hex of $len bytes cannot be put together from its list sha256:$list"
+			unexplained "$f: sha256:$hex of $len bytes cannot be put together from its list sha256:$list"
 			rm -f -- "$W/art/$hex"
 			continue
 		fi
@@ -1080,9 +1175,9 @@ judge_stubs() { # a stub excuses its block only with its record; W/gone gets the
 		if [ -f "$OUT/$value" ]; then line=$(tr -d '\000' <"$OUT/$value"); fi
 		member table
 		if [ "$one" = "$name" ]; then
-			bad "$f: no record disposes of this block, so the block is missing"
+			unexplained "$f: no record disposes of this block, so the block is missing"
 		elif [ "$(head -n 1 -- "$f" | tr -d '\000')" != "graven-stub 1 sha256:$name $by sha256:$table" ] || [ "$got" != "sha256:$table" ]; then
-			bad "$f: it is not the stub that record $by names"
+			unexplained "$f: it is not the stub that record $by names"
 		else
 			member moved
 			say "$got" | tr ' ' '\n' >"$W/moved"
@@ -1218,6 +1313,7 @@ read_vkeys
 read_genesis
 read_blocks # first, while the shell is small and starts processes fast
 read_log
+read_documents
 check_tail
 check_chain
 check_roots
@@ -1229,14 +1325,14 @@ if [ -n "$unread" ]; then
 	[ -n "$clean" ] || read_wal every
 	read_mentions
 fi
-[ -n "$gap$unread" ] || open_blocks take
+[ -n "$gap$unread$newer" ] || open_blocks take
 judge_stubs
 find_missing
 if [ -z "$clean" ] && { [ -s "$W/missing" ] || [ -s "$W/bad.art" ] || [ -n "$(cut -d ' ' -f 6 "$W/opens" | tr -d '\n')" ]; }; then
 	read_wal every
 	find_missing
 fi
-if [ -z "$gap$unread" ]; then
+if [ -z "$gap$unread$newer" ]; then
 	open_blocks judge
 else
 	for one in $(cat "$W/opens"); do
@@ -1250,9 +1346,14 @@ say "found   $(sort -u "$W/have" | wc -l | tr -d ' ') artifacts, parts of large 
 decrypt_values
 check_signature
 if [ -n "$unverified" ]; then say "signed  NOT VERIFIED: $unverified"; fi
+say "skipped $skipped"
 if [ $DAMAGE -gt 0 ]; then
 	say "result  DAMAGED: $DAMAGE findings above"
 	exit 1
+fi
+if [ -n "$newer" ]; then
+	say "result  NOT VERIFIED: a newer release wrote $newer, so values may have been overlooked; use the rescue.sh of that release" | plain
+	exit 4
 fi
 if [ -n "$unverified" ]; then
 	say "result  NOT VERIFIED: the hashes agree, but no verified signature covers every record"

@@ -294,7 +294,6 @@ func TestDamage(t *testing.T) {
 		{"checkpoint size", "checkpoint", edit("\n", "\n9"), `log/: the checkpoint covers 9\d+ records`, nil},
 		{"checkpoint is not one", "checkpoint", edit("\n", "\nx"), `checkpoint: line 2 is not a size`, nil},
 		{"checkpoint unsigned", "checkpoint", edit("\n\n— graven.local/x AAAA\n", "\n"), `checkpoint: it has no signature`, nil},
-		{"checkpoint lost", "checkpoint", remove, `checkpoint: it is missing`, nil},
 		{"open value", open0, edit("hello again\n", "hello Again\n"), open0 + `: offset \d+: 12 bytes that must be sha256:` + sum("hello again\n"), []string{sum("hello again\n")}},
 		{"open header", open0, edit(id("hello again\n"), "sha256;"+sum("hello again\n")), open0 + `: offset \d+: no artifact's header`, nil},
 		{"open hash", open0, edit(sum("appended"), strings.Repeat("a", 64)), open0 + `: offset \d+: 8 bytes that must be`, nil},
