@@ -189,7 +189,12 @@ func (m *Mirror) holdValues(ctx context.Context, l *logCopy, head proof.Checkpoi
 			err = holds()
 		}
 	}
-	if l.lacksValues.Store(err != nil); err != nil {
+	l.lacksValues.Store(err != nil)
+	if errors.Is(err, graven.ErrDamaged) || errors.Is(err, graven.ErrFork) {
+		l.log.Error("a checkpoint was not cosigned: the records or values that it covers failed verification", "log", l.origin, "size", head.Size, "why", err)
+		return errDamagedValues
+	}
+	if err != nil {
 		l.log.Error("a checkpoint was not cosigned: the values that it covers could not be fetched", "log", l.origin, "size", head.Size, "why", err)
 		return errValues
 	}

@@ -110,10 +110,11 @@ func runAudit(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 		defer progress.bar.End()
 		o.Progress, o.Logger = progress.show, progress.logger()
 	}
+	var unchecked []string
 	o.Report = func(r audit.Report) {
 		defer a.PauseProgress()()
 		if now := fmt.Sprint(r.Result(), r.Size); last[r.URL] != now && unsaid == nil {
-			last[r.URL], unsaid = now, printRound(a, r)
+			last[r.URL], unsaid = now, printRound(a, r, unchecked)
 		}
 	}
 	auditor, err := audit.Open(o.Options)
@@ -125,6 +126,8 @@ func runAudit(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 			err = after
 		}
 	}()
+	unchecked = auditor.Unchecked()
+	a.Talk("note: not checked: %s", strings.Join(unchecked, "; "))
 	if o.debug != "" {
 		debug, err := serveMetrics(o.debug, auditor)
 		if err != nil {
@@ -165,10 +168,10 @@ func auditKeys(ctx context.Context, a *cli.App, o *auditOptions) (err error) {
 	return nil
 }
 
-func printRound(a *cli.App, r audit.Report) error {
+func printRound(a *cli.App, r audit.Report, unchecked []string) error {
 	out := map[string]any{
 		"result": r.Result(), "url": r.URL, "origin": r.Origin, "size": r.Size, "checked": r.Checked, "cosigned": r.Cosigned,
-		"records": r.Records, "samples": r.Samples, "values": r.Values, "withheld": r.Withheld, "disposed": r.Disposed,
+		"records": r.Records, "samples": r.Samples, "values": r.Values, "withheld": r.Withheld, "disposed": r.Disposed, "unchecked": unchecked,
 	}
 	origin := r.Origin
 	if strings.Contains(origin, " ") { // it must not be mistaken for the fields that follow

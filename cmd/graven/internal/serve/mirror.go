@@ -59,8 +59,10 @@ func mirrorCommand(a *cli.App) *cobra.Command {
 			return watch(cmd.Context(), a, &o, func(host graven.Host, logs []proof.PolicyLog, keys graven.Options, logger *slog.Logger) (watcher, error) {
 				options := mirror.Options{Logs: logs, Origins: o.origins, Name: o.name, Keys: keys, Logger: logger, Vaults: vaults}
 				if list == "" {
+					logger.Info("not checked: what the entries mean; the values that they name")
 					return mirror.Open(host, options)
 				}
+				logger.Info("not checked: the signatures of actors; the vault policy; time stamps and anchors; the meaning and the values of logs that --vaults does not list")
 				return openVaultMirror(cmd.Context(), a, host, filepath.Join(o.dir, "store"), options)
 			})
 		},
