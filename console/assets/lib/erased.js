@@ -1,4 +1,6 @@
 // Erased values. An erasure is no error, but the server must prove it: otherwise it could withhold any value.
+import { rawOf } from '../../verifier/bytes.js';
+import { parseDisposal, spares } from '../../verifier/check/disposal.js';
 import { ProofError } from '../../verifier/index.js';
 import { factPrefix } from './facts.js';
 import { ifAllowed } from './page.js';
@@ -8,7 +10,7 @@ import { h, recordLink, textOf, time, word } from './show.js';
 /**
  * @typedef {object} Vault What this module needs of the class in vault.js.
  * @property {(key: string) => Promise<{ seq: number, live: boolean } | null>} fact
- * @property {(seq: number) => Promise<{ record: { time: string, kind: string, count?: number, number?: number } }>} record
+ * @property {(seq: number) => Promise<{ record: { time: string, kind: string } }>} record
  * @property {(fact: { key: Uint8Array, seq: number, value: string }) => Promise<Uint8Array>} factValue
  * @property {(record: object) => Promise<{ op: string, key?: Uint8Array, space?: string }[]>} ops
  */
@@ -43,23 +45,22 @@ export const lostText = ({ seq, time: when, lost }) => [
   h('strong', {}, lost === 'shred' ? 'Erased by a lost record.' : 'Lost.'), ' Record ', recordLink(seq), ' wrote off the data key of this value on ', time(when), '.'];
 
 /**
- * Reports whether a record has moved a version out of every block that could have held it.
+ * Reports whether one of a record's disposals can have taken a version: its block can have held the value, and the
+ * value was not moved out of it.
  * @param {Vault} vault
  * @param {{ seq: number, enc?: string, value?: string }} version
  * @param {number} seq
  * @param {{ key?: Uint8Array, value?: string }[]} disposals the record's facts
  */
-async function isMoved(vault, version, seq, disposals) {
-  const { kind, count, number } = (await vault.record(seq - 1)).record;
-  const followsCopy = kind === 'block' && count === 1 && typeof number !== 'number';
-  if (!followsCopy || !version.value) return false;
-  const digits = version.value.slice('sha256:'.length).slice(0, 8);
+async function mayTake(vault, version, seq, disposals) {
   for (const { key = new Uint8Array(), value = '' } of disposals) {
-    const { from, to, moved = '' } = JSON.parse(textOf(await vault.factValue({ key, seq, value })) ?? '{}');
-    const inRange = from <= version.seq && (!version.enc || version.seq <= to); // only clear text can repeat an earlier value
-    if (inRange && !moved.includes(digits)) return false;
+    const raw = rawOf(await vault.factValue({ key, seq, value }));
+    if (/^\{"v":([3-9]|[1-9]\d+),/.test(raw)) throw new ProofError('version', `Record ${seq} has a newer kind of disposal. Use a newer version of Graven.`);
+    const disposal = parseDisposal(raw);
+    const inRange = disposal.from <= version.seq && (!version.enc || version.seq <= disposal.to); // only clear text can repeat an earlier value
+    if (inRange && !(version.value && spares(disposal, version.value))) return true;
   }
-  return true;
+  return false;
 }
 
 /**
@@ -77,7 +78,7 @@ export async function provenErasure(vault, version, said) {
   if (shred) return shred;
   const ops = record?.kind === 'tx' ? await vault.ops(record) : [];
   const disposals = ops.filter((op) => op.op === 'put' && op.space === '00' && textOf(op.key)?.startsWith(`${factPrefix}dispose/`));
-  if (record && disposals.length > 0 && !(await isMoved(vault, version, seq, disposals))) return { seq, time: record.time, disposed: true };
+  if (record && (await mayTake(vault, version, seq, disposals))) return { seq, time: record.time, disposed: true };
   throw new ProofError('proof', `The server says that record ${seq} erased the value of record ${version.seq}, but the log shows no such erasure.`);
 }
 

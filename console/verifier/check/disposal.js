@@ -31,7 +31,7 @@ export const parseDisposal = (raw) => parse(shape, raw);
  * @param {Disposal} disposal
  * @param {string} value the value's id
  */
-function spares({ value: copied, moved = "" }, value) {
+export function spares({ value: copied, moved = "" }, value) {
   if (copied) return copied !== value;
   return moved.includes(value.slice("sha256:".length, "sha256:".length + MOVED_DIGITS)); // spaces separate the groups
 }
