@@ -35,6 +35,7 @@ type Request struct {
 	Count   int       `json:"count,omitempty"`
 	ID      string    `json:"id,omitempty"`
 	Ops     []Op      `json:"ops,omitempty"`
+	File    []byte    `json:"file,omitempty"`
 }
 
 // Op is a put or a delete in a transaction.

@@ -8,7 +8,7 @@ import { Agent, request } from 'node:http';
 import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import { after, test } from 'node:test';
-import { chromium } from 'playwright-core';
+import { launch } from './launch.js';
 
 process.chdir(process.env.WORK);
 /** The folder for pictures. Without one, none are taken. */
@@ -45,17 +45,7 @@ export async function serve(store, port = 0) {
   return { ...server, put, port: new URL(server.url).port, site: server.url.replace('127.0.0.1', 'ledger.example') };
 }
 
-// Chromium reads only the last --disable-features, so this list repeats what Playwright turns off.
-const unwanted = [
-  'WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', // hidden pages of the address bar, which every story's window would load
-  'AimEnabled', 'LensOverlay', 'MediaRouter', 'NetworkTimeServiceQuerying', 'OptimizationHints', 'PreconnectToSearch',
-  'AvoidCorsURLLoaderRestartOnRedirect', 'AvoidUnnecessaryBeforeUnloadCheckSync', 'DestroyProfileOnBrowserClose',
-  'HttpsFirstBalancedModeAutoEnable', 'HttpsUpgrades', 'PaintHolding', 'ThirdPartyStoragePartitioning',
-];
-const browser = await chromium.launch({
-  executablePath: process.env.CHROMIUM,
-  args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND', '--no-proxy-server', '--disable-gpu', `--disable-features=${unwanted}`],
-});
+const browser = await launch();
 
 after(async () => {
   await browser.close();

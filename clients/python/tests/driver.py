@@ -98,6 +98,10 @@ class Call:
     def prove(self):
         self.result = {"file": b64(self.client.prove(self.request["subject"]).file)}
 
+    def verify(self):
+        graven.verify_proof(base64.b64decode(self.request["file"]), self.request["log_key"])
+        self.result = {}
+
     def ops(self):
         self.collect(self.client.ops(self.request["seq"]), lambda op: {"key": b64(op.key), "id": op.id or None})
 

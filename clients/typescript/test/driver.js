@@ -54,6 +54,9 @@ const operations = {
   async prove(ledger, { subject }) {
     return { file: encode((await ledger.prove(subject)).proof) };
   },
+  verify(_, { file, log_key: logKey }) {
+    graven.verifyProof(decode(file), logKey);
+  },
   async ops(ledger, { seq = 0 }) {
     const { record } = await ledger.record(seq);
     return (await ledger.ops(record)).map(({ key, value = null }) => ({ key: encode(key), id: value }));

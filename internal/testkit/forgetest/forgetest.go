@@ -220,7 +220,8 @@ func (h *history) commit(t testing.TB, body record.Body, edit func([]byte) []byt
 		return line
 	}
 	group := add(body)
-	add(&record.Commit{Height: h.last.Body.(*record.Commit).Height + 1, Prev: &h.leaf, Lines: record.IDOf(group), Root: h.tree.Root(), State: h.edit.Map().Root()})
+	last := h.last.Body.(*record.Commit)
+	add(&record.Commit{Epoch: last.Epoch, Height: last.Height + 1, Prev: &h.leaf, Lines: record.IDOf(group), Root: h.tree.Root(), State: h.edit.Map().Root()})
 
 	signer, err := proof.NewSigner(strings.TrimSpace(string(read(t, filepath.Join(dir, "meta/keys/priv/log.skey")))))
 	check(t, err)

@@ -34,6 +34,8 @@ type Options struct {
 	Command func(ctx context.Context, args []string, out, errOut io.Writer) int
 	// Serve starts a deployment for a store. The life then runs on the real clock. If it is nil, commands open the store.
 	Serve func(store string) *Server
+	// Observe, if it is not nil, gets the live vault after each step that leaves it intact. It needs a nil Serve.
+	Observe func(State)
 }
 
 // Counts says how often each step and each outcome happened.
@@ -173,6 +175,7 @@ func (l *life) step(s step) {
 	l.counts[s.name]++
 	s.do(l)
 	l.live.verify()
+	l.observe()
 }
 
 func (l *life) logf(format string, args ...any) {

@@ -17,18 +17,21 @@ import (
 // emptyCluster is the result of one initdb. Each server starts from a copy of it.
 var emptyCluster struct {
 	sync.Once
-	dir string
+	dir      string
+	isShared bool // by Main, which removes it
 }
 
-// Main runs the tests of a package, and then removes what its servers shared. Call it from TestMain.
+// Main runs the tests of a package, and then removes what its servers shared. Call it from TestMain, if the
+// tests start many servers.
 func Main(m *testing.M) {
+	emptyCluster.isShared = true
 	m.Run()
 	_ = os.RemoveAll(emptyCluster.dir)
 }
 
 // Start runs PostgreSQL until the test ends, and returns the directory of its socket. It skips the test if PostgreSQL
-// is not installed. The server runs as a user who is not root, as it demands.
-func Start(t testing.TB) string {
+// is not installed. The server runs as a user who is not root, as it demands. A setting has the form NAME=VALUE.
+func Start(t testing.TB, settings ...string) string {
 	t.Helper()
 	found, _ := filepath.Glob("/usr/lib/postgresql/15/bin/postgres")
 	if len(found) == 0 {
@@ -58,10 +61,32 @@ func Start(t testing.TB) string {
 		return cmd
 	}
 	data := filepath.Join(dir, "data")
-	emptyCluster.Do(func() {
+	initdb := func() {
 		if out, err := as("initdb", "-D", data, "-A", "trust", "-U", "postgres", "--locale=C", "--encoding=UTF8", "-N").CombinedOutput(); err != nil {
 			t.Fatalf("initdb: %v\n%s", err, out)
 		}
+	}
+	if emptyCluster.isShared {
+		copyEmptyCluster(t, data, initdb)
+	} else {
+		initdb()
+	}
+	options := "-k " + dir + " -c listen_addresses= -c fsync=off -c timezone=UTC"
+	for _, setting := range settings {
+		options += " -c " + setting
+	}
+	if out, err := as("pg_ctl", "-D", data, "-w", "-t", "600", "-l", filepath.Join(dir, "log"), "-o", options, "start").CombinedOutput(); err != nil {
+		t.Fatalf("pg_ctl: %v\n%s", err, out)
+	}
+	t.Cleanup(func() { _ = as("pg_ctl", "-D", data, "-m", "immediate", "stop").Run() })
+	return dir
+}
+
+// copyEmptyCluster fills the folder data. Only its first call runs initdb, which writes to that folder.
+func copyEmptyCluster(t testing.TB, data string, initdb func()) {
+	emptyCluster.Do(func() {
+		initdb()
+		var err error
 		if emptyCluster.dir, err = os.MkdirTemp("", "graven-oracle"); err == nil {
 			err = os.Rename(data, filepath.Join(emptyCluster.dir, "data"))
 		}
@@ -72,9 +97,4 @@ func Start(t testing.TB) string {
 	if out, err := exec.Command("cp", "-a", filepath.Join(emptyCluster.dir, "data"), data).CombinedOutput(); err != nil {
 		t.Fatalf("copying the empty cluster: %v\n%s", err, out)
 	}
-	if out, err := as("pg_ctl", "-D", data, "-w", "-t", "600", "-l", filepath.Join(dir, "log"), "-o", "-k "+dir+" -c listen_addresses= -c fsync=off -c timezone=UTC", "start").CombinedOutput(); err != nil {
-		t.Fatalf("pg_ctl: %v\n%s", err, out)
-	}
-	t.Cleanup(func() { _ = as("pg_ctl", "-D", data, "-m", "immediate", "stop").Run() })
-	return dir
 }

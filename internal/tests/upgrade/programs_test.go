@@ -1,6 +1,7 @@
 // Package upgrade_test runs released programs together with the current one. They are the oracle for formatgate.Table.
+// The files matrix*_test.go give the same scenarios to every program that reads a vault or its evidence.
 //
-// `make test-upgrade` runs these tests. It builds the releases from the repository's history, and keeps them in the
+// `make test-upgrade` runs the released programs. It builds the releases from the repository's history, and keeps them in the
 // user's cache folder. To use other binaries, set GRAVEN_BINARIES to the absolute path of a folder with files such as
 // graven-0.4.0. A release that the folder lacks is built. A file with the version of this tree is tested in place of
 // the source.

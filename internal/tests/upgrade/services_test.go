@@ -25,12 +25,17 @@ import (
 	"graven/proof/tsa/tsatest"
 )
 
-// startServices starts what scenarios need outside of their store, and returns the environment that names it. One
-// server is both the bucket s3://main and another party's vault. The test is skipped unless it has all releases.
+// startServices is [startOwnServices] for a test that runs released programs. It is skipped unless it has all of them.
 func startServices(t *testing.T) []string {
 	for _, r := range released {
 		program(t, r)
 	}
+	return startOwnServices(t)
+}
+
+// startOwnServices starts what scenarios need outside of their store, and returns the environment that names it. One
+// server is both the bucket s3://main and another party's vault.
+func startOwnServices(t *testing.T) []string {
 	s := newShell(t, "main")
 	keys := s.run(`
 		init >vkey

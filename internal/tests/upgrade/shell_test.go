@@ -60,7 +60,13 @@ func largeValue(n int) string { return fmt.Sprint("large value ", n, strings.Rep
 
 func (s shell) as(r formatgate.Release) shell { s.release = r; return s }
 func (s shell) at(n *node) shell              { s.node = n; return s }
-func (s shell) path(name string) string       { return filepath.Join(s.dir, name) }
+
+func (s shell) path(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(s.dir, name)
+}
 
 // inCopy returns a shell in a copy of the folder.
 func (s shell) inCopy() shell {

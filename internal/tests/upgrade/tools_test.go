@@ -4,11 +4,13 @@ import (
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"time"
 
@@ -34,6 +36,18 @@ func (s shell) tool(args []string) result {
 		for n := range 101 {
 			s.write(fmt.Sprint(args[1], "/", n), largeValue(n))
 		}
+	case "copy": // FROM TO
+		s.write(args[2], s.read(args[1]))
+	case "repeat": // COUNT FILE: writes a value of so many bytes
+		count, err := strconv.Atoi(args[1])
+		must(s.t, err)
+		s.write(args[2], strings.Repeat("x", count))
+	case "rows-vector": // VECTORS FILE: writes the first proof of rows in a file of testdata/format/sql, and FILE.vkey
+		s.writeRowsVector(args[1], args[2])
+	case "outlast": // DURATION: lets a retention period end
+		period, err := time.ParseDuration(args[1])
+		must(s.t, err)
+		time.Sleep(period)
 	case "start-witness": // FILE: gets a policy that requires the witness
 		s.startWitness(args[1])
 	case "served": // ARGUMENT...: runs graven against a server
@@ -44,6 +58,18 @@ func (s shell) tool(args []string) result {
 		return s.graven(args...)
 	}
 	return result{}
+}
+
+func (s shell) writeRowsVector(vectors, name string) {
+	text, err := os.ReadFile("../../../testdata/format/sql/" + vectors)
+	must(s.t, err)
+	var v struct {
+		VKey  string
+		Files []struct{ File string }
+	}
+	must(s.t, json.Unmarshal(text, &v))
+	s.write(name, v.Files[0].File)
+	s.write(name+".vkey", v.VKey)
 }
 
 // filesWith lists the files below a folder that have a text in their path or their content.

@@ -1,0 +1,214 @@
+//go:build unix
+
+package upgrade_test
+
+// matrixRow says what each reader does with a feature, and how to make and forge its samples.
+//
+// The sample is the store after the feature's scenario. Its evidence is the proof of one record, and the audit package
+// of the whole vault. Unless the feature is outside the log, its first forgery is [editedRecord].
+type matrixRow struct {
+	cells   string // for readertest.Readers, in their order
+	leftOut string // a regular expression for what the readers say in the cells "n"
+
+	released         string // COMMIT/FOLDER of testdata/releases, which takes the place of the scenario
+	replacesScenario bool
+	needsPostgres    bool
+	script           string // runs after the scenario
+
+	store, vault string // the defaults are "store" and "main"
+	folder       string // for reader.py and rescue.sh, instead of the vault's own
+	record       string // a text in the record that readers ask for; the default is the last transaction or document
+	keys         string // what clients and the console read
+	files        string // more evidence; its key is in NAME.vkey, if that exists
+	exportFlags  string
+	tsaRoot      string
+
+	isOutsideTheLog bool
+	isDamaged       bool // the feature records a loss, so the honest sample must not pass
+	forgeries       []forgery
+}
+
+// The most common rows.
+const (
+	//         verify check audit mirror page console Go Python TypeScript reader.py rescue.sh
+	everyReader = "v v v v v v v v v v v"
+	// A rule of the ledger, which only a replay that knows it can check.
+	ruleOfReplay = "v v v v v v v v v n n"
+	// A rule of the vault policy, which audit and mirror leave to check.
+	ruleOfPolicy = "v v n n v v v v v v n"
+	proofReaders = "v - - - - v v v v - -"
+	packages     = "v - - - v v - - - - -"
+	noReader     = "- - - - - - - - - - -"
+)
+
+// ordinaryKeys is the row of a feature whose records are transactions without a rule of their own.
+var ordinaryKeys = matrixRow{cells: everyReader}
+
+// unread is the row of a file that none of the readers takes. Other tests cover the programs that do.
+var unread = matrixRow{cells: noReader, isOutsideTheLog: true}
+
+// restored is the row of a backup, which only graven restore reads. The sample is what that makes of it.
+var restored = matrixRow{cells: noReader, isOutsideTheLog: true, script: fromArchive, store: "restored", exportFlags: "--unsigned"}
+
+const provenRows = `sql "SELECT graven_prove('SELECT * FROM t')" >rows`
+
+var matrix = map[string]matrixRow{
+	"authority/1": {cells: everyReader, script: "key rotate\nkey handover --out handover\ncopy vkey handover.vkey", files: "handover"},
+	"block/1": {
+		cells: everyReader, record: `"kind":"block"`, keys: "a",
+		forgeries: []forgery{editedOnDisk("blocks/sealed", "large value", "LARGE VALUE")},
+	},
+	"commit/1":  {cells: "v v v v v v v v v v n", leftOut: "the state", record: `"kind":"commit"`, forgeries: []forgery{wrongState}},
+	"genesis/1": {cells: everyReader, record: `"kind":"genesis"`},
+	"policy/1": { // versions 2 and 3; closed/1 has version 4
+		cells: ruleOfPolicy, leftOut: "the vault policy", replacesScenario: true, record: `"kind":"policy"`,
+		script: `
+			keygen ann --out ann.skey >ann.vkey
+			policy set --key ann=@ann.vkey
+			put signed two --actor ann --sign ann.skey
+			policy set --once once/
+			put once/a one`,
+		forgeries: []forgery{breach("", "once/")},
+	},
+	"tx/1": {cells: everyReader, keys: "a plain", forgeries: []forgery{editedOnDisk("blocks/open", "second value", "SECOND VALUE")}},
+
+	"append-only/1": {cells: ruleOfReplay, leftOut: "append-only", forgeries: []forgery{breach("73", "a2 a0 ")}},
+	"retention/1": {
+		cells: ruleOfReplay, leftOut: "retention", record: "retention/dispose/", keys: "a gone",
+		script: `
+			put gone large --class people --data-subject bob
+			shred --data-subject bob --reason asked
+			dispose`,
+		forgeries: []forgery{breach("00", "retention/pseudonyms"), falseErasure("a", "gone"), editedOnDisk("blocks/disposed", "toc ", "TOC ")},
+	},
+	"locks/1": {cells: ruleOfReplay, leftOut: "locks", forgeries: []forgery{breach("00", "retention/lock/")}},
+	"timestamps/1": {
+		cells: "v v n n n v v v v n n", leftOut: "time stamps", tsaRoot: "root.der", script: "prove plain --stamped --out timed", files: "timed",
+		forgeries: []forgery{breach("00", "timestamp/table/"), wrongStampSignature, editedEvidence("timed", `"size":11`, `"size":12`)},
+	},
+	"sql/2":               {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "glad", "sour")}},
+	"sql-options/1":       ordinaryKeys,
+	"sql-arrays/1":        {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", "3,4", "4,3")}},
+	"grants/2":            ordinaryKeys,
+	"s3-keys/1":           ordinaryKeys,
+	"default-retention/1": {cells: everyReader, record: "s3/default-retention"},
+	"lanes/1":             ordinaryKeys,
+	"evicted/1": {
+		cells: "- v - - - - - - - n n", leftOut: "evicted", keys: "a", isOutsideTheLog: true,
+		forgeries: []forgery{editedOnDisk("blocks/evicted", "graven-chunks", "GRAVEN-CHUNKS")},
+	},
+	"cluster-authority/1": {cells: everyReader, record: `"kind":"authority"`},
+	"cluster-witnesses/1": {cells: everyReader, record: `"kind":"witness"`},
+	"signed-membership/1": {cells: noReader, isOutsideTheLog: true, released: "046d5e4d/more/cluster", store: "a", script: "rm a/cluster"},
+	"reads/2":             {cells: everyReader, record: `"key":"reads"`},
+	"file-metadata/1":     {cells: everyReader, record: ".graven-meta"},
+	"custody/1": {
+		cells: everyReader, script: "prove a --custody --out chain\ncopy $SERVICES/vkey chain.vkey", files: "chain",
+		forgeries: []forgery{editedEvidence("chain", `"size":11`, `"size":12`)},
+	},
+	"s3-objects/1": {cells: everyReader, keys: "a"},
+	"ingest/1":     {cells: everyReader, needsPostgres: true, script: "ingest '$SOURCE' --publication ledger --once"},
+	"derived-files/1": {
+		cells: "- - - - - - - - - n n", leftOut: "derived", isOutsideTheLog: true,
+		forgeries: []forgery{editedOnDisk("meta/host/run", "graven-", "GRAVEN-")},
+	},
+	"store-backup/1": {
+		cells: "- - - - - - - - - v v", isOutsideTheLog: true, script: "backup backup --vault ''", folder: "backup",
+		forgeries: []forgery{editedBackup("first value", "FIRST VALUE")},
+	},
+	"armor/1":    {cells: proofReaders, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", `"size":11`, `"size":12`)}},
+	"rows/2": { // verifyProof in TypeScript does not wait, and decryption in a browser must
+		cells: "v - - - - v v v n - -", leftOut: "version 2", isOutsideTheLog: true, files: "file",
+		forgeries: []forgery{editedEvidence("file", `"ann"`, `"eve"`)},
+	},
+	"package/1":  {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "first value", "FIRST VALUE")}},
+	"envelope/1": unread,
+	"archive/1":  restored,
+
+	"protection/1": {cells: ruleOfReplay, leftOut: "bindings", forgeries: []forgery{breach("00", "retention/bind/")}},
+	"write-off/1": {
+		cells: ruleOfReplay, leftOut: "write-offs", record: "retention/write-off", keys: "a",
+		forgeries: []forgery{breach("00", "retention/write-off"), falseErasure("plain", "a")},
+	},
+	"prune/1": {
+		cells: ruleOfReplay, leftOut: "pruning", record: "retention/dispose/", keys: "draft",
+		script: `
+			retention set drafts --prune-after 1s
+			put draft large --class drafts
+			delete draft
+			outlast 1100ms
+			dispose`,
+		forgeries: []forgery{breach("00", "retention/pruning"), falseErasure("plain", "draft")},
+	},
+	"closed/1": {
+		cells: ruleOfReplay, leftOut: "closed vaults", replacesScenario: true, record: "vault-end/closed/",
+		script:    "vault create next >next.vkey\nvault close main --successor @next.vkey",
+		forgeries: []forgery{breach("", "plain")},
+	},
+	"sql/3":          {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", `"infinity"`, `"20300101"`)}},
+	"sql-regexps/1":  ordinaryKeys,
+	"sql-literals/1": ordinaryKeys,
+	"sql-dialect/1":  ordinaryKeys,
+	"events/1": {
+		cells: everyReader, released: "2f9acc6b/third", record: `"key":"events/`, files: "package-search",
+		forgeries: []forgery{editedEvidence("package-search", `"time"`, `"TIME"`)},
+	},
+	"ingest/2": {cells: everyReader, needsPostgres: true, script: "ingest '$SOURCE' --publication ledger --once\nsql 'TABLE graven_ingest_gaps'"},
+	"pss-stamps/1": {
+		cells: "v v v v n v v v v v v", leftOut: "time stamps", tsaRoot: "pss.der", script: "prove plain --stamped --out timed", files: "timed",
+		forgeries: []forgery{wrongStampSignature},
+	},
+	"authority/2":             {cells: everyReader, record: `"kind":"authority"`, keys: "plain"},
+	"lost-values/1": {
+		cells: "v n n n v v v v v n n", leftOut: "lost|missing|damaged", isDamaged: true, record: `"key":"plain"`, exportFlags: "--prefix plain",
+	},
+	"cluster-mirrors/1":       {cells: everyReader, vault: "sensor", exportFlags: "--unsigned"},
+	"host-notes/1":            {cells: noReader, isOutsideTheLog: true, forgeries: []forgery{editedOnDisk("meta/host/last-backup", "20", "19")}},
+	"sql-replaced-rows/1":     {cells: everyReader, script: provenRows, files: "rows", forgeries: []forgery{editedEvidence("rows", `"n":"77"`, `"n":"78"`)}},
+	"sql-view-sources/1":      ordinaryKeys,
+	"sql-numbered-defaults/1": ordinaryKeys,
+	"reasons/1":               {cells: everyReader, keys: "a", forgeries: []forgery{editedEvidence("package", "by phone", "by email")}},
+	"confirmed-holds/1":       {cells: everyReader, record: "holds-confirmed/"},
+	"s3-settings/1":           ordinaryKeys,
+	"s3-uploads/1":            {cells: noReader, isOutsideTheLog: true, forgeries: []forgery{editedOnDisk("tmp/drafts", "{", "[")}},
+	"package/2":               {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "first value", "FIRST VALUE")}},
+	"rows/3": {
+		cells: proofReaders, isOutsideTheLog: true, script: "rows-vector rows3.json rows", files: "rows",
+		forgeries: []forgery{editedEvidence("rows", `"n":"21"`, `"n":"22"`)},
+	},
+	"key-backup/1":     {cells: noReader, isOutsideTheLog: true, script: scenarios["key-backup/1"].use, store: "restored"},
+	"key-references/1": {cells: noReader, isOutsideTheLog: true, script: scenarios["key-references/1"].use},
+	"listing/2":        unread,
+	"archive/2":        restored,
+	"archive/4":        restored,
+
+	"sql-types/1": ordinaryKeys,
+	"prune/2": { // a move, and then the disposal of a copy
+		cells: ruleOfReplay, leftOut: "pruning", replacesScenario: true, record: "retention/dispose/", keys: "roof wall",
+		script: `
+			retention set plans --prune-after 1s
+			repeat 200000 small
+			put draft small --class plans
+			put roof two --class plans
+			put wall token --class plans
+			delete draft
+			outlast 1100ms
+			dispose
+			delete wall
+			outlast 1100ms
+			dispose`,
+		forgeries: []forgery{
+			breach("00", "retention/pruning"), falseErasure("roof", "draft"), falseErasure("roof", "wall"),
+			editedOnDisk("blocks/sealed", "second value", "SECOND VALUE"),
+		},
+	},
+	"events/2": {
+		cells: ruleOfPolicy, leftOut: "the vault policy", script: "events search app --prove search", files: "search",
+		forgeries: []forgery{breach("", "events/app/"), editedEvidence("search", "first value", "FIRST VALUE")},
+	},
+	"oidc-grants/1":     ordinaryKeys,
+	"member-releases/1": {cells: noReader, isOutsideTheLog: true, released: "05c13234/fourth/cluster", store: "a", script: "rm a/cluster"},
+	"sql-copy-marks/1":  {cells: everyReader, record: "i999999999 "},
+	"package/3":         {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "records", "RECORDS")}},
+	"appliance/1":       unread,
+}
