@@ -116,7 +116,7 @@ var matrix = map[string]matrixRow{
 		cells: "- - - - - - - - - v v", isOutsideTheLog: true, script: "backup backup --vault ''", folder: "backup",
 		forgeries: []forgery{editedBackup("first value", "FIRST VALUE")},
 	},
-	"armor/1":    {cells: proofReaders, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", `"size":11`, `"size":12`)}},
+	"armor/1": {cells: proofReaders, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", `"size":11`, `"size":12`)}},
 	"rows/2": { // verifyProof in TypeScript does not wait, and decryption in a browser must
 		cells: "v - - - - v v v n - -", leftOut: "version 2", isOutsideTheLog: true, files: "file",
 		forgeries: []forgery{editedEvidence("file", `"ann"`, `"eve"`)},
@@ -158,7 +158,7 @@ var matrix = map[string]matrixRow{
 		cells: "v v v v n v v v v v v", leftOut: "time stamps", tsaRoot: "pss.der", script: "prove plain --stamped --out timed", files: "timed",
 		forgeries: []forgery{wrongStampSignature},
 	},
-	"authority/2":             {cells: everyReader, record: `"kind":"authority"`, keys: "plain"},
+	"authority/2": {cells: everyReader, record: `"kind":"authority"`, keys: "plain"},
 	"lost-values/1": {
 		cells: "v n n n v v v v v n n", leftOut: "lost|missing|damaged", isDamaged: true, record: `"key":"plain"`, exportFlags: "--prefix plain",
 	},
