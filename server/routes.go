@@ -147,7 +147,7 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query from: keep only what was written at this RFC 3339 time or later", "query before: keep only what was written before this time",
 				"query zip: true, for a zip archive, which allows version 2 of the format",
 				"header " + routes.SubjectHeader + ": keep only the values of this person", "query pseudonym: the same, by the subject's pseudonym",
-				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes; add " + routes.PreferPackage3 + " for all that a matter keeps",
+				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes; add " + routes.PreferPackage3 + " for all that a matter keeps, and " + routes.PreferPackage4 + " for file names with all their letters and CSV files with negative numbers",
 			},
 			Status: "200", Gives: object{"application/x-tar": object{}, "application/zip": object{}},
 		},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -78,7 +79,7 @@ type Report struct {
 	Counts
 	Notes   []string  // what is proven, in sentences
 	Sums    record.ID // of SHA256SUMS without its last line, which is that of the report
-	Version int       // of the format: 1 to 3. 0 means 1.
+	Version int       // of the format: 1 to 4. 0 means 1.
 }
 
 // Summary returns the text of the report without its last line, which depends on all files.
@@ -103,7 +104,7 @@ func (r *Report) Text() []byte { return fmt.Appendf(r.Summary(), "sums %v\n", r.
 func ParseReport(text []byte) (*Report, error) {
 	first, rest, _ := strings.Cut(string(text), "\n")
 	version, ok := strings.CutPrefix(first, "graven/audit-package/v")
-	if ok && version != "1" && version != "2" && version != "3" && isNumber(version) {
+	if ok && !slices.Contains([]string{"1", "2", "3", "4"}, version) && isNumber(version) {
 		return nil, fmt.Errorf("%w: the package has version %s of its format; use a newer program", proof.ErrUnknownVersion, version)
 	}
 	if !record.IsAuditReport(text) {

@@ -141,7 +141,7 @@ func (f future) putAs(kind string) {
 func (f future) nextPackage(sign bool) {
 	f.must("export $/package --audit-package --prefix old")
 	text, signature, _ := strings.Cut(f.read("package/report*"), "\n\n")
-	text = "graven/audit-package/v4" + text[strings.Index(text, "\n"):] + "\n"
+	text = "graven/audit-package/v5" + text[strings.Index(text, "\n"):] + "\n"
 	if sign {
 		sig, err := forgetest.Signer(f, f.store).Sign([]byte(text))
 		cli.Must(err)
@@ -294,7 +294,7 @@ func TestDataOfANewerRelease(t *testing.T) {
 			f.write("proof", strings.Replace(f.must("prove old"), "graven-proof 1", "graven-proof 2", 1))
 		}, "graven-proof 2", codes{"verify $/proof --vkey @$/vkey": 1}},
 		{"a proof of rows", func(f future) { f.write("proof", "graven-rows 4\ntable new\n") }, "graven-rows 4", codes{"verify $/proof --vkey @$/vkey": 1}},
-		{"a package", func(f future) { f.nextPackage(true) }, "version 4", codes{"verify $/package --vkey @$/vkey": 1}},
+		{"a package", func(f future) { f.nextPackage(true) }, "version 5", codes{"verify $/package --vkey @$/vkey": 1}},
 		{"a changed package", func(f future) { f.nextPackage(false) }, "", codes{"verify $/package --vkey @$/vkey": 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

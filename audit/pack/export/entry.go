@@ -54,7 +54,7 @@ func (e *entry) explain(err error) error {
 
 // readEntry looks an op up in the vault. It is safe for concurrent use, and returns the entry also with an error.
 func (t *trail) readEntry(r *layout.Record, op *layout.Op, s layout.Selected, remarks layout.Remarks) (e *entry, err error) {
-	e = &entry{Entry: layout.NewEntry(0, r, op, s)}
+	e = &entry{Entry: layout.NewEntry(t.plan.Version, 0, r, op, s)}
 	e.Op, e.Remarks = new(op.Op), remarks // the other ops need not stay in memory
 	var newest graven.Entry
 	if s.Tracked && !t.plan.Retired(op.Space, op.Key) {
@@ -105,6 +105,9 @@ func (t *trail) openValue(seq uint64, op *record.Op, newest graven.Entry) (*grav
 func extensionOf(e *layout.Entry, value *graven.Value) string {
 	if isCompressedBatch(e.Op) {
 		return "gz"
+	}
+	if ext := keptExtension(e.Op, &e.Selected); ext != "" && e.Version > 3 {
+		return ext
 	}
 	switch e.Kind {
 	case layout.KindKey, layout.KindKeyless, layout.KindCustody, layout.KindReason, layout.KindObjectDelete:
@@ -187,7 +190,7 @@ func (t *trail) addFiles(e *entry) error {
 	if e.ext == "gz" && isCompressedBatch(e.Op) {
 		t.hasGzip = true
 	}
-	e.File = e.Place.File(e.Label(), e.ext)
+	e.File = e.ChooseFile(e.ext)
 	sums, cost := &t.part.sums, costOf(e.Op, &e.Selected)
 	err := t.writes.Add(heldBytes(e.Op), func(s *step) error {
 		err := t.writeValue(s, sums, e, e.File, e.value)

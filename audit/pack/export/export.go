@@ -71,6 +71,9 @@ type Options struct {
 	// PreferVersion2 is for a recipient that does not know version 3. The package of a matter then lacks later S3 tags, and
 	// the file metadata and the versions from before a binding that no scope selects.
 	PreferVersion2 bool
+	// PreferVersion3 is for a recipient that does not know version 4, as are the two above. A spreadsheet then reads negative
+	// numbers as text and some texts as numbers, and the names of files keep only ASCII letters and a few extensions.
+	PreferVersion3 bool
 }
 
 // writer writes one package.

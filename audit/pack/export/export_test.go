@@ -157,7 +157,7 @@ func TestAwkwardKeys(t *testing.T) {
 		}
 	}
 	expect(t, "the names", strings.Join(names, " "),
-		"-etc_passwd.txt -Case.txt -case.txt -CON.bin .txt -b64_AA.txt -page.HTML.txt -scan.PDF.pdf -cmd_C_calc_A0.txt -1.txt -script.txt -z.txt")
+		"-etc_passwd.txt -Case.txt -case.txt -CON.bin .txt -b64_AA.txt -page.HTML.txt -scan.pdf -cmd_C_calc_A0.txt -1.txt -script.txt -"+strings.Repeat("é", 31)+"z.txt")
 	for _, cell := range []string{",b64:/wA=,", ",b64:YjY0OkFBPT0=,", ",'=cmd|' /C calc'!A0,", ",' \u00a0+1,", ",\"'\t@evil,\n\"\"x\",", ",'-type,"} {
 		if !strings.Contains(m.text(layout.TrailCSV), cell) {
 			t.Errorf("trail.csv lacks the cell %q", cell)
@@ -185,7 +185,7 @@ func exportTables(t *testing.T, truncate, renamed string, earlierRows, latestRow
 		INSERT INTO notes VALUES (NULL), ('')`)
 	before := f.Vault.View().Seq()
 	m, r := f.export(pack.Selection{Tables: []string{"orders"}}, 0)
-	const orders = "id,item,n\n2,\"'=1+1,\n\"\"x\"\"\",'-1\n10,,'-1\n"
+	const orders = "id,item,n\n2,\"'=1+1,\n\"\"x\"\"\",-1\n10,,-1\n"
 	expect(t, "orders", m.text("tables/1-orders.csv"), orders)
 	expect(t, "its trail", m.outline("actor", "action", "kind", "table", "row", "latest"), `
 clerk put table orders false

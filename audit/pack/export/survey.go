@@ -33,8 +33,8 @@ func PseudonymOf(v *graven.Vault, subject string) (string, error) {
 	return "", fmt.Errorf("the data subject: %w: no encrypted value was written for it", graven.ErrNotFound)
 }
 
-// survey finds the records of the package, without reading values. It then chooses version 1 of the format if that
-// selects the same, so that earlier releases can verify the package.
+// survey finds the records of the package, and reads no values but rows and remarks. It then chooses the earliest version
+// of the format that selects and shows the same, so that earlier releases can verify the package.
 func (w *writer) survey() (err error) {
 	if w.wanted, err = w.candidates(); err != nil {
 		return err
@@ -69,11 +69,18 @@ func (w *writer) survey() (err error) {
 	if err := w.log.each(w.ctx, w.wanted, w.report.Position, w.log.parse, s.record); err != nil {
 		return err
 	}
-	if w.report.Version = w.plan.Version; (s.old != nil || suffices) && w.columns != layout.LossColumns && !s.moved {
-		w.report.Version, w.basis, s.named, w.columns = 1, oldBasis, nil, layout.BasicColumns
+	if err := s.noteTables(); err != nil {
+		return err
 	}
-	if s.moved {
+	switch {
+	case s.misspelled:
+		w.report.Version = 4
+	case s.moved:
 		w.report.Version = 3
+	case (s.old != nil || suffices) && w.columns != layout.LossColumns:
+		w.report.Version, w.basis, s.named, w.columns = 1, oldBasis, nil, layout.BasicColumns
+	default:
+		w.report.Version = w.plan.Version
 	}
 	if w.plan, err = layout.NewPlan(w.report.Version, w.report.Selection, w.basis); err == nil {
 		maps.Copy(w.plan.Named, s.named)
@@ -88,6 +95,8 @@ type survey struct {
 	losses bool            // the vault has a write-off
 	moves  map[uint64]bool // the records with a disposal of version 2
 	moved  bool            // one of them has erased a selected value
+
+	misspelled bool // a name or a cell needs version 4
 }
 
 func (s *survey) hasFact(key string) (bool, error) {
@@ -153,6 +162,7 @@ func (s *survey) record(r *loaded) error {
 		selected, err := s.plan.Select(r.Record, op, facts)
 		if err == nil {
 			s.effort.expect(op, &selected)
+			s.noteSpelling(r.Record, op, &selected)
 			err = errors.Join(s.widen(op, &selected), s.follow(op, &selected), s.noteMove(seq, op, &selected))
 		}
 		if err == nil && s.old != nil {

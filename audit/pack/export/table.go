@@ -14,21 +14,24 @@ import (
 
 // writeTable writes the rows that a table has at the position, in the order of their keys.
 func (w *writer) writeTable(t *layout.Table) error {
-	f, err := w.create(t.File())
+	f, err := w.create(t.File(w.plan.Version))
 	if err != nil {
 		return err
 	}
-	if _, err := f.Write(t.Header()); err != nil {
+	if _, err := f.Write(t.Header(w.plan.Version)); err != nil {
 		return err
 	}
-	if err := batch.Run(w.ctx, readMemory, func(q *queue) error { return w.addRows(q, f, t) }); err != nil {
+	write := func(s *step, view *graven.View, e graven.Entry) error { return w.writeRow(s, f, view, t, e) }
+	listed := func(keys int) { w.effort.spend(keyCost * uint64(keys)) }
+	if err := batch.Run(w.ctx, readMemory, func(q *queue) error { return w.addRows(q, t, write, listed) }); err != nil {
 		return err
 	}
 	w.report.Tables++
 	return f.close(w.sums)
 }
 
-func (w *writer) addRows(q *queue, f *file, t *layout.Table) error {
+// addRows adds a task for each row of a table, and calls listed after each page of keys.
+func (w *writer) addRows(q *queue, t *layout.Table, task func(*step, *graven.View, graven.Entry) error, listed func(keys int)) error {
 	view, prefix := w.then.In(record.SpaceSQL), proven.RowPrefix(t.Number)
 	for page, err := range w.pages(view, layout.Range{Space: record.SpaceSQL, From: prefix, To: proven.After(prefix)}) {
 		if err != nil {
@@ -38,19 +41,23 @@ func (w *writer) addRows(q *queue, f *file, t *layout.Table) error {
 			if !e.Live {
 				continue
 			}
-			if err := q.Add(entryBytes+2*int64(e.Size), func(s *step) error { return w.writeRow(s, f, view, t, e) }); err != nil {
+			if err := q.Add(entryBytes+2*int64(e.Size), func(s *step) error { return task(s, view, e) }); err != nil {
 				return err
 			}
 		}
-		w.effort.spend(keyCost * uint64(len(page.entries)))
+		listed(len(page.entries))
 	}
 	return nil
 }
 
 func (w *writer) writeRow(s *step, f *file, view *graven.View, t *layout.Table, e graven.Entry) error {
-	line, err := rowLine(view, t, e)
+	doc, err := rowDocument(view, e)
 	if erased, is := errors.AsType[*retention.ErasedError](err); is {
 		return w.log.covers(erased) // the trail lists it as erased
+	}
+	var line []byte
+	if err == nil {
+		line, err = t.Line(w.plan.Version, doc)
 	}
 	if err != nil {
 		return fmt.Errorf("the row in record %d: %w", e.Seq, err)
@@ -63,14 +70,10 @@ func (w *writer) writeRow(s *step, f *file, view *graven.View, t *layout.Table, 
 	return nil
 }
 
-func rowLine(view *graven.View, t *layout.Table, e graven.Entry) ([]byte, error) {
+func rowDocument(view *graven.View, e graven.Entry) ([]byte, error) {
 	value, err := view.Value(e)
 	if err != nil {
 		return nil, err
 	}
-	doc, err := value.Bytes()
-	if err != nil {
-		return nil, err
-	}
-	return t.Line(doc)
+	return value.Bytes()
 }

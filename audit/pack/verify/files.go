@@ -34,11 +34,12 @@ type files struct {
 	count      int
 	bytes      int64
 	buffer     []byte
+	spellings  spellings
 }
 
 // open opens a regular file. Anything else could block, or lead out of the package.
 func (f *files) open(name string) (fs.File, int64, error) {
-	info, err := fs.Lstat(f.dir, name)
+	found, info, err := f.lstat(name)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, 0, wrong(name, "the file is missing")
@@ -47,7 +48,7 @@ func (f *files) open(name string) (fs.File, int64, error) {
 	case !info.Mode().IsRegular():
 		return nil, 0, wrong(name, "it is not a regular file")
 	}
-	file, err := f.dir.Open(name)
+	file, err := f.dir.Open(found)
 	return file, info.Size(), err
 }
 

@@ -100,7 +100,8 @@ func (f *files) findStray(folder string) error {
 	listed, lines := map[string]bool{layout.Sums: true}, bufio.NewScanner(sums)
 	for lines.Scan() {
 		if _, name, _ := strings.Cut(lines.Text(), "  "); path.Dir(name) == folder {
-			listed[name] = true
+			found, _, _ := f.lstat(name) // every listed file was read
+			listed[found] = true
 		}
 	}
 	entries, err := fs.ReadDir(f.dir, folder)

@@ -11,15 +11,16 @@ import (
 // readTables compares the CSV files of the tables with the latest rows of the trail.
 func (c *checker) readTables() error {
 	for _, table := range c.plan.Tables {
-		lines := &csvLines{checker: c, table: table, header: table.Header()}
-		if _, _, err := c.files.copy(table.File(), lines); err != nil {
+		name, header := table.File(c.plan.Version), table.Header(c.plan.Version)
+		lines := &csvLines{checker: c, table: table, header: header}
+		if _, _, err := c.files.copy(name, lines); err != nil {
 			return err
 		}
 		if lines.wrongHeader || len(lines.header) > 0 {
-			return wrong(table.File(), "its first line is not %.400q", table.Header())
+			return wrong(name, "its first line is not %.400q", header)
 		}
 		if lines.line != nil {
-			return wrong(table.File(), "its last line is incomplete")
+			return wrong(name, "its last line is incomplete")
 		}
 		c.counts.Tables++
 	}

@@ -231,7 +231,7 @@ func (t *trail) walkOp(p *part, r *layout.Record, op *layout.Op) error {
 		p.lines = append(p.lines, line.text)
 	}
 	return t.checks.Add(t.heldBytes(op, selected, text), func(s *step) error {
-		return t.readEntry(s, r, op, &entry{Entry: layout.NewEntry(p.number, r, op, selected), part: p, line: line})
+		return t.readEntry(s, r, op, &entry{Entry: layout.NewEntry(t.plan.Version, p.number, r, op, selected), part: p, line: line})
 	})
 }
 

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
-	"strings"
 	"time"
 
 	"graven/audit/pack"
@@ -24,9 +22,8 @@ const maxRow = 256 << 20
 
 // readValue checks the files of an entry, and fills in what it has checked.
 func (t *trail) readValue(s *step, e *entry, claimed *claims) error {
-	ext := strings.TrimPrefix(path.Ext(claimed.File), ".")
-	if e.File = e.Place.File(e.Label(), ext); e.File != claimed.File || !layout.IsSafeExtension(ext) {
-		return wrong(layout.TrailJSONL, "line %d names the file %.200q, expected %s with a safe extension", e.line.number, claimed.File, e.Place.File(e.Label(), "*"))
+	if e.File = claimed.File; !e.MayHaveFile(e.File) {
+		return wrong(layout.TrailJSONL, "line %d names the file %.200q, expected %s with a safe extension", e.line.number, claimed.File, e.Place.File(e.Version, e.Label(), "*"))
 	}
 	var row bytes.Buffer
 	copyTo, inCSV := io.Discard, e.Kind == layout.KindRow && e.Latest && t.current[e.Table]
@@ -47,7 +44,7 @@ func (t *trail) readValue(s *step, e *entry, claimed *claims) error {
 		})
 	}
 	if inCSV {
-		line, err := e.Table.Line(row.Bytes())
+		line, err := e.Table.Line(e.Version, row.Bytes())
 		if err != nil {
 			return wrong(e.File, "it is not a row: %v", err)
 		}

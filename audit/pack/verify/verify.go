@@ -99,7 +99,7 @@ type checker struct {
 
 // Package verifies the audit package in dir. The verifier decides which keys, cosignatures and size the checkpoint
 // needs. If the package is not valid, the error wraps one of the errors of package proof, and names the first file that
-// is wrong. Errors of the file system are returned as they are.
+// is wrong. Errors of the file system are returned as they are. [ErrRenamed] leaves the question open.
 func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Result, error) {
 	if o.Now.IsZero() {
 		o.Now = time.Now()
@@ -289,5 +289,5 @@ func (c *checker) readRest() (err error) {
 		return err
 	}
 	c.result.Ignored, err = c.files.strays()
-	return err
+	return cmp.Or(err, c.files.spellings.renamed)
 }

@@ -1,7 +1,9 @@
 // The spelling of the trail and of tables (§31.6, §31.7).
 import { rawOf, textOf } from "../bytes.js";
 import { quote } from "../json.js";
+import { cell } from "./cells.js";
 
+/** @import { CellKind } from "./cells.js" */
 /** @import { Entry } from "./types.js" */
 
 /** @type {(keyof Entry)[]} */
@@ -16,31 +18,29 @@ export const WIDTHS = { basic: 21, remarks: 24, losses: 25 };
 /** @param {number} width */
 export const csvColumns = (width) => COLUMNS.slice(0, width);
 
-const MAY_BEGIN_FORMULA = /^[\0- '=+@\u0085\u00a0\u1680\u2000-\u200f\u2028\u2029\u202f\u205f\u3000\ufeff\uff0b\uff0d\uff1d\uff20-]/;
-
-/** @param {string} text */
-function cell(text) {
-  const guarded = MAY_BEGIN_FORMULA.test(text) ? "'" + text : text;
-  return /^$|[",;\t\r\n]/.test(guarded) ? `"${guarded.replaceAll('"', '""')}"` : guarded;
-}
-
 /**
  * Returns a raw line of a CSV file.
  * @param {(string | null)[]} values
+ * @param {(column: number) => CellKind} [kindOf]
  * @returns {string}
  */
-export const csvLine = (values) => rawOf(values.map((value) => (value === null ? "" : cell(value))).join(",") + "\n");
+export const csvLine = (values, kindOf = () => "typed") => rawOf(values.map((value, i) => (value === null ? "" : cell(value, kindOf(i)))).join(",") + "\n");
+
+/** @type {(version: number) => CellKind} */
+export const textIn = (version) => (version > 3 ? "text" : "typed");
 
 /**
  * Returns an entry's raw lines of trail.csv and trail.jsonl.
  * @param {Entry} entry
  * @param {number} width of trail.csv
+ * @param {number} version of the format
  * @returns {{ csv: string, jsonl: string }}
  */
-export function linesOf(entry, width) {
+export function linesOf(entry, width, version) {
   const values = COLUMNS.map((name) => (entry[name] === "" ? null : (entry[name] ?? null)));
   const members = values.flatMap((value, i) => (value === null ? [] : `"${COLUMNS[i]}":${typeof value === "string" ? quote(value) : value}`));
-  return { csv: csvLine(values.slice(0, width).map((value) => (value === null ? null : String(value)))), jsonl: rawOf(`{${members}}\n`) };
+  const kindOf = (/** @type {number} */ column) => (typeof values[column] === "string" ? textIn(version) : "typed");
+  return { csv: csvLine(values.slice(0, width).map((value) => (value === null ? null : String(value))), kindOf), jsonl: rawOf(`{${members}}\n`) };
 }
 
 /**

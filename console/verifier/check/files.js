@@ -1,8 +1,8 @@
 // Reads the files of a package in the order of SHA256SUMS, and checks each against its line (§31.1).
-import { hex, rawOf } from "../bytes.js";
+import { hex, rawOf, textOf } from "../bytes.js";
 import { SHA256 } from "../third_party/noble.js";
 import { excerpt, wrong } from "./errors.js";
-import { isLinkable } from "./names.js";
+import { isName } from "./names.js";
 
 /** @import { Folder, Options } from "./types.js" */
 /** @typedef {(chunk: Uint8Array<ArrayBuffer>, offset: number) => unknown} Consumer */
@@ -161,9 +161,9 @@ export class Files {
   async #nextLine() {
     while (this.#ahead.length <= READ_AHEAD) {
       const line = await /** @type {Stream} */ (this.#sums).line();
-      const name = line.slice(66, -1);
+      const name = textOf(line.slice(66, -1)) ?? "";
       // After an error here, `open` tries again and reports it.
-      const stream = name.includes("/") && isLinkable(name) ? this.#stream(name).then((s) => s.readAhead(), () => undefined) : undefined;
+      const stream = name.includes("/") && isName(name) ? this.#stream(name).then((s) => s.readAhead(), () => undefined) : undefined;
       this.#ahead.push({ line, stream });
     }
     return this.#ahead.shift()?.line ?? "";
@@ -190,7 +190,7 @@ export class Files {
   async finish(stream, consume) {
     const sums = /** @type {Stream} */ (this.#sums);
     const [{ name }, sum, line] = [stream, await stream.sum(consume), await this.#nextLine()];
-    if (line.slice(64) !== `  ${name}\n`) throw wrong(SUMS, `expected the line of ${name}, found ${excerpt(line) || "the end"}`);
+    if (line.slice(64) !== rawOf(`  ${name}\n`)) throw wrong(SUMS, `expected the line of ${name}, found ${excerpt(line) || "the end"}`);
     if (!line.startsWith(sum)) throw wrong(name, `the file was changed: its SHA-256 is ${sum}, but ${SUMS} has ${excerpt(line.slice(0, 64))}`);
     this.counts.set(folderOf(name), (this.counts.get(folderOf(name)) ?? 0) + 1);
     this.#done.files++;

@@ -1,5 +1,5 @@
 // Tells converted line endings from tampering. Git, unzip -a and transfers in text mode convert them.
-import { bytesOf, hex, rawOf } from "../bytes.js";
+import { bytesOf, hex, rawOf, textOf } from "../bytes.js";
 import { SHA256 } from "../third_party/noble.js";
 import { SUMS, Stream } from "./files.js";
 
@@ -54,7 +54,7 @@ async function original(open, name, blob, sum) {
 async function readSums(sums, only) {
   const listed = new Map();
   for (let line; (line = await sums.line()); ) {
-    const name = line.slice(66, -1);
+    const name = textOf(line.slice(66, -1));
     if (!only || name === only) listed.set(name, line.slice(0, 64));
   }
   return listed;
@@ -80,6 +80,7 @@ export async function withOriginalLineEndings(folder, failed, tick) {
   const listed = await readSums(open(SUMS, sums));
   return {
     list: (name) => folder.list(name),
+    spellingOf: folder.spellingOf,
     async file(name) {
       if (name === SUMS) return sums;
       const blob = await folder.file(name);

@@ -11,6 +11,7 @@ import { readBasis, readNamed } from "./part.js";
 import { Plan } from "./plan.js";
 import { COUNTS, openReport } from "./report.js";
 import { Selector } from "./select.js";
+import { withOriginalNames } from "./spelling.js";
 import { refuseStrays } from "./strays.js";
 import { readTables } from "./tables.js";
 import { Tally } from "./tally.js";
@@ -68,7 +69,7 @@ async function checkFiles(folder, vkeys, { allowUnsigned = false, gap, progress,
   const { pages, undecodedRows } = await readTrail({
     files, report, plan, selector, versions, rows, counts, checkTokens: (name, chains) => checkTokens?.(name, chains, authorities),
   }, basis);
-  const tables = await readTables(files, rows, plan.tables);
+  const tables = await readTables(files, rows, plan.tables, plan.version);
   [counts.tables, counts.rows] = [tables.length, rows.removed];
   for (const name of COUNTS) {
     if (counts[name] !== report.counts[name]) throw wrong(REPORT, `it counts ${report.counts[name]} ${name}, but the package has ${counts[name]}`);
@@ -113,9 +114,10 @@ export async function verifyPackage(folder, vkeys, options = {}) {
   let done = { files: 0, bytes: 0, share: 0 };
   const progress = (now = done) => options.progress?.((done = now));
   const check = (/** @type {Folder} */ view) => checkFiles(view, vkeys, { ...options, gap, progress });
-  const result = await check(folder).catch(async (error) => {
+  const named = withOriginalNames(folder, gap);
+  const result = await check(named).catch(async (error) => {
     // A file that cannot be read again must not withdraw a failure.
-    const original = error instanceof FileError && (await withOriginalLineEndings(folder, error.file, () => progress()).catch(() => null));
+    const original = error instanceof FileError && (await withOriginalLineEndings(named, error.file, () => progress()).catch(() => null));
     if (!original) throw error;
     gap(`Line endings were converted, first in ${error.file}, as Git and transfers in text mode do. Get the package again in a ZIP archive, and unpack it without converting text.`);
     return check(original);

@@ -21,7 +21,7 @@ const selection = object({
 export function readSummary(r) {
   r.expect(textOf(r.raw) !== null && r.skip("graven/audit-package/v"), "the report of an audit package");
   const version = parse(integer, r.until("\n"));
-  need(version >= 1 && version <= 3, "version", `the package has version ${version} of its format, which this page cannot tell from a forgery; use a page from a newer program`);
+  need(version >= 1 && version <= 4, "version", `the package has version ${version} of its format, which this page cannot tell from a forgery; use a page from a newer program`);
   const number = (/** @type {string} */ name) => parse(integer, r.line(name));
   const moment = (/** @type {string} */ name) => parse(time, `"${r.line(name)}"`);
   const report = {

@@ -1,4 +1,5 @@
 // Finds files that are not part of a package (§31.1).
+import { textOf } from "../bytes.js";
 import { excerpt, wrong } from "./errors.js";
 import { SUMS, folderOf } from "./files.js";
 
@@ -34,7 +35,11 @@ async function list(files, folder) {
 async function findStray(files, names) {
   const [left, sums] = [new Set(names), await files.open(SUMS)];
   left.delete(SUMS);
-  for (let line; (line = await sums.line()); ) left.delete(line.slice(66, -1));
+  for (let line; (line = await sums.line()); ) {
+    const listed = line.slice(66, -1);
+    const name = textOf(listed) ?? listed;
+    if (folderOf(name) === folderOf(names[0] ?? "")) left.delete((await files.folder.spellingOf?.(name)) ?? name);
+  }
   const [name] = left;
   return name ? stray(name) : wrong(SUMS, "the folder changed while it was being verified");
 }

@@ -1,7 +1,8 @@
 // Tables: their definitions, the keys of their rows, and their CSV files (§19, §31.7).
 import { byte, bytesOf, need, textOf } from "../bytes.js";
 import { readRow, readTable, spell } from "../table.js";
-import { csvLine } from "./csv.js";
+import { kindOfColumn } from "./cells.js";
+import { csvLine, textIn } from "./csv.js";
 import { wrong } from "./errors.js";
 import { tableFile } from "./names.js";
 import { SQL } from "./ranges.js";
@@ -66,9 +67,11 @@ export function rowText({ columns, places, stem }, key) {
  * @param {Tally} rows
  * @param {Table} table
  * @param {string} doc raw
+ * @param {number} version of the format
  */
-export function expectRow(rows, table, doc) {
-  rows.add(rows.element(`${table.number} ${csvLine(readRow({ ...table, places: [] }, doc, ""))}`));
+export function expectRow(rows, table, doc, version) {
+  const kindOf = (/** @type {number} */ column) => (version > 3 ? kindOfColumn(table.columns[column].type) : "typed");
+  rows.add(rows.element(`${table.number} ${csvLine(readRow({ ...table, places: [] }, doc, ""), kindOf)}`));
 }
 
 /**
@@ -76,9 +79,11 @@ export function expectRow(rows, table, doc) {
  * @param {Files} files
  * @param {Tally} rows
  * @param {Table} table
+ * @param {number} version
  */
-async function readTableFile(files, rows, table) {
-  const [file, header, before] = [tableFile(table.number, table.name), bytesOf(csvLine(table.columns.map(({ name }) => name))), rows.removed];
+async function readTableFile(files, rows, table, version) {
+  const [file, before] = [tableFile(version, table.number, table.name), rows.removed];
+  const header = bytesOf(csvLine(table.columns.map(({ name }) => name), () => textIn(version)));
   const stream = await files.open(file);
   const begin = () => rows.element(`${table.number} `);
   let [row, quoted, ended, hasHeader] = [begin(), false, true, stream.blob.size >= header.length];
@@ -104,11 +109,12 @@ async function readTableFile(files, rows, table) {
  * @param {Files} files
  * @param {Tally} rows
  * @param {Table[]} tables
+ * @param {number} version of the format
  */
-export async function readTables(files, rows, tables) {
+export async function readTables(files, rows, tables, version) {
   /** @type {Result["tables"]} */
   const found = [];
-  for (const table of tables) found.push(await readTableFile(files, rows, table));
+  for (const table of tables) found.push(await readTableFile(files, rows, table, version));
   if (!rows.balanced) throw wrong("tables", `the ${rows.removed} rows of the CSV files are not the ${rows.added} latest rows of the trail`);
   return found;
 }

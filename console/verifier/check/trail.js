@@ -119,7 +119,7 @@ class Trail {
       row: row ?? claimedText(claimed.row), key: keyText(op.key ?? ""), version: op.n, latest: tracked ? claimed.latest === true : undefined, omitted,
     };
     if (omitted) {
-      file.compare(line, linesOf(entry, this.width).jsonl);
+      file.compare(line, linesOf(entry, this.width, plan.version).jsonl);
       counts.omitted++;
       return { line: "", latest: entry.latest };
     }
@@ -137,12 +137,12 @@ class Trail {
       entry.erased = claimed.erased;
     } else if (op.op !== "delete") {
       const place = `${padded(counts.parts)}/${record.seq}-${op.number}`;
-      entry.file = valueFile(place, table ? rawOf(table.name) : (op.key ?? ""), claimedText(claimed.file));
+      entry.file = valueFile(plan.version, place, table ? rawOf(table.name) : (op.key ?? ""), claimedText(claimed.file));
       if (entry.file !== claimed.file) throw refuse(`does not name the file ${entry.file}`);
       const inCSV = kind === "row" && entry.latest && plan.tables.some((other) => other === table);
       const { members, doc } = await this.#readValue(entry.file, place, op, claimed, inCSV || explains(op, selected) || Boolean(search));
       batch = doc;
-      if (inCSV && table) within(entry.file, () => expectRow(rows, table, doc));
+      if (inCSV && table) within(entry.file, () => expectRow(rows, table, doc, plan.version));
       if (explains(op, selected)) this.remarks.explain(op, selected, doc);
       Object.assign(entry, members);
     }
@@ -151,7 +151,7 @@ class Trail {
       for (const match of search?.scan(op, batch) ?? []) this.#matches.update(bytesOf(`${match.line}\n`));
     });
 
-    const { csv, jsonl } = linesOf(entry, this.width);
+    const { csv, jsonl } = linesOf(entry, this.width, plan.version);
     this.jsonl.compare(line, jsonl);
     await this.csv.expect(csv);
     counts.entries++;

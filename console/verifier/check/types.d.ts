@@ -10,6 +10,8 @@ export interface Folder {
   /** Resolves to null if there is no such file. */
   file(name: string): Promise<Blob | null>;
   list(folder: string): AsyncIterable<{ name: string; isFolder: boolean }>;
+  /** Resolves to the name under which `list` has a file, if that can differ from the package's own. */
+  spellingOf?: (name: string) => Promise<string>;
 }
 
 /** Records what keeps a package from being verified without showing tampering. The checks continue. */

@@ -101,6 +101,8 @@ var Table = []*Feature{
 	{Name: "sql-copy-marks/1", Since: V040, Effect: Ignored},
 	{Name: "package/3", Since: V040, Effect: Outside},
 	{Name: "appliance/1", Since: V040, Effect: Outside},
+
+	{Name: "package/4", Since: V050, Effect: Outside},
 }
 
 func inPolicy(name string, since Release, what string) *Feature {

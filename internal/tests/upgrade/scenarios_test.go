@@ -276,6 +276,11 @@ var scenarios = map[string]scenario{
 			hold place matter --key a --reason subpoena`,
 		needs: "retention/1", store: "export file --audit-package --hold matter", use: verifyFile,
 	},
+
+	"package/4": {
+		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
+		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,
+	},
 }
 
 func TestEveryFeatureHasAScenario(t *testing.T) {

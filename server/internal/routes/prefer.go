@@ -10,6 +10,7 @@ const (
 	PreferBoundClass = "graven-bound-class" // a record whose class comes from bindings
 	PreferPackage2   = "graven-package-2"   // version 2 of audit packages
 	PreferPackage3   = "graven-package-3"   // and version 3
+	PreferPackage4   = "graven-package-4"   // and version 4
 	PreferMoves      = "graven-moves"       // disposals of version 2
 )
 

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"unicode/utf8"
 )
 
 // The files that every package has, except Authorities, which only one with root certificates has.
@@ -55,10 +56,14 @@ func (p Place) appendName(dst []byte, folder string) []byte {
 
 func (p Place) in(folder string) string { return string(p.appendName(make([]byte, 0, 64), folder)) }
 
-// File returns the name of a value's file. label is its key or its table, and ext one of the safe extensions.
-func (p Place) File(label, ext string) string {
+// File returns the name of a value's file. label is its key or its table, and ext an extension without its dot.
+func (p Place) File(version int, label, ext string) string {
 	name := p.appendName(make([]byte, 0, 128), "files")
-	if stem := strings.TrimSuffix(stemOf(label), "."+ext); stem != "" {
+	stem := stemOf(version, label)
+	if end := path.Ext(stem); end == "."+ext || version > 3 && strings.Map(lowerASCII, end) == "."+ext {
+		stem = strings.TrimSuffix(stem, end)
+	}
+	if stem != "" {
 		name = append(append(name, '-'), stem...)
 	}
 	return string(append(append(name, '.'), ext...))
@@ -70,19 +75,22 @@ func (p Place) Stored() string { return p.in("stored") + ".bin" }
 // Evidence returns the name of a value's evidence record.
 func (p Place) Evidence() string { return p.in("evidence") + ".ers" }
 
+// maxStem is in bytes. Decomposition can triple them, and a name must still fit into 255.
 const maxStem = 64
+
+func endOf(label string) string { return label[max(0, len(label)-maxStem):] }
 
 func isAlphanumeric(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9'
 }
 
 // stemOf returns a hint at a label that every file system accepts. The numbers before it make the name unique.
-func stemOf(label string) string {
-	label = label[max(0, len(label)-maxStem):]
+func stemOf(version int, label string) string {
+	label = endOf(label)
 	stem := make([]byte, 0, maxStem)
 	gap := 0 // where the run of other bytes before i began
-	for i := range len(label) {
-		if !isAlphanumeric(label[i]) {
+	for i, r := range label {
+		if kept := isAlphanumeric(label[i]) || version > 3 && isKept(r); !kept {
 			continue
 		}
 		if run := label[gap:i]; len(stem) > 0 && (run == "." || run == "-") {
@@ -90,7 +98,7 @@ func stemOf(label string) string {
 		} else if len(stem) > 0 && run != "" {
 			stem = append(stem, '_')
 		}
-		stem, gap = append(stem, label[i]), i+1
+		stem, gap = utf8.AppendRune(stem, r), i+utf8.RuneLen(r)
 	}
 	return string(stem)
 }
@@ -114,16 +122,20 @@ var extensionOfType = map[string]string{
 	"application/vnd.openxmlformats-officedocument.wordprocessingml.document":   "docx",
 }
 
+func bareType(mediaType string) string {
+	mediaType, _, _ = strings.Cut(strings.ToLower(mediaType), ";")
+	return strings.TrimSpace(mediaType)
+}
+
 // Extension chooses a safe extension for a value by its key, its media type, and whether it begins like text.
 func Extension(key, mediaType string, text bool) string {
 	if ext := strings.ToLower(strings.TrimPrefix(path.Ext(key), ".")); IsSafeExtension(ext) {
 		return ext
 	}
-	mediaType, _, _ = strings.Cut(strings.ToLower(mediaType), ";")
-	if ext, ok := extensionOfType[strings.TrimSpace(mediaType)]; ok {
+	if ext, ok := extensionOfType[bareType(mediaType)]; ok {
 		return ext
 	}
-	if text || strings.HasPrefix(mediaType, "text/") {
+	if text || strings.HasPrefix(strings.ToLower(mediaType), "text/") {
 		return "txt"
 	}
 	return "bin"
@@ -133,8 +145,20 @@ var nameInPackage = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(?:checkpoint|authorities\.pem|trail\.(?:csv|jsonl)|(?:omitted|matches)\.jsonl|index\.html|README\.txt|SHA256SUMS|report\.txt` +
 		`|proofs/(?:basis\.txt|keys\.txt|lists/\d{6,16}\.proof|records/\d{6,16}\.txt)|pages/(?:index|\d{6,16})\.js` +
 		`|tables/\d[\w.-]{0,100}\.csv|stored/\d{6,16}/[\d-]{3,40}\.bin|evidence/\d{6,16}/[\d-]{3,40}\.ers` +
-		`|files/\d{6,16}/\d[\w.-]{2,110}\.(?:` + strings.Join(safeExtensions, "|") + `))$`)
+		`|files/\d{6,16}/\d[\w.-]{2,110}\.[a-z\d]{1,8})$`)
 })
 
 // IsName reports whether a package can have a file of this name. No such name leads out of the package.
-func IsName(name string) bool { return nameInPackage().MatchString(name) }
+func IsName(name string) bool {
+	inASCII := strings.Map(func(r rune) rune {
+		if isKept(r) {
+			return '_' // only a stem has this
+		}
+		return r
+	}, name)
+	hasStem := strings.HasPrefix(name, "files/") || strings.HasPrefix(name, "tables/")
+	if !hasStem {
+		return nameInPackage().MatchString(name)
+	}
+	return nameInPackage().MatchString(inASCII) && ownExtension(name) != ""
+}

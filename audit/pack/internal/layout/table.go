@@ -3,6 +3,7 @@ package layout
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"graven/sql/proven"
@@ -14,6 +15,7 @@ type Table struct {
 	Number  int64
 	earlier []int64  // the numbers that it had before
 	columns []string // their names
+	kinds   []cellKind
 	primary []string // the names of the primary key's columns
 	def     proven.Definition
 }
@@ -28,6 +30,7 @@ func readTable(doc []byte) (*Table, error) {
 	var columns []struct {
 		Column uint64
 		Name   string
+		Type   string
 	}
 	var primary []uint64
 	t := &Table{def: def}
@@ -44,6 +47,7 @@ func readTable(doc []byte) (*Table, error) {
 	names := map[uint64]string{}
 	for _, c := range columns {
 		t.columns, names[c.Column] = append(t.columns, c.Name), c.Name
+		t.kinds = append(t.kinds, kindOfColumn(c.Type))
 	}
 	for _, number := range primary {
 		t.primary = append(t.primary, names[number])
@@ -52,32 +56,53 @@ func readTable(doc []byte) (*Table, error) {
 }
 
 // File returns the name of the CSV file with the table's rows.
-func (t *Table) File() string {
-	return strings.TrimSuffix(fmt.Sprintf("tables/%d-%s", t.Number, stemOf(t.Name)), "-") + ".csv"
+func (t *Table) File(version int) string {
+	return strings.TrimSuffix(fmt.Sprintf("tables/%d-%s", t.Number, stemOf(version, t.Name)), "-") + ".csv"
 }
 
 // Header returns the first line of that file.
-func (t *Table) Header() []byte {
+func (t *Table) Header(version int) []byte {
 	names := make([]*string, len(t.columns))
 	for i := range names {
 		names[i] = &t.columns[i]
 	}
-	return csvLine(names)
+	return csvLine(names, func(int) cellKind { return textIn(version) })
 }
 
 // Line returns the line of that file for a row's document.
-func (t *Table) Line(doc []byte) ([]byte, error) {
+func (t *Table) Line(version int, doc []byte) ([]byte, error) {
 	values, err := t.def.Row(doc)
-	return csvLine(values), err
+	return csvLine(values, func(column int) cellKind {
+		if version > 3 {
+			return t.kinds[column]
+		}
+		return typedCell
+	}), err
 }
 
-func csvLine(values []*string) (line []byte) {
+// IsMisspelled reports whether the name or the first line of that file needs version 4.
+func (t *Table) IsMisspelled() bool {
+	return LosesLetters(t.Name) || slices.ContainsFunc(t.columns, IsMisread)
+}
+
+// IsMisread reports whether the line for a row's document needs version 4. It is false for a malformed one.
+func (t *Table) IsMisread(doc []byte) bool {
+	values, _ := t.def.Row(doc)
+	for i, v := range values {
+		if v != nil && t.kinds[i].isMisread(*v) {
+			return true
+		}
+	}
+	return false
+}
+
+func csvLine(values []*string, kindOf func(column int) cellKind) (line []byte) {
 	for i, v := range values {
 		if i > 0 {
 			line = append(line, ',')
 		}
 		if v != nil {
-			line = AppendCell(line, *v)
+			line = kindOf(i).appendCell(line, *v)
 		}
 	}
 	return append(line, '\n')

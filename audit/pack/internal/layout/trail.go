@@ -52,7 +52,8 @@ type Entry struct {
 	Op          *record.Op
 	Selected
 	Remarks
-	Row string // the primary key of a row, as text
+	Row     string // the primary key of a row, as text
+	Version int    // of the format
 
 	Latest   bool   // it is the newest version of its key at the position; only for Selected.Tracked
 	File     string // empty for a delete and for an erased value
@@ -63,8 +64,8 @@ type Entry struct {
 }
 
 // NewEntry returns what the log alone says of a selected op.
-func NewEntry(part uint64, r *Record, op *Op, s Selected) *Entry {
-	e := &Entry{Place: Place{part, r.Seq, op.Number}, Time: r.Parsed.Time.Format(pack.TimeLayout), Actor: r.Tx().Actor, Op: &op.Op, Selected: s}
+func NewEntry(version int, part uint64, r *Record, op *Op, s Selected) *Entry {
+	e := &Entry{Place: Place{part, r.Seq, op.Number}, Time: r.Parsed.Time.Format(pack.TimeLayout), Actor: r.Tx().Actor, Op: &op.Op, Selected: s, Version: version}
 	if s.Kind == KindRow {
 		e.Row = s.Table.primaryKey(op.Key)
 	}
@@ -178,6 +179,7 @@ func (e *Entry) Lines(width int) (csv, jsonl []byte) {
 // AppendLines appends what [Entry.Lines] returns.
 func (e *Entry) AppendLines(csv, jsonl []byte, width int) ([]byte, []byte) {
 	jsonl = append(jsonl, '{')
+	kind := textIn(e.Version)
 	for i, c := range e.cells() {
 		if i > 0 && i < width {
 			csv = append(csv, ',')
@@ -189,10 +191,10 @@ func (e *Entry) AppendLines(csv, jsonl []byte, width int) ([]byte, []byte) {
 			jsonl = append(jsonl, ',')
 		}
 		plain := c.bare || isPlain(c.text)
-		if i < width && plain {
+		if i < width && (c.bare || plain && kind == typedCell) {
 			csv = append(csv, c.text...)
 		} else if i < width {
-			csv = AppendCell(csv, c.text)
+			csv = kind.appendCell(csv, c.text)
 		}
 		jsonl = append(append(append(jsonl, '"'), columns[i]...), `":`...)
 		switch {
@@ -214,7 +216,7 @@ var plainBytes = func() (plain [256]bool) {
 	return plain
 }()
 
-// isPlain reports whether a text, which is not empty, surely needs no escape or guard in CSV and JSON.
+// isPlain reports whether a text, which is not empty, surely needs no escape in CSV and JSON, and is no formula.
 func isPlain(s string) bool {
 	for i := range len(s) {
 		if !plainBytes[s[i]] {
@@ -230,25 +232,6 @@ func KeyText(key []byte) string {
 		return s
 	}
 	return "b64:" + base64.StdEncoding.EncodeToString(key)
-}
-
-// mayBeginFormula reports whether a spreadsheet could take a cell that begins with r for a formula, at once or after it
-// has dropped leading blanks. The apostrophe is among them, so that the guard can be removed again.
-func mayBeginFormula(r rune) bool {
-	return r <= ' ' || 0x2000 <= r && r <= 0x200f ||
-		strings.ContainsRune("'=+-@\u0085\u00a0\u1680\u2028\u2029\u202f\u205f\u3000\ufeff\uff0b\uff0d\uff1d\uff20", r)
-}
-
-// AppendCell appends a cell of a CSV file. An empty text is quoted, so it differs from an absent one.
-func AppendCell(dst []byte, s string) []byte {
-	first, _ := utf8.DecodeRuneInString(s)
-	if s != "" && mayBeginFormula(first) {
-		s = "'" + s
-	}
-	if s != "" && !strings.ContainsAny(s, "\",;\t\r\n") {
-		return append(dst, s...)
-	}
-	return append(append(append(dst, '"'), strings.ReplaceAll(s, `"`, `""`)...), '"')
 }
 
 // PageScript returns the script that lists a part for index.html, from the part's lines of trail.jsonl.

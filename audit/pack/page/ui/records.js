@@ -30,7 +30,7 @@ function subjectOf(source, { kind, table = "", row, key = "", latest }) {
   if (kind === "table") return [foreign(String(table)), element("small", "definition of the table")];
   if (kind !== "row") return [foreign(String(key)), KINDS.has(kind) ? remark(KINDS.get(kind)) : ""];
   const number = Number(decodeInteger(String(key).split(" ")[0]));
-  const name = latest && source.report.counts.tables > 0 && number >= 0 ? source.link(tableFile(number, String(table)), String(table)) : foreign(String(table));
+  const name = latest && source.report.counts.tables > 0 && number >= 0 ? source.link(tableFile(source.report.version, number, String(table)), String(table)) : foreign(String(table));
   return [foreign(String(row ?? key)), element("small", "row of ", name)];
 }
 

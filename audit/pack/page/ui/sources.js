@@ -2,6 +2,7 @@
 import { Reader, idOf, rawOf } from "../../../../console/verifier/bytes.js";
 import { isLinkable, pageFile } from "../../../../console/verifier/check/names.js";
 import { readSummary } from "../../../../console/verifier/check/report.js";
+import { withOriginalNames } from "../../../../console/verifier/check/spelling.js";
 import { element, foreign, messageOf } from "./dom.js";
 import { openLoader } from "./loader.js";
 
@@ -48,6 +49,7 @@ async function save(folder, name, original) {
  * @returns {Source}
  */
 export function verifiedSource(folder, { report, pages }) {
+  const named = withOriginalNames(folder, () => {}); // the verification has reported a converted name
   return {
     report,
     counts: pages.map(({ entries }) => entries),
@@ -59,7 +61,7 @@ export function verifiedSource(folder, { report, pages }) {
     },
     link(name, text, original) {
       const button = Object.assign(element("button", foreign(text)), { type: "button", className: "link", title: `Save a copy of ${name}` });
-      button.onclick = () => save(folder, name, original).catch((error) => button.replaceWith(`${name}: ${messageOf(error)}`));
+      button.onclick = () => save(named, name, original).catch((error) => button.replaceWith(`${name}: ${messageOf(error)}`));
       return button;
     },
   };

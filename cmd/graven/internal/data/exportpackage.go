@@ -273,6 +273,9 @@ func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) e
 	if r.Roots > 0 && r.Stamped < r.Values {
 		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))
 	}
+	if r.Version > 3 && proofs {
+		a.Talk("note: the package has version %d of its format, for the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later", r.Version)
+	}
 	out := cli.PackageItem(r, signed)
 	out["dir"] = dir
 	return a.Print(out, func(w io.Writer) {

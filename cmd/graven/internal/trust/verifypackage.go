@@ -95,6 +95,9 @@ func verifyPackage(ctx context.Context, a *cli.App, dir string, folder fs.FS, o 
 	if err == nil {
 		err = r.Proof.CheckCosigners(t.cosigner...)
 	}
+	if errors.Is(err, packverify.ErrRenamed) {
+		return cli.Usage("%s: %w", dir, err)
+	}
 	if errors.Is(err, packverify.ErrUnsigned) {
 		err = cli.WithHint(err, "A package from a mirror or a backup has no signature. If you expect that, add --allow-unsigned; all proofs are still verified.")
 	}
