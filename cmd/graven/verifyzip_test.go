@@ -1,95 +1,142 @@
 package main
 
 import (
-	"archive/zip"
 	"bytes"
-	"errors"
-	"io/fs"
+	"fmt"
+	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/inputs"
+	"graven/internal/testkit/tally"
 )
 
-// zipOfFolder archives a folder with a prefix before each name, and then adds empty entries.
-func zipOfFolder(dir, prefix string, method uint16, more ...zip.FileHeader) []byte {
-	var out bytes.Buffer
-	w := zip.NewWriter(&out)
-	cli.Must(fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		content, err1 := os.ReadFile(filepath.Join(dir, name))
-		entry, err2 := w.CreateHeader(&zip.FileHeader{Name: prefix + name, Method: method})
-		cli.Must(errors.Join(err1, err2))
-		_, err = entry.Write(content)
-		return err
-	}))
-	for _, header := range more {
-		_, err := w.CreateHeader(&header)
-		cli.Must(err)
-	}
-	cli.Must(w.Close())
-	return out.Bytes()
-}
-
+// TestVerifyZip gives the same archives to the command and to the console's verifier. Whatever they accept, other programs
+// must unpack to the bytes that were verified. Under -short, only the command judges the fixed samples.
 func TestVerifyZip(t *testing.T) {
-	s, dir, file := newScratchStore(t), t.TempDir(), filepath.Join(t.TempDir(), "package.ZIP")
+	t.Parallel()
+	s, dir, archives := newScratchStore(t), filepath.Join(t.TempDir(), "Prüfung"), t.TempDir()
 	s.ok("signed by both", "put", "contract")
+	s.ok("Subject: rent", "put", "post/Müller.eml")
+	s.ok("%PDF-", "put", "合同/表.pdf")
+	s.ok("", "sql", `CREATE TABLE "Aufträge" (id int PRIMARY KEY); INSERT INTO "Aufträge" VALUES (-1)`)
 	s.ok("", "export", dir, "--audit-package")
 	key := strings.Fields(s.ok("", "key"))[0]
-	verdict := s.ok("", "verify", dir, "--vkey", key)
+	verdict, files := s.ok("", "verify", dir, "--vkey", key), filesIn(dir)
 
-	with := func(prefix string, names ...string) []byte {
-		var more []zip.FileHeader
-		for _, name := range names {
-			more = append(more, zip.FileHeader{Name: name})
-		}
-		return zipOfFolder(dir, prefix, zip.Store, more...)
+	plain := entriesOf(files)
+	samples := honestZips(plain)
+	if !testing.Short() {
+		samples = append(samples, realZips(t, dir)...)
 	}
-	plain := with("")
-	link := zip.FileHeader{Name: ".DS_Store"}
-	link.SetMode(fs.ModeSymlink)
-	alias := zip.FileHeader{Name: ".DS_Store", Extra: []byte("up\x0f\x00\x01....index.html")}
-	deep := strings.Repeat("/a", 30_000)
-	for _, c := range []struct {
-		name    string
-		archive []byte
-		code    int
-		says    string
-	}{
-		{"as downloaded", zipOfFolder(dir, "", zip.Deflate), cli.ExitOK, ""},
-		{"from the Finder", with("case 7/", "case 7/", "case 7/files/", "__MACOSX/", "__MACOSX/case 7/._index.html"), cli.ExitOK, "ignored 1 file"},
-		{"from PowerShell", with(`case\`), cli.ExitOK, ""},
-		{"from bsdtar, inside the folder", with("./", "./", "./files/"), cli.ExitOK, ""},
-		{"from bsdtar", with("./case/", "./case/"), cli.ExitOK, ""},
-		{"a colon in the top folder", with("case 12:30/"), cli.ExitOK, ""},
-		{"a colon elsewhere", with("case/", "case/._index.html:stream"), cli.ExitDamage, "lead out"},
-		{"a duplicate with a dot", with("./", "index.html"), cli.ExitDamage, "twice"},
-		{"a drive after a dot", with("./C:/"), cli.ExitDamage, "lead out"},
-		{"a password", zipOfFolder(dir, "", zip.Store, zip.FileHeader{Name: "a", Flags: 1}), cli.ExitUsage, "unpack it"},
-		{"an extra file", with("", "files/more.txt"), cli.ExitDamage, "not part of the package"},
-		{"a document under __MACOSX", with("", "__MACOSX/more.txt"), cli.ExitDamage, "not part of the package"},
-		{"a file next to the top folder", with("case/", "more.txt"), cli.ExitUsage, "a folder that holds everything"},
-		{"a link", zipOfFolder(dir, "", zip.Store, link), cli.ExitDamage, "not part of the package"},
-		{"a duplicate", with("", "index.html"), cli.ExitDamage, "twice"},
-		{"a file as a folder", with("", "index.html/.DS_Store"), cli.ExitDamage, "both a file and a folder"},
-		{"a parent folder", with("", `..\.DS_Store`), cli.ExitDamage, "lead out"},
-		{"an absolute path", with("/"), cli.ExitDamage, "lead out"},
-		{"a drive", with("C:/"), cli.ExitDamage, "lead out"},
-		{"a second name", zipOfFolder(dir, "", zip.Store, alias), cli.ExitDamage, "does not match"},
-		{"another name in the header", bytes.Replace(with("", "Thumbs.db"), []byte("Thumbs.db"), []byte("other.txt"), 1), cli.ExitDamage, "does not match"},
-		{"unlisted entries", append(with("hidden/"), plain...), cli.ExitDamage, "does not match"},
-		{"a changed value", bytes.ReplaceAll(plain, []byte("signed by both"), []byte("signed by none")), cli.ExitDamage, "contract"},
-		{"incomplete", plain[:len(plain)/2], cli.ExitDamage, "not a valid zip"},
-		{"too many folders", with("", strings.Fields(strings.ReplaceAll("0* 1* 2* 3* 4* 5* 6* 7* 8*", "*", deep))...), cli.ExitUsage, "raise --memory"},
-	} {
-		cli.Must(os.WriteFile(file, c.archive, 0o600))
-		code, out, said := s.run(nil, "verify", file, "--vkey", key, "--memory", "64MiB")
-		if code != c.code || !strings.Contains(said, c.says) || (out == verdict) != (code == cli.ExitOK) {
+	honest := slices.DeleteFunc(slices.Clone(samples), func(c zipSample) bool { return c.code != cli.ExitOK })
+	samples = slices.Concat(samples, changedZips(plain), unreadableZips(plain))
+	for seed := range tally.Seeds(uint64(tally.Cases(0, 250, 4000))) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		c := honest[r.IntN(len(honest))]
+		samples = append(samples, zipSample{fmt.Sprintf("%s, edited with seed %d", c.name, seed), editedZip(r, c.archive), anyVerdict, ""})
+	}
+
+	var names []string
+	for i := range samples {
+		c, name := &samples[i], filepath.Join(archives, fmt.Sprintf("%d.ZIP", i))
+		cli.Must(os.WriteFile(name, c.archive, 0o600))
+		code, out, said := s.run(nil, "verify", name, "--vkey", key, "--memory", "64MiB")
+		expected := code == c.code || c.code == anyVerdict && code <= cli.ExitUsage
+		if !expected || !strings.Contains(said, c.says) || (out == verdict) != (code == cli.ExitOK) {
 			t.Errorf("%s: exit code %d, expected %d and %q:\n%s%.500s", c.name, code, c.code, c.says, out, said)
 		}
+		names, c.code, c.says = append(names, name), code, said
 	}
+	if testing.Short() {
+		return
+	}
+	compareWithConsole(t, key, samples, names)
+	for _, unpacker := range []string{"unzip -qq -o ZIP", "7z x -y ZIP", "python3 -I -S -m zipfile -e ZIP ."} {
+		compareWithUnpacker(t, unpacker, files, samples, names)
+	}
+}
+
+func compareWithConsole(t *testing.T, key string, samples []zipSample, names []string) {
+	if _, err := exec.LookPath("node"); err != nil {
+		tally.SkipCheck(t, "the console's verifier needs node, so only the command has judged the archives")
+		return
+	}
+	inputs.Tree(t, "../../console/verifier")
+	out, err := exec.Command("node", append([]string{"testdata/verifyzip.mjs", key}, names...)...).CombinedOutput()
+	verdicts := slices.Collect(strings.Lines(string(out)))
+	if err != nil || len(verdicts) != len(samples) {
+		t.Fatalf("the console's verifier gave %d of %d verdicts: %v\n%.3000s", len(verdicts), len(samples), err, out)
+	}
+	counts := map[int]int{}
+	for i, c := range samples {
+		if counts[c.code]++; !strings.HasPrefix(verdicts[i], fmt.Sprint(c.code, " ")) {
+			t.Errorf("%s: the command exits with %d: %.300s\nbut the console says %.300s", c.name, c.code, c.says, verdicts[i])
+		}
+	}
+	t.Logf("archives by exit code: %v", counts)
+}
+
+var (
+	notAlphanumeric = regexp.MustCompile(`[^A-Za-z0-9]+`)
+	// placeInPackage matches the part of a path that identifies a file, however a program spells letters and separators.
+	placeInPackage = regexp.MustCompile(`/(files/\d+/\d+/\d+/|tables/\d+/|(proofs|pages)/.*|(checkpoint|trail/\w+|omitted/jsonl|index/html|README/txt|SHA256SUMS|report/txt)$)`)
+)
+
+func placeOf(name string) string {
+	return placeInPackage.FindString(notAlphanumeric.ReplaceAllString("/"+name, "/"))
+}
+
+// compareWithUnpacker requires that a program makes every file of the package from each accepted archive, and no other
+// but those of macOS. Its exit code does not matter, because a person would use the files all the same.
+func compareWithUnpacker(t *testing.T, command string, files map[string][]byte, samples []zipSample, names []string) {
+	program := strings.Fields(command)[0]
+	if _, err := exec.LookPath(program); err != nil {
+		tally.SkipCheck(t, program+" has unpacked no archive, because it is not installed")
+		return
+	}
+	expected := map[string][]byte{}
+	for name, content := range files {
+		expected[placeOf(name)] = content
+	}
+	if len(expected) != len(files) {
+		t.Fatalf("%d files have only %d places", len(files), len(expected))
+	}
+	dir := filepath.Join(t.TempDir(), "unpacked")
+	for i, c := range samples {
+		if c.code != cli.ExitOK {
+			continue
+		}
+		words := strings.Fields(command)
+		words[slices.Index(words, "ZIP")] = names[i]
+		cli.Must(os.Mkdir(dir, 0o700))
+		cmd := exec.Command(program, words[1:]...)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "LC_ALL=C.UTF-8")
+		said, err := cmd.CombinedOutput()
+		found := map[string]bool{}
+		for name, content := range filesIn(dir) {
+			if strings.Contains(name, "__MACOSX") || strings.HasSuffix(strings.ToLower(name), ".ds_store") || isEmptyFolder(name, content) {
+				continue
+			}
+			if verified, is := expected[placeOf(name)]; !is || !bytes.Equal(content, verified) {
+				t.Errorf("%s: %s gives %q, which was not verified", c.name, program, name)
+			}
+			found[placeOf(name)] = true
+		}
+		if len(found) != len(expected) {
+			t.Errorf("%s: %s gives %d of %d files: %v\n%.600s", c.name, program, len(found), len(expected), err, said)
+		}
+		cli.Must(os.RemoveAll(dir))
+	}
+}
+
+// isEmptyFolder reports whether a file is what Python makes of PowerShell's entry for a folder on other systems.
+func isEmptyFolder(name string, content []byte) bool {
+	return len(content) == 0 && strings.HasSuffix(name, `\`)
 }

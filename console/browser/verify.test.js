@@ -319,7 +319,7 @@ story('evidence in archives, without WebCrypto, and after its expiry', async (ki
   await expect('green', `package.zip ${LOG}`, 'the times of stamps are not proven here');
   await expect('red', `changed.zip ${LOG}`, 'the file was changed');
   await expect('amber', 'cut.zip', 'it is incomplete');
-  await expect('amber', 'twice.zip', 'report.txt twice');
+  await expect('red', 'twice.zip', 'report.txt" twice');
   for (const line of [`timed0.proof ${LOG} --tsa-root root.pem`, 'note.ers --value letter.txt --tsa-root root.pem', `secret.proof ${LOG} --value letter.txt --value-key @secret.key`, `hidden.rows ${LOG}`]) {
     await expect('amber', line, 'only over HTTPS or on localhost');
   }

@@ -65,7 +65,7 @@ func (s *spellings) find(dir fs.FS, name string) (string, error) {
 		if norm.NFD.String(other) == norm.NFD.String(base) || isInCodePage(other, base) {
 			return folder + other, nil
 		}
-		if converted == "" && strings.ContainsFunc(other, isBeyondASCII) && path.Ext(other) == path.Ext(base) {
+		if converted == "" && mayBeConverted(other, base) {
 			converted = folder + other
 		}
 	}
@@ -123,6 +123,17 @@ func isInCodePage(name, expected string) bool {
 		ends = slices.Compact(next)
 	}
 	return utf8.ValidString(name) && slices.Contains(ends, len(runes))
+}
+
+// mayBeConverted reports whether a name has other characters only around those of the expected one that are beyond ASCII.
+// The wrong character set can also swallow the letter after them.
+func mayBeConverted(name, expected string) bool {
+	start := expected[:strings.IndexFunc(expected, isBeyondASCII)]
+	end := expected[len(strings.TrimRightFunc(expected, func(r rune) bool { return !isBeyondASCII(r) })):]
+	if end != path.Ext(expected) {
+		end = end[1:]
+	}
+	return strings.ContainsFunc(name, isBeyondASCII) && strings.HasPrefix(name, start) && strings.HasSuffix(name, end)
 }
 
 func isSecondByte(r rune) bool { return r == utf8.RuneError || '@' <= r && r <= '~' }

@@ -29,6 +29,17 @@ function isInCodePage(name, expected) {
   return ends.has(name.length);
 }
 
+/**
+ * Reports whether a name has other characters only around those of the expected one that are beyond ASCII. The wrong
+ * character set can also swallow the letter after them.
+ * @type {(name: string, expected: string) => boolean}
+ */
+function mayBeConverted(name, expected) {
+  const runs = expected.split(BEYOND_ASCII);
+  const end = runs[runs.length - 1];
+  return BEYOND_ASCII.test(name) && name.startsWith(runs[0]) && name.endsWith(end.lastIndexOf(".") === 0 ? end : end.slice(1));
+}
+
 /** @type {(folder: Folder, path: string) => Promise<string[]>} */
 async function namesIn(folder, path) {
   let present = "";
@@ -68,7 +79,7 @@ export function withOriginalNames(folder, gap) {
     if (similar.includes(base)) return name;
     const same = similar.find((other) => other.normalize("NFD") === base.normalize("NFD") || isInCodePage(other, base));
     if (same) return `${path}/${same}`;
-    const converted = similar.find((other) => BEYOND_ASCII.test(other) && other.endsWith(base.slice(base.lastIndexOf("."))));
+    const converted = similar.find((other) => mayBeConverted(other, base));
     if (!converted) return name;
     if (!hasReported) gap(`The letters of a file's name were converted, first in ${excerpt(`${path}/${converted}`)}. Verify the ZIP archive that the package came in, or give each file the name that SHA256SUMS has for it.`);
     hasReported = true;

@@ -1,106 +1,82 @@
-// Reads a ZIP archive (PKWARE APPNOTE 6.3, with ZIP64) as a folder. Files are unpacked one by one, when they are needed.
+// Reads a ZIP archive (PKWARE APPNOTE 6.3, with ZIP64) as a folder, by the rules of §31.12. Files are unpacked one by
+// one, when they are needed.
+import { ProofError } from '../bytes.js';
+import { Source, Unreadable, crc32, expect, readDirectory } from './zipdirectory.js';
+import { STORE, checkLayout } from './ziplayout.js';
+import { buildTree, nameEntries } from './zipnames.js';
+
 /** @import { Folder } from '../check/types.js' */
-/** @typedef {{ name: string, flags: number, method: number, packed: number, size: number, offset: number }} Entry */
+/** @import { Entry } from './zipdirectory.js' */
+/** @import { Tree } from './zipnames.js' */
 
-const [LOCAL, CENTRAL, END, END64, LOCATOR64] = [0x04034b50, 0x02014b50, 0x06054b50, 0x06064b50, 0x07064b50];
-const IN_EXTRA = 0xffffffff; // the number is in the ZIP64 field
-const MAX_DIRECTORY = 256e6;
+const GZIP_HEADER = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff);
 
-/** @type {(zip: Blob, start: number, length: number) => Promise<DataView<ArrayBuffer>>} */
-const view = async (zip, start, length) => new DataView(await zip.slice(start, start + length).arrayBuffer());
-/** @type {(data: DataView, at: number) => number} */
-const u16 = (data, at) => data.getUint16(at, true);
-/** @type {(data: DataView, at: number) => number} */
-const u32 = (data, at) => data.getUint32(at, true);
-/** @type {(data: DataView, at: number) => number} */
-const u64 = (data, at) => Number(data.getBigUint64(at, true));
-/** @type {(data: DataView, at: number, length: number) => string} Windows PowerShell writes backslashes. */
-const nameAt = (data, at, length) => new TextDecoder().decode(new Uint8Array(data.buffer, at, length)).replaceAll('\\', '/');
-
-/** @type {(ok: unknown, why: string) => void} */
-function expect(ok, why) {
-  if (!ok) throw new Error(why);
-}
-
-/** @param {Blob} zip */
-async function readDirectory(zip) {
-  const tail = await view(zip, Math.max(0, zip.size - 66_000), 66_000);
-  let end = tail.byteLength - 22;
-  while (end >= 0 && u32(tail, end) !== END) end--;
-  expect(end >= 0, 'it is incomplete');
-  let [length, start] = [u32(tail, end + 12), u32(tail, end + 16)];
-  if (end >= 20 && u32(tail, end - 20) === LOCATOR64) {
-    const large = await view(zip, u64(tail, end - 12), 56);
-    expect(u32(large, 0) === END64, 'its directory is damaged');
-    [length, start] = [u64(large, 40), u64(large, 48)];
-  }
-  expect(length <= MAX_DIRECTORY, 'it has too many files');
-  return view(zip, start, length);
-}
-
-/** @param {DataView} directory */
-function* entriesOf(directory) {
-  for (let at = 0; at < directory.byteLength; ) {
-    expect(u32(directory, at) === CENTRAL, 'its directory is damaged');
-    const [nameLength, extraLength, commentLength] = [28, 30, 32].map((offset) => u16(directory, at + offset));
-    const end = at + 46 + nameLength + extraLength;
-    let extra = end - extraLength;
-    while (extra + 4 <= end && u16(directory, extra) !== 1) extra += 4 + u16(directory, extra + 2);
-    const [size, packed, offset] = [24, 20, 42].map((field) => u32(directory, at + field)).map((n) => (n === IN_EXTRA ? u64(directory, (extra += 8) - 4) : n));
-    yield { name: nameAt(directory, at + 46, nameLength), flags: u16(directory, at + 8), method: u16(directory, at + 10), packed, size, offset };
-    at = end + commentLength;
-  }
-}
-
-/** @type {(zip: Blob, entry: Entry) => Promise<Blob>} */
-async function unpack(zip, { name, flags, method, packed, size, offset }) {
-  expect(!(flags & 1) && (method === 0 || method === 8), 'it has a password, or an unusual compression');
-  const header = await view(zip, offset, 30 + 4 * name.length);
-  expect(u32(header, 0) === LOCAL && nameAt(header, 30, u16(header, 26)) === name, `the header of ${name} is damaged`);
-  const start = offset + 30 + u16(header, 26) + u16(header, 28);
-  let blob = zip.slice(start, start + packed);
-  if (method === 8) {
-    let left = size;
-    const bounded = new TransformStream({ transform: (chunk, out) => ((left -= chunk.length) < 0 ? out.error() : out.enqueue(chunk)) });
-    blob = await new Response(blob.stream().pipeThrough(new DecompressionStream('deflate-raw')).pipeThrough(bounded)).blob().catch(() => Promise.reject(new Error(`${name} cannot be unpacked`)));
-  }
-  expect(blob.size === size, `${name} is incomplete`);
-  return blob;
+/** @type {(packed: Blob, crc: number) => Promise<Blob | null>} */
+async function stored(packed, crc) {
+  let sum = 0;
+  for (let at = 0; at < packed.size; at += 1 << 20) sum = crc32(new Uint8Array(await packed.slice(at, at + (1 << 20)).arrayBuffer()), sum);
+  return sum === crc ? packed : null;
 }
 
 /**
- * Opens an archive. If all its files are in one folder, that folder is returned.
+ * As a gzip file, the entry has its checksum and its end checked by the browser.
+ * @type {(packed: Blob, crc: number, size: number) => Promise<Blob | null>}
+ */
+function inflated(packed, crc, size) {
+  const trailer = new DataView(new ArrayBuffer(8));
+  trailer.setUint32(0, crc, true);
+  trailer.setUint32(4, size, true);
+  let left = size;
+  const bounded = new TransformStream({ transform: (chunk, out) => ((left -= chunk.length) < 0 ? out.error() : out.enqueue(chunk)) });
+  const content = new Blob([GZIP_HEADER, packed, trailer]).stream().pipeThrough(new DecompressionStream('gzip')).pipeThrough(bounded);
+  return new Response(content).blob().catch(() => null);
+}
+
+/** @type {(zip: Blob, entry: Entry) => Promise<Blob>} */
+async function unpack(zip, { name, method, crc, packed, size, data }) {
+  const blob = await (method === STORE ? stored : inflated)(zip.slice(data, data + packed), crc, size);
+  expect(blob?.size === size, `${name} cannot be unpacked, or does not have its checksum`);
+  return /** @type {Blob} */ (blob);
+}
+
+/** @type {(zip: Blob) => Promise<Tree>} */
+async function readTree(zip) {
+  const source = new Source(zip);
+  const { entries, end } = await readDirectory(source);
+  nameEntries(entries);
+  const tree = buildTree(entries);
+  await checkLayout(source, entries, end);
+  return tree;
+}
+
+/**
+ * Opens an archive. If all its files are in one folder, that folder is returned. An archive that programs would unpack
+ * in different ways gives a ProofError. Any other error, also of a later read, says nothing about the package.
  * @type {(zip: File) => Promise<Folder>}
  */
 export async function zipFolder(zip) {
   /** @param {Error} error */
-  const unreadable = (error) => Promise.reject(new Error(
-    `Nothing was verified, because ${zip.name} cannot be read: ${error instanceof RangeError ? 'it is damaged' : error.message}. Get the archive again, or unpack it and choose the folder.`));
-  /** @type {Map<string, Map<string, Entry | null>>} what each folder has; null is a folder */
-  const folders = new Map();
-  await readDirectory(zip).then((directory) => {
-    const entries = [...entriesOf(directory)].filter(({ name }) => !name.endsWith('/') && !name.startsWith('__MACOSX/'));
-    const top = /^[^/]+\//.exec(entries[0]?.name ?? '')?.[0] ?? '';
-    const skipped = entries.every(({ name }) => name.startsWith(top)) ? top.length : 0;
-    for (const entry of entries) {
-      const names = entry.name.slice(skipped).split('/');
-      expect(names.every((name) => !/^\.{0,2}$/.test(name)), `it has the invalid name ${entry.name}`);
-      names.forEach((name, depth) => {
-        const [path, isFile] = [names.slice(0, depth).join('/'), depth === names.length - 1];
-        const folder = folders.get(path) ?? new Map();
-        expect(!folder.has(name) || (!isFile && !folder.get(name)), `it has ${entry.name} twice`); // a program might unpack the copy that was not verified
-        folders.set(path, folder.set(name, isFile ? entry : null));
-      });
-    }
-  }).catch(unreadable);
+  function explain(error) {
+    if (error instanceof ProofError) return Promise.reject(new ProofError(error.code, `${zip.name} is not accepted: ${error.message}`));
+    const why = error instanceof Unreadable ? error.message.replace(/[^ -~]/g, '?') : error.message;
+    return Promise.reject(new Error(`Nothing was verified, because ${zip.name} cannot be read: ${why}. Get the archive again, or unpack it and choose the folder.`, { cause: error }));
+  }
+  const tree = await readTree(zip).catch(explain);
+  /** @param {string} path */
+  function find(path) {
+    /** @type {Tree | Entry | undefined} */
+    let node = tree;
+    for (const step of path ? path.split('/') : []) node = node instanceof Map ? node.get(step) : undefined;
+    return node;
+  }
   return {
     async file(path) {
-      const slash = path.lastIndexOf('/');
-      const entry = folders.get(path.slice(0, Math.max(0, slash)))?.get(path.slice(slash + 1));
-      return entry ? unpack(zip, entry).catch(unreadable) : null;
+      const node = find(path);
+      return node && !(node instanceof Map) ? unpack(zip, node).catch(explain) : null;
     },
     async *list(path) {
-      for (const [name, entry] of folders.get(path) ?? []) yield { name, isFolder: !entry };
+      const node = find(path);
+      for (const [name, child] of node instanceof Map ? node : []) yield { name, isFolder: child instanceof Map };
     },
   };
 }

@@ -21,6 +21,14 @@ func isZip(name string) bool {
 
 // verifyZip verifies the audit package in a ZIP archive.
 func verifyZip(ctx context.Context, a *cli.App, name string, o verifyOptions) error {
+	err := verifyInZip(ctx, a, name, o)
+	if errors.Is(err, zipped.ErrUnreadable) {
+		return cli.Usage("%w; the package was not verified; get the archive again, or unpack it and verify the folder", err)
+	}
+	return err
+}
+
+func verifyInZip(ctx context.Context, a *cli.App, name string, o verifyOptions) error {
 	info, err := os.Stat(name)
 	if err != nil {
 		return err
@@ -34,9 +42,6 @@ func verifyZip(ctx context.Context, a *cli.App, name string, o verifyOptions) er
 	}
 	defer file.Close()
 	folder, err := zipped.Open(ctx, file, info.Size(), a.Conf.MemoryBudget())
-	if errors.Is(err, zipped.ErrUnreadable) {
-		return cli.Usage("%s: %w; unpack it, and verify the folder", name, err)
-	}
 	if errors.Is(err, zipped.ErrTooManyEntries) {
 		return cli.Usage("%s: %w; raise --memory, or unpack it and verify the folder", name, err)
 	}

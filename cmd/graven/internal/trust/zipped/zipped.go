@@ -1,22 +1,25 @@
-// Package zipped reads an untrusted ZIP archive as a folder, without unpacking it.
+// Package zipped reads an untrusted ZIP archive as a folder, without unpacking it. The format is that of PKWARE's
+// APPNOTE 6.3, and docs/format.md §31.12 has the rules, which console/verifier/ui/zip.js follows too.
 //
 // A verdict about the folder should also hold for what another program unpacks. So [Open] refuses names that are
-// repeated or lead out of the folder, and entries that the archive's directory hides or names differently.
+// repeated or lead out of the folder, and entries that the archive's directory hides or names differently. Those errors
+// match [proof.ErrProof]. Damage, and features that only other programs have, match [ErrUnreadable] instead.
 //
 // Files are streamed. Only the list of entries is kept in memory, up to a limit.
 package zipped
 
 import (
-	"archive/zip"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"graven/proof"
 )
@@ -24,173 +27,143 @@ import (
 // ErrTooManyEntries means that the list of an archive's entries does not fit into the given memory.
 var ErrTooManyEntries = errors.New("the archive has too many entries for the memory budget")
 
-// ErrUnreadable means that an archive may be intact, but needs another program to unpack it.
-var ErrUnreadable = errors.New("the archive has a password or an unusual compression")
+// ErrUnreadable means that an archive is incomplete, or needs another program. It says nothing about what was put into it.
+var ErrUnreadable = errors.New("the archive cannot be read")
 
-// drive matches a name that Windows would unpack on another drive.
-var drive = regexp.MustCompile(`^[A-Za-z]:`)
+func unreadable(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrUnreadable, fmt.Sprintf(format, args...))
+}
+
+func ambiguous(format string, args ...any) error {
+	return fmt.Errorf("%w: the ZIP archive is not accepted: %s", proof.ErrProof, fmt.Sprintf(format, args...))
+}
 
 const (
-	// memoryPerByte is about the most that package zip keeps for each byte of an archive's directory.
+	// memoryPerByte is about the most that is kept for each byte of an archive's directory.
 	memoryPerByte = 8
 	// memoryPerFolder is the same for a folder, which needs no entry of its own.
 	memoryPerFolder = 256
 )
 
-// Folder is the content of an archive. It is safe for concurrent use. If an entry is damaged, reading it fails with
-// [proof.ErrProof].
+// Folder is the content of an archive. It is safe for concurrent use. If an entry is damaged, opening or reading it fails
+// with [ErrUnreadable]. Names in an unknown code page have U+FFFD for each byte beyond ASCII.
 type Folder struct {
 	// Attributes is the number of files under __MACOSX that were left out. The Finder adds them to its archives.
 	Attributes int
 
-	archive *zip.Reader
+	in        source
+	top       *node
+	inflaters sync.Pool // of *inflater
 }
 
 // Open reads the directory of an archive of size bytes, with about memory bytes at most. If all entries are in one
-// folder, it returns that folder. A damaged or ambiguous archive is [proof.ErrProof]. All reads end with ctx.
+// folder, it returns that folder. All reads end with ctx.
 func Open(ctx context.Context, file io.ReaderAt, size, memory int64) (*Folder, error) {
-	budget := allowance(memory)
-	in := &source{ctx: ctx, file: file, budget: &budget}
-	archive, err := zip.NewReader(in, size)
+	budget, f := allowance(memory), &Folder{in: source{ctx, file}}
+	entries, end, err := readDirectory(f.in, size, &budget)
 	if err != nil {
-		return nil, classify(err)
+		return nil, err
 	}
-	in.budget = nil
-	if err := checkLayout(in, archive.File); err != nil {
-		return nil, classify(err)
+	if err := nameEntries(entries); err != nil {
+		return nil, err
 	}
-	archive.File = normalize(archive.File)
-	if err := checkNames(archive.File, &budget); err != nil {
-		return nil, classify(err)
+	if f.top, f.Attributes, err = buildTree(entries, &budget); err != nil {
+		return nil, err
 	}
-	f := &Folder{archive: archive}
-	f.dropAttributes()
-	f.enterTop()
-	for _, entry := range archive.File {
-		if strings.Contains(entry.Name, ":") { // only the top folder is named by a person
-			return nil, classify(leadsOut(entry))
-		}
+	if err := checkLayout(f.in, entries, end); err != nil {
+		return nil, err
 	}
 	return f, nil
 }
 
-// normalize rewrites the backslashes of Windows PowerShell, and removes the leading "./" of bsdtar.
-func normalize(entries []*zip.File) []*zip.File {
-	entries = slices.DeleteFunc(entries, func(entry *zip.File) bool { return entry.Name == "./" })
-	for _, entry := range entries {
-		entry.Name = strings.TrimPrefix(strings.ReplaceAll(entry.Name, `\`, "/"), "./")
-	}
-	return entries
+// A node is a file or a folder, and its [fs.FileInfo].
+type node struct {
+	name     string
+	entry    *entry           // nil for a folder
+	children map[string]*node // nil for a file
 }
 
-func leadsOut(entry *zip.File) error {
-	return fmt.Errorf("the name %.200q may lead out of the folder", entry.Name)
+func (n *node) Name() string       { return n.name }
+func (n *node) IsDir() bool        { return n.entry == nil }
+func (n *node) ModTime() time.Time { return time.Time{} }
+func (n *node) Sys() any           { return nil }
+
+func (n *node) Size() int64 {
+	if n.IsDir() {
+		return 0
+	}
+	return n.entry.size
 }
 
-// checkNames requires that each entry has a place of its own inside the folder.
-func checkNames(entries []*zip.File, budget *allowance) error {
-	isFile := make(map[string]bool, len(entries))
-	for _, entry := range entries {
-		name, folder := strings.CutSuffix(entry.Name, "/")
-		if !fs.ValidPath(name) || name == "." || drive.MatchString(name) || strings.Contains(name, "\x00") {
-			return leadsOut(entry)
-		}
-		if _, seen := isFile[name]; seen {
-			return fmt.Errorf("it has %.200q twice", name)
-		}
-		isFile[name] = !folder
+func (n *node) Mode() fs.FileMode {
+	if n.IsDir() {
+		return fs.ModeDir | 0o555
 	}
-	for _, entry := range entries {
-		for name := parentOf(strings.TrimSuffix(entry.Name, "/")); name != ""; name = parentOf(name) {
-			file, seen := isFile[name]
-			if file {
-				return fmt.Errorf("%.200q is both a file and a folder", name)
-			}
-			if seen {
-				break
-			}
-			if err := budget.take(memoryPerFolder); err != nil {
-				return err
-			}
-			isFile[name] = false
-		}
-	}
-	return nil
+	return 0o444
 }
 
-func parentOf(name string) string { return name[:max(strings.LastIndexByte(name, '/'), 0)] }
-
-func (f *Folder) dropAttributes() {
-	f.archive.File = slices.DeleteFunc(f.archive.File, func(entry *zip.File) bool {
-		if !strings.HasPrefix(entry.Name, "__MACOSX/") {
-			return false
+func (f *Folder) find(op, name string) (*node, error) {
+	n := f.top
+	if name == "." {
+		return n, nil
+	}
+	for step := range strings.SplitSeq(name, "/") {
+		if n = n.children[step]; n == nil {
+			return nil, &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 		}
-		if entry.Mode().IsRegular() && strings.HasPrefix(path.Base(entry.Name), "._") {
-			f.Attributes++
-			return true
-		}
-		return strings.HasSuffix(entry.Name, "/")
-	})
+	}
+	return n, nil
 }
 
-// enterTop removes a folder that all names begin with. Package zip indexes the names only when a file is first opened.
-func (f *Folder) enterTop() {
-	entries := f.archive.File
-	if len(entries) == 0 {
-		return
-	}
-	top, _, _ := strings.Cut(entries[0].Name, "/")
-	top += "/"
-	if slices.ContainsFunc(entries, func(entry *zip.File) bool { return !strings.HasPrefix(entry.Name, top) }) {
-		return
-	}
-	for _, entry := range entries {
-		entry.Name = entry.Name[len(top):]
-	}
-	f.archive.File = slices.DeleteFunc(entries, func(entry *zip.File) bool { return entry.Name == "" })
-}
-
-// Open implements [fs.FS].
-func (f *Folder) Open(name string) (fs.File, error) {
-	file, err := f.archive.Open(name)
+// Lstat implements [fs.ReadLinkFS].
+func (f *Folder) Lstat(name string) (fs.FileInfo, error) {
+	n, err := f.find("stat", name)
 	if err != nil {
-		return nil, classify(err)
+		return nil, err
 	}
-	if folder, is := file.(fs.ReadDirFile); is {
-		return folder, nil
-	}
-	return entryFile{file, name}, nil
+	return n, nil
 }
 
-type entryFile struct {
-	fs.File
-	name string
+// ReadLink implements [fs.ReadLinkFS]. A folder has no links.
+func (f *Folder) ReadLink(name string) (string, error) {
+	return "", &fs.PathError{Op: "readlink", Path: name, Err: fs.ErrInvalid}
 }
 
-func (f entryFile) Read(p []byte) (int, error) {
-	n, err := f.File.Read(p)
-	if err != nil && err != io.EOF {
-		err = fmt.Errorf("%s: %w", f.name, classify(err))
+// ReadDir implements [fs.ReadDirFS].
+func (f *Folder) ReadDir(name string) ([]fs.DirEntry, error) {
+	n, err := f.find("readdir", name)
+	if err != nil {
+		return nil, err
 	}
-	return n, err
+	var list []fs.DirEntry
+	for _, child := range slices.Sorted(maps.Keys(n.children)) {
+		list = append(list, fs.FileInfoToDirEntry(n.children[child]))
+	}
+	return list, nil
 }
 
-// classify blames the archive for an error, unless that is about the disk, a missing name, this reader's limits or the context.
-func classify(err error) error {
-	if errors.As(err, new(*fs.PathError)) || errors.Is(err, ErrTooManyEntries) || errors.Is(err, ErrUnreadable) {
-		return err
+// Open implements [fs.FS]. List a folder with [Folder.ReadDir].
+func (f *Folder) Open(name string) (fs.File, error) {
+	n, err := f.find("open", name)
+	if err != nil {
+		return nil, err
 	}
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return err
+	// A verifier judges the trail line by line. It must not take damage to the archive for a change, so the files at the
+	// top are tested first.
+	if !n.IsDir() && path.Dir(name) == "." {
+		test := f.open(n)
+		_, err := io.Copy(io.Discard, test)
+		if err = errors.Join(err, test.Close()); err != nil {
+			return nil, err
+		}
 	}
-	// The cause is not wrapped, so that no reader takes it for the regular end of a file.
-	return fmt.Errorf("%w: the ZIP archive is not accepted: %v", proof.ErrProof, err)
+	return f.open(n), nil
 }
 
 // allowance is the memory that is left, in bytes.
 type allowance int64
 
-func (a *allowance) take(n int) error {
+func (a *allowance) take(n int64) error {
 	*a -= allowance(n)
 	if *a < 0 {
 		return ErrTooManyEntries
@@ -200,18 +173,25 @@ func (a *allowance) take(n int) error {
 
 // source is the file of an archive.
 type source struct {
-	ctx    context.Context
-	file   io.ReaderAt
-	budget *allowance // nil once the directory is read
+	ctx  context.Context
+	file io.ReaderAt
 }
 
-func (s *source) ReadAt(p []byte, offset int64) (int, error) {
-	err := s.ctx.Err()
-	if err == nil && s.budget != nil {
-		err = s.budget.take(len(p) * memoryPerByte)
-	}
-	if err != nil {
+func (s source) ReadAt(p []byte, offset int64) (int, error) {
+	if err := s.ctx.Err(); err != nil {
 		return 0, err
 	}
 	return s.file.ReadAt(p, offset)
+}
+
+func (s source) read(offset, length int64) (fields, error) {
+	data := make([]byte, length)
+	n, err := s.ReadAt(data, offset)
+	if n == len(data) {
+		return data, nil
+	}
+	if err == io.EOF {
+		err = errIncomplete
+	}
+	return nil, err
 }
