@@ -170,6 +170,10 @@ browser: ## the console in Chromium; needs node, npm and chromium
 screenshots: ## the same, and write its pictures to bin/screenshots
 	GRAVEN_SCREENSHOTS=$(CURDIR)/bin/screenshots $(MAKE) browser
 
+.PHONY: test-spreadsheet
+test-spreadsheet: ## the CSV files of an audit package in LibreOffice Calc
+	$(TEST) $(TESTFLAGS) -run TestSpreadsheet ./cmd/graven
+
 .PHONY: fuzz
 fuzz: ## run every fuzz target of the packages FUZZED for FUZZTIME, which may be a number of inputs (5000x)
 	@set -e; packages=$$($(GO) list $(FUZZED)); for pkg in $$packages; do \

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -139,5 +140,26 @@ func TestZippedPackage(t *testing.T) {
 	}
 	if err != nil {
 		t.Error(err)
+	}
+}
+
+func TestPackageOfVersion4OnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	r := start(t, server.Options{})
+	r.put(t, "Müller.eml", "one")
+	for prefer, name := range map[string]string{
+		"":                                   "-M_ller.eml.txt",
+		"graven-package-2, graven-package-3": "-M_ller.eml.txt",
+		"graven-package-4":                   "-Müller.eml",
+		"graven-package-2, graven-package-3, graven-package-4": "-Müller.eml",
+	} {
+		_, body := r.do(t, "GET", "/packages/main?zip=true", nil, "Prefer", prefer)
+		archive, err := zip.NewReader(strings.NewReader(body), int64(len(body)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.ContainsFunc(archive.File, func(f *zip.File) bool { return strings.HasSuffix(f.Name, name) }) {
+			t.Errorf("the package for %q has no file %s", prefer, name)
+		}
 	}
 }

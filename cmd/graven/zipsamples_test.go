@@ -172,7 +172,9 @@ func fromInfoZipOnWindows(plain zipEntries) zipEntries {
 
 // honestZips imitates the programs that cannot run here.
 func honestZips(plain zipEntries) []zipSample {
-	ok := func(name string, entries zipEntries) zipSample { return zipSample{name, entries.bytes(), cli.ExitOK, ""} }
+	ok := func(name string, entries zipEntries) zipSample {
+		return zipSample{name, entries.bytes(), cli.ExitOK, ""}
+	}
 	return []zipSample{
 		ok("as downloaded", plain.deflated(zipDescriptor)),
 		ok("stored", plain),
@@ -255,7 +257,9 @@ func withoutListing(entries zipEntries, index int) []byte {
 }
 
 func unreadableZips(plain zipEntries) []zipSample {
-	unreadable := func(name string, archive []byte, says string) zipSample { return zipSample{name, archive, cli.ExitUsage, says} }
+	unreadable := func(name string, archive []byte, says string) zipSample {
+		return zipSample{name, archive, cli.ExitUsage, says}
+	}
 	edited := func(entries zipEntries, edit func(*zipEntry)) []byte { return entries.each("contract", edit).bytes() }
 	stored, deep := plain.bytes(), strings.Repeat("/a", 30_000)
 	nested := zipEntry{FileHeader: zip.FileHeader{Name: ".DS_Store", Flags: zipDescriptor}, content: plain[:1].bytes()}

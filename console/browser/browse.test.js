@@ -114,7 +114,7 @@ story('browse: search by author and date, whole results as CSV, and a server tha
   await sees('#summary', 'The first 50 matches');
   assert.deepEqual((await columns(page, '#hits', 0)).slice(24, 26), ['scans/1023.txt', 'scans/1024.txt']);
   const lines = (await download(kit, 'Download CSV')).text.split('\r\n');
-  assert.deepEqual([lines.length, lines[0]], [1103, '\ufeffkey,change,time (UTC),author,version,record,stored bytes,type,hash']);
+  assert.deepEqual([lines.length, lines[0]], [1103, '\ufeffkey,change,time (UTC),author,version,record,stored bytes,type,hash,content']);
   await sees('#saved .word', 'unverified');
   await visit('search?vault=main&name=.exe');
   assert.match((await download(kit, 'Download CSV')).text, /\r\n'=lease\u202efdp\.exe,created,20\d\d-\d\d-\d\d \d\d:\d\d:\d\d,ada,1,/);
@@ -145,9 +145,11 @@ story('browse: folders with dates, authors and deleted files', async (kit) => {
   assert.equal(await page.locator('#entries .word').count(), 0);
   const listing = await download(kit, 'Download CSV');
   assert.deepEqual([listing.name, listing.text.split('\r\n')[4].split(',').slice(0, 2)], ['contracts.csv', ['contracts/old.txt', 'deleted']]);
+  assert.deepEqual(listing.text.split('\r\n').slice(0, 5).map((line) => line.split(',').at(-1)), ['content', 'kept', 'kept', 'erased', '']);
   await inspect(kit, 'folder');
   await press('Download audit package…');
   sh(`python3 -m zipfile -e ${(await download(kit, 'Download zip')).path} browse-folder; graven verify browse-folder --vkey '${vkey}'`);
+  assert.match(sh('cat browse-folder/SHA256SUMS'), /-contracts_Müller_Lease\.pdf$/m);
   assert.deepEqual([...new Set(readFileSync('browse-folder/trail.csv', 'utf8').match(/\b(contracts|scans)\//g))], ['contracts/']);
 
   await follow(kit, 'old.txt');

@@ -1,10 +1,11 @@
-// CSV as the command writes it with -o csv. A byte order mark in front tells Excel that it is UTF-8.
+// CSV for a spreadsheet, with cells as in an audit package. A byte order mark in front tells Excel that it is UTF-8.
+import { cell as spell } from '../../verifier/check/cells.js';
 import { save } from './download.js';
 import { element } from './element.js';
 import { action } from './page.js';
 import { $, fill, foreign, formatKey, number, textOf, word } from './show.js';
 
-/** @typedef {string | null | { number: string | number }} Cell Null is an empty field, and the empty string is "". */
+/** @typedef {string | null | { number: string | number } | { typed: string }} Cell A string stays text. Null is an empty field, and the empty string is "". */
 /**
  * @typedef {object} Listing
  * @property {string} name Of the file, without its extension.
@@ -18,15 +19,13 @@ import { $, fill, foreign, formatKey, number, textOf, word } from './show.js';
 export const keyCell = (key) => (textOf(key)?.startsWith('b64:') === false ? String(textOf(key)) : formatKey(key));
 
 /** A time of RFC 3339 in UTC, in a form that a spreadsheet reads as a time. @param {string} time */
-export const timeCell = (time) => time.slice(0, 19).replace('T', ' ');
+export const timeCell = (time) => ({ typed: time.slice(0, 19).replace('T', ' ') });
 
 /** @param {Cell} cell */
 function field(cell) {
   if (cell === null) return '';
-  if (typeof cell === 'object' && /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i.test(String(cell.number))) return String(cell.number);
-  // An apostrophe keeps a spreadsheet from running the text as a formula.
-  const text = String(typeof cell === 'object' ? cell.number : cell).replace(/^(?='*[=+\-@\t\r])/, "'");
-  return text === '' || /[,"\r\n;\t]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
+  if (typeof cell === 'string') return spell(cell, 'text');
+  return 'number' in cell ? spell(String(cell.number), 'number') : spell(cell.typed, 'typed');
 }
 
 /** @param {Cell[]} cells */

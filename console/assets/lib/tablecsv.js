@@ -1,4 +1,5 @@
 // The rows of a table, for a CSV file.
+import { kindOfColumn } from '../../verifier/check/cells.js';
 import { refusedFor } from './api.js';
 import { readValues, rowsOf } from './catalog.js';
 import { baseName } from './download.js';
@@ -12,12 +13,15 @@ const selectedRows = 50_000; // in one request; the server sorts again for each
 
 /** @param {Table} table */
 function layout({ name, columns }) {
-  const numeric = columns.map(({ type }) => /^(smallint|integer|bigint|numeric(\(.*\))?|real|double precision)$/.test(type));
+  const kinds = columns.map(({ type }) => kindOfColumn(type));
   return {
     name: baseName(utf8(name)) || 'table',
     heads: columns.map((column) => column.name),
     /** @param {(string | null)[]} values */
-    cells: (values) => values.map((value, i) => (value !== null && numeric[i] ? { number: value } : value)),
+    cells: (values) => values.map((value, i) => {
+      if (value === null || kinds[i] === 'text') return value;
+      return kinds[i] === 'number' ? { number: value } : { typed: value };
+    }),
   };
 }
 

@@ -37,16 +37,25 @@ export async function* saidPages(search) {
 /** What a version did to its key. @param {Version} version */
 export const changeOf = ({ live, n }) => (!live ? 'deleted' : n === 1 ? 'created' : 'changed');
 
+/** Whether the value of a version still exists today. @param {SaidVersion} version */
+function contentOf({ live, status }) {
+  if (!live) return null;
+  if (!status) return 'unknown';
+  if (status.state === 'writtenOff') return 'lost';
+  if (status.erased) return 'erased';
+  return status.state === 'missing' ? 'missing' : 'kept';
+}
+
 /** The whole result of a search, for a CSV file. @param {string} name @param {Query} search @returns {import('./csv.js').Listing} */
 export function versionListing(name, search) {
   /** @param {SaidVersion} v */
   const cells = (v) => [
-    keyCell(v.key), changeOf(v), timeCell(v.time), v.actor ?? null, { number: v.n }, { number: v.seq }, v.live ? { number: v.size } : null, v.type || null, v.value,
+    keyCell(v.key), changeOf(v), timeCell(v.time), v.actor ?? null, { number: v.n }, { number: v.seq }, v.live ? { number: v.size } : null, v.type || null, v.value, contentOf(v),
   ];
   async function* pages() {
-    for await (const versions of saidPages(search)) yield versions.map(cells);
+    for await (const versions of saidPages({ ...search, status: search.status || 'any' })) yield versions.map(cells);
   }
-  return { name, heads: ['key', 'change', 'time (UTC)', 'author', 'version', 'record', 'stored bytes', 'type', 'hash'], pages: pages(), proven: false };
+  return { name, heads: ['key', 'change', 'time (UTC)', 'author', 'version', 'record', 'stored bytes', 'type', 'hash', 'content'], pages: pages(), proven: false };
 }
 
 /** @param {Snapshot} snapshot @param {Uint8Array} key */

@@ -16,10 +16,12 @@ const ACTIVE_EXTENSIONS = new Set(`
 const KEPT = String.raw`\u00aa\u00b5\u00ba\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u01bf\u01c4-\u02af\u0300-\u034e\u0386\u0388-\u0587\u05d0-\u05f2\u0620-\u0669\u066e-\u06d3` +
   String.raw`\u06d5\u06ee-\u06ff\u0710-\u07f5\u0900-\u115e\u1161-\u167f\u1780-\u17b3\u17b6-\u17e9\u1820-\u18aa\u1c90-\u1cbf\u1e00-\u1fbc\u1fc2-\u1fec\u1ff2-\u1ffc` +
   String.raw`\u2d00-\u2dde\u3005-\u3007\u3041-\u3163\u3400-\u9fff\ua000-\ua48c\uac00-\ud7a3\ufa0e-\ufa2d\uff10-\uff19\uff21-\uff3a\uff41-\uff5a\uff66-\uff9f\u{20000}-\u{323af}`;
+/* eslint-disable no-misleading-character-class -- the ranges are meant to match combining marks one by one */
 const GAPS = new RegExp(`[^A-Za-z0-9${KEPT}]+`, "gu");
 const NAME = new RegExp(
   String.raw`^(trail\.(csv|jsonl)|(omitted|matches)\.jsonl|report\.txt|tables/\d[\w.${KEPT}-]*\.csv|stored/\d+/[\d-]+\.bin|evidence/\d+/[\d-]+\.ers|files/\d+/\d[\w.${KEPT}-]*\.\w+)$`, "u",
 );
+/* eslint-enable no-misleading-character-class */
 
 /**
  * Reports whether a name has the form of a value's file, a table or the trail. No such name has a scheme or leaves the folder.

@@ -59,7 +59,7 @@ func LooksLikeValue(s string) bool {
 		return false
 	}
 	s = strings.Map(lowerASCII, s)
-	return constant.MatchString(s) || quantity.MatchString(s) && strings.ContainsFunc(s, isDigit)
+	return constant.MatchString(s) || strings.ContainsFunc(s, isDigit) && quantity.MatchString(s)
 }
 
 func isDigit(r rune) bool { return '0' <= r && r <= '9' || 0xff10 <= r && r <= 0xff19 }
