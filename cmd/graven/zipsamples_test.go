@@ -146,7 +146,7 @@ func (entries zipEntries) bytes() []byte {
 			packed.WriteString(e.surplus)
 		}
 		e.CRC32 ^= crc32.ChecksumIEEE(e.content)
-		e.ReaderVersion, e.CreatorVersion = 20, e.CreatorVersion|20
+		e.ReaderVersion, e.CreatorVersion = e.ReaderVersion|20, e.CreatorVersion|20
 		e.CompressedSize64, e.UncompressedSize64 = uint64(packed.Len()), uint64(len(e.content))
 		raw, err := w.CreateRaw(&e.FileHeader)
 		cli.Must(err)
@@ -269,11 +269,13 @@ func unreadableZips(plain zipEntries) []zipSample {
 		unreadable("cut at the end", stored[:len(stored)-1], "incomplete"),
 		unreadable("a password", edited(plain, func(e *zipEntry) { e.Flags |= 1 }), "password"),
 		unreadable("an unknown method", edited(plain, func(e *zipEntry) { e.Method = 14 }), "unusual compression"),
+		unreadable("a file for VMS", edited(plain, func(e *zipEntry) { e.ReaderVersion = 2 << 8 }), "unusual compression"),
 		unreadable("a damaged value", bytes.ReplaceAll(stored, []byte("signed by both"), []byte("signed by none")), "checksum"),
 		unreadable("a damaged trail", bytes.ReplaceAll(stored, []byte(",put,key,"), []byte(",pot,key,")), "checksum"),
 		unreadable("a wrong checksum", edited(plain.deflated(0), func(e *zipEntry) { e.CRC32 = 1 }), "checksum"),
 		unreadable("data after the compressed content", edited(plain.deflated(0), func(e *zipEntry) { e.surplus = "PK\x03\x04 and more" }), "cannot be unpacked"),
 		unreadable("an archive in an ignored file", plain.and(nested).bytes(), "other entries"),
+		unreadable("other flags in a header", slices.Concat(stored[:6], []byte{4}, stored[7:]), "header"),
 		unreadable("a file that is marked as a folder", edited(plain, func(e *zipEntry) { e.ExternalAttrs = 0x10 }), "unusual kind"),
 		unreadable("letters from the wrong code page", plain.renaming("ü", "Ã¼").bytes(), "converted"),
 		unreadable("a file next to the top folder", plain.in("case/").with("more.txt").bytes(), "a folder that holds everything"),

@@ -141,7 +141,7 @@ export function widen({ zip64 }, numbers) {
 /** @type {(source: Source, narrow: Extent, locator: Fields) => Promise<Extent>} */
 async function widenDirectory(source, narrow, locator) {
   const at = narrow.end - LOCATOR_SIZE - END64_SIZE;
-  expect(locator.u32(4) === 0 && locator.u64(8) === at && locator.u32(16) <= 1, MALFORMED);
+  expect(locator.u32(4) === 0 && locator.u64(8) === at && locator.u32(16) === 1, MALFORMED);
   const large = await source.read(at, END64_SIZE);
   const wide = { count: large.u64(32), length: large.u64(40), start: large.u64(48), end: at };
   expect(large.begins(END64) && large.u64(4) === END64_SIZE - 12 && large.u64(16) === 0 && large.u64(24) === wide.count, MALFORMED);
@@ -184,7 +184,7 @@ export async function readDirectory(source) {
     const extras = readExtras(f.part(extra, comment), raw);
     const [size, packed, header] = widen(extras, [f.u32(24), f.u32(20), f.u32(42)]);
     expect(!Number.isNaN(size + packed + header), MALFORMED);
-    entries.push({ ...extras, raw, name: '', needs: f.bytes[6], flags: f.u16(8), method: f.u16(10), crc: f.u32(16), packed, size, disk: f.u16(34), attributes: f.u32(38), header, data: 0 });
+    entries.push({ ...extras, raw, name: '', needs: f.u16(6), flags: f.u16(8), method: f.u16(10), crc: f.u32(16), packed, size, disk: f.u16(34), attributes: f.u32(38), header, data: 0 });
     f = f.part(next);
   }
   // The Finder lets the count overflow instead of using ZIP64.

@@ -9,7 +9,7 @@ import { FLAG_UTF8, checkSeconds, fileType, isFolder } from './zipnames.js';
 export const STORE = 0;
 const DEFLATE = 8;
 const [FLAG_DESCRIPTOR, FLAGS_OF_LEVEL] = [1 << 3, 3 << 1];
-const MAX_NEEDS = 46; // unzip skips an entry that needs a later version
+const [MAX_NEEDS, SYSTEM_VMS] = [46, 2]; // unzip skips an entry that needs a later version, or this system
 const DOS_LABEL_OR_FOLDER = 0x18;
 const TYPE_FILE = 0o10;
 const LOCAL_SIZE = 30;
@@ -20,8 +20,9 @@ const IGNORABLE = /(^|\/)(\.[^/]*|thumbs\.db|desktop\.ini|)$/i;
 
 /** Refuses what programs would not all unpack as a plain file or folder of this name. @param {Entry} entry */
 function checkFeatures(entry) {
-  const { flags, method, size } = entry;
-  expect(!(flags & ~(FLAG_DESCRIPTOR | FLAG_UTF8 | FLAGS_OF_LEVEL)) && [STORE, DEFLATE].includes(method) && entry.needs <= MAX_NEEDS, 'it has a password or an unusual compression');
+  const { flags, method, size, needs } = entry;
+  const needsMore = (needs & 0xff) > MAX_NEEDS || needs >> 8 === SYSTEM_VMS;
+  expect(!(flags & ~(FLAG_DESCRIPTOR | FLAG_UTF8 | FLAGS_OF_LEVEL)) && [STORE, DEFLATE].includes(method) && !needsMore, 'it has a password or an unusual compression');
   const plain = isFolder(entry) ? size === 0 : !(entry.attributes & DOS_LABEL_OR_FOLDER) && [0, TYPE_FILE].includes(fileType(entry));
   const oneName = (!(flags & FLAG_UTF8) && !entry.stale) || (entry.seconds.length === 0 && textOf(entry.raw) !== null);
   expect(plain && oneName && !entry.unusual && entry.disk === 0 && (method !== STORE || entry.packed === size), `the entry ${entry.name} is malformed or of an unusual kind`);
@@ -35,7 +36,8 @@ function agreesWith(entry, header, extras) {
   const [size, packed] = widen(extras, [header.u32(22), header.u32(18)]);
   /** @type {(local: number, listed: number) => boolean} */
   const agrees = (local, listed) => local === listed || (Boolean(entry.flags & FLAG_DESCRIPTOR) && local === 0);
-  const differing = (header.u16(6) ^ entry.flags) & ~FLAGS_OF_LEVEL & ~(/[\x80-\xff]/.test(entry.raw) ? 0 : FLAG_UTF8);
+  const harmless = (entry.method === DEFLATE ? FLAGS_OF_LEVEL : 0) | (/[\x80-\xff]/.test(entry.raw) ? 0 : FLAG_UTF8);
+  const differing = (header.u16(6) ^ entry.flags) & ~harmless;
   return !extras.unusual && differing === 0 && header.u16(8) === entry.method && agrees(header.u32(14), entry.crc) && agrees(packed, entry.packed) && agrees(size, entry.size);
 }
 

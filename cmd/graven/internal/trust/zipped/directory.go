@@ -133,7 +133,7 @@ func findDirectory(in source, size int64) (extent, error) {
 
 func widenDirectory(in source, d extent, locator fields) (extent, error) {
 	at := d.end - locatorSize - end64Size
-	if locator.u32(4) != 0 || locator.u64(8) != at || locator.u32(16) > 1 {
+	if locator.u32(4) != 0 || locator.u64(8) != at || locator.u32(16) != 1 {
 		return d, errDirectory
 	}
 	large, err := in.read(at, end64Size)
@@ -200,7 +200,7 @@ func readEntry(f fields) (e *entry, rest fields, err error) {
 		return nil, nil, errDirectory
 	}
 	e = &entry{
-		raw: string(f[centralSize:extra]), needs: int64(f[6]), flags: f.u16(8), method: f.u16(10),
+		raw: string(f[centralSize:extra]), needs: f.u16(6), flags: f.u16(8), method: f.u16(10),
 		crc: f.u32(16), packed: f.u32(20), size: f.u32(24), disk: f.u16(34), attributes: f.u32(38), header: f.u32(42),
 	}
 	if e.extras = readExtras(f[extra:comment], e.raw); !e.widen(&e.size, &e.packed, &e.header) {

@@ -19,7 +19,9 @@ const (
 	flagsOfLevel   = 3 << 1
 	knownFlags     = flagDescriptor | flagUTF8 | flagsOfLevel
 
-	maxNeeds = 46 // unzip skips an entry that needs a later version
+	// unzip skips an entry that needs a later version, or this system.
+	maxNeeds  = 46
+	systemVMS = 2
 
 	dosLabel  = 0x08
 	dosFolder = 0x10
@@ -33,7 +35,8 @@ func (e *entry) fileType() int64 { return e.attributes >> 28 }
 
 // checkFeatures refuses what programs would not all unpack as a plain file or folder of this name.
 func (e *entry) checkFeatures() error {
-	if e.flags&^knownFlags != 0 || e.method != methodStore && e.method != methodDeflate || e.needs > maxNeeds {
+	needsMore := e.needs&0xff > maxNeeds || e.needs>>8 == systemVMS
+	if e.flags&^knownFlags != 0 || e.method != methodStore && e.method != methodDeflate || needsMore {
 		return unreadable("it has a password or an unusual compression")
 	}
 	plain := e.attributes&(dosLabel|dosFolder) == 0 && (e.fileType() == 0 || e.fileType() == typeFile)
@@ -127,7 +130,10 @@ func (e *entry) agreesWith(header fields, x extras) bool {
 		return false
 	}
 	agrees := func(local, listed int64) bool { return local == listed || later && local == 0 }
-	differing := (header.u16(6) ^ e.flags) &^ flagsOfLevel
+	differing := header.u16(6) ^ e.flags
+	if e.method == methodDeflate { // 7-Zip overlooks these only here
+		differing &^= flagsOfLevel
+	}
 	if !strings.ContainsFunc(e.raw, isBeyondASCII) {
 		differing &^= flagUTF8
 	}
