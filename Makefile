@@ -29,9 +29,11 @@ CLIENT_TESTS = ^(TestClients|TestForeignClients)$$
 # At the size of test-release, these need the machine to themselves.
 LARGE_TESTS = ^(TestClusterFourTimesItsDisks|TestPushes)$$
 PLANTED_TESTS = ^TestPlantedBugs$$
+# These need a browser, the clients and the scripts; test-readers runs them.
+READER_TESTS = ^(TestMatrix|TestVerdictsWithoutAFeature|TestReadersOf.*|TestPackagesOfLives)$$
 UPGRADE = ./internal/tests/upgrade
-# The planted bugs have a target of their own. In a release, so have the large tests and the upgrade.
-NOT_SWEPT = $(if $(GRAVEN_RELEASE),-without $(UPGRADE) -skip '$(CLIENT_TESTS)|$(LARGE_TESTS)|$(PLANTED_TESTS)',-skip '$(CLIENT_TESTS)|$(PLANTED_TESTS)')
+# The planted bugs and the readers have targets of their own. In a release, so have the large tests and the upgrade.
+NOT_SWEPT = $(if $(GRAVEN_RELEASE),-without $(UPGRADE) -skip '$(CLIENT_TESTS)|$(LARGE_TESTS)|$(PLANTED_TESTS)|$(READER_TESTS)',-skip '$(CLIENT_TESTS)|$(PLANTED_TESTS)|$(READER_TESTS)')
 DEPLOYMENTS = cluster tenant
 # The files in interop/ whose tests take their deployment from GRAVEN_DEPLOYMENT.
 DEPLOYED_SUITES = sql_test.go frameworks_test.go pgbench_test.go s3clients_test.go s3compare_test.go
@@ -110,7 +112,7 @@ test-release: ## before a release: upgrades, packages, other platforms and the s
 
 .PHONY: test-upgrade
 test-upgrade: ## upgrade a cluster of the previous release, and roll it back; needs the Git history
-	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -timeout 30m $(UPGRADE)
+	GRAVEN_RELEASE=1 $(TEST) $(TESTFLAGS) -skip '$(READER_TESTS)' -timeout 30m $(UPGRADE)
 
 .PHONY: test-large
 test-large: ## the cluster tests that need the machine to themselves; part of make test-release
@@ -169,6 +171,10 @@ browser: ## the console in Chromium; needs node, npm and chromium
 
 screenshots: ## the same, and write its pictures to bin/screenshots
 	GRAVEN_SCREENSHOTS=$(CURDIR)/bin/screenshots $(MAKE) browser
+
+.PHONY: test-readers
+test-readers: ## every stored feature and random lives, honest and forged, with every reader; needs what .ci/run installs
+	$(TEST) $(TESTFLAGS) -run '$(READER_TESTS)' -timeout 120m $(UPGRADE) ./cmd/graven
 
 .PHONY: test-spreadsheet
 test-spreadsheet: ## the CSV files of an audit package in LibreOffice Calc

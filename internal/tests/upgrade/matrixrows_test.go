@@ -211,4 +211,9 @@ var matrix = map[string]matrixRow{
 	"sql-copy-marks/1":  {cells: everyReader, record: "i999999999 "},
 	"package/3":         {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "records", "RECORDS")}},
 	"appliance/1":       unread,
+
+	"package/4": {
+		cells: packages, isOutsideTheLog: true, files: "file",
+		forgeries: []forgery{editedEvidence("file", "-4.00", "-9.00"), editedEvidence("file", "first value", "FIRST VALUE")},
+	},
 }
