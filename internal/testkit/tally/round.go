@@ -57,8 +57,9 @@ func Seed(base uint64) uint64 { return base + uint64(Round())<<32 }
 
 // FirstSeed returns the first of n consecutive seeds that no other round gets. It is 0 in round 0.
 func FirstSeed[N int | uint64](n N) N {
-	// Without the quotient, a slice would get only even or only odd seeds, and tests choose variants by that.
-	return N(Round()+Round()/Slices) * n
+	// A slice must get even and odd seeds, because tests choose variants by that. So its seeds are an odd number apart.
+	const extra = 1 - Slices%2
+	return N(Round()+extra*(Round()/Slices)) * n
 }
 
 // Seeds yields the n seeds from [FirstSeed] on.
