@@ -496,6 +496,8 @@ type SyncOptions struct {
 	Where string
 	// Progress receives the bytes that a delta has copied, and an estimate of the total. It must return quickly.
 	Progress func(done, total int64)
+	// OtherOrigins limits VKey to the log whose origin it names. Another log is mirrored as if there were no VKey.
+	OtherOrigins bool
 }
 
 // Mirror is a name in a store under which a read-only copy of another vault is kept. It is a [Target], and safe for

@@ -40,6 +40,8 @@ type RestoreOptions struct {
 	// LeaveBlocks leaves sealed blocks of values in their bucket, as if they were evicted. Their values are not
 	// verified. Only the command's reader of a bucket supports it; with others it is an error.
 	LeaveBlocks bool
+	// OtherOrigins limits VKey to the log whose origin it names. A backup of another log is restored without a key.
+	OtherOrigins bool
 }
 
 // RestoreReport describes a vault that was restored.

@@ -19,7 +19,7 @@ import (
 // Groups of global flags, separated by spaces.
 const (
 	keyFlags    = " passphrase-file passphrase-command signer-socket master-key-file master-key-command"
-	storeFlags  = " store lock-wait memory" + keyFlags
+	storeFlags  = " store vkey lock-wait memory" + keyFlags
 	callFlags   = cli.LoginFlags + " consistency read-for read-case"
 	trustFlags  = " vkey trust-first-key"
 	serverFlags = " server trust-erasures" + callFlags + trustFlags
@@ -61,18 +61,18 @@ var flagUses = []flagUse{
 			"policy, policy show, policy set, authority, authority show, authority propose, authority apply",
 		"vault output", storeFlags, serverFlags,
 	},
-	{"check, witnesses, witnesses set, witnesses clear", "vault output", storeFlags, "server" + callFlags},
+	{"check, witnesses, witnesses set, witnesses clear", "vault output", storeFlags, "server vkey" + callFlags},
 	{"vault, vault list, vault create", "output", storeFlags, "server" + callFlags},
 	{"vault close", "output", storeFlags, serverFlags},
 	{"vault remove", "output actor sign", storeFlags + " tsa-credentials", serverFlags},
 	{"init, rebuild, adopt, evict, recall, key encrypt, key decrypt", "vault output" + storeFlags, "", ""},
 	{"restore", "vault output" + storeFlags, "", ""}, // it has its own note for the flags of keys
 	{"repair", "vault output" + storeFlags + callFlags, "", ""},
-	{"sync", "vault output lock-wait memory" + callFlags, "", ""},
-	{"lane init", "vault output vkey" + storeFlags + callFlags, "", ""},
+	{"sync", "vault output vkey lock-wait memory" + callFlags, "", ""},
+	{"lane init", "vault output" + storeFlags + callFlags, "", ""},
 	{"lane refresh", "vault output" + storeFlags + callFlags, "", ""},
 	{"lane send, lane import", "vault output" + storeFlags, "", ""},
-	{"lane merge, lane resolve", "vault output actor sign lock-wait memory", "store" + keyFlags, serverFlags},
+	{"lane merge, lane resolve", "vault output actor sign lock-wait memory", "store vkey" + keyFlags, serverFlags},
 	{"lane, lane status, lane conflicts, lane origin", "vault output", storeFlags, serverFlags},
 	{"audit", "output read-for read-case" + cli.LoginFlags + trustFlags, "", ""},
 	{"serve", "output tsa-credentials anchor-token-file" + storeFlags, "", ""},
@@ -87,7 +87,7 @@ var flagUses = []flagUse{
 	{"cluster policy", "output" + serverFlags, "", ""},
 	{"authority sign", "output sign", "", ""},
 	{"grant tenant-key", "output token-file", "", ""},
-	{"verify", "output memory", "", ""},
+	{"verify", "output vkey memory", "", ""},
 	{"cluster new, cluster renew, version", "output", "", ""},
 	{"demo, man, manual, completion bash, completion fish, completion powershell, completion zsh", "", "", ""},
 }
@@ -140,8 +140,6 @@ func noteUnusedFlags(a *cli.App, cmd *cobra.Command) {
 				a.Talk("note: --actor has no effect with --server, unless --sign is given too")
 			}
 		case listsFlag(use.local, f.Name) && !remote, listsFlag(use.remote, f.Name) && remote:
-		case f.Name == "vkey" && !remote && listsFlag(use.remote, f.Name):
-			a.Conf.CheckLogKey = true
 		case listsFlag(use.local, f.Name):
 			a.Talk("note: --%s has no effect with --server", typed.Name)
 		case listsFlag(use.remote, f.Name):

@@ -56,6 +56,13 @@ type RestoreOptions struct {
 	Checkpoints [][]byte
 	Lost        func(seq uint64, op *record.Op)
 	LeaveBlocks bool // the source must be an [Archive]
+
+	OtherOrigins bool // VKey applies only to the log whose origin it names
+}
+
+// keyFor returns the verifier key that a log with this origin must have, or "".
+func (o *RestoreOptions) keyFor(origin string) string {
+	return base.KeyFor(origin, o.VKey, o.OtherOrigins)
 }
 
 // RestoreReport says what was restored.
@@ -117,7 +124,7 @@ func Restore(ctx context.Context, s Store, src Reader, o RestoreOptions) (*Resto
 	if o.Vault != "" && o.Vault != m.name {
 		return nil, fmt.Errorf("%w: this is a backup of vault %q, not of %q; a vault cannot be renamed, because its name is in its first record", base.ErrInvalid, m.name, o.Vault)
 	}
-	if _, changed := m.File(vaultdir.SuccessionFile); o.VKey != "" && !changed && m.Note != nil { // else it may be known by an older key: see isWhat
+	if _, changed := m.File(vaultdir.SuccessionFile); o.keyFor(m.head.Origin) != "" && !changed && m.Note != nil { // else it may be known by an older key: see isWhat
 		if _, err := vaultdir.OpenNote(m.Note, strings.TrimSpace(o.VKey)); err != nil {
 			return nil, fmt.Errorf("%w: this is a backup of vault %q of log %s, whose checkpoint is not signed by the key %s", base.ErrOtherKey, m.name, m.head.Origin, strings.TrimSpace(o.VKey))
 		}
@@ -395,7 +402,7 @@ func (r *restorer) isWhat(v Vault, w *ledger.View) error {
 	case w.Head() != r.m.head:
 		return manifestError("the checkpoint has size %d and root %v, but the log has size %d and root %v", r.m.head.Size, r.m.head.Root, w.Head().Size, w.Head().Root)
 	}
-	return w.Authority().IsKnownBy(r.o.VKey)
+	return w.Authority().IsKnownBy(r.o.keyFor(w.Head().Origin))
 }
 
 // nothingElse demands that every sealed block is one that a record names, that every

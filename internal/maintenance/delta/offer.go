@@ -99,7 +99,7 @@ func (o *offer) readSuccession(text []byte) error {
 
 // verify shows that the log has signed the offer.
 func (r *receiver) verify(o *offer) error {
-	if err := o.by.IsKnownBy(r.opts.VKey); err != nil {
+	if err := o.by.IsKnownBy(r.opts.keyFor(o.origin)); err != nil {
 		return fmt.Errorf("the source: %w", err)
 	}
 	head, err := o.by.Open(o.shown.Checkpoint)
@@ -161,7 +161,7 @@ func (r *receiver) crossOrigin(l *ledger.Ledger, o *offer) error {
 	case loss == nil:
 	case l.Tip.Next > loss.Size:
 		return fmt.Errorf("%w: the source continues under a new origin after a loss: %v. The mirror has %d records, and was not changed. Keep it, because it holds lost records, and sync into a new store", base.ErrLost, loss, l.Tip.Next)
-	case strings.TrimSpace(r.opts.VKey) == "" && goalIn(l.Dir, vaultdir.IncomingFile).Origin != o.origin: // else an earlier sync has decided
+	case r.opts.keyFor(o.origin) == "" && goalIn(l.Dir, vaultdir.IncomingFile).Origin != o.origin: // else an earlier sync has decided
 		return fmt.Errorf("the source: %w", o.by.IsKnownBy(now.Vkeys[0]))
 	}
 	return nil

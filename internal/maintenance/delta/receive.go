@@ -382,7 +382,7 @@ func (r *receiver) show(v Vault) error {
 	if err != nil {
 		return err
 	}
-	if err := view.Authority().IsKnownBy(r.opts.VKey); err != nil {
+	if err := view.Authority().IsKnownBy(r.opts.keyFor(view.Head().Origin)); err != nil {
 		if r.goal.Size < r.envelope.to {
 			return nil // the key may be a later one, which the offer behind this goal has to show
 		}

@@ -25,7 +25,12 @@ type Options struct {
 	Where string
 	// Progress is told how many bytes a delta has moved so far and, about, will in all. It must be quick.
 	Progress func(done, total int64)
+	// OtherOrigins limits VKey to the log whose origin it names.
+	OtherOrigins bool
 }
+
+// keyFor returns the verifier key that a log with this origin must have, or "".
+func (o Options) keyFor(origin string) string { return base.KeyFor(origin, o.VKey, o.OtherOrigins) }
 
 // Report says what a sync moved.
 type Report struct {

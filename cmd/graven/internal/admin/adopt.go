@@ -100,6 +100,9 @@ func adopt(ctx context.Context, a *cli.App, newest []string, nothingNewer bool, 
 	if err := refuseNode(a, nodeAdoptAdvice); err != nil {
 		return err
 	}
+	if err := target.CompareStore(ctx, a); err != nil {
+		return err
+	}
 	return target.WithStore(ctx, a, false, func(s *graven.Store) error {
 		r, err := s.Adopt(ctx, a.Conf.Vault, o)
 		if errors.Is(err, graven.ErrLost) {

@@ -42,6 +42,16 @@ func (c *coverage) take(a *cli.App, list target.VaultList) {
 	list.Tell(a)
 }
 
+// compareWithKey compares the vaults to work on with the user's verifier key.
+func (c *coverage) compareWithKey(ctx context.Context, a *cli.App) error {
+	if a.Conf.LogKeySetting == "" && slices.Contains(c.names, a.Conf.Vault) { // a flag is about the chosen vault
+		if err := target.CompareStore(ctx, a); err != nil {
+			return err
+		}
+	}
+	return target.CompareVaults(ctx, a, c.names)
+}
+
 // withWarning returns a vault's warnings for the JSON output, with that about the list of vaults.
 func (c *coverage) withWarning(warnings []string) []string {
 	if c.warning == "" {
@@ -140,6 +150,8 @@ type outcomes struct {
 	failed  []string
 	errs    []error
 	missed  error // why the command may have missed a vault
+
+	distrusted bool // the user's key does not vouch for a vault that is intact
 }
 
 // add records the result of a vault.
@@ -178,9 +190,9 @@ func (o *outcomes) summary() map[string]any {
 	out := maps.Clone(o.items[0])
 	if o.several {
 		for _, item := range o.items {
-			item["ok"] = item["error"] == nil
+			item["ok"] = item["error"] == nil && (!o.distrusted || len(o.errs) > 0)
 		}
-		out["vaults"], out["ok"] = o.items, len(o.errs) == 0
+		out["vaults"], out["ok"] = o.items, len(o.errs) == 0 && !o.distrusted
 	}
 	if o.missed != nil {
 		out["ok"], out["incomplete"] = false, true

@@ -103,6 +103,9 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 	if b.source, b.coverage, err = openSource(ctx, a); err != nil {
 		return err
 	}
+	if err := b.compareWithKey(ctx, a); err != nil {
+		return err
+	}
 	server, remote := b.source.(*serverSource)
 	if remote {
 		server.addLedgers(&b.coverage)

@@ -34,6 +34,8 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"index and state on disk. All damage is listed with its file and offset. A damaged vault does not\n" +
 			"stop the check of the others. With --vault, only that vault is checked. --vault '' checks all vaults\n" +
 			"even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
+			"Without --vkey, GRAVEN_LOG_KEY or the setting log-key, a check shows only that each vault agrees with\n" +
+			"itself. With a key, that key must have signed the log. The vaults of other logs are named.\n\n" +
 			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
 			"\"graven help exit-codes\" for the other codes." +
 			cli.Details +
@@ -72,6 +74,7 @@ type finding struct {
 type checkRun struct {
 	outcomes
 	coverage
+	keyCoverage
 	options  graven.CheckOptions
 	source   source
 	progress *cli.VaultsProgress
@@ -97,6 +100,9 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 		c.gap = c.listed.Gap
 	}
 	c.outcomes = outcomes{a: a, several: len(c.names) > 1, missed: c.gap}
+	if err := c.readKey(ctx); err != nil {
+		return err
+	}
 	command, verb := "check", "checked"
 	if o.Rebuild {
 		command, verb = "rebuild", "rebuilt"
@@ -116,10 +122,11 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 	if o.Quick && len(c.items) > 0 {
 		a.Talk("note: the contents of values were not read; to verify them, leave out --quick")
 	}
+	keyErr := c.concludeKey(ctx)
 	if failedOneOfSeveral := c.several && len(c.errs) > 0; failedOneOfSeveral || c.gap != nil {
 		c.withholdOK()
 	}
-	return errors.Join(c.print(c.json), c.err(command), c.gap)
+	return errors.Join(c.print(c.json), c.err(command), keyErr, c.gap)
 }
 
 // withholdOK rewords the verdicts on intact vaults, so that a script that looks for "ok" does not find it.
@@ -237,6 +244,9 @@ func (c *checkRun) conclude(ctx context.Context, v *vaultCheck) error {
 			}
 			if err := c.report(r.Report, newer); err != nil {
 				return err
+			}
+			if !r.Report.Damaged() {
+				c.compareWithKey(ctx, r.Vault)
 			}
 		}
 		if r.Err != nil {

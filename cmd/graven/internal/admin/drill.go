@@ -65,7 +65,7 @@ func (r *restoreRun) finishDrill(context.Context) error {
 		r.shortfall(restoring.MissingLedgers(r.audited, slices.Concat(r.restored, r.failed))...)
 	}
 	r.shortfall(r.Drill.UnusedKeys()...)
-	return nil
+	return r.concludeKey()
 }
 
 func (r *restoreRun) reportDrill(took time.Duration) error {
@@ -75,7 +75,7 @@ func (r *restoreRun) reportDrill(took time.Duration) error {
 	}
 	for _, item := range r.items {
 		name, _ := item["vault"].(string)
-		item["ok"] = !slices.Contains(r.failed, name)
+		item["ok"] = !slices.Contains(r.failed, name) && !r.distrusted
 	}
 	out := map[string]any{
 		"drill": true, "ok": len(problems) == 0, "seconds": took.Seconds(), "vaults": append([]map[string]any{}, r.items...), "problems": problems,

@@ -99,6 +99,9 @@ func (n *newOrigin) run(ctx context.Context, a *cli.App, newest, keys []string, 
 	if err := refuseNode(a, nodeAdoptAdvice); err != nil {
 		return err
 	}
+	if err := target.CompareStore(ctx, a); err != nil {
+		return err
+	}
 	return target.WithStore(ctx, a, false, func(s *graven.Store) error {
 		all, err := s.Vaults(ctx)
 		if err != nil {

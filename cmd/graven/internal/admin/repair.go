@@ -64,7 +64,8 @@ func repairCommand(a *cli.App) *cobra.Command {
 						"  graven restore "+cli.Quote(cli.OneLine(from))+" --store NEWDIR\n  graven repair --from NEWDIR --store "+cli.Quote(cli.OneLine(a.Conf.Store)))
 				}
 			}
-			key, err := readLogKey(cmd.Context(), a, vkey)
+			a.Conf.UseOwnKey(vkey)
+			key, err := target.OptionalKey(cmd.Context(), a)
 			if err != nil {
 				return err
 			}
@@ -75,7 +76,7 @@ func repairCommand(a *cli.App) *cobra.Command {
 				nameDamaged(cmd.Context(), a, name)
 			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
-				return repairStore(cmd.Context(), a, s, from, graven.RepairOptions{VKey: key})
+				return repairStore(cmd.Context(), a, s, from, key)
 			})
 		},
 	}
@@ -105,7 +106,11 @@ func repairAdvice(err error) error {
 }
 
 // repairStore repairs the chosen vault, or else every vault that the source has a copy of.
-func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, o graven.RepairOptions) error {
+func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, key *target.TrustedKey) error {
+	var o graven.RepairOptions
+	if key != nil && key.IsDemanded() {
+		o.VKey = key.Text
+	}
 	c, err := coverStore(ctx, a, s)
 	if err != nil {
 		return err
@@ -127,7 +132,7 @@ func repairStore(ctx context.Context, a *cli.App, s *graven.Store, from string, 
 	o.Progress = p
 	for _, name := range names {
 		p.Begin(name)
-		r, err := repairFrom(ctx, a, s, name, copies[name], o)
+		r, err := repairUnderKey(ctx, a, s, key, name, copies[name], o)
 		p.End()
 		if err = reportRepair(a, r, err, results.several); endsCommand(ctx, err) {
 			return err

@@ -15,7 +15,6 @@ import (
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/restoring"
 	"graven/local"
-	"graven/proof"
 )
 
 type restoreFlags struct {
@@ -67,7 +66,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"values, states and the checkpoint's signature. A vault that is damaged, incomplete or missing from\n" +
 			"the backup is reported and not restored; the others are.\n\n" +
 			"With --vkey, the vault that --vault names, or else the backup's first vault, must belong to the log\n" +
-			"with that verifier key.\n\n" +
+			"with that verifier key. GRAVEN_LOG_KEY and the setting log-key apply to the vault whose log they name.\n\n" +
 			"A backup of the ledger has no data keys. --key-backup restores the keyrings too, and with\n" +
 			"--recovery-key also the signing keys. The passphrase or master key that you give protects them in\n" +
 			"the new store. The command says which encrypted values are readable, erased or without a key.\n\n" +
@@ -105,21 +104,6 @@ func restoreCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
-// readLogKey reads the value of --vkey, which may be empty.
-func readLogKey(ctx context.Context, a *cli.App, vkey string) (string, error) {
-	if vkey == "" {
-		return "", nil
-	}
-	key, err := a.ReadVKey(ctx, vkey, proof.TypeEd25519)
-	if err != nil {
-		return "", err
-	}
-	if _, err := proof.ParseVKey(key); err != nil {
-		return "", cli.Usage("--vkey: %w", err)
-	}
-	return key, nil
-}
-
 // restore reads from archived, unless that is nil.
 func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, archived *archiveSource) (err error) {
 	r := &restoreRun{outcomes: outcomes{a: a}, advice: memberAdvice, partial: f.partial}
@@ -130,7 +114,8 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 	if err := r.partial.prepare(ctx, a, source, archived, f.drill); err != nil {
 		return err
 	}
-	if r.vkey, err = readLogKey(ctx, a, f.vkey); err != nil {
+	a.Conf.UseOwnKey(f.vkey)
+	if r.key, err = target.GivenKey(ctx, a); err != nil {
 		return err
 	}
 	if f.keyBackup != "" {

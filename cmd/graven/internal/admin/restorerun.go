@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/service/backupset"
 	"graven/internal/service/restoring"
 	"graven/reads"
@@ -19,7 +20,7 @@ type restoreRun struct {
 	outcomes
 	restoring.Run
 	store    *graven.Store
-	vkey     string
+	key      *target.TrustedKey // nil if none was given
 	selected restoring.Selection
 	partial  restorePartial
 	upTo     map[string]uint64 // by vault
@@ -36,6 +37,8 @@ type restoreRun struct {
 	mirrors  []string // those of restored that need no adoption
 	keyless  []string
 	audited  []string // restored vaults that have had a read ledger
+
+	uncovered []string // restored vaults that the key does not vouch for
 }
 
 // restoreFunc restores one vault from the source.
@@ -99,7 +102,7 @@ func (r *restoreRun) failBackup(err error) {
 // single restores the backup of one vault.
 func (r *restoreRun) single(restore restoreFunc) error {
 	r.progress = r.a.NewVaultsProgress("restored", nil, nil)
-	o := graven.RestoreOptions{VKey: r.vkey}
+	o := graven.RestoreOptions{VKey: r.demandedKey()}
 	if r.a.Conf.VaultGiven {
 		o.Vault = r.a.Conf.Vault
 	}
@@ -138,7 +141,7 @@ func (r *restoreRun) existsError(name string, present []string) error {
 func (r *restoreRun) member(ctx context.Context, name string, restore restoreFunc) error {
 	r.progress.Begin(name)
 	var backup graven.BackupInfo
-	o := r.selected.Options(name, r.vkey, &backup)
+	o := r.selected.Options(name, r.demandedKey(), &backup)
 	err := r.vault(restore, o)
 	switch {
 	case err == nil && backup.Vault != name && o.StoredAs == "":
@@ -146,7 +149,7 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 	case err == nil:
 	case endsCommand(ctx, err):
 		return err
-	case errors.Is(err, graven.ErrOtherKey):
+	case errors.Is(err, graven.ErrOtherKey) && r.demandedKey() != "":
 		return cli.WithHint(err, fmt.Sprintf("Nothing was restored. The verifier key does not belong to vault %s. If it belongs to another vault of the backup, name that vault with --vault. "+
 			"A backup from before a key rotation or a new origin requires the earlier verifier key.", name))
 	default:
@@ -177,6 +180,8 @@ func memberAdvice(err error, name string) error {
 		return cli.WithHint(err, salvagedAdvice)
 	case errors.Is(err, graven.ErrDamaged):
 		return cli.WithHint(err, "This vault was not restored. Restore it from another backup with --vault "+name+". "+salvageAdvice+"\n"+repairBackupAdvice)
+	case errors.Is(err, graven.ErrOtherKey):
+		return cli.WithHint(err, "This vault was not restored. A backup from before a key rotation requires the earlier verifier key in --vkey.")
 	case errors.Is(err, graven.ErrFull):
 		return cli.WithHint(err, "Free some disk space for the store and run the restore again; it keeps the vaults that are restored.")
 	}
@@ -189,6 +194,7 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 	o.Update = true
 	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
 	r.partial.apply(&o)
+	r.applyKey(&o)
 	v, err := restore(o)
 	r.progress.End()
 	if err != nil {
@@ -216,6 +222,7 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 		"vault": v.Vault, "id": v.ID, "origin": v.Origin, "size": v.Size, "root": v.Root.String(), "files": v.Files, "bytes": v.Bytes,
 		"vkeys": v.VKeys, "keys": v.Keys, "writable": false,
 	}, fmt.Sprintf("ok: vault %s, size %d, root %v; log key %s", v.Vault, v.Size, v.Root, v.VKeys[0]))
+	r.noteCoverage(v, o)
 	r.partial.report(r, v)
 	return nil
 }
@@ -243,7 +250,7 @@ func (r *restoreRun) finish(ctx context.Context) error {
 			r.a.Talk("%s", r.a.RestoreLedgerAdvice(name))
 		}
 	}
-	if r.vkey != "" && r.several {
+	if r.demandedKey() != "" && r.several {
 		others := slices.DeleteFunc(slices.Clone(r.restored), func(name string) bool { return name == r.selected.Names[0] })
 		if len(others) > 0 {
 			r.a.Talk("note: --vkey applies to vault %s only. Compare the log key of each other vault with your own copy: %s", r.selected.Names[0], strings.Join(others, ", "))
@@ -261,7 +268,8 @@ func (r *restoreRun) finish(ctx context.Context) error {
 		adviseAdoption(r.a, "The vaults are read-only until you adopt them.", waiting, r.keyless)
 	}
 	r.adviseUpTo()
-	return errors.Join(r.print(r.summary), r.err("restore"))
+	keyErr := r.concludeKey()
+	return errors.Join(r.print(r.summary), r.err("restore"), keyErr)
 }
 
 func (r *restoreRun) summary() map[string]any {

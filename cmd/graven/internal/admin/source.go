@@ -7,7 +7,6 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/cmd/graven/internal/target"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
@@ -138,11 +137,6 @@ func idsOf(s backupset.Store, names []string) map[string]string {
 }
 
 func (l *storeSource) reading(ctx context.Context, name string, fn func(*graven.Store) (*graven.BackupReport, error)) (*graven.BackupReport, error) {
-	if l.a.Conf.CheckLogKey && name == l.a.Conf.Vault { // opening the vault compares it with --vkey
-		if err := target.WithVault(ctx, l.a, true, func(*graven.Vault) error { return nil }); err != nil {
-			return &graven.BackupReport{}, err
-		}
-	}
 	s, err := l.open(true)
 	if err != nil {
 		return nil, err

@@ -41,7 +41,7 @@ func initCommand(a *cli.App) *cobra.Command {
 			s, err := local.Create(cmd.Context(), a.Conf.Store, graven.CreateOptions{Vault: a.Conf.Vault, Origin: origin}, o)
 			if ifMissing && errors.Is(err, graven.ErrStoreExists) {
 				a.Talk("%s already holds a store; nothing was changed.", a.Conf.Store)
-				return nil
+				return target.CompareStore(cmd.Context(), a)
 			} else if err != nil {
 				return err
 			}
@@ -51,6 +51,9 @@ func initCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			cli.MarkNewStore(a.Conf.Store, v.Name())
+			if a.Conf.LogKey != "" && a.Conf.LogKeySetting == "" {
+				a.Talk("note: --vkey has no effect on a new vault, which has a new key")
+			}
 			noteKeyFiles(a, s, v.Name(), origin)
 			return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
 		},
@@ -110,6 +113,9 @@ func vaultCommand(a *cli.App) *cobra.Command {
 				a.Unverified("the new vault's key")
 				return welcome(a, a.Conf.Server, v)
 			}
+			if err := compareAnyVault(cmd.Context(), a); err != nil {
+				return err
+			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
 				if _, is := reads.Of(argv[0]); is {
 					return cli.Usage("vault %q: names that end with %s are reserved for read ledgers, which the server creates", argv[0], reads.Suffix)
@@ -131,7 +137,16 @@ func vaultCommand(a *cli.App) *cobra.Command {
 	return cmd
 }
 
+// compareAnyVault compares the chosen vault with the user's key, for a command that is about the whole store.
+func compareAnyVault(ctx context.Context, a *cli.App) error {
+	a.Conf.RelaxKey()
+	return target.CompareStore(ctx, a)
+}
+
 func listVaults(ctx context.Context, a *cli.App) error {
+	if err := compareAnyVault(ctx, a); err != nil {
+		return err
+	}
 	list, err := target.Vaults(ctx, a)
 	if err != nil {
 		return err

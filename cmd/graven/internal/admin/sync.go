@@ -23,6 +23,8 @@ import (
 
 // syncOptions are the flags of sync.
 type syncOptions struct {
+	key *target.TrustedKey // nil if none was given
+
 	vkey     string
 	only     string // the vault; empty: all
 	as       string // its name at TO; empty: the same
@@ -78,14 +80,8 @@ func syncCommand(a *cli.App) *cobra.Command {
 			if o.vkey != "" && o.only == "" {
 				return cli.Usage("--vkey applies to a single vault: choose that vault with --vault")
 			}
-			if o.vkey != "" {
-				var err error
-				if o.vkey, err = a.ReadVKey(cmd.Context(), o.vkey, proof.TypeEd25519); err != nil {
-					return err
-				}
-				if _, err := proof.ParseVKey(o.vkey); err != nil {
-					return cli.Usage("--vkey: %w", err)
-				}
+			if err := o.readKey(cmd.Context(), a, to); err != nil {
+				return err
 			}
 			return runSync(cmd.Context(), a, from, to, o)
 		},
@@ -226,9 +222,10 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 	}
 	var failed []error
 	for _, name := range names {
-		r, err := syncVault(ctx, a, from, to, name, o)
+		used := o
+		r, err := syncVault(ctx, a, from, to, name, &used)
 		if err = adviseSync(cli.FullAt(to.String(), err)); err == nil {
-			err = saySynced(a, r, from, to, o)
+			err = saySynced(a, r, from, to, used)
 		}
 		if ctx.Err() != nil {
 			return err
@@ -296,8 +293,8 @@ func (e *firstOf) Error() string {
 }
 func (e *firstOf) Unwrap() error { return e.first }
 
-// syncVault syncs one vault.
-func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, o syncOptions) (r transport.Report, err error) {
+// syncVault syncs one vault. It sets o.vkey if o.key covers a local source.
+func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, o *syncOptions) (r transport.Report, err error) {
 	var source graven.Source
 	if from.dir != "" {
 		stored := &syncSource{a: a, dir: from.dir, name: name}
@@ -305,9 +302,11 @@ func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, 
 			return r, err
 		}
 		defer stored.close()
-		if to.server != "" && o.vkey != "" {
-			if err := checkSourceKey(stored.vault, o.vkey); err != nil {
+		if o.key != nil && (to.server != "" || o.vkey == "") {
+			if covered, err := checkSourceKey(stored.vault, o.key); err != nil {
 				return r, fmt.Errorf("%v: %w", from, err)
+			} else if covered {
+				o.vkey = o.key.Text
 			}
 		}
 		source = stored
@@ -322,7 +321,7 @@ func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, 
 	var dest graven.Target
 	switch {
 	case to.store != nil:
-		dest = to.store.Mirror(mirror, graven.SyncOptions{VKey: o.vkey, Where: from.where()})
+		dest = to.store.Mirror(mirror, o.mirrorOptions(from))
 		defer to.store.Release(mirror) // a thousand do not stay in memory
 	case to.folder != "":
 		dest = transport.Folder{Dir: to.folder, Name: mirror}
@@ -354,7 +353,11 @@ func (e *syncEnd) where() string {
 
 // saySynced says what has moved.
 func saySynced(a *cli.App, r transport.Report, from, to *syncEnd, o syncOptions) error {
-	if r.Created && o.vkey == "" && to.store != nil {
+	compared := o.wasCompared(r, to)
+	if o.key != nil && !compared {
+		o.key.WarnUncovered(r.Vault)
+	}
+	if r.Created && !compared && to.store != nil {
 		a.Talk("vault %q is new in the mirror; its verifier key was taken from the source on trust: %s", r.Vault, r.VKey)
 	}
 	if from.folder != "" && to.server != "" && o.vkey != "" && r.VKey != "" && r.VKey != o.vkey {

@@ -5,7 +5,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,9 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/proof"
 )
 
 // checkSyncFlags refuses or reports the flags that have no effect for this FROM and TO.
@@ -45,29 +42,6 @@ func checkSyncFlags(a *cli.App, cmd *cobra.Command, from, to *syncEnd, o syncOpt
 	}
 	if a.Conf.VaultGiven && !given("vault") && from.vault == "" {
 		a.Talk("note: sync copies every vault, although the settings name the vault %q; pass --vault to copy only that one", a.Conf.Vault)
-	}
-	return nil
-}
-
-// checkSourceKey refuses a vault that never had the verifier key vkey. A server cannot do this for an
-// edge, because it checks the key in its list of edges instead.
-func checkSourceKey(v *graven.Vault, vkey string) error {
-	if slices.Contains(v.VKeys(), vkey) {
-		return nil
-	}
-	verifier, err := proof.NewVerifier(vkey)
-	if err != nil {
-		return err
-	}
-	handover, err := v.View().ProveHandover()
-	if err == nil {
-		_, err = verifier.Follow(handover)
-	}
-	if errors.As(err, new(*proof.NewOriginError)) {
-		return fmt.Errorf("%w: %w", graven.ErrOtherKey, err)
-	}
-	if err != nil {
-		return fmt.Errorf("%w: the log has the verifier key %s, expected %s", graven.ErrOtherKey, v.VKeys()[0], vkey)
 	}
 	return nil
 }

@@ -34,6 +34,8 @@ type App struct {
 	raises   raises
 	advised  advisedCommands
 
+	keyWarnings warnings
+
 	unverified string // the last such note, which is not repeated for each vault
 	parent     *App   // that this one is a copy of, if any; bar and the notes are those of the root
 }

@@ -78,8 +78,10 @@ type Config struct {
 	sources []settingSource
 	// signOfStore is the setting sign in the store's own settings file.
 	signOfStore string
-	// CheckLogKey is true if a local vault must have LogKey. As a setting, that is a server's key.
-	CheckLogKey bool `koanf:"-"`
+	// LogKeySetting names the variable or the line of the settings file that has LogKey. It is empty for a flag.
+	LogKeySetting string `koanf:"-"`
+	// ServerSetting is true if a variable or the settings file names a server, whether or not the command uses it.
+	ServerSetting bool `koanf:"-"`
 	// otherParty is true if the command's --vkey is the key of another party.
 	otherParty bool
 
@@ -163,7 +165,7 @@ func AddConfigFlags(f *pflag.FlagSet) {
 	f.String("server-ca", "", "PEM file with the certificate authorities to trust for the server")
 	f.String("client-cert", "", "PEM file with a client certificate to use instead of an access token")
 	f.String("client-key", "", "PEM file with the private key of --client-cert")
-	f.String("vkey", "", "verifier key, or @FILE, that the server's log must have; remembered for later commands (or set GRAVEN_LOG_KEY)")
+	f.String("vkey", "", "verifier key, or @FILE, that the log must have; remembered for a server (or set GRAVEN_LOG_KEY)")
 	f.String("consistency", "linearizable", "how fresh the answers of a cluster node must be: linearizable, bounded=5s or eventual")
 	f.String("read-for", "", "purpose of your reads, if the server records them; see graven reads")
 	f.String("read-case", "", "case reference to record with your reads")
@@ -197,11 +199,12 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
 	consistency := k.String("consistency")
 	logKey := k.String("log-key") // a flag of that name is an alias, and may be one of the command's own --vkey
+	c.LogKeySetting, c.ServerSetting = c.sourceOf("log-key").origin("log-key"), k.String("server") != ""
 	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
 		return Usage("flags: %w", err)
 	}
 	if f := cmd.Root().PersistentFlags().Lookup("vkey"); f != nil && f.Changed {
-		logKey = f.Value.String()
+		logKey, c.LogKeySetting = f.Value.String(), ""
 	}
 	Must(k.Set("log-key", logKey))
 	if f := cmd.Root().PersistentFlags().Lookup("consistency"); f != nil && f.Changed {

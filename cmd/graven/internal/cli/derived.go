@@ -20,7 +20,7 @@ func (a *App) InAnyVault(name string) *App {
 	if name == a.Conf.Vault {
 		return a
 	}
-	return a.With(func(c *Config) { c.Vault, c.LogKey, c.CheckLogKey = name, "", false })
+	return a.With(func(c *Config) { c.Vault, c.LogKey = name, "" })
 }
 
 // root returns the App that holds the state of the run.

@@ -37,6 +37,9 @@ func followStore(ctx context.Context, a *cli.App, f *logFollower) error {
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return err
 	}
+	if err := target.CompareStore(ctx, a); err != nil {
+		return err
+	}
 	o, err := target.WithKeys(ctx, a, graven.Options{ReadOnly: true})
 	if err != nil {
 		return err

@@ -222,6 +222,9 @@ func (f *feed) eachView(ctx context.Context, step func(target.View) error) error
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return err
 	}
+	if err := target.CompareStore(ctx, a); err != nil {
+		return err
+	}
 	o, err := target.WithKeys(ctx, a, graven.Options{ReadOnly: true})
 	if err != nil {
 		return err

@@ -65,6 +65,9 @@ func evictCommand(a *cli.App) *cobra.Command {
 func withVault(ctx context.Context, a *cli.App, fn func(*graven.Store, *graven.Vault) error) error {
 	err := target.WithStore(ctx, a, false, func(s *graven.Store) error {
 		v, err := s.Vault(ctx, a.Conf.Vault)
+		if err == nil {
+			err = target.CompareKey(ctx, a, s, v)
+		}
 		if err != nil {
 			return err
 		}

@@ -87,6 +87,9 @@ func (k *keyrings) each(ctx context.Context, fn func(name string) error) error {
 	if err != nil {
 		return err
 	}
+	if err := target.CompareVaults(ctx, k.a, list.Names); err != nil {
+		return err
+	}
 	list.Tell(k.a)
 	errs := []error{list.Gap}
 	for _, name := range list.Names {

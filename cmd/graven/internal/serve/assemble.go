@@ -163,6 +163,9 @@ func (s *service) run(ctx context.Context, endpoints []endpoint, secure *tls.Con
 // openServed opens the store alone, or as a node of a cluster.
 func openServed(ctx context.Context, a *cli.App, o *serveOptions, options *server.Options) (offered, error) {
 	if o.cluster != "" {
+		if err := target.CompareStore(ctx, a); err != nil { // the node may have missed a change of the key, and must catch up
+			a.WarnOfKey(err.Error())
+		}
 		n, err := openNode(ctx, a, o)
 		if err != nil {
 			return nil, err
@@ -184,6 +187,10 @@ func openServed(ctx context.Context, a *cli.App, o *serveOptions, options *serve
 func openVaults(ctx context.Context, a *cli.App, store *graven.Store) error {
 	names, err := store.Vaults(ctx)
 	if err != nil {
+		return errors.Join(err, store.Close())
+	}
+	isMirror := func(name string) bool { return store.Describe(name).Mirror } // it learns of a new key only if it is served
+	if err := target.CompareOpenStore(ctx, a, store, isMirror); err != nil {
 		return errors.Join(err, store.Close())
 	}
 	for _, name := range names {

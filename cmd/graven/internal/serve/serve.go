@@ -236,6 +236,9 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		return checkServer(ctx, a, &o)
 	}
 	if o.tenants != "" {
+		if a.Conf.LogKey != "" && a.Conf.LogKeySetting == "" {
+			a.Talk("note: --vkey has no effect with --tenants")
+		}
 		return tenancy{}.Serve(ctx, a, &o)
 	}
 	options, secure, err := servedBy(ctx, a, &o)

@@ -12,4 +12,7 @@
 //
 // Commands that read or write keys use [WithKeyValues], which shows a lane together with its copy of home.
 // Commands that need the store's files use [WithStore] or [WithVault], which refuse --server.
+//
+// Opening the chosen vault compares it with the user's verifier key. A command that opens vaults in another way calls
+// [CompareKey], [CompareStore] or [CompareVaults]; one that reports them as verified uses [GivenKey].
 package target

@@ -120,7 +120,7 @@ func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vau
 		for _, what := range st.Notes {
 			a.Talk("note: %s", cli.OneLine(what))
 		}
-		if err := checkRequiredKey(ctx, a, v); err != nil {
+		if err := CompareKey(ctx, a, s, v); err != nil {
 			return err
 		}
 		if !readOnly {

@@ -120,6 +120,9 @@ func rewriteKeys(ctx context.Context, a *cli.App, o graven.Options, become strin
 	if err := cli.WantDirectory("--store", a.Conf.Store); err != nil {
 		return err
 	}
+	if err := target.CompareStore(ctx, a); err != nil {
+		return err
+	}
 	s, err := local.Open(ctx, a.Conf.Store, o) // no vault is opened, so this may be the store of a stopped node
 	if err != nil {
 		return err

@@ -107,11 +107,14 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			if isEvidence(argv[0], o) {
 				return verifyEvidence(cmd, a, argv[0], o)
 			}
+			if o.vkey == "" && o.policy == "" {
+				o.vkey = a.Conf.LogKey
+			}
 			return verifyFileOrPackage(cmd, a, argv[0], o)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE to read it from a file")
+	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE to read it from a file (or set GRAVEN_LOG_KEY)")
 	f.StringVar(&o.subject, "subject", "", "what the proof must be about: a key, record:SEQ, list:PREFIX and so on (see below)")
 	f.StringVar(&o.value, "value", "", "check that this file is exactly the proven value (- for standard input)")
 	f.StringVar(&o.valueKey, "value-key", "", "key, or @FILE, of the encrypted value whose plaintext is in --value")

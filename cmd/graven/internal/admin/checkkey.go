@@ -1,0 +1,89 @@
+package admin
+
+// This file compares the vaults of a check with the user's verifier key. A check alone shows only that a vault agrees
+// with itself, which a vault that was rewritten under another key does too.
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"graven/cmd/graven/internal/target"
+)
+
+// keyCoverage is what the key has shown so far.
+type keyCoverage struct {
+	key       *target.TrustedKey // nil if none was given
+	covers    func(ctx context.Context, vault string) (bool, error)
+	covered   bool     // at least one vault
+	uncovered []string // intact vaults of other logs
+}
+
+func (c *checkRun) readKey(ctx context.Context) (err error) {
+	if c.key, err = target.GivenKey(ctx, c.a); c.key == nil {
+		return err
+	}
+	c.covers = c.key.CoversStored
+	if c.a.Conf.Server != "" {
+		c.covers = c.key.CoversServed
+	}
+	return nil
+}
+
+// compareWithKey compares the vault that was reported last, which is intact.
+func (c *checkRun) compareWithKey(ctx context.Context, vault string) {
+	if c.key == nil {
+		return
+	}
+	covered, err := c.covers(ctx, vault)
+	last := len(c.items) - 1
+	c.items[last]["key_verified"] = covered
+	switch {
+	case err != nil:
+		c.distrust(last)
+		c.fail(vault, err)
+	case covered:
+		c.covered = true
+	default:
+		c.uncovered = append(c.uncovered, vault)
+	}
+}
+
+// concludeKey names the vaults that the key does not cover. It returns an error if it covers none.
+func (c *checkRun) concludeKey(ctx context.Context) error {
+	if len(c.uncovered) == 0 {
+		return nil
+	}
+	if !c.covered && len(c.errs) == 0 && !c.key.IsDemanded() { // a setting may be for a vault that --vault leaves out
+		others := slices.DeleteFunc(slices.Clone(c.all), func(name string) bool { return slices.Contains(c.names, name) })
+		found, err := target.FindCovered(ctx, others, c.covers)
+		if err != nil {
+			c.distrustAll()
+			return err
+		}
+		c.covered = found != ""
+	}
+	if c.covered || len(c.errs) > 0 {
+		c.key.WarnUncovered(c.uncovered...)
+		return nil
+	}
+	err := c.key.NoneCovered(c.uncovered...)
+	if err != nil {
+		c.distrustAll()
+	}
+	return err
+}
+
+// distrust withdraws the verdict on a vault that agrees with itself, but that the key does not vouch for.
+func (o *outcomes) distrust(i int) {
+	o.items[i]["ok"], o.distrusted = false, true
+	if rest, ok := strings.CutPrefix(o.lines[i], "ok: "); ok {
+		o.lines[i] = "UNVERIFIED: " + rest
+	}
+}
+
+func (o *outcomes) distrustAll() {
+	for i := range o.items {
+		o.distrust(i)
+	}
+}

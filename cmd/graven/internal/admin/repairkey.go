@@ -1,0 +1,25 @@
+package admin
+
+import (
+	"context"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+)
+
+// repairUnderKey is repairFrom with the user's verifier key, which may be nil. The repair itself enforces a key on the
+// command line. A setting may be for another log, so it is compared once the vault opens.
+func repairUnderKey(ctx context.Context, a *cli.App, s *graven.Store, key *target.TrustedKey, vault, from string, o graven.RepairOptions) (*graven.RepairReport, error) {
+	if key == nil || key.IsDemanded() {
+		return repairFrom(ctx, a, s, vault, from, o)
+	}
+	if vault == a.Conf.Vault && s.Describe(vault).ID == "" { // without its first record, nothing else names the log's key
+		o.VKey = key.Text
+	}
+	r, err := repairFrom(ctx, a, s, vault, from, o)
+	if err == nil && !r.Failed() {
+		err = target.CompareStore(ctx, a.InVault(vault))
+	}
+	return r, err
+}
