@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"graven/client"
+	"graven/internal/format/verdict"
 	"graven/internal/fsx"
 	"graven/proof"
 )
@@ -76,7 +77,7 @@ func (r *round) judge(err error) (f *Finding) {
 		f = found(Broken, "%v", damaged)
 		f.proof, f.handover = damaged.Proof, r.keptHandover()
 	case r.note == nil: // it has promised nothing yet
-	case unanswered(err), ofOwnDisk(err), errors.Is(err, proof.ErrUnknownVersion), r.overtaken(err):
+	case unanswered(err), ofOwnDisk(err), verdict.CannotTell(err), r.overtaken(err):
 	case errors.Is(err, proof.ErrTooOld):
 		f = found(Rollback, "%v", err)
 	case lacks(err) && !errors.Is(err, proof.ErrSignature): // of a wrong key there is no handover

@@ -12,6 +12,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/client"
+	"graven/internal/format/verdict"
 	"graven/internal/fsx"
 	"graven/proof"
 	"graven/record"
@@ -258,7 +259,7 @@ func (r *round) authority(ctx context.Context, line []byte) error {
 		return fmt.Errorf("the handover for record %d: %w", f.Seq, err)
 	}
 	shown, err := v.Verify(file)
-	if errors.Is(err, proof.ErrUnknownVersion) {
+	if verdict.CannotTell(err) {
 		return err
 	}
 	if err != nil {

@@ -7,9 +7,12 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
 	"connectrpc.com/connect"
+
+	"graven/proof"
 )
 
 // defaultPatience outlasts a server that is started again.
@@ -59,6 +62,14 @@ func (a *attempts) again(ctx context.Context, err error) bool {
 // forget says that something got further.
 func (a *attempts) forget() { a.n = 0 }
 
+// exceedsLimit reports whether this client, and not the server or a proxy, has refused a message for its size.
+func exceedsLimit(err error) bool {
+	said, is := errors.AsType[*connect.Error](err)
+	// The library has no error value for its limit, and gives the same code to a proxy's status 429.
+	return errors.Is(err, proof.ErrTooLarge) ||
+		is && said.Code() == connect.CodeResourceExhausted && !connect.IsWireError(err) && strings.Contains(said.Message(), "larger than configured max")
+}
+
 // patient sends requests of the typed API again that the server did not answer, or not now. A
 // transaction has an id, so it happens once.
 func patient(patience time.Duration) connect.ClientOption {
@@ -66,6 +77,9 @@ func patient(patience time.Duration) connect.ClientOption {
 		return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
 			for tries := (attempts{patience: patience}); ; {
 				answer, err := next(ctx, r)
+				if exceedsLimit(err) {
+					return nil, tooLarge("the answer", proof.MaxFile)
+				}
 				if err != nil && tries.again(ctx, err) {
 					continue
 				}

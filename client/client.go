@@ -52,6 +52,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/errreason"
+	"graven/internal/format/verdict"
 	"graven/internal/service/retentionwire"
 	"graven/internal/util/proxy"
 	"graven/proof"
@@ -65,7 +66,10 @@ var (
 	// ErrNotFound: it is proven that the key has no value, or had none then.
 	ErrNotFound = errors.New("not found")
 	// ErrLie: the server's answer does not show what it has to. It wraps an error that says
-	// what is wrong. If that is [proof.ErrUnknownVersion], the answer may be right, and a newer client can tell.
+	// what is wrong.
+	//
+	// An error that does not match ErrLie accuses nobody. The client could not tell, because the answer has a newer format
+	// ([proof.ErrUnknownVersion]), exceeds its limit ([proof.ErrTooLarge]), was refused, or did not arrive.
 	ErrLie = errors.New("client: the server's answer failed verification")
 )
 
@@ -172,7 +176,7 @@ func (u *unpacker) Reset(r io.Reader) error {
 // Read implements [io.Reader].
 func (u *unpacker) Read(p []byte) (int, error) {
 	if u.left == 0 {
-		return 0, lie(fmt.Errorf("the answer is larger than %d bytes", proof.MaxFile))
+		return 0, tooLarge("the answer", proof.MaxFile)
 	}
 	n, err := u.Reader.Read(p[:min(len(p), u.left)])
 	u.left -= n
@@ -349,21 +353,18 @@ type refusal struct {
 func (r *refusal) Error() string { return r.err.Error() }
 func (r *refusal) Unwrap() error { return r.err }
 
+// lie returns the error for an answer that a check has refused. It is [ErrLie] unless the check cannot tell.
 func lie(err error) error {
-	if errors.Is(err, proof.ErrUnknownVersion) {
-		return newerError{err}
+	if verdict.CannotTell(err) {
+		return &finalError{verdict.Blame(ErrLie, err)}
 	}
-	return fmt.Errorf("%w: %w", ErrLie, err)
+	return verdict.Blame(ErrLie, err)
 }
 
-// newerError is an answer in an unknown format. It matches [ErrLie] too, because any server can claim a new version.
-type newerError struct{ err error }
-
-func (e newerError) Error() string {
-	return fmt.Sprintf("client: the server's answer has the format of a newer release, and was not used; upgrade this client: %v", e.err)
+// tooLarge returns the error for an answer of more than limit bytes, which may be honest.
+func tooLarge(what string, limit int64) error {
+	return lie(fmt.Errorf("%w: %s is larger than %d bytes", proof.ErrTooLarge, what, limit))
 }
-
-func (e newerError) Unwrap() []error { return []error{ErrLie, e.err} }
 
 // denied makes a lie of "not found" where it is proven that something is there. Who believes it
 // would take it for an absent key.

@@ -4,8 +4,11 @@ package client
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"graven/internal/format/retain"
+	"graven/proof"
 	"graven/record"
 )
 
@@ -61,6 +64,9 @@ func (c *Client) proveDisposal(ctx context.Context, by, first uint64, s *stream)
 		}
 		named = named || it.Seq == by
 		d, err := retain.ParseDisposal(it.Content)
+		if errors.Is(err, retain.ErrNewerDisposal) && it.Seq == by {
+			return newerDisposal(by, err)
+		}
 		takes := err == nil && d.List == own.lists[s.id] && !d.Spares(s.id)
 		// Ciphertext is unique, but a later record may repeat a value in clear text, and then refers to the earlier block.
 		if takes && !covered && d.From <= s.seq && s.seq <= it.Seq && (s.enc == "" || s.seq <= d.To && it.Seq == by) {
@@ -85,6 +91,10 @@ func (c *Client) proveDisposal(ctx context.Context, by, first uint64, s *stream)
 		}
 	}
 	return lie(ErrNotDisposed)
+}
+
+func newerDisposal(seq uint64, err error) error {
+	return lie(fmt.Errorf("%w: the disposal in record %d: %w", proof.ErrUnknownVersion, seq, err))
 }
 
 // blockHeld reports whether one of the records [from, to] put a value of a class into a disposed block.

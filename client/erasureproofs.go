@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"graven/internal/format/retain"
@@ -51,7 +52,11 @@ func (c *Client) checkEvidence(ctx context.Context, claim *retention.ErasedError
 		return nil
 	}
 	d, err := retain.ParseDisposal([]byte(e.Disposal))
-	if err != nil || len(claims) < 3 || !bytes.HasPrefix(fact.Key, []byte(retain.DisposePrefix)) || fact.Value != record.IDOf([]byte(e.Disposal)) {
+	recorded := bytes.HasPrefix(fact.Key, []byte(retain.DisposePrefix)) && fact.Value == record.IDOf([]byte(e.Disposal))
+	if recorded && errors.Is(err, retain.ErrNewerDisposal) {
+		return newerDisposal(claim.Seq, err)
+	}
+	if err != nil || len(claims) < 3 || !recorded {
 		return lie(errNotRecorded)
 	}
 	if d.Spares(s.id) {

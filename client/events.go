@@ -11,6 +11,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"graven/internal/format/verdict"
 	"graven/internal/service/signedwire"
 	"graven/record"
 	"graven/record/events"
@@ -80,7 +81,7 @@ func (c *Client) declareStream(ctx context.Context, name string, body any, setti
 	}
 	s := &answer.Stream
 	if s.Version > events.Version {
-		return nil, newerError{fmt.Errorf("stream %q has version %d", name, s.Version)}
+		return nil, &finalError{verdict.Newer(fmt.Errorf("stream %q has version %d", name, s.Version))}
 	}
 	if s.Name != name || s.Validate(s.Settings) != nil {
 		return nil, lie(fmt.Errorf("the answer does not describe the stream %q", name))

@@ -27,6 +27,8 @@ func knowledgeScenarios(t *testing.T, dial dialer) {
 	t.Run("own problems", func(t *testing.T) { ownProblems(t, dial) })
 	t.Run("erasures under a prefix", func(t *testing.T) { prefixErasures(t, dial) })
 	t.Run("false erasures", func(t *testing.T) { falseErasures(t, dial) })
+	t.Run("disposals that move values", func(t *testing.T) { movingDisposals(t, dial) })
+	t.Run("a newer disposal", func(t *testing.T) { newerDisposal(t, dial) })
 }
 
 // mistakenRestore replaces a server by an older copy while its clients run.

@@ -48,8 +48,8 @@ func (s *scene) refusalLies() []lie {
 	erased.AddDetail(detail)
 	return []lie{
 		{what: "an erasure by a record that erases nothing", ask: value, alone: claimErased(dated+`"seq":2`, nil)},
-		{what: "an erasure beyond the end of the log", ask: value, other: true, alone: claimErased(`"seq":999999`, nil)},
-		{what: "an erasure whose proof is denied", ask: value, other: true, alone: claimErased(dated+`"seq":2`, errDenied)},
+		{what: "an erasure beyond the end of the log", ask: value, untold: true, alone: claimErased(`"seq":999999`, nil)},
+		{what: "an erasure whose proof is denied", ask: value, untold: true, alone: claimErased(dated+`"seq":2`, errDenied)},
 		{what: "an erasure whose proof is erased", ask: value, other: true, alone: claimErased(dated+`"seq":2`, erased)},
 		{what: "an erased list", ask: list(record.RangeSubject{Prefix: []byte("c/")}), other: true, alone: claimErased("", erased)},
 		{what: "erased ops", ask: s.ops(nil), other: true, alone: claimErased(`"seq":2`, nil)},

@@ -47,6 +47,8 @@ type lie struct {
 	fork  bool // the client must have evidence of two histories
 	torn  bool // so it must when it hears the truth, since the log has signed the lie
 	other bool // the error may be another one than ErrLie: it is no answer at all
+
+	untold bool // the error must not be ErrLie: an honest server or a proxy can give this answer
 }
 
 // question asks for something, and returns all that it was given, also beside an error.
@@ -264,7 +266,7 @@ func TestLies(t *testing.T) {
 
 // lies are told to the clients of every language.
 func (s *scene) lies() []lie {
-	return slices.Concat(s.keyLies(), s.listLies(), s.historyLies(), s.writeLies(), s.logLies(), s.followLies(), s.valueLies(), s.wayLies(), s.uploadLies(), s.refusalLies())
+	return slices.Concat(s.keyLies(), s.listLies(), s.historyLies(), s.writeLies(), s.logLies(), s.followLies(), s.valueLies(), s.wayLies(), s.uploadLies(), s.refusalLies(), s.untoldAnswers())
 }
 
 func (s *scene) tell(t *testing.T, lies []lie, dial dialer) {
@@ -298,7 +300,9 @@ func (s *scene) try(t *testing.T, url string, lie *lie, dial dialer) {
 	switch {
 	case err == nil:
 		t.Errorf("it is believed: %.200q", got)
-	case !lie.other && !errors.Is(err, client.ErrLie):
+	case lie.untold && errors.Is(err, client.ErrLie):
+		t.Errorf("it is called a lie: %v", err)
+	case !lie.other && !lie.untold && !errors.Is(err, client.ErrLie):
 		t.Errorf("it is refused for another reason: %v", err)
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, retention.ErrErased):
 		t.Errorf("it seems to be proven that nothing is there: %v", err)

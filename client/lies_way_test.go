@@ -103,7 +103,7 @@ func (s *scene) valueLies() []lie {
 			a.Header.Del("Content-Length")
 			a.ContentLength, a.Body = -1, body{bytes.NewReader(others.Bytes()), a.Body}
 		})},
-		{what: "signed ops of a size that no memory has", other: true, ask: s.ops(func(tx *record.Tx) {
+		{what: "signed ops of a size that no memory has", untold: true, ask: s.ops(func(tx *record.Tx) {
 			wide := *tx.Wide
 			wide.Size = 1 << 50
 			tx.Wide = &wide
@@ -117,14 +117,14 @@ func (s *scene) valueLies() []lie {
 			a.Header.Del("Content-Length")
 			a.ContentLength, a.Body = -1, body{zeros{}, a.Body}
 		})},
-		{what: "a long value that is always too short", ask: value, other: true, reply: came(func(a *http.Response) {
+		{what: "a long value that is always too short", ask: value, untold: true, reply: came(func(a *http.Response) {
 			a.Header.Del("Content-Length")
 			a.ContentLength, a.Body = -1, body{io.LimitReader(a.Body, 0), a.Body}
 		})},
 		{what: "another key's long value", ask: value, other: true, send: func(r *http.Request) { r.URL.Path, r.URL.RawQuery = "/values/main/a", "" }},
 		{what: "a long value that is not found", ask: value, send: func(r *http.Request) { r.URL.Path, r.URL.RawQuery = "/values/main/absent", "" }},
 		{what: "a long value that goes on at another byte", ask: value, reply: short, send: cut(func(r *http.Request) { r.Header.Set("Range", "bytes=17-") })},
-		{what: "a long value that begins again", ask: value, reply: short, send: cut(func(r *http.Request) { r.Header.Del("Range") })},
+		{what: "a long value that begins again", ask: value, untold: true, reply: short, send: cut(func(r *http.Request) { r.Header.Del("Range") })},
 		{what: "ops of a wide transaction with a byte changed", ask: ops, reply: came(func(a *http.Response) { a.Body = other(a.Body, 1) })},
 		{what: "ops of another transaction", ask: ops, send: func(r *http.Request) { r.URL.Path = "/records/main/2" }},
 		{what: "ops that do not end", ask: ops, reply: came(func(a *http.Response) {
@@ -174,11 +174,11 @@ func (s *scene) wayLies() []lie {
 	return []lie{
 		{what: "an empty answer", ask: a, alone: says(200, "application/proto", "")},
 		{what: "an empty receipt", ask: write, alone: says(200, "application/proto", "")},
-		{what: "rubbish for an answer", ask: a, other: true, alone: says(200, "application/proto", "all is well")},
-		{what: "a page for an answer", ask: a, other: true, alone: says(200, "text/html", "<p>all is well")},
+		{what: "rubbish for an answer", ask: a, untold: true, alone: says(200, "application/proto", "all is well")},
+		{what: "a page for an answer", ask: a, untold: true, alone: says(200, "text/html", "<p>all is well")},
 		{what: "an error that says that all is well", ask: write, other: true, alone: says(500, "application/json", `{"code":"ok","message":"written"}`)},
-		{what: "an answer that does not end", ask: a, other: true, alone: endless},
-		{what: "a small answer that is huge when it is unpacked", ask: a, alone: packed},
+		{what: "an answer that does not end", ask: a, untold: true, alone: endless},
+		{what: "a small answer that is huge when it is unpacked", ask: a, untold: true, alone: packed},
 		{what: "a question that is to go to another server", ask: a, other: true, alone: redirect(307)},
 		{what: "a transaction that is to go to another server", ask: write, other: true, alone: redirect(308)},
 		{what: "a long value that is to come from another server", ask: value, other: true, alone: func(w http.ResponseWriter, r *http.Request) bool {

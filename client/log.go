@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -26,7 +25,7 @@ func (e *DamagedError) Error() string { return e.err.Error() }
 func (e *DamagedError) Unwrap() error { return e.err }
 
 // LogFile returns a file of the vault's log, by its path in C2SP tlog-tiles or "handover". A file of
-// more than [MaxLogFile] bytes is [ErrLie]. Nothing else about it is verified.
+// more than [MaxLogFile] bytes is [proof.ErrTooLarge]. Nothing else about it is verified.
 func (c *Client) LogFile(ctx context.Context, path string) ([]byte, error) {
 	file, err := c.line.get(ctx, "/log/"+url.PathEscape(c.vault)+"/"+path, MaxLogFile)
 	return file, neverErased(err)
@@ -57,7 +56,7 @@ func (l line) get(ctx context.Context, path string, most int64) (b []byte, err e
 			_ = a.Body.Close() // it was only read
 		}
 		if int64(len(b)) > most {
-			return nil, lie(fmt.Errorf("GET %s: the answer is larger than %d bytes", path, most))
+			return nil, tooLarge("the answer to GET "+path, most)
 		}
 		if err == nil || !tries.again(ctx, err) {
 			return b, err

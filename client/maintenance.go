@@ -149,7 +149,7 @@ func (s *eventStream) next() (e maintenance.Event, err error) {
 	var line []byte
 	for err = bufio.ErrBufferFull; errors.Is(err, bufio.ErrBufferFull); {
 		if len(line) > proof.MaxFile {
-			return e, lie(fmt.Errorf("an event is longer than %d bytes", proof.MaxFile))
+			return e, tooLarge("an event", proof.MaxFile)
 		}
 		var part []byte
 		part, err = s.in.ReadSlice('\n')

@@ -130,7 +130,7 @@ func (s *stream) some(p []byte) (int, error) {
 			return 0, denied(err, true)
 		}
 		if s.body = a.Body; s.at > 0 && a.StatusCode != http.StatusPartialContent {
-			return 0, lie(fmt.Errorf("requested the bytes from offset %d, but the server sent the entire value", s.at))
+			return 0, &finalError{fmt.Errorf("client: the download broke at offset %d, and could not be resumed; a proxy may be dropping the Range header", s.at)}
 		}
 		if err := s.takeKey(a.Header.Get(valueKeyHeader)); err != nil {
 			return 0, err

@@ -12,6 +12,10 @@ var (
 	// program does not know. They may be fine; a newer program is needed.
 	ErrUnknownVersion = errors.New("proof: unknown version")
 
+	// ErrTooLarge means that a file or an answer exceeds a limit of this program, and was not checked. It may be genuine.
+	// The error for a file also matches ErrFormat.
+	ErrTooLarge = errors.New("too large to verify")
+
 	// ErrSignature: the log's signature is missing, or a signature of a known key
 	// does not verify.
 	ErrSignature = errors.New("proof: bad signature")

@@ -92,7 +92,7 @@ func (v *Verifier) AtLeast(size uint64) *Verifier {
 // package. Time and memory are proportional to the file, at most MaxFile bytes.
 func (v *Verifier) Verify(file []byte) (*Result, error) {
 	if len(file) > MaxFile {
-		return nil, fmt.Errorf("%w proof file: %d bytes, expected at most %d", ErrFormat, len(file), MaxFile)
+		return nil, fmt.Errorf("%w proof file: %w: %d bytes, expected at most %d", ErrFormat, ErrTooLarge, len(file), MaxFile)
 	}
 	first, _, _ := cutLine(file)
 	switch string(first) {

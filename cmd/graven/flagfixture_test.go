@@ -188,6 +188,10 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 		setEnv(t, "GRAVEN_LOG_KEY", "")
 		mode = strings.Replace(mode, "$URL", "$URL --trust-first-key", 1)
 	}
+	for ; len(flags) > 0 && strings.HasPrefix(flags[0], "GRAVEN_"); flags = flags[1:] { // variables, as before a command in a shell
+		variable, value, _ := strings.Cut(flags[0], "=")
+		setEnv(t, variable, value)
+	}
 	url, stop := "", func() string { return "" }
 	if strings.Contains(mode+sample, "$URL") {
 		url, stop = serveFixture(t, dir)

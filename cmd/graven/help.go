@@ -78,8 +78,7 @@ store or the file that --config or GRAVEN_CONFIG names. For example, these three
   --lock-wait 5s      GRAVEN_LOCK_WAIT=5s      lock-wait = "5s"
 
 The flags of serve, signer, witness, mirror, audit and ingest are settings too, in tables such as
-[serve]. The setting for a server's --vkey is named log-key, or GRAVEN_LOG_KEY. See "graven manual
-settings".
+[serve]. The setting for --vkey is named log-key, or GRAVEN_LOG_KEY. See "graven manual settings".
 
 Every command accepts the flags below, and its help lists those that affect it. A flag that has no
 effect on a command is named in a note on standard error.`
@@ -104,9 +103,19 @@ const exitCodesHelp = `The commands exit with these codes, unless their help say
   4    denied, retained, or a data key is missing
   5    locked, disk full or otherwise unavailable
   6    already exists, or a conflict
-  7    any other error
+  7    any other error, such as data of a newer release
   130  interrupted; every acknowledged write is durable
   143  terminated; every acknowledged write is durable
+
+A verification has one of three verdicts:
+
+  genuine      0
+  changed      1, and only then
+  cannot tell  7 for a newer format, a limit of this program or a disk error; 2 for a container
+               that cannot be unpacked; 4 or 5 for a refused or failed download or read
+
+"Cannot tell" accuses nobody, and the message says what was not checked. If something else was
+shown to be changed, the code is 1.
 
 See "Exit codes" in "graven manual commands" for the codes of SQL errors.`
 

@@ -292,9 +292,11 @@ func TestDataOfANewerRelease(t *testing.T) {
 		{"a changed backup", func(f future) { f.replace("backup/backup.txt", "backup 2", "backup 6") }, "", codes{restore: 1, drill: 1}},
 		{"a proof", func(f future) {
 			f.write("proof", strings.Replace(f.must("prove old"), "graven-proof 1", "graven-proof 2", 1))
-		}, "graven-proof 2", codes{"verify $/proof --vkey @$/vkey": 1}},
-		{"a proof of rows", func(f future) { f.write("proof", "graven-rows 4\ntable new\n") }, "graven-rows 4", codes{"verify $/proof --vkey @$/vkey": 1}},
-		{"a package", func(f future) { f.nextPackage(true) }, "version 4", codes{"verify $/package --vkey @$/vkey": 1}},
+		}, "graven-proof 2", codes{"verify $/proof --vkey @$/vkey": 7}},
+		{"a time proof", func(f future) { f.write("proof", "graven-time-proof 9\n") }, "graven-time-proof 9", codes{"verify $/proof --vkey @$/vkey": 7}},
+		{"a chain of custody", func(f future) { f.write("proof", "graven-custody 9\n") }, "graven-custody 9", codes{"verify $/proof --vkey @$/vkey": 7}},
+		{"a proof of rows", func(f future) { f.write("proof", "graven-rows 4\ntable new\n") }, "graven-rows 4", codes{"verify $/proof --vkey @$/vkey": 7}},
+		{"a package", func(f future) { f.nextPackage(true) }, "version 4", codes{"verify $/package --vkey @$/vkey": 7}},
 		{"a changed package", func(f future) { f.nextPackage(false) }, "", codes{"verify $/package --vkey @$/vkey": 1}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -323,4 +325,4 @@ func TestDataOfANewerRelease(t *testing.T) {
 	}
 }
 
-var wrongVerdict = regexp.MustCompile(`(?im)damage|forge|dishonest|corrupt|alarm|^ok|"ok":true`)
+var wrongVerdict = regexp.MustCompile(`(?im)damage|forge|dishonest|corrupt|alarm|verification failed|failed verification|^ok|"ok":true`)

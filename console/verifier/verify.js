@@ -58,7 +58,7 @@ function recordProof(r, keys) {
 }
 
 function openProof(raw, keys, actor, newOrigins) {
-  need(raw.length <= MAX_FILE, "format", "the file has more than 64 MiB");
+  need(raw.length <= MAX_FILE, "unverified", "the file has more than 64 MiB");
   const file = new Reader(raw);
   if (begins(file, "c2sp.org/tlog-proof@v")) return recordProof(file, keys);
   file.expect(begins(file, "graven-proof "), "a proof file");
@@ -86,7 +86,7 @@ function subjectAtEnd({ subject, steps, key, space, at, commit }) {
 
 export function verify(file, vkeys, { subject, actor, newOrigins, within } = {}) {
   const keys = vkeys.map(parseKey);
-  need(!(file.length > 4 * MAX_FILE), "format", "the file has more than 256 MiB");
+  need(!(file.length > 4 * MAX_FILE), "unverified", "the file has more than 256 MiB");
   const r = new Reader(rawOf(file));
   const rows = begins(r, "graven-rows ", within && [1n, 3n]);
   const result = rows ? rowsClaim(r, (raw) => openProof(raw, keys), rows === 3n ? within : undefined) : openProof(r.raw, keys, actor, newOrigins);

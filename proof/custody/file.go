@@ -88,7 +88,7 @@ func appendKey(out []byte, name string, key *encryption.ValueKey) []byte {
 // [proof.ErrFormat] or [proof.ErrUnknownVersion].
 func Parse(file []byte) (Chain, error) {
 	if len(file) > MaxFile {
-		return nil, fmt.Errorf("%w chain of custody: %d bytes, expected at most %d", proof.ErrFormat, len(file), MaxFile)
+		return nil, fmt.Errorf("%w chain of custody: %w: %d bytes, expected at most %d", proof.ErrFormat, proof.ErrTooLarge, len(file), MaxFile)
 	}
 	first, rest, _ := strings.Cut(string(file), "\n")
 	r := &fields{file: file, rest: rest, line: 1}

@@ -51,6 +51,11 @@ type unreadableError struct{ error }
 
 func (e *unreadableError) Unwrap() []error { return []error{e.error, proof.ErrFormat} }
 
+// Is reports whether target is [proof.ErrTooLarge] and the file exceeds its limit.
+func (e *unreadableError) Is(target error) bool {
+	return target == proof.ErrTooLarge && errors.As(e.error, new(*textfile.LimitError))
+}
+
 // ReadProof reads a proof of any kind, plain or armored, and returns what verify returns for its exact
 // bytes. Usually verify is [proof.Verifier.Verify], or [proof.Verifier.Follow] for a handover. For a
 // proof of SQL rows, pass a function that calls Verify of package graven/sql/proven. verify may be
@@ -137,7 +142,7 @@ func ReadProposal(r io.Reader) (*proof.Proposal, error) {
 // mayBeDamage reports whether a change in transit can explain err. Any other error is a verdict on a
 // file that parsed, and may be evidence against the log, so no guess must replace it.
 func mayBeDamage(err error) bool {
-	for _, verdict := range []error{proof.ErrUnknownVersion, proof.ErrDamaged, proof.ErrProof, proof.ErrQuorum, proof.ErrTooOld, proof.ErrSubject} {
+	for _, verdict := range []error{proof.ErrUnknownVersion, proof.ErrTooLarge, proof.ErrDamaged, proof.ErrProof, proof.ErrQuorum, proof.ErrTooOld, proof.ErrSubject} {
 		if errors.Is(err, verdict) {
 			return false
 		}

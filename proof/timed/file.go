@@ -69,7 +69,7 @@ func appendField(out []byte, name string, value []byte) []byte {
 // Parse reads a time proof, and verifies nothing. Errors wrap [proof.ErrFormat] or [proof.ErrUnknownVersion].
 func Parse(file []byte) (*File, error) {
 	if len(file) > proof.MaxFile {
-		return nil, fmt.Errorf("%w time proof: %d bytes, expected at most %d", proof.ErrFormat, len(file), proof.MaxFile)
+		return nil, fmt.Errorf("%w time proof: %w: %d bytes, expected at most %d", proof.ErrFormat, proof.ErrTooLarge, len(file), proof.MaxFile)
 	}
 	first, rest, _ := bytes.Cut(file, []byte("\n"))
 	if string(first) != header {

@@ -126,6 +126,8 @@ def answer(request):
         getattr(call, request["op"])()
     except Exception as error:
         kind = next(name for error_class, name in KINDS if isinstance(error, error_class))
+        if kind == "lie" and not error.shows_tampering:
+            kind = "other"
         report = {"kind": kind, "message": traceback.format_exc() if kind == "crash" else str(error)}
         report["id"] = getattr(error, "id", "")
         if kind == "fork":

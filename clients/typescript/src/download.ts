@@ -56,7 +56,7 @@ export class Download {
       try {
         const at = digest?.size ?? 0;
         response = await transport.send("GET", this.#path, { headers: { Prefer: "graven-moves", ...(size > 0 && { Range: `bytes=${at}-` }) }, signal });
-        if (at > 0 && response.status !== 206) throw new VerificationError("value", `requested the bytes from offset ${at}, but the server sent the entire value`);
+        if (at > 0 && response.status !== 206) throw new VerificationError("unverified", `requested the bytes from offset ${at}, but the server sent the entire value`);
         if (!digest) {
           const valueKey = response.headers.get("Graven-Value-Key") ?? "";
           digest = await Digest.of(platform.sha256(), stored, valueKey);

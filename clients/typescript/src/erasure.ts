@@ -22,6 +22,11 @@ function disposalOf(text: string, id: string): string[] {
   return wellFormed && !spared ? fields : [];
 }
 
+/** Throws an error that accuses nobody if a proven disposal has a version that this client does not know. */
+function refuseNewer(text: string, seq: number): void {
+  if (/^{"v":(?:[3-9]|[1-9]\d+)[,}]/.test(text)) throw new VerificationError("version", `the disposal in record ${seq} has a newer version; upgrade this client`);
+}
+
 const factOf = ({ lost, dataKey }: ErasureClaim): string => (lost ? `retention/lost/${lost}/` : SHRED) + dataKey;
 const errorOf = ({ lost }: ErasureClaim, seq: number, proven: boolean): Error => (lost ? new LostError(seq, proven, lost === "shred") : new ErasedError(seq, proven));
 
@@ -52,6 +57,7 @@ async function isDisposed(session: Session, claim: ErasureClaim, seq: number, { 
   let [named, covered] = [false, false];
   for await (const { version, value } of list(session, range, {}, { signal, values: true })) {
     named ||= version.seq === claim.seq;
+    if (version.seq === claim.seq) refuseNewer(rawOf(value ?? ""), version.seq);
     const fields = disposalOf(rawOf(value ?? ""), id);
     const [, block, from, to] = fields.map(Number);
     // Ciphertext is unique, but a later record may repeat a plain value, and then refers to the earlier block.
@@ -90,6 +96,7 @@ async function erasingRecord(session: Session, claim: ErasureClaim, seq: number,
   if (fact.kind === "op" && fact.op.op === "put" && fact.op.space === SYSTEM_SPACE) {
     const key = rawOf(fact.op.key ?? "");
     const recorded = key.startsWith(DISPOSE) && fact.op.value === idOf(claim.disposal) && seq <= fact.seq;
+    if (recorded && !claim.dataKey) refuseNewer(claim.disposal, fact.seq);
     if (claim.dataKey ? isShred(key) : recorded && (await showsDisposal(session, claim.disposal, others, seq, stored, signal))) return fact.seq;
   }
   throw new VerificationError("proof", `the server's proofs do not show that record ${claim.seq} erased the value`);
@@ -99,7 +106,7 @@ function unproven({ trustErasures }: Session, claim: ErasureClaim): Error {
   const error = errorOf(claim, claim.seq, false);
   if (!claim.dated) error.message = "the server says that a record which its ledger lacks erased the value, but that could not be verified";
   const advice = claim.dataKey && !claim.dated ? 'ask an admin to run "graven keyring write-off"' : "use a grant that may read the entire vault";
-  return trustErasures ? error : new VerificationError("proof", `${error.message}; ${advice}, or set trustErasures`);
+  return trustErasures ? error : new VerificationError("unverified", `${error.message}; ${advice}, or set trustErasures`);
 }
 
 /** Returns the error for a value of record `seq` that the server says is erased. A false claim is no ErasedError. */

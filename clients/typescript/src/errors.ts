@@ -5,12 +5,17 @@ export class GravenError extends Error {
   override name = "GravenError";
   /** The idempotency id, if the request was a write. */
   id?: string;
+
+  /** Whether an answer or a file was shown to be false. Any other error accuses nobody. */
+  get showsTampering(): boolean {
+    return false;
+  }
 }
 
 /** An answer or a file does not prove what it must. Nothing of it was used. */
 export class VerificationError extends GravenError {
   override name = "VerificationError";
-  /** Which check failed. "version" means that the proof may be valid, but this client cannot check it. */
+  /** Which check failed. "version" and "unverified" mean that the answer may be honest, but this client cannot check it. */
   readonly code: ProofError["code"] | "value";
   /** With the codes "damaged" and "fork": the proof file that is evidence against the log. */
   proof?: string;
@@ -20,6 +25,10 @@ export class VerificationError extends GravenError {
   constructor(code: VerificationError["code"], message: string, options?: { cause?: unknown }) {
     super(message, options);
     this.code = code;
+  }
+
+  override get showsTampering(): boolean {
+    return this.code !== "version" && this.code !== "unverified";
   }
 }
 

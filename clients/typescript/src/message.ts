@@ -25,7 +25,7 @@ export class Message {
     try {
       return new Message(JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes)));
     } catch {
-      throw malformed("an answer", "a JSON object; check that the URL is that of a Graven server");
+      throw new VerificationError("unverified", "an answer from the server is not a JSON object; check that the URL is that of a Graven server");
     }
   }
 

@@ -45,7 +45,7 @@ interface Request {
   signal: Signal;
 }
 
-const tooLong = (limit: number) => new VerificationError("format", `the server's answer is longer than ${limit} bytes`);
+const tooLong = (limit: number) => new VerificationError("unverified", `the server's answer is longer than ${limit} bytes, this client's limit; ask for less at a time`);
 
 function checkURL(url: string | URL): string {
   const text = String(url).trim();

@@ -74,7 +74,8 @@ const operations = {
 
 function describeError(error) {
   const kinds = { fork: ForkError, lie: VerificationError, not_found: NotFoundError, erased: ErasedError, conflict: ConflictError, other: GravenError };
-  const kind = Object.keys(kinds).find((name) => error instanceof kinds[name]) ?? "crash";
+  const fits = (name) => error instanceof kinds[name] && (name !== "lie" || error.showsTampering);
+  const kind = Object.keys(kinds).find(fits) ?? "crash";
   const evidence = kind === "fork" ? { known: encode(error.known), shown: encode(error.shown), proof: encode(error.proof) } : {};
   return { kind, id: error.id, message: kind === "crash" ? error.stack : error.message, ...evidence };
 }

@@ -20,7 +20,7 @@ export function remember(name, value) {
 }
 
 /** Whether an error says that something is false, and not only that it could not be had. */
-export const isLie = (error) => error instanceof ProofError && error.code !== 'version';
+export const isLie = (error) => error instanceof ProofError && !['version', 'unverified'].includes(error.code);
 
 /** Something that must not be relied on, although nothing shows that it is false. It is amber, with a paragraph for each argument. */
 export class Unverified extends Error {

@@ -10,6 +10,7 @@ import { firstMessages } from './stream.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
 
 const lie = (message) => new ProofError('proof', message);
+const encryptionOverhead = 72; // bytes that a stored value has beyond its plaintext
 const bytesOf = async (answer) => new Uint8Array(await answer.arrayBuffer());
 const atFlag = (at) => (at ? ['--at', at] : []);
 
@@ -245,6 +246,10 @@ class Vault {
       answer = await this.#get('Value', ['get', formatKey(key), '--at', seq], 'values', `?key=${Array.from(key, (b) => `%${hex(b)}`).join('')}&seq=${seq}`);
     }
     bytes ??= await bytesOf(answer);
+    // Without a length, a browser takes a broken connection for the end of the body.
+    if (answer && !answer.headers.has('Content-Length') && bytes.length < (enc ? size - encryptionOverhead : size)) {
+      throw new Error(`The download of the value in record ${seq} was cut off, so it was not verified. Try again.`);
+    }
     if (enc) {
       const valueKey = answer.headers.get('Graven-Value-Key');
       if (!valueKey) throw new Error(`The value in record ${seq} is encrypted, but the server's answer has no key for it. A proxy must pass on the header Graven-Value-Key.`);

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"io/fs"
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
@@ -62,7 +61,7 @@ func isCommitted(log io.ReaderAt, first []byte) bool {
 func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 	name := LogName(0)
 	f, err := dir.Open(name)
-	if errors.Is(err, fs.ErrPermission) {
+	if flaw.Unreadable(err) {
 		return nil, err
 	}
 	if err != nil {

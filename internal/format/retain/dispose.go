@@ -66,10 +66,16 @@ func (d Disposal) Encode() []byte {
 	return text
 }
 
+// ErrNewerDisposal means that a disposal has a version that this program does not know.
+var ErrNewerDisposal = errors.New("its value is not a disposal of version 1 or 2, but has a newer version")
+
 // ParseDisposal reads what [Disposal.Encode] writes, and nothing else.
 func ParseDisposal(text []byte) (Disposal, error) {
 	var t disposalText
 	err := json.Unmarshal(text, &t)
+	if t.V > 2 {
+		return Disposal{}, fmt.Errorf("%w: %d", ErrNewerDisposal, t.V)
+	}
 	d := Disposal{Record: t.Record, From: t.From, To: t.To, Moved: t.Moved}
 	d.List, _ = record.ParseID(t.List) // encoding it again shows what is wrong
 	d.Value, _ = record.ParseID(t.Value)

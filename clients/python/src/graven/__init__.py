@@ -25,6 +25,7 @@ from .errors import (
     StateError,
     TransportError,
     UnavailableError,
+    UnverifiedError,
     VerificationError,
 )
 from .find import Hit
@@ -54,6 +55,7 @@ __all__ = [
     "TransportError",
     "Tx",
     "UnavailableError",
+    "UnverifiedError",
     "VerificationError",
     "id_of",
     "subjects",

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from urllib.parse import quote
 
 from .erasure import check_erasure
-from .errors import GravenError, ServerError, TransportError, VerificationError
+from .errors import GravenError, ServerError, TransportError, UnverifiedError
 from .session import Session
 from .trust import must_exist
 from .verify import Version
@@ -52,7 +52,7 @@ class Download:
         headers = {"Prefer": "graven-moves"} | ({"Range": f"bytes={self._received}-"} if size else {})
         with must_exist(), self._session.transport.request("GET", self._path, headers=headers) as response:
             if self._received and response.status != 206:
-                raise VerificationError(f"the server sent the whole value, not the bytes from {self._received} on")
+                raise UnverifiedError(f"the server sent the whole value, not the bytes from {self._received} on")
             if not self._received:
                 self.key = key_for(version.op.enc, response.header("Graven-Value-Key"))
                 self._hash = StoredHash(self.key)

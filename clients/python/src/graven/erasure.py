@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 from .errors import (
     AccessError,
     ErasedError,
@@ -10,6 +12,7 @@ from .errors import (
     LostError,
     ProofError,
     ServerError,
+    UnverifiedError,
     VerificationError,
 )
 from .listing import Query, list_items
@@ -39,6 +42,12 @@ def _takes(disposal: c.Fields, value: str) -> bool:
     forms = (["value"], ["moved"]) if disposal["v"] == 2 else ([], ["list"])
     moved = value.removeprefix("sha256:")[:8] in disposal.get("moved", "")
     return optional in forms and not moved and disposal.get("value", value) == value
+
+
+def _refuse_newer(text: bytes, seq: int) -> None:
+    """Raise an error that accuses nobody if a proven disposal has a version that this client does not know."""
+    if re.match(rb'\{"v":(?:[3-9]|[1-9][0-9]+)[,}]', text):
+        raise ProofError(f"the disposal in record {seq} has a newer version; upgrade this client", "version")
 
 
 def _fact_of(claim: ErasureClaim) -> str:
@@ -73,7 +82,9 @@ def _is_disposed_of(session: Session, claim: ErasureClaim, seq: int, op: Op) -> 
     own, earlier = session.values_of(seq).record, []
     named = covered = False
     for fact, _, value in list_items(session, Query(b"retention/dispose/", values=True, space=SYSTEM_SPACE)):
-        named = named or fact.seq == claim.seq
+        if fact.seq == claim.seq:
+            named = True
+            _refuse_newer(value.data if value else b"", fact.seq)
         try:
             disposal = c.parse(_DISPOSAL, value.data if value else b"")
         except ProofError:
@@ -120,6 +131,8 @@ def _erasing_record(session: Session, claim: ErasureClaim, seq: int, op: Op) -> 
         else:
             text = claim.disposal.encode(errors="replace")
             recorded = fact.key.startswith(b"retention/dispose/") and fact.id == id_of(text) and seq <= fact.seq
+            if recorded:
+                _refuse_newer(text, fact.seq)
             valid = recorded and _shows_disposal(session, c.parse(_DISPOSAL, text), others, seq, op)
         if valid:
             return fact.seq
@@ -151,7 +164,7 @@ def check_erasure(session: Session, said: ServerError, seq: int, op: Op) -> Grav
         advice = "use a grant that may read the entire vault"
         if claim.data_key and not claim.dated:
             advice = 'ask an admin to run "graven keyring write-off"'
-        return VerificationError(
+        return UnverifiedError(
             f"the server says that {by} {did} the value, but that could not be verified; "
             f"{advice}, or pass trust_erasures=True"
         )

@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import Literal, NamedTuple
 
 ProofCode = Literal[
-    "format", "version", "origin", "signature", "quorum", "proof", "subject", "value", "too_old", "damaged"
-]
+    "format", "version", "origin", "signature", "quorum", "proof", "subject", "value", "too_old", "damaged",
+    "unverified",
+]  # fmt: skip
 
 
 class GravenError(Exception):
@@ -14,9 +15,18 @@ class GravenError(Exception):
 
     id: str = ""
 
+    @property
+    def shows_tampering(self) -> bool:
+        """Whether an answer or a file was shown to be false. Any other error accuses nobody."""
+        return False
+
 
 class VerificationError(GravenError):
     """An answer or a file does not prove what it must. Nothing from it is returned."""
+
+    @property
+    def shows_tampering(self) -> bool:
+        return True
 
 
 class ProofError(VerificationError):
@@ -29,6 +39,18 @@ class ProofError(VerificationError):
         super().__init__(message)
         self.code: ProofCode = code
         self.proof: bytes | None = None
+
+    @property
+    def shows_tampering(self) -> bool:
+        return self.code not in ("version", "unverified")
+
+
+class UnverifiedError(VerificationError):
+    """An answer may be honest, but the client could not check it, for example because it exceeds the client's limit."""
+
+    @property
+    def shows_tampering(self) -> bool:
+        return False
 
 
 class NewOriginError(ProofError):

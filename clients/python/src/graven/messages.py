@@ -13,6 +13,7 @@ from .errors import (
     ProofError,
     ServerError,
     UnavailableError,
+    UnverifiedError,
     VerificationError,
 )
 from .verify.reader import Reader, show
@@ -38,7 +39,7 @@ class Message:
         try:
             return cls(_typed("the answer", json.loads(data), dict))
         except (ValueError, RecursionError):
-            raise VerificationError(f"the answer is not JSON: {show(data)}; check the URL of the server") from None
+            raise UnverifiedError(f"the answer is not JSON: {show(data)}; check the URL of the server") from None
 
     def has(self, name: str) -> bool:
         return self._fields.get(name) is not None

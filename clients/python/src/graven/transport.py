@@ -14,7 +14,7 @@ from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from urllib.parse import quote, urlsplit
 
-from .errors import ServerError, TransportError, UnavailableError, VerificationError
+from .errors import ServerError, TransportError, UnavailableError, UnverifiedError, VerificationError
 from .messages import Message, parse_refusal, refusal
 from .retry import Attempts
 from .verify.prooffile import MAX_FILE
@@ -35,6 +35,10 @@ def _network(url: str) -> Iterator[None]:
         error = TransportError(f"the connection to {url} failed: {cause!r}{advice}")
         error.retryable = not isinstance(cause, ssl.SSLError) or isinstance(cause, ssl.SSLEOFError)
         raise error from cause
+
+
+def _too_large(limit: int) -> UnverifiedError:
+    return UnverifiedError(f"the answer is larger than {limit} bytes, this client's limit; ask for less at a time")
 
 
 class Response:
@@ -73,7 +77,7 @@ class Response:
     def read_all(self, limit: int) -> bytes:
         data = self.read(limit + 1)
         if len(data) > limit:
-            raise VerificationError(f"the answer is larger than {limit} bytes")
+            raise _too_large(limit)
         return data
 
     def refusal(self) -> ServerError:
@@ -166,7 +170,7 @@ class Endpoint:
             if response.status >= 300:
                 raise response.refusal()
             if response.header("Content-Encoding") not in ("", "identity"):
-                raise VerificationError("the answer is compressed, although the request did not allow that")
+                raise UnverifiedError("the answer is compressed, although the request did not allow that")
             yield response
         finally:
             if raw:
@@ -267,8 +271,10 @@ class Transport:
             while True:
                 prefix = response.read_exactly(5)
                 flags, size = prefix[0], int.from_bytes(prefix[1:], "big")
-                if flags not in (0, _END_OF_STREAM) or size > MAX_FILE:
-                    raise VerificationError(f"a message of the stream has the flags {flags:#x} and {size} bytes")
+                if flags not in (0, _END_OF_STREAM):
+                    raise UnverifiedError(f"a message of the stream has the unknown flags {flags:#x}")
+                if size > MAX_FILE:
+                    raise _too_large(MAX_FILE)
                 answer = Message.parse(response.read_exactly(size))
                 if flags != _END_OF_STREAM:
                     yield answer

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"math"
 	"path"
 	"slices"
@@ -162,7 +163,7 @@ func (t *tarSource) end() error {
 		switch {
 		case errors.Is(err, io.EOF):
 			return nil
-		case errors.Is(err, context.Canceled):
+		case isInputFailure(err):
 			return err
 		case err != nil:
 			return fmt.Errorf("%w: the stream has unreadable data after the end of the backup: %w", graven.ErrDamaged, err)
@@ -191,8 +192,13 @@ func (s *streamReader) Read(p []byte) (int, error) {
 var errNotAnArchive = errors.New("the stream is not a complete .tar.zst backup")
 
 func streamError(err error) error {
-	if errors.Is(err, context.Canceled) {
+	if isInputFailure(err) {
 		return err
 	}
 	return fmt.Errorf("%w: %w: %w", graven.ErrDamaged, errNotAnArchive, err)
+}
+
+// isInputFailure reports whether the input could not be read, which says nothing about its content.
+func isInputFailure(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.As(err, new(*fs.PathError))
 }

@@ -244,7 +244,7 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 	if len(names) == 1 {
 		return failed[0]
 	}
-	return &firstOf{failed: len(failed), of: len(names), first: failed[0]}
+	return &firstOf{of: len(names), errs: failed}
 }
 
 // adviseSync gives an error of a sync the advice that fits two stores.
@@ -281,17 +281,16 @@ func adviseStore(err error) error {
 	return err
 }
 
-// firstOf says that some of several things failed; its code and advice are those of
-// the first.
+// firstOf says that some of several things failed; the gravest gives the exit code.
 type firstOf struct {
-	failed, of int
-	first      error
+	of   int
+	errs []error
 }
 
 func (e *firstOf) Error() string {
-	return fmt.Sprintf("%d of %d vaults were not synced; the first error: %v", e.failed, e.of, e.first)
+	return fmt.Sprintf("%d of %d vaults were not synced; the first error: %v", len(e.errs), e.of, e.errs[0])
 }
-func (e *firstOf) Unwrap() error { return e.first }
+func (e *firstOf) Unwrap() []error { return e.errs }
 
 // syncVault syncs one vault. It sets o.vkey if o.key covers a local source.
 func syncVault(ctx context.Context, a *cli.App, from, to *syncEnd, name string, o *syncOptions) (r transport.Report, err error) {

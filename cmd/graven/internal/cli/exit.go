@@ -18,6 +18,7 @@ import (
 	"graven"
 	"graven/client"
 	"graven/internal/format/errreason"
+	"graven/internal/format/verdict"
 	"graven/internal/service/errkind"
 	"graven/internal/service/restoring"
 	"graven/internal/util/filename"
@@ -75,6 +76,18 @@ func FullAt(dir string, err error) error {
 // ErrDamage ends a command that found damage and told of it line by line.
 var ErrDamage = errors.New("damage was found")
 
+// signsOfChange returns the errors that give err the verdict "changed".
+func signsOfChange(err error) []error {
+	signs := []error{
+		graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
+		proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, client.ErrLie, restoring.ErrLoss,
+	}
+	if verdict.CannotTell(err) { // the rest come with every refusal of their format
+		return signs
+	}
+	return append(signs, proof.ErrFormat, proven.ErrRows, evidence.ErrEvidence, tsa.ErrToken)
+}
+
 // Code finds the exit code of an error. The first row that matches decides.
 func Code(err error) int {
 	for _, row := range []struct {
@@ -83,11 +96,7 @@ func Code(err error) int {
 	}{
 		{ExitUnavailable, []error{stamping.ErrUnavailable, anchoring.ErrUnavailable, device.ErrUnavailable, errkind.ErrElsewhere}},
 		{ExitNotFound, []error{stamping.ErrNoAuthority, stamping.ErrNotStamped, anchoring.ErrNoLog, anchoring.ErrNotAnchored}},
-		{ExitDamage, []error{
-			graven.ErrDamaged, graven.ErrFork, graven.ErrLost, graven.ErrOtherKey, ErrDamage, proof.ErrFormat, proof.ErrUnknownVersion, proof.ErrSignature, proof.ErrQuorum, proof.ErrOrigin,
-			proof.ErrProof, proof.ErrTooOld, proof.ErrSubject, proof.ErrValue, proof.ErrDamaged, proven.ErrRows, client.ErrLie,
-			evidence.ErrEvidence, tsa.ErrToken, restoring.ErrLoss,
-		}},
+		{ExitDamage, signsOfChange(err)},
 		{ExitUsage, []error{graven.ErrLimit, graven.ErrInvalid}},
 		{ExitUnavailable, []error{graven.ErrLocked, graven.ErrBusy, graven.ErrFull, graven.ErrPoisoned, graven.ErrUnfinished, graven.ErrInterrupted, syscall.ENOSPC}},
 		{ExitConflict, []error{graven.ErrConflict, graven.ErrStoreExists, graven.ErrNotEmpty, graven.ErrVaultExists, fs.ErrExist}},
@@ -194,7 +203,7 @@ func (a *App) Hint(err error) string {
 		return "Nothing was written. Check the current vault policy with graven policy before you try again."
 	case errors.As(err, &fork):
 		return "The log's signing key has signed two conflicting histories. Both checkpoints were saved as evidence, next to the last checkpoint seen from this server."
-	case errors.Is(err, client.ErrLie) && !errors.Is(err, proof.ErrUnknownVersion):
+	case errors.Is(err, client.ErrLie):
 		return "The server's answer failed verification and was not used. Either the server is faulty or dishonest, or " + a.Conf.KeyFlag() + " belongs to another log."
 	case errors.Is(err, graven.ErrFork):
 		return "The log's signing key has signed two conflicting histories. This also happens if a vault is copied and both copies are written to. Keep both as evidence."
@@ -252,6 +261,8 @@ func (a *App) Hint(err error) string {
 		return "Ask for a newer proof: this one dates from when the log had fewer records than you require."
 	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
 		return "If this was written by a newer version of Graven, it may be intact. Use a newer version to read it."
+	case errors.Is(err, proof.ErrTooLarge):
+		return "Nothing was verified, and nothing is known to be wrong. Ask for a proof of less, such as a shorter list or one version."
 	case errors.Is(err, graven.ErrDerived):
 		return "" // it says what makes it again
 	case errors.Is(err, graven.ErrDamaged):

@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cosign"
 	"graven/cosign/timestamps"
+	"graven/internal/format/verdict"
 	"graven/proof"
 	"graven/record"
 )
@@ -205,7 +206,7 @@ func (r remoteDocuments) Handover(ctx context.Context) ([]byte, proof.Checkpoint
 	}
 	result, err := verifier.Verify(file)
 	if err != nil {
-		return nil, proof.Checkpoint{}, fmt.Errorf("%w: %w", client.ErrLie, err)
+		return nil, proof.Checkpoint{}, verdict.Blame(client.ErrLie, err)
 	}
 	if _, is := result.Claim().(proof.Handover); !is {
 		return nil, proof.Checkpoint{}, fmt.Errorf("%w: got a proof of %s, expected a handover", client.ErrLie, result.Subject())

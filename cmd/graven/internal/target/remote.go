@@ -24,6 +24,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
+	"graven/internal/format/verdict"
 	"graven/internal/fsx/private"
 	"graven/internal/service/errkind"
 	"graven/internal/util/filename"
@@ -292,7 +293,7 @@ func withLocalKind(err error) error {
 	switch {
 	case errors.As(err, &ended) && !errors.As(err, &unconfirmed):
 		return ended
-	case err == nil, errors.Is(err, client.ErrLie), errors.Is(err, context.Canceled), errors.As(err, &signal):
+	case err == nil, errors.Is(err, client.ErrLie), verdict.CannotTell(err), errors.Is(err, context.Canceled), errors.As(err, &signal):
 		return err
 	case errors.As(err, &unconfirmed):
 		return &client.UnconfirmedError{ID: unconfirmed.ID, Err: Answered(unconfirmed.Err)}

@@ -150,6 +150,11 @@ func readLedgerName(a *cli.App) string {
 // withReads is target.WithView for the read ledger of the vault.
 func withReads(ctx context.Context, a *cli.App, fn func(readView) error) error {
 	vault, ledger := a.Conf.Vault, readLedgerName(a)
+	if a.Conf.LogKeySetting != "" && vault != ledger { // a setting is more likely the vault's key than the ledger's
+		if err := target.CompareStore(ctx, a); err != nil {
+			return err
+		}
+	}
 	err := target.WithView(ctx, a.InVault(ledger), "", func(w target.View) error { return fn(readView{w}) })
 	otherKey := errors.Is(err, proof.ErrOrigin) || errors.Is(err, graven.ErrOtherKey)
 	if otherKey && vault != ledger && isKeyOf(ctx, a, vault) { // the read ledger has its own key

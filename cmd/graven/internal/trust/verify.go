@@ -42,8 +42,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 		Long: "Verify the proof in FILE (- for standard input), or the audit package in a folder or a .zip file,\n" +
 			"with the log's verifier key. Get that key from a source that you trust: the result depends on it.\n\n" +
 			"No store or network is needed. The output starts with \"verified\" and states what was proven and what\n" +
-			"was not. If the proof is invalid, the exit code is 1. Without --subject, a valid proof of anything\n" +
-			"in the log passes, so check the subject that is printed." +
+			"was not. If the proof is invalid, the exit code is 1; if it has a newer format, 7. Without --subject,\n" +
+			"a valid proof of anything in the log passes, so check the subject that is printed." +
 			cli.Details +
 			"SUBJECT is one of:\n\n" +
 			"  KEY                    the value of a key, or that the key is absent\n" +

@@ -67,6 +67,7 @@ type download struct {
 	object      archive.Object
 	offset, end int64 // end is negative for the whole object
 	opened      int64 // the offset of the present request
+	unsized     bool  // the response has no length, so its end may be that of a broken connection
 	io.ReadCloser
 }
 
@@ -90,13 +91,16 @@ func (d *download) open() error {
 	if d.object.Version == "" {
 		d.object.Version = versionOf(out.VersionId)
 	}
-	d.ReadCloser, d.opened = out.Body, d.offset
+	d.ReadCloser, d.opened, d.unsized = out.Body, d.offset, out.ContentLength == nil
 	return nil
 }
 
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.ReadCloser.Read(p)
 	d.offset += int64(n)
+	if err == io.EOF && d.unsized && d.offset < d.end { //nolint:errorlint // as below
+		err = io.ErrUnexpectedEOF
+	}
 	switch {
 	case err == nil, err == io.EOF: //nolint:errorlint // a wrapped EOF is a broken connection
 		return n, err

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
@@ -29,8 +30,16 @@ func answer(err error) (status int, code, message string) {
 
 // namesNoVersion reports whether a request for a version has failed because its id is that of another bucket.
 func namesNoVersion(err error) bool {
-	_, code, _ := answer(err)
-	return code == "InvalidArgument"
+	_, code, message := answer(err)
+	return code == "InvalidArgument" && versionID.MatchString(message) // the code alone is also that of many refusals
+}
+
+var versionID = regexp.MustCompile(`(?i)version[ _-]?id`)
+
+// isDeleteMarker reports whether a request has failed because its version is a delete marker.
+func isDeleteMarker(err error) bool {
+	response, is := errors.AsType[*smithyhttp.ResponseError](err)
+	return is && response.Response != nil && response.Response.Response != nil && response.Response.Header.Get("X-Amz-Delete-Marker") == "true"
 }
 
 // failure translates an error of the SDK. It does not wrap the cause, because a broken pipe or an end of file on the
@@ -67,11 +76,11 @@ func (b *bucket) failure(ctx context.Context, doing, key string, err error) erro
 	case code == "NoSuchBucket":
 		return fmt.Errorf("%w: the bucket %q does not exist; create it with Object Lock enabled", graven.ErrNotFound, b.name)
 	case status == http.StatusNotFound && (code == "NoSuchKey" || code == "NoSuchVersion" || doing == inspecting),
-		doing == reading && code == "MethodNotAllowed": // a delete marker
+		doing == reading && code == "MethodNotAllowed" && isDeleteMarker(err):
 		return fmt.Errorf("%s: %w", what, archive.ErrNoObject)
 	case status == http.StatusPreconditionFailed, code == "PreconditionFailed":
 		return fmt.Errorf("%s: %w", what, archive.ErrExists)
-	case status == http.StatusRequestedRangeNotSatisfiable:
+	case status == http.StatusRequestedRangeNotSatisfiable && code == "InvalidRange":
 		return fmt.Errorf("%w: %s: the object is too short", graven.ErrDamaged, what)
 	case status < 300:
 		if request := (*url.Error)(nil); errors.As(err, &request) {

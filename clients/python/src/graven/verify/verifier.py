@@ -92,7 +92,7 @@ class Verifier:
         than `min_size` records is refused. With `actor`, the proof must be a transaction that this key has signed.
         """
         r = Reader(to_bytes(file))
-        require(len(r.data) <= MAX_ROWS_FILE, "format", "the file has more than 256 MiB")
+        require(len(r.data) <= MAX_ROWS_FILE, "unverified", "the file has more than 256 MiB")
         try:
             if r.skip(b"graven-rows 3\n"):
                 result: Result = verify_rows_within(r, self._verify)
@@ -146,7 +146,7 @@ class Verifier:
         return checkpoint, Path(checkpoint.size, checkpoint.root, hashes)
 
     def _verify(self, data: bytes, actor: Key | None = None) -> Result:
-        require(len(data) <= MAX_FILE, "format", "the proof has more than 64 MiB")
+        require(len(data) <= MAX_FILE, "unverified", "the proof has more than 64 MiB")
         r = Reader(data)
         if _begins(r, b"c2sp.org/tlog-proof@v"):
             line, seq = decode64(r.line(b"extra")), decimal(r.line(b"index"))

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/testkit/tally"
+)
+
+// keylessCommands have no use for the log's key, or cannot run on the fixture. Any other command must refuse a wrong key.
+var keylessCommands = map[string]string{
+	"keygen, authority sign, grant tenant-key, signer, signer accept, version, demo, man, manual": "it opens no log",
+	"completion bash, completion fish, completion powershell, completion zsh":                     "it opens no log",
+	"witness, mirror": "its keys are in --logs",
+	"cluster, cluster status, cluster members, cluster add, cluster address, cluster remove":     "it opens no log",
+	"cluster transfer, cluster move-vault, cluster residency, cluster sign-changes, cluster new": "it opens no log",
+	"cluster renew":  "it opens no log",
+	"cluster policy": "it needs real nodes, and opens the vault as get does",
+	"ingest":         "it needs another database, and opens the vault as put does",
+	"evict":          "it needs a bucket, and opens the vault as recall does",
+}
+
+// keySamples replace those of flagSamples that bring their own key or create a store.
+var keySamples = map[string][]string{
+	"init": {"--if-missing"}, "verify": {"$D/proof"}, "cluster recover": {""}, "audit": {"$URL/log/main --once --dir $D/new"},
+	"check":   {"", "--server $URL"},
+	"log":     {"", "--follow=true"},
+	"restore": {"$D/backup --store $D/new", "$D/backup --drill"},
+	"sync":    {"$D/store $D/new", "$D/store $D/new --vault main", "$URL $D/new", "$D/store files:$D/tree"},
+}
+
+var refusesKey = regexp.MustCompile(`(?s)^exit code 1\n.*(verifier key|not signed by the key|signature)`)
+
+// TestEveryCommandUsesTheTrustedKey gives each command the key of another log with the same origin, from each source.
+func TestEveryCommandUsesTheTrustedKey(t *testing.T) {
+	tally.FromCI(t)
+	fixture := newFlagFixture(t)
+	save := func(name, text string) {
+		cli.Must(os.WriteFile(filepath.Join(string(fixture), name), []byte(text), 0o600))
+	}
+	origin, _, _ := strings.Cut(string(readFile(t, filepath.Join(string(fixture), "log.vkey"))), "+")
+	trusted := strings.Fields(mustRun(t, filepath.Join(t.TempDir(), "real"), "init", "--origin", origin))[0]
+	save("trusted.toml", fmt.Sprintf("log-key = %q\n", trusted))
+	save("rows.csv", "id,name\n1,a\n")
+	keyless := map[string]bool{}
+	for names := range keylessCommands {
+		for name := range strings.SplitSeq(names, ", ") {
+			keyless[name] = true
+		}
+	}
+	for _, cmd := range runnableCommands() {
+		name := commandName(cmd)
+		samples := keySamples[name]
+		if samples == nil {
+			samples = flagSamples[name]
+		}
+		if keyless[name] {
+			continue
+		} else if samples == nil {
+			t.Errorf("%s needs a call in flagSamples, or a reason in keylessCommands", name)
+		}
+		flag := "--log-key=" + trusted // unlike --vkey, it is never the key of another party
+		if name == "fetch" {
+			flag = "--server-vkey=" + trusted
+		}
+		t.Run(name, func(t *testing.T) {
+			for _, sample := range samples {
+				for _, source := range [][]string{{"GRAVEN_LOG_KEY=", flag}, {"GRAVEN_LOG_KEY=" + trusted}, {"GRAVEN_LOG_KEY=", "--config=$D/trusted.toml"}} {
+					if got := fixture.outcome(t, name, "", sample, source...); !refusesKey.MatchString(got) {
+						t.Errorf("graven %s %s %s does not refuse the log:\n%.500s", name, sample, source, got)
+					}
+				}
+			}
+		})
+	}
+}
+
+// keyedStores is a folder with stores, and with their keys in NAME.vkey.
+type keyedStores struct{ future }
+
+func newKeyedStores(t *testing.T) keyedStores {
+	s := keyedStores{future{T: t, dir: t.TempDir()}}
+	s.store = s.path("store")
+	s.write("main.vkey", s.must("init --origin dairy.example/books"))
+	s.write("other.vkey", s.must("vault create other"))
+	s.write("far.vkey", mustRun(t, s.path("far"), "init"))
+	s.write("value", "owed 900")
+	s.must("put debt $/value")
+	s.must("snapshot make")
+	s.must("backup $/backup")
+	return s
+}
+
+// expect runs a command, with the variables that begin the line, and compares its exit code and its output.
+func (s keyedStores) expect(line string, code int, pattern string) {
+	s.Helper()
+	words := s.words(line)
+	for ; strings.HasPrefix(words[0], "GRAVEN_"); words = words[1:] {
+		name, value, _ := strings.Cut(words[0], "=")
+		setEnv(s.T, name, value)
+		defer setEnv(s.T, name, "")
+	}
+	setEnv(s.T, "GRAVEN_STORE", s.store)
+	got, out, errOut := runWords(s.T, words...)
+	if got != code || !regexp.MustCompile("(?s)"+pattern).MatchString(errOut+out) {
+		s.Errorf("%s exits with %d, expected %d and %q:\n%s%s", line, got, code, pattern, errOut, out)
+	}
+	if code != 0 && regexp.MustCompile(`(?m)^ok|^verified`).MatchString(out) {
+		s.Errorf("%s fails, but prints:\n%s", line, out)
+	}
+}
+
+func TestAKeyCoversOneVault(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s := newKeyedStores(t)
+	const own, far, served = "GRAVEN_LOG_KEY=@$/main.vkey ", "GRAVEN_LOG_KEY=@$/far.vkey ", "GRAVEN_SERVER=http://127.0.0.1:1 "
+	s.expect("check --vkey @$/main.vkey", 0, "does not cover vault other\n")
+	s.expect("check --vkey @$/other.vkey -o json", 0, `"key_verified":false.*"key_verified":true`)
+	s.expect("check --vkey @$/other.vkey --vault main", 1, "UNVERIFIED")
+	s.expect("check --vkey @$/far.vkey", 1, "UNVERIFIED")
+	s.expect(own+"check --vault other", 0, "does not cover vault other\n")
+	s.expect(own+"put k $/value --vault other", 0, "does not cover vault other\n")
+	s.expect(own+"get debt", 0, "^owed 900$")
+	s.expect(own+"sync $/store $/mirror", 0, "does not cover vault other\n")
+	s.expect(own+"backup $/second", 0, "does not cover vault other\n")
+	s.expect(own+"restore $/backup --store $/restored", 0, "does not cover vault other\n")
+	s.expect(own+"restore $/backup --store $/part --vault other", 0, "does not cover vault other\n")
+	s.expect(own+"vault create third", 0, "")
+
+	// A setting for another log stops only a verdict, and not even that if it is the key of the server in the settings.
+	s.expect(far+"put k $/value", 0, "does not cover vault main\n")
+	s.expect(far+"backup $/third", 0, "does not cover the vaults main, other, third\n")
+	s.expect(far+"init --store $/new", 0, "")
+	s.expect(far+"check", 7, "does not cover the vaults main, other, third.*UNVERIFIED")
+	s.expect(far+"check -o json", 7, `^[^{]*\{[^\[]*\[\],"key_verified":false,"ok":false`)
+	s.expect(far+"snapshot verify", 7, "does not cover vault main")
+	s.expect(far+"restore $/backup --drill", 7, "does not cover")
+	s.expect(far+"restore $/backup --store $/unverified", 7, "UNVERIFIED")
+	s.expect(far+served+"check --store $/store", 0, "does not cover the vaults main, other, third\n")
+	s.expect("GRAVEN_LOG_KEY=@$/absent get debt", 0, "GRAVEN_LOG_KEY was not used")
+	s.expect("GRAVEN_LOG_KEY=@$/absent check", 3, "GRAVEN_LOG_KEY")
+
+	s.must("key rotate")
+	s.expect(own+"check --vault main", 0, "^ok")
+	s.expect(own+"get debt", 0, "^owed 900$")
+	s.expect(own+"sync $/store $/mirror --vault main", 0, "moved")
+	s.write("new.vkey", s.must("key"))
+	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore $/backup --drill --vault main", 1, "not signed by the key")
+}
+
+func TestAKeyInAFileOfTheVaultProvesNothing(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s := newKeyedStores(t)
+	mustRun(t, s.path("forged"), "init", "--origin", "dairy.example/books")
+	mustRun(t, s.path("forged"), s.words("put debt $/far.vkey")...)
+	cli.Must(os.RemoveAll(s.path("forged/vaults/main/meta/keys")))
+	copyPrivately(s.path("forged/vaults/main/meta/keys/pub"), s.path("store/vaults/main/meta/keys/pub"))
+	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "")
+	s.expect("get debt --store $/forged --vkey @$/main.vkey", 1, "")
+
+	// The genuine log with a later group that its key has not signed.
+	copyPrivately(s.path("signed"), s.path("store/vaults/main/checkpoint"))
+	s.must("put debt $/far.vkey")
+	s.write("store/vaults/main/checkpoint", s.read("signed"))
+	cli.Must(os.RemoveAll(s.path("store/vaults/main/meta/keys/priv")))
+	s.expect("check --vault main --vkey @$/main.vkey", 1, "")
+	cli.Must(os.Remove(s.path("store/vaults/main/meta/host/clean")))
+	if _, out, _ := runWords(t, s.words("get debt --store $/store --vkey @$/main.vkey")...); out == s.read("far.vkey") {
+		t.Error("get returns a value that the key has not signed")
+	}
+}
