@@ -77,6 +77,7 @@ func OpenForRestore(ctx context.Context, host Host, o Options) (*Store, error) {
 func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions) (*RestoreReport, error) {
 	options := backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress, StoredAs: o.StoredAs, Resume: o.Resume, Update: o.Update}
 	options.Salvage, options.Checkpoints, options.Lost, options.LeaveBlocks = o.Salvage, o.Checkpoints, o.Lost, o.LeaveBlocks
+	options.OtherOrigins = o.OtherOrigins
 	if o.Accept != nil {
 		options.Accept = func(info backup.Info) error { return o.Accept(BackupInfo(info)) }
 	}

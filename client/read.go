@@ -295,6 +295,9 @@ func (c *Client) OpLines(ctx context.Context, seq uint64, wide *record.Wide) ([]
 		return nil, fmt.Errorf("client: record %d has %d bytes of ops, but the limit is %d", seq, wide.Size, maxOpLines)
 	}
 	b, err := c.line.get(ctx, fmt.Sprintf("/records/%s/%d", c.vault, seq), int64(wide.Size))
+	if errors.Is(err, proof.ErrTooLarge) { // this limit is the log's, and not the client's
+		return nil, lie(fmt.Errorf("the op lines received for record %d are longer than the %d bytes that the record says", seq, wide.Size))
+	}
 	if err != nil {
 		return nil, denied(neverErased(err), true)
 	}

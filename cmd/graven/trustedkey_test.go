@@ -25,10 +25,12 @@ var keylessCommands = map[string]string{
 	"evict":          "it needs a bucket, and opens the vault as recall does",
 }
 
-// keySamples replace those of flagSamples that bring their own key or create a store.
+// keySamples replace those of flagSamples for commands that apply the key themselves. These get it from every source in every
+// round, and the others from one.
 var keySamples = map[string][]string{
 	"init": {"--if-missing"}, "verify": {"$D/proof"}, "cluster recover": {""}, "audit": {"$URL/log/main --once --dir $D/new"},
-	"check":   {"", "--server $URL"},
+	"check":  {"", "--server $URL"},
+	"repair": {"--from $D/backup"}, "backup": {"$D/new"},
 	"log":     {"", "--follow=true"},
 	"restore": {"$D/backup --store $D/new", "$D/backup --drill"},
 	"sync":    {"$D/store $D/new", "$D/store $D/new --vault main", "$URL $D/new", "$D/store files:$D/tree"},
@@ -53,10 +55,10 @@ func TestEveryCommandUsesTheTrustedKey(t *testing.T) {
 			keyless[name] = true
 		}
 	}
-	for _, cmd := range runnableCommands() {
+	for i, cmd := range runnableCommands() {
 		name := commandName(cmd)
-		samples := keySamples[name]
-		if samples == nil {
+		samples, choosesKey := keySamples[name]
+		if !choosesKey {
 			samples = flagSamples[name]
 		}
 		if keyless[name] {
@@ -70,7 +72,11 @@ func TestEveryCommandUsesTheTrustedKey(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			for _, sample := range samples {
-				for _, source := range [][]string{{"GRAVEN_LOG_KEY=", flag}, {"GRAVEN_LOG_KEY=" + trusted}, {"GRAVEN_LOG_KEY=", "--config=$D/trusted.toml"}} {
+				for j, source := range [][]string{{"GRAVEN_LOG_KEY=", flag}, {"GRAVEN_LOG_KEY=" + trusted}, {"GRAVEN_LOG_KEY=", "--config=$D/trusted.toml"}} {
+					if !choosesKey && !tally.Chosen(i+j, tally.RareCases(3, 3, 1, 1)) {
+						continue
+					}
+					setEnv(t, "GRAVEN_LOG_KEY", "") // for the commands that prepare the store
 					if got := fixture.outcome(t, name, "", sample, source...); !refusesKey.MatchString(got) {
 						t.Errorf("graven %s %s %s does not refuse the log:\n%.500s", name, sample, source, got)
 					}

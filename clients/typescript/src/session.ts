@@ -160,6 +160,8 @@ export class Session {
     if (!wide) return record.ops ?? [];
     if (wide.size > MAX_OP_LINES) throw new UnsupportedError(`record ${seq} has ${wide.size} bytes of ops, but the limit is ${MAX_OP_LINES}`);
     const lines = await this.transport.load("GET", `/records/${this.transport.vault}/${seq}`, wide.size, { signal }).catch((error) => {
+      // This limit is the log's, and not the client's.
+      if (error instanceof VerificationError && error.code === "unverified") throw new VerificationError("proof", `the ops of record ${seq} are longer than the record says`);
       throw denied(error);
     });
     const ops = checked(() => wideOps(record, lines));

@@ -184,6 +184,9 @@ func (c *checker) sayUnpublished(alone bool) {
 // stands, to know where to look.
 func (c *checker) readCheckpoint() {
 	c.head, _, c.headErr = vaultdir.ReadCheckpoint(c.dir)
+	if errors.Is(c.headErr, fsx.ErrIO) { // first, so that nothing is concluded from the missing size
+		c.find("checkpoint", -1, "%v", c.headErr)
+	}
 	if c.headErr != nil {
 		c.head = proof.Checkpoint{Size: vaultdir.CheckpointSize(c.dir)}
 	}

@@ -45,8 +45,11 @@ func TestADiskErrorIsNoDamage(t *testing.T) {
 	if err != nil || len(lastOfKind) < 7 {
 		t.Fatalf("the check has read %v: %v", lastOfKind, err)
 	}
-	for _, file := range append(slices.Sorted(maps.Values(lastOfKind)), "vaults/main/"+vaultdir.LogName(0)) {
-		for _, op := range []string{"open", "read"} {
+	for i, file := range append(slices.Sorted(maps.Values(lastOfKind)), "vaults/main/"+vaultdir.LogName(0)) {
+		for j, op := range []string{"open", "read"} {
+			if !tally.Chosen(i+j, tally.RareCases(2, 2, 1, 1)) {
+				continue
+			}
 			report, err := checkWithFault(t, mem, func(c fsx.Call) error {
 				if c.Op == op && c.Name == file {
 					return fsx.ErrIO

@@ -9,7 +9,7 @@ from typing import Generic, NamedTuple, TypeVar
 from .errors import AccessError, GravenError, ProofError, VerificationError
 from .messages import Message
 from .state import State
-from .transport import Transport
+from .transport import TooLargeError, Transport
 from .trust import Trust, must_exist
 from .verify import Op, Policy, Record, RecordResult, Result, StateResult, id_of, subjects
 from .verify.encryption import StoredHash, ValueKey
@@ -118,8 +118,11 @@ class Session:
             return ops_of(record)
         if wide["size"] > _MAX_OP_LINES:
             raise GravenError(f"record {record.seq} has {wide['size']} bytes of ops, but the limit is {_MAX_OP_LINES}")
-        with must_exist():
-            lines = self.transport.fetch("GET", f"/records/{self.transport.vault}/{record.seq}", wide["size"])
+        try:
+            with must_exist():
+                lines = self.transport.fetch("GET", f"/records/{self.transport.vault}/{record.seq}", wide["size"])
+        except TooLargeError:  # this limit is the log's, and not the client's
+            raise VerificationError(f"the ops of record {record.seq} are longer than the record says") from None
         ops = ops_of(record, lines)
         check_request(record, ops)
         return ops

@@ -37,8 +37,12 @@ def _network(url: str) -> Iterator[None]:
         raise error from cause
 
 
-def _too_large(limit: int) -> UnverifiedError:
-    return UnverifiedError(f"the answer is larger than {limit} bytes, this client's limit; ask for less at a time")
+class TooLargeError(UnverifiedError):
+    """An answer exceeds the limit of its request."""
+
+
+def _too_large(limit: int) -> TooLargeError:
+    return TooLargeError(f"the answer is larger than {limit} bytes, this client's limit; ask for less at a time")
 
 
 class Response:

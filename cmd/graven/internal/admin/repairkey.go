@@ -8,10 +8,10 @@ import (
 	"graven/cmd/graven/internal/target"
 )
 
-// repairUnderKey is repairFrom with the user's verifier key, which may be nil. The repair itself enforces a key on the
-// command line. A setting may be for another log, so it is compared once the vault opens.
+// repairUnderKey is repairFrom with the user's verifier key, which may be nil. The repair needs the key only if the
+// vault cannot name its own, so the vault is compared with it afterwards, when it opens.
 func repairUnderKey(ctx context.Context, a *cli.App, s *graven.Store, key *target.TrustedKey, vault, from string, o graven.RepairOptions) (*graven.RepairReport, error) {
-	if key == nil || key.IsDemanded() {
+	if key == nil {
 		return repairFrom(ctx, a, s, vault, from, o)
 	}
 	if vault == a.Conf.Vault && s.Describe(vault).ID == "" { // without its first record, nothing else names the log's key
