@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"connectrpc.com/connect"
-
 	"graven/client"
 	"graven/merkle"
 	"graven/proof"
@@ -24,14 +22,7 @@ func (r *round) growTiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	fetch := func(path string) ([]byte, error) {
-		file, err := r.get(ctx, r.URL+"/"+path)
-		if connect.CodeOf(err) == connect.CodePermissionDenied && strings.Contains(path, ".p/") {
-			// An object store answers 403 for a missing file to a reader who may not list the bucket.
-			err = connect.NewError(connect.CodeNotFound, errors.Unwrap(err))
-		}
-		return file, err
-	}
+	fetch := func(path string) ([]byte, error) { return r.get(ctx, r.URL+"/"+path) }
 	if r.published, err = fetch("checkpoint"); err != nil {
 		return unfinished(err) // also if there is none: any web server says that while it is set up
 	}

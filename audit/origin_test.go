@@ -128,8 +128,12 @@ func TestForbiddenPartialTiles(t *testing.T) {
 	s.show(except(l, "entries/000", status(http.StatusForbidden)))
 	stops(t, o, audit.ErrDenied)
 	s.show(except(l, "entries/001", status(http.StatusForbidden)))
+	stops(t, o, audit.ErrDenied)
+	s.show(except(l, "entries/001", status(http.StatusNotFound)))
 	findsOfTileLog(t, o, audit.Lost)
 	l.size, l.stored = 290, 0
 	s.show(l)
+	stops(t, o, audit.ErrDenied) // a cache may have the older checkpoint
+	s.show(except(l, "tile/0/001", status(http.StatusNotFound)))
 	findsOfTileLog(t, o, audit.Rollback)
 }

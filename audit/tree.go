@@ -43,9 +43,11 @@ func newPublicTree(head proof.Checkpoint, fetch func(path string) ([]byte, error
 // has the full one.
 func (t *tree) file(path func(width int) string, width int) ([]byte, int, error) {
 	b, err := t.fetch(path(width))
-	if connect.CodeOf(err) == connect.CodeNotFound && width < merkle.TileWidth {
-		// An object store may answer 403 for the full one, if that is missing too.
-		if full, other := t.fetch(path(merkle.TileWidth)); !lacks(other) && !(t.anonymous && connect.CodeOf(other) == connect.CodePermissionDenied) {
+	// An object store answers 403 for a missing file to a reader who may not list the bucket. That is a reason to try the
+	// full one, but it does not show that the file is missing.
+	code := connect.CodeOf(err)
+	if mayBeDropped := code == connect.CodeNotFound || t.anonymous && code == connect.CodePermissionDenied; mayBeDropped && width < merkle.TileWidth {
+		if full, other := t.fetch(path(merkle.TileWidth)); !lacks(other) {
 			b, width, err = full, merkle.TileWidth, other
 		}
 	}

@@ -233,6 +233,11 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		return err
 	}
 	if o.checkOnly {
+		if a.Conf.RelaxKey(); o.tenants == "" && o.cluster == "" {
+			if err := target.CompareStore(ctx, a); err != nil {
+				return err
+			}
+		}
 		return checkServer(ctx, a, &o)
 	}
 	if o.tenants != "" {

@@ -12,16 +12,17 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/verdict"
 	"graven/internal/service/signedwire"
 	"graven/record"
 	"graven/record/retention"
 	"graven/server"
 )
 
-// judge fails for a claim that is false. It prints a note for one that could not be checked, as when a caller has
+// judge fails for a claim that is false, or whose proof this program cannot read. It prints a note if there is no proof, as when a caller has
 // revoked its own grant.
 func (r *Remote) judge(claim string, err error) error {
-	if errors.Is(err, client.ErrLie) {
+	if errors.Is(err, client.ErrLie) || verdict.CannotTell(err) {
 		return fmt.Errorf("the server says that %s, but: %w", claim, err)
 	}
 	if err != nil {

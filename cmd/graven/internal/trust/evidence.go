@@ -26,10 +26,10 @@ const evidenceHelp = "FILE may also be an RFC 4998 evidence record, as \"graven 
 const maxEvidence = 64 << 20
 
 // isEvidence reports whether verify is to treat a file as an evidence record. A pipe cannot be looked into, so there the
-// flags decide.
-func isEvidence(name string, o verifyOptions) bool {
+// flags decide. keySetting says that the settings have a verifier key.
+func isEvidence(name string, o verifyOptions, keySetting bool) bool {
 	if info, err := os.Stat(name); name == "-" || err != nil || !info.Mode().IsRegular() {
-		return o.vkey+o.policy == "" && len(o.tsaRoots) > 0 && !cli.IsDirectory(name)
+		return o.vkey+o.policy == "" && len(o.tsaRoots) > 0 && !cli.IsDirectory(name) && (!keySetting || o.value != "")
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -40,7 +40,7 @@ func isEvidence(name string, o verifyOptions) bool {
 	if _, err := io.ReadFull(f, head[:]); err == nil && head[0] == 0x30 && head[1] >= 0x80 && head[1] <= 0x84 { // a long ASN.1 sequence, which is no text
 		return true
 	}
-	return o.vkey+o.policy == "" && len(o.tsaRoots) > 0 && o.value != ""
+	return o.vkey+o.policy == "" && len(o.tsaRoots) > 0 && o.value != "" && !keySetting
 }
 
 func verifyEvidence(cmd *cobra.Command, a *cli.App, name string, o verifyOptions) error {

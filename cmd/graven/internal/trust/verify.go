@@ -104,7 +104,7 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			if inputs := []string{argv[0], o.value, o.old, o.handover}; len(slices.DeleteFunc(inputs, func(s string) bool { return s != "-" })) > 1 {
 				return cli.Usage("only one of FILE, --value, --old and --handover can be - (standard input)")
 			}
-			if isEvidence(argv[0], o) {
+			if isEvidence(argv[0], o, a.Conf.LogKey != "") {
 				return verifyEvidence(cmd, a, argv[0], o)
 			}
 			if o.vkey == "" && o.policy == "" {
