@@ -19,6 +19,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/testkit/forgetest"
 	"graven/internal/testkit/retentiontest"
+	"graven/local"
 	"graven/proof"
 	"graven/record"
 	"graven/record/retention"
@@ -120,11 +121,19 @@ func (s *retaining) allowMoves() {
 func newerDisposal(t *testing.T, dial dialer) {
 	dir := filepath.Join(t.TempDir(), "store")
 	create(t, dir)
-	forge := func(space byte, key, value string) uint64 {
-		return forgetest.ForgeIn(t, dir, forgetest.Forgery{Space: space, Writes: []forgetest.Write{{Key: key, Value: &value}}})
+	store, err := local.Open(t.Context(), dir, graven.Options{})
+	if err != nil {
+		t.Fatal(err)
 	}
-	forge(record.SpaceUser, "large", "a value")
-	seq := forge(record.SpaceSystem, retain.DisposePrefix+record.IDOf(nil).Hex(), `{"v":3,"zone":"eu"}`)
+	v, err := store.Vault(t.Context(), "main")
+	if err == nil {
+		_, err = v.Commit(t.Context(), forgetest.Tx([]forgetest.Write{{Key: "large", Value: new("a value")}}))
+	}
+	if err := errors.Join(err, store.Close()); err != nil {
+		t.Fatal(err)
+	}
+	disposal := forgetest.Write{Key: retain.DisposePrefix + record.IDOf(nil).Hex(), Value: new(`{"v":3,"zone":"eu"}`)}
+	seq := forgetest.ForgeIn(t, dir, forgetest.Forgery{Space: record.SpaceSystem, Writes: []forgetest.Write{disposal}})
 	address, vkey := serve(t, dir)
 	honest, err := url.Parse(address)
 	if err != nil {
