@@ -127,7 +127,9 @@ func newerDisposal(t *testing.T, dial dialer) {
 	}
 	v, err := store.Vault(t.Context(), "main")
 	if err == nil {
-		_, err = v.Commit(t.Context(), forgetest.Tx([]forgetest.Write{{Key: "large", Value: new("a value")}}))
+		tx := &graven.Tx{}
+		tx.Put([]byte("large"), graven.Bytes([]byte("a value")), graven.PutOptions{})
+		_, err = v.Commit(t.Context(), tx)
 	}
 	if err := errors.Join(err, store.Close()); err != nil {
 		t.Fatal(err)

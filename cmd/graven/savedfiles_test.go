@@ -206,8 +206,8 @@ func TestSavedFilesAreNeverCutOff(t *testing.T) {
 	for line, want := range map[string]string{
 		"verify ./a.proof --vkey @./long.vkey":                              "exit 2: .*long.vkey: the file has more than 1048576 bytes",
 		"verify ./a.proof --policy /dev/zero":                               "exit 2: .*/dev/zero: the file has more than",
-		"verify ./a.proof --vkey @./log.vkey --old /dev/zero":               "exit 1: .*/dev/zero: the file has more than",
-		"authority show /dev/zero":                                          "exit 1: .*/dev/zero: the file has more than",
+		"verify ./a.proof --vkey @./log.vkey --old /dev/zero":               "exit 7: .*/dev/zero: the file has more than",
+		"authority show /dev/zero":                                          "exit 7: .*/dev/zero: the file has more than",
 		"key encrypt --new-passphrase-file ./long":                          "exit 2: .*long: the file has more than 8192 bytes",
 		"key encrypt --passphrase-file ./long":                              "(?s)exit 2: .*long: the file has more than 8192 bytes",
 		"key encrypt --new-passphrase-file ./blank":                         "exit 2: .*blank: the file is empty",

@@ -262,7 +262,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrUnsupported), errors.Is(err, proof.ErrUnknownVersion):
 		return "If this was written by a newer version of Graven, it may be intact. Use a newer version to read it."
 	case errors.Is(err, proof.ErrTooLarge):
-		return "Nothing was verified, and nothing is known to be wrong. Ask for a proof of less, such as a shorter list or one version."
+		return "Nothing was verified, and nothing is known to be wrong. Check that this is the right file, or ask for a proof of less."
 	case errors.Is(err, graven.ErrDerived):
 		return "" // it says what makes it again
 	case errors.Is(err, graven.ErrDamaged):

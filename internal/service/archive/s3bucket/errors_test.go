@@ -40,7 +40,11 @@ func TestARefusalIsNoMissingObject(t *testing.T) {
 		{405, "MethodNotAllowed", "the gateway allows no downloads", false, graven.ErrDenied},
 		{416, "Refused", "the gateway allows no ranges", false, graven.ErrDenied},
 	} {
-		err := readFrom(t, func(w http.ResponseWriter, _ *http.Request) {
+		err := readFrom(t, func(w http.ResponseWriter, r *http.Request) {
+			if !r.URL.Query().Has("versionId") { // the client falls back to the key's current version
+				http.Error(w, "<Error><Code>NoSuchKey</Code></Error>", http.StatusNotFound)
+				return
+			}
 			if c.marker {
 				w.Header().Set("X-Amz-Delete-Marker", "true")
 			}
