@@ -19,7 +19,7 @@ import (
 // mayReadMessages lists the functions that may look into a message, apart from errreason/released.go.
 var mayReadMessages = []string{
 	// Other programs give only text.
-	"engine.because", "engine.limited", "immudb.refused", "postgres.ParseAddress", "sandbox.outcome",
+	"client.exceedsLimit", "engine.because", "engine.limited", "immudb.refused", "postgres.ParseAddress", "s3bucket.namesNoVersion", "sandbox.outcome",
 	// These shorten a message, or avoid a repetition.
 	"archive.backingUp", "backup.partially", "backup.receive", "base.OfVault", "tables.RowError", "target.withLocalKind", "vault.NewOrigin",
 	// Stored findings and notes begin with a fixed label, which no name can precede.
