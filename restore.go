@@ -40,6 +40,8 @@ type RestoreOptions struct {
 	// LeaveBlocks leaves sealed blocks of values in their bucket, as if they were evicted. Their values are not
 	// verified. Only the command's reader of a bucket supports it; with others it is an error.
 	LeaveBlocks bool
+	// OtherOrigins limits VKey to the log whose origin it names. A backup of another log is restored without a key.
+	OtherOrigins bool
 }
 
 // RestoreReport describes a vault that was restored.
@@ -75,6 +77,7 @@ func OpenForRestore(ctx context.Context, host Host, o Options) (*Store, error) {
 func (s *Store) Restore(ctx context.Context, src BackupReader, o RestoreOptions) (*RestoreReport, error) {
 	options := backup.RestoreOptions{Vault: o.Vault, VKey: o.VKey, Progress: o.Progress, StoredAs: o.StoredAs, Resume: o.Resume, Update: o.Update}
 	options.Salvage, options.Checkpoints, options.Lost, options.LeaveBlocks = o.Salvage, o.Checkpoints, o.Lost, o.LeaveBlocks
+	options.OtherOrigins = o.OtherOrigins
 	if o.Accept != nil {
 		options.Accept = func(info backup.Info) error { return o.Accept(BackupInfo(info)) }
 	}

@@ -233,9 +233,17 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 		return err
 	}
 	if o.checkOnly {
+		if a.Conf.RelaxKey(); o.tenants == "" && o.cluster == "" {
+			if err := target.CompareStore(ctx, a); err != nil {
+				return err
+			}
+		}
 		return checkServer(ctx, a, &o)
 	}
 	if o.tenants != "" {
+		if a.Conf.LogKey != "" && a.Conf.LogKeySetting == "" {
+			a.Talk("note: --vkey has no effect with --tenants")
+		}
 		return tenancy{}.Serve(ctx, a, &o)
 	}
 	options, secure, err := servedBy(ctx, a, &o)

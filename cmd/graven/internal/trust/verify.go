@@ -42,8 +42,8 @@ func verifyCommand(a *cli.App) *cobra.Command {
 		Long: "Verify the proof in FILE (- for standard input), or the audit package in a folder or a .zip file,\n" +
 			"with the log's verifier key. Get that key from a source that you trust: the result depends on it.\n\n" +
 			"No store or network is needed. The output starts with \"verified\" and states what was proven and what\n" +
-			"was not. If the proof is invalid, the exit code is 1. Without --subject, a valid proof of anything\n" +
-			"in the log passes, so check the subject that is printed." +
+			"was not. If the proof is invalid, the exit code is 1; if it has a newer format, 7. Without --subject,\n" +
+			"a valid proof of anything in the log passes, so check the subject that is printed." +
 			cli.Details +
 			"SUBJECT is one of:\n\n" +
 			"  KEY                    the value of a key, or that the key is absent\n" +
@@ -104,14 +104,17 @@ func verifyCommand(a *cli.App) *cobra.Command {
 			if inputs := []string{argv[0], o.value, o.old, o.handover}; len(slices.DeleteFunc(inputs, func(s string) bool { return s != "-" })) > 1 {
 				return cli.Usage("only one of FILE, --value, --old and --handover can be - (standard input)")
 			}
-			if isEvidence(argv[0], o) {
+			if isEvidence(argv[0], o, a.Conf.LogKey != "") {
 				return verifyEvidence(cmd, a, argv[0], o)
+			}
+			if o.vkey == "" && o.policy == "" {
+				o.vkey = a.Conf.LogKey
 			}
 			return verifyFileOrPackage(cmd, a, argv[0], o)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE to read it from a file")
+	f.StringVar(&o.vkey, "vkey", "", "verifier key of the log, or @FILE to read it from a file (or set GRAVEN_LOG_KEY)")
 	f.StringVar(&o.subject, "subject", "", "what the proof must be about: a key, record:SEQ, list:PREFIX and so on (see below)")
 	f.StringVar(&o.value, "value", "", "check that this file is exactly the proven value (- for standard input)")
 	f.StringVar(&o.valueKey, "value-key", "", "key, or @FILE, of the encrypted value whose plaintext is in --value")
