@@ -111,8 +111,8 @@ A verification has one of three verdicts:
 
   genuine      0
   changed      1, and only then
-  cannot tell  7 for a newer format, a limit of this program or a disk error; 2 for a container
-               that cannot be unpacked; 4 or 5 for a refused or failed download or read
+  cannot tell  7 for a newer format or a limit of this program; 2 for a container that cannot be
+               unpacked; 4 or 5 for a file that may not be read, or a refused or failed download
 
 "Cannot tell" accuses nobody, and the message says what was not checked. If something else was
 shown to be changed, the code is 1.

@@ -54,7 +54,7 @@ func CannotWrite(err error) bool {
 // WrapDamage marks the rooms' reports of damage as [ErrDamaged]. What this process may
 // not read may be whole.
 func WrapDamage(err error) error {
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, fsx.ErrIO) {
+	if errors.Is(err, fs.ErrPermission) {
 		return err
 	}
 	if errors.Is(err, block.ErrUnavailable) && !errors.Is(err, ErrUnavailable) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"io/fs"
 
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
@@ -61,7 +62,7 @@ func isCommitted(log io.ReaderAt, first []byte) bool {
 func ReadGenesis(dir fsx.Dir) (*record.Genesis, error) {
 	name := LogName(0)
 	f, err := dir.Open(name)
-	if flaw.Unreadable(err) {
+	if errors.Is(err, fs.ErrPermission) {
 		return nil, err
 	}
 	if err != nil {

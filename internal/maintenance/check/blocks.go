@@ -21,9 +21,6 @@ import (
 func (c *checker) addDamage(d *block.Damage) {
 	f := BlockFinding(d)
 	c.noteUnreadable("blocks", f.Facts)
-	if c.diskError != nil && d.What == "artifact" && !f.Facts.Unreadable && f.File != c.diskError.File {
-		c.provenDamage = append(c.provenDamage, f)
-	}
 	c.add(f)
 }
 

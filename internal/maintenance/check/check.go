@@ -184,9 +184,6 @@ func (c *checker) sayUnpublished(alone bool) {
 // stands, to know where to look.
 func (c *checker) readCheckpoint() {
 	c.head, _, c.headErr = vaultdir.ReadCheckpoint(c.dir)
-	if errors.Is(c.headErr, fsx.ErrIO) { // first, so that nothing is concluded from the missing size
-		c.find("checkpoint", -1, "%v", c.headErr)
-	}
 	if c.headErr != nil {
 		c.head = proof.Checkpoint{Size: vaultdir.CheckpointSize(c.dir)}
 	}
@@ -287,15 +284,11 @@ type checker struct {
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
 	order     *block.Order           // of the replay
 	turns     chan struct{}          // see startTask
-	reliable  *int                   // findings before the first file that could not be read; nil if there is none
-
-	diskError    *base.Finding  // about that file, if its disk has failed
-	provenDamage []base.Finding // later findings that do not follow from it
-
-	inTables uint64 // artifacts of the numbered blocks that were loaded
-	meter    checkMeter
-	newer    error    // about the first data of a newer release
-	omitted  []string // what was not checked because of such data
+	reliable  *int                   // findings before the process ran out of descriptors; nil if it has not
+	inTables  uint64                 // artifacts of the numbered blocks that were loaded
+	meter     checkMeter
+	newer     error    // about the first data of a newer release
+	omitted   []string // what was not checked because of such data
 
 	// For the register of damage, which needs the affected values:
 	chunked      []base.Finding // damaged chunks, with the value that they belong to
@@ -364,7 +357,6 @@ func (c *checker) find(file string, offset int64, format string, args ...any) {
 // add takes a finding into the report, as one line: errors that were joined have several.
 func (c *checker) add(f base.Finding) {
 	f.What = strings.ReplaceAll(f.What, "\n", "; ")
-	c.noteDiskError(f)
 	c.report.Findings = append(c.report.Findings, f)
 }
 

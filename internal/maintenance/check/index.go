@@ -110,7 +110,7 @@ func (c *checker) addDerived(f base.Finding) {
 // remake makes index and state pages again if that is asked for, or if something is
 // wrong with them and with nothing else. It needs a vault that this check has opened.
 func (c *checker) remake(s Store) error {
-	if c.live == nil || c.diskError != nil || !c.opened || c.broken != base.NoLimit || !c.opts.Rebuild && len(c.remakes) == 0 {
+	if c.live == nil || !c.opened || c.broken != base.NoLimit || !c.opts.Rebuild && len(c.remakes) == 0 {
 		return nil
 	}
 	for i, f := range c.report.Findings {

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"graven/internal/format/errreason"
-	"graven/internal/fsx"
 	"graven/internal/storage/flaw"
 	"graven/record"
 )
@@ -62,7 +61,7 @@ type Damage struct {
 	// InArchive says that File is the location of an evicted block, so that nothing on this disk is at fault.
 	InArchive bool
 
-	cause error // why the file could not be opened or read, if that is the damage
+	unreadable bool // this process could not open the file
 }
 
 // Error says file, offset, what was wanted and what was found.
@@ -84,7 +83,7 @@ func (d *Damage) Is(target error) bool {
 
 // Flaw implements [flaw.Describer].
 func (d *Damage) Flaw() flaw.Damage {
-	facts := flaw.Facts{Unreadable: flaw.Unreadable(d.cause), DiskError: errors.Is(d.cause, fsx.ErrIO), Salvaged: d.Got == Lost, InArchive: d.InArchive}
+	facts := flaw.Facts{Unreadable: d.unreadable, Salvaged: d.Got == Lost, InArchive: d.InArchive}
 	if d.What == "artifact" || d.What == "frame" {
 		facts.Value = d.ID
 	}

@@ -34,8 +34,7 @@ func (v Value) String() string { return record.ID(v).String() }
 type Facts struct {
 	Record     uint64    // 0 if unknown
 	Value      record.ID // zero if unknown
-	Unreadable bool      // this process could not open or read a file, which may be intact
-	DiskError  bool      // the cause of Unreadable is an I/O error
+	Unreadable bool      // this process could not open a file, which may be intact
 	Salvaged   bool      // a salvage has marked the bytes as lost
 	InArchive  bool      // the archive's copy is at fault, and nothing on this disk
 }
@@ -57,15 +56,14 @@ func Of(args ...any) Damage {
 		d.add(arg)
 		if err, is := arg.(error); is && Unreadable(err) {
 			d.Unreadable = true
-			d.DiskError = d.DiskError || errors.Is(err, fsx.ErrIO)
 		}
 	}
 	return d
 }
 
-// Unreadable reports whether an error only shows that this process could not open or read a file.
+// Unreadable reports whether an error only shows that this process could not open a file.
 func Unreadable(err error) bool {
-	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fsx.ErrTooManyFiles) || errors.Is(err, fsx.ErrIO)
+	return errors.Is(err, fs.ErrPermission) || errors.Is(err, fsx.ErrTooManyFiles)
 }
 
 func (d *Damage) add(arg any) {
@@ -98,7 +96,6 @@ func (d *Damage) merge(other Damage) {
 	}
 	d.Record, d.Value = cmp.Or(d.Record, other.Record), cmp.Or(d.Value, other.Value)
 	d.Unreadable = d.Unreadable || other.Unreadable
-	d.DiskError = d.DiskError || other.DiskError
 	d.Salvaged = d.Salvaged || other.Salvaged
 	d.InArchive = d.InArchive || other.InArchive
 }
