@@ -10,7 +10,7 @@ import (
 var (
 	evictedBlocks   = prometheus.NewDesc("graven_vault_evicted_blocks", "Blocks that this machine reads from the archive.", []string{"vault"}, nil)
 	evictedBytes    = prometheus.NewDesc("graven_vault_evicted_bytes", "Total size of the evicted blocks in bytes.", []string{"vault"}, nil)
-	localBlockBytes = prometheus.NewDesc("graven_vault_local_block_bytes", "Total size of the blocks and stubs on this machine's disk in bytes.", []string{"vault"}, nil)
+	localBlockBytes = prometheus.NewDesc("graven_vault_local_block_bytes", "Total size of the blocks, and of the stubs of evicted blocks, on this machine's disk in bytes.", []string{"vault"}, nil)
 )
 
 func collectEviction(to chan<- prometheus.Metric, v *graven.Vault) {

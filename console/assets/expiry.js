@@ -3,7 +3,7 @@ import { ask } from './lib/api.js';
 import { retain, rightsIn } from './lib/manage.js';
 import { growing, ifAllowed, query, start } from './lib/page.js';
 import { placesView } from './lib/places.js';
-import { $, fill, foreign, h, link, number, roundUp, utc } from './lib/show.js';
+import { $, fill, foreign, h, link, number, roundUp, size, utc } from './lib/show.js';
 import { marks } from './lib/status.js';
 import { listByStatus } from './lib/statuslist.js';
 import { openVault } from './lib/vault.js';
@@ -23,9 +23,10 @@ const cells = (group) => [place(group), foreign(group.class), number(group.value
 /** The dry run of a disposal. @param {import('./lib/manage.js').Vault} vault */
 async function planView(vault) {
   if (!(await rightsIn(vault)).manage) return h('p', { class: 'quiet' }, 'Viewing this plan requires the admin role.');
-  const { places, deleted, expired } = await retain(vault, 'Dispose', { dryRun: true });
+  const { places, deleted, expired, freed } = await retain(vault, 'Dispose', { dryRun: true });
   return [
     placesView('Would be destroyed', places),
+    freed && h('p', {}, `Disk space that would come back: ${size(Number(freed))}.`),
     deleted && h('p', {}, `Current objects that a lifecycle rule would delete: ${number(deleted)}.`),
     expired && h('p', {}, `Old versions and delete markers that S3 would no longer list: ${number(expired)}.`),
   ];

@@ -6928,7 +6928,7 @@ type DisposeReport struct {
 	Shred         *ShredReport           `protobuf:"bytes,4,opt,name=shred,proto3" json:"shred,omitempty"` // of the expired data keys, which are destroyed first
 	Disposed      []*BlockReport         `protobuf:"bytes,5,rep,name=disposed,proto3" json:"disposed,omitempty"`
 	Kept          []*BlockReport         `protobuf:"bytes,6,rep,name=kept,proto3" json:"kept,omitempty"`    // they stay although they hold shredded or expired values
-	Freed         uint64                 `protobuf:"varint,7,opt,name=freed,proto3" json:"freed,omitempty"` // bytes of values
+	Freed         uint64                 `protobuf:"varint,7,opt,name=freed,proto3" json:"freed,omitempty"` // bytes of disk space
 	Pending       []*PendingFile         `protobuf:"bytes,8,rep,name=pending,proto3" json:"pending,omitempty"`
 	Expired       uint64                 `protobuf:"varint,9,opt,name=expired,proto3" json:"expired,omitempty"`                      // versions and delete markers that pruning removes from S3's listings
 	Current       uint64                 `protobuf:"varint,10,opt,name=current,proto3" json:"current,omitempty"`                     // current rows and values of keys that the shred and the disposal destroy

@@ -14,7 +14,8 @@ function where({ kind, name }) {
 /** @param {Place} place */
 function cells(place) {
   if (!['stream', 'other streams'].includes(place.kind)) return [where(place), number(place.current), '', number(place.values)];
-  return [where(place), '', `${place.uncounted ? 'at least ' : ''}${number(place.events)}`, number(place.values)];
+  const events = place.uncounted && !place.events ? 'unknown' : `${place.uncounted ? 'at least ' : ''}${number(place.events)}`;
+  return [where(place), '', events, number(place.values)];
 }
 
 /** @param {string} label @param {Place[]} places */

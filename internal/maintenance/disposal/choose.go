@@ -50,7 +50,7 @@ func (s *survey) complete(b *surveyed) error {
 	if err != nil {
 		return s.view.Ledger().Damaged(err)
 	}
-	b.Table = st.Table
+	b.Table, b.extent = st.Table, st.Extent()
 	return nil
 }
 

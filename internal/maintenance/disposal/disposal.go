@@ -25,7 +25,6 @@ import (
 
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
-	"graven/internal/storage/block"
 	"graven/record/encryption"
 	"graven/record/retention"
 )
@@ -105,11 +104,7 @@ func (d *run) finish(pending map[string]error) {
 		p.Text = fmt.Sprintf("it could not be removed: %v; %s", pending[file], advice)
 		d.report.Pending = append(d.report.Pending, p)
 	}
-	for _, b := range d.gone {
-		if pending[block.SealedFile(b.Block.ID)] == nil {
-			d.report.Freed += b.report.Bytes - b.survivors.bytes
-		}
-	}
+	d.report.Freed = freedBy(d.gone, pending)
 	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.clear }) {
 		d.report.Shred.Warnings = append(d.report.Shred.Warnings, d.vault.Remains()...)
 	}

@@ -153,11 +153,13 @@ func (s *survey) measure(ctx context.Context, b *surveyed) (live []record.ID, er
 	for id, size := range sizes {
 		if b.Moves(id) {
 			b.survivors.weigh(size)
+			b.footprint.copies += copySpace(b.report.Class, size)
 			live = append(live, id)
 		}
 	}
 	if b.foreseen {
 		b.survivors.weigh(s.noteSize)
+		b.footprint.copies += copySpace(b.report.Class, s.noteSize)
 	}
 	return live, nil
 }

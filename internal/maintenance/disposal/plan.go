@@ -40,6 +40,9 @@ func (d *run) fullPlan(ctx context.Context) (*plan, error) {
 	if err := d.planMoves(ctx, p); err != nil {
 		return nil, err
 	}
+	if err := p.measureSpace(); err != nil {
+		return nil, err
+	}
 	for _, b := range p.free {
 		for _, v := range b.shown { // whatever its class
 			v.selected = true
@@ -90,6 +93,7 @@ func (s *survey) foreseeShred() error {
 		b.survivors.add(s.note)
 		b.report.Values++
 		b.report.Bytes += s.noteSize
+		s.extend(b, s.noteSize)
 	}
 	return l.Damaged(err)
 }

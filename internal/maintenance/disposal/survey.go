@@ -60,6 +60,8 @@ type surveyed struct {
 	places   places.Counts   // of the values that go with it, and are not shredded
 	shown    []*shownVersion // that must be hidden before it goes
 
+	extent    *block.Extent // nil for a sealed block until [survey.complete] has run
+	footprint footprint
 	survivors survivors
 	moving    bool // the plan disposes of it despite them
 	foreseen  bool // a dry run counts the note of its shred among the values
@@ -255,6 +257,7 @@ func (s *survey) addValue(u retain.Use) error {
 			b.From = u.Seq
 		}
 		b.report.Values, b.report.Bytes = b.report.Values+1, b.report.Bytes+u.Op.Size
+		s.extend(b, u.Op.Size)
 		if due {
 			b.report.Due++
 		}
@@ -275,6 +278,9 @@ func (s *survey) addValue(u retain.Use) error {
 func (s *survey) count(b *surveyed, u retain.Use, standing *retain.Standing) error {
 	b.clear = b.clear || u.Op.Enc == ""
 	if standing.Shredded || !standing.Free() {
+		return nil
+	}
+	if !b.moving && (b.shared || b.held || b.open) { // the block stays, or [survey.recount] comes back to it
 		return nil
 	}
 	if standing.Pruned {

@@ -9,6 +9,7 @@ import (
 	"graven/internal/format/placecount"
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -35,8 +36,13 @@ func (t *Tally) Add(u retain.Use) error { return t.AddTo(&t.sum, u) }
 // Counts returns what [Tally.Add] has counted.
 func (t *Tally) Counts() []retention.PlaceCount { return t.sum }
 
-// AddTo counts a value for one step of a plan, unless a disposal has erased it already.
-func (t *Tally) AddTo(step *Counts, u retain.Use) error {
+// AddTo counts a value for one step of a plan, unless a disposal has erased it already. It reads a batch of events.
+func (t *Tally) AddTo(step *Counts, u retain.Use) error { return t.add(step, u, true) }
+
+// AddUnread is [Tally.AddTo] for a step that is known to be blocked. It leaves a batch uncounted, and so spares the read.
+func (t *Tally) AddUnread(step *Counts, u retain.Use) error { return t.add(step, u, false) }
+
+func (t *Tally) add(step *Counts, u retain.Use, read bool) error {
 	if by, err := t.view.Disposed(u); err != nil || by != nil {
 		return err
 	}
@@ -48,10 +54,13 @@ func (t *Tally) AddTo(step *Counts, u retain.Use) error {
 	if current {
 		count.Current = 1
 	}
-	if batch, err := events.ParseBatch(u.Op.Key, u.Op.Type); err == nil && at.Kind == "prefix" {
-		at = Place{"stream", batch.Stream}
-		if count.Events, err = t.countEvents(u); err != nil { // what cannot be read can still be destroyed
-			count.Uncounted = 1
+	if stream := events.StreamOf(u.Op.Key); stream != "" && at.Kind == "prefix" {
+		batch, err := events.ParseBatch(u.Op.Key, u.Op.Type)
+		if err == nil || errors.Is(err, events.ErrVersion) {
+			at, count.Uncounted = Place{"stream", stream}, 1
+		}
+		if err == nil && read {
+			count.Events, count.Uncounted = t.countEvents(&batch, u)
 		}
 	}
 	at = t.names.Bounded(at)
@@ -89,15 +98,18 @@ func (t *Tally) readTables() (err error) {
 	return err
 }
 
-// countEvents counts the lines of a batch.
-func (t *Tally) countEvents(u retain.Use) (uint64, error) {
+// countEvents returns the events of a batch, or one uncounted batch. What cannot be read can still be destroyed.
+func (t *Tally) countEvents(batch *events.Batch, u retain.Use) (counted, uncounted uint64) {
 	value, err := t.view.ValueAt(u.Seq, u.Op)
-	if err != nil {
-		return 0, err
+	if err != nil || u.Op.Size > events.MaxBatch+encryption.Overhead {
+		return 0, 1
 	}
 	text, err := value.Bytes()
-	if err != nil {
-		return 0, err
+	if err == nil {
+		text, err = batch.Lines(text)
 	}
-	return uint64(bytes.Count(text, []byte("\n"))), nil
+	if err != nil {
+		return 0, 1
+	}
+	return uint64(bytes.Count(text, []byte("\n"))), 0
 }

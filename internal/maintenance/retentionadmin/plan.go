@@ -161,7 +161,11 @@ func (p *plan) describe(ctx context.Context, b retain.DataKey, onlyExpired bool)
 			p.noteWritten(u)
 		}
 		k.Values, k.Bytes = k.Values+1, k.Bytes+u.Op.Size
-		if err := p.tally.AddTo(&counts, u); err != nil {
+		count := p.tally.AddTo
+		if len(k.Rules) > 0 { // a hold of years must not make each scheduled shred read its events
+			count = p.tally.AddUnread
+		}
+		if err := count(&counts, u); err != nil {
 			return k, false, err
 		}
 		if len(k.Keys) < retention.MaxListed && u.Op.Kind == record.OpPut && u.Op.Space == record.SpaceUser {

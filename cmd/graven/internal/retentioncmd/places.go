@@ -24,6 +24,9 @@ func placeText(p retention.PlaceCount) string {
 	case "table", "dropped table", "other tables":
 		return fmt.Sprintf("%s: %s, %s in all", name, cli.CountOf(p.Current, "current row"), versions)
 	case "stream", "other streams":
+		if p.Uncounted > 0 && p.Events == 0 {
+			return fmt.Sprintf("%s: an unknown number of events, in batches that could not be read (%d)", name, p.Uncounted)
+		}
 		text := name + ": " + cli.CountOf(p.Events, "event")
 		if p.Uncounted > 0 {
 			text += fmt.Sprintf(", and those in the batches that could not be read (%d of %d)", p.Uncounted, p.Values)
