@@ -62,3 +62,10 @@ func (r *Retention) Explainer(w *View) func(Entry) (v retention.Version, now tim
 		return v, now, public(err)
 	}
 }
+
+// Pruned returns a function that reports whether pruning has removed the bytes of a version of a view. It is not safe for
+// concurrent use.
+func (r *Retention) Pruned(w *View) func(Entry) (bool, error) {
+	x := r.engine().Explainer(w.engine())
+	return func(e Entry) (bool, error) { return publicResult(x.Pruned(e.engine())) }
+}

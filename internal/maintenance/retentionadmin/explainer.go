@@ -1,6 +1,7 @@
 package retentionadmin
 
 import (
+	"slices"
 	"time"
 
 	"graven/internal/engine/ledger"
@@ -15,6 +16,8 @@ type Explainer struct {
 	view  *ledger.View
 	state *state                // nil before the first version
 	uses  map[string]retain.Use // of one record, by users' keys
+
+	appraiser *retain.Appraiser // nil until [Explainer.Pruned] needs it
 }
 
 // Explainer returns an explainer for one goroutine.
@@ -25,12 +28,8 @@ func (x *Explainer) Explain(e ledger.Entry) (v retention.Version, now time.Time,
 	if !x.view.Policy().Retains() {
 		return x.admin.Explain(x.view, e)
 	}
-	if x.state == nil {
-		s, err := x.admin.readAt(x.view)
-		if err != nil {
-			return v, now, err
-		}
-		x.state = s
+	if err := x.readState(); err != nil {
+		return v, now, err
 	}
 	u, err := x.useOf(e)
 	if err != nil {
@@ -38,6 +37,47 @@ func (x *Explainer) Explain(e ledger.Entry) (v retention.Version, now time.Time,
 	}
 	v, err = x.state.versionOf(e, u)
 	return v, x.state.now, err
+}
+
+func (x *Explainer) readState() error {
+	if x.state != nil {
+		return nil
+	}
+	s, err := x.admin.readAt(x.view)
+	if err == nil {
+		x.state = s
+	}
+	return err
+}
+
+// Pruned reports whether a disposal has removed the bytes of a version because it was replaced or deleted.
+func (x *Explainer) Pruned(e ledger.Entry) (bool, error) {
+	if !e.Live || !x.view.Policy().Prunes() {
+		return false, nil
+	}
+	where, err := x.view.LocateEntry(e)
+	if err != nil || where.By == nil || where.By.Seq > x.view.Seq() {
+		return false, err
+	}
+	if err := x.readState(); err != nil {
+		return false, err
+	}
+	// Without a shred or a closed class, nothing else lets a value go. That spares reading its record.
+	if where.By.DataKey == "" && !slices.ContainsFunc(x.state.facts.All(), func(c retention.Class) bool { return c.Closed }) {
+		return true, nil
+	}
+	u, err := x.useOf(e)
+	if err != nil {
+		return false, err
+	}
+	if by, err := x.view.Disposed(u); err != nil || by == nil {
+		return false, err
+	}
+	if x.appraiser == nil {
+		x.appraiser = x.state.reader.Appraiser(x.state.now)
+	}
+	standing, err := x.appraiser.Fate(u)
+	return standing.Pruned, err
 }
 
 func (x *Explainer) useOf(e ledger.Entry) (retain.Use, error) {

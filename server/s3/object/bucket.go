@@ -22,6 +22,7 @@ type Bucket struct {
 	view  *graven.View
 	// encrypted says of records that other APIs wrote which of their values are encrypted.
 	encrypted map[uint64]encryptedKeys
+	pruned    func(graven.Entry) (bool, error) // nil until [Bucket.isPruned] needs it
 }
 
 // encryptedKeys describes the puts of a record. Unless bindings give them several classes, there are no exceptions.

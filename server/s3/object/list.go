@@ -114,6 +114,9 @@ func (b *Bucket) yieldKey(q *Query, current graven.Entry, yield func(Item, error
 		return yield(Item{name, current, true}, nil)
 	}
 	for e, err := range b.versions(current.Key, newest) {
+		if err == nil && e.Seq != current.Seq && b.isPruned(e) {
+			continue
+		}
 		if !yield(Item{name, e, e.Seq == current.Seq}, err) || err != nil {
 			return false
 		}

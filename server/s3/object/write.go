@@ -109,6 +109,7 @@ type Deletion struct {
 	marked   map[string]bool
 	hidden   []retention.Scope
 	unlocked []retention.Scope
+	keys     []string // of the hidden versions
 }
 
 // Deletion begins the deletes of a transaction.
@@ -173,7 +174,7 @@ func (d *Deletion) Hide(key []byte, seq uint64, cond Precondition, bypass bool) 
 			d.unlocked = append(d.unlocked, scopeOf(e))
 		}
 	}
-	d.hidden = append(d.hidden, scopeOf(e))
+	d.hidden, d.keys = append(d.hidden, scopeOf(e)), append(d.keys, string(key))
 	return e, nil
 }
 
@@ -181,6 +182,9 @@ func (d *Deletion) Hide(key []byte, seq uint64, cond Precondition, bypass bool) 
 func (d *Deletion) Finish() error {
 	if len(d.hidden) == 0 {
 		return nil
+	}
+	if err := d.hideUncovered(); err != nil {
+		return err
 	}
 	d.tx.RequireRules(d.bucket.Seq(), d.hidden...)
 	d.tx.In(record.SpaceHidden)
