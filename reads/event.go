@@ -39,6 +39,18 @@ type Event struct {
 	Items        merkle.Hash
 }
 
+const continued = " (continued)"
+
+// Continuation returns an event that counts a further part of the same download.
+func (e *Event) Continuation() Event {
+	next := *e
+	next.How += continued
+	return next
+}
+
+// IsContinuation reports whether an event counts a further part of a download, and so is no read of its own.
+func (e *Event) IsContinuation() bool { return strings.HasSuffix(e.How, continued) }
+
 // Show says what an answer has.
 func (e *Event) Show(s *Items) { e.Count, e.Bytes, e.Items = s.Count(), s.bytes, s.Root() }
 
@@ -47,7 +59,8 @@ type Items struct {
 	tree  merkle.Tree
 	bytes uint64
 
-	withheld bool // see [Event.Conceal]
+	withheld bool   // see [Event.Conceal]
+	unhashed uint64 // items that are not in the tree
 }
 
 // Entry adds a version of a key. given: its value was there too, which has size bytes.
@@ -71,8 +84,15 @@ func (s *Items) Line(line []byte) {
 	s.bytes += uint64(len(line))
 }
 
+// AddUnhashed adds items by their number and their total length in bytes. The root is then withheld.
+func (s *Items) AddUnhashed(count, bytes uint64) {
+	s.unhashed += count
+	s.bytes += bytes
+	s.withheld = true
+}
+
 // Count is how many there are.
-func (s *Items) Count() uint64 { return s.tree.Size() }
+func (s *Items) Count() uint64 { return s.tree.Size() + s.unhashed }
 
 // Root is the RFC 6962 root over them, or that of the empty tree if it is withheld.
 func (s *Items) Root() merkle.Hash {

@@ -122,8 +122,7 @@ func (b *body) record(e reads.Event, items *reads.Items) error {
 	if d == nil {
 		return nil
 	}
-	e.Purpose = cmp.Or(e.Purpose, b.request.Header.Get(routes.PurposeHeader))
-	e.Case = cmp.Or(e.Case, b.request.Header.Get(routes.CaseHeader))
+	b.addReasons(&e)
 	concealSQL(d, b.request, &e, items)
 	r, err := b.s.record(b.request.Context(), d, e, items)
 	if err != nil {
@@ -137,6 +136,11 @@ func (b *body) record(e reads.Event, items *reads.Items) error {
 	h.Set(readHeader, strconv.FormatUint(r.Seq, 10))
 	h.Set(receiptHeader, base64.StdEncoding.EncodeToString(r.Checkpoint))
 	return nil
+}
+
+func (b *body) addReasons(e *reads.Event) {
+	e.Purpose = cmp.Or(e.Purpose, b.request.Header.Get(routes.PurposeHeader))
+	e.Case = cmp.Or(e.Case, b.request.Header.Get(routes.CaseHeader))
 }
 
 // record makes a read durable, or lets its record follow where the policy allows that: then there is no receipt.

@@ -100,7 +100,7 @@ func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err er
 func (s *Server) getPackage(w http.ResponseWriter, r *http.Request) {
 	out := &begun{Writer: w, head: r.Method == http.MethodHead}
 	switch err := s.writePackage(w, r, out); {
-	case err == nil, out.written && out.head:
+	case err == nil:
 	case !out.written:
 		fail(w, err)
 	default:
@@ -168,8 +168,17 @@ func (s *Server) writePackage(w http.ResponseWriter, r *http.Request, out *begun
 	} else if selection.Events != nil && !selection.WithLog {
 		event.Key = []byte(events.KeyPrefix(selection.Events.Stream))
 	}
-	if err := d.body.record(event, &reads.Items{}); err != nil {
-		return err
+	body := d.body.meter(w, event)
+	defer func() {
+		if out.head && out.written {
+			err = nil
+		}
+		err = body.finish(err)
+		out.written = out.written && !out.head && body.refusal() == nil
+	}()
+	out.Writer = body
+	if !out.head {
+		options.Progress = func(files int, _ int64) { body.setItems(uint64(files)) }
 	}
 	h := w.Header()
 	h.Set("X-Content-Type-Options", "nosniff")

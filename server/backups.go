@@ -19,25 +19,31 @@ func (s *Server) postBackup(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer request.leave()
-	s.streamEvents(w, r, "application/octet-stream", func(ctx context.Context, e *progress) (maintenance.Event, error) {
+	body := request.body.meter(w, reads.Event{How: "Backup", Range: true, Query: request.held.String()})
+	body.setItems(1)
+	s.streamEvents(body, r, "application/octet-stream", func(ctx context.Context, e *progress) (maintenance.Event, error) {
 		defer request.leave() // before the last event, after which the client may ask for its next vault
 		size := request.vault.View().Size()
-		err := request.vault.SendBackup(ctx, e, request.held)
+		err := body.finish(request.vault.SendBackup(ctx, e, request.held))
 		if err == nil {
 			_ = recovery.NoteBackup(request.vault, recovery.Sent, size) // on a full disk, the status shows an earlier backup
 		}
 		return maintenance.Event{}, err
 	})
+	if err := body.refusal(); err != nil {
+		fail(w, err)
+	}
 }
 
 // backupRequest is a backup that may begin.
 type backupRequest struct {
+	body  *body
 	vault *graven.Vault
 	held  *graven.BackupRequest
 	leave func() // may be called again
 }
 
-// admitBackup also records the backup as a read of the whole vault.
+// admitBackup admits the backup as a read of the whole vault.
 func (s *Server) admitBackup(r *http.Request) (*backupRequest, error) {
 	d, err := s.desk(asRead(r.Context()), r.PathValue("vault"))
 	if err != nil {
@@ -60,9 +66,5 @@ func (s *Server) admitBackup(r *http.Request) (*backupRequest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.body.record(reads.Event{How: "Backup", Range: true, Query: held.String()}, &reads.Items{}); err != nil {
-		leave()
-		return nil, err
-	}
-	return &backupRequest{v, held, sync.OnceFunc(leave)}, nil
+	return &backupRequest{d.body, v, held, sync.OnceFunc(leave)}, nil
 }

@@ -63,6 +63,17 @@ func selectFrom(r *http.Request, state conditional.State, size int64) (*selectio
 	return s, nil
 }
 
+// length returns how many bytes of the content are selected.
+func (s *selection) length() (n uint64) {
+	if s.ranges == nil {
+		return uint64(s.size)
+	}
+	for _, part := range s.ranges {
+		n += uint64(part.Last - part.First + 1)
+	}
+	return n
+}
+
 func errPrecondition(header string) error {
 	return fmt.Errorf("%w: the condition in %s is not met", graven.ErrConflict, header)
 }

@@ -146,8 +146,8 @@ func (s *Server) postDelta(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(report) // who has gone asks for the position again
 }
 
-// whole returns a vault for who may read all of it, records and values, and records that he does.
-func (s *Server) whole(w http.ResponseWriter, r *http.Request, what string) (*graven.Vault, error) {
+// whole returns a vault for who may read all of it, records and values.
+func (s *Server) whole(w http.ResponseWriter, r *http.Request) (*graven.Vault, error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, err
@@ -161,8 +161,11 @@ func (s *Server) whole(w http.ResponseWriter, r *http.Request, what string) (*gr
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("X-Content-Type-Options", "nosniff")
 	unbuffered(h)
-	return v, d.body.record(reads.Event{How: "Sync", Range: true, Query: what}, &reads.Items{})
+	return v, nil
 }
+
+// syncEvent returns the event for a read of the ledger's own bytes.
+func syncEvent(what string) reads.Event { return reads.Event{How: "Sync", Range: true, Query: what} }
 
 // deltaMemory is what the making of a delta holds, about.
 const deltaMemory = 4<<20 + maxChunk
@@ -172,7 +175,7 @@ func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
 	var v *graven.Vault
 	at, err := graven.ParsePosition(cmp.Or(r.URL.Query().Get("position"), graven.Position{}.String()))
 	if err == nil {
-		v, err = s.whole(w, r, fmt.Sprintf("records and values from record %d on", at.Size))
+		v, err = s.whole(w, r)
 	}
 	var selected *selection
 	if err == nil {
@@ -185,15 +188,22 @@ func (s *Server) getDelta(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		err = reserve(r.Context(), deltaMemory)
 	}
-	out := &begun{Writer: w, head: r.Method == http.MethodHead}
+	body := bodyOf(r.Context()).meter(w, syncEvent(fmt.Sprintf("records and values from record %d on", at.Size)))
+	out := &begun{Writer: body, head: r.Method == http.MethodHead}
 	if err == nil {
-		err = v.WriteDelta(s.drained, out, at)
+		if !out.head {
+			body.setItems(1)
+		}
+		if err = v.WriteDelta(s.drained, out, at); out.head && out.written {
+			err = nil
+		}
+		err = body.finish(err)
 	}
 	if errors.Is(err, context.Canceled) {
 		err = errEnding
 	}
 	// A later error ends the delta early. It is the first thing that the next one meets.
-	if err != nil && !out.written {
+	if err != nil && (!out.written || body.refusal() != nil) {
 		fail(w, err)
 	}
 }
@@ -216,11 +226,13 @@ func (b *begun) Write(p []byte) (int, error) {
 // a line each. Those of folders end with a slash.
 func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
 	name, isFolder := strings.CutSuffix(r.PathValue("path"), "/")
-	v, err := s.whole(w, r, "the file "+name)
+	v, err := s.whole(w, r)
 	if err != nil {
 		fail(w, err)
 		return
 	}
+	var items reads.Items
+	event := syncEvent("the file " + name)
 	if isFolder {
 		names, err := v.LedgerFolder(name)
 		if err != nil {
@@ -230,8 +242,12 @@ func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
 		var list []byte
 		for _, name := range names {
 			list = fmt.Appendln(list, name)
+			items.Line([]byte(name))
 		}
-		if err := settle(r.Context(), int64(cap(list))); err != nil {
+		if err = settle(r.Context(), int64(cap(list))); err == nil {
+			err = bodyOf(r.Context()).record(event, &items)
+		}
+		if err != nil {
 			fail(w, err)
 			return
 		}
@@ -245,6 +261,10 @@ func (s *Server) getFile(w http.ResponseWriter, r *http.Request) {
 	}
 	defer f.Close()
 	selected, err := selectFrom(r, conditional.State{}, size) // no validator: the file may still grow
+	if err == nil && selected.status == 0 {
+		items.AddUnhashed(1, selected.length())
+		err = bodyOf(r.Context()).record(event, &items)
+	}
 	if err != nil {
 		fail(w, err)
 		return

@@ -282,6 +282,7 @@ func (q *request) listParts() error {
 			return err
 		}
 		result.uploadXML = describeUpload(summarize(u))
+		var shown reads.Items
 		for _, p := range parts {
 			if p.Number <= result.PartNumberMarker {
 				continue
@@ -290,10 +291,11 @@ func (q *request) listParts() error {
 				result.IsTruncated = result.MaxParts > 0
 				break
 			}
+			shown.Entry(q.key, 0, false, 0)
 			result.NextPartNumberMarker = p.Number
 			result.Part = append(result.Part, partXML{p.Number, modifiedText(p.Modified), quoted(partETag(p)), p.Size, checksumElement(storedChecksum(p.Checksum))})
 		}
-		if err := q.caller.Show(reads.Event{How: q.name, Key: q.key}, &reads.Items{}); err != nil {
+		if err := q.caller.Show(reads.Event{How: q.name, Key: q.key}, &shown); err != nil {
 			return err
 		}
 		return q.answer("ListPartsResult", result)

@@ -25,6 +25,7 @@ func (w *writer) create(name string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
+	w.files++
 	h := sha256.New()
 	return &file{bufio.NewWriterSize(io.MultiWriter(out, h), 64<<10), name, out, h}, nil
 }

@@ -37,15 +37,19 @@ func (s readSums) add(r reads.Read, asked bool) {
 		s[r.Actor] = x
 	}
 	day := r.Time.Format(time.DateOnly)
-	x.days[day] += max(r.Count, 1)
+	var begun uint64 = 1
+	if r.IsContinuation() {
+		begun = 0
+	}
+	x.days[day] += max(r.Count, begun)
 	if !asked {
 		return
 	}
 	x.asked[day] = true
-	if x.reads == 0 { // the newest comes first
+	if x.last.IsZero() { // the newest comes first
 		x.last = r.Time
 	}
-	x.reads, x.items, x.bytes, x.first = x.reads+1, x.items+r.Count, x.bytes+r.Bytes, r.Time
+	x.reads, x.items, x.bytes, x.first = x.reads+begun, x.items+r.Count, x.bytes+r.Bytes, r.Time
 	if r.Outcome != "" {
 		x.refused++
 	}
@@ -70,7 +74,7 @@ func (s readSums) unusual(actor string) []string {
 	}
 	var others []uint64
 	for name, other := range s {
-		if name != actor && other.reads > 0 {
+		if name != actor && len(other.asked) > 0 {
 			others = append(others, other.items)
 		}
 	}
@@ -85,7 +89,7 @@ func (s readSums) unusual(actor string) []string {
 func printSums(l *cli.Listing, sums readSums) error {
 	for _, actor := range slices.Sorted(maps.Keys(sums)) {
 		s := sums[actor]
-		if s.reads == 0 {
+		if len(s.asked) == 0 {
 			continue
 		}
 		unusual := sums.unusual(actor)

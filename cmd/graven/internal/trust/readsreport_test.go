@@ -34,3 +34,13 @@ func TestUnusual(t *testing.T) {
 		}
 	}
 }
+
+func TestALongDownloadIsOneRead(t *testing.T) {
+	sums, first := readSums{}, reads.Event{How: "AuditPackage", Count: 3, Bytes: 500}
+	for _, e := range []reads.Event{first.Continuation(), first} {
+		sums.add(reads.Read{Time: time.Unix(1, 0), Actor: "ada", Event: &e}, true)
+	}
+	if s := sums["ada"]; s.reads != 1 || s.items != 6 || s.bytes != 1000 {
+		t.Errorf("the sums are %+v", s)
+	}
+}
