@@ -5,6 +5,7 @@ import { NOT_PROVEN, Search, describeSearch } from '../verifier/events.js';
 import { leavesOf } from '../verifier/range.js';
 import { ApiError, ask, asciiJSON } from './lib/api.js';
 import { provenErasure } from './lib/erased.js';
+import { absentStream, describeDates, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
 import { $, fill, foreign, h, link, number, recordLink, recordTime, table, time, utf8, visible, word } from './lib/show.js';
@@ -139,28 +140,15 @@ function* rowsOf(found) {
   }
 }
 
-/**
- * The query of the form. Without times it covers the last day of the stream, because a whole stream may be very long.
- * @param {Vault} vault
- * @returns {Promise<Query>}
- */
-async function queryOf(vault) {
+/** @returns {Query} what the form asks for */
+function queryOfForm() {
   const where = [query.where, query.and].filter(Boolean);
   const asked = { stream: query.stream, where, text: [query.text].filter(Boolean), from: query.from ? recordTime(query.from) : undefined, before: query.before ? recordTime(query.before) : undefined };
-  let keys;
   try {
-    keys = new Search({ ...asked, from: undefined, before: undefined }).keys;
+    new Search({ ...asked, from: undefined, before: undefined });
     if (asked.from && asked.before && asked.from >= asked.before) throw new Error('it ends before it begins');
   } catch (error) { // a mistake in the form is no alarm
     throw new Error(`The search cannot be made: ${/** @type {Error} */ (error).message}.`, { cause: error });
-  }
-  const [newest] = (await vault.list({ ...keys, limit: 1, reverse: true })).entries;
-  if (!newest) throw new Error(`The stream ${asked.stream} has no events.`);
-  const hour = Date.parse(`${rawOf(newest.key).split('/')[2]}:00:00Z`);
-  if (!asked.from && !asked.before && hour > 0) {
-    const from = new Date(hour - 23 * 3600e3).toISOString().slice(0, 19);
-    asked.from = recordTime(from);
-    Object.assign($('from') ?? {}, { value: from });
   }
   return asked;
 }
@@ -174,16 +162,24 @@ start(async () => {
     fill($('result'), h('h2', {}, 'Streams ', word()), table('Streams', ['Stream', 'Time field', 'Data subject', 'Class', 'Last arrival (UTC)'], rows));
     return;
   }
-  const asked = await queryOf(vault);
-  const [search, at] = [new Search(asked), vault.size - 1];
+  const [chosen, at] = [queryOfForm(), vault.size - 1];
+  const span = await spanOf(vault, chosen.stream, at);
+  if (!span) {
+    fill($('result'), absentStream(chosen.stream, streams.some(({ name }) => name === chosen.stream)));
+    return;
+  }
+  const asked = withDefaultDates(chosen, span);
+  const search = new Search(asked);
+  const unsearched = unsearchedView(search, span, asked !== chosen);
   const { found, complete, seconds, disposed } = await run(vault, search, at);
   const [first, ...more] = search.proven(at, await saidElsewhere(vault, asked));
   const rows = h('div', {});
   await growing(rows, 'Events', ['Time', 'Record', 'Event'], rowsOf(found), 50);
   fill($('result'),
     h('h2', {}, `${number(search.tally.matches)} ${search.tally.matches === 1 ? 'match' : 'matches'} among `, foreign(describeSearch(asked))),
-    h('p', { class: more.length > 0 ? 'doubt' : 'good', id: 'proven' }, '✓ ', first, more.map((sentence) => ` ${sentence}`),
+    h('p', { class: more.length > 0 || asked !== chosen ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(asked), ' ', first, more.map((sentence) => ` ${sentence}`),
       disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
+    unsearched,
     h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
     seconds.size > 0 && histogram(seconds),
     !complete && h('p', { class: 'problem' }, `Only the first ${number(found.length)} matches fit in this page. Narrow the search, save the proof, or use graven events search.`),

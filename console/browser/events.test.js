@@ -21,6 +21,10 @@ graven('events set mixed --compress');
 graven('events add mixed -', '2021-03-01T10:00:00Z text\n{"user":"u-3"}');
 // Nobody has declared this stream, so the vault takes a misfiled event.
 graven('put events/forged/2027-03-01T05/20270301T050000.000000000Z-A - --type application/vnd.graven.events.v1', `${lines[0]}\n`);
+// One event a day in January, and seven on one day in March.
+const sparse = Array.from({ length: 50 }, (_, i) => JSON.stringify({ time: new Date(i < 43 ? Date.UTC(2026, 0, 1 + i) : Date.UTC(2026, 2, 1, i - 43)).toISOString(), user: 'ann' }));
+graven('events add sparse -', sparse.join('\n'));
+graven('events set unused --compress');
 const expected = graven('events search app --where user=u-3');
 const expectedCSV = graven('events search app --where user=u-3 -o csv');
 const server = await serve('audit');
@@ -69,6 +73,36 @@ story('events are searched, shown as text and saved with their proof', async ({ 
   assert.match(await page.locator('details[open]').innerText(), /86 of the 600 events/);
   appendFileSync('search/matches.jsonl', `${lines[0]}\n`);
   assert.match(await verdict(), /Verification failed.*matches\.jsonl/s);
+});
+
+story('a search says which events it left out, and offers them', async ({ page, resume, visit, text, calm }) => {
+  const follow = async (name, result) => {
+    await page.getByRole('link', { name }).click();
+    await page.locator('#proven', { hasText: result }).waitFor();
+  };
+  await resume(secure, vkey);
+  await visit('events?vault=main&stream=sparse&where=user%3Dann');
+  assert.match(await text('#proven.doubt'), /Only the events from 2026-02-28 07:00:00 UTC were searched\. 7 of the 7 events/);
+  assert.match(await text('#unsearched'), /last 24 hours.*Earlier events exist.*2026-01-01 00:00:00 UTC/);
+  for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
+  await follow('Search the earlier events too', '50 of the 50 events');
+  assert.deepEqual([await page.locator('#proven.good').count(), await page.locator('#unsearched').count(), await page.inputValue('[name=where]')], [1, 0, 'user=ann']);
+
+  await visit('events?vault=main&stream=sparse&before=2026-01-11T00:00');
+  assert.match(await text('#proven'), /Only the events before 2026-01-11 00:00:00 UTC were searched\. 10 of the 10 events/);
+  assert.match(await text('#unsearched'), /^Later events exist.*2026-03-01 06:00:00 UTC/);
+  await follow('Search the later events too', '50 of the 50 events');
+
+  await visit('events?vault=main&stream=people');
+  assert.match(await text('#proven'), /The whole stream was searched/);
+  assert.equal(await page.locator('#unsearched').count(), 0);
+
+  for (const [stream, says] of [['spares', /spares does not exist/], ['unused', /unused has no events yet/]]) {
+    await visit(`events?vault=main&stream=${stream}`);
+    assert.match(await text('#absent'), says);
+    assert.equal(await page.locator('#proven').count(), 0);
+  }
+  await calm();
 });
 
 story('a changed, withheld or misfiled event turns the page red', async ({ page, resume, visit, red, idle, text }) => {

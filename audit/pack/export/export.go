@@ -222,6 +222,9 @@ func (w *writer) writeContents(wanted *seqSet) error {
 	if w.plan.Elsewhere != nil {
 		w.report.Notes = append(w.report.Notes, layout.CensusNote(w.plan.Elsewhere))
 	}
+	if err := w.noteAbsentStream(); err != nil {
+		return err
+	}
 	if w.hasGzip {
 		w.report.Notes = append(w.report.Notes, GzipNote)
 	}

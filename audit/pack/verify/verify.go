@@ -120,6 +120,9 @@ func Package(ctx context.Context, dir fs.FS, v *proof.Verifier, o Options) (*Res
 		if strings.HasPrefix(note, layout.NewOriginNote) {
 			c.result.Says = append(c.result.Says, "The report declares a "+note)
 		}
+		if q := c.report.Selection.Events; q != nil && note == layout.AbsentStreamNote(q.Stream) {
+			c.result.Says = append(c.result.Says, note)
+		}
 	}
 	return &c.result, nil
 }

@@ -115,6 +115,7 @@ export async function checkPackage(folder, name, gaps, signal) {
       Position: `record ${number(report.position)}, committed at ${moment(report.time)} by the log's own clock`,
       Checkpoint: [`${number(report.size)} records. `, foreign(seen)],
       Contents: /** @type {const} */ (['entries', 'keys', 'values', 'erased', 'tables', 'rows']).filter((what) => counts[what] > 0).map((what) => `${what}: ${number(counts[what])}`).join(', ') || 'no entries',
+      Stream: report.notes.filter((note) => note.startsWith('NO SUCH STREAM: ')).map(foreign)[0],
       Predecessor: report.notes.filter((note) => note.startsWith('NEW ORIGIN ')).reduce((/** @type {unknown} */ earlier, note) => [earlier, foreign(note)], null),
     },
     checked: [...proven.slice(1), ...trust.cosigned(checkpoint)],

@@ -26,6 +26,7 @@ export function showReport(source, result) {
   for (const note of source.report.notes.filter((text) => text.startsWith("NEW ORIGIN "))) add("Predecessor", foreign(note));
   addTechnical("Key", foreign(key), result ? "" : element("small", "This is the package's own claim. Do not verify with a key that you copied from here."));
   add("Selection", foreign(describe(selection)), selection.log ? ", with the whole log" : "", complete ? "" : " (not proven complete)");
+  for (const note of source.report.notes.filter((text) => text.startsWith("NO SUCH STREAM: "))) add("Stream", foreign(note));
   addTechnical("Position", `record ${position}, committed at ${time} by the log's own clock`);
   addTechnical("Checkpoint", `${grouped(size)} records, root ${root}`);
   addTechnical("Created", `${created}, by the writer's clock`);

@@ -41,6 +41,7 @@ type feed struct {
 	announced position // its events have left the process
 	started   bool     // the first view is searched
 	batches   uint64   // of the query's hours in the last view
+	inStream  uint64   // the batches of the whole stream in the first view
 	full      bool     // the limit is reached
 	total     events.Tally
 	doubts    doubtLog
@@ -118,10 +119,18 @@ func (f *feed) source(ctx context.Context, w target.View) (eventlog.Source, erro
 	if err != nil {
 		return nil, err
 	}
-	if f.follows {
-		return patientSource{from, f.patience}, nil
+	if !f.follows {
+		f.inStream, err = f.requireEvents(ctx, from)
+		return from, err
 	}
-	return from, f.requireEvents(ctx, from)
+	from = patientSource{from, f.patience}
+	if f.started {
+		return from, nil
+	}
+	if f.inStream, err = f.countStream(ctx, from); err == nil && f.inStream == 0 { // a script may start before the stream's writer
+		f.app.Talk("note: stream %q does not exist, or has no events yet; waiting for its first event. %s", f.search.Stream, listAdvice)
+	}
+	return from, err
 }
 
 // judge gives the verdict on the first view, and says what was not seen in a later one.
@@ -141,6 +150,7 @@ func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after 
 		f.app.Talk("NOT SEARCHED: the events of records up to %d. The verdict is about the later ones.", after)
 	}
 	f.verdict(ctx, w, t)
+	f.sayOtherHours(f.inStream, f.batches)
 	f.doubts.said = f.doubts.now
 }
 

@@ -136,13 +136,28 @@ type searcher struct {
 	out    *printer
 }
 
-// requireEvents refuses a stream without events, whose name is most likely mistyped.
-func (r *searcher) requireEvents(ctx context.Context, from eventlog.Source) error {
-	n, err := eventlog.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream})
+const listAdvice = "Run graven events list to see the streams."
+
+// countStream returns how many batches the whole stream has.
+func (r *searcher) countStream(ctx context.Context, from eventlog.Source) (uint64, error) {
+	return eventlog.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream})
+}
+
+// requireEvents is [searcher.countStream], but refuses a stream without events, whose name is most likely mistyped.
+func (r *searcher) requireEvents(ctx context.Context, from eventlog.Source) (uint64, error) {
+	n, err := r.countStream(ctx, from)
 	if err == nil && n == 0 {
-		return cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), "Run graven events list to see the streams.")
+		return 0, cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), listAdvice)
 	}
-	return err
+	return n, err
+}
+
+// sayOtherHours names what was searched, if the dates leave out some of the stream's batches.
+func (r *searcher) sayOtherHours(all, searched uint64) {
+	if all > searched {
+		dates := events.Query{Stream: r.search.Stream, From: r.search.From, Before: r.search.Before}
+		r.app.Talk("note: searched %s. The stream also has events in earlier or later hours, in %d of its %d batches; leave out --since and --until to search them too.", &dates, all-searched, all)
+	}
 }
 
 // once searches the newest position. prove is called with that position before anything is printed.
@@ -153,7 +168,8 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		if err != nil {
 			return err
 		}
-		if err := r.requireEvents(ctx, from); err != nil {
+		batches, err := r.requireEvents(ctx, from)
+		if err != nil {
 			return err
 		}
 		if err := prove(w.Seq()); err != nil {
@@ -172,6 +188,7 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		}
 		if err == nil {
 			r.verdict(ctx, w, &tally)
+			r.sayOtherHours(batches, tally.Batches+tally.Erased)
 		}
 		return err
 	})

@@ -1,0 +1,75 @@
+// Which part of a stream a search covers, and links to the rest.
+import { rawOf } from '../../verifier/bytes.js';
+import { Search } from '../../verifier/events.js';
+import { query } from './page.js';
+import { foreign, h, link, recordTime, utc } from './show.js';
+
+/** @import { Query } from '../../verifier/events.js' */
+/** @typedef {{ first: string, last: string }} Span the keys of a stream's oldest and newest batches, raw */
+
+const hourMs = 3600e3;
+
+/**
+ * Returns the start of a batch's hour in milliseconds, or 0 if its key names none. A search reports such a key.
+ * @param {string} key
+ */
+const hourOf = (key) => Math.max(0, Date.parse(`${key.split('/')[2]}:00:00Z`) || 0);
+
+/** @param {number} ms */
+const formTime = (ms) => new Date(ms).toISOString().slice(0, 19);
+
+/**
+ * Returns the proven ends of a stream, or null if it has no batch.
+ * @param {import('./snapshot.js').Vault} vault
+ * @param {string} stream
+ * @param {number} at
+ * @returns {Promise<Span | null>}
+ */
+export async function spanOf(vault, stream, at) {
+  const { keys } = new Search({ stream });
+  const [first, last] = await Promise.all([false, true].map(async (reverse) => (await vault.list({ ...keys, limit: 1, reverse, at })).entries[0]));
+  return first && last ? { first: rawOf(first.key), last: rawOf(last.key) } : null;
+}
+
+/**
+ * Limits a query without dates to the stream's last day, because a whole stream may be very long. Returns the query itself if it
+ * has dates, or if that day has all batches.
+ * @param {Query} chosen
+ * @param {Span} span
+ * @returns {Query}
+ */
+export function withDefaultDates(chosen, span) {
+  const from = hourOf(span.last) - 23 * hourMs;
+  if (chosen.from || chosen.before || from <= hourOf(span.first)) return chosen;
+  return { ...chosen, from: recordTime(formTime(from)) };
+}
+
+/** @param {Query} asked */
+export function describeDates({ from, before }) {
+  if (!from && !before) return 'The whole stream was searched.';
+  return `Only the events ${[from && `from ${utc(from)}`, before && `before ${utc(before)}`].filter(Boolean).join(' and ')} were searched.`;
+}
+
+/**
+ * Says that the stream has events outside the hours of a search, and offers them. Returns false if it has none.
+ * @param {Search} search
+ * @param {Span} span
+ * @param {boolean} byDefault the dates are not the viewer's choice
+ */
+export function unsearchedView({ keys }, span, byDefault) {
+  const [earlier, later] = [span.first < keys.from, span.last >= keys.to];
+  const { stream, where, and, text, from, before } = query;
+  const same = { stream, where, and, text, from, before };
+  const start = formTime(hourOf(span.first));
+  return (earlier || later) && h('p', { class: 'doubt', id: 'unsearched' },
+    byDefault && 'Without dates, a search covers the last 24 hours of the stream. ',
+    earlier && [`Earlier events exist, and were not searched. The first is filed under ${utc(hourOf(span.first))}. `, link('events', { ...same, from: start }, 'Search the earlier events too'), '. '],
+    later && [`Later events exist, and were not searched. The last is filed under ${utc(hourOf(span.last))}. `, link('events', { ...same, from: from || start, before: '' }, 'Search the later events too'), '.']);
+}
+
+/**
+ * @param {string} stream
+ * @param {boolean} listed the server names it among the streams
+ */
+export const absentStream = (stream, listed) => h('p', { class: 'doubt', id: 'absent', role: 'status' },
+  'The stream ', foreign(stream), listed ? ' has no events yet' : ' does not exist, or has no events yet', ', so nothing was searched. ', link('events', {}, 'List the streams'), '.');
