@@ -48,12 +48,12 @@ func (l *life) waitAndDestroy() {
 type plan struct {
 	Places                     placeCounts
 	Shredded, Blocked, Waiting []struct {
-		DataKey         string
-		Values, Current int
+		DataKey                string
+		Values, Current, Bytes int
 	}
 	Disposed []struct {
-		Class         string
-		Values, Moved int
+		Class                string
+		Values, Moved, Bytes int
 	}
 	Shred                            *plan
 	Current, Expired, Deleted, Freed int
@@ -87,7 +87,11 @@ func (p placeCounts) byName() map[string]model.Count {
 func (s *site) destroy(d destruction) {
 	s.outlastShortPeriods()
 	preview := s.planOf(s.ask(d.args("--dry-run")...).exits(d.codes...))
+	filesBefore, readable := s.blockFiles(), s.model.In(model.Readable)
 	action := s.try(d.args()...).exits(d.codes...)
+	if d.name == disposal.name {
+		s.compareSpace(s.planOf(action), filesBefore)
+	}
 	went := s.observe(d, !s.clockWrong)
 	if did := s.planOf(action); did.String() != preview.String() {
 		s.t.Fatalf("the dry run says\n%v\nbut the action says\n%v", preview, did)
@@ -95,6 +99,7 @@ func (s *site) destroy(d destruction) {
 	if !maps.Equal(preview.Places.byName(), went) {
 		s.t.Fatalf("the dry run counts\n%+v\nbut the action destroyed\n%+v", preview.Places.byName(), went)
 	}
+	s.compareBytes(preview, readable)
 	s.counts[d.name]++
 	for _, b := range preview.Disposed {
 		s.counts["moved survivor"] += b.Moved
@@ -136,6 +141,9 @@ func (s *session) observeVersion(v *model.Version, fate model.Fate, thorough boo
 	case went:
 		s.logf("  gone: %v", v)
 		s.counts["erased "+string(v.Kind)]++
+		if v.Compressed {
+			s.counts["erased compressed batch"]++
+		}
 	}
 	if fate != model.Stays {
 		v.Tag, v.Mode = "", 0 // its companions were free to go too
@@ -153,7 +161,6 @@ func (s *session) observeVersion(v *model.Version, fate model.Fate, thorough boo
 // observeListing finds the versions that a disposal has hidden from S3.
 func (s *session) observeListing(before model.Moment) {
 	listed := s.listedVersions()
-	hides := !s.model.Closed && s.model.Any(func(v *model.Version) bool { return v.Kind == model.Object }) // only a bucket that takes writes
 	for _, v := range s.model.Versions {
 		inBucket := strings.HasSuffix(v.Place, "/") && v.Hidden.IsZero()
 		if !inBucket {
@@ -161,7 +168,7 @@ func (s *session) observeListing(before model.Moment) {
 		}
 		prunable := before.Prunable(before.Twin(v))
 		switch {
-		case listed[versionOf(v)] && hides && prunable && v.State == model.Erased && !v.Shredded:
+		case listed[versionOf(v)] && prunable && v.State == model.Erased && !v.Shredded:
 			s.t.Fatalf("%v is pruned, but S3 lists it", v)
 		case listed[versionOf(v)]:
 		case v.State == model.Readable && v.Kind != model.Marker && !prunable:

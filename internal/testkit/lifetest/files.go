@@ -96,7 +96,7 @@ func (s *site) compareExport() {
 	exported := s.ask("export", dir).exits(0)
 	files := s.readFiles(dir)
 	for _, v := range s.model.Where(s.isExported) {
-		if text, found := files[v.Name]; !found || text != v.Text {
+		if text, found := files[v.Name]; !found || s.textOf(v, response{body: text}) != v.Text {
 			s.t.Fatalf("the export lacks %v: %v", v, exported)
 		}
 		info, err := os.Stat(filepath.Join(dir, v.Name))

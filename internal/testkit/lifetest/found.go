@@ -37,7 +37,8 @@ var (
 	scans  = place{"scans/", "", false}
 
 	tables  = []place{{"orders", "short", true}, {"patients", "people", true}}
-	streams = []place{{"logins", "short", true}, {"visits", "people", true}}
+	streams = []place{{"logins", "short", true}, {"visits", "people", true}, clicks}
+	clicks  = place{"clicks", "short", true} // its batches are compressed
 )
 
 // found creates the live site with its classes and bindings.
@@ -61,8 +62,9 @@ func (l *life) found() {
 		c.bind()
 	})
 	for _, p := range streams {
-		s.run("events", "set", p.name, "--class", p.class, "--subject-field", "person")
+		s.run("events", "set", p.name, "--class", p.class, "--subject-field", "person", fmt.Sprint("--compress=", p == clicks))
 	}
+	s.connect(func(c *session) { c.addBatch(clicks, people[0], 40) }) // so that every life destroys a compressed batch
 	if l.Serve != nil {
 		s.server = l.Serve(s.store)
 	}

@@ -1,6 +1,7 @@
 package lifetest
 
 import (
+	"compress/gzip"
 	"crypto/md5"
 	"encoding/base64"
 	"encoding/xml"
@@ -167,6 +168,20 @@ func (s *session) valueOf(id model.ID) response {
 	return s.http(http.MethodGet, fmt.Sprintf("/records/main/%d/%d", id.Seq, id.Op), "")
 }
 
+// textOf returns the text of a version from the answer to its read. It is empty if that is not gzip, but should be.
+func (l *life) textOf(v *model.Version, r response) string {
+	if !v.Compressed {
+		return r.body
+	}
+	unzipped, err := gzip.NewReader(strings.NewReader(r.body))
+	if err != nil {
+		return ""
+	}
+	text, err := io.ReadAll(unzipped)
+	l.must(err)
+	return string(text)
+}
+
 // read returns the state in which a reader finds a version. Wrong bytes end the test.
 func (s *session) read(v *model.Version) (model.State, response) {
 	var r response
@@ -176,7 +191,7 @@ func (s *session) read(v *model.Version) (model.State, response) {
 		intact = strings.Contains(r.body, v.Text)
 	} else {
 		r = s.http(http.MethodGet, fmt.Sprintf("/values/main/%s?seq=%d", v.Name, v.Seq), "")
-		intact = r.body == v.Text
+		intact = s.textOf(v, r) == v.Text
 	}
 	switch {
 	case r.status == http.StatusGone && decode[struct{ Reason string }](s.life, r.body)[0].Reason == "lost":

@@ -177,7 +177,8 @@ func (s *session) lastChange(table string) uint64 {
 func (s *session) findOp(v *model.Version) string {
 	for op, key := range s.keysOf(v.Seq) {
 		v.Op = op
-		if strings.Contains(s.valueOf(v.ID).body, v.Text) {
+		if value := s.valueOf(v.ID); strings.Contains(s.textOf(v, value), v.Text) {
+			v.EncodedSize = len(value.body)
 			return key
 		}
 	}
@@ -193,9 +194,17 @@ func (s *session) deleteRow() {
 }
 
 func (s *session) addEvents() {
-	stream := pick(s.life, streams...)
-	v := &model.Version{Kind: model.Batch, Place: stream.name, Class: stream.class, Person: pick(s.life, people...)}
-	for range pick(s.life, 1, 2, 5) {
+	stream, person := pick(s.life, streams...), pick(s.life, people...)
+	count := pick(s.life, 1, 2, 5)
+	if stream == clicks {
+		count *= count * count // the larger batches shrink, and the smallest is only wrapped
+	}
+	s.addBatch(stream, person, count)
+}
+
+func (s *session) addBatch(stream place, person string, count int) {
+	v := &model.Version{Kind: model.Batch, Place: stream.name, Class: stream.class, Person: person, Compressed: stream == clicks}
+	for range count {
 		v.Text += fmt.Sprintf(`{"id":%q,"person":%q,"time":"2026-03-01T12:00:00Z"}`+"\n", s.unique("event"), v.Person)
 	}
 	v.Seq = s.seqOf(s.http(http.MethodPost, "/events/main/"+stream.name, v.Text))

@@ -3,6 +3,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"io/fs"
 	"maps"
@@ -61,6 +62,9 @@ type Version struct {
 	Class   string
 	Person  string // whom it is about; only an encrypted version has that person as its data subject
 	Written time.Time
+
+	Compressed  bool // it is a batch whose Text is stored as gzip
+	EncodedSize int  // of a row or a batch, as a reader gets it
 
 	// The companions. Touched is when the newest was written.
 	Meta     string
@@ -158,6 +162,22 @@ func (m *Vault) Subject(v *Version) string {
 		return v.Person
 	}
 	return ""
+}
+
+// StoredBytes returns the bytes that some versions take. A class stores equal values once, unless it encrypts them.
+func (m *Vault) StoredBytes(versions []*Version) (bytes int) {
+	const encryptionOverhead = 72
+	stored := map[[2]string]bool{}
+	for _, v := range versions {
+		size, value := cmp.Or(v.EncodedSize, len(v.Text)), [2]string{v.Class, v.Text}
+		if m.Classes[v.Class].Encrypt {
+			bytes += size + encryptionOverhead
+		} else if !stored[value] {
+			bytes += size
+		}
+		stored[value] = true
+	}
+	return bytes
 }
 
 // Count is what a preview says of one place. Uncounted are the batches whose events nobody can read.
