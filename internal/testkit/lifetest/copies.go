@@ -130,7 +130,9 @@ func (s *site) newcomer() *model.Version {
 
 // sharedPerson returns someone who has readable values in both the live vault and the backup, and no period.
 func (l *life) sharedPerson() string {
-	v := l.live.anyReadable(func(v *model.Version) bool { return v.Class == profiles.class && l.backup.model.Twin(v) != nil })
+	v := l.live.anyReadable(func(v *model.Version) bool {
+		return v.Class == profiles.class && v.Person != visitor && l.backup.model.Twin(v) != nil
+	})
 	if l.oneIn(4) || v == nil {
 		v = l.live.newcomer()
 		l.backup = l.live.backUp()
@@ -166,6 +168,8 @@ func (s *site) takeOverKeyBackup() {
 
 func (l *life) practise() {
 	person := l.sharedPerson()
+	l.live.destroy(erasure(visitor, true))
+	l.live.updateBackups()
 	practice := l.restore("practice")
 	l.eraseElsewhere(practice, person)
 	l.mixKeys(practice)

@@ -17,6 +17,9 @@ import (
 
 var people = []string{"ann", "bob", "cy"}
 
+// visitor has one batch without a period, which every backup has. So a restore can meet a later erasure that nothing forbids.
+const visitor = "dee"
+
 // place is a prefix, a table or a stream.
 type place struct {
 	name, class string
@@ -37,7 +40,8 @@ var (
 	scans  = place{"scans/", "", false}
 
 	tables  = []place{{"orders", "short", true}, {"patients", "people", true}}
-	streams = []place{{"logins", "short", true}, {"visits", "people", true}, clicks}
+	streams = []place{{"logins", "short", true}, visits, clicks}
+	visits  = place{"visits", "people", true}
 	clicks  = place{"clicks", "short", true} // its batches are compressed
 )
 
@@ -64,7 +68,10 @@ func (l *life) found() {
 	for _, p := range streams {
 		s.run("events", "set", p.name, "--class", p.class, "--subject-field", "person", fmt.Sprint("--compress=", p == clicks))
 	}
-	s.connect(func(c *session) { c.addBatch(clicks, people[0], 40) }) // so that every life destroys a compressed batch
+	s.connect(func(c *session) {
+		c.addBatch(clicks, people[0], 40) // so that every life destroys a compressed batch
+		c.addBatch(visits, visitor, 1)
+	})
 	if l.Serve != nil {
 		s.server = l.Serve(s.store)
 	}
