@@ -92,7 +92,8 @@ func serveLife(t *testing.T, kind deploy.Kind, program, store string) *lifetest.
 		s.Store, s.KeyID = filepath.Join(store+".deployment", "tenants", deploy.TenantName), accesskey.OwnID(deploy.TenantName)
 		secret, err := (&accesskey.Keys{Token: tenants.TokenOf(d.Token, deploy.TenantName)}).Secret(s.KeyID)
 		mayFreeBlocks := filepath.Join(filepath.Dir(s.Store), ".dispose-"+deploy.TenantName)
-		if err := errors.Join(err, os.WriteFile(mayFreeBlocks, nil, 0o600)); err != nil {
+		mayRemoveVault := filepath.Join(filepath.Dir(s.Store), ".remove-"+deploy.TenantName+"@main")
+		if err := errors.Join(err, os.WriteFile(mayFreeBlocks, nil, 0o600), os.WriteFile(mayRemoveVault, nil, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		s.Secret = secret
