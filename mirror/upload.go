@@ -33,7 +33,8 @@ var (
 	errRoom   = refusal(http.StatusServiceUnavailable, "the mirror is out of resources; try again later")
 	errValues = refusal(http.StatusServiceUnavailable, "the mirror has the entries, but not yet the values that they refer to; try again later, and contact the mirror's operator if this persists")
 
-	errDamagedValues = refusal(http.StatusUnprocessableEntity, "the mirror has the entries, but the vault's records or values failed verification; run graven check on the vault, and on the mirror's copy")
+	// The log should try again, because a repair may cure it.
+	errDamagedValues = refusal(http.StatusServiceUnavailable, "the mirror has the entries, but the vault's records or values failed verification; run graven check on the vault, and on the mirror's copy")
 )
 
 const (

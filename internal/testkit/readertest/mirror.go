@@ -17,7 +17,7 @@ import (
 )
 
 // mirror starts graven mirror for a vault with its values, and submits the log as its server would. A cosignature is
-// the verdict "genuine", and a refusal with status 422 the verdict "changed".
+// the verdict "genuine". "Changed" is a refusal of the entries, with status 422, or one that says so of the vault.
 func (b *Bench) mirror(t *testing.T, s Sample) []Answer {
 	if s.Log == "" {
 		return nil
@@ -42,7 +42,8 @@ func (b *Bench) mirror(t *testing.T, s Sample) []Answer {
 	err = submit(t.Context(), &tlog.Peer{URL: started.URL, Keys: []proof.VKey{key}, HTTP: client}, tilesAt(client, logURL))
 	process.Kill()
 	verdict := Genuine
-	if refusal, ok := errors.AsType[*tlog.RefusedError](err); ok && refusal.Status == http.StatusUnprocessableEntity {
+	refusal, isRefused := errors.AsType[*tlog.RefusedError](err)
+	if isRefused && (refusal.Status == http.StatusUnprocessableEntity || strings.Contains(refusal.Text, "failed verification")) {
 		verdict = Changed
 	} else if err != nil {
 		verdict = CannotTell
