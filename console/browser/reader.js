@@ -16,7 +16,8 @@ async function openTab() {
   page.on('pageerror', (error) => thrown.push(error.stack));
   page.on('requestfailed', (request) => {
     const { errorText } = request.failure();
-    if (errorText !== 'net::ERR_ABORTED') thrown.push(`${request.url()}: ${errorText}`); // leaving a page aborts its requests
+    const isExpected = errorText === 'net::ERR_ABORTED' || request.url().startsWith('file:'); // a page was left, or has no package next to it
+    if (!isExpected) thrown.push(`${request.url()}: ${errorText}`);
   });
   return page;
 }

@@ -171,7 +171,7 @@ class Vectors(unittest.TestCase):
         for v in load("sql/keys"):
             if v["value"] is not None:
                 self.assertEqual(f"{spell(v['type'], v['value'])} ", v["key"], v)
-        for rows in load("sql/rows"), load("sql/rows3"):
+        for rows in load("sql/rows"), load("sql/rows2"), load("sql/rows3"):
             for v in rows["files"]:
                 with self.subTest(v["what"]):
                     if v.get("rows") is None:

@@ -5,7 +5,7 @@ import { VerificationError, checked } from "./errors.js";
 import { checkInteger, checkOptions } from "./input.js";
 import { openHandover } from "./logkey.js";
 import { WitnessPolicy } from "./policy.js";
-import { type Bytes, type Checkpoint, LOG, type Result, SHA256, newOrigins, openCheckpoint, openSavedCheckpoint, parseKey, rawOf, readProof, readVKey, show, textOf, verify, within } from "./verifier.js";
+import { type Bytes, type Checkpoint, LOG, ProofError, type Result, SHA256, newOrigins, openCheckpoint, openSavedCheckpoint, parseKey, rawOf, readProof, readVKey, show, textOf, verify, within } from "./verifier.js";
 import { provenVersion, storedOf } from "./version.js";
 
 /** Whose signatures count: a verifier key or a key file, several of them, or a policy with its logs and witnesses. */
@@ -45,7 +45,11 @@ export function verifyProof(file: Bytes, trusted: Trusted, options: VerifyProofO
   const { subject, actor, minSize, exact } = checkOptions(options, "subject", "actor", "handover", "minSize", "exact");
   return checked(() => {
     const keys = keysOf(trusted, options);
-    const open = (bytes: Bytes) => verify(bytes, keys, { subject, newOrigins, within, actor: actor === undefined ? undefined : readVKey(actor) });
+    const open = (bytes: Bytes) => {
+      // Encrypting the rows again would have to wait for WebCrypto.
+      if (rawOf(bytes.slice(0, 14)) === "graven-rows 2\n") throw new ProofError("version", "the rows are encrypted; use graven verify, the console or the Python client");
+      return verify(bytes, keys, { subject, newOrigins, within, actor: actor === undefined ? undefined : readVKey(actor) });
+    };
     const result = exact ? open(file) : readProof(file, open);
     checkCheckpoint(result.checkpoint, trusted, result.kind === "handover" ? [result.logKey] : keys, minSize);
     return result;

@@ -117,8 +117,8 @@ var matrix = map[string]matrixRow{
 		forgeries: []forgery{editedBackup("first value", "FIRST VALUE")},
 	},
 	"armor/1": {cells: proofReaders, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", `"size":11`, `"size":12`)}},
-	"rows/2": { // verifyProof in TypeScript does not wait, and decryption in a browser must
-		cells: "v - - - - v v v n - -", leftOut: "version 2", isOutsideTheLog: true, files: "file",
+	"rows/2": {
+		cells: "v - - - - v v v n - -", leftOut: "rows are encrypted", isOutsideTheLog: true, files: "file",
 		forgeries: []forgery{editedEvidence("file", `"ann"`, `"eve"`)},
 	},
 	"package/1":  {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "first value", "FIRST VALUE")}},
@@ -160,7 +160,7 @@ var matrix = map[string]matrixRow{
 	},
 	"authority/2": {cells: everyReader, record: `"kind":"authority"`, keys: "plain"},
 	"lost-values/1": {
-		cells: "v n n n v v v v v n n", leftOut: "lost|missing|damaged", isDamaged: true, record: `"key":"plain"`, exportFlags: "--prefix plain",
+		cells: "v n n n v v v v v n n", leftOut: "lost|missing|damaged|could not be fetched", isDamaged: true, record: `"key":"plain"`, exportFlags: "--prefix plain",
 	},
 	"cluster-mirrors/1":       {cells: everyReader, vault: "sensor", exportFlags: "--unsigned"},
 	"host-notes/1":            {cells: noReader, isOutsideTheLog: true, forgeries: []forgery{editedOnDisk("meta/host/last-backup", "20", "19")}},

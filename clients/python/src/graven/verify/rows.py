@@ -1,14 +1,15 @@
-"""Proofs of the rows of an SQL table (docs/format.md, sections 19.3, 19.4 and 19.10)."""
+"""Proofs of the rows of an SQL table (docs/format.md, sections 19.3, 19.4, 19.8 and 19.10)."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Any
+from typing import Any, NamedTuple
 
 from ..errors import ProofError
 from . import canonical as c
+from .encryption import OVERHEAD, StoredHash, ValueKey
 from .rangeproofs import LIST_SUBJECT
 from .reader import Reader, decimal, id_of, require, show
 from .results import KeyResult, ListResult, Result, RowsResult, Version
@@ -77,6 +78,7 @@ class _Table:
         )
         require(valid, "format", f"{show(line)} does not describe a table")
         self.name: str = table["name"]
+        self.is_encrypted = isinstance(table.get("class"), str) and table["class"] != ""
         self.columns: tuple[c.Fields, ...] = table["columns"]
         self.stem = f"{spell_integer(table['table'])} a0"
         numbers = [column["column"] for column in self.columns]
@@ -118,27 +120,54 @@ def _read_past(r: Reader, word: bytes, verify: Callable[[bytes], Result]) -> tup
     return past, [past.version] if past.version and not past.version.deleted else []
 
 
-def _rows(r: Reader, documents: list[bytes], schema: list[Version], listed: ListResult, bounds: c.Fields) -> RowsResult:
+class _Document(NamedTuple):
+    """A line of the file, and the id, the size and the encryption that its version must have."""
+
+    text: bytes
+    stored: tuple[str, int, str]
+
+
+def _plain(line: bytes) -> _Document:
+    return _Document(line, (id_of(line), len(line), ""))
+
+
+def _encrypted(line: bytes) -> _Document:
+    value_key, _, text = line.partition(b" ")
+    key = ValueKey(value_key.decode("latin-1"))
+    return _Document(text, (StoredHash(key).update(text).id, len(text) + OVERHEAD, key.enc))
+
+
+def _read_documents(r: Reader, version: int) -> list[_Document]:
+    """Read the table and its rows. From version 2 on, each row of an encrypted table begins with its value key."""
+    table = r.line(b"table")
+    has_keys = version > 1 and _Table(table).is_encrypted
+    require(has_keys or version != 2, "proof", "the file has version 2, but the table is not encrypted")
+    return [_plain(table), *map(_encrypted if has_keys else _plain, r.lines(b"row"))]
+
+
+def _rows(
+    r: Reader, documents: list[_Document], schema: list[Version], listed: ListResult, bounds: c.Fields
+) -> RowsResult:
     """Compare the documents of the table and its rows with their proven versions, and read them."""
     r.end()
     proven = [(entry.op.id, entry.op.size, entry.op.enc) for entry in (*schema, *listed.entries)]
-    equal = len(schema) == 1 and proven == [(id_of(line), len(line), "") for line in documents]
+    equal = len(schema) == 1 and proven == [document.stored for document in documents]
     require(equal, "proof", "the documents are not the proven")
-    table = _Table(documents[0])
+    table = _Table(documents[0].text)
     named = schema[0].key == f"/table {spell('text', table.name)} ".encode()
     low, high = f"{table.stem} ".encode(), f"{table.stem}!".encode()
     start, end = bounds.get("from", b""), bounds.get("to", b"")
     require(named and low <= start < end <= high, "proof", f"the proofs are not about the table {show(table.name)}")
-    rows = [table.read_row(documents[i], entry.key) for i, entry in enumerate(listed.entries, 1)]
+    rows = [table.read_row(documents[i].text, entry.key) for i, entry in enumerate(listed.entries, 1)]
     columns = [column["name"] for column in table.columns]
     head = "rows", listed.subject, listed.checkpoint, r.data
     at = min(listed.at, listed.commit.seq)  # a list proves nothing about the records after its commit
     return RowsResult(*head, listed.commit, at, table.name, columns, rows, (start, end) == (low, high))
 
 
-def verify_rows(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
-    """Verify a file of rows after its first line. `verify` verifies each of the two proofs in it."""
-    documents = [r.line(b"table"), *r.lines(b"row")]
+def verify_rows(r: Reader, verify: Callable[[bytes], Result], version: int = 1) -> RowsResult:
+    """Verify a file of version 1 or 2 after its first line. `verify` verifies each of the two proofs in it."""
+    documents = _read_documents(r, version)
     schema, schema_subject = _read_list(r, b"schema", verify)
     listed, subject = _read_list(r, b"rows", verify)
     same_moment = all(subject.get(name) == schema_subject.get(name) for name in ("at", "time"))
@@ -149,7 +178,7 @@ def verify_rows(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
 
 def verify_rows_within(r: Reader, verify: Callable[[bytes], Result]) -> RowsResult:
     """Verify version 3, which takes the list of a later commit back to the position of the table's definition."""
-    documents = [r.line(b"table"), *r.lines(b"row")]
+    documents = _read_documents(r, 3)
     table, schema = _read_past(r, b"schema", verify)
     listed, subject = _read_list(r, b"rows", verify)
     later = listed.checkpoint == table.checkpoint and table.at < listed.commit.seq
@@ -163,6 +192,5 @@ def verify_rows_within(r: Reader, verify: Callable[[bytes], Result]) -> RowsResu
             entries += live
         elif leaf.seq <= table.at and leaf.op:
             entries.append(Version(leaf.seq, leaf.op))
-    require(not any(entry.op.enc for entry in entries), "version", "the rows are encrypted; use graven verify")
     about = re.sub(r'(,"at":[0-9]+|,"time":"[^"]*")?}\Z', f',"at":{table.at}}}', listed.subject)
     return _rows(r, documents, schema, replace(listed, subject=about, at=table.at, entries=entries), subject)

@@ -96,6 +96,8 @@ class Verifier:
         try:
             if r.skip(b"graven-rows 3\n"):
                 result: Result = verify_rows_within(r, self._verify)
+            elif r.skip(b"graven-rows 2\n"):
+                result = verify_rows(r, self._verify, 2)
             elif _begins(r, b"graven-rows "):
                 result = verify_rows(r, self._verify)
             else:
