@@ -4,8 +4,8 @@
 Usage: python3 docs/reader.py [--vkey KEY|@FILE]... VAULT-FOLDER...
 
 It replays log/ and blocks/, compares the log with the signed checkpoint, and prints the size, the root and the state
-root of each vault. The signature must be by a key of --vkey, or without that option by a key that the log names.
-On standard error it says what it did not check.
+root of each vault. The signature must be by a key of --vkey, or else of the variable GRAVEN_LOG_KEY, or else by a key
+that the log names. On standard error it says what it did not check.
 
 Exit codes: 0 genuine, 1 changed or damaged, 2 wrong use, 4 cannot tell.
 """
@@ -225,7 +225,7 @@ class Vault:
             lines, unsigned = lines[:self.signed_size], lines[self.signed_size:]
         self.each(lines, self.sealed_block)     # the blocks first: wide op lines lie there
         if unsigned:
-            self.doubts.append("the records from %d on are not signed, as after a crash or while a server runs; close the vault, and try again" % self.signed_size)
+            self.doubts.append("the records from %d on are not signed, as after a crash or while a server runs; stop its server, or let graven recover it, and try again" % self.signed_size)
             self.read_later_seals(unsigned)
         for name in sorted(os.listdir(self.path("blocks/open")) if self.has("blocks/open") else []):
             match = re.fullmatch(r"([a-z0-9][a-z0-9._-]{0,62})-(\d{8})\.blk", name)
@@ -283,6 +283,8 @@ class Vault:
             if name == origin and (name, signature[:4]) in keys:
                 check(is_signed(keys[name, signature[:4]], text.encode(), signature[4:]), "checkpoint: its signature is wrong")
                 count += 1
+        if is_key_from_variable and all(name != origin for name, _ in keys):    # it may be meant for another vault
+            return self.doubts.append("GRAVEN_LOG_KEY is the key of another log; give this log's key with --vkey")
         check(count or not self.trusted, "checkpoint: no key of --vkey has signed it; it is forged or from another log, or the log has a new key")
         check(count or not is_known, "checkpoint: no key of the log has signed it")
 
@@ -536,7 +538,7 @@ def read_arguments(words):
         if option == "--vkey":
             trusted.update(read_vkeys(value if has_value else next(words, "")))
         else:
-            check(not word.startswith("-"), "unknown option " + word)
+            check(not word.startswith("-"), __doc__ if word in ("-h", "--help") else "unknown option " + word)
             folders.append(word)
     check(folders, "no folder was given")
     return trusted, folders
@@ -554,6 +556,9 @@ def verdict(folder, trusted):           # the exit code, and what to say about i
 
 try:
     trusted, folders = read_arguments(sys.argv[1:])
+    is_key_from_variable = not trusted and bool(os.environ.get("GRAVEN_LOG_KEY"))
+    if is_key_from_variable:
+        trusted = read_vkeys(os.environ["GRAVEN_LOG_KEY"])
 except (ValueError, OSError) as e:
     print("usage: python3 docs/reader.py [--vkey KEY|@FILE]... VAULT-FOLDER...\n%s" % e, file=sys.stderr)
     sys.exit(2)

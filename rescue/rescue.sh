@@ -4,7 +4,8 @@
 #
 #     sh rescue.sh OUT [OPTION...]
 #
-#     --vkey KEY|@FILE         the log's verifier key, from a source that you trust; this requires OpenSSL 3
+#     --vkey KEY|@FILE         the log's verifier key, from a source that you trust; this requires OpenSSL 3;
+#                              the default is the variable GRAVEN_LOG_KEY
 #     --vault DIR              the vault's folder; the default is the folder of this script
 #     --keyring DIR            a folder made by `graven keyring backup`; the default is meta/keys/data
 #     --master FILE            the keyring's file `master`, decrypted with `age -d` if a passphrase protects it
@@ -24,8 +25,9 @@
 # It recomputes the RFC 6962 root of the log and compares it with `checkpoint`. It prints a line for each damage
 # (DAMAGED file: what) and ends with exit code 1 if there is any; 2 means that it could not work at all.
 # 3 means that the vault is intact, but the keys that the options name did not decrypt every value.
-# 4 means that it cannot tell: a newer release wrote the vault; `checkpoint` is missing; or --vkey was given, but openssl
-# cannot verify signatures, or the newest records are not signed. The line `skipped` says what it never checks.
+# 4 means that it cannot tell: a newer release wrote the vault; `checkpoint` is missing; the vault was written to
+# meanwhile; or a key was given, but openssl cannot verify signatures, or the newest records are not signed.
+# The line `skipped` says what it never checks.
 #
 # Method: the shell splits lines in memory. What is to be hashed goes to small files in OUT/.work, and one
 # sha256sum reads thousands of them. basenc turns hex into bytes, many hashes at a time.
@@ -47,9 +49,18 @@ die() {
 say() { printf '%s\n' "$*"; }
 plain() { tr '\001-\011\013-\037\177' '?'; } # a file's name may hold what moves a terminal's cursor
 note() { printf 'note    %s\n' "$*" | plain; }
-bad() {
+bad() { # findings wait for the end, because they mean nothing if the vault is written to meanwhile
 	DAMAGE=$((DAMAGE + 1))
-	printf 'DAMAGED %s\n' "$*" | plain
+	say "$*" | plain >>"$W/findings"
+}
+fingerprint() { # changes with every write to the vault
+	(set +f && cat checkpoint meta/host/clean; wc -c log/* blocks/open/*; ls blocks/disposed) 2>/dev/null | sha256sum
+}
+add_vkey() { # KEY or @FILE
+	case $1 in
+	@*) VKEYS=$VKEYS$(tr -d '\000\376\377' <"${1#@}")$NL || die "--vkey: cannot read ${1#@}" ;; # it may be UTF-16
+	*) VKEYS=$VKEYS$1$NL ;;
+	esac
 }
 newer='' # the formats of a newer release that the vault has
 add_newer() { case ", $newer, " in *", $1, "*) ;; *) newer=${newer:+$newer, }$1 ;; esac }
@@ -71,11 +82,7 @@ while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 		;;
 	--vkey | --vault)
 		[ "$left" -ge 2 ] && [ -n "$2" ] || die "$1 requires a value"
-		case $1$2 in
-		--vault*) VAULT=$2 ;;
-		--vkey@*) VKEYS=$VKEYS$(tr -d '\000\376\377' <"${2#@}")$NL || die "--vkey: cannot read ${2#@}" ;; # it may be UTF-16
-		*) VKEYS=$VKEYS$2$NL ;;
-		esac
+		if [ "$1" = --vault ]; then VAULT=$2; else add_vkey "$2"; fi
 		shift
 		left=$((left - 1))
 		;;
@@ -84,6 +91,11 @@ while [ "$left" -gt 0 ]; do # takes the options out of the arguments
 	shift
 	left=$((left - 1))
 done
+from_variable=''
+if [ -z "$VKEYS" ] && [ -n "${GRAVEN_LOG_KEY-}" ]; then
+	from_variable=1
+	add_vkey "$GRAVEN_LOG_KEY"
+fi
 case ${1-} in
 '' | -h | --help) die "usage: sh rescue.sh OUT [--vkey KEY|@FILE] [--vault DIR] [--keyring DIR] [--master FILE] [--master-key-file FILE] [--recovery-key FILE]   (OUT: the folder to write to)" ;;
 /*) OUT=$1 ;;
@@ -127,7 +139,7 @@ trap 'exit 143' TERM HUP
 rm -rf -- "$W"
 mkdir -- "$W" "$W/lines" "$W/leaf" "$W/group" "$W/commit" "$W/art" "$W/odd" "$W/spare" "$W/node" "$W/pairs" "$W/wal" ||
 	die "cannot write in $OUT"
-for file in leaves commits prevs groups sums list pos have bad.art wanted whole blocks opens stubs gone; do
+for file in leaves commits prevs groups sums list pos have bad.art wanted whole blocks opens stubs gone findings; do
 	: >"$W/$file" || die "cannot write in $OUT"
 done
 
@@ -561,6 +573,13 @@ check_signature() { # sets unverified to what the keys of --vkey could not confi
 		say "signed  NOT VERIFIED: anyone could have written this log; to verify its signature, add --vkey KEY or --vkey @FILE"
 		return
 	fi
+	case $from_variable$NL$log_keys in
+	1*"$NL$cp_origin+"*) ;;
+	1*) # the variable may be meant for another vault
+		unverified="GRAVEN_LOG_KEY is the key of another log; give this log's key with --vkey"
+		return
+		;;
+	esac
 	found=$(signatures)
 	if [ -z "$found" ]; then
 		bad "checkpoint: the key of --vkey has not signed it: it is forged or from another log, or the log has a new key, which you must get from its owner"
@@ -1310,6 +1329,7 @@ decrypt_values() {
 }
 
 read_vkeys
+at_start=$(fingerprint)
 read_genesis
 read_blocks # first, while the shell is small and starts processes fast
 read_log
@@ -1347,7 +1367,12 @@ decrypt_values
 check_signature
 if [ -n "$unverified" ]; then say "signed  NOT VERIFIED: $unverified"; fi
 say "skipped $skipped"
+if [ $DAMAGE -gt 0 ] && [ "$(fingerprint)" != "$at_start" ]; then
+	say "result  NOT VERIFIED: the vault was written to while it was read; stop its server, or run this on a backup"
+	exit 4
+fi
 if [ $DAMAGE -gt 0 ]; then
+	while IFS= read -r one; do say "DAMAGED $one"; done <"$W/findings"
 	say "result  DAMAGED: $DAMAGE findings above"
 	exit 1
 fi

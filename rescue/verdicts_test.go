@@ -1,7 +1,9 @@
 package rescue_test
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -14,4 +16,15 @@ func TestMissingCheckpointCannotTell(t *testing.T) {
 	for _, vkey := range []string{"", newLogKey(t, "graven.local/x").public} {
 		expectVerdict(t, v.dir, vkey, 4, "checkpoint: it is missing")
 	}
+}
+
+// The script reads the log more than once, so a write in between looks like damage.
+func TestVaultThatIsWrittenToCannotTell(t *testing.T) {
+	t.Parallel()
+	split, err := exec.LookPath("split")
+	must(t, err)
+	v := vaultWith(t, "present", false)
+	v.save("bin/split", fmt.Appendf(nil, "#!/bin/sh\n'%s' \"$@\" && echo '{}' >>log/log-0000000000000000.jsonl\n", split))
+	must(t, os.Chmod(filepath.Join(v.dir, "bin/split"), 0o700))
+	expectVerdict(t, v.dir, "", 4, "was written to while it was read")
 }

@@ -54,7 +54,7 @@ func TestPackagesOfLives(t *testing.T) {
 		}
 		tally.Add(t, tally.Forgeries, int(refused.Load()))
 	})
-	eachStateOfLives(t, tally.RareCases(2, 4, 36, 200), func(t *testing.T, random *rand.Rand, state lifetest.State) {
+	eachStateOfLives(t, tally.RareCases(2, 4, 32, 200), func(t *testing.T, random *rand.Rand, state lifetest.State) {
 		selections := [][]string{nil}
 		for _, i := range random.Perm(len(state.Selections))[:selectionsPerState] {
 			selections = append(selections, state.Selections[i])
@@ -64,7 +64,8 @@ func TestPackagesOfLives(t *testing.T) {
 			s := readertest.Sample{Store: state.Store, Vault: "main", VKey: state.VKey, Files: []readertest.File{file}}
 			readertest.Require(t, readertest.Genuine, slices.Concat(bench.Verify(t, s), bench.Page(t, s)))
 			packages.Add(1)
-			if strings.Contains(string(readFile(t, filepath.Join(file.Path, "proofs/records/000001.txt"))), `"moved":"`) {
+			part, _ := os.ReadFile(filepath.Join(file.Path, "proofs/records/000001.txt")) // an empty selection has none
+			if strings.Contains(string(part), `"moved":"`) {
 				withMoves.Add(1)
 			}
 

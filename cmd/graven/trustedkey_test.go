@@ -125,7 +125,7 @@ func TestAKeyCoversOneVault(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newKeyedStores(t)
-	const own, far, served = "GRAVEN_LOG_KEY=@$/main.vkey ", "GRAVEN_LOG_KEY=@$/far.vkey ", "GRAVEN_SERVER=http://127.0.0.1:1 "
+	const own, far, served = "GRAVEN_LOG_KEY=@$/main.vkey ", "GRAVEN_LOG_KEY=@$/far.vkey ", "GRAVEN_SERVER=http://ledger.invalid "
 	s.expect("check --vkey @$/main.vkey", 0, "does not cover vault other\n")
 	s.expect("check --vkey @$/other.vkey -o json", 0, `"key_verified":false.*"key_verified":true`)
 	s.expect("check --vkey @$/other.vkey --vault main", 1, "UNVERIFIED")
@@ -181,4 +181,28 @@ func TestAKeyInAFileOfTheVaultProvesNothing(t *testing.T) {
 	if _, out, _ := runWords(t, s.words("get debt --store $/store --vkey @$/main.vkey")...); out == s.read("far.vkey") {
 		t.Error("get returns a value that the key has not signed")
 	}
+}
+
+// Whoever replaces a store also chooses its settings file and its other vaults.
+func TestAReplacedStoreCannotVouchForItself(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s := newKeyedStores(t)
+	const trusted = "GRAVEN_LOG_KEY=@$/main.vkey "
+	forgedKey, _, _ := strings.Cut(mustRun(t, s.path("forged"), "init"), "\n")
+
+	s.write("forged/graven.toml", `server = "http://ledger.invalid"`)
+	s.expect(trusted+"check --store $/forged", 7, "UNVERIFIED")
+	s.write("forged/graven.toml", fmt.Sprintf("log-key = %q", forgedKey))
+	s.expect(trusted+"check --store $/forged", 7, "UNVERIFIED")
+	s.expect("check --store $/forged", 0, "is part of the store")
+	cli.Must(os.Remove(s.path("forged/graven.toml")))
+
+	s.expect("sync $/store $/forged --vault main --as old", 0, "")
+	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "UNVERIFIED")
+	s.expect(trusted+"check --store $/forged", 7, "UNVERIFIED")
+	s.expect(trusted+"check --store $/forged --vault main", 7, "UNVERIFIED")
+	s.expect("check --store $/forged --vault old --vkey @$/main.vkey", 0, "^ok")
+	s.expect("backup $/copy --store $/forged", 0, "")
+	s.expect(trusted+"restore $/copy --store $/restored", 7, "UNVERIFIED")
 }

@@ -177,7 +177,7 @@ start(async () => {
   await growing(rows, 'Events', ['Time', 'Record', 'Event'], rowsOf(found), 50);
   fill($('result'),
     h('h2', {}, `${number(search.tally.matches)} ${search.tally.matches === 1 ? 'match' : 'matches'} among `, foreign(describeSearch(asked))),
-    h('p', { class: more.length > 0 || asked !== chosen ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(asked), ' ', first, more.map((sentence) => ` ${sentence}`),
+    h('p', { class: more.length > 0 || asked !== chosen ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(asked, Boolean(unsearched)), ' ', first, more.map((sentence) => ` ${sentence}`),
       disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
     unsearched,
     h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),

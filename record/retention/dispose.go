@@ -32,7 +32,7 @@ type DisposeReport struct {
 	// Kept are the blocks that stay although they hold shredded or expired values.
 	Kept []BlockReport `json:"kept"`
 	// Freed is the disk space that came back, in bytes: the files of Disposed, less their stubs and the copies of moved values.
-	// It assumes pages of 4 KiB, and is exact to two pages for each block. An evicted block counts with what this disk had
+	// It assumes pages of 4 KiB, and can be a few pages too high for each block. An evicted block counts with what this disk had
 	// of it, and one whose removal is pending not at all.
 	Freed uint64 `json:"freed"`
 	// Pending are the files of disposed blocks that are still on this disk, those of earlier requests included.

@@ -118,6 +118,8 @@ func TestRespelledNames(t *testing.T) {
 		{"decomposed and changed", with(decomposed, norm.NFD.String(mail), "next"), proof.ErrProof, "was changed"},
 		{"decomposed, with another file", with(decomposed, "files/000001/9.txt", ""), proof.ErrProof, "9.txt"},
 		{"in both forms", with(m, norm.NFD.String(mail), "next"), proof.ErrProof, "not part of the package"},
+		{"escaped by unzip", m.renaming(strings.NewReplacer("ü", "#U00fc", "合", "#U5408").Replace), nil, ""},
+		{"escaped as another letter", m.renaming(strings.NewReplacer("ü", "#U00f6").Replace), proof.ErrProof, "missing"},
 		{"converted", converted, verify.ErrRenamed, "Ã¼"},
 		{"converted and changed", with(converted, layout.Readme, ""), proof.ErrProof, "was changed"},
 		{"without its letter", m.renaming(strings.NewReplacer("ü", "ue").Replace), proof.ErrProof, "missing"},
@@ -138,6 +140,8 @@ func TestVersion4OnlyWhereNeeded(t *testing.T) {
 	f.put("letters/ü", "v")
 	f.put("extension/a.eml", "v")
 	f.put("007", "v")
+	f.put(`\.`, "v")
+	f.put("\u22124", "v")
 	f.commit(func(tx *graven.Tx) {
 		tx.Actor = "4711"
 		putIn(tx, record.SpaceUser, "actor", "v", "")
@@ -158,7 +162,7 @@ func TestVersion4OnlyWhereNeeded(t *testing.T) {
 		}
 	}
 	for _, s := range []pack.Selection{
-		prefix("letters/"), prefix("extension/"), prefix("007"), prefix("actor"), prefix("reason"), table("refund"), table("code"), table("header"),
+		prefix("letters/"), prefix("extension/"), prefix("007"), prefix(`\.`), prefix("\u2212"), prefix("actor"), prefix("reason"), table("refund"), table("code"), table("header"),
 	} {
 		if _, r := f.export(s, 0); r.Version != 4 {
 			t.Errorf("%v has version %d", s, r.Version)

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"unicode/utf8"
@@ -62,7 +64,7 @@ func (s *spellings) find(dir fs.FS, name string) (string, error) {
 		if !strings.HasPrefix(other, start) {
 			break
 		}
-		if norm.NFD.String(other) == norm.NFD.String(base) || isInCodePage(other, base) {
+		if norm.NFD.String(withoutEscapes(other)) == norm.NFD.String(base) || isInCodePage(other, base) {
 			return folder + other, nil
 		}
 		if converted == "" && mayBeConverted(other, base) {
@@ -99,6 +101,16 @@ func (s *spellings) list(dir fs.FS, folder string) ([]string, error) {
 	}
 	s.folders[folder] = names
 	return names, nil
+}
+
+var unzipEscape = regexp.MustCompile(`#U[0-9a-f]{4}|#L0[0-9a-f]{5}`)
+
+// withoutEscapes decodes what Info-ZIP's unzip writes for characters that the locale lacks. No name in a package has a "#".
+func withoutEscapes(name string) string {
+	return unzipEscape.ReplaceAllStringFunc(name, func(escape string) string {
+		code, _ := strconv.ParseUint(escape[2:], 16, 32) // the pattern allows only digits
+		return string(rune(code))
+	})
 }
 
 // isInCodePage reports whether a name is the expected one in an unknown code page, with U+FFFD for each byte beyond ASCII.

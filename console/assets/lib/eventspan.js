@@ -44,10 +44,14 @@ export function withDefaultDates(chosen, span) {
   return { ...chosen, from: recordTime(formTime(from)) };
 }
 
-/** @param {Query} asked */
-export function describeDates({ from, before }) {
+/**
+ * @param {Query} asked
+ * @param {boolean} hasOtherHours the stream has events outside the hours of the dates
+ */
+export function describeDates({ from, before }, hasOtherHours) {
   if (!from && !before) return 'The whole stream was searched.';
-  return `Only the events ${[from && `from ${utc(from)}`, before && `before ${utc(before)}`].filter(Boolean).join(' and ')} were searched.`;
+  const dates = [from && `from ${utc(from)} on`, before && `before ${utc(before)}`].filter(Boolean).join(' and ');
+  return hasOtherHours ? `Only the events ${dates} were searched.` : `The events ${dates} were searched, and the stream has none in other hours.`;
 }
 
 /**

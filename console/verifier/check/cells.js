@@ -6,9 +6,9 @@ const MAY_BEGIN_FORMULA = /^[\0- '=+@\u0085\u00a0\u1680\u2000-\u200f\u2028\u2029
 const FINITE = /^-?\d+(\.\d+)?(e[-+]?\d+)?$/;
 
 // Without the flag u, the flag i matches no letter beyond ASCII with one in ASCII.
-const CONSTANT = /^(true|false|#n\/a|#[a-z/0]+[!?]) *$/i;
+const CONSTANT = /^(true|false|#n\/a|#[a-z/0]+[!?]|\\\.) *$/i; // \. ends the input of psql's \copy
 const QUANTITY = new RegExp(
-  String.raw`^([ $%'()+,./:\d\u00a0\u00a2-\u00a5\u202f\u20a0-\u20cf\uff10-\uff19-]|[\d.]e[-+]?\d|\dt\d|[ap]m` +
+  String.raw`^([ $%'()+,./:\d\u00a0\u00a2-\u00a5\u202f\u20a0-\u20cf\u2212\uff10-\uff19-]|[\d.]e[-+]?\d|\dt\d|[ap]m` +
     "|jan(uary)?|feb(ruary)?|mar(ch)?|apr(il)?|may|june?|july?|aug(ust)?|sep(t|tember)?|oct(ober)?|nov(ember)?|dec(ember)?" +
     "|(mon|fri|sun)(day)?|tue(sday)?|wed(nesday)?|thu(rsday)?|sat(urday)?)+$",
   "i",

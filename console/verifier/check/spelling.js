@@ -9,6 +9,12 @@ const UNDECODED = "\ufffd";
 const CACHED_FOLDERS = 4; // files are read in order, and only a few ahead
 
 /**
+ * Decodes what Info-ZIP's unzip writes for characters that the locale lacks. No name in a package has a "#".
+ * @param {string} name
+ */
+const withoutEscapes = (name) => name.replace(/#U[0-9a-f]{4}|#L0[0-9a-f]{5}/g, (escape) => String.fromCodePoint(parseInt(escape.slice(2), 16)));
+
+/**
  * Reports whether a name is the expected one in an unknown code page, with U+FFFD for each byte beyond ASCII. A character
  * has one or two bytes there, and the second may be in ASCII.
  * @type {(name: string, expected: string) => boolean}
@@ -77,7 +83,7 @@ export function withOriginalNames(folder, gap) {
     const start = base.replace(/[^\d-].*/s, "");
     const similar = (await listing).filter((other) => other.startsWith(start));
     if (similar.includes(base)) return name;
-    const same = similar.find((other) => other.normalize("NFD") === base.normalize("NFD") || isInCodePage(other, base));
+    const same = similar.find((other) => withoutEscapes(other).normalize("NFD") === base.normalize("NFD") || isInCodePage(other, base));
     if (same) return `${path}/${same}`;
     const converted = similar.find((other) => mayBeConverted(other, base));
     if (!converted) return name;

@@ -65,11 +65,19 @@ func (b *Bench) Verify(t *testing.T, s Sample) (answers []Answer) {
 	return answers
 }
 
+// withKey adds --vkey to some arguments, unless the sample leaves the key to its Env.
+func (s Sample) withKey(args ...string) []string {
+	if s.VKey == "" {
+		return args
+	}
+	return append(args, "--vkey", s.VKey)
+}
+
 func (b *Bench) check(t *testing.T, s Sample) []Answer {
 	if s.Store == "" {
 		return nil
 	}
-	return []Answer{run(t, s, "the store", b.program, "check", "--store", Copy(t, s.Store), "--vault", s.Vault, "--vkey", s.VKey)}
+	return []Answer{run(t, s, "the store", b.program, s.withKey("check", "--store", Copy(t, s.Store), "--vault", s.Vault)...)}
 }
 
 func (b *Bench) audit(t *testing.T, s Sample) []Answer {
@@ -83,7 +91,7 @@ func (b *Bench) readerPy(t *testing.T, s Sample) []Answer {
 	if s.Folder == "" {
 		return nil
 	}
-	return []Answer{run(t, s, "the folder", b.python.interpreter, filepath.Join(b.root, "docs", "reader.py"), "--vkey", s.VKey, s.Folder)}
+	return []Answer{run(t, s, "the folder", b.python.interpreter, s.withKey(filepath.Join(b.root, "docs", "reader.py"), s.Folder)...)}
 }
 
 func (b *Bench) rescueSh(t *testing.T, s Sample) []Answer {
@@ -93,7 +101,7 @@ func (b *Bench) rescueSh(t *testing.T, s Sample) []Answer {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("rescue.sh needs openssl to verify a signature")
 	}
-	return []Answer{run(t, s, "the folder", "sh", filepath.Join(b.root, "rescue", "rescue.sh"), "out", "--vault", s.Folder, "--vkey", s.VKey)}
+	return []Answer{run(t, s, "the folder", "sh", s.withKey(filepath.Join(b.root, "rescue", "rescue.sh"), "out", "--vault", s.Folder)...)}
 }
 
 // Serve starts a server on a copy of a sample's store, and returns its URL. It ends with the test.

@@ -1,6 +1,7 @@
 package readertest
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -31,6 +32,11 @@ func startProxy(t *testing.T, server string, request func(*http.Request), respon
 			r.Out.Host = r.In.Host // the server compares it with the origin of the console
 			r.Out.Header.Del("Accept-Encoding")
 			r.Out.Header.Del("Connect-Accept-Encoding")
+			// A server closes a request's body once it answers, and the transport might still be reading that.
+			body, _ := io.ReadAll(r.In.Body) // the server refuses a part
+			if r.Out.Body != nil {
+				r.Out.Body = io.NopCloser(bytes.NewReader(body))
+			}
 			request(r.Out)
 		},
 	})
@@ -70,7 +76,7 @@ func Withhold(t *testing.T, server, key, erasedKey string, erasedSeq uint64) str
 		if path.Base(r.URL.Path) != "Get" || r.Header.Get("Content-Type") != "application/json" {
 			return
 		}
-		body, _ := io.ReadAll(r.Body) // the server refuses a part
+		body, _ := io.ReadAll(r.Body) // it is in memory
 		var get struct {
 			Vault        string
 			Key64        []byte
@@ -79,6 +85,6 @@ func Withhold(t *testing.T, server, key, erasedKey string, erasedSeq uint64) str
 		if json.Unmarshal(body, &get) == nil && string(get.Key64) == key && !get.WithoutValue {
 			body = fmt.Appendf(nil, `{"vault":%q,"key":%q,"at":{"seq":%d}}`, get.Vault, erasedKey, erasedSeq)
 		}
-		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(string(body))), int64(len(body))
+		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
 	}, nil)
 }

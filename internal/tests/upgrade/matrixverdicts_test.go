@@ -47,6 +47,8 @@ func TestVerdictsWithoutAFeature(t *testing.T) {
 		{changedValueOfNewerVault, readertest.Changed, "", ofFolders},
 		{forgery{"a shortened log", func(s *specimen) readertest.Sample { return s.honest.WithShortenedLog(s.t) }}, readertest.Changed, "", ofFolders},
 		{rewritten, readertest.Changed, "", ofFolders},
+		{keyInVariable(rewritten), readertest.Changed, "", ofFolders},
+		{keyInVariable(otherLog), readertest.CannotTell, "GRAVEN_LOG_KEY", ofFolders},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -126,6 +128,23 @@ var rewritten = forgery{"a log that was rewritten under another key", func(s *sp
 	must(s.t, os.RemoveAll(filepath.Join(forged.Folder, "meta", "keys", "priv")))
 	return forged
 }}
+
+var otherLog = forgery{"another log", func(s *specimen) readertest.Sample {
+	s.run("--store other init")
+	forged := s.honest.WithoutInputs()
+	forged.Store = s.path("other")
+	forged.Folder = forged.VaultFolder()
+	return forged
+}}
+
+func keyInVariable(f forgery) forgery {
+	return forgery{f.name + ", with the key in a variable", func(s *specimen) readertest.Sample {
+		forged := f.make(s)
+		forged.Env = []string{"GRAVEN_LOG_KEY=" + forged.VKey}
+		forged.VKey = ""
+		return forged
+	}}
+}
 
 // TestReadersOfReleasedData gives the packages and vaults that releases have written to the readers of those.
 func TestReadersOfReleasedData(t *testing.T) {

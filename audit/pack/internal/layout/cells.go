@@ -41,8 +41,8 @@ func textIn(version int) cellKind {
 
 // Both patterns are for lower case.
 var (
-	constant = regexp.MustCompile(`^(?:true|false|#n/a|#[a-z/0]+[!?]) *$`)
-	quantity = regexp.MustCompile(`^(?:[ $%'()+,./:0-9\x{a0}\x{a2}-\x{a5}\x{202f}\x{20a0}-\x{20cf}\x{ff10}-\x{ff19}-]|[0-9.]e[-+]?[0-9]|[0-9]t[0-9]|[ap]m` +
+	constant = regexp.MustCompile(`^(?:true|false|#n/a|#[a-z/0]+[!?]|\\\.) *$`) // \. ends the input of psql's \copy
+	quantity = regexp.MustCompile(`^(?:[ $%'()+,./:0-9\x{a0}\x{a2}-\x{a5}\x{202f}\x{20a0}-\x{20cf}\x{2212}\x{ff10}-\x{ff19}-]|[0-9.]e[-+]?[0-9]|[0-9]t[0-9]|[ap]m` +
 		`|jan(?:uary)?|feb(?:ruary)?|mar(?:ch)?|apr(?:il)?|may|june?|july?|aug(?:ust)?|sep(?:t|tember)?|oct(?:ober)?|nov(?:ember)?|dec(?:ember)?` +
 		`|(?:mon|fri|sun)(?:day)?|tue(?:sday)?|wed(?:nesday)?|thu(?:rsday)?|sat(?:urday)?)+$`)
 )

@@ -23,7 +23,8 @@ func (c *checkRun) readKey(ctx context.Context) (err error) {
 	if c.key, err = target.GivenKey(ctx, c.a); c.key == nil {
 		return err
 	}
-	c.covers = c.key.CoversStored
+	c.key.WarnIfFromStore()
+	c.covers = c.key.VouchesFor
 	if c.a.Conf.Server != "" {
 		c.covers = c.key.CoversServed
 	}

@@ -32,7 +32,11 @@ func (r *restoreRun) noteCoverage(v *graven.RestoreReport, o graven.RestoreOptio
 	r.items[len(r.items)-1]["key_verified"] = covered
 	if !covered {
 		r.uncovered = append(r.uncovered, v.Vault)
+		return
 	}
+	// As in a check, a mirror does not vouch for a backup in which another vault has its original name.
+	original := r.store.Describe(v.Vault).Name
+	r.vouched = r.vouched || original == v.Vault || !slices.Contains(r.List, original)
 }
 
 // concludeKey names the vaults that a key from the settings does not cover. It returns an error if it covers none.
@@ -42,7 +46,7 @@ func (r *restoreRun) concludeKey() error {
 	}
 	// The key may be for a vault that has failed, or for the first one, if --vault leaves that out.
 	skipsFirst := len(r.List) > 0 && !slices.Contains(r.restored, r.List[0])
-	if len(r.uncovered) < len(r.restored) || skipsFirst || len(r.errs) > 0 {
+	if r.vouched || skipsFirst || len(r.errs) > 0 {
 		r.key.WarnUncovered(r.uncovered...)
 		return nil
 	}

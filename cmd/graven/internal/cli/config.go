@@ -80,7 +80,9 @@ type Config struct {
 	signOfStore string
 	// LogKeySetting names the variable or the line of the settings file that has LogKey. It is empty for a flag.
 	LogKeySetting string `koanf:"-"`
-	// ServerSetting is true if a variable or the settings file names a server, whether or not the command uses it.
+	// LogKeyInStore is true if that settings file is the store's own.
+	LogKeyInStore bool `koanf:"-"`
+	// ServerSetting is true if the settings name a server that LogKey may be meant for, whether or not the command uses it.
 	ServerSetting bool `koanf:"-"`
 	// otherParty is true if the command's --vkey is the key of another party.
 	otherParty bool
@@ -199,12 +201,12 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
 	consistency := k.String("consistency")
 	logKey := k.String("log-key") // a flag of that name is an alias, and may be one of the command's own --vkey
-	c.LogKeySetting, c.ServerSetting = c.sourceOf("log-key").origin("log-key"), k.String("server") != ""
+	c.noteSourceOfKey(k.String("server") != "")
 	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
 		return Usage("flags: %w", err)
 	}
 	if f := cmd.Root().PersistentFlags().Lookup("vkey"); f != nil && f.Changed {
-		logKey, c.LogKeySetting = f.Value.String(), ""
+		logKey, c.LogKeySetting, c.LogKeyInStore = f.Value.String(), "", false
 	}
 	Must(k.Set("log-key", logKey))
 	if f := cmd.Root().PersistentFlags().Lookup("consistency"); f != nil && f.Changed {

@@ -104,7 +104,8 @@ func (k *TrustedKey) Covers(v *graven.Vault) (bool, error) {
 func (k *TrustedKey) mismatch(vault string) error {
 	return cli.WithHint(
 		fmt.Errorf("vault %q: %w: %s is neither its verifier key nor an earlier one", vault, graven.ErrOtherKey, k.Source()),
-		"Check --store and --vault. To use a server, add --server URL. If this should be the log of that key, do not rely on it.",
+		"Check --store and --vault. To use a server, add --server URL. A copy from before a key rotation needs the earlier key, and a log whose key was lost "+
+			"and replaced needs the new one. If none of that applies, do not rely on this log.",
 	)
 }
 
@@ -115,6 +116,28 @@ func (k *TrustedKey) CoversStored(ctx context.Context, name string) (covered boo
 		return err
 	})
 	return covered, err
+}
+
+// VouchesFor is [TrustedKey.CoversStored] for a verdict on a whole store. A mirror does not count if another log has taken
+// its original name, unless the user has chosen it: anyone can add a genuine mirror to a store that they have replaced.
+func (k *TrustedKey) VouchesFor(ctx context.Context, name string) (covered bool, err error) {
+	err = withOptions(ctx, k.app, WithMemory(ctx, k.app, graven.Options{ReadOnly: true}), func(s *graven.Store) error {
+		covered, err = k.coversIn(ctx, s, name)
+		original := s.Describe(name).Name
+		isChosen := k.app.Conf.VaultGiven && name == k.app.Conf.Vault
+		if covered && original != name && !isChosen && s.Describe(original).ID != "" {
+			covered, _ = k.coversIn(ctx, s, original) // the comparison of that vault reports the error
+		}
+		return err
+	})
+	return covered, err
+}
+
+// WarnIfFromStore says so if the key comes from the store that it is to vouch for.
+func (k *TrustedKey) WarnIfFromStore() {
+	if k.app.Conf.LogKeyInStore && k.app.Conf.Server == "" && !k.IsDemanded() {
+		k.app.WarnOfKey(k.Source() + " is part of the store, so whoever can replace the store can replace that key too; pass your own copy with --vkey")
+	}
 }
 
 func (k *TrustedKey) coversIn(ctx context.Context, s *graven.Store, name string) (bool, error) {
@@ -290,7 +313,7 @@ func RequireCovered(ctx context.Context, a *cli.App) error {
 	if err != nil {
 		return err
 	}
-	covered, err := FindCovered(ctx, slices.Insert(list.Names, 0, a.Conf.Vault), k.CoversStored)
+	covered, err := FindCovered(ctx, slices.Insert(list.Names, 0, a.Conf.Vault), k.VouchesFor)
 	if covered != "" || err != nil {
 		return err
 	}
