@@ -48,11 +48,11 @@ export class Support {
         if (!op.stored?.startsWith(FACT)) continue;
         const [kind, name, ...rest] = op.stored.slice(FACT.length).split("/");
         const disposal = values.get(op.value);
-        const block = blocks.get(disposal?.record);
+        const block = disposal && blocks.get(disposal.record);
         if (kind === "key" && rest.length === 2) this.#markers.set(name, { class: rest[0], pseudonym: rest[1] });
         if (kind === "shred" && rest.length === 0) this.#shreds.set(name, record.seq);
         if (kind === "lost" && rest.length === 1 && ["key", "shred"].includes(name)) push(this.#losses, rest[0], record.seq);
-        if (kind === "dispose" && rest.length === 0 && block?.id === `sha256:${name}`) push(this.#disposals, record.seq, { disposal, block });
+        if (kind === "dispose" && rest.length === 0 && disposal && block?.id === `sha256:${name}`) push(this.#disposals, record.seq, { disposal, block });
       }
     }
   }
