@@ -54,7 +54,7 @@ func TestPackagesOfLives(t *testing.T) {
 		}
 		tally.Add(t, tally.Forgeries, int(refused.Load()))
 	})
-	eachStateOfLives(t, tally.RareCases(2, 4, 32, 200), func(t *testing.T, random *rand.Rand, state lifetest.State) {
+	eachStateOfLives(t, tally.RareCases(2, 4, 36, 200), func(t *testing.T, random *rand.Rand, state lifetest.State) {
 		selections := [][]string{nil}
 		for _, i := range random.Perm(len(state.Selections))[:selectionsPerState] {
 			selections = append(selections, state.Selections[i])

@@ -160,7 +160,7 @@ const proofs = [
   ['amber', 1, `plain0.proof ${LOG} --subject other`, 'but you expect'], ['amber', 1, `plain0.proof ${LOG} --min-size 100000`, 'rolled back'],
   ['amber', 2, `plain0.proof ${LOG} --subject record:x`], ['amber', 2, 'plain0.proof', 'Enter the verifier key'], ['amber', 2, 'plain0.proof --vkey @witness.vkey'],
   ['amber', 1, 'plain0.proof --vkey @notary.vkey', 'your verifier key is for'], ['amber', 1, `letter.txt ${LOG}`, 'is not evidence'], ['amber', 1, `root.der ${LOG}`, 'is not evidence'],
-  ['amber', 1, `future.proof ${LOG}`, 'unknown version'],
+  ['amber', 7, `future.proof ${LOG}`, 'unknown version'],
 
   ['amber', 2, `secret.proof ${LOG} --value letter.txt`, 'enter its value key'],
   ['green', 0, `secret.proof ${LOG} --value letter.txt --value-key @secret.key`, 'The document matches'],
@@ -189,7 +189,7 @@ const keys = [
 const chains = [
   ['green', 0, `note.custody ${LOG}`, 'Not proven: link 2'], ['green', 0, `note.custody ${LOG} --holder @holder.vkey --value letter.txt --subject note`, 'each later vault'],
   ['amber', 1, `note.custody ${LOG} --holder @notary.vkey`, 'No link after the first'], ['red', 1, `note.custody ${LOG} --value other.txt`], ['red', 1, `grafted.custody ${LOG}`, 'not the custody record'], ['amber', 1, 'note.custody --vkey @impostor.vkey', 'forgery'],
-  ['amber', 1, `secret.custody ${LOG}`, 'Choose the document'], ['green', 0, 'secret.custody --vkey @old.vkey --value letter.txt'], ['amber', 1, `${custody}/version-2.custody --vkey @${custody}/origin.vkey`],
+  ['amber', 1, `secret.custody ${LOG}`, 'Choose the document'], ['green', 0, 'secret.custody --vkey @old.vkey --value letter.txt'], ['amber', 7, `${custody}/version-2.custody --vkey @${custody}/origin.vkey`],
   ...['copies', 'reference', 'encrypted'].map((name) => ['green', 0, `${custody}/${name}.custody --vkey @${custody}/origin.vkey --value ${custody}/value.txt`]),
 ];
 
