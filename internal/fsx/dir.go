@@ -236,6 +236,21 @@ func (d Dir) Sync(name string) error {
 	return d.syncFolder(folder)
 }
 
+// SyncDiscards makes it durable that files were discarded from a folder. A missing folder is fine.
+func (d Dir) SyncDiscards(folder string) error {
+	folder, err := d.full("sync", folder)
+	if err == nil {
+		err = d.reach(folder)
+	}
+	if err == nil {
+		err = d.syncFolder(folder)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // syncFile makes the content of a file durable.
 func (d Dir) syncFile(name string) error {
 	f, err := d.disk.Open(name, Read)

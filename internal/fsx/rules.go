@@ -94,6 +94,8 @@ func VaultRules() Rules {
 		{"meta/host/scrub", Replace},
 		{"meta/host/prefixes", Replace},
 		{"meta/host/run", Replace | Discard},
+		{"meta/host/catalogue/*", Replace | Discard},
+		{"meta/host/disposed", Replace | Discard},
 		{"meta/host/check", Replace | Discard},
 		{"meta/host/damage-*", Publish | Discard},
 		// What can be made again.
