@@ -7,6 +7,7 @@ import (
 	"graven/internal/engine/rules"
 	"graven/internal/engine/vault"
 	"graven/internal/format/stampkeys"
+	"graven/internal/maintenance/backup"
 	"graven/internal/maintenance/evict"
 	"graven/merkle"
 	"graven/proof"
@@ -96,10 +97,10 @@ func (v *Vault) Status() Status {
 	}
 }
 
-// Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, and data keys without a
-// backup.
+// Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, data keys without a
+// backup, and half of the files that a backup can hold.
 func (v *Vault) Warnings() []string {
-	warnings := v.Retention().engine().Warnings()
+	warnings := append(v.Retention().engine().Warnings(), backup.CapacityWarnings(v.engine().Ledger())...)
 	if v.engine().RefusesDefaultLocks() {
 		warnings = append(warnings, `the default retention locks no new value, because the policy refuses unsigned records; see "graven manual s3"`)
 	}

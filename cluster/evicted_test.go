@@ -397,7 +397,7 @@ func TestLostBlocksAreRefused(t *testing.T) {
 		for seq, err := range engine(l.replica(m)).View().OfKind(record.KindBlock) {
 			l.must(err)
 			rec, _, err := ledger.RecordAt(seq)
-			if l.must(err); ledger.Blocks.IsEvicted(rec.Body.(*record.Block).ID) {
+			if l.must(err); ledger.Blocks.Where(rec.Body.(*record.Block).ID) == block.Evicted {
 				b, stub := *rec.Body.(*record.Block), new(bytes.Buffer)
 				_, err = ledger.Blocks.WriteLost(b, stub)
 				l.must(errors.Join(err, ledger.Dir.WithRules(fsx.EvictionRules()).Replace(block.EvictedFile(b.ID), stub.Bytes())))

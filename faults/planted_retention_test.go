@@ -94,8 +94,8 @@ var disposalBugs = subsystem{name: "disposal", fromCI: []row{
 	},
 	{
 		"a disposal that a crash interrupted is not finished", "internal/maintenance/disposal TestCrashDuringDisposal", "internal/storage/block/dispose.go",
-		`if len(names) == 0 && s.HasStub(rec.ID) {`,
-		`if (BUG || len(names) == 0) && s.HasStub(rec.ID) {`,
+		`if len(names) == 0 && s.hasStub(rec.ID) {`,
+		`if (BUG || len(names) == 0) && s.hasStub(rec.ID) {`,
 	},
 	{
 		"a disposal overlooks a later put of the same bytes", "internal/maintenance/disposal TestRepeatedValueKeepsItsBlock", "internal/format/retain/appraise.go",

@@ -34,7 +34,7 @@ type disk struct {
 
 const (
 	window   = 256 << 10 // bytes of a file that are asked for at a time
-	maxNames = 64 << 20  // bytes of the list of a folder
+	maxNames = 256 << 20 // bytes of the list of a folder: more stubs than a backup can hold
 	getTries = 8
 )
 

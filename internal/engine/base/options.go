@@ -70,9 +70,12 @@ type Options struct {
 	SharedCache bool
 	// SnapshotCommits and SnapshotEvery say when a vault makes a snapshot by itself:
 	// so many commits after the last one, or so long by the times of the records, if
-	// there was a transaction since. Defaults: 10,000 and 5 minutes; below 0: never.
+	// there was a transaction since. Defaults: 10,000 and 24 hours; below 0: never.
 	SnapshotCommits int
 	SnapshotEvery   time.Duration
+	// StateEvery is how long after the last ones state pages are written, by the times of the records. They shorten a
+	// startup as a snapshot does, but end no block. It is 5 minutes if SnapshotEvery has its default, and otherwise 0: never.
+	StateEvery time.Duration
 	// SnapshotKeep is of how many of these snapshots, the newest, the state pages and
 	// the lists of pinned files are kept. Default: 2. It is fewer while the pages that
 	// they alone need take more than an eighth of those of the newest state, and more
@@ -115,6 +118,8 @@ type Options struct {
 	// SaveOps is how many ops of the unfinished run, after those that are saved, make a clean end save its
 	// index: 1,024, less in tests.
 	SaveOps int
+	// CloseRecords is after how many records a clean close writes state pages, however few puts they have: 4,096.
+	CloseRecords int
 	// SnapshotBytes is how much the pages for the sake of snapshots may take in any
 	// case: 4 MiB, less in tests.
 	SnapshotBytes uint64
@@ -160,12 +165,13 @@ func (o Options) WithDefaults() Options {
 	}
 	set(&o.StatePuts, 65536)
 	set(&o.ClosePuts, 1024)
+	set(&o.CloseRecords, 4096)
 	set(&o.SaveOps, 1024)
 	if o.SnapshotCommits == 0 {
 		o.SnapshotCommits = 10_000
 	}
 	if o.SnapshotEvery == 0 {
-		o.SnapshotEvery = 5 * time.Minute
+		o.SnapshotEvery, o.StateEvery = 24*time.Hour, 5*time.Minute
 	}
 	set(&o.SnapshotKeep, 2)
 	if o.SnapshotBytes == 0 {

@@ -4,11 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
-	"sync"
-	"sync/atomic"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
@@ -20,16 +17,6 @@ import (
 	"graven/record/encryption"
 	"graven/record/retention"
 )
-
-// disposals is how far a ledger has carried out its disposal records.
-type disposals struct {
-	mu      sync.Mutex
-	tried   atomic.Uint64      // the newest such record that FinishDisposals has seen; it may be read without the lock
-	done    map[record.ID]bool // blocks whose files were removed since the ledger was opened
-	pending map[string]error   // files that could not be removed, relative to the vault's folder
-
-	doomed atomic.Pointer[doomed] // nil unless a replica has a disposal to carry out; it needs no lock
-}
 
 // Table implements [retain.Tables].
 func (f factLog) Table(b record.Block) (artifacts []record.ID, table record.ID, err error) {
@@ -44,78 +31,6 @@ func (f factLog) Table(b record.Block) (artifacts []record.ID, table record.ID, 
 		artifacts = append(artifacts, e.ID)
 	}
 	return artifacts, st.Table, nil
-}
-
-// FinishDisposals removes the blocks that the records below a size dispose of. A published checkpoint must cover that
-// size, because readers in other processes go by it. It returns at once unless there is a new record.
-// What fails is logged, and tried again at the next startup.
-func (l *Ledger) FinishDisposals(size uint64) { l.finishDisposals(size, false, new(sync.Mutex)) }
-
-// RetryDisposals is [Ledger.FinishDisposals], but also repeats what has failed, and returns the files that stay. It holds
-// turn while it removes one block.
-func (l *Ledger) RetryDisposals(size uint64, turn sync.Locker) (pending map[string]error) {
-	return l.finishDisposals(size, true, turn)
-}
-
-// LastDisposal returns the newest record of a disposal that was carried out since the ledger was opened, or 0.
-func (l *Ledger) LastDisposal() uint64 { return l.disposals.tried.Load() }
-
-func (l *Ledger) finishDisposals(size uint64, retry bool, turn sync.Locker) (pending map[string]error) {
-	if !l.View().policy.Retains() || size == 0 {
-		return nil
-	}
-	d, log := &l.disposals, l.FactsBefore(size)
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	defer l.forgetDoomed(size)
-	newest, err := log.Fact(retain.DisposalKey)
-	if err == nil && (newest.Seq == 0 || newest.Seq <= d.tried.Load() && !retry) {
-		return d.pending
-	}
-	d.tried.Store(newest.Seq)
-	if d.pending = map[string]error{}; d.done == nil {
-		d.done = map[record.ID]bool{}
-	}
-	if err == nil {
-		err = l.removeDisposed(log, turn)
-	}
-	if err != nil {
-		d.pending["blocks"] = err
-	}
-	for _, err := range d.pending {
-		l.Options.Logger.Warn(`disposed blocks are still on the disk; run "graven dispose" on the store to finish`, "vault", l.Name, "files", len(d.pending), "err", err)
-		break
-	}
-	return d.pending
-}
-
-func (l *Ledger) removeDisposed(log retain.Log, turn sync.Locker) error {
-	d := &l.disposals
-	var facts []retain.Fact
-	for f, err := range log.Facts(retain.DisposePrefix) {
-		if err != nil {
-			return err
-		}
-		facts = append(facts, f)
-	}
-	recorded := map[record.ID]bool{}
-	for _, f := range facts {
-		id, _ := retain.ParseDisposeKey(f.Key)
-		if recorded[id] = true; d.done[id] {
-			continue
-		}
-		t, err := retain.RecordedTarget(log, f)
-		if err == nil {
-			turn.Lock()
-			err = l.Blocks.Dispose(t.Block, f.Seq, t.Table)
-			turn.Unlock()
-		}
-		if d.done[id] = err == nil; err != nil {
-			d.pending[block.SealedFile(id)] = err
-		}
-	}
-	maps.Copy(d.pending, l.Blocks.DisposeHealed(func(id record.ID) bool { return recorded[id] }))
-	return nil
 }
 
 // DisposalOf returns the fact that disposes of a block, up to the view's checkpoint. Its Seq is 0 if there is none.

@@ -39,6 +39,7 @@ type Ledger struct {
 
 	Journal  *journal.Log
 	Blocks   *block.Store
+	listed   listedBlocks
 	Tiles    *tilestore.Store
 	Index    *index.Index
 	Values   *valueindex.Index // nil in a ledger that only replays
@@ -64,6 +65,8 @@ type Ledger struct {
 
 	runsMu    sync.Mutex  // guards runsEnded
 	runsEnded []*EndedRun // runs whose segments are not made yet
+
+	earlierSegments sync.Once // see segmentsBefore
 
 	segmentsMu sync.Mutex
 	segmentsTo map[uint64]uint64 // of each level, the number behind the newest that a record tells of
@@ -212,6 +215,7 @@ func (l *Ledger) Close() error {
 	if l.Blocks != nil {
 		errs = append(errs, l.Blocks.Close())
 	}
+	l.listed.close()
 	if l.Index != nil {
 		errs = append(errs, l.Index.Close())
 	}

@@ -202,15 +202,15 @@ func (l *Ledger) load(s *logscan.Scanner, mend bool, r Recovery) error {
 // block that is damaged or missing is noted, and met again when one of its
 // artifacts is read; the rest of the vault is not held up by it.
 func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
-	before, err := l.blocksBefore()
-	if err != nil {
-		return err
-	}
 	entered, err := l.Index.Entered()
 	if err != nil {
 		return err
 	}
 	l.runMark = markOf(entered)
+	before, err := l.listBlocksBefore()
+	if err != nil {
+		return err
+	}
 	for i, rec := range append(before, sealed...) {
 		load := l.Blocks.LoadSealed
 		if rec.Number == nil && i < len(before) || l.runMark.Covers(rec) {
@@ -249,9 +249,16 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 	if l.Startup.Longer {
 		// A block may be sealed by a record behind the checkpoint, and its open file
 		// gone; sealed files never go.
-		l.Blocks.LoadUnnamed()
+		l.Blocks.ExpectUnnamed(l.runMark, l.Blocks.LoadUnnamed)
 	}
 	return nil
+}
+
+// PagesAreBehind reports whether a close should write state pages. A startup begins no later than the newest, so they are
+// also due after many records that change no key. Only the writer may call it.
+func (l *Ledger) PagesAreBehind() bool {
+	newest, _ := l.Pages.Before(l.Tip.Next)
+	return l.Tip.State.Puts() >= l.Options.ClosePuts || l.Tip.Next-newest.Position >= uint64(l.Options.CloseRecords)
 }
 
 // FindMissing finds what a clean end leaves of derived files and this one, which was

@@ -11,8 +11,8 @@ import (
 	"graven/internal/engine/vaultdir"
 )
 
-// MaxPinList bounds a list of pinned files in bytes: a million files.
-const MaxPinList = 256 << 20
+// MaxPinList bounds a list of pinned files in bytes: more files than a backup can hold.
+const MaxPinList = 512 << 20
 
 // Pin says that the state pages and the lists of a snapshot are kept. The pins stand
 // in the file snapshots/kept, one a line; without it nothing is kept, and nothing

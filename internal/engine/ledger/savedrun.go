@@ -2,6 +2,7 @@ package ledger
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 
@@ -94,8 +95,9 @@ func inLog(dir fsx.Dir, f *savedrun.File) bool {
 	return merkle.LeafHash(line[:n]) == f.Commit
 }
 
-// SaveForStartup writes [PrefixesFile] and [SavedRunFile] if they are due. Nobody may commit any more, and the log and
-// the blocks must be synced. A crash leaves the old or the new version of each file, and either is verified before use.
+// SaveForStartup writes [PrefixesFile], [SavedRunFile] and the catalogue of blocks if they are due. Nobody may commit any
+// more, and the log and the blocks must be synced. A crash leaves the old or the new version of each file, and either is
+// verified before use.
 func (l *Ledger) SaveForStartup() error {
 	saved, partial := &l.Startup.saved, l.partial.get()
 	resumed := saved.begins(l.Tip.Run.Number)
@@ -111,12 +113,12 @@ func (l *Ledger) SaveForStartup() error {
 		unsaved -= saved.run.Ops
 	}
 	if unsaved >= uint64(l.Options.SaveOps) && l.EndedRuns() == 0 && l.owner.Standalone() && l.Tip.Next == l.View().Size() {
-		return errors.Join(err, l.saveRun(partial))
+		return errors.Join(err, l.saveRun(partial), l.updateCatalogue(context.Background(), l.Tip.Next))
 	}
 	if there, _ := l.Dir.Exists(SavedRunFile); there && !resumed {
 		err = errors.Join(err, l.Dir.Discard(SavedRunFile))
 	}
-	return err
+	return errors.Join(err, l.updateCatalogue(context.Background(), l.nextStart()))
 }
 
 // saveRun replaces [SavedRunFile].

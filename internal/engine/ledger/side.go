@@ -173,7 +173,7 @@ func (l *Ledger) loadSide(s *logscan.Scanner, until *block.Mark) error {
 	if until == nil {
 		l.Blocks.LoadUnnamed()
 	} else {
-		l.Blocks.LoadUnnamedWithin(*until)
+		l.Blocks.ExpectUnnamed(l.runMark, func() { l.Blocks.LoadUnnamedWithin(*until) })
 	}
 	if l.Startup.lost != nil {
 		return fmt.Errorf("%w: a sealed block cannot be read: %w", base.ErrDamaged, l.Startup.lost)

@@ -232,31 +232,6 @@ func (l *Ledger) features(s *logscan.Scanner) error {
 	return nil
 }
 
-// blocksBefore returns the block records before the start, in order.
-func (l *Ledger) blocksBefore() (recs []record.Block, err error) {
-	if l.Startup.Entry.Size == 0 {
-		return nil, nil
-	}
-	for seq, err := range l.Index.Blocks() {
-		if err != nil {
-			return nil, err
-		}
-		if seq >= l.Startup.Entry.Size {
-			break // it comes with the scan
-		}
-		rec, _, err := l.RecordAt(seq)
-		if err != nil {
-			return nil, err
-		}
-		b, ok := rec.Body.(*record.Block)
-		if !ok {
-			return nil, fmt.Errorf("%w: record %d is a %s, the index says block", index.ErrDamaged, seq, rec.Kind)
-		}
-		recs = append(recs, *b)
-	}
-	return recs, nil
-}
-
 // RecordAt reads and parses a record, and returns its line too.
 func (l *Ledger) RecordAt(seq uint64) (rec *record.Record, line []byte, err error) {
 	if line, err = l.Journal.Line(seq); err != nil {
@@ -300,7 +275,7 @@ func (l *Ledger) begin() (*block.Order, error) {
 	}
 	l.Tip.Policy, l.Tip.Authority, l.Tip.Witnesses = l.Docs.First, l.Docs.Founder, nil
 	if l.Startup.Entry.Size > 0 {
-		if err := errors.Join(l.Docs.authorityBefore(), l.Docs.policyBefore(), l.Docs.newestBefore(record.KindWitness, l.Docs.readWitnesses), l.segmentsBefore()); err != nil {
+		if err := errors.Join(l.Docs.authorityBefore(), l.Docs.policyBefore(), l.Docs.newestBefore(record.KindWitness, l.Docs.readWitnesses)); err != nil {
 			return nil, err
 		}
 	}
@@ -353,21 +328,17 @@ func (docs *documents) newestBefore(kind string, take func(seq uint64, line []by
 
 // segmentsBefore finds, of each level, the newest segment that a record before the
 // start tells of. Among so many are some of every level that matters; of one that is
-// missed a record is written again, which is only evidence.
-func (l *Ledger) segmentsBefore() error {
+// missed a record is written again, which is only evidence. So errors are ignored.
+func (l *Ledger) segmentsBefore() {
 	const enough = 64
-	seqs, err := l.recordsOf(record.KindSegment, enough)
-	if err != nil {
-		return err
-	}
+	seqs, _ := l.recordsOf(record.KindSegment, enough)
 	for _, seq := range seqs {
 		rec, _, err := l.RecordAt(seq)
 		if err != nil {
-			return err
+			continue
 		}
 		if s, ok := rec.Body.(*record.Segment); ok {
-			l.segmentsTo[s.Level] = max(l.segmentsTo[s.Level], s.Number+1)
+			l.segmentRecorded(s)
 		}
 	}
-	return nil
 }

@@ -410,21 +410,10 @@ func (w *View) OfKind(kind string) iter.Seq2[uint64, error] {
 				return
 			}
 		}
-		if kind != record.KindBlock {
+		if kind == record.KindBlock {
+			l.Index.NewestBlocks()(older)
+		} else {
 			l.Index.Documents(kind)(older)
-			return
-		}
-		var blocks []uint64 // which the index has in ascending order
-		for seq, err := range l.Index.Blocks() {
-			if blocks = append(blocks, seq); err != nil {
-				older(0, err)
-				return
-			}
-		}
-		for _, seq := range slices.Backward(blocks) {
-			if !older(seq, nil) {
-				return
-			}
 		}
 	}
 }

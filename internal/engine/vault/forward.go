@@ -53,7 +53,7 @@ func (rep *replication) forward(ctx context.Context, r *Request, unanswered bool
 				head.Staged = map[int]block.Uploaded{}
 			}
 			head.Staged[i] = *up
-			if !up.Known || !rep.ledger.Blocks.IsEvicted(up.Block.ID) { // the leader knows it too, and a write must not need the archive
+			if !up.Known || rep.ledger.Blocks.Where(up.Block.ID) != block.Evicted { // the leader knows it too, and a write must not need the archive
 				blocks = append(blocks, up.Block)
 			}
 		}

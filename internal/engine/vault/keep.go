@@ -131,7 +131,7 @@ func (c *compactor) keepAtEnd() error {
 		return errors.Join(err, c.ledger.AbandonCondemned())
 	}
 	c.changeGround() // the committer is gone
-	if c.ledger.Tip.State.Puts() < c.ledger.Options.ClosePuts || c.ledger.Tip.Next != c.vault.Published() {
+	if !c.ledger.PagesAreBehind() || c.ledger.Tip.Next != c.vault.Published() {
 		return nil
 	}
 	_, _, err = c.ledger.Pages.Write(c.ledger.Tip.State, c.ledger.Tip.Next)
@@ -277,6 +277,7 @@ func (c *compactor) merge(ctx context.Context) error {
 	for {
 		made, err := c.ledger.Index.Merge(ctx, c.vault.committer.crashFrom)
 		c.ledger.RecordSegments(made)
+		c.ledger.TendCatalogue(ctx)
 		if c.ledger.TendValueIndex(ctx, ledger.ValueStep) && err == nil {
 			continue
 		}

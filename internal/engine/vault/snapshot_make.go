@@ -97,22 +97,27 @@ func (m *Making) Cover(ctx context.Context) error {
 }
 
 // Keep lets the index end at the border if it can, and writes the state there.
-func (m *Making) Keep(context.Context) error {
-	v, size := m.V, m.at.View.Head().Size
-	v.compactor.keeping.Lock()
-	defer v.compactor.keeping.Unlock()
-	condemned, err := v.ledger.DiscardCondemned()
-	if condemned || v.ledger.StateCondemned() || err != nil {
+func (m *Making) Keep(context.Context) error { return m.V.compactor.saveState(m.at.View, true) }
+
+// saveState writes the index segments that are due, and the state pages of a view that is synced. With pin, these pages
+// are kept when newer ones are written.
+func (c *compactor) saveState(w *ledger.View, pin bool) error {
+	c.keeping.Lock()
+	defer c.keeping.Unlock()
+	condemned, err := c.ledger.DiscardCondemned()
+	if condemned || c.ledger.StateCondemned() || err != nil {
 		return err // without pages: the next open builds the state again from the log
 	}
-	if err := v.ledger.SealRuns(v.Published()); err != nil {
+	if err := c.ledger.SealRuns(c.vault.Published()); err != nil {
 		return err
 	}
-	v.ledger.Pins.KeepPages(size)
-	if _, there := v.ledger.Pages.At(size); there {
+	if pin {
+		c.ledger.Pins.KeepPages(w.Size())
+	}
+	if _, there := c.ledger.Pages.At(w.Size()); there {
 		return nil
 	}
-	return v.compactor.writeStateOf(m.at.View)
+	return c.writeStateOf(w)
 }
 
 // Publish writes the folder. Whatever stands under its name is of an attempt that

@@ -25,13 +25,30 @@ type snapMark struct {
 func (s *snapshots) tendSnapshots(ctx context.Context) error {
 	s.fetchManifests(ctx)
 	if s.snapping.TryLock() {
-		err := errors.Join(s.keepFollowed(ctx), s.retainPins())
+		err := errors.Join(s.keepFollowed(ctx), s.retainPins(), s.saveStateIfDue())
 		s.snapping.Unlock()
 		if err != nil && ctx.Err() == nil {
 			s.ledger.Options.Logger.Error("the state pages of snapshots could not be written or released", "vault", s.ledger.Name, "err", err)
 		}
 	}
 	return s.snapshotIfDue(ctx)
+}
+
+// saveStateIfDue writes state pages between two snapshots, so that a startup replays no more than a few minutes. It needs
+// no record, so every replica does it for itself. Callers hold snapping.
+func (s *snapshots) saveStateIfDue() error {
+	w, every := s.ledger.View(), s.ledger.Options.StateEvery
+	if s.stateSaved.IsZero() {
+		s.stateSaved = w.CommitTime()
+	}
+	if every <= 0 || w.CommitTime().Sub(s.stateSaved) < every || s.vault.Writable() != nil {
+		return nil
+	}
+	s.stateSaved = w.CommitTime() // a failure is not repeated with every commit
+	if err := s.vault.publisher.Settle(); err != nil {
+		return err
+	}
+	return s.vault.compactor.saveState(w, false)
 }
 
 // snapshotIfDue makes a snapshot if the policy wants one: enough commits, or enough

@@ -345,12 +345,12 @@ type Status struct {
 func (v *Vault) Status() Status {
 	w := v.View()
 	at, _ := w.Time()
-	artifacts, blockBytes := v.ledger.Blocks.Stats()
+	artifacts, _ := v.ledger.Blocks.Stats()
 	st := Status{
 		Name: v.ledger.Name, Vault: v.ledger.Genesis.Vault.String(), Origin: v.Origin(),
 		Size: w.Head().Size, Published: v.Published(), Height: w.Height() - 1, Epoch: w.Epoch(),
 		Root: w.Head().Root, State: w.State().Root(), Keys: w.State().Len(), Live: w.State().Live(), Versions: w.Versions(),
-		Artifacts: artifacts, LogBytes: v.ledger.Journal.Bytes(), BlockBytes: blockBytes, Time: at,
+		Artifacts: artifacts, LogBytes: v.ledger.Journal.Bytes(), BlockBytes: w.BlockBytes(), Time: at,
 		Writable: true, Mirror: v.mirror, Recovered: v.ledger.Notes.Recovered, Notes: v.ledger.Notes.Found,
 		Missing: v.ledger.Notes.Missing, Damage: v.damage.List(),
 	}

@@ -167,7 +167,7 @@ func (t *backupDir) put(ctx context.Context, f *planned) (int64, error) {
 	}
 	sealed := strings.HasPrefix(f.Name, "blocks/sealed/")
 	if listed && had.Hash == f.Hash && size == f.Size {
-		if sealed && !t.verify || t.plan.resumed && isAppended(f.Name) {
+		if sealed && !t.verify || t.plan.resumed && (isAppended(f.Name) || isStub(f.Name)) {
 			return 0, nil // most of a backup, and not read again: docs/decisions/0017
 		}
 		if got, err := HashFirst(ctx, t.dir, f.Name, size); err != nil || got == f.Hash {

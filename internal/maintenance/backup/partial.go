@@ -44,7 +44,7 @@ func (p *backupPlan) sealedOrLess(ctx context.Context, rec record.Block) (planne
 		return f, nil
 	}
 	l := p.v.Ledger()
-	if err = errNotTried; !p.held.skip[f.Name] && (p.waited < patience || !l.Blocks.IsEvicted(rec.ID)) {
+	if err = errNotTried; !p.held.skip[f.Name] && (p.waited < patience || l.Blocks.Where(rec.ID) != block.Evicted) {
 		began, notes := l.Host.Now(), p.notes
 		err = f.copyTo(ctx, io.Discard)
 		if p.notes = notes; errors.Is(err, base.ErrUnavailable) {

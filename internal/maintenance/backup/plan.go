@@ -253,14 +253,19 @@ func (p *backupPlan) openBlocks() (walks []*vaultdir.OpenWalk, err error) {
 // sealed, and their open files removed, before this reader came. In the backup they are
 // open blocks, as they were at the position.
 func (p *backupPlan) sealedMeanwhile(named []record.Block) (walks []*vaultdir.OpenWalk, err error) {
-	ids := map[record.ID]bool{}
+	isNamed := map[block.OpenBlock]bool{}
 	for _, rec := range named {
-		ids[rec.ID] = true
+		if rec.Number != nil {
+			isNamed[block.OpenBlock{Class: rec.Class, Number: *rec.Number}] = true
+		}
 	}
 	for _, at := range p.v.Ledger().Startup.Mentioned.Classes {
 		for number := range at.Number + 1 {
+			if isNamed[block.OpenBlock{Class: at.Class, Number: number}] {
+				continue
+			}
 			id, count, ok := p.v.Ledger().Blocks.SealedOf(at.Class, number)
-			if !ok || ids[id] {
+			if !ok {
 				continue
 			}
 			if number == at.Number {

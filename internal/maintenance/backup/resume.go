@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding"
@@ -135,49 +134,32 @@ func (p *backupPlan) resumeLog(l *logscan.LogReader, e *earlierBackup) (blocks [
 	return blocks, true
 }
 
-// earlierBlocks returns the block records of the earlier backup. They come from the index, so it compares them with the
-// manifest.
+// earlierBlocks returns the block records of the earlier backup. They come from derived files, so it compares them with
+// the manifest.
 func (p *backupPlan) earlierBlocks(e *earlierBackup) (blocks []record.Block, ok bool) {
 	w, named := p.v.View(), map[record.ID]bool{}
-	for seq, err := range w.OfKind(record.KindBlock) {
-		if err == nil && seq >= e.head.Size {
-			continue
+	for b, err := range w.BlockRecords(0) {
+		if err == nil && b.Seq >= e.head.Size {
+			break
 		}
-		if err != nil {
+		if err != nil || !e.lists(b.Block) && !w.HasBlockRecord(b) {
 			return nil, false
 		}
-		b := p.earlierBlock(e, seq)
-		if b == nil {
-			return nil, false
-		}
-		blocks, named[b.ID] = append(blocks, *b), true
+		blocks, named[b.ID] = append(blocks, b.Block), true
 	}
-	slices.Reverse(blocks)
 	return blocks, !slices.ContainsFunc(e.Files, func(f backedUp) bool {
 		id, isStub := block.ParseStubFile(f.Name)
 		return isStub && !named[id] || f.Name == "" && !named[f.Hash]
 	})
 }
 
-// earlierBlock returns a block record, or nil if it cannot be read. The plan needs only the id and size of a block that
-// cannot be disposed of. If the manifest confirms those, the line is not compared with its tile, which costs much more.
-func (p *backupPlan) earlierBlock(e *earlierBackup, seq uint64) *record.Block {
-	w := p.v.View()
-	rec, line, err := w.Ledger().RecordAt(seq)
-	if err != nil {
-		return nil
+// lists reports whether the backup has a block or its stub.
+func (e *earlierBackup) lists(b record.Block) bool {
+	if had, listed := e.File(SealedBlock(b.ID)); listed {
+		return had.Size == int64(b.Size)
 	}
-	b, isBlock := rec.Body.(*record.Block)
-	if !isBlock {
-		return nil
-	}
-	if had, listed := e.File(SealedBlock(b.ID)); listed && had.Size == int64(b.Size) && !w.Policy().Retains() {
-		return b
-	}
-	if checked, err := w.Record(seq); err != nil || !bytes.Equal(checked, line) {
-		return nil
-	}
-	return b
+	_, listed := e.File(block.StubFile(b.ID))
+	return listed
 }
 
 // resumeBlock plans an open block by reading only its new frames. It reports false if that is not possible.

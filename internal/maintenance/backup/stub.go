@@ -48,16 +48,18 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 	w := p.v.View()
 	blocks := w.Ledger().Blocks
 	fact, err := w.DisposalOf(rec.ID)
+	had, isSaved := p.held.earlier.File(block.StubFile(rec.ID))
+	isSaved = isSaved && p.resumed && p.held.partial == nil // like a sealed block, such a stub is not read again
 	switch {
 	case err != nil:
 		return planned{}, err
-	case fact.Seq == 0 && blocks.HasStub(rec.ID): // the next attempt sees the record, if there is one by then
+	case fact.Seq == 0 && blocks.Where(rec.ID) == block.Stubbed: // the next attempt sees the record, if there is one by then
 		return planned{}, fmt.Errorf("%w: %w", ledger.Unrecorded(rec.ID), fs.ErrNotExist)
 	case fact.Seq == 0 && blocks.IsLost(rec.ID), blocks.LostTable(rec) != nil:
 		return p.lost(rec)
 	case fact.Seq == 0:
 		return p.sealed(rec), nil
-	case blocks.HasStub(rec.ID):
+	case !isSaved && blocks.Where(rec.ID) == block.Stubbed:
 		if err := w.CheckStub(rec.ID); err != nil {
 			return planned{}, err
 		}
@@ -70,8 +72,12 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 		st.Seq = fact.Seq
 		return st.Text(), nil
 	}
-	b, err := text()
-	f := planned{backedUp: backedUp{Name: block.StubFile(rec.ID), Hash: record.IDOf(b), Size: int64(len(b))}, block: &rec}
+	f := planned{backedUp: had, block: &rec}
+	if !isSaved {
+		var b []byte
+		b, err = text()
+		f.backedUp = backedUp{Name: block.StubFile(rec.ID), Hash: record.IDOf(b), Size: int64(len(b))}
+	}
 	f.write = func(w io.Writer) error {
 		b, err := text() // again, so that the plan does not hold all stubs in memory
 		if err == nil {

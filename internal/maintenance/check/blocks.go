@@ -45,10 +45,10 @@ func (c *checker) addSealed(q *pipeline.Queue, blocks *block.Store, rec record.B
 	if loaded == nil {
 		c.limitTables(rec)
 	}
-	switch {
-	case blocks.HasStub(rec.ID):
+	switch where := blocks.Where(rec.ID); {
+	case where == block.Stubbed:
 		return nil // see checkStubs
-	case blocks.IsEvicted(rec.ID):
+	case where == block.Evicted:
 		return q.Add(0, nil, func() error { return c.checkEvicted(blocks, rec, loaded) })
 	case c.opts.Quick:
 		return q.Add(0, nil, func() error {

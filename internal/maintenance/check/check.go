@@ -281,6 +281,7 @@ type checker struct {
 	newest    []commitAt             // the last commits, a few
 	atHead    []commitAt             // the last commits that the checkpoint covers, a few
 	blocks    []record.Block         // of all block records
+	blockSeqs []uint64               // of the same records
 	broken    uint64                 // the first record that is not what was committed; noLimit if none
 	order     *block.Order           // of the replay
 	turns     chan struct{}          // see startTask

@@ -113,7 +113,7 @@ func checkCopy(v *ledger.Ledger, log retain.Log, records map[record.ID]record.Bl
 		return cmp.Or(err, fmt.Errorf("%w: the survivor %v has no sealed copy", base.ErrDamaged, survivor))
 	}
 	later, err := log.Fact(retain.DisposeKey(id))
-	if err == nil && later.Seq == 0 && !v.Blocks.IsEvicted(id) {
+	if err == nil && later.Seq == 0 && v.Blocks.Where(id) != block.Evicted {
 		v.Blocks.CheckSealed(rec, func(d *block.Damage) { err = base.WrapDamage(d) })
 	}
 	return err

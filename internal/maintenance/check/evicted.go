@@ -79,7 +79,7 @@ func (c *checker) useArchive(blocks *block.Store) {
 		return
 	}
 	for _, rec := range c.blocks {
-		if blocks.IsEvicted(rec.ID) {
+		if blocks.Where(rec.ID) == block.Evicted {
 			c.meter.Total += int64(rec.Size)
 		}
 	}

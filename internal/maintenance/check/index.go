@@ -13,6 +13,7 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/fsx"
+	"graven/internal/storage/catalogue"
 	"graven/internal/storage/index"
 	"graven/internal/storage/statestore"
 	"graven/internal/util/pipeline"
@@ -185,7 +186,7 @@ func remake(ctx context.Context, s Store, v Vault) (changed []base.Finding, err 
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(dir.DiscardAll("index"), dir.DiscardAll("state"), dir.Discard(ledger.SavedRunFile)); err != nil {
+	if err := errors.Join(dir.DiscardAll("index"), dir.DiscardAll("state"), dir.Discard(ledger.SavedRunFile), dir.DiscardAll(catalogue.Folder)); err != nil {
 		return nil, err
 	}
 	if v, err = s.OpenClaimed(ctx, name); err != nil {

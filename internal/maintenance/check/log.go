@@ -150,6 +150,7 @@ func (l *logChecker) line(p parsedLine, at journal.Pos) {
 		l.meter.ops += opsOf(rec)
 		if b, ok := rec.Body.(*record.Block); ok {
 			l.blocks = append(l.blocks, *b)
+			l.blockSeqs = append(l.blockSeqs, seq)
 		}
 		if rec.Kind == record.KindAuthority {
 			if l.roots == nil {

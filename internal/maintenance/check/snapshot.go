@@ -16,6 +16,7 @@ import (
 	"graven/internal/engine/snapshot"
 	"graven/internal/engine/vault"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/statestore"
 	"graven/merkle"
@@ -189,14 +190,17 @@ func (c *snapshotVerifier) readBlocks() error {
 		c.find(name, "this is not the list that the manifest refers to")
 	}
 	for _, p := range pins {
-		if c.v.Ledger().Blocks.HasStub(p.ID) {
+		switch c.v.Ledger().Blocks.Where(p.ID) {
+		case block.Stubbed:
 			c.stub(p.ID)
-		} else if c.v.Ledger().Blocks.IsEvicted(p.ID) {
+		case block.Evicted:
 			if err := c.evicted(p); err != nil {
 				return err
 			}
-		} else if good, _ := c.sum(p.Name, p.ID, false); good {
-			c.report.Blocks++
+		case block.Resident:
+			if good, _ := c.sum(p.Name, p.ID, false); good {
+				c.report.Blocks++
+			}
 		}
 		if err := c.ctx.Err(); err != nil {
 			return err

@@ -96,6 +96,7 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 	} else if values.err != nil {
 		return fmt.Errorf("value index: %w", values.err)
 	}
+	c.checkCatalogue(size)
 	if s.docErr == nil && size > 0 {
 		c.checkStubs(v, size, size == c.report.Size)
 	}

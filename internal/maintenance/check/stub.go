@@ -32,7 +32,7 @@ func (c *checker) checkStubs(v *ledger.Ledger, size uint64, whole bool) {
 			err = ledger.Unrecorded(id)
 		case err == nil:
 			if there, _ := c.dir.Exists(block.SealedFile(id)); there {
-				c.note("record %d disposed of %s, but the file is still there; graven dispose removes it", st.Seq, block.SealedFile(id))
+				c.noteReturned(id, st.Seq)
 			}
 			continue
 		case v.Tip.Policy.Newer && unreadable:
@@ -48,6 +48,15 @@ func (c *checker) checkStubs(v *ledger.Ledger, size uint64, whole bool) {
 		}
 		c.add(StubFinding(id, err))
 	}
+}
+
+// noteReturned reports a disposed block whose file is on the disk, and makes sure that the next disposal looks at it.
+func (c *checker) noteReturned(id record.ID, seq uint64) {
+	condition := ""
+	if marked, _ := c.dir.Exists(ledger.DisposedFile); marked && c.dir.Discard(ledger.DisposedFile) != nil {
+		condition = " once you have deleted " + ledger.DisposedFile
+	}
+	c.note("record %d disposed of %s, but the file is still there; graven dispose removes it%s", seq, block.SealedFile(id), condition)
 }
 
 // named reports whether a record that was checked names a block.

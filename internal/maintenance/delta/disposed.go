@@ -63,7 +63,7 @@ func (d *sender) block(rec record.Block) error {
 	if rec.Number != nil {
 		kind = stubFrame
 	}
-	if l.Blocks.HasStub(rec.ID) {
+	if l.Blocks.Where(rec.ID) == block.Stubbed {
 		st, err := l.Blocks.StubOf(rec)
 		if err != nil {
 			return l.Damaged(err)

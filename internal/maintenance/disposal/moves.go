@@ -15,6 +15,7 @@ import (
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
+	"graven/internal/storage/block"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -115,7 +116,7 @@ func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (
 	if err != nil || !s.pays(b) {
 		return false, err
 	}
-	if len(live) > 0 && s.view.Ledger().Blocks.IsEvicted(b.Block.ID) {
+	if len(live) > 0 && s.view.Ledger().Blocks.Where(b.Block.ID) == block.Evicted {
 		b.report.Text += `; they cannot be moved while the block is evicted; outside a cluster, run "graven recall" to free it`
 		return false, nil
 	}

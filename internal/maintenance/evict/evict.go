@@ -168,28 +168,20 @@ func (e *Evictor) Run(ctx context.Context, o Options) (r Report, err error) {
 func (e *Evictor) list() error {
 	published := e.vault.Published() // before the view, which then covers it
 	var newer []*candidate
-	for seq, err := range e.vault.View().OfKind(record.KindBlock) {
+	for b, err := range e.vault.View().BlockRecords(e.listed) {
 		if err != nil {
 			return err
 		}
-		if seq < e.listed {
+		if b.Seq >= published {
 			break
 		}
-		if seq >= published {
-			continue
-		}
-		rec, _, err := e.ledger.RecordAt(seq)
-		if err != nil {
-			return err
-		}
-		if b, is := rec.Body.(*record.Block); is && b.Class != record.ClassLog {
-			newer = append(newer, &candidate{Block: *b, gone: e.ledger.Blocks.IsEvicted(b.ID)})
+		if b.Class != record.ClassLog {
+			newer = append(newer, &candidate{Block: b.Block, gone: e.ledger.Blocks.Where(b.ID) == block.Evicted})
 		}
 	}
-	slices.Reverse(newer)
 	e.listed = published
 	e.local = slices.DeleteFunc(append(e.local, newer...), func(c *candidate) bool {
-		gone := c.gone || e.ledger.Blocks.HasStub(c.ID)
+		gone := c.gone || e.ledger.Blocks.KnowsStub(c.ID)
 		if c.gone && c.Number != nil { // the values of a disposed block may have copies
 			delete(e.keep, place{c.Class, *c.Number})
 		}
@@ -311,7 +303,7 @@ func (e *Evictor) note(u retain.Use, gone map[place]bool) error {
 	p := place{u.Class, number}
 	if _, known := gone[p]; !known {
 		id, _, sealed := blocks.SealedOf(u.Class, number)
-		gone[p] = sealed && (blocks.IsEvicted(id) || blocks.HasStub(id))
+		gone[p] = sealed && blocks.Where(id) != block.Resident
 	}
 	if gone[p] {
 		if kept, _ := blocks.Kept(u.Class, u.Op.Value); !kept { // if in doubt, the second copy stays

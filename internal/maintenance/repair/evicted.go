@@ -22,7 +22,7 @@ func (r *repairer) sealedOrEvicted(rec record.Block) error {
 		return r.sealed(rec)
 	}
 	defer own.Close()
-	if !own.IsEvicted(rec.ID) || own.LoadSealed(rec) != nil {
+	if own.Where(rec.ID) != block.Evicted || own.LoadSealed(rec) != nil {
 		return r.sealed(rec)
 	}
 	if r.outages < maxOutages {

@@ -133,7 +133,7 @@ func (s *Scrubber) status() base.ScrubStatus {
 // total is about how many bytes a pass reads. Log and blocks are asked for each
 // time, since they grow.
 func (s *Scrubber) total() int64 {
-	_, blocks := s.v.Ledger().Blocks.Stats()
+	blocks := s.v.Ledger().View().BlockBytes()
 	return s.v.Ledger().Journal.Bytes() + blocks + s.derived
 }
 

@@ -15,6 +15,9 @@ func (s *Scrubber) indexes(ctx context.Context, after string) error {
 		return err
 	}
 	l := s.v.Ledger()
+	for _, f := range l.ScrubCatalogue(ctx) {
+		s.find(f)
+	}
 	job := ledger.ValueStep
 	job.Again = true // notices files that have vanished
 	l.TendValueIndex(ctx, job)

@@ -178,13 +178,22 @@ func (s *Scrubber) sealed(ctx context.Context, after string) error {
 	return s.each(ctx, s.v.Ledger().Blocks.SealedNames(), after, func(name string) (found []base.Finding) {
 		got, err := s.hash(ctx, name)
 		want, isID := record.ParseID("sha256:" + strings.TrimSuffix(path.Base(name), ".blk"))
+		where := block.Resident
+		if isID == nil {
+			where = s.v.Ledger().Blocks.Where(want)
+		}
 		switch {
-		case isID == nil && s.v.Ledger().Blocks.HasStub(want):
+		case where == block.Stubbed:
 			if err := s.v.Ledger().View().CheckStub(want); err != nil {
 				return []base.Finding{check.StubFinding(want, err)}
 			}
+			if !s.v.Ledger().Blocks.IsRemoved(want) { // it has come back, or is being removed just now
+				if err := errors.Join(s.v.Ledger().RecheckDisposals(), s.v.Publish()); err != nil && ctx.Err() == nil {
+					return []base.Finding{{File: name, Offset: -1, What: fmt.Sprintf("the block was disposed of, but its file could not be removed: %v", err), Benign: true}}
+				}
+			}
 			return nil
-		case errors.Is(err, fs.ErrNotExist) && isID == nil && s.v.Ledger().Blocks.IsEvicted(want):
+		case errors.Is(err, fs.ErrNotExist) && where == block.Evicted:
 			return s.evicted(ctx, want)
 		case errors.Is(err, fs.ErrNotExist):
 			return []base.Finding{{File: name, Offset: -1, What: "the file is missing; restore it from a copy"}}

@@ -77,7 +77,7 @@ func (c *copier) verifyEvicted(ctx context.Context, l *ledger.Ledger) error {
 		return nil
 	}
 	for _, b := range c.log.scan.Blocks {
-		if b.Number != nil || !l.Blocks.IsEvicted(b.ID) {
+		if b.Number != nil || l.Blocks.Where(b.ID) != block.Evicted {
 			continue
 		}
 		if err := errors.Join(base.WrapDamage(l.Blocks.CheckListPlace(b)), ctx.Err()); err != nil {

@@ -118,7 +118,7 @@ func (c *copier) verifyIndexed(l *ledger.Ledger) error {
 		}
 	}
 	for _, b := range c.log.scan.Blocks {
-		if b.Number == nil || len(c.list.Evicted) == 0 || !l.Blocks.IsEvicted(b.ID) {
+		if b.Number == nil || len(c.list.Evicted) == 0 || l.Blocks.Where(b.ID) != block.Evicted {
 			continue
 		}
 		table, err := l.Blocks.StubFromBlock(b)

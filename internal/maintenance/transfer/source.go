@@ -181,16 +181,17 @@ func sized(l *ledger.Ledger, names []string) (files []File) {
 // from the archive.
 func Send(l *ledger.Ledger, p Part, to io.Writer) (err error) {
 	h, open := parseOpenName(p.Name, l.Genesis.Vault)
+	isEvicted := func() bool { return l.Blocks.Where(p.Block.ID) == block.Evicted }
 	switch {
 	case p.From < 0 || p.From > p.Size:
 		return fmt.Errorf("%w: bytes %d to %d of %q", base.ErrInvalid, p.From, p.Size, p.Name)
-	case p.Block != nil && p.Local && l.Blocks.IsEvicted(p.Block.ID):
+	case p.Block != nil && p.Local && isEvicted():
 		err = fs.ErrNotExist
-	case p.Block != nil && (hasSecondCopies(l) || l.Blocks.IsEvicted(p.Block.ID)):
+	case p.Block != nil && (hasSecondCopies(l) || isEvicted()):
 		_, err = l.Blocks.CopySealed(*p.Block, &skipping{to, p.From})
 	case p.Block != nil:
 		p.Name = block.SealedFile(p.Block.ID)
-		if err = sendPlain(l, p, to); errors.Is(err, fs.ErrNotExist) && !p.Local && l.Blocks.IsEvicted(p.Block.ID) { // just now
+		if err = sendPlain(l, p, to); errors.Is(err, fs.ErrNotExist) && !p.Local && isEvicted() { // just now
 			_, err = l.Blocks.CopySealed(*p.Block, &skipping{to, p.From})
 		}
 	case open:

@@ -47,16 +47,6 @@ func evictedName(id record.ID) string { return "evicted/" + id.Hex() + ".stub" }
 // HasEvicted reports whether any block may have been evicted when the store was opened.
 func (s *removal) HasEvicted() bool { return s.marked }
 
-// IsEvicted reports whether only the archive has a block. The block's own file counts for more than such a stub, and so
-// does the stub of a disposal.
-func (s *blockDir) IsEvicted(id record.ID) bool {
-	if there, err := s.dir.Exists(sealedName(id)); there || err != nil {
-		return false
-	}
-	there, _ := s.dir.Exists(evictedName(id))
-	return there && !s.HasStub(id)
-}
-
 // evictedStubs lists the blocks that have such a stub, in the order of their ids.
 func (s *blockDir) evictedStubs() (ids []record.ID, err error) {
 	if there, err := s.dir.Exists(path.Base(EvictedFolder)); !there {

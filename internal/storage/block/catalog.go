@@ -39,7 +39,7 @@ type slot struct {
 // frameList is what is in memory of one block, in the order of its frames.
 type frameList struct {
 	source uint32
-	number uint64 // of the block; of a chunk block its index in Store.chunks
+	number uint64 // of the block; of a chunk block its ordinal
 	stray  bool   // lies in the open file of a block before: see loadRest
 	at     uint32 // in catalog.lists
 	pages  [][]frameEntry

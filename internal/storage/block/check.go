@@ -210,11 +210,11 @@ func (s *blockDir) folder(top string, report func(*Damage), visit func(name stri
 // CheckSealedThrough is CheckSealed for a caller that counts or slows down what is read.
 func (s *checker) CheckSealedThrough(rec record.Block, through func(io.ReaderAt) io.ReaderAt, report func(*Damage)) {
 	name := sealedName(rec.ID)
-	if s.HasStub(rec.ID) {
+	if s.hasStub(rec.ID) {
 		return // only the ledger can verify a stub
 	}
 	f, size, ok := s.openToCheck(name, func(d *Damage) {
-		if !s.HasStub(rec.ID) && !s.IsEvicted(rec.ID) { // else it went just now; see also CheckEvicted
+		if s.Where(rec.ID) == Resident { // else it went just now; see also CheckEvicted
 			report(d)
 		}
 	})

@@ -102,9 +102,7 @@ func (s *Store) chunkBlocksWith(class string, id record.ID) (blocks []*chunkBloc
 			blocks, size = append(blocks, b), ref.Size()
 		}
 	}
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	slices.SortFunc(blocks, func(a, b *chunkBlock) int { return cmp.Compare(s.chunkAt[a.id], s.chunkAt[b.id]) })
+	slices.SortFunc(blocks, func(a, b *chunkBlock) int { return cmp.Compare(a.ordinal, b.ordinal) })
 	return slices.Compact(blocks), size, err
 }
 
@@ -135,7 +133,7 @@ func (s *Store) Stored(class string, list, whole record.ID, size uint64) (up Upl
 		return up, false, err
 	}
 	id := blocks[len(blocks)-1]
-	if s.HasStub(id) || s.IsEvicted(id) {
+	if s.Where(id) != Resident {
 		return up, false, nil
 	}
 	rec, err := s.describe(id)

@@ -36,7 +36,7 @@ func (s *Store) CutOpen(keep func(Behind) error) error {
 	for _, c := range s.classes {
 		c.compared = sealedTable{}
 		for number := range c.found {
-			if _, ok := c.sealed[number]; !ok { // Settle has the others
+			if !c.isSealed(number) { // Settle has the others
 				s.newOpen(c, number)
 			}
 		}

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -39,28 +38,40 @@ type stubs struct {
 	dir   fsx.Dir
 	vault record.VaultID
 
+	none bool // the folder did not exist when the store was opened
+
 	mu        sync.Mutex
-	known     map[record.ID]bool  // blocks that have a stub; it counts even if their file is still there
+	known     map[record.ID]bool  // whether the blocks that were asked about have a stub; it counts even if their file is still there
 	offered   map[OpenBlock]*Stub // see Store.OfferStub
 	expecting bool                // the file expectingName exists
 }
 
-// openStubs lists the stubs. A folder that cannot be listed shows when a block is missed.
+// openStubs does not list the stubs, which grow with the vault's age. A folder that cannot be read shows when a block is
+// missed.
 func openStubs(dir fsx.Dir, vault record.VaultID) *stubs {
 	s := &stubs{dir: dir, vault: vault, known: map[record.ID]bool{}, offered: map[OpenBlock]*Stub{}}
-	entries, _ := dir.ReadDir("disposed")
-	for _, e := range entries {
-		if id, ok := ParseStubFile(StubFolder + "/" + e.Name); ok {
-			s.known[id] = true
-		}
-		s.expecting = s.expecting || e.Name == path.Base(expectingName)
+	if there, err := dir.Exists("disposed"); !there && err == nil {
+		s.none = true
+		return s
 	}
+	s.expecting, _ = dir.Exists(expectingName)
 	return s
 }
 
+// has looks at the disk only the first time that it is asked about a block.
 func (s *stubs) has(id record.ID) bool {
 	s.mu.Lock()
+	there, asked := s.known[id]
+	s.mu.Unlock()
+	if asked || s.none {
+		return there
+	}
+	there, err := s.dir.Exists(stubName(id))
+	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err == nil && !s.known[id] {
+		s.known[id] = there
+	}
 	return s.known[id]
 }
 
@@ -131,24 +142,25 @@ func disposed(f fsx.File, size int64) error {
 	return nil
 }
 
-// HasStub reports whether a block has a stub.
-func (s *blockDir) HasStub(id record.ID) bool {
-	if s.files.stubs.has(id) {
-		return true
-	}
-	there, _ := s.dir.Exists(stubName(id)) // another process may have written it; if unknown, the block counts
-	if there {
-		s.files.stubs.add(id)
-	}
-	return there
-}
-
-// Stubs lists the blocks that are known to have a stub, in the order of their ids.
+// Stubs lists the blocks that have a stub, or are known to have had one, in the order of their ids.
 func (s *blockDir) Stubs() []record.ID {
 	st := s.files.stubs
+	entries, _ := s.dir.ReadDir("disposed") // a folder that cannot be listed shows when a block is missed
 	st.mu.Lock()
 	defer st.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(st.known), func(a, b record.ID) int { return slices.Compare(a[:], b[:]) })
+	for _, e := range entries {
+		if id, ok := ParseStubFile(StubFolder + "/" + e.Name); ok {
+			st.known[id] = true
+		}
+	}
+	var ids []record.ID
+	for id, there := range st.known {
+		if there {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortFunc(ids, func(a, b record.ID) int { return slices.Compare(a[:], b[:]) })
+	return ids
 }
 
 // ReadStub reads a block's stub, and verifies it against its own checksum.
@@ -156,7 +168,7 @@ func (s *blockDir) ReadStub(id record.ID) (*Stub, error) { return s.files.stubs.
 
 // StubOf returns the stub that a sealed block has, or would get. Its Seq is 0 in the second case.
 func (s *blockDir) StubOf(rec record.Block) (*Stub, error) {
-	if s.HasStub(rec.ID) {
+	if s.hasStub(rec.ID) {
 		st, err := s.ReadStub(rec.ID)
 		if err != nil {
 			return nil, err
@@ -220,7 +232,7 @@ func (s *removal) Dispose(rec record.Block, seq uint64, table record.ID) error {
 		there, err := s.dir.Exists(name)
 		return err == nil && !there
 	})
-	if len(names) == 0 && s.HasStub(rec.ID) {
+	if len(names) == 0 && s.hasStub(rec.ID) {
 		return nil
 	}
 	if s.LostTable(rec) != nil {
@@ -233,6 +245,22 @@ func (s *removal) Dispose(rec record.Block, seq uint64, table record.ID) error {
 	s.files.forget(sealedName(rec.ID))
 	for _, name := range names {
 		if err := s.dir.WithRules(fsx.DisposalRules()).Discard(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// SyncRemovals makes it durable that [Store.Dispose] has removed the files of some blocks. Until then, a power cut may
+// bring them back.
+func (s *removal) SyncRemovals(ids []record.ID) error {
+	folders := []string{"open", path.Base(EvictedFolder)}
+	for _, id := range ids {
+		folders = append(folders, path.Dir(sealedName(id)))
+	}
+	slices.Sort(folders)
+	for _, folder := range slices.Compact(folders) {
+		if err := s.dir.SyncDiscards(folder); err != nil {
 			return err
 		}
 	}
@@ -363,17 +391,9 @@ func (s *Store) eachUnnamed(visit func(id record.ID)) {
 	s.CheckNames(func(*Damage) {}, visit)
 	loaded := s.loadedIDs()
 	evicted, _ := s.evictedStubs() // listed after the blocks, so that none slips between the two
-	for _, id := range slices.AppendSeq(evicted, maps.Keys(openStubs(s.dir, s.vault).known)) {
+	for _, id := range append(evicted, s.Stubs()...) {
 		if !loaded[id] && !s.Admitted(id) {
 			visit(id)
 		}
 	}
-}
-
-// bytesOf returns what a sealed block counts in [Store.Stats].
-func (s *blockDir) bytesOf(id record.ID, size uint64) int64 {
-	if s.files.stubs.has(id) {
-		return 0
-	}
-	return int64(size)
 }

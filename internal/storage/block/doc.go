@@ -38,7 +38,8 @@
 // [Upload.Finish] publishes that as open/up-…, and when its block record is
 // durable [Store.Admit] publishes it under sealed/.
 //
-// After a crash, in this order: Open; SetFinder; for each block record, in log
+// After a crash, in this order: Open; SetFinder; [Store.KnowListed] for the blocks of a
+// catalogue; for each other block record, in log
 // order, [Store.KnowSealed] if the index has all of its artifacts ([Mark.Covers],
 // or for a chunk block a record before the border) or else [Store.LoadSealed], and
 // [Store.Admit] for a chunk block that is missing; [Store.Settle];

@@ -54,8 +54,8 @@ func (s *Store) whole(from, to Mark) error {
 	for _, err := range s.lost {
 		errs = append(errs, err)
 	}
-	if to.Chunks > uint64(len(s.chunks)) {
-		errs = append(errs, invalid("%d chunk blocks up to the mark, %d were admitted", to.Chunks, len(s.chunks)))
+	if to.Chunks > s.chunkCount() {
+		errs = append(errs, invalid("%d chunk blocks up to the mark, %d were admitted", to.Chunks, s.chunkCount()))
 	}
 	return errors.Join(errs...)
 }
@@ -64,7 +64,7 @@ func (s *Store) whole(from, to Mark) error {
 type blockPart struct {
 	chunk    bool
 	class    string
-	number   uint64 // of the block; the index of a chunk block
+	number   uint64 // of the block; the ordinal of a chunk block
 	from, to uint64 // artifacts, by their number in the block
 }
 
@@ -101,12 +101,15 @@ func (s *Store) some(buf []Place, part blockPart, i uint64) (places []Place, mor
 	var frames *frameList
 	count := uint64(toEnd) // of a block that is not known: it has all that anybody asks for
 	if part.chunk {
-		b := s.chunks[part.number]
-		p.Class, p.Block, p.Number, frames = b.class.name, b.id, 0, b.frames
-	} else if c := s.lookupClass(part.class); c.sealed[part.number] != nil {
-		frames, count = c.sealed[part.number].frames, c.sealed[part.number].count
-	} else if b := c.open[part.number]; b != nil {
-		frames = b.frames
+		if b := s.chunkNumbered(part.number); b != nil {
+			p.Class, p.Block, p.Number, frames = b.class.name, b.id, 0, b.frames
+		}
+	} else {
+		c := s.lookupClass(part.class)
+		frames = c.framesOf(part.number)
+		if sealed, ok := c.sealedCount(part.number); ok {
+			count = sealed
+		}
 	}
 	if frames != nil {
 		count = uint64(frames.skipped + frames.n)
@@ -167,7 +170,7 @@ func (s *Store) Forget(before Mark) {
 	drop := map[*catalog][]*frameList{}
 	for _, c := range s.classes {
 		drop[c.chunks] = c.chunks.take(func(l *frameList) bool {
-			b := s.chunks[l.number]
+			b := s.chunkNumbered(l.number)
 			gone := b.frames == l && l.number < before.Chunks
 			if gone {
 				b.frames = nil

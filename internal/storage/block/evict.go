@@ -52,7 +52,7 @@ func (s *removal) Evict(rec record.Block, location string, keep func(offset int6
 
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	if err := s.store.usable(); err != nil || s.HasStub(rec.ID) {
+	if err := s.store.usable(); err != nil || s.hasStub(rec.ID) {
 		return 0, err
 	}
 	s.evicting.Store(true)
@@ -222,7 +222,7 @@ func (s *removal) recall(id record.ID) (size int64, err error) {
 	}
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	if s.HasStub(id) { // its disposal removes the rest
+	if s.hasStub(id) { // its disposal removes the rest
 		return 0, nil
 	}
 	if err = fs.ErrExist; evicted {

@@ -111,6 +111,9 @@ func (s *Store) resolve(p Place) (Ref, error) {
 		return s.resolveChunk(p)
 	}
 	for at := p; ; {
+		if err := s.loadListed(at.Class, at.Number); err != nil {
+			return Ref{}, err
+		}
 		s.mu.RLock()
 		c := s.lookupClass(at.Class)
 		b, sealed := c.open[at.Number], c.sealed[at.Number]
@@ -151,12 +154,10 @@ func framesEnd(size, count uint64) int64 {
 }
 
 func (s *Store) resolveChunk(p Place) (Ref, error) {
-	s.mu.RLock()
-	var b *chunkBlock
-	if i, ok := s.chunkAt[p.Block]; ok {
-		b = s.chunks[i]
+	b, err := s.chunkBlockOf(p.Block)
+	if err != nil {
+		return Ref{}, err
 	}
-	s.mu.RUnlock()
 	if b == nil {
 		return Ref{}, wrongPlace(p, "a block that the ledger has")
 	}

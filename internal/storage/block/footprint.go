@@ -47,7 +47,7 @@ func (st *Stub) Extent() *Extent {
 // LocalSize returns the length of the file that this disk has of a sealed block, in bytes. That is the stub of an evicted
 // block. A block that is just being sealed has the length in its record.
 func (s *blockDir) LocalSize(rec record.Block) (int64, error) {
-	if !s.IsEvicted(rec.ID) {
+	if s.Where(rec.ID) != Evicted {
 		return int64(rec.Size), nil
 	}
 	info, err := s.dir.Stat(evictedName(rec.ID))

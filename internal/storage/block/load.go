@@ -41,7 +41,7 @@ func (s *Store) LoadOpen(class string, number uint64, count int) (Loaded, error)
 	}
 	s.mu.Lock()
 	c := s.class(class)
-	if _, ok := c.sealed[number]; ok {
+	if c.isSealed(number) {
 		s.mu.Unlock()
 		return Loaded{}, invalid("block %d of class %s is sealed", number, class)
 	}

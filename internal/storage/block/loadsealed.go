@@ -58,7 +58,11 @@ func (s *Store) checkRecord(rec record.Block) (known bool, err error) {
 		return false, invalid("block record of class %q, %d bytes", rec.Class, rec.Size)
 	}
 	if rec.Number == nil {
-		return s.Admitted(rec.ID), nil
+		b, err := s.chunkBlockOf(rec.ID)
+		return b != nil, err
+	}
+	if err := s.loadListed(rec.Class, *rec.Number); err != nil {
+		return false, err
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -102,9 +106,9 @@ func (s *Store) registerSealed(c *class, rec record.Block, entries []Entry, end 
 	if rec.Number != nil {
 		into = c.artifacts
 		frames = into.newList(source, *rec.Number)
-		c.seal(*rec.Number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: source, end: end, frames: frames})
+		s.addSealed(c, *rec.Number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: source, end: end, frames: frames})
 	} else {
-		frames = into.newList(source, uint64(len(s.chunks)))
+		frames = into.newList(source, s.chunkCount())
 		s.admitted(&chunkBlock{id: rec.ID, size: rec.Size, class: c, source: source, frames: frames})
 	}
 	for _, e := range entries {
@@ -121,7 +125,9 @@ func (s *Store) registerSealed(c *class, rec record.Block, entries []Entry, end 
 
 // admitted makes a chunk block known. Callers hold mu.
 func (s *Store) admitted(b *chunkBlock) {
-	s.chunkAt[b.id] = uint32(len(s.chunks))
+	b.ordinal = s.chunkCount()
+	s.bytes += b.size
+	s.chunkAt[b.id] = b
 	s.chunks = append(s.chunks, b)
 }
 
@@ -149,7 +155,7 @@ func (s *Store) KnowSealed(rec record.Block) error {
 		s.admitted(&chunkBlock{id: rec.ID, size: rec.Size, class: c, source: noSource})
 		return nil
 	}
-	c.seal(*rec.Number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: noSource})
+	s.addSealed(c, *rec.Number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: noSource})
 	return nil
 }
 

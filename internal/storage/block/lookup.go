@@ -115,10 +115,9 @@ func (s *Store) anyInMemory(id record.ID, numbered, chunks bool) (Ref, bool) {
 // Admitted reports whether a chunk block, named by the SHA-256 of its file, is
 // known. It needs no Finder.
 func (s *Store) Admitted(id record.ID) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	_, ok := s.chunkAt[id]
-	return ok
+	b, err := s.chunkBlockOf(id)
+	s.failLookup(err)
+	return b != nil
 }
 
 // OpenBlock is an open block and how many artifacts it holds.
@@ -216,7 +215,7 @@ func (s *Store) Classes() []string {
 }
 
 // Stats counts the artifacts in numbered blocks of all classes, and the bytes
-// of all known blocks: open, sealed and of chunks.
+// of all known blocks: open, sealed and of chunks, also those that were disposed of.
 func (s *Store) Stats() (artifacts uint64, bytes int64) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -225,20 +224,26 @@ func (s *Store) Stats() (artifacts uint64, bytes int64) {
 		for _, b := range c.open {
 			bytes += b.size
 		}
-		for _, b := range c.sealed {
-			bytes += s.bytesOf(b.id, b.size)
-		}
 	}
-	for _, b := range s.chunks {
-		bytes += s.bytesOf(b.id, b.size)
+	return artifacts, bytes + int64(s.listed.bytes+s.bytes)
+}
+
+// SealedCount returns the number of sealed blocks of both kinds, also of those that were disposed of.
+func (s *Store) SealedCount() uint64 {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	n := s.chunkCount()
+	for _, c := range s.classes {
+		n += c.floor
 	}
-	return artifacts, bytes
+	return n
 }
 
 // EndedCount returns how many artifacts a numbered block holds that takes no more:
 // one that is sealed, or an open one behind which the class goes on; false if it may
 // still grow.
 func (s *Store) EndedCount(class string, number uint64) (count uint64, ok bool) {
+	s.failLookup(s.loadListed(class, number))
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	c := s.lookupClass(class)
@@ -255,19 +260,14 @@ func (s *Store) EndedCount(class string, number uint64) (count uint64, ok bool) 
 	return uint64(b.count), true
 }
 
-// loadedIDs returns the ids of the sealed blocks and chunk blocks that are loaded.
+// loadedIDs returns the ids of the sealed blocks and chunk blocks that are loaded or listed.
 func (s *Store) loadedIDs() map[record.ID]bool {
-	s.mu.RLock()
 	loaded := map[record.ID]bool{}
-	for _, c := range s.classes {
-		for _, b := range c.sealed {
-			loaded[b.id] = true
+	for rec, err := range s.knownBlocks() {
+		if s.failLookup(err); err == nil {
+			loaded[rec.ID] = true
 		}
 	}
-	for id := range s.chunkAt {
-		loaded[id] = true
-	}
-	s.mu.RUnlock()
 	return loaded
 }
 

@@ -262,7 +262,7 @@ func ParseEvictedFile(name string) (id record.ID, ok bool) {
 func (s *removal) replaceLost(upload string, id record.ID) error {
 	s.removing.Lock()
 	defer s.removing.Unlock()
-	if s.HasStub(id) {
+	if s.hasStub(id) {
 		return nil
 	}
 	defer s.files.forget(sealedName(id))

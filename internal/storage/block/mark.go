@@ -68,7 +68,7 @@ func (s *Store) Mark() Mark {
 	defer s.write.Unlock()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	m := Mark{Chunks: uint64(len(s.chunks))}
+	m := Mark{Chunks: s.chunkCount()}
 	for _, name := range slices.Sorted(maps.Keys(s.classes)) {
 		c := s.classes[name]
 		at := ClassMark{Class: name, Total: c.total()}
@@ -105,9 +105,12 @@ func (s *Store) settled(at ClassMark) ClassMark {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	c := s.lookupClass(at.Class)
-	for b := c.sealed[at.Number]; b != nil && at.Count > b.count; b = c.sealed[at.Number] {
+	for {
+		count, sealed := c.sealedCount(at.Number)
+		if !sealed || at.Count <= count {
+			return at
+		}
 		at.Number++
-		at.Count -= b.count
+		at.Count -= count
 	}
-	return at
 }

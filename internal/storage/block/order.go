@@ -73,6 +73,9 @@ func (o *Order) Mention(class string, id record.ID) error {
 		if known || err != nil {
 			return err
 		}
+		if o.store.loadExpected() {
+			return o.Mention(class, id)
+		}
 		if len(o.aside[class]) > 0 {
 			return cmp.Or(o.takeBack(class), o.Mention(class, id))
 		}
@@ -113,14 +116,13 @@ func (o *Order) reach(p *progress, at ClassMark, id record.ID) error {
 
 // Admit notes that a record admits a chunk block.
 func (o *Order) Admit(block record.ID) {
-	s := o.store
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	switch i, ok := s.chunkAt[block]; {
-	case ok && uint64(i) == o.chunks:
+	switch b, err := o.store.chunkBlockOf(block); {
+	case err != nil:
+		o.spoil(err)
+	case b != nil && b.ordinal == o.chunks:
 		o.chunks++
-	case ok && uint64(i) < o.chunks: // again
-	case ok:
+	case b != nil && b.ordinal < o.chunks: // again
+	case b != nil:
 		o.spoil(invalid("chunk block %v is admitted before others that were loaded before it", block))
 	default:
 		o.spoil(fmt.Errorf("%w: chunk block %v is not loaded", ErrMissing, block))
@@ -233,8 +235,14 @@ func (s *Store) agrees(p ClassMark) error {
 			here = n
 		}
 	}
+	if listed := c.listed; listed.blocks > 0 { // no mention since the start is in a block before the last of these
+		before = listed.artifacts - listed.last
+		count(listed.blocks-1, listed.last)
+	}
 	for number, b := range c.sealed {
-		count(number, b.count)
+		if number >= c.listed.blocks {
+			count(number, b.count)
+		}
 	}
 	for number, b := range c.open {
 		count(number, uint64(b.count))
@@ -254,7 +262,7 @@ func (s *Store) placeBehind(p ClassMark) error {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	c, number := s.lookupClass(p.Class), p.Number
-	if c.sealed[number] != nil {
+	if c.isSealed(number) {
 		number++
 	}
 	here, behind := s.files.path(openName(p.Class, number)), s.files.path(openName(p.Class, number+1))

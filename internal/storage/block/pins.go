@@ -20,27 +20,36 @@ type Pin struct {
 // The error matches ErrMissing if one of them is not sealed, or that is not
 // recorded yet.
 func (s *Store) Pins(m Mark) ([]Pin, error) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	var pins []Pin
-	add := func(id record.ID, size uint64) {
-		pins = append(pins, Pin{Name: path.Join(s.dir.Path(), sealedName(id)), ID: id, Size: size})
-	}
+	ends := map[string]ClassMark{}
 	for _, at := range m.Classes {
-		c := s.lookupClass(at.Class)
-		for number := range at.Number + 1 {
-			b := c.sealed[number]
-			if b == nil || number == at.Number && b.count < at.Count {
-				return nil, fmt.Errorf("%w: block %d of class %s is not sealed with all of its artifacts", ErrMissing, number, at.Class)
-			}
-			add(b.id, b.size)
+		ends[at.Class] = at
+	}
+	numbered := map[string][]Pin{}
+	var chunks []Pin
+	for rec, err := range s.knownBlocks() {
+		if err != nil {
+			return nil, err
+		}
+		pin := Pin{Name: path.Join(s.dir.Path(), sealedName(rec.ID)), ID: rec.ID, Size: rec.Size}
+		if rec.Number == nil {
+			chunks = append(chunks, pin)
+			continue
+		}
+		end, number := ends[rec.Class], *rec.Number
+		isNext := number == uint64(len(numbered[rec.Class]))
+		if isNext && (number < end.Number || number == end.Number && rec.Count >= end.Count) {
+			numbered[rec.Class] = append(numbered[rec.Class], pin)
 		}
 	}
-	if m.Chunks > uint64(len(s.chunks)) {
-		return nil, fmt.Errorf("%w: %d chunk blocks, expected %d", ErrMissing, len(s.chunks), m.Chunks)
+	var pins []Pin
+	for _, at := range m.Classes {
+		if found := uint64(len(numbered[at.Class])); found <= at.Number {
+			return nil, fmt.Errorf("%w: block %d of class %s is not sealed with all of its artifacts", ErrMissing, found, at.Class)
+		}
+		pins = append(pins, numbered[at.Class]...)
 	}
-	for _, b := range s.chunks[:m.Chunks] {
-		add(b.id, b.size)
+	if m.Chunks > uint64(len(chunks)) {
+		return nil, fmt.Errorf("%w: %d chunk blocks, expected %d", ErrMissing, len(chunks), m.Chunks)
 	}
-	return pins, nil
+	return append(pins, chunks[:m.Chunks]...), nil
 }

@@ -33,7 +33,7 @@ func (s *Store) copiesOf(id record.ID) ([]Ref, error) {
 		var more []Ref
 		more, err = s.inNextCopy(b, refs[i])
 		if l := SmallCopyLayout(s.vault, b.class.name, id, refs[i].Size(), record.ID{}); err == nil && numbered && !hasFirstCopy(b.class, l.Size()) {
-			small, _ := s.searchTables(id, func(c *chunkBlock) bool { return c.class == b.class && c.size == l.Size() }) // a damaged block is no copy
+			small, _ := s.searchTables(id, func(c record.Block) bool { return c.Class == b.class.name && c.Size == l.Size() }) // a damaged block is no copy
 			more = append(more, small...)
 		}
 		for _, ref := range more {
@@ -86,10 +86,10 @@ func (s *Store) chunkBlockAt(ref Ref) *chunkBlock {
 	id, sealed := sealedID(s.files.nameOf(s.source(ref.file)))
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if i, is := s.chunkAt[id]; sealed && is {
-		return s.chunks[i]
+	if !sealed {
+		return nil
 	}
-	return nil
+	return s.chunkAt[id] // it is in memory, since a Ref leads there
 }
 
 // inNextCopy returns the place that an artifact of a block has in the copy that replaces the block, if there is one.
@@ -109,26 +109,35 @@ func (s *Store) inNextCopy(b *chunkBlock, ref Ref) ([]Ref, error) {
 }
 
 // searchTables reads the tables of the chosen chunk blocks, and returns the places of an artifact in them.
-func (s *Store) searchTables(id record.ID, chosen func(*chunkBlock) bool) (refs []Ref, err error) {
-	s.mu.RLock()
-	blocks := slices.Clone(s.chunks)
-	s.mu.RUnlock()
-	for _, b := range blocks {
-		if !chosen(b) {
-			continue
+func (s *Store) searchTables(id record.ID, chosen func(record.Block) bool) (refs []Ref, err error) {
+	for known, failed := range s.knownBlocks() {
+		if failed == nil && known.Number == nil && chosen(known) {
+			refs, failed = s.searchTable(refs, known.ID, id)
 		}
-		rec, failed := s.describe(b.id)
-		var st *Stub
-		if failed == nil {
-			st, failed = s.StubOf(rec)
-		}
-		if failed != nil {
-			err = errors.Join(err, failed)
-		} else if i := slices.IndexFunc(st.Entries, func(e Entry) bool { return e.ID == id }); i >= 0 {
-			refs = append(refs, Ref{file: s.sourceOf(&b.source, b.id, 0), size: uint32(st.Entries[i].Size), off: st.Entries[i].Offset})
-		}
+		err = errors.Join(err, failed)
 	}
 	return refs, err
+}
+
+// searchTable appends the place of an artifact in an admitted chunk block, if that has it.
+func (s *Store) searchTable(refs []Ref, block, id record.ID) ([]Ref, error) {
+	rec, err := s.describe(block)
+	if err != nil {
+		return refs, err
+	}
+	st, err := s.StubOf(rec)
+	if err != nil {
+		return refs, err
+	}
+	i := slices.IndexFunc(st.Entries, func(e Entry) bool { return e.ID == id })
+	if i < 0 {
+		return refs, nil
+	}
+	b, err := s.chunkBlockOf(block)
+	if b == nil {
+		return refs, err
+	}
+	return append(refs, Ref{file: s.sourceOf(&b.source, b.id, 0), size: uint32(st.Entries[i].Size), off: st.Entries[i].Offset}), nil
 }
 
 // sharedChunk reports whether a chunk block that is not disposed of has an artifact whose known places all are.
@@ -136,7 +145,7 @@ func (s *Store) sharedChunk(id record.ID, known []Ref) (bool, error) {
 	if !slices.ContainsFunc(known, func(ref Ref) bool { return s.chunkBlockAt(ref) != nil }) {
 		return false, nil
 	}
-	refs, err := s.searchTables(id, func(b *chunkBlock) bool { return !s.HasStub(b.id) })
+	refs, err := s.searchTables(id, func(b record.Block) bool { return !s.hasStub(b.ID) })
 	return len(refs) > 0, err
 }
 
@@ -147,7 +156,7 @@ func (v *Value) ownPlace(id record.ID) (Ref, bool, error) {
 		lists, err := v.s.copiesOf(record.IDOf(AppendList(nil, v.list)))
 		at := slices.IndexFunc(lists, func(ref Ref) bool {
 			b := v.s.chunkBlockAt(ref)
-			return b != nil && !v.s.HasStub(b.id)
+			return b != nil && !v.s.hasStub(b.id)
 		})
 		if err != nil || at < 0 {
 			return Ref{}, false, err

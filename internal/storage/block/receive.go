@@ -14,7 +14,7 @@ import (
 // says that it is not there. Of a disposed block it opens the stub, and an evicted one is read from
 // the archive. Close it after use.
 func (s *removal) OpenFile(rec record.Block) (fsx.File, error) {
-	if s.HasStub(rec.ID) {
+	if s.hasStub(rec.ID) {
 		return s.files.openPlain(stubName(rec.ID))
 	}
 	f, err := s.files.openPlain(sealedName(rec.ID))

@@ -25,6 +25,9 @@ func (s *Store) Sealed(rec record.Block) error {
 	if rec.Number == nil || !validClass(rec.Class) {
 		return invalid("Sealed is for blocks with a number and a class")
 	}
+	if err := s.loadListed(rec.Class, *rec.Number); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	c := s.class(rec.Class)
 	b := c.open[*rec.Number]
@@ -47,6 +50,7 @@ func (s *Store) Sealed(rec record.Block) error {
 
 // sealedOf returns what is known of a sealed block, and whether it is loaded.
 func (s *Store) sealedOf(class string, number uint64) (*sealedBlock, bool) {
+	s.failLookup(s.loadListed(class, number))
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	sealed, ok := s.lookupClass(class).sealed[number]
@@ -96,7 +100,7 @@ func (s *Store) sealed(c *class, b *openBlock, rec record.Block) error {
 	delete(c.open, b.number)
 	c.artifacts.cut(b.frames, len(entries)-skipped) // the rest is found in the next block
 	b.frames.skipped = skipped
-	c.seal(b.number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: b.source, end: end, frames: b.frames})
+	s.addSealed(c, b.number, &sealedBlock{id: rec.ID, size: rec.Size, count: rec.Count, source: b.source, end: end, frames: b.frames})
 	s.mu.Unlock()
 	s.files.rename(s.source(b.source), name)
 	b.reserved = 0 // in place it was given back, and a copied block's open file goes

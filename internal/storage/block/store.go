@@ -32,8 +32,10 @@ type Store struct {
 	mu      sync.RWMutex
 	classes map[string]*class
 	sources []*source                       // a Ref's file is an index of it
-	chunks  []*chunkBlock                   // in the order in which the log admits them
-	chunkAt map[record.ID]uint32            // a block's index in chunks
+	listed  listing                         // the sealed blocks that are loaded on demand
+	chunks  []*chunkBlock                   // those after the listed ones, in the order in which the log admits them
+	chunkAt map[record.ID]*chunkBlock       // those, and the listed ones that were needed
+	bytes   uint64                          // of the sealed blocks of both kinds, but for the listed ones
 	lost    map[record.ID]error             // sealed blocks of which not all artifacts could be located, and why
 	finder  Finder                          // nil: what is not in memory does not exist
 	healer  func(record.ID) ([]byte, error) // nil: nobody else has artifacts; see SetHealer
@@ -44,6 +46,8 @@ type Store struct {
 
 	sealing sync.Mutex // held by Seal: one block at a time; taken before openBlock.io
 	heals   atomic.Uint64
+
+	expected atomic.Pointer[func()] // see ExpectUnnamed; nil once it was called
 }
 
 // blockDir is the files of a store. Its methods do not depend on which blocks are loaded.
@@ -57,7 +61,7 @@ type blockDir struct {
 
 // class is the blocks of one retention class. Guarded by Store.mu.
 //
-// Invariants: every number below tail is in open or in sealed, unless its file
+// Invariants: every number below tail is in open, listed or in sealed, unless its file
 // was not loaded; artifacts holds exactly the frames of open, and of those in
 // sealed and Store.chunks that have any in memory.
 type class struct {
@@ -65,11 +69,12 @@ type class struct {
 	artifacts *catalog // of numbered blocks
 	chunks    *catalog // of chunk blocks
 	open      map[uint64]*openBlock
-	sealed    map[uint64]*sealedBlock
+	sealed    map[uint64]*sealedBlock // of the listed ones, those that were needed
+	listed    classListing
 	found     map[uint64]bool // open files that Open met and nothing has loaded yet
 	floor     uint64          // the number after the greatest that a record seals
 	last      uint64          // artifacts of block floor-1
-	held      uint64          // artifacts of all blocks in sealed
+	held      uint64          // artifacts of all sealed blocks
 	stray     bool            // loadRest registered something
 	tail      uint64          // number of the block that the next artifact goes to; at least floor
 	skippable Prefix          // see SkipPrefixes; zero: none. Written before anything is loaded
@@ -88,11 +93,12 @@ type sealedBlock struct {
 
 // chunkBlock is what is known of an admitted chunk block.
 type chunkBlock struct {
-	id     record.ID
-	size   uint64
-	class  *class
-	source uint32     // noSource until something is read
-	frames *frameList // nil if the Finder has them
+	id      record.ID
+	size    uint64
+	class   *class
+	ordinal uint64     // how many chunk blocks the log admits before it
+	source  uint32     // noSource until something is read
+	frames  *frameList // nil if the Finder has them
 }
 
 // Ref says where an artifact lies. It is valid as long as its Store.
@@ -132,7 +138,7 @@ func Open(dir fsx.Dir, vault record.VaultID) (*Store, error) {
 	s := &Store{
 		blockDir: &blockDir{dir: dir, vault: vault, files: newFiles(dir)},
 		classes:  map[string]*class{},
-		chunkAt:  map[record.ID]uint32{},
+		chunkAt:  map[record.ID]*chunkBlock{},
 		lost:     map[record.ID]error{},
 
 		forgotten: 1,
@@ -211,8 +217,9 @@ func (c *class) settleTail() {
 	}
 }
 
-// seal notes that a record seals a block. Callers hold mu.
-func (c *class) seal(number uint64, b *sealedBlock) {
+// addSealed notes that a record seals a block. Callers hold mu.
+func (s *Store) addSealed(c *class, number uint64, b *sealedBlock) {
+	s.bytes += b.size
 	c.sealed[number] = b
 	c.held += b.count
 	c.recorded(number, b.count)

@@ -215,7 +215,7 @@ func (s *Store) publishWaiting(id record.ID) error {
 	case err == nil, errors.Is(err, fs.ErrExist): // dropWaiting sees to the second
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
-		if there, existsErr := s.dir.Exists(to); existsErr != nil || there || s.HasStub(id) || s.IsEvicted(id) {
+		if there, existsErr := s.dir.Exists(to); existsErr != nil || there || s.Where(id) != Resident {
 			return existsErr
 		}
 		return flaw.Errorf("%s and %s: %w: %w", flaw.File(s.files.path(to)), s.files.path(up), ErrMissing, err)

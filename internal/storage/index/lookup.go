@@ -219,18 +219,27 @@ func (x *Index) gridOnce(seq uint64) (Grid, bool, error) {
 
 // Blocks yields the seqs of the records of kind block, in ascending order. An
 // error is the last that it yields.
-func (x *Index) Blocks() iter.Seq2[uint64, error] {
-	return x.seqs(false, []byte{rowBlock})
+func (x *Index) Blocks() iter.Seq2[uint64, error] { return x.BlocksFrom(0) }
+
+// BlocksFrom is [Index.Blocks] for the records from a seq on.
+func (x *Index) BlocksFrom(from uint64) iter.Seq2[uint64, error] {
+	return x.seqs(false, []byte{rowBlock}, from)
+}
+
+// NewestBlocks is [Index.Blocks] with the newest first.
+func (x *Index) NewestBlocks() iter.Seq2[uint64, error] {
+	return x.seqs(true, []byte{rowBlock}, 0)
 }
 
 // Documents yields the seqs of the records of a kind that is about documents, the
 // newest first. An error is the last that it yields.
 func (x *Index) Documents(kind string) iter.Seq2[uint64, error] {
-	return x.seqs(true, append([]byte{rowDocument}, kind+"\x00"...))
+	return x.seqs(true, append([]byte{rowDocument}, kind+"\x00"...), 0)
 }
 
-// seqs yields the seqs at the end of all keys of `log` with a prefix.
-func (x *Index) seqs(reverse bool, prefix []byte) iter.Seq2[uint64, error] {
+// seqs yields the seqs at the end of all keys of `log` with a prefix. Unless it goes
+// in reverse, it begins at from.
+func (x *Index) seqs(reverse bool, prefix []byte, from uint64) iter.Seq2[uint64, error] {
 	return func(yield func(uint64, error) bool) {
 		some, last := false, uint64(0)
 		once := func(seq uint64) bool { // also if a second try begins before it
@@ -240,9 +249,9 @@ func (x *Index) seqs(reverse bool, prefix []byte) iter.Seq2[uint64, error] {
 			some, last = true, seq
 			return yield(seq, nil)
 		}
-		err := x.seqsOnce(reverse, prefix, once)
+		err := x.seqsOnce(reverse, prefix, from, once)
 		if x.again(err) {
-			err = x.seqsOnce(reverse, prefix, once)
+			err = x.seqsOnce(reverse, prefix, from, once)
 		}
 		if err != nil && !errors.Is(err, errStopped) {
 			yield(0, err)
@@ -251,7 +260,7 @@ func (x *Index) seqs(reverse bool, prefix []byte) iter.Seq2[uint64, error] {
 }
 
 // seqsOnce is one try of seqs.
-func (x *Index) seqsOnce(reverse bool, prefix []byte, yield func(uint64) bool) error {
+func (x *Index) seqsOnce(reverse bool, prefix []byte, from uint64, yield func(uint64) bool) error {
 	s, err := x.acquire()
 	if err != nil {
 		return err
@@ -262,7 +271,7 @@ func (x *Index) seqsOnce(reverse bool, prefix []byte, yield func(uint64) bool) e
 		slices.Reverse(segs)
 	}
 	for _, g := range segs {
-		if err := g.log.seqs(reverse, prefix, yield); err != nil {
+		if err := g.log.seqs(reverse, prefix, from, yield); err != nil {
 			return err
 		}
 	}
@@ -270,14 +279,14 @@ func (x *Index) seqsOnce(reverse bool, prefix []byte, yield func(uint64) bool) e
 }
 
 // seqs is Index.seqs of one file.
-func (f *file) seqs(reverse bool, prefix []byte, yield func(uint64) bool) error {
+func (f *file) seqs(reverse bool, prefix []byte, from uint64, yield func(uint64) bool) error {
 	it := f.Iter()
 	ok, move := false, it.Next
 	if reverse {
 		// No key of a prefix is behind its greatest seq.
 		ok, move = it.SeekBefore(after(seqKey(prefix[0], string(prefix[1:]), newestSeq)), newestSeq), it.Prev
 	} else {
-		ok = it.Seek(prefix, newestSeq)
+		ok = it.Seek(seqKey(prefix[0], string(prefix[1:]), from), newestSeq)
 	}
 	for ; ok && bytes.HasPrefix(it.Row().Key, prefix); ok = move() {
 		seq, err := seqOfKey(it.Row().Key, len(prefix))

@@ -80,6 +80,13 @@ func (l *Log) Forget(before uint64) {
 	l.files[0] = &logFile{first: f.first, base: before, offsets: slices.Clone(f.offsets[before-f.base:]), size: f.size}
 }
 
+// Files returns the number of log files.
+func (l *Log) Files() int {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return len(l.old) + len(l.files)
+}
+
 // Bytes is the length of all log files, as far as lines were written.
 func (l *Log) Bytes() int64 {
 	l.mu.RLock()
