@@ -100,6 +100,7 @@ func VaultRules() Rules {
 		{"tile/**", Publish | Discard},
 		{"index/**", Publish | Replace | Discard},
 		{"valueindex/**", Replace | Discard},
+		{"termindex/**", Replace | Discard},
 		{"state/**", Publish | Replace | Discard},
 		{"snapshots/**", Publish | Replace | Discard},
 		{"tmp/**", Discard},

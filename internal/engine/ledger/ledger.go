@@ -41,7 +41,7 @@ type Ledger struct {
 	Blocks   *block.Store
 	Tiles    *tilestore.Store
 	Index    *index.Index
-	Values   *valueindex.Index // nil in a ledger that only replays
+	Indexes  *valueindex.Set // nil in a ledger that only replays
 	Pages    *statestore.Store
 	read     *cache.Pages // of index and pages, and of places of op lines:
 	opPlaces uint64       // their number as a file in it
@@ -56,6 +56,8 @@ type Ledger struct {
 	runMark  block.Mark           // writer: what had entered the blocks when the newest ended run ended
 	Arriving sync.Map             // record.ID → []byte: artifacts of the group under way, which are in no block yet
 	Current  atomic.Pointer[View] // newest durable position; stored by the writer
+
+	DisposalMemory atomic.Value // belongs to package disposal
 
 	partial partialState
 
@@ -185,7 +187,7 @@ func (l *Ledger) Share(why string, owner Owner) *Ledger {
 	s := New(l.Name, l.Dir, l.Host, l.Options, owner)
 	s.Options.ReadOnly, s.ReadOnly = true, why
 	s.Genesis, s.Docs.First, s.Docs.Founder, s.Recent = l.Genesis, l.Docs.First, l.Docs.Founder, l.Recent
-	s.DataKeys, s.Values = l.DataKeys, l.Values
+	s.DataKeys, s.Indexes = l.DataKeys, l.Indexes
 	s.Notes.Recovered, s.Notes.Found, s.Notes.Remade = l.Notes.Recovered, l.Notes.Found, l.Notes.Remade
 	s.Journal, s.Blocks, s.Tiles, s.Index, s.Pages, s.read, s.opPlaces = l.Journal, l.Blocks, l.Tiles, l.Index, l.Pages, l.read, l.opPlaces
 	return s
@@ -203,8 +205,8 @@ func (l *Ledger) Stop() { l.Mending.stop() }
 // Close closes the stores that are open.
 func (l *Ledger) Close() error {
 	var errs []error
-	if l.Values != nil {
-		l.Values.Close()
+	if l.Indexes != nil {
+		l.Indexes.Close()
 	}
 	if l.Journal != nil {
 		errs = append(errs, l.Journal.Close())

@@ -12,7 +12,6 @@ import (
 	"graven/internal/storage/index"
 	"graven/internal/storage/journal"
 	"graven/internal/storage/tilestore"
-	"graven/internal/storage/valueindex"
 	"graven/merkle"
 	"graven/record"
 )
@@ -266,7 +265,5 @@ func (l *Ledger) FindMissing() {
 	if _, err := l.Dir.Stat("tile"); errors.Is(err, fs.ErrNotExist) && l.Tip.Next >= merkle.TileWidth {
 		l.Notes.Missing = append(l.Notes.Missing, "tile")
 	}
-	if l.lacksValueIndex() {
-		l.Notes.Missing = append(l.Notes.Missing, valueindex.Folder)
-	}
+	l.Notes.Missing = append(l.Notes.Missing, l.Indexes.Lacking(l.Startup.Runs)...)
 }

@@ -85,7 +85,7 @@ func (l *Ledger) openRooms() (notes []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	l.Pages, l.Values = pages, valueindex.New(l.Dir, l.Genesis)
+	l.Pages, l.Indexes = pages, valueindex.NewSet(l.Dir, l.Genesis)
 	l.Pins.readPins()
 	l.Journal.SetGrid(l.gridOr0)
 	l.Blocks.SetFinder(Finder{l.Index})

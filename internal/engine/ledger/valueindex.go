@@ -28,6 +28,9 @@ func (v valueLog) Groups(from, to uint64, each func(first uint64, lines [][]byte
 	return nil
 }
 
+// IndexLog returns the view as the value index and the term index read it.
+func (w *View) IndexLog() valueindex.Log { return valueLog{w} }
+
 // newestLog returns the newest log that includes the view's. Merged files may end after an older view.
 func (w *View) newestLog() valueLog {
 	if now := w.ledger.View(); now != nil && now.Size() > w.Size() {
@@ -42,7 +45,7 @@ func (w *View) Find(ctx context.Context, value record.ID, encryptedSize uint64) 
 	return func(yield func(Hit, error) bool) {
 		defer w.ledger.replaceDamagedValues()
 		q := valueindex.Query{Value: value, EncryptedSize: encryptedSize, End: w.pos + 1}
-		for h, err := range w.ledger.Values.Find(ctx, w.newestLog(), q) {
+		for h, err := range w.ledger.Indexes.Values.Find(ctx, w.newestLog(), q) {
 			if !yield(Hit(h), malformed(err)) {
 				return
 			}
@@ -52,7 +55,7 @@ func (w *View) Find(ctx context.Context, value record.ID, encryptedSize uint64) 
 
 // replaceDamagedValues replaces the files in which a search has met damage, so that the vault's status names them at once.
 func (l *Ledger) replaceDamagedValues() {
-	if l.Values.HasDamage() {
+	if l.Indexes.HasDamage() {
 		l.TendValueIndex(l.Context(), ValueStep)
 	}
 }
@@ -62,13 +65,13 @@ func (w *View) EncryptedValues(ctx context.Context) (uint64, error) {
 	if !w.mayEncrypt() {
 		return 0, nil
 	}
-	sum, err := w.ledger.Values.Summarize(ctx, w.newestLog(), w.Size())
+	sum, err := w.ledger.Indexes.Values.Summarize(ctx, w.newestLog(), w.Size())
 	return sum.Encrypted, malformed(err)
 }
 
 // LargestValue returns the stored size of the largest value under the view's checkpoint.
 func (w *View) LargestValue(ctx context.Context) (uint64, error) {
-	sum, err := w.ledger.Values.Summarize(ctx, w.newestLog(), w.Size())
+	sum, err := w.ledger.Indexes.Values.Summarize(ctx, w.newestLog(), w.Size())
 	return sum.Largest, malformed(err)
 }
 
@@ -90,7 +93,7 @@ var (
 	AllValues = valueindex.Job{Again: true}
 )
 
-// UpdateValueIndex makes the value index cover all runs that have index segments. It does nothing if the ledger is
+// UpdateValueIndex makes the value index and the term index cover all runs that have index segments. It does nothing if the ledger is
 // read-only. done is false if there is more to do.
 func (l *Ledger) UpdateValueIndex(ctx context.Context, job valueindex.Job) (done bool, err error) {
 	if l.ReadOnly != "" {
@@ -99,17 +102,17 @@ func (l *Ledger) UpdateValueIndex(ctx context.Context, job valueindex.Job) (done
 	return l.updateValueIndex(ctx, job)
 }
 
-// BuildValueIndex writes the whole value index, although the ledger is read-only. The caller must own the folder, as a
+// BuildValueIndex writes both indexes in full, although the ledger is read-only. The caller must own the folder, as a
 // restore does before the vault has its name. After each step, added receives the number of runs that it has covered.
 func (l *Ledger) BuildValueIndex(ctx context.Context, added func(runs int64)) (err error) {
 	step := ValueStep
 	step.Again = true
 	for done := false; !done; {
-		before := int64(l.Values.Runs())
+		before := int64(l.Indexes.Runs())
 		if done, err = l.updateValueIndex(ctx, step); err != nil {
 			return err
 		}
-		added(int64(l.Values.Runs()) - before)
+		added(int64(l.Indexes.Runs()) - before)
 	}
 	return ctx.Err()
 }
@@ -128,7 +131,7 @@ func (l *Ledger) updateValueIndex(ctx context.Context, job valueindex.Job) (done
 			l.owner.Repaired(base.Finding{File: f.File, Offset: f.Offset, What: f.What, Mended: true})
 		}
 	}
-	if done, err = l.Values.Update(ctx, valueLog{w}, job); err != nil {
+	if done, err = l.Indexes.Update(ctx, valueLog{w}, job); err != nil {
 		return false, fmt.Errorf("value index: %w", malformed(err))
 	}
 	return done, nil
@@ -139,15 +142,15 @@ func (l *Ledger) updateValueIndex(ctx context.Context, job valueindex.Job) (done
 func (l *Ledger) TendValueIndex(ctx context.Context, job valueindex.Job) (more bool) {
 	done, err := l.UpdateValueIndex(ctx, job)
 	if err != nil && ctx.Err() == nil {
-		l.Options.Logger.Error("the value index could not be written, so find is slower; will retry after the next run", "vault", l.Name, "err", err)
+		l.Options.Logger.Error("the value index or the term index could not be written, so searches are slower; will retry after the next run", "vault", l.Name, "err", err)
 	}
 	return !done && err == nil
 }
 
-// RepairValueIndex replaces a faulty file of the value index, and returns the finding to report.
+// RepairValueIndex replaces a faulty file of either index, and returns the finding to report.
 func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
 	f := base.Finding{File: fault.File, Offset: fault.Offset, What: fault.What, Facts: fault.Facts}
-	l.Values.Condemn(fault)
+	l.Indexes.Condemn(fault)
 	if l.ReadOnly != "" {
 		f.What += ValueIndexAdvice
 		return f
@@ -162,10 +165,5 @@ func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
 	return f
 }
 
-// ValueIndexAdvice ends a finding about a file of the value index that was left as it is.
+// ValueIndexAdvice ends a finding about a file of either index that was left as it is.
 const ValueIndexAdvice = "; the file is derived from the log: delete it, and the next write or sync rebuilds it"
-
-// lacksValueIndex reports whether runs with index segments have no file in the value index.
-func (l *Ledger) lacksValueIndex() bool {
-	return l.Startup.Runs > 0 && l.Values.Runs() < l.Startup.Runs
-}

@@ -29,6 +29,7 @@ type Appraiser struct {
 	pruner
 	now     time.Time
 	assumed map[encryption.KeyID]bool
+	index   Indexed // see [Appraiser.Foresee]
 
 	scannedTags map[string]Use // the versions of tags, by their keys; nil unless the log was scanned for them
 }
@@ -42,6 +43,10 @@ func (r *Reader) Appraiser(now time.Time, assumed ...encryption.KeyID) *Appraise
 	}
 	return a
 }
+
+// Foresee makes [Appraiser.Refusals] ask an index which other records have the bytes of a value, instead of reading them
+// all. That is only for a plan. The rule reads the log when the plan is committed.
+func (a *Appraiser) Foresee(index Indexed) { a.index = index }
 
 // Standing appraises one value.
 func (a *Appraiser) Standing(u Use) (Standing, error) {
@@ -93,6 +98,7 @@ type disposing struct {
 	shared  map[artifact][]int
 	classes map[string]bool
 	end     uint64
+	values  Selection // those in shared, if there is an index
 	// postponed are values that may be pruned, if the log must be scanned to tell. of has the target of each.
 	postponed []Use
 	of        []int
@@ -121,6 +127,9 @@ func (d *disposing) judgeNamed(i int) (err error) {
 		}
 		if key := (artifact{u.Class, u.Artifact()}); !s.Shredded && !named[key.id] {
 			d.watch(i, key)
+			if d.index != nil {
+				d.values = append(d.values, Criterion{By: ByValue, Value: u.Op.Value})
+			}
 		}
 		named[u.Artifact()] = true
 	}
@@ -141,7 +150,15 @@ func (d *disposing) watch(i int, key artifact) {
 }
 
 func (d *disposing) judgeRepeated() error {
-	for u, err := range Values(d.log, d.defaultClass, d.classes, 1, d.end) {
+	others := Values(d.log, d.defaultClass, d.classes, 1, d.end)
+	if d.index != nil {
+		records, err := d.index.Propose(d.values, 1, d.end)
+		if err != nil {
+			return err
+		}
+		others = ValuesOf(d.log, d.defaultClass, d.classes, records)
+	}
+	for u, err := range others {
 		if err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"graven/internal/format/appendonly"
 	"graven/record"
@@ -97,8 +96,7 @@ func (r *Reader) addRowOwners(o *Owners, u Use) (err error) {
 		return nil
 	}
 	_, id, _ := bytes.Cut(u.Op.Key, []byte(" "))
-	digits := strconv.FormatInt(t.next, 10)
-	return r.addNextOwner(o, record.SpaceSQL, fmt.Appendf(nil, "%c%s %s", 'a'+len(digits)-1, digits, id), 0)
+	return r.addNextOwner(o, record.SpaceSQL, append(TableKeys(t.next), id...), 0)
 }
 
 // addNamedOwners reads the subject from a row, and reports whether it has one.

@@ -25,6 +25,7 @@ const (
 
 // Forecast appraises values under the present rules and under a [Proposal]. It is for one goroutine.
 type Forecast struct {
+	proposal      *Proposal
 	before, after outlook
 	hastens       bool    // see [Proposal.hastens]
 	tables        []int64 // see [Classes.tablesToExpire]
@@ -51,7 +52,7 @@ func newOutlook(log Log, s Classes, clock time.Time) (outlook, error) {
 
 // Forecast returns one for the host's trusted time. numbers are those of the table that the proposal's scope names.
 func (s Classes) Forecast(log VaultLog, p *Proposal, numbers []int64, clock time.Time) (f *Forecast, err error) {
-	f = &Forecast{}
+	f = &Forecast{proposal: p}
 	next := p.apply(s, log.Next(), numbers)
 	if f.hastens, err = p.hastens(log, s); err != nil {
 		return nil, err

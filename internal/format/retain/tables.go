@@ -57,6 +57,12 @@ func TableOf(op *record.Op) (number int64, isRow bool) {
 	return number, bytes.HasPrefix(rest, []byte("a0 "))
 }
 
+// TableKeys returns what the keys of a table's rows and index entries begin with.
+func TableKeys(number int64) []byte {
+	digits := strconv.FormatInt(number, 10)
+	return fmt.Appendf(nil, "%c%s ", 'a'+len(digits)-1, digits)
+}
+
 // tableNames has the sorted names that each number is marked with. The value never changes.
 type tableNames map[int64][]string
 

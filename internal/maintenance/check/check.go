@@ -78,7 +78,7 @@ func Run(ctx context.Context, s Store, name string, o Options) (*Report, error) 
 	}
 	info := s.Describe(name)
 	c.options, c.now, c.keysMayLag = *s.Options(), s.Host().Now, info.Mirror || s.InCluster()
-	for _, folder := range []string{"log", "blocks", "wal", "tile", "index", "valueindex", "state", "checkpoint", "meta/authority", "meta/policy", "meta/keys/pub"} {
+	for _, folder := range []string{"log", "blocks", "wal", "tile", "index", "valueindex", "termindex", "state", "checkpoint", "meta/authority", "meta/policy", "meta/keys/pub"} {
 		if err := MayRead(c.dir, folder); err != nil {
 			return nil, base.OfVault(name, fmt.Errorf("the vault cannot be checked: %w; run the check as a user who can read the vault's entire directory", err))
 		}

@@ -11,6 +11,7 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/vaultdir"
+	"graven/internal/storage/valueindex"
 	"graven/merkle"
 	"graven/rescue"
 )
@@ -19,7 +20,10 @@ import (
 func (c *checker) lookBefore() {
 	mark, clean := vaultdir.ReadClean(c.dir)
 	if clean { // a crash may honestly leave less of them
-		c.formerIndex = append(append(c.namesBelow("index"), c.namesBelow("state")...), c.namesBelow("valueindex")...)
+		c.formerIndex = append(c.namesBelow("index"), c.namesBelow("state")...)
+		for _, folder := range valueindex.Folders() {
+			c.formerIndex = append(c.formerIndex, c.namesBelow(folder)...)
+		}
 	}
 	c.formerTiles, c.tilesTo = c.namesBelow("tile"), max(mark, vaultdir.CheckpointSize(c.dir))
 }

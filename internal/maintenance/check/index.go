@@ -15,6 +15,7 @@ import (
 	"graven/internal/fsx"
 	"graven/internal/storage/index"
 	"graven/internal/storage/statestore"
+	"graven/internal/storage/valueindex"
 	"graven/internal/util/pipeline"
 	"graven/record"
 )
@@ -128,7 +129,9 @@ func (c *checker) remake(s Store) error {
 	c.report.Findings = append(c.report.Findings, changed...)
 	c.sayLost("index")
 	c.sayLost("state")
-	c.sayLost("valueindex")
+	for _, folder := range valueindex.Folders() {
+		c.sayLost(folder)
+	}
 	return nil
 }
 

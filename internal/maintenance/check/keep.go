@@ -48,7 +48,7 @@ func (s *stateChecker) keepState() error {
 	return cmp.Or(s.ledger.Pages.Finish(s.size), s.keepTiles())
 }
 
-// keepValueIndex writes the value index during the replay, up to the first op lines that are not simply to be read.
+// keepValueIndex writes the value and term indexes during the replay, up to the first op lines that are not simply to be read.
 // [ledger.Ledger.BuildValueIndex] adds the rest.
 func (c *checker) keepValueIndex(ctx context.Context, v *ledger.Ledger, size uint64) error {
 	notAtHand := errors.New("the op lines are not at hand")
@@ -59,7 +59,7 @@ func (c *checker) keepValueIndex(ctx context.Context, v *ledger.Ledger, size uin
 		}
 		return b, nil
 	}
-	_, err := valueindex.New(c.dir, c.genesis).Update(ctx, checkedLog{c, size, opLines}, valueindex.Job{To: size})
+	_, err := valueindex.NewSet(c.dir, c.genesis).Update(ctx, checkedLog{c, size, opLines}, valueindex.Job{To: size})
 	if errors.Is(err, notAtHand) {
 		return nil
 	}

@@ -3,6 +3,7 @@ package check
 import (
 	"bytes"
 	"context"
+	"path"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -12,7 +13,7 @@ import (
 	"graven/record"
 )
 
-// valueIndexCheck compares the value index with the log during the replay. It leaves the hashing of op lines to the
+// valueIndexCheck compares the value and term indexes with the log during the replay. It leaves the hashing of op lines to the
 // replay, so its result counts only if that has verified the same copies, and if it calls for no repair.
 type valueIndexCheck struct {
 	*pipeline.Task
@@ -29,27 +30,27 @@ func (c *checker) startValueIndex(v *ledger.Ledger, size uint64) *valueIndexChec
 			x.err = c.keepValueIndex(ctx, v, size)
 			return
 		}
-		x.faults, x.err = valueindex.New(c.dir, c.genesis).Check(ctx, checkedLog{c, size, firstCopy})
+		x.faults, x.err = valueindex.NewSet(c.dir, c.genesis).Check(ctx, checkedLog{c, size, firstCopy})
 	})
 	return x
 }
 
-// checkValueIndex reports on the value index after the replay. A vault that this process can write gets its faulty
+// checkValueIndex reports on the value and term indexes after the replay. A vault that this process can write gets its faulty
 // files replaced.
 func (c *checker) checkValueIndex(v *ledger.Ledger, ahead *valueIndexCheck) {
 	faults, err := ahead.faults, ahead.err
 	if err != nil || len(faults) > 0 || v.Audit.OtherCopies {
-		faults, err = valueindex.New(c.dir, c.genesis).Check(c.ctx, checkedLog{c, ahead.size, v.Artifact})
+		faults, err = valueindex.NewSet(c.dir, c.genesis).Check(c.ctx, checkedLog{c, ahead.size, v.Artifact})
 	}
 	if err != nil && c.ctx.Err() == nil && !c.report.Damaged() { // else the cause was reported already
 		c.find(valueindex.Folder, -1, "%v", err)
 	}
 	for _, f := range faults {
-		c.noteUnreadable(valueindex.Folder, f.Facts)
+		c.noteUnreadable(path.Dir(f.File), f.Facts)
 	}
 	if c.live != nil {
 		for _, f := range faults { // all of them first, so that no merge builds on one
-			c.live.Ledger().Values.Condemn(f)
+			c.live.Ledger().Indexes.Condemn(f)
 		}
 	}
 	for _, f := range faults {

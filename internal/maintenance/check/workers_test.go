@@ -79,7 +79,7 @@ func manyBatches(t *testing.T) *fsx.Mem {
 
 func TestWorkersFindTheSame(t *testing.T) {
 	large := manyBatches(t)
-	folders := []string{"log", "blocks/sealed", "blocks/open", "index", "state", "tile", "valueindex"}
+	folders := []string{"log", "blocks/sealed", "blocks/open", "index", "state", "tile", "valueindex", "termindex"}
 	for seed := range tally.Seeds(uint64(tally.Cases(12, 40, 600))) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r, mem := rand.New(rand.NewPCG(seed, 3)), large.Clone()

@@ -167,7 +167,7 @@ func (s *Scrubber) loop(ctx context.Context) {
 // ctx's; what else goes wrong is a finding.
 func (s *Scrubber) Pass(ctx context.Context) error {
 	s.derived = vaultdir.SizeBelow(s.v.Ledger().Dir, "index") + vaultdir.SizeBelow(s.v.Ledger().Dir, "state") + vaultdir.SizeBelow(s.v.Ledger().Dir, "tile")
-	s.derived += vaultdir.SizeBelow(s.v.Ledger().Dir, "valueindex")
+	s.derived += s.indexBytes()
 	s.begin()
 	for _, st := range stations() {
 		s.mu.Lock()

@@ -140,7 +140,7 @@ func mayBorrow(name string) bool {
 	rest, inVault := strings.CutPrefix(name, "vaults/")
 	vault, rest, _ := strings.Cut(rest, "/")
 	switch folder, _, _ := strings.Cut(rest, "/"); folder {
-	case "index", "valueindex", "state", "snapshots":
+	case "index", "valueindex", "termindex", "state", "snapshots":
 		return false
 	case "tmp":
 		return rest == "tmp" || rest == "tmp/spare"

@@ -16,19 +16,21 @@ import (
 	"graven/record"
 )
 
-// Folder is where the files are stored, relative to the vault's folder.
+// Folder is where the files of the value index are stored, relative to the vault's folder.
 const Folder = "valueindex"
 
+var valueKind = &kind{folder: Folder, table: "values/1", newRows: newValueRows}
+
 const (
-	table          = "values/1" // with the version of the rows
 	segmentVersion = 3
 	fanout         = 16
 	maxLevel       = 9
 	cacheBytes     = 1 << 20 // for the pages of one open file
 )
 
-// Index is the value index of one vault. It holds no open files, and is safe for concurrent use.
+// Index is the files of one kind in one vault. It holds no open files, and is safe for concurrent use.
 type Index struct {
+	*kind
 	dir     fsx.Dir // the vault's folder
 	genesis *record.Genesis
 
@@ -43,8 +45,8 @@ type Index struct {
 	closed  bool
 }
 
-// New returns the index of the vault in dir. It reads nothing yet.
-func New(dir fsx.Dir, g *record.Genesis) *Index { return &Index{dir: dir, genesis: g} }
+// New returns the value index of the vault in dir. It reads nothing yet.
+func New(dir fsx.Dir, g *record.Genesis) *Index { return &Index{kind: valueKind, dir: dir, genesis: g} }
 
 // Close waits for an update in progress. Later updates do nothing, since another process may own the files by then.
 func (x *Index) Close() {
@@ -58,22 +60,25 @@ type address struct{ level, number uint64 }
 
 func (a address) start() uint64 { return a.number << (4 * a.level) }
 func (a address) end() uint64   { return (a.number + 1) << (4 * a.level) }
-func (a address) name() string  { return fmt.Sprintf("%s/%d-%08d.seg", Folder, a.level, a.number) }
 
-func parseName(name string) (a address, ok bool) {
-	_, err := fmt.Sscanf(name, Folder+"/%1d-%8d.seg", &a.level, &a.number)
-	return a, err == nil && a.name() == name
+func (k *kind) name(a address) string {
+	return fmt.Sprintf("%s/%d-%08d.seg", k.folder, a.level, a.number)
+}
+
+func (k *kind) parseName(name string) (a address, ok bool) {
+	_, err := fmt.Sscanf(name, k.folder+"/%1d-%8d.seg", &a.level, &a.number)
+	return a, err == nil && k.name(a) == name
 }
 
 // list returns the files by their first run, and the widest first. Other names are ignored.
 func (x *Index) list() ([]address, error) {
-	entries, err := x.dir.ReadDir(Folder)
+	entries, err := x.dir.ReadDir(x.folder)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	var all []address
 	for _, e := range entries {
-		if a, ok := parseName(Folder + "/" + e.Name); ok {
+		if a, ok := x.parseName(x.folder + "/" + e.Name); ok {
 			all = append(all, a)
 		}
 	}
@@ -87,7 +92,7 @@ func (x *Index) list() ([]address, error) {
 func (x *Index) Names() (names []string, err error) {
 	all, err := x.list()
 	for _, a := range all {
-		names = append(names, a.name())
+		names = append(names, x.name(a))
 	}
 	slices.Sort(names)
 	return names, err
@@ -122,7 +127,7 @@ func (f *file) close() { _ = f.handle.Close() } // it was only read
 
 // open opens a file. through may wrap its reads, or be nil.
 func (x *Index) open(a address, through func(segment.File) segment.File) (*file, error) {
-	handle, err := x.dir.Open(a.name())
+	handle, err := x.dir.Open(x.name(a))
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +135,7 @@ func (x *Index) open(a address, through func(segment.File) segment.File) (*file,
 	if through != nil {
 		from = through(handle)
 	}
-	r, err := segment.Open(from, a.name(), x.header(a), 0, cache.NewPages(cacheBytes))
+	r, err := segment.Open(from, x.name(a), x.header(a), 0, cache.NewPages(cacheBytes))
 	if err != nil {
 		return nil, errors.Join(err, handle.Close())
 	}
@@ -139,7 +144,7 @@ func (x *Index) open(a address, through func(segment.File) segment.File) (*file,
 }
 
 func (x *Index) header(a address) segment.Header {
-	return segment.Header{Version: segmentVersion, Vault: x.genesis.Vault, Table: table, Level: a.level, Number: a.number}
+	return segment.Header{Version: segmentVersion, Vault: x.genesis.Vault, Table: x.table, Level: a.level, Number: a.number}
 }
 
 // errOtherLog means that a file is intact, but was made from a history that this log does not have.

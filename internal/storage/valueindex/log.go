@@ -3,7 +3,6 @@ package valueindex
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"math/bits"
 	"slices"
 
+	"graven/internal/storage/segment"
 	"graven/record"
 )
 
@@ -141,48 +141,32 @@ type row struct {
 	seq uint64
 }
 
-// run is the rows of one run of the log.
-type run struct {
-	to      uint64 // the record after its last
-	rows    []row  // in the order of a file, without duplicates
+// valueRows implements runRows.
+type valueRows struct {
+	rows    []row // after sort, in the order of a file and without duplicates
 	summary Summary
-	work    uint64 // records and ops that were read
 }
 
-var errOpenRun = errors.New("valueindex: the run has not ended")
-
-// readRun reads the run that begins with record from (docs/format.md §12.1). It returns errOpenRun if the run does not
-// end by limit.
-func readRun(ctx context.Context, log Log, g *record.Genesis, from, limit uint64) (r run, err error) {
+func newValueRows(g *record.Genesis) runRows {
 	const usualOps = 1 << 14
-	r.rows = make([]row, 0, min(g.RunOps, usualOps)*5/4) // a run ends some way past its limit
-	var ops, size uint64
-	err = log.Groups(from, limit, func(first uint64, lines [][]byte) error {
-		for i, line := range lines {
-			seq := first + uint64(i)
-			opLines, err := opLinesIn(log, seq, line)
-			if err != nil {
-				return err
-			}
-			ops += uint64(len(opLines))
-			for _, op := range opLines {
-				size += uint64(len(op)) + 1
-				if v, ok := valueOf(op); ok {
-					r.add(v, seq)
-				}
-			}
+	return &valueRows{rows: make([]row, 0, min(g.RunOps, usualOps)*5/4)} // a run ends some way past its limit
+}
+
+func (r *valueRows) sort()           { r.rows = slices.Compact(sortRows(r.rows)) }
+func (r *valueRows) len() int        { return len(r.rows) }
+func (r *valueRows) footer() Summary { return r.summary }
+
+func (r *valueRows) at(i int, buffer []byte) segment.Row {
+	return segment.Row{Key: r.rows[i].key.appendTo(buffer), Seq: r.rows[i].seq}
+}
+
+func (r *valueRows) keys() (keys uint64) {
+	for i, row := range r.rows {
+		if i == 0 || row.key != r.rows[i-1].key {
+			keys++
 		}
-		r.to = first + uint64(len(lines)) + 1
-		if ctx.Err() == nil && (r.to-from >= g.RunRecords || ops >= g.RunOps || size >= g.RunBytes) {
-			return errStop
-		}
-		return ctx.Err()
-	})
-	if !errors.Is(err, errStop) {
-		return run{}, cmp.Or(err, errOpenRun)
 	}
-	r.rows, r.work = slices.Compact(sortRows(r.rows)), r.to-from+ops
-	return r, nil
+	return keys
 }
 
 // sortRows returns rows in the order of a file. It first distributes them over buckets by their kind and the first bits
@@ -218,10 +202,17 @@ func sortRows(rows []row) []row {
 	return sorted
 }
 
-func (r *run) add(v value, seq uint64) {
-	r.summary.count(v)
-	r.rows = append(r.rows, row{idKey(v.hex), seq})
-	if v.encrypted {
-		r.rows = append(r.rows, row{encSizeKey(v.size), seq})
+func (r *valueRows) add(seq uint64, _ []byte, ops [][]byte) error {
+	for _, op := range ops {
+		v, ok := valueOf(op)
+		if !ok {
+			continue
+		}
+		r.summary.count(v)
+		r.rows = append(r.rows, row{idKey(v.hex), seq})
+		if v.encrypted {
+			r.rows = append(r.rows, row{encSizeKey(v.size), seq})
+		}
 	}
+	return nil
 }

@@ -35,6 +35,10 @@ type Job struct {
 // Each file appears complete or not at all, and a merged file is durable before its sources are removed. So a crash
 // leaves gaps or overlaps at worst, and the next update resolves both.
 func (x *Index) Update(ctx context.Context, log Log, job Job) (done bool, err error) {
+	return x.update(ctx, log, job, nil)
+}
+
+func (x *Index) update(ctx context.Context, log Log, job Job, ahead *readAhead) (done bool, err error) {
 	x.writing.Lock()
 	defer x.writing.Unlock()
 	if x.closed || !job.Again && (x.covered.Load() > job.To || x.failed > 0 && x.failed == job.To) {
@@ -44,7 +48,7 @@ func (x *Index) Update(ctx context.Context, log Log, job Job) (done bool, err er
 		return false, err
 	}
 	x.covered.Store(job.To + 1) // first, so that damage which a reader meets from now on resets it
-	u := &update{ctx: ctx, x: x, log: log, job: job}
+	u := &update{ctx: ctx, x: x, log: log, job: job, ahead: ahead}
 	replaced := map[address]bool{}
 	for {
 		done, err = u.run()
@@ -79,6 +83,7 @@ type update struct {
 	x     *Index
 	log   Log
 	job   Job
+	ahead *readAhead
 	work  uint64
 	chain []part // the files that cover the log from record 0 without a gap
 }
@@ -101,7 +106,7 @@ func (u *update) run() (done bool, err error) {
 		case len(parts) > 0 && parts[0].start() == runs && parts[0].From == last.To:
 			u.chain, parts = append(u.chain, parts[0]), parts[1:]
 		case len(parts) > 0 && (parts[0].start() <= runs || parts[0].From <= last.To): // its name contradicts its records
-			if err := u.x.dir.Discard(parts[0].name()); err != nil {
+			if err := u.x.dir.Discard(u.x.name(parts[0].address)); err != nil {
 				return false, err
 			}
 			parts = parts[1:]
@@ -121,7 +126,7 @@ func (u *update) run() (done bool, err error) {
 
 // tidy removes what cannot be used, and returns the rest.
 func (u *update) tidy() ([]part, error) {
-	if err := u.x.dir.Sweep(Folder); err != nil {
+	if err := u.x.dir.Sweep(u.x.folder); err != nil {
 		return nil, err
 	}
 	s, err := u.x.survey(u.log)
@@ -131,7 +136,7 @@ func (u *update) tidy() ([]part, error) {
 	for _, p := range u.x.left {
 		_, there := s.refused[p.address]
 		if !there && !slices.Contains(s.parts, p) && !slices.Contains(s.needless, p.address) && u.job.Replaced != nil {
-			u.job.Replaced(p.name(), errors.New("the file was missing"))
+			u.job.Replaced(u.x.name(p.address), errors.New("the file was missing"))
 		}
 	}
 	u.x.left = nil
@@ -142,14 +147,14 @@ func (u *update) tidy() ([]part, error) {
 		}
 		refused = append(refused, a)
 	}
-	slices.SortFunc(refused, func(a, b address) int { return cmp.Compare(a.name(), b.name()) })
+	slices.SortFunc(refused, func(a, b address) int { return cmp.Compare(u.x.name(a), u.x.name(b)) })
 	for _, a := range append(refused, s.needless...) {
-		if err := u.x.dir.Discard(a.name()); err != nil {
+		if err := u.x.dir.Discard(u.x.name(a)); err != nil {
 			return nil, err
 		}
 		u.x.damaged.Delete(a)
 		if why := s.refused[a]; why != nil && u.job.Replaced != nil {
-			u.job.Replaced(a.name(), why)
+			u.job.Replaced(u.x.name(a), why)
 		}
 	}
 	return s.parts, nil
@@ -157,7 +162,7 @@ func (u *update) tidy() ([]part, error) {
 
 // build writes the file of one run from the log, and adds it to the chain.
 func (u *update) build(a address, from uint64, before merkle.Hash) error {
-	r, err := readRun(u.ctx, u.log, u.x.genesis, from, u.job.To)
+	r, err := u.ahead.read(u, a, from)
 	if err != nil {
 		return err
 	}
@@ -166,25 +171,11 @@ func (u *update) build(a address, from uint64, before merkle.Hash) error {
 		return err
 	}
 	u.work += r.work
-	p := part{a, u.x.header(a), r.summary}
+	rows := r.rows[u.x.kind]
+	p := part{a, u.x.header(a), rows.footer()}
 	p.From, p.To, p.Before, p.Commit = from, r.to, before, merkle.LeafHash(commit)
-	keys := uint64(0)
-	for i, row := range r.rows {
-		if i == 0 || row.key != r.rows[i-1].key {
-			keys++
-		}
-	}
 	u.chain = append(u.chain, p)
-	return u.write(p, keys, func() iter.Seq2[segment.Row, error] {
-		return func(yield func(segment.Row, error) bool) {
-			var k []byte
-			for _, row := range r.rows {
-				if k = row.key.appendTo(k[:0]); !yield(segment.Row{Key: k, Seq: row.seq}, nil) {
-					return
-				}
-			}
-		}
-	})
+	return u.write(p, rows.keys(), func() iter.Seq2[segment.Row, error] { return allRows(rows) })
 }
 
 // merge replaces the last files of the chain for as long as they are all the sources of a wider one.
@@ -201,7 +192,7 @@ func (u *update) merge() error {
 			return err
 		}
 		for _, s := range sources {
-			if err := u.x.dir.Discard(s.name()); err != nil {
+			if err := u.x.dir.Discard(u.x.name(s.address)); err != nil {
 				return err
 			}
 		}
@@ -229,7 +220,7 @@ func (u *update) writeMerged(sources []part) (part, error) {
 	}
 	err := u.write(p, keys, segment.Merge(readers))
 	if d, is := errors.AsType[*segment.DamageError](err); is {
-		source, _ := parseName(d.File)
+		source, _ := u.x.parseName(d.File)
 		return p, &badSource{d, source}
 	}
 	return p, err
@@ -237,7 +228,7 @@ func (u *update) writeMerged(sources []part) (part, error) {
 
 // write makes a file durable. It gives up when the update's context ends.
 func (u *update) write(p part, keys uint64, rows segment.Rows) error {
-	err := u.x.dir.ReplaceFrom(p.name(), func(w io.Writer) error {
+	err := u.x.dir.ReplaceFrom(u.x.name(p.address), func(w io.Writer) error {
 		buffered := bufio.NewWriterSize(contextWriter{u.ctx, w}, 64<<10)
 		footer := segment.Summary{Txs: p.summary.Encrypted, Versions: p.summary.Largest}
 		if _, err := segment.Write(buffered, p.Header, footer, segment.Filter{Keys: keys}, rows); err != nil {

@@ -3,6 +3,7 @@ package vaulttest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -212,7 +213,7 @@ func examine(state *fsx.CrashState, deep bool, disk fsx.Disk, recovered func() e
 		return err
 	}
 	if deep {
-		if err := FindsAsScan(v.View(), "first"); err != nil {
+		if err := errors.Join(FindsAsScan(v.View(), "first"), TermsAsScan(v.View())); err != nil {
 			return err
 		}
 	}

@@ -41,6 +41,7 @@ var indifferent = []struct{ pattern, harm, why string }{
 	{"state/*.pages", "killed", "sets behind the last records that are known to be synced are left out of play, and go"},
 	{"state/*.pages", "removed", "a set of pages that is not there costs time: an older one or the log takes its place"},
 	{"valueindex/*.seg", "removed", "its records are scanned until it is written again; release 0.1.0 leaves such gaps too"},
+	{"termindex/*.seg", "removed", "likewise; releases up to 0.4.0 leave such gaps too"},
 	{"blocks/healed/*/*", "removed", "a second copy, of which the first is whole: otherwise its value cannot be read, and that is said"},
 	{"blocks/open/*.blk", "behind it", "bytes behind the last artifact that are none: room that was reserved, or what a crash left of a seal"},
 	{"wal/*", "", "groups that log and blocks hold as well"},
@@ -177,7 +178,7 @@ func Judge(said []string, lie error, mended bool, harm string, files ...string) 
 	named := slices.ContainsFunc(files, func(f string) bool { return Names(text, f) })
 	file := strings.TrimPrefix(files[0], "vaults/main/")
 	// A recovery says which groups it has written again, not into which files, nor what followed from them.
-	again := strings.Contains(text, "were replayed into the log and blocks") && slices.Contains([]string{"log", "blocks", "index", "valueindex", "tile"}, strings.Split(file, "/")[0])
+	again := strings.Contains(text, "were replayed into the log and blocks") && slices.Contains([]string{"log", "blocks", "index", "valueindex", "termindex", "tile"}, strings.Split(file, "/")[0])
 	switch {
 	case mended && (named || again):
 		return "mended", nil

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -142,8 +141,11 @@ func (s *vaultStatus) printHealth(w io.Writer) {
 			how = " until the vault is writable again"
 		}
 		slower := "startup"
-		if slices.Equal(s.Missing, []string{"valueindex"}) {
+		switch strings.Join(s.Missing, " ") {
+		case "valueindex", "termindex valueindex":
 			slower = "find"
+		case "termindex":
+			slower = "retention"
 		}
 		fmt.Fprintf(w, "missing    files in %s/: %s is slower%s\n", strings.Join(s.Missing, "/, "), slower, how)
 	}

@@ -1,0 +1,309 @@
+package valueindex
+
+// The rows of the term index (docs/format.md §12.9). A term is a fact of the record alone, so no later rule outdates it.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"graven/internal/format/retain"
+	"graven/internal/storage/segment"
+	"graven/record"
+)
+
+// TermFolder is where the files of the term index are stored, relative to the vault's folder.
+const TermFolder = "termindex"
+
+var termKind = &kind{folder: TermFolder, table: "terms/1", newRows: newTermRows}
+
+// The first bytes of terms.
+const (
+	actorTerm     = 'a'
+	numberedTerm  = 'b'
+	classTerm     = 'c'
+	dependentTerm = 'd'
+	dataKeyTerm   = 'k'
+	markerTerm    = 'm'
+	singleTerm    = 's'
+	tableTerm     = 't'
+)
+
+// The byte that follows the class in a classTerm.
+const (
+	inClear   = 'p'
+	encrypted = 'e'
+)
+
+// Form says how a value is stored, and whose it is.
+type Form byte
+
+// The forms of values.
+const (
+	Chunked    Form = 'l'
+	SmallUsers Form = 'u' // without chunks, and [retain.IsUsers]
+	SmallOther Form = 'o'
+)
+
+// Term selects the rows whose keys begin with it.
+type Term []byte
+
+func appendNamed[T ~string | ~[]byte](dst []byte, kind byte, name T) Term {
+	return append(append(append(dst, kind), name...), 0)
+}
+
+// ByActor selects the transactions of an actor.
+func ByActor(actor string) Term { return appendNamed(nil, actorTerm, actor) }
+
+// InClass selects the transactions that have a value in the blocks of a class.
+func InClass(class string) Term { return appendNamed(nil, classTerm, class) }
+
+// ClearInClass is [InClass] for values in clear text.
+func ClearInClass(class string) Term { return append(InClass(class), inClear) }
+
+// UnderKey selects the transactions with a value whose op has an enc.
+func UnderKey(enc string) Term { return appendNamed(nil, dataKeyTerm, enc) }
+
+// Encrypted selects the transactions with an encrypted value.
+func Encrypted() Term { return Term{dataKeyTerm} }
+
+// MarksKeyOf selects the transactions that put the marker of a data key of a class.
+func MarksKeyOf(class string) Term { return appendNamed(nil, markerTerm, class) }
+
+// WritesTable selects the transactions that put or delete a row or an index entry of a table.
+func WritesTable(number int64) Term {
+	return binary.BigEndian.AppendUint64(Term{tableTerm}, uint64(number))
+}
+
+// Dependent selects the transactions with a value whose rules can come from another record, or from a delete.
+func Dependent() Term { return Term{dependentTerm} }
+
+var (
+	blockFrame    = []byte(`{"v":1,"kind":"block",`)
+	actorField    = []byte(`,"actor":"`)
+	idField       = []byte(`,"id":"`)
+	classField    = []byte(`,"class":"`)
+	sqlSpace      = []byte(`,"space":"73"`)
+	keyField      = []byte(`,"key":"`)
+	chunksField   = []byte(`,"chunks":"`)
+	laneKey       = []byte(`,"key":"` + retain.LanePrefix)
+	fileMetaType  = []byte(`,"type":"` + retain.FileMetaType + `"`)
+	markerKeyText = []byte(retain.MarkerPrefix)
+)
+
+// termRows implements runRows.
+type termRows struct {
+	defaultClass string
+	records      map[string]*[]uint64 // of each term, ascending; nil after sort
+	key          []byte               // a buffer
+
+	terms []string // after sort
+	rows  []termRow
+}
+
+type termRow struct {
+	term int
+	seq  uint64
+}
+
+func newTermRows(g *record.Genesis) runRows {
+	return &termRows{defaultClass: g.Class, records: map[string]*[]uint64{}}
+}
+
+// note adds a row. term may be in the buffer.
+func (r *termRows) note(term Term, seq uint64) {
+	r.key = term[:0]
+	switch records := r.records[string(term)]; {
+	case records == nil:
+		r.records[string(term)] = &[]uint64{seq}
+	case (*records)[len(*records)-1] != seq:
+		*records = append(*records, seq)
+	}
+}
+
+func (r *termRows) add(seq uint64, line []byte, ops [][]byte) (err error) {
+	switch {
+	case bytes.HasPrefix(line, txFrame):
+		err = r.addTransaction(seq, line, ops)
+	case bytes.HasPrefix(line, blockFrame):
+		err = r.addBlock(seq, line)
+	}
+	if err != nil {
+		return fmt.Errorf("record %d: %w", seq, err)
+	}
+	return nil
+}
+
+func (r *termRows) addBlock(seq uint64, line []byte) error {
+	rec, err := record.Parse(line)
+	if err != nil {
+		return err
+	}
+	b := rec.Body.(*record.Block)
+	term := appendNamed(r.key, singleTerm, b.Class)
+	if b.Number != nil {
+		term = binary.BigEndian.AppendUint64(appendNamed(r.key, numberedTerm, b.Class), *b.Number)
+	}
+	r.note(append(term, b.ID[:]...), seq)
+	return nil
+}
+
+func (r *termRows) addTransaction(seq uint64, line []byte, ops [][]byte) error {
+	_, rest, _ := bytes.Cut(line, actorField)
+	actor, rest := cutString(rest)
+	_, rest = cutString(bytes.TrimPrefix(rest, idField))
+	class := []byte(r.defaultClass)
+	if rest, named := bytes.CutPrefix(rest, classField); named {
+		class, _ = cutString(rest)
+	}
+	r.note(appendNamed(r.key, actorTerm, actor), seq)
+	var last opFacts
+	var deletes, explains bool
+	for i, text := range ops {
+		op, err := factsOf(text)
+		if err != nil {
+			return err
+		}
+		deletes = deletes || op.deletes
+		explains = explains || op.explains
+		if i == 0 || !op.hasTermsOf(&last) { // the ops of a bulk load are all alike
+			r.addOp(seq, class, &op)
+		}
+		last = op
+	}
+	if deletes && explains {
+		r.note(append(r.key, dependentTerm), seq)
+	}
+	return nil
+}
+
+func (r *termRows) addOp(seq uint64, class []byte, op *opFacts) {
+	switch {
+	case op.form == 0:
+	case len(op.enc) == 0:
+		r.note(append(appendNamed(r.key, classTerm, class), inClear, byte(op.form)), seq)
+	default:
+		r.note(append(appendNamed(r.key, classTerm, class), encrypted, byte(op.form)), seq)
+		r.note(append(append(appendNamed(r.key, dataKeyTerm, op.enc), byte(op.form)), class...), seq)
+	}
+	if op.table > 0 {
+		r.note(binary.BigEndian.AppendUint64(append(r.key, tableTerm), uint64(op.table)), seq)
+	}
+	if op.marks != "" {
+		r.note(appendNamed(r.key, markerTerm, op.marks), seq)
+	}
+	if op.dependent {
+		r.note(append(r.key, dependentTerm), seq)
+	}
+}
+
+// opFacts is what the terms take from one op.
+type opFacts struct {
+	form      Form // 0 if it has no value
+	enc       []byte
+	table     int64  // below 1 if it writes to none
+	marks     string // the class of the data key whose marker it puts
+	dependent bool
+	deletes   bool
+	explains  bool // it is a companion of all writes in its transaction
+}
+
+func (f *opFacts) hasTermsOf(other *opFacts) bool {
+	return f.form == other.form && f.table == other.table && f.marks == other.marks && f.dependent == other.dependent && bytes.Equal(f.enc, other.enc)
+}
+
+// factsOf searches the bytes of the two kinds of ops that loads consist of, and parses all others.
+func factsOf(text []byte) (opFacts, error) {
+	rest, puts := bytes.CutPrefix(text, putOp)
+	rest, inSQL := bytes.CutPrefix(rest, sqlSpace)
+	if !puts || !bytes.HasPrefix(rest, keyField) || bytes.HasPrefix(rest, laneKey) {
+		return parsedFactsOf(text)
+	}
+	key, rest := cutString(rest[len(keyField):])
+	f := opFacts{form: SmallUsers}
+	if inSQL {
+		f.form = SmallOther
+		f.table, _ = retain.TableOf(&record.Op{Space: record.SpaceSQL, Key: key})
+	}
+	rest = rest[min(len(rest), len(valueField)+2*len(record.ID{})+len(sizeField)):]
+	for len(rest) > 0 && rest[0] != ',' {
+		rest = rest[1:]
+	}
+	if bytes.HasPrefix(rest, fileMetaType) {
+		return parsedFactsOf(text)
+	}
+	if bytes.Contains(rest, chunksField) {
+		f.form = Chunked
+	}
+	if _, enc, has := bytes.Cut(rest, encField); has {
+		f.enc, _ = cutString(enc)
+	}
+	return f, nil
+}
+
+func parsedFactsOf(text []byte) (f opFacts, err error) {
+	op, err := record.ParseOp(text)
+	if err != nil || op.Kind == record.OpIf {
+		return f, err
+	}
+	f.table, _ = retain.TableOf(&op)
+	if f.deletes = op.Kind == record.OpDelete; f.deletes {
+		return f, nil
+	}
+	switch {
+	case op.Chunks != nil:
+		f.form = Chunked
+	case retain.IsUsers(&op):
+		f.form = SmallUsers
+	default:
+		f.form = SmallOther
+	}
+	f.enc = []byte(op.Enc)
+	f.dependent = retain.IsDependent(&op)
+	f.explains = retain.KindOf(&op) == retain.Reason || retain.KindOf(&op) == retain.LaneOrigin
+	if retain.IsFact(&op) && bytes.HasPrefix(op.Key, markerKeyText) {
+		if key, malformed := retain.ParseMarker(string(op.Key)); malformed == nil {
+			f.marks = key.Class
+		}
+	}
+	return f, nil
+}
+
+// cutString splits a line after the JSON string whose opening quotation mark was just before it.
+func cutString(line []byte) (text, rest []byte) {
+	text, rest, _ = bytes.Cut(line, []byte{'"'})
+	if bytes.IndexByte(text, '\\') < 0 {
+		return text, rest
+	}
+	end := 0
+	for ; end < len(line) && line[end] != '"'; end++ {
+		if line[end] == '\\' {
+			end++
+		}
+	}
+	end = min(end+1, len(line))
+	var decoded string
+	_ = json.Unmarshal(append([]byte{'"'}, line[:end]...), &decoded) // the log's strings are well-formed
+	return []byte(decoded), line[end:]
+}
+
+func (r *termRows) sort() {
+	r.terms = slices.Sorted(maps.Keys(r.records))
+	for i, term := range r.terms {
+		for _, seq := range slices.Backward(*r.records[term]) {
+			r.rows = append(r.rows, termRow{i, seq})
+		}
+	}
+	r.records = nil
+}
+
+func (r *termRows) len() int        { return len(r.rows) }
+func (r *termRows) keys() uint64    { return uint64(len(r.terms)) }
+func (r *termRows) footer() Summary { return Summary{} }
+
+func (r *termRows) at(i int, buffer []byte) segment.Row {
+	return segment.Row{Key: append(buffer, r.terms[r.rows[i].term]...), Seq: r.rows[i].seq}
+}
