@@ -19,7 +19,7 @@ func (a *Admin) Coverage(ctx context.Context, prefix string) (*retention.Coverag
 		return nil, err
 	}
 	groups := map[places.Place]*retention.CoverageGroup{}
-	err = s.each(ctx, func(at places.Place, u retain.Use, p retain.Protection) {
+	err = s.each(ctx, under(prefix), func(at places.Place, u retain.Use, p retain.Protection) {
 		if at = s.Bounded(at); groups[at] == nil {
 			groups[at] = &retention.CoverageGroup{Kind: at.Kind, Name: at.Name}
 		}

@@ -48,7 +48,13 @@ func (c *effectCount) addAll(ctx context.Context) error {
 	if c.forecast.Harmless() {
 		return nil
 	}
-	for u, err := range retain.Values(c.view.Facts(), c.view.Ledger().Genesis.Class, nil, 1, c.view.Seq()) {
+	reach, err := c.forecast.Reach()
+	if err != nil {
+		return err
+	}
+	search := c.view.Search(ctx)
+	defer search.Close()
+	for u, err := range search.Values(reach) {
 		if err = cmp.Or(err, ctx.Err()); err == nil {
 			err = c.add(u)
 		}

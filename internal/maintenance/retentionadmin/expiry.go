@@ -24,8 +24,14 @@ func (a *Admin) Expiry(ctx context.Context, prefix string, within time.Duration)
 		ended bool
 	}
 	e := &retention.Expiry{Seq: s.view.Seq(), Now: s.now, Before: s.now.Add(within), Groups: []retention.ExpiryGroup{}}
+	selection := under(prefix)
+	if prefix == "" && s.view.Policy().Retains() {
+		if selection, err = s.reader.EndingBy(e.Before); err != nil {
+			return nil, err
+		}
+	}
 	numbers := map[name]int{}
-	err = s.each(ctx, func(at places.Place, _ retain.Use, p retain.Protection) {
+	err = s.each(ctx, selection, func(at places.Place, _ retain.Use, p retain.Protection) {
 		end, held := endOf(p.Rules)
 		if end.IsZero() || end.After(e.Before) || p.Kind.IsCompanion() { // a companion follows its value
 			return

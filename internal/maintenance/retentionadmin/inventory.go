@@ -142,14 +142,20 @@ func addName(count *retention.KeyCount, list *[]string, name string) {
 // maxStates bounds the data keys whose state countValues remembers.
 const maxStates = 1 << 16
 
-// countValues reads the log once. Following each marker instead would read a wide transaction once for each of its keys.
+// countValues reads each record once. Following each marker instead would read a wide transaction once for each of its keys.
 func (c keyCensus) countValues(ctx context.Context, inv *retention.Inventory, decrypt bool) error {
 	tables, err := places.Tables(c.view)
 	if err != nil {
 		return err
 	}
 	states := map[encryption.KeyID]retention.KeyState{}
-	for u, err := range retain.Values(c.view.Facts(), c.view.Ledger().Genesis.Class, nil, 1, c.view.Seq()) {
+	selection := retain.Selection{{By: retain.ByEncryption}}
+	if decrypt { // a proof that everything can be read must not depend on an index
+		selection[0].By = retain.Everything
+	}
+	search := c.view.Search(ctx)
+	defer search.Close()
+	for u, err := range search.Values(selection) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}

@@ -107,17 +107,11 @@ func (p *plan) addSubject(ctx context.Context, pseudonym, class string) error {
 }
 
 func (p *plan) addExpired(ctx context.Context, class string) error {
-	for f, err := range p.list(retain.MarkerPrefix) {
-		if err != nil {
-			return err
-		}
-		b, err := retain.ParseMarker(f.Key)
-		if err != nil {
-			return fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, f.Key, err)
-		}
-		if c := p.facts.Get(b.Class); !f.Live || c == nil || !c.Expires() || class != "" && b.Class != class {
-			continue
-		}
+	old, err := p.mayHaveExpired(ctx, class)
+	if err != nil {
+		return err
+	}
+	for _, b := range old {
 		k, expired, err := p.describe(ctx, b, true)
 		if err != nil {
 			return err

@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
+	"graven/record"
 	"graven/record/retention"
 )
 
@@ -23,9 +24,19 @@ func (a *Admin) survey(prefix string) (s *survey, err error) {
 	return s, err
 }
 
-// each visits the values that are counted and not erased.
-func (s *survey) each(ctx context.Context, visit func(places.Place, retain.Use, retain.Protection)) error {
-	for u, err := range retain.Values(s.view.Facts(), s.view.Ledger().Genesis.Class, nil, 1, s.view.Seq()) {
+// under selects the keys with a prefix, or all values if it is empty.
+func under(prefix string) retain.Selection {
+	if prefix == "" {
+		return retain.Selection{{By: retain.Everything}}
+	}
+	return retain.Selection{{By: retain.ByPrefix, Space: record.SpaceUser, Key: []byte(prefix)}}
+}
+
+// each visits the values that are counted and not erased. It may leave out those that are not selected.
+func (s *survey) each(ctx context.Context, selection retain.Selection, visit func(places.Place, retain.Use, retain.Protection)) error {
+	search := s.view.Search(ctx)
+	defer search.Close()
+	for u, err := range search.Values(selection) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
