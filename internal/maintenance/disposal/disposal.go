@@ -2,12 +2,13 @@
 //
 // # Model
 //
-// [Run] reads the log once, and makes a plan: the versions that S3 is to hide, and the blocks whose values may all go. A
-// dry run ends there. Otherwise it records one fact for each block, except for those that other writes overtake. The
+// [Run] finds the blocks that hold a due value (find.go), reads their records (read.go), and makes a plan: the versions that
+// S3 is to hide, and the blocks whose values may all go. A dry run ends there. Otherwise it
+// records one fact for each block, except for those that other writes overtake. The
 // vault applies the rule of package [retain] to these facts, so a mistake here cannot destroy anything. Every copy of
 // the vault removes a block when it publishes a checkpoint over the fact.
 //
-// A precheck comes first, and skips the log if the plan would be empty. It stores nothing; see precheck.go.
+// Indexes only propose the records to read. A process remembers why blocks stayed (memory.go), and stores nothing.
 //
 // # Invariants
 //
@@ -23,6 +24,7 @@ import (
 	"maps"
 	"slices"
 
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/fsx"
 	"graven/record/encryption"
@@ -66,9 +68,17 @@ type run struct {
 	assumed []encryption.KeyID // the data keys that a dry run would have shredded
 	gone    []*surveyed        // the blocks that it disposed of
 	report  *retention.DisposeReport
+	search  *ledger.Search // of the plan
+}
+
+func (d *run) closeSearch() {
+	if d.search != nil {
+		d.search.Close()
+	}
 }
 
 func (d *run) dispose(ctx context.Context) error {
+	defer d.closeSearch()
 	p, err := d.plan(ctx)
 	if err != nil {
 		return err

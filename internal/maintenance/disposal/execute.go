@@ -83,7 +83,7 @@ func (d *run) seal(ctx context.Context, p *plan) error {
 	} else if err != nil {
 		return err
 	}
-	if err := p.addRecords(ctx, d.vault.View(), p.view.Seq(), nil); err != nil {
+	if err := p.addSeals(d.vault.View(), p.free); err != nil {
 		return err
 	}
 	p.dropIf(retention.KeptBusy, unsealed, func(b *surveyed) bool { return b.Record == 0 })

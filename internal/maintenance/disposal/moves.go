@@ -39,6 +39,7 @@ type survivors struct {
 	prefixes []uint32 // of their ids, sorted; incomplete if there are more than maxSurvivors
 	// count and bytes leave out those that only a later record keeps, until [survey.measure] has run.
 	count, bytes uint64
+	dropped      bool // prefixes was given up, because no move pays
 }
 
 func (v *survivors) add(id record.ID) {
@@ -103,7 +104,7 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 
 // prepareMove gives a block the disposal that moves its survivors, and reports whether that should be done.
 func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (bool, error) {
-	if b.report.Number == nil || !s.pays(b) {
+	if b.report.Number == nil || b.survivors.dropped || !s.pays(b) {
 		return false, nil
 	}
 	for _, id := range b.pruned {
@@ -166,30 +167,16 @@ func (s *survey) measure(ctx context.Context, b *surveyed) (live []record.ID, er
 
 // recount counts what goes with the moving blocks. A version that is due stays if another one keeps its bytes.
 func (s *survey) recount(ctx context.Context, moving []*surveyed) error {
-	classes, from := map[string]bool{}, s.view.Seq()
-	for _, b := range moving {
-		classes[b.report.Class], from = true, min(from, b.From)
-	}
-	for u, err := range retain.Values(s.view.Facts(), s.view.Ledger().Genesis.Class, classes, from, s.view.Seq()) {
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return err
-		}
-		b, _, err := s.blockOf(u)
-		if err != nil {
-			return err
-		}
-		if b == nil || !b.moving || b.Moves(u.Op.Value) {
-			continue
+	return s.eachMention(ctx, moving, func(b *surveyed, _ int64, u retain.Use) error {
+		if b.Moves(u.Op.Value) {
+			return nil
 		}
 		standing, err := s.appraiser.Fate(u)
-		if err == nil {
-			err = s.count(b, u, &standing)
-		}
 		if err != nil {
 			return err
 		}
-	}
-	return nil
+		return s.count(b, u, &standing)
+	})
 }
 
 // foreseeFullDisk warns in a dry run of the first move that the free space, and what goes before it, do not cover.

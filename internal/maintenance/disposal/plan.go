@@ -22,16 +22,40 @@ type plan struct {
 }
 
 func (d *run) plan(ctx context.Context) (*plan, error) {
-	if p := d.emptyPlan(ctx); p != nil {
-		return p, nil
-	}
-	return d.fullPlan(ctx)
-}
-
-func (d *run) fullPlan(ctx context.Context) (*plan, error) {
-	s, err := d.survey(ctx)
+	s, err := d.begin()
 	if err != nil {
 		return nil, err
+	}
+	s.search = s.view.Search(ctx)
+	s.appraiser.Foresee(s.search)
+	d.search = s.search
+	if len(d.assumed) > 0 {
+		if s.deletable, err = deletableTables(s.view); err != nil {
+			return nil, err
+		}
+	}
+	f := newFinder(ctx, s)
+	if err := f.findAll(d.recall(s)); err != nil {
+		return nil, err
+	}
+	if err := s.readBlocks(ctx, f.hides); err != nil {
+		return nil, err
+	}
+	d.remember(f)
+	p, err := d.choose(ctx, s)
+	if err == nil && f.lapses {
+		p.lapsed, err = s.lapses(ctx)
+	}
+	return p, err
+}
+
+// choose makes the plan for the blocks and the objects of a survey.
+func (d *run) choose(ctx context.Context, s *survey) (_ *plan, err error) {
+	slices.SortFunc(s.blocks, inLogOrder)
+	if len(d.assumed) > 0 {
+		if err := s.foreseeShred(); err != nil {
+			return nil, err
+		}
 	}
 	p := &plan{survey: s}
 	if p.free, err = s.sort(); err != nil {
@@ -57,8 +81,7 @@ func (d *run) fullPlan(ctx context.Context) (*plan, error) {
 			p.markers = append(p.markers, h.marker)
 		}
 	}
-	p.lapsed, err = s.lapses(ctx)
-	return p, err
+	return p, nil
 }
 
 // describe adds the plan to a report.
@@ -88,7 +111,7 @@ func (s *survey) foreseeShred() error {
 	l := s.view.Ledger()
 	known, err := l.Blocks.Mentioned(l.Genesis.Class, s.note)
 	tail, _, _ := l.Blocks.Tail(l.Genesis.Class)
-	if b := s.byPlace[place{class: l.Genesis.Class, number: tail}]; b != nil && !known {
+	if b := s.byPlace[place{class: l.Genesis.Class, number: tail}]; b != nil && b.wanted && !known {
 		b.shared, b.foreseen = true, true
 		b.survivors.add(s.note)
 		b.report.Values++

@@ -1,8 +1,6 @@
 package disposal
 
 import (
-	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"time"
@@ -17,16 +15,18 @@ import (
 	"graven/record/retention"
 )
 
-// survey is the blocks of a vault at one moment, with what keeps each of them.
+// survey is some blocks of a vault at one moment, with what keeps each of them.
 type survey struct {
 	view      *ledger.View
+	search    *ledger.Search // nil unless the survey is for a plan
 	appraiser *retain.Appraiser
 	classes   retain.Classes
 	now       time.Time
-	note      record.ID   // of the fact that the disposal will put
-	class     string      // that the request selects, or empty
-	blocks    []*surveyed // in the order of the log
-	byPlace   map[place]*surveyed
+	note      record.ID           // of the fact that the disposal will put
+	class     string              // that the request selects, or empty
+	blocks    []*surveyed         // that may hold a due value; in the end, in the order of the log
+	byPlace   map[place]*surveyed // those, and others that were looked up; nil for a block that does not exist
+	listed    map[string]*classBlocks
 	kept      []*surveyed
 	noteSize  uint64
 	objects   []*hiding // in the order of their keys
@@ -46,15 +46,20 @@ type place struct {
 // surveyed is one block. Its Record is 0 while it is open.
 type surveyed struct {
 	retain.Target
-	report retention.BlockReport
-	gone   bool  // a record has disposed of it
-	next   int64 // an artifact at this offset or later is one that the log has not mentioned before
+	report  retention.BlockReport
+	gone    bool      // a record has disposed of it
+	wanted  bool      // it is among the blocks of the survey
+	met     uint64    // some record with one of its values
+	value   record.ID // the only one of a block without a number
+	outlook outlook
+	next    int64 // an artifact at this offset or later is one that the log has not mentioned before
 	// Some of its values: have not expired or are needed; have expired in a class that is not closed; are held.
 	shared, open, held bool
 	// selected is set if a value of the requested class is due. bound is the class of an expired value in clear text, if it
 	// is not that of the block.
 	selected bool
 	bound    string
+	judged   bool            // Due is known, for a block without a number
 	clear    bool            // some of its values are not encrypted
 	pruned   []record.ID     // its values that are free only by pruning, and small enough to be facts
 	places   places.Counts   // of the values that go with it, and are not shredded
@@ -69,7 +74,7 @@ type surveyed struct {
 
 // begin returns a survey without blocks.
 func (d *run) begin() (*survey, error) {
-	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}}
+	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}, listed: map[string]*classBlocks{}}
 	note, _ := retain.Note{Reason: d.request.Reason}.Encode() // the commit reports a bad reason
 	s.note, s.noteSize, s.tally = record.IDOf(note), uint64(len(note)), places.NewTally(s.view)
 	facts, err := s.view.Retention()
@@ -94,120 +99,6 @@ func (d *run) begin() (*survey, error) {
 	return s, nil
 }
 
-func (d *run) survey(ctx context.Context) (*survey, error) {
-	s, err := d.begin()
-	if err != nil {
-		return nil, err
-	}
-	l, log := s.view.Ledger(), s.view.Facts()
-	var classes map[string]bool
-	if d.request.Class != "" {
-		classes = map[string]bool{l.Genesis.Class: s.classes.EverBound()} // its blocks can have bound values of any class
-		classes[d.request.Class] = true
-	}
-	if len(d.assumed) > 0 {
-		if s.deletable, err = deletableTables(s.view); err != nil {
-			return nil, err
-		}
-	}
-	if err := s.addObjects(ctx); err != nil {
-		return nil, err
-	}
-	if err := s.addRecords(ctx, s.view, 0, classes); err != nil {
-		return nil, err
-	}
-	for u, err := range retain.Values(log, l.Genesis.Class, classes, 1, s.view.Seq()) {
-		if err = errors.Join(err, ctx.Err()); err == nil {
-			err = s.addValue(u)
-		}
-		if err != nil {
-			return nil, err
-		}
-	}
-	slices.SortStableFunc(s.blocks, func(a, b *surveyed) int { return cmp.Compare(a.From, b.From) })
-	if len(d.assumed) > 0 {
-		return s, s.foreseeShred()
-	}
-	return s, nil
-}
-
-func (s *survey) at(p place) *surveyed {
-	b := s.byPlace[p]
-	if b == nil {
-		b = &surveyed{report: retention.BlockReport{Class: p.class}}
-		b.List, b.Value = p.list, p.value
-		if p.list == (record.ID{}) && !b.OfCopy() {
-			b.report.Number = &p.number
-		}
-		s.byPlace[p], s.blocks = b, append(s.blocks, b)
-	}
-	return b
-}
-
-// addRecords adds the blocks that a view has sealed after a record.
-func (s *survey) addRecords(ctx context.Context, w *ledger.View, after uint64, classes map[string]bool) error {
-	l := s.view.Ledger()
-	for seq, err := range w.OfKind(record.KindBlock) {
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return err
-		}
-		if seq <= after {
-			continue
-		}
-		rec, _, err := l.RecordAt(seq)
-		if err != nil {
-			return err
-		}
-		sealed, is := rec.Body.(*record.Block)
-		if !is || sealed.Class == record.ClassLog || classes != nil && !classes[sealed.Class] {
-			continue
-		}
-		disposal, err := w.DisposalOf(sealed.ID)
-		if err != nil {
-			return err
-		}
-		p := place{class: sealed.Class}
-		switch {
-		case sealed.Number != nil:
-			p.number = *sealed.Number
-		case disposal.Seq != 0, block.IsSmallCopy(*sealed) && !w.Policy().Moves():
-			continue
-		default:
-			st, err := l.Blocks.StubOf(*sealed)
-			err = l.Damaged(err)
-			switch {
-			case errors.Is(err, base.ErrDamaged) && block.IsSmallCopy(*sealed): // the damage is on record
-				continue
-			case err != nil:
-				return err
-			case st.OfSmallCopy():
-				p.value = st.Entries[len(st.Entries)-1].ID
-			default:
-				p.list = st.Entries[len(st.Entries)-1].ID
-			}
-		}
-		b := s.at(p)
-		b.Record, b.Block, b.gone, b.report.Block = seq, *sealed, disposal.Seq != 0, sealed.ID.String()
-	}
-	return nil
-}
-
-// blockOf returns the block that holds a value now, or nil, and the value's offset in a numbered block.
-func (s *survey) blockOf(u retain.Use) (b *surveyed, offset int64, err error) {
-	if u.Op.Chunks != nil {
-		return s.byPlace[place{class: u.Class, list: *u.Op.Chunks}], 0, nil
-	}
-	l := s.view.Ledger()
-	number, offset, err := l.Blocks.BlockOf(u.Class, u.Op.Value)
-	if err != nil {
-		return nil, 0, l.Damaged(err)
-	}
-	if b = s.at(place{class: u.Class, number: number}); !b.gone {
-		return b, offset, nil
-	}
-	return s.byPlace[place{class: u.Class, value: u.Op.Value}], 0, nil
-}
-
 // standingOf is [retain.Appraiser.Fate] for a report.
 func (s *survey) standingOf(u retain.Use) (retain.Standing, error) {
 	standing, err := s.appraiser.Fate(u)
@@ -218,15 +109,11 @@ func (s *survey) standingOf(u retain.Use) (retain.Standing, error) {
 	return standing, err
 }
 
-// isDue reports whether a value puts its block into the report. The precheck must know of each cause.
+// isDue reports whether a value puts its block into the report. The search for due values must know of each cause.
 func isDue(s *retain.Standing) bool { return s.Shredded || s.Expired || s.Pruned }
 
 // addValue adds one mention of a value to its block.
-func (s *survey) addValue(u retain.Use) error {
-	b, offset, err := s.blockOf(u)
-	if b == nil {
-		return err
-	}
+func (s *survey) addValue(b *surveyed, offset int64, u retain.Use) error {
 	standing, err := s.standingOf(u)
 	if err != nil {
 		return err
@@ -247,8 +134,15 @@ func (s *survey) addValue(u retain.Use) error {
 	if stays {
 		b.survivors.add(u.Op.Value)
 	}
+	if err := s.foresee(b, u, &standing, stays); err != nil {
+		return err
+	}
 	due := isDue(&standing)
-	b.selected = b.selected || due && (s.class == "" || s.class == u.Class || s.class == standing.Class)
+	counts, err := s.countDue(b, offset, u, due)
+	if err != nil {
+		return err
+	}
+	b.selected = b.selected || counts && (s.class == "" || s.class == u.Class || s.class == standing.Class)
 	if standing.Expired && u.Op.Enc == "" && standing.Class != u.Class && (b.bound == "" || standing.Class == s.class) {
 		b.bound = standing.Class
 	}
@@ -258,9 +152,6 @@ func (s *survey) addValue(u retain.Use) error {
 		}
 		b.report.Values, b.report.Bytes = b.report.Values+1, b.report.Bytes+u.Op.Size
 		s.extend(b, u.Op.Size)
-		if due {
-			b.report.Due++
-		}
 		if stays {
 			b.survivors.weigh(u.Op.Size)
 		}
@@ -272,6 +163,25 @@ func (s *survey) addValue(u retain.Use) error {
 	b.open = b.open || standing.Expired && !standing.Closed && u.Op.Enc == ""
 	b.shared = b.shared || !standing.Free() && !b.held && !b.open // its data key also has values that must be kept
 	return nil
+}
+
+// countDue counts a value by its first mention, and reports whether this mention is due. Bytes that are written again after
+// their disposal get a block of their own, and the versions that were disposed of are no reason to report that.
+func (s *survey) countDue(b *surveyed, offset int64, u retain.Use, due bool) (bool, error) {
+	first := offset >= b.next
+	if b.report.Number == nil {
+		if u.Seq < b.Record {
+			if by, err := s.view.Disposed(u); err != nil || by != nil {
+				return false, err
+			}
+		}
+		first = !b.judged
+		b.judged = true
+	}
+	if first && due {
+		b.report.Due++
+	}
+	return due, nil
 }
 
 // count notes what the disposal of a block would do to one of its values.

@@ -86,8 +86,10 @@ func (p placeCounts) byName() map[string]model.Count {
 // destroy runs a command after its dry run. Both must report exactly what readers then miss.
 func (s *site) destroy(d destruction) {
 	s.outlastShortPeriods()
+	s.ageIndexes()
 	preview := s.planOf(s.ask(d.args("--dry-run")...).exits(d.codes...))
 	filesBefore, readable := s.blockFiles(), s.model.In(model.Readable)
+	s.ageIndexes()
 	action := s.try(d.args()...).exits(d.codes...)
 	if d.name == disposal.name {
 		s.compareSpace(s.planOf(action), filesBefore)

@@ -77,12 +77,14 @@ func (l *life) found() {
 	}
 }
 
-// createStore makes blocks so small that a few values fill one. No command can do that.
+// createStore makes blocks so small that a few values fill one, and runs so short that the indexes have files. No command
+// can do that.
 func (s *site) createStore() {
 	h, err := local.Host(s.store)
 	s.must(err)
 	small := func(g *record.Genesis) {
 		g.BlockBytes, g.ValueLimit, g.ChunkSize = 4*model.SmallValue, model.SmallValue, model.SmallValue
+		g.RunRecords = 64
 	}
 	store, err := vaulttest.Create(s.ctx, base.Host{Disk: h.Disk, Now: s.now, Rand: h.Rand}, base.CreateOptions{Genesis: small}, base.Options{})
 	s.must(err)

@@ -158,7 +158,7 @@ func (c Counts) Absent() (absent []string) {
 		"erased key", "erased object", "erased file", "erased row", "erased batch", "later tag", "lock", "hold", "release", "extension",
 		"deleted version", "shred --data-subject", "shred --expired", "dispose", "refused erasure", "write-off", "removal", "refused removal",
 		"file stored again", "failed check", "failed drill", "erased in a restore", "moved survivor", "expired object",
-		"erased compressed batch", "freed space",
+		"erased compressed batch", "freed space", "absent index", "stale index",
 	}
 	for _, incident := range incidents {
 		expected = append(expected, incident.name)

@@ -43,6 +43,8 @@ type site struct {
 
 	ledgerBackup, keyBackup string // both are brought up to date after each step
 	mirror                  string
+
+	indexTurns uint64 // see [site.ageIndexes]
 }
 
 func (l *life) newSite(name string, m *model.Vault) *site {

@@ -20,6 +20,7 @@ func (s *site) verify() {
 		c.compareObjects()
 		c.compareQueries()
 		c.compareShow()
+		c.compareIndexes()
 	})
 	s.compareCheck()
 	s.updateBackups()

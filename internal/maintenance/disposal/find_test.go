@@ -26,12 +26,13 @@ type history struct {
 	random  *rand.Rand
 	classes []string // that take values
 	bucket  bool
+	holds   bool
 	written int
 	seen    *outcomes
 }
 
 // outcomes counts the comparisons.
-type outcomes struct{ due, idle, idleAfterDisposal int }
+type outcomes struct{ due, kept, idle, idleAfterDisposal int }
 
 var oneDay = retention.Period{Seconds: 86400}
 
@@ -54,9 +55,10 @@ var dueRules = []func(*history){
 	func(h *history) { h.lifecycle(retention.PruneRule{Markers: true}) },
 	func(h *history) { h.bind(retention.Class{Name: "bound", Encrypt: true, Keep: oneDay}) },
 	func(h *history) { h.bind(retention.Class{Name: "bound-drafts", PruneAfter: oneDay}) },
+	func(h *history) { h.bind(retention.Class{Name: "bound-plain", Keep: oneDay}) },
 }
 
-func TestPrecheckAgreesWithTheSurvey(t *testing.T) {
+func TestPlanAgreesWithAScan(t *testing.T) {
 	var seen outcomes
 	for seed := range tally.MixedSeeds(len(dueRules), len(dueRules)*tally.RareCases(1, 2, 8, 60)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -65,7 +67,7 @@ func TestPrecheckAgreesWithTheSurvey(t *testing.T) {
 			rule, round := seed%len(dueRules), seed/len(dueRules)
 			dueRules[rule](h)
 			for step := range 50 {
-				if other := h.random.IntN(len(dueRules) - 2); step == 20 && round%3 == 2 && other != rule {
+				if other := h.random.IntN(len(dueRules) - 3); step == 20 && round%3 == 2 && other != rule {
 					dueRules[other](h)
 				}
 				h.step()
@@ -73,7 +75,7 @@ func TestPrecheckAgreesWithTheSurvey(t *testing.T) {
 			}
 		})
 	}
-	if min(seen.due, seen.idle, seen.idleAfterDisposal) < 10 {
+	if min(seen.due, seen.kept, seen.idle, seen.idleAfterDisposal) < 10 {
 		t.Errorf("the histories are too poor: %+v", seen)
 	}
 	t.Logf("%+v", seen)
@@ -102,7 +104,7 @@ func (h *history) lifecycle(rule retention.PruneRule) {
 
 func (h *history) step() {
 	key := fmt.Sprint("k", h.random.IntN(3))
-	switch n := h.random.IntN(24); {
+	switch n := h.random.IntN(27); {
 	case n < 8:
 		h.write(key)
 	case n < 12:
@@ -116,10 +118,32 @@ func (h *history) step() {
 		}
 	case n < 19:
 		h.Must(h.engine().SealBlocks(ctx, append(slices.Compact(slices.Clone(h.classes)), "main")))
+	case n < 21:
+		h.toggleHold(key)
+	case n < 22:
+		h.loseIndexFile()
 	case h.bucket:
 		h.changeObject(key)
 	default:
 		h.endPeriod(key)
+	}
+}
+
+func (h *history) toggleHold(key string) {
+	if h.holds = !h.holds; h.holds {
+		h.hold(retention.OfPrefix, []string{key, "bound/" + key}[h.random.IntN(2)])
+		return
+	}
+	_, err := h.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)
+	h.Must(err)
+}
+
+// loseIndexFile leaves a gap in an index, as an earlier release does, until the next run ends.
+func (h *history) loseIndexFile() {
+	l := h.engine().Ledger()
+	names, err := l.Indexes.Names()
+	if h.Must(err); len(names) > 0 {
+		h.Must(l.Dir.Discard(names[h.random.IntN(len(names))]))
 	}
 }
 
@@ -165,7 +189,7 @@ func (h *history) changeObject(key string) {
 func (h *history) endPeriod(key string) {
 	switch admin := h.Vault.Retention(); h.classes[max(0, len(h.classes)-1-h.random.IntN(3))] {
 	case "people":
-		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Change: retentiontest.By}); !errors.Is(err, graven.ErrNotFound) {
+		if _, err := admin.Shred(ctx, retention.ShredRequest{DataSubject: max(key, "k1"), Change: retentiontest.By}); !errors.Is(err, graven.ErrNotFound) && !errors.Is(err, graven.ErrRetained) {
 			h.Must(err)
 		}
 	case "event":
@@ -180,15 +204,14 @@ func (h *history) compare() {
 	if h.random.IntN(5) == 0 {
 		request.Class = h.classes[h.random.IntN(len(h.classes))]
 	}
-	short, full, err := disposal.BothPlans(ctx, h.engine(), request)
-	h.Must(err)
+	report := h.bothPlans(request)
 	disposed, err := h.engine().View().Facts().Fact(retain.DisposalKey)
 	h.Must(err)
 	switch {
-	case short == nil:
+	case len(report.Disposed) > 0:
 		h.seen.due++
-	case !reflect.DeepEqual(short, full):
-		h.T.Fatalf("the precheck reports %+v, but the survey %+v", short, full)
+	case len(report.Kept) > 0:
+		h.seen.kept++
 	case disposed.Live:
 		h.seen.idleAfterDisposal++
 	default:
@@ -196,8 +219,24 @@ func (h *history) compare() {
 	}
 }
 
+// bothPlans requires that the indexes and the memory give the plan that a scan does.
+func (f *fixture) bothPlans(request retention.DisposeRequest) *retention.DisposeReport {
+	f.T.Helper()
+	if !f.Options.ReadOnly {
+		f.Must(f.engine().SealBlocks(ctx, nil)) // so that no full block is sealed between the two
+	}
+	got, err := disposal.Plan(ctx, f.engine(), request)
+	f.Must(err)
+	want, err := disposal.PlanByScan(ctx, f.engine(), request)
+	f.Must(err)
+	if !reflect.DeepEqual(got, want) {
+		f.T.Fatalf("the plan for %+v is\n%+v\nbut a scan gives\n%+v", request, got, want)
+	}
+	return got
+}
+
 // Random histories seldom reach a state in which one of these is all that is due.
-func TestPrecheckFindsRareCauses(t *testing.T) {
+func TestPlanFindsRareCauses(t *testing.T) {
 	for name, prepare := range map[string]func(*fixture){
 		"a shred": func(f *fixture) {
 			f.Class("people", "none", retention.Governance, true)
@@ -224,6 +263,8 @@ func TestPrecheckFindsRareCauses(t *testing.T) {
 			f.Clock.Pass(2 * day)
 			f.dispose(false)
 			f.put("b", text("old", 3000), "drafts", "")
+			f.put("b", text("new", 100), "drafts", "")
+			f.Clock.Pass(2 * day)
 		},
 		"later tags": func(f *fixture) {
 			f.pruneDaily().putObject("a", text("old", 60_000), retention.Lock{})
@@ -236,14 +277,13 @@ func TestPrecheckFindsRareCauses(t *testing.T) {
 	} {
 		f := roomy(t, 16)
 		prepare(f)
-		short, full, err := disposal.BothPlans(ctx, f.engine(), retention.DisposeRequest{})
-		if err != nil || short != nil || len(full.Disposed)+len(full.Kept) == 0 {
-			t.Errorf("%s: the precheck reports %+v, and the survey %+v, %v", name, short, full, err)
+		if r := f.bothPlans(retention.DisposeRequest{}); len(r.Disposed)+len(r.Kept) == 0 {
+			t.Errorf("%s: nothing is due: %+v", name, r)
 		}
 	}
 }
 
-func TestPrecheckLeavesTheLogUnread(t *testing.T) {
+func TestPlanLeavesDisposedValuesUnread(t *testing.T) {
 	h := &history{fixture: newFixture(t)}
 	h.class(retention.Class{Name: "drafts", PruneAfter: oneDay})
 	h.Put("draft", text("old", 3000), "drafts", "")
@@ -255,8 +295,8 @@ func TestPrecheckLeavesTheLogUnread(t *testing.T) {
 	}
 	for _, h.Options.ReadOnly = range []bool{false, true} {
 		h.Reopen()
-		if n, err := disposal.JudgedRecords(ctx, h.engine()); err != nil || n > 3*retain.Window {
-			t.Errorf("the precheck reads %d of %d records: %v", n, h.Vault.View().Size(), err)
+		if n, blocks, err := disposal.Reads(ctx, h.engine()); err != nil || n > 4 || blocks > 0 {
+			t.Errorf("the plan reads %d of %d records and %d blocks: %v", n, h.Vault.View().Size(), blocks, err)
 		}
 	}
 	h.Clock.Pass(2 * day)

@@ -1,0 +1,273 @@
+package disposal
+
+// A block is in a report only if the first mention of one of its artifacts is due: shredded, expired or pruned. For each of
+// these causes, the facts and the indexes propose records. The finder drops those whose blocks are gone (remains.go), and
+// judges the others by the survey's own rule. Usually there are none.
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"graven/internal/format/retain"
+	"graven/internal/storage/valueindex"
+	"graven/internal/util/seqset"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// finder finds the blocks that hold a due value, and adds them to its survey.
+type finder struct {
+	*survey
+	ctx      context.Context
+	proposed seqset.Set
+	disposed map[record.ID]uint64 // the records that dispose of blocks; nil until it is needed
+	remains  map[string]*remains  // by class
+
+	// searched has, for each class, the record up to which this search has found all its expired values.
+	searched map[string]uint64
+	// hides and lapses are set if S3 is to hide some version, or to get a delete marker.
+	hides, lapses bool
+}
+
+func newFinder(ctx context.Context, s *survey) *finder {
+	return &finder{survey: s, ctx: ctx, remains: map[string]*remains{}, searched: map[string]uint64{}}
+}
+
+// findAll looks only at what has happened since an earlier search, which may be the zero value.
+func (p *finder) findAll(earlier *memory) error {
+	if err := p.resume(earlier); err != nil {
+		return err
+	}
+	if err := p.shreds(earlier.seq); err != nil {
+		return err
+	}
+	if err := p.expiries(earlier.searched); err != nil {
+		return err
+	}
+	if err := p.prunings(); err != nil {
+		return err
+	}
+	for u, err := range retain.ValuesOf(p.search, p.search.DefaultClass(), nil, &p.proposed) {
+		if err = cmp.Or(err, p.ctx.Err()); err == nil && p.asksFor(u.Class) {
+			err = p.judge(u)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judge adds the block of a value if the value is due.
+func (p *finder) judge(u retain.Use) error {
+	standing, err := p.standingOf(u)
+	if err != nil {
+		return err
+	}
+	if !isDue(&standing) {
+		if u.Seq <= p.searched[standing.Class] && slices.ContainsFunc(standing.Rules, isPeriod) {
+			p.searched[standing.Class] = u.Seq - 1 // its period has started later than its record, or not at all
+		}
+		return nil
+	}
+	b, _, err := p.blockOf(u)
+	if b != nil {
+		p.want(b, u.Seq)
+		if standing.Shredded && b.outlook.dataKeys[u.Op.Enc] {
+			b.outlook.stale = true
+		}
+	}
+	return err
+}
+
+func isPeriod(r retention.Rule) bool { return r.Kind == retention.ByPeriod }
+
+// holders returns the classes whose blocks can have users' values of a class.
+func (p *finder) holders(class string) []string {
+	if standard := p.search.DefaultClass(); p.classes.EverBound() && class != standard {
+		return []string{class, standard}
+	}
+	return []string{class}
+}
+
+// allHolders returns the classes that have blocks.
+func (p *finder) allHolders() []string {
+	return slices.DeleteFunc(p.view.Ledger().Blocks.Classes(), func(class string) bool { return class == record.ClassLog })
+}
+
+// asksFor reports whether the request covers the blocks of a class.
+func (p *finder) asksFor(class string) bool {
+	return p.class == "" || slices.Contains(p.holders(p.class), class)
+}
+
+// proposeMention proposes a record unless its values of one form are gone. shredded is the record that has destroyed their
+// data key, or never.
+func (p *finder) proposeMention(m valueindex.Mention, shredded uint64) error {
+	if !p.asksFor(m.Class) {
+		return nil
+	}
+	left, err := p.remainsOf(m.Class)
+	if err != nil {
+		return err
+	}
+	has, err := left.mayHave(m, shredded)
+	if has {
+		p.proposed.Add(m.Seq)
+	}
+	return err
+}
+
+// propose is [finder.proposeMention] for a record of which only the possible classes are known.
+func (p *finder) propose(seq uint64, classes []string) error {
+	for _, class := range classes {
+		if err := p.proposeMention(valueindex.Mention{Seq: seq, Class: class}, never); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// proposeEach calls a lookup of the term index, and proposes what it reports.
+func (p *finder) proposeEach(lookUp func(found func(valueindex.Mention)) error, shredded func(valueindex.Mention) uint64) error {
+	var failed error
+	err := lookUp(func(m valueindex.Mention) {
+		if failed == nil {
+			failed = p.proposeMention(m, shredded(m))
+		}
+	})
+	return cmp.Or(err, failed)
+}
+
+// proposeClass proposes the records from first to last that have values in the blocks of a class.
+func (p *finder) proposeClass(class string, onlyClear bool, first, last uint64) error {
+	return p.proposeEach(
+		func(found func(valueindex.Mention)) error {
+			return p.search.Index.Mentions(class, onlyClear, first, last, found)
+		},
+		func(valueindex.Mention) uint64 { return never })
+}
+
+// proposeRemaining proposes the records up to last that have values in the remaining blocks of some classes.
+func (p *finder) proposeRemaining(classes []string, last uint64) error {
+	for _, class := range classes {
+		if err := p.proposeClass(class, false, 1, last); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shreds proposes the uses of the data keys that were shredded after a record, or that a dry run would have shredded.
+func (p *finder) shreds(after uint64) error {
+	newest, err := p.search.Fact(retain.ErasureKey)
+	if err != nil || newest.Seq <= after && len(p.assumed) == 0 {
+		return err
+	}
+	keys, err := p.search.DataKeys()
+	if err != nil {
+		return err
+	}
+	var names []string
+	shredded := map[string]uint64{}
+	last := uint64(0)
+	for _, key := range keys {
+		seq := key.Seq
+		if p.assumed[key.ID] {
+			seq = p.view.Seq() + 1
+		} else if !key.Shredded || seq <= after {
+			continue
+		}
+		names = append(names, key.ID.Name())
+		shredded[key.ID.Name()] = seq
+		last = max(last, seq-1)
+	}
+	return p.proposeEach(
+		func(found func(valueindex.Mention)) error { return p.search.Index.KeyUses(names, 1, last, found) },
+		func(m valueindex.Mention) uint64 { return shredded[m.Enc] })
+}
+
+// horizon returns the last record for which a period may have ended, or 0.
+func (p *finder) horizon(end func(start time.Time) time.Time) (uint64, error) {
+	return retain.Horizon(p.search, p.now, end)
+}
+
+// expiries proposes the records that are older than the period of a class, and later than those in done.
+func (p *finder) expiries(done map[string]uint64) error {
+	for _, c := range p.classes.All() {
+		if !c.Expires() {
+			continue
+		}
+		last, err := p.horizon(c.Keep.End)
+		started := !c.FromEvent
+		if err == nil && !started {
+			started, err = p.hasEvent(last)
+		}
+		if err == nil && started {
+			p.searched[c.Name] = last
+			err = p.proposeExpired(c.Name, done[c.Name]+1, last)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// hasEvent reports whether a record up to last has started any period.
+func (p *finder) hasEvent(last uint64) (bool, error) {
+	for f, err := range p.view.Facts().Facts(retain.EventPrefix) {
+		if err != nil || f.Seq <= last {
+			return true, err
+		}
+	}
+	return false, nil
+}
+
+// proposeExpired proposes the records from first to last with values of a class that are not shredded.
+func (p *finder) proposeExpired(class string, first, last uint64) error {
+	if first > last {
+		return nil
+	}
+	if err := p.proposeClass(class, true, first, last); err != nil {
+		return err
+	}
+	keys, err := p.search.LiveKeys(class, first, last)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, key := range keys {
+		names = append(names, key.ID.Name())
+	}
+	err = p.proposeEach(
+		func(found func(valueindex.Mention)) error { return p.search.Index.KeyUses(names, first, last, found) },
+		func(valueindex.Mention) uint64 { return never })
+	if err != nil {
+		return err
+	}
+	return p.proposeBound(class, first, last)
+}
+
+// proposeBound is the part of [finder.proposeExpired] for bound values in clear text, which may be in the default class.
+func (p *finder) proposeBound(class string, first, last uint64) error {
+	standard := p.search.DefaultClass()
+	bound, err := p.appraiser.BoundInClear(class)
+	if err != nil || len(bound) == 0 {
+		return err
+	}
+	if first > 1 { // the records of one night are fewer than the keys of a prefix
+		return p.proposeClass(standard, true, first, last)
+	}
+	records, err := p.search.Propose(bound, first, last)
+	if err != nil {
+		return err
+	}
+	for seq := range records.All() {
+		if err := p.propose(seq, []string{standard}); err != nil {
+			return err
+		}
+	}
+	return nil
+}

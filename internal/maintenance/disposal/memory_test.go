@@ -1,0 +1,75 @@
+package disposal_test
+
+import (
+	"testing"
+
+	"graven/internal/maintenance/disposal"
+	"graven/internal/testkit/retentiontest"
+	"graven/record/retention"
+)
+
+func (f *fixture) shred(subject string) {
+	f.T.Helper()
+	_, err := f.Vault.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, Change: retentiontest.By})
+	f.Must(err)
+}
+
+// withKeptBlocks returns a vault after a disposal that has left a partly shredded block, and a held one.
+func withKeptBlocks(t *testing.T) *fixture {
+	f := roomy(t, 16)
+	f.Class("people", "none", retention.Governance, true)
+	f.Class("brief", "1d", retention.Governance, true)
+	f.Class("plain", "2d", retention.Governance, false)
+	f.put("ann", text("ann", 100), "people", "ann")
+	f.put("bob", text("bob", 100), "people", "bob")
+	f.put("held", text("held", 100), "brief", "")
+	f.put("first", text("first", 100), "plain", "")
+	f.hold(retention.OfKey, "held")
+	f.Clock.Pass(2 * day)
+	f.put("second", text("second", 100), "plain", "")
+	f.shred("ann")
+	f.Must(f.engine().SealBlocks(ctx, []string{"people", "brief", "plain"}))
+	f.Clock.Pass(day)
+	if r := f.dispose(false); len(r.Kept) != 3 || len(r.Disposed) > 0 {
+		t.Fatalf("the disposal reports %+v", r)
+	}
+	return f
+}
+
+func TestAKeptBlockIsReadAgainOnlyForACause(t *testing.T) {
+	for cause, c := range map[string]struct {
+		happen func(*fixture)
+		blocks int
+	}{
+		"nothing":        {func(*fixture) {}, 0},
+		"other writes":   {func(f *fixture) { f.fill("later/", "people", "cy") }, 0},
+		"a shred":        {func(f *fixture) { f.shred("bob") }, 1},
+		"a date":         {func(f *fixture) { f.Clock.Pass(2 * day) }, 1},
+		"repeated bytes": {func(f *fixture) { f.put("again", text("first", 100), "plain", "") }, 1},
+		"a restart":      {(*fixture).Reopen, 3},
+		"a release": {func(f *fixture) {
+			_, err := f.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)
+			f.Must(err)
+		}, 3},
+	} {
+		f := withKeptBlocks(t)
+		c.happen(f)
+		records, blocks, err := disposal.Reads(ctx, f.engine())
+		if err != nil || blocks != c.blocks || c.blocks == 0 && records > 0 {
+			t.Errorf("after %s, a disposal reads %d records and %d blocks, expected %d blocks: %v", cause, records, blocks, c.blocks, err)
+		}
+		f.bothPlans(retention.DisposeRequest{})
+	}
+}
+
+func TestADisposalSealsTheBlockOfADueValue(t *testing.T) {
+	f := roomy(t, 16)
+	f.Class("brief", "1d", retention.Governance, true)
+	f.put("gone/", text("gone", 100), "brief", "")
+	f.Clock.Pass(2 * day)
+	dry, done := f.dispose(true), f.dispose(false)
+	if len(dry.Disposed) != 1 || dry.Disposed[0].Block != "" || len(done.Disposed) != 1 || done.Disposed[0].Seq == 0 {
+		t.Errorf("the dry run reports %+v, and the disposal %+v", dry, done)
+	}
+	f.sound()
+}
