@@ -8,12 +8,13 @@ import (
 	"strings"
 	"time"
 
-	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/appendonly"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/retain"
+	"graven/internal/util/seqset"
 	"graven/record"
+	"graven/record/encryption"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -51,18 +52,19 @@ func keepsOf(ctx context.Context, w *ledger.View, now time.Time, since uint64) (
 		return nil, false, err
 	}
 	s.appraiser = reader.Appraiser(now)
-	keys, whole, err := s.changes(since)
+	earlier, whole, err := s.changes(since)
 	if err != nil {
 		return nil, false, err
 	}
 	if whole {
 		return s.keeps, true, s.addRecords(1, w.Seq())
 	}
-	return s.addSince(since, keys)
+	return s.addSince(since, earlier)
 }
 
-// addSince adds the records from one on, and the earlier values that they or the new rules of some keys keep.
-func (s *keepSurvey) addSince(since uint64, keys map[string]bool) (keeps map[string]backupwire.Keep, whole bool, err error) {
+// addSince adds the records from one on, and the earlier values that they or the new rules keep.
+func (s *keepSurvey) addSince(since uint64, earlier retain.Selection) (keeps map[string]backupwire.Keep, whole bool, err error) {
+	keys := map[string]bool{}
 	for u, err := range retain.Values(s.log, s.view.Ledger().Genesis.Class, nil, since, s.view.Seq()) {
 		if err = errors.Join(err, s.ctx.Err()); err != nil {
 			return nil, false, err
@@ -77,11 +79,9 @@ func (s *keepSurvey) addSince(since uint64, keys map[string]bool) (keeps map[str
 		}
 	}
 	for key := range keys {
-		if err := s.addVersions(key, since); err != nil {
-			return nil, false, err
-		}
+		earlier = append(earlier, retain.Criterion{By: retain.ByKey, Space: record.SpaceUser, Key: []byte(key)})
 	}
-	return s.keeps, false, nil
+	return s.keeps, false, s.addEarlier(earlier, since)
 }
 
 // addKeptBy adds the earlier metadata that a new version keeps. It adds the key to keys if the version may show whose
@@ -112,12 +112,13 @@ func (s *keepSurvey) addDescribing(version retain.Use, before uint64) error {
 	return err
 }
 
-// changes returns the keys that got an extension or a hold from a record on. whole is set if another rule has changed.
-func (s *keepSurvey) changes(since uint64) (keys map[string]bool, whole bool, err error) {
+// changes selects the values that got an extension, a lock or a hold from a record on. whole is set if another rule has
+// changed. So a lock in an archive is released only after all records were read.
+func (s *keepSurvey) changes(since uint64) (earlier retain.Selection, whole bool, err error) {
 	if since == 0 {
 		return nil, true, nil
 	}
-	keys = map[string]bool{}
+	var scopes []retention.Scope
 	for seq := since; seq <= s.view.Seq(); seq++ {
 		line, err := s.log.Line(seq)
 		var ops []record.Op
@@ -131,17 +132,23 @@ func (s *keepSurvey) changes(since uint64) (keys map[string]bool, whole bool, er
 			return nil, moved, err
 		}
 		for i := range ops {
-			if !retain.IsFact(&ops[i]) || keepsNothing(string(ops[i].Key)) {
+			fact := string(ops[i].Key)
+			bindsLaterValues := strings.HasPrefix(fact, retain.BindPrefix) && !s.appraiser.KeepsSubjects()
+			if !retain.IsFact(&ops[i]) || keepsNothing(fact) || bindsLaterValues {
 				continue
 			}
-			key, ok := keptKey(string(ops[i].Key))
-			if !ok || ops[i].Kind != record.OpPut {
+			scope, adds := addedScope(&ops[i])
+			if !adds {
 				return nil, true, nil
 			}
-			keys[key] = true
+			scopes = append(scopes, scope)
 		}
 	}
-	return keys, false, nil
+	earlier, err = s.appraiser.Reach(scopes...)
+	needsTerms := func(c retain.Criterion) bool {
+		return c.By == retain.Everything || c.By == retain.ByClear || c.By == retain.ByKeyClass
+	}
+	return earlier, slices.ContainsFunc(earlier, needsTerms), err
 }
 
 // moves reports whether a transaction moves values into copies, which then need the locks and holds of those values.
@@ -156,54 +163,79 @@ func (s *keepSurvey) moves(ops []record.Op) (bool, error) {
 func keepsNothing(fact string) bool {
 	return slices.ContainsFunc([]string{
 		retain.MarkerPrefix, retain.SubjectPrefix, retain.ShredPrefix, retain.ErasureKey, retain.PseudonymKey, retain.DisposePrefix, retain.DisposalKey,
-		retain.PruningKey, retain.LifecycleKey, retain.ExpiringKey,
+		retain.PruningKey, retain.LifecycleKey, retain.ExpiringKey, retain.ApprovalPrefix, retain.ApproversKey,
 	}, func(prefix string) bool { return strings.HasPrefix(fact, prefix) })
 }
 
-// keptKey returns the key of an extension, a lock or a hold that covers only one key or version. Weakening a lock needs
-// another fact, the override.
-func keptKey(fact string) (key string, ok bool) {
-	var scope retention.Scope
-	if strings.HasPrefix(fact, retain.HoldPrefix) {
-		_, scope, _ = retain.ParseHoldKey(fact) // the vault has judged it
+// addedScope returns the scope of a fact that can only keep more: an extension, a lock, a hold, or the marker of a table.
+// Weakening a lock needs another fact, the override.
+func addedScope(op *record.Op) (scope retention.Scope, ok bool) {
+	fact := string(op.Key)
+	if op.Kind != record.OpPut || strings.HasPrefix(fact, retain.EventPrefix) { // an event ends a hold in the archive
+		return scope, false
 	}
-	for _, prefix := range []string{retain.UntilPrefix, retain.LockPrefix} {
-		if text, is := strings.CutPrefix(fact, prefix); is {
-			kind, value, _ := strings.Cut(text, ":")
-			scope = retention.Scope{Kind: retention.ScopeKind(kind), Value: value}
-		}
+	if strings.HasPrefix(fact, retain.TablePrefix) {
+		name, _, err := retain.ParseTableMarker(fact)
+		return retention.Scope{Kind: retention.OfTable, Value: name}, err == nil
 	}
-	if scope.Kind == retention.OfKey {
-		return scope.Value, true
-	}
-	return scope.VersionKey()
+	return retain.ScopeOf(fact)
 }
 
-// addVersions adds the versions of a key that were written before a record.
-func (s *keepSurvey) addVersions(key string, before uint64) error {
-	for e, err := range s.view.History([]byte(key)) {
-		if errors.Is(err, base.ErrNotFound) {
-			return nil
+// addEarlier adds the selected values that were written before a record, with those that describe them.
+func (s *keepSurvey) addEarlier(selection retain.Selection, before uint64) error {
+	records, err := s.recordsWithoutTerms(selection, before-1)
+	if err != nil {
+		return err
+	}
+	for u, err := range retain.ValuesOf(s.log, s.view.Ledger().Genesis.Class, nil, records) {
+		if err = errors.Join(err, s.ctx.Err()); err != nil {
+			return err
 		}
-		if err == nil && e.Seq < before { // a delete may have a companion
-			err = s.addVersion(e, before)
-		}
-		if err != nil {
+		if err := errors.Join(s.addValue(u), s.addDescribing(u, before)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *keepSurvey) addVersion(e ledger.Entry, before uint64) error {
-	if err := s.addRecords(e.Seq, e.Seq); err != nil || !e.Live {
+// recordsWithoutTerms returns the selected records up to last. A row that the term index lacked would cost a lock, so they
+// come from the index of keys and from the markers, on which the rule relies too.
+func (s *keepSurvey) recordsWithoutTerms(selection retain.Selection, last uint64) (*seqset.Set, error) {
+	var keys retain.Selection
+	var dataKeys []encryption.KeyID
+	for _, c := range selection {
+		switch c.By {
+		case retain.ByKey, retain.ByPrefix:
+			keys = append(keys, c)
+		case retain.ByTable:
+			keys = append(keys, retain.Criterion{By: retain.ByPrefix, Space: record.SpaceSQL, Key: retain.TableKeys(c.Table)})
+		case retain.ByDataKey:
+			dataKeys = append(dataKeys, c.DataKey)
+		}
+	}
+	search := s.view.Search(s.ctx)
+	defer search.Close()
+	records, err := search.Propose(keys, 1, last)
+	for i := 0; err == nil && i < len(dataKeys); i++ {
+		err = s.addUses(records, dataKeys[i], last)
+	}
+	return records, err
+}
+
+func (s *keepSurvey) addUses(records *seqset.Set, id encryption.KeyID, last uint64) error {
+	key, marker, err := retain.MarkerOf(s.log, id)
+	if err != nil || !marker.Live {
 		return err
 	}
-	u, err := s.view.UseOf(e)
-	if err != nil {
-		return err
+	for u, err := range retain.Uses(s.log, key) {
+		if err = errors.Join(err, s.ctx.Err()); err != nil {
+			return err
+		}
+		if u.Seq <= last {
+			records.Add(u.Seq)
+		}
 	}
-	return s.addDescribing(u, before)
+	return nil
 }
 
 func (s *keepSurvey) addRecords(from, to uint64) error {
