@@ -63,6 +63,13 @@ func (r *Retention) Explainer(w *View) func(Entry) (v retention.Version, now tim
 	}
 }
 
+// HeldKeys returns the keys of a view of which a legal hold covers some version, sorted. If there are more than about
+// 10,000 keys or records to look at, it returns none, and complete is false.
+func (r *Retention) HeldKeys(ctx context.Context, w *View) (keys []string, complete bool, err error) {
+	keys, complete, err = r.engine().HeldKeys(ctx, w.engine())
+	return keys, complete, public(err)
+}
+
 // Pruned returns a function that reports whether pruning has removed the bytes of a version of a view. It is not safe for
 // concurrent use.
 func (r *Retention) Pruned(w *View) func(Entry) (bool, error) {

@@ -280,6 +280,12 @@ func (w *View) FindCandidates(ctx context.Context, value record.ID, encryptedSiz
 	}
 }
 
+// RecordsBy yields numbers of records from first to last, in ascending or descending order. All transactions of an actor
+// are among them, and others may be, so the caller must read each. It uses the term index, and proves nothing to a client.
+func (w *View) RecordsBy(ctx context.Context, actor string, first, last uint64, ascending bool) iter.Seq2[uint64, error] {
+	return w.engine().RecordsBy(ctx, actor, first, last, ascending)
+}
+
 // EncryptedValues counts the puts and appends of encrypted values under the view's checkpoint. It uses the value index.
 func (w *View) EncryptedValues(ctx context.Context) (uint64, error) {
 	return w.engine().EncryptedValues(ctx)

@@ -170,7 +170,7 @@ func (s *Server) searchVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	search.status.explain = v.Retention().Explainer(v.View())
+	search.status.use(ctx, v)
 	found, err := search.run(ctx, w, searchWork)
 	if done(); err != nil {
 		return nil, err
@@ -198,7 +198,7 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 		found.Cursor = fmt.Sprintf("%s.%d", base64.RawURLEncoding.EncodeToString(key), below)
 		return true
 	}
-	for newest, err := range w.List(s.keys) {
+	for newest, err := range s.status.list(w, s.keys) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
 		}

@@ -1,9 +1,12 @@
 package server
 
 import (
+	"context"
 	"errors"
+	"iter"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"graven"
@@ -29,6 +32,8 @@ type statusFilter struct {
 	want                   string // empty if the search does not ask for the status
 	erasedFrom, endsBefore time.Time
 	explain                func(graven.Entry) (retention.Version, time.Time, error)
+	keys                   []string // sorted; if hasKeys is set, no other key has a version that is selected
+	hasKeys                bool
 	charged                *record.Tx // the last transaction whose op lines were counted as work
 }
 
@@ -45,6 +50,35 @@ func parseStatusFilter(q url.Values) (f statusFilter, err error) {
 	}
 	err = timesOf(q, map[string]*time.Time{"erasedFrom": &f.erasedFrom, "endsBefore": &f.endsBefore})
 	return f, err
+}
+
+// use makes the filter answer from the newest view of a vault.
+func (f *statusFilter) use(ctx context.Context, v *graven.Vault) {
+	now := v.View()
+	f.explain = v.Retention().Explainer(now)
+	if f.want == "held" {
+		f.keys, f.hasKeys, _ = v.Retention().HeldKeys(ctx, now) // after an error, the walk meets it if it matters
+	}
+}
+
+// list is [graven.View.List], but may leave out keys of which the filter selects no version.
+func (f *statusFilter) list(w *graven.View, q graven.Query) iter.Seq2[graven.Entry, error] {
+	if !f.hasKeys {
+		return w.List(q)
+	}
+	return func(yield func(graven.Entry, error) bool) {
+		for _, key := range f.keys {
+			inRange := key >= string(q.From) && (len(q.To) == 0 || key < string(q.To))
+			if !inRange || !strings.HasPrefix(key, string(q.Prefix)) {
+				continue
+			}
+			for e, err := range w.List(graven.Query{From: []byte(key), To: []byte(key + "\x00"), Deleted: q.Deleted}) {
+				if !yield(e, err) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // apply returns the status of a version, and whether the filter selects it. A delete has no status.

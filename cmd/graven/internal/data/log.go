@@ -77,21 +77,34 @@ func (p *logPrinter) list(ctx context.Context, w target.View) error {
 	}
 	p.filter.table = table
 	first, end, err := p.filter.span(w)
+	if err != nil || first >= end {
+		return err
+	}
 	p.tables.use(w)
-	low, high := end, first // the records that were examined
-	for i := first; err == nil && i < end && !p.full(); i++ {
-		seq := i
-		if !p.filter.ascending {
-			seq = end - 1 - (i - first)
-		}
-		low, high = min(low, seq), max(high, seq)
+	low, high := first, end-1 // the records that were examined
+	for seq, err := range p.filter.candidates(ctx, w, low, high) {
 		var r *logRecord
-		if r, err = readLogRecord(ctx, w, seq); err == nil {
+		if err == nil {
+			r, err = readLogRecord(ctx, w, seq)
+		}
+		if err == nil {
 			err = p.offer(r)
 		}
+		if err != nil {
+			return err
+		}
+		if !p.full() {
+			continue
+		}
+		if p.filter.ascending {
+			high = seq
+		} else {
+			low = seq
+		}
+		break
 	}
-	if err != nil || table == "" || first >= end {
-		return err
+	if table == "" {
+		return nil
 	}
 	others, err := p.tables.OtherNames(w.Seq(), table, low, high)
 	for _, name := range others {

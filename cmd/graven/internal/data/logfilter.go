@@ -2,6 +2,8 @@ package data
 
 import (
 	"bytes"
+	"context"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -144,6 +146,25 @@ func (f *logFilter) span(w target.View) (first, end uint64, err error) {
 		end, err = searchTime(w, first, end, f.during.EndsBefore)
 	}
 	return first, end, err
+}
+
+// candidates yields the records from first to last that can pass the filter, in its order. A server could leave some out,
+// so only a local view is asked for those of an actor.
+func (f *logFilter) candidates(ctx context.Context, w target.View, first, last uint64) iter.Seq2[uint64, error] {
+	if stored, local := w.(target.StoredView); local && f.actor != nil {
+		return stored.RecordsBy(ctx, *f.actor, first, last, f.ascending)
+	}
+	return func(yield func(uint64, error) bool) {
+		for i := range last - first + 1 {
+			seq := last - i
+			if f.ascending {
+				seq = first + i
+			}
+			if !yield(seq, nil) {
+				return
+			}
+		}
+	}
 }
 
 // searchTime returns the first record from low to before high whose time is late, or high if there is
