@@ -32,7 +32,7 @@ func (r *Retention) Coverage(ctx context.Context, prefix string) (*retention.Cov
 	return publicResult(r.engine().Coverage(ctx, prefix))
 }
 
-// Expiry counts the values whose retention has ended, or ends within a duration. It reads the whole log, while writes
+// Expiry counts the values whose retention has ended, or ends within a duration. It reads their records, while writes
 // continue. With a prefix it counts only those keys, by their next segment.
 func (r *Retention) Expiry(ctx context.Context, prefix string, within time.Duration) (*retention.Expiry, error) {
 	return publicResult(r.engine().Expiry(ctx, prefix, within))

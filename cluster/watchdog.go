@@ -280,7 +280,7 @@ func (r *replica) Fit(refusal error) error {
 // graceTicks is how long a request may still take on a node that has a fault.
 const graceTicks = 10
 
-// disposalGraces is how many times as long it may take during a disposal, which reads the whole log.
+// disposalGraces is how many times as long it may take during a disposal, which can read the whole log.
 const disposalGraces = 600
 
 // guard runs a request, and ends its context if it goes on waiting while this node has a fault.

@@ -183,4 +183,9 @@ var storageBugs = subsystem{name: "storage", fromCI: []row{
 		`if fileErr == nil {`,
 		`if BUG || fileErr == nil {`,
 	},
+	{
+		"a search by terms skips the records of a damaged file", "internal/tests/valueindex TestBadTermFilesOnlyCostTime", "internal/storage/valueindex/search.go",
+		`overlaps && !s.readFile(q, p) {`,
+		`overlaps && !s.readFile(q, p) && !BUG {`,
+	},
 }}

@@ -31,11 +31,11 @@ func (s *Server) retentionRoutes() []routes.Route {
 			Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"kind", "target", "to", "until", "withdraw", "reason"}, Status: "200", Gives: anyJSON,
 		},
 		{
-			Pattern: "GET /retention/{vault}/coverage", Handler: answerJSON(l.getCoverage), Does: "Returns {seq, values, groups}: how many values of each key prefix and table lack each protection. It reads the whole log. Requires the right to read all keys.",
+			Pattern: "GET /retention/{vault}/coverage", Handler: answerJSON(l.getCoverage), Does: "Returns {seq, values, groups}: how many values of each key prefix and table lack each protection. Without a prefix, it reads the whole log. Requires the right to read all keys.",
 			Takes: []string{"query prefix: count only the keys that begin with it"}, Status: "200", Gives: anyJSON,
 		},
 		{
-			Pattern: "GET /retention/{vault}/expiry", Handler: answerJSON(l.getExpiry), Does: "Returns {seq, now, before, groups}: how many values of each key prefix and table have a retention that has ended, or ends soon. It reads the whole log. Requires the right to read all keys.",
+			Pattern: "GET /retention/{vault}/expiry", Handler: answerJSON(l.getExpiry), Does: "Returns {seq, now, before, groups}: how many values of each key prefix and table have a retention that has ended, or ends soon. Requires the right to read all keys.",
 			Takes: []string{"query days: how far to look ahead, from 0 to 36500; 90 if omitted", "query prefix: count only the keys that begin with it"}, Status: "200", Gives: anyJSON,
 		},
 		{

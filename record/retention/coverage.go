@@ -4,7 +4,7 @@ import "context"
 
 // Surveyor reports what the retention of one vault leaves unprotected.
 type Surveyor interface {
-	// Coverage reads the whole log. With a prefix it counts only those keys, by their next segment.
+	// Coverage reads the whole log. With a prefix it reads and counts only those keys, by their next segment.
 	Coverage(ctx context.Context, prefix string) (*Coverage, error)
 }
 

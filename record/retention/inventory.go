@@ -4,8 +4,8 @@ import "context"
 
 // Recoverer is implemented by the managers that help after a restore.
 type Recoverer interface {
-	// Inventory compares the data keys that the ledger uses with the keyring. With values, it also reads the whole log to
-	// count the values under them.
+	// Inventory compares the data keys that the ledger uses with the keyring. With values, it also reads the records
+	// of all encrypted values, to count those under each.
 	Inventory(ctx context.Context, values bool) (*Inventory, error)
 	// ConfirmHolds records that the holds which a restore may have lost are in place again. Until then, a server does not
 	// shred or dispose on a schedule. Each restore needs its own confirmation.

@@ -55,7 +55,7 @@ func setCommand(a *cli.App) *cobra.Command {
 		Short: "Create a class, or change its rules",
 		Long: "Create a retention class, or change its rules. Rules that you do not name stay as they are. The period\n" +
 			"and the mode also apply to the values that the class already has. Encryption applies to new values.\n" +
-			"The command says what existing data the change makes due, which can take a read of the whole log.\n\n" +
+			"The command says what existing data the change makes due, for which it reads the records of the class.\n\n" +
 			"PERIOD has whole numbers with the units y, mo, w, d, h, m (minutes) and s, such as 6y or 1y6mo. It\n" +
 			"can also be \"unlimited\", or \"none\", which is the default.\n\n" +
 			"In compliance mode, nobody can shorten the period or leave the mode. In governance mode, which is the\n" +

@@ -30,8 +30,9 @@ func disposeCommand(a *cli.App) *cobra.Command {
 			"says which blocks stay, and why; the exit code is 0 all the same.\n\n" +
 			"A vault that prunes also frees a block of which a fifth or more may go: it first moves the other values\n" +
 			"into files of their own. In any other vault, graven policy set --moves allows that.\n\n" +
-			"If anything is due, the command reads the whole log, but a server continues to take writes. If\n" +
-			"the vault has a time-stamp authority, it takes a stamp first. --dry-run only assumes one.",
+			"Freeing values that are not shredded takes a read of the whole log, but a server continues to take\n" +
+			"writes. If the vault has a time-stamp authority, the command takes a stamp first. --dry-run only\n" +
+			"assumes one.",
 		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
 		Args:    cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
