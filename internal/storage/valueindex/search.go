@@ -148,6 +148,7 @@ type source struct {
 	ends    map[uint64]uint64  // of the runs that were scanned, by their first records
 	scanned map[uint64]runRows // of some of them
 	rows    int                // in scanned
+	singles uint64             // records that were read outside a scan
 }
 
 func (s *source) usable() []part {
@@ -244,6 +245,9 @@ func (q *lookup) inFile(rows *segment.Iter, term Term) error {
 
 // scan answers from the log for the records [from, to), which begin with a run.
 func (s *source) scan(q *lookup, from, to uint64) error {
+	if first, end := max(from, q.first), min(to, q.last+1); first < end && s.scanned[from] == nil && s.readsSingly(end-first) {
+		return s.readSingly(q, first, end)
+	}
 	for ; from < to && from <= q.last && q.first < to; from = s.ends[from] {
 		if end, known := s.ends[from]; known && end <= q.first {
 			continue
@@ -255,6 +259,36 @@ func (s *source) scan(q *lookup, from, to uint64) error {
 		for _, term := range q.terms {
 			q.inRun(rows, term)
 		}
+	}
+	return nil
+}
+
+// readsSingly reports whether some records are still too few to be worth the scan of a run.
+func (s *source) readsSingly(records uint64) bool {
+	const share = 16
+	return s.singles+records <= s.x.genesis.RunRecords/share
+}
+
+// readSingly answers from the records [from, to), and reads no others.
+func (s *source) readSingly(q *lookup, from, to uint64) error {
+	s.singles += to - from
+	rows := s.x.newRows(s.x.genesis)
+	for seq := from; seq < to; seq++ {
+		line, err := s.log.Record(seq)
+		if err = cmp.Or(err, s.ctx.Err()); err != nil {
+			return err
+		}
+		ops, err := opLinesIn(s.log, seq, line)
+		if err == nil {
+			err = rows.add(seq, line, ops)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	rows.sort()
+	for _, term := range q.terms {
+		q.inRun(rows, term)
 	}
 	return nil
 }
