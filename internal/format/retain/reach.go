@@ -271,20 +271,28 @@ func (f *Forecast) reachOfLifecycle() (Selection, error) {
 	return f.before.now.Reach(scopes...)
 }
 
-// FollowsWrites reports whether a write that is no fact, or time alone, can change a value's standing before any of its
-// rules ends.
-func (a *Appraiser) FollowsWrites(u Use, s *Standing) (bool, error) {
-	if IsDependent(u.Op) {
-		return true, nil
+// FollowsWrites reports whether a write that is no fact can change the rules that cover a value.
+func (r *Reader) FollowsWrites(u Use, s *Standing) bool {
+	switch {
+	case IsDependent(u.Op):
+		return true
+	case s.Shredded, s.Pseudonym != "", !r.KeepsSubjects():
+		return false
 	}
-	if prunable(u.Op) {
-		if rules, err := a.PruneRules(u.Op.Key, s.Class); err != nil || slices.ContainsFunc(rules, hasPeriod) {
-			return true, err
-		}
-	}
-	if s.Shredded || s.Pseudonym != "" || !a.KeepsSubjects() {
-		return false, nil
-	}
-	// It may get an owner, or is a companion of a value that may.
-	return s.Kind == Row || s.Kind.IsCompanion() || events.StreamOf(u.Op.Key) != "" || len(a.classes.bound.changesAfter(u.Op.Key, u.Seq)) > 0, nil
+	mayGetOwner := s.Kind == Row || events.StreamOf(u.Op.Key) != "" || len(r.classes.bound.changesAfter(u.Op.Key, u.Seq)) > 0
+	return mayGetOwner || s.Kind.IsCompanion()
+}
+
+// StartsInOrder reports whether the periods of a later record never start earlier. They can if the vault has given up its
+// time stamps.
+func (r *Reader) StartsInOrder() bool {
+	return !slices.ContainsFunc(r.stamping, func(f Fact) bool { return !f.Live })
+}
+
+// LastEnded returns the last record for which a period has ended, or 0. It requires [Reader.StartsInOrder].
+func (a *Appraiser) LastEnded(end func(start time.Time) time.Time) (uint64, error) {
+	return lastRecord(a.log, func(seq uint64) (bool, error) {
+		start, known, err := a.startOf(seq)
+		return known && !a.now.Before(end(start)), err
+	})
 }

@@ -89,20 +89,27 @@ func IsDependent(op *record.Op) bool {
 // Horizon returns the last record for which a period may have ended by a time, or 0. No period starts before its record's
 // time, and those times never go back.
 func Horizon(log Log, now time.Time, end func(start time.Time) time.Time) (uint64, error) {
+	return lastRecord(log, func(seq uint64) (bool, error) {
+		at, err := TimeOf(log, seq)
+		return !now.Before(end(at)), err
+	})
+}
+
+// lastRecord returns the last record that is old, or 0. All records before an old one must be old.
+func lastRecord(log Log, isOld func(seq uint64) (bool, error)) (uint64, error) {
 	old, young := uint64(0), log.Next()
 	for young-old > 1 {
 		middle := old + (young-old)/2
 		if old == 0 { // most vaults are younger than their periods
 			middle = 1
 		}
-		at, err := TimeOf(log, middle)
-		switch {
+		switch is, err := isOld(middle); {
 		case err != nil:
 			return 0, err
-		case now.Before(end(at)):
-			young = middle
-		default:
+		case is:
 			old = middle
+		default:
+			young = middle
 		}
 	}
 	return old, nil

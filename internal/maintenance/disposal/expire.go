@@ -158,6 +158,9 @@ func (s *survey) goes(key []byte, v retain.Version, class string) (bool, string,
 		return false, class, err
 	}
 	standing, err := s.appraiser.Fate(u)
+	if standing.Pruned {
+		s.noteWithheld(standing.Rules)
+	}
 	return standing.Pruned && len(standing.Rules) == 0, standing.Class, err
 }
 

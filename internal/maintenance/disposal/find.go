@@ -27,6 +27,7 @@ type finder struct {
 
 	// searched has, for each class, the record up to which this search has found all its expired values.
 	searched map[string]uint64
+	keys     keyProgress
 	// hides and lapses are set if S3 is to hide some version, or to get a delete marker.
 	hides, lapses bool
 }
@@ -37,7 +38,11 @@ func newFinder(ctx context.Context, s *survey) *finder {
 
 // findAll looks only at what has happened since an earlier search, which may be the zero value.
 func (p *finder) findAll(earlier *memory) error {
-	if err := p.resume(earlier); err != nil {
+	quiet, err := p.keysAreQuiet(earlier)
+	if err != nil {
+		return err
+	}
+	if err := p.resume(earlier, quiet); err != nil {
 		return err
 	}
 	if err := p.shreds(earlier.seq); err != nil {
@@ -46,8 +51,10 @@ func (p *finder) findAll(earlier *memory) error {
 	if err := p.expiries(earlier.searched); err != nil {
 		return err
 	}
-	if err := p.prunings(); err != nil {
-		return err
+	if !quiet {
+		if err := p.prunings(); err != nil {
+			return err
+		}
 	}
 	for u, err := range retain.ValuesOf(p.search, p.search.DefaultClass(), nil, &p.proposed) {
 		if err = cmp.Or(err, p.ctx.Err()); err == nil && p.asksFor(u.Class) {
@@ -57,6 +64,7 @@ func (p *finder) findAll(earlier *memory) error {
 			return err
 		}
 	}
+	p.keys.settled = p.keys.settled && !p.hides && !p.lapses && !p.withheld
 	return nil
 }
 
@@ -67,6 +75,9 @@ func (p *finder) judge(u retain.Use) error {
 		return err
 	}
 	if !isDue(&standing) {
+		if u.Op.Space == record.SpaceTags { // they are pruned only when nothing keeps their version
+			p.noteWithheld(standing.Rules)
+		}
 		if u.Seq <= p.searched[standing.Class] && slices.ContainsFunc(standing.Rules, isPeriod) {
 			p.searched[standing.Class] = u.Seq - 1 // its period has started later than its record, or not at all
 		}
@@ -92,9 +103,14 @@ func (p *finder) holders(class string) []string {
 	return []string{class}
 }
 
-// allHolders returns the classes that have blocks.
+// allHolders returns the classes that can have blocks.
 func (p *finder) allHolders() []string {
-	return slices.DeleteFunc(p.view.Ledger().Blocks.Classes(), func(class string) bool { return class == record.ClassLog })
+	all := slices.Concat(p.view.Ledger().Blocks.Classes(), p.view.Policy().Classes)
+	for _, c := range p.classes.All() {
+		all = append(all, c.Name)
+	}
+	slices.Sort(all)
+	return slices.DeleteFunc(slices.Compact(all), func(class string) bool { return class == record.ClassLog })
 }
 
 // asksFor reports whether the request covers the blocks of a class.

@@ -25,13 +25,15 @@ type memory struct {
 	policy   uint64
 	now      time.Time
 	searched map[string]uint64 // as in [finder]
-	blocks   []*surveyed       // all that held a due value, before any was chosen
+	keys     keyProgress
+	blocks   []*surveyed // all that held a due value, before any was chosen
 }
 
 // outlook says for how long the survey of a block stays true.
 type outlook struct {
 	known    bool            // it comes from a memory
 	stale    bool            // it must be repeated
+	prunable bool            // a rule can prune one of its values
 	until    time.Time       // the first end of a rule that binds; zero if there is none
 	dataKeys map[string]bool // the encs of its values that are not shredded
 }
@@ -57,8 +59,9 @@ func (s *survey) foresee(b *surveyed, u retain.Use, standing *retain.Standing, s
 		o.stale = true
 		return nil
 	}
-	var err error
-	o.stale, err = s.appraiser.FollowsWrites(u, standing)
+	o.stale = s.appraiser.FollowsWrites(u, standing)
+	rules, err := s.appraiser.PruneRules(u.Op.Key, standing.Class)
+	o.prunable = o.prunable || len(rules) > 0
 	return err
 }
 
@@ -79,7 +82,7 @@ func (d *run) remember(f *finder) {
 	if !d.remembers() || d.request.DryRun { // a dry run assumes a time stamp
 		return
 	}
-	m := &memory{seq: f.view.Seq(), policy: f.view.Policy().Number, now: f.now, searched: f.searched}
+	m := &memory{seq: f.view.Seq(), policy: f.view.Policy().Number, now: f.now, searched: f.searched, keys: f.keys}
 	const blockSize, keySize = 1024, 96 // about, in bytes
 	size := 0
 	for _, b := range f.blocks {
@@ -145,8 +148,9 @@ func (s *survey) rulesChanged(since uint64) bool {
 	return changed(from, retain.Prefix+beyond) || changed(stampkeys.Settings, stampkeys.Settings+"\x00")
 }
 
-// resume adds the blocks of a memory to the survey, and marks those that must be read again.
-func (p *finder) resume(m *memory) error {
+// resume adds the blocks of a memory to the survey, and marks those that must be read again. quiet is the result of
+// [finder.keysAreQuiet].
+func (p *finder) resume(m *memory, quiet bool) error {
 	classes := map[string]bool{}
 	for _, kept := range m.blocks {
 		b := kept.clone()
@@ -158,7 +162,8 @@ func (p *finder) resume(m *memory) error {
 			continue
 		}
 		ruleEnded := !b.outlook.until.IsZero() && !p.now.Before(b.outlook.until)
-		if ruleEnded || b.Record == 0 && p.hasEnded(b) {
+		mayBePruned := b.outlook.prunable && !quiet
+		if ruleEnded || mayBePruned || b.Record == 0 && p.hasEnded(b) {
 			b.outlook.stale = true
 		}
 		at := place{class: b.report.Class, list: b.List, value: b.Value}

@@ -62,6 +62,30 @@ func TestAKeptBlockIsReadAgainOnlyForACause(t *testing.T) {
 	}
 }
 
+func TestQuietKeysAreNotSearchedAgain(t *testing.T) {
+	f := roomy(t, 16).pruneDaily()
+	f.putObject("old", text("old", 100), retention.Lock{})
+	f.putObject("old", text("new", 100), retention.Lock{})
+	f.putObject("later", text("first", 100), retention.Lock{})
+	f.Must(f.engine().SealBlocks(ctx, []string{"main"}))
+	f.Clock.Pass(2 * day)
+	for i, step := range []struct {
+		happen func()
+		blocks int
+	}{
+		{func() { f.dispose(false); f.dispose(false) }, 0},
+		{func() { f.putObject("later", text("second", 100), retention.Lock{}) }, 1},
+		{func() { f.Clock.Pass(day / 2) }, 0},
+		{func() { f.Clock.Pass(day) }, 1},
+	} {
+		step.happen()
+		if _, blocks, err := disposal.Reads(ctx, f.engine()); err != nil || blocks != step.blocks {
+			t.Errorf("after step %d, a disposal reads %d blocks, expected %d: %v", i, blocks, step.blocks, err)
+		}
+		f.bothPlans(retention.DisposeRequest{})
+	}
+}
+
 func TestADisposalSealsTheBlockOfADueValue(t *testing.T) {
 	f := roomy(t, 16)
 	f.Class("brief", "1d", retention.Governance, true)

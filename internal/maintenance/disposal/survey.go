@@ -29,6 +29,7 @@ type survey struct {
 	listed    map[string]*classBlocks
 	kept      []*surveyed
 	noteSize  uint64
+	withheld  bool      // see [survey.noteWithheld]
 	objects   []*hiding // in the order of their keys
 	tally     *places.Tally
 	assumed   map[encryption.KeyID]bool // as in [run]
