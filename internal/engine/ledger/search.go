@@ -9,9 +9,9 @@ import (
 
 	"graven/internal/engine/base"
 	"graven/internal/format/retain"
+	"graven/internal/format/seqset"
 	"graven/internal/storage/index"
 	"graven/internal/storage/valueindex"
-	"graven/internal/util/seqset"
 	"graven/record"
 )
 

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"time"
 
-	"graven/internal/util/seqset"
+	"graven/internal/format/seqset"
 	"graven/record"
 	"graven/record/encryption"
 )

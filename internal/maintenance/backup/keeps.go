@@ -12,7 +12,7 @@ import (
 	"graven/internal/format/appendonly"
 	"graven/internal/format/backupwire"
 	"graven/internal/format/retain"
-	"graven/internal/util/seqset"
+	"graven/internal/format/seqset"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/events"

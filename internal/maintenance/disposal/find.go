@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"graven/internal/format/retain"
+	"graven/internal/format/seqset"
 	"graven/internal/storage/valueindex"
-	"graven/internal/util/seqset"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -10,8 +10,8 @@ import (
 	"slices"
 
 	"graven/internal/format/retain"
+	"graven/internal/format/seqset"
 	"graven/internal/storage/valueindex"
-	"graven/internal/util/seqset"
 	"graven/record"
 )
 

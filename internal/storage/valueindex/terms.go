@@ -90,13 +90,13 @@ var (
 	keyField      = []byte(`,"key":"`)
 	chunksField   = []byte(`,"chunks":"`)
 	laneKey       = []byte(`,"key":"` + retain.LanePrefix)
-	fileMetaType  = []byte(`,"type":"` + retain.FileMetaType + `"`)
+	typeField     = []byte(`,"type":"`)
 	markerKeyText = []byte(retain.MarkerPrefix)
 )
 
 // termRows implements runRows.
 type termRows struct {
-	defaultClass string
+	defaultClass []byte
 	records      map[string]*[]uint64 // of each term, ascending; nil after sort
 	key          []byte               // a buffer
 
@@ -110,7 +110,7 @@ type termRow struct {
 }
 
 func newTermRows(g *record.Genesis) runRows {
-	return &termRows{defaultClass: g.Class, records: map[string]*[]uint64{}}
+	return &termRows{defaultClass: []byte(g.Class), records: map[string]*[]uint64{}}
 }
 
 // note adds a row. term may be in the buffer.
@@ -154,10 +154,10 @@ func (r *termRows) addBlock(seq uint64, line []byte) error {
 func (r *termRows) addTransaction(seq uint64, line []byte, ops [][]byte) error {
 	_, rest, _ := bytes.Cut(line, actorField)
 	actor, rest := cutString(rest)
-	_, rest = cutString(bytes.TrimPrefix(rest, idField))
-	class := []byte(r.defaultClass)
-	if rest, named := bytes.CutPrefix(rest, classField); named {
-		class, _ = cutString(rest)
+	_, rest = cutField(rest, idField)
+	class, _ := cutField(rest, classField)
+	if class == nil {
+		class = r.defaultClass
 	}
 	r.note(appendNamed(r.key, actorTerm, actor), seq)
 	var last opFacts
@@ -215,33 +215,45 @@ func (f *opFacts) hasTermsOf(other *opFacts) bool {
 	return f.form == other.form && f.table == other.table && f.marks == other.marks && f.dependent == other.dependent && bytes.Equal(f.enc, other.enc)
 }
 
-// factsOf searches the bytes of the two kinds of ops that loads consist of, and parses all others.
+// factsOf steps through the bytes of the ops that loads consist of, and parses all others.
 func factsOf(text []byte) (opFacts, error) {
-	rest, puts := bytes.CutPrefix(text, putOp)
-	rest, inSQL := bytes.CutPrefix(rest, sqlSpace)
-	if !puts || !bytes.HasPrefix(rest, keyField) || bytes.HasPrefix(rest, laneKey) {
-		return parsedFactsOf(text)
-	}
-	key, rest := cutString(rest[len(keyField):])
 	f := opFacts{form: SmallUsers}
-	if inSQL {
-		f.form = SmallOther
-		f.table, _ = retain.TableOf(&record.Op{Space: record.SpaceSQL, Key: key})
+	rest, appends := bytes.CutPrefix(text, appendOp)
+	if !appends {
+		var puts, inSQL bool
+		rest, puts = bytes.CutPrefix(text, putOp)
+		rest, inSQL = bytes.CutPrefix(rest, sqlSpace)
+		if !puts || !bytes.HasPrefix(rest, keyField) || bytes.HasPrefix(rest, laneKey) {
+			return parsedFactsOf(text)
+		}
+		var key []byte
+		if key, rest = cutString(rest[len(keyField):]); inSQL {
+			f.form = SmallOther
+			f.table, _ = retain.TableOf(&record.Op{Space: record.SpaceSQL, Key: key})
+		}
 	}
 	rest = rest[min(len(rest), len(valueField)+2*len(record.ID{})+len(sizeField)):]
-	for len(rest) > 0 && rest[0] != ',' {
+	for len(rest) > 0 && '0' <= rest[0] && rest[0] <= '9' {
 		rest = rest[1:]
 	}
-	if bytes.HasPrefix(rest, fileMetaType) {
+	mediaType, rest := cutField(rest, typeField)
+	if string(mediaType) == retain.FileMetaType || string(mediaType) == record.TypeReason {
 		return parsedFactsOf(text)
 	}
-	if bytes.Contains(rest, chunksField) {
+	chunks, rest := cutField(rest, chunksField)
+	if chunks != nil {
 		f.form = Chunked
 	}
-	if _, enc, has := bytes.Cut(rest, encField); has {
-		f.enc, _ = cutString(enc)
-	}
+	f.enc, _ = cutField(rest, encField)
 	return f, nil
+}
+
+// cutField returns the string of a field if a line begins with that, and else nil. name ends with a quotation mark.
+func cutField(line, name []byte) (text, rest []byte) {
+	if !bytes.HasPrefix(line, name) {
+		return nil, line
+	}
+	return cutString(line[len(name):])
 }
 
 func parsedFactsOf(text []byte) (f opFacts, err error) {

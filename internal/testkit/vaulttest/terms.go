@@ -7,8 +7,8 @@ import (
 
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
+	"graven/internal/format/seqset"
 	"graven/internal/storage/valueindex"
-	"graven/internal/util/seqset"
 	"graven/record"
 	"graven/record/retention"
 )

@@ -40,6 +40,7 @@ func withTerms(t *testing.T, d fsx.Disk) *vaulttest.Script {
 		tx := &vault.Tx{Actor: actor, ID: actor}
 		tx.Put([]byte(`","chunks":"`+actor), vault.Bytes([]byte("1")), vault.PutOptions{Type: `text/plain;x=","enc":"`})
 		tx.Put([]byte{0xff, byte(i)}, vault.Bytes([]byte("2")), vault.PutOptions{})
+		tx.Append(vault.Bytes([]byte("5")), []string{"", `a/b;c=","chunks":"`}[i%2])
 		rows := &vault.Tx{}
 		rows.In(record.SpaceSQL)
 		rows.Put(append(retain.TableKeys(int64(9+i%2)), "a0 "+actor...), vault.Bytes([]byte("3")), vault.PutOptions{})
