@@ -32,7 +32,7 @@ func (r *Retention) Coverage(ctx context.Context, prefix string) (*retention.Cov
 	return publicResult(r.engine().Coverage(ctx, prefix))
 }
 
-// Expiry counts the values whose retention has ended, or ends within a duration. It reads the whole log, while writes
+// Expiry counts the values whose retention has ended, or ends within a duration. It reads their records, while writes
 // continue. With a prefix it counts only those keys, by their next segment.
 func (r *Retention) Expiry(ctx context.Context, prefix string, within time.Duration) (*retention.Expiry, error) {
 	return publicResult(r.engine().Expiry(ctx, prefix, within))
@@ -61,6 +61,13 @@ func (r *Retention) Explainer(w *View) func(Entry) (v retention.Version, now tim
 		v, now, err := x.Explain(e.engine())
 		return v, now, public(err)
 	}
+}
+
+// HeldKeys returns the keys of a view of which a legal hold covers some version, sorted. If there are more than about
+// 10,000 keys or records to look at, it returns none, and complete is false.
+func (r *Retention) HeldKeys(ctx context.Context, w *View) (keys []string, complete bool, err error) {
+	keys, complete, err = r.engine().HeldKeys(ctx, w.engine())
+	return keys, complete, public(err)
 }
 
 // Pruned returns a function that reports whether pruning has removed the bytes of a version of a view. It is not safe for

@@ -16,6 +16,7 @@ import (
 	"graven/internal/storage/catalogue"
 	"graven/internal/storage/index"
 	"graven/internal/storage/statestore"
+	"graven/internal/storage/valueindex"
 	"graven/internal/util/pipeline"
 	"graven/record"
 )
@@ -129,7 +130,9 @@ func (c *checker) remake(s Store) error {
 	c.report.Findings = append(c.report.Findings, changed...)
 	c.sayLost("index")
 	c.sayLost("state")
-	c.sayLost("valueindex")
+	for _, folder := range valueindex.Folders() {
+		c.sayLost(folder)
+	}
 	return nil
 }
 
