@@ -14,7 +14,7 @@ import (
 	"graven/record"
 )
 
-// listedBlocks is a ledger's use of the catalogue of blocks (docs/format.md §12.9).
+// listedBlocks is a ledger's use of the catalogue of blocks (docs/format.md §12.10).
 type listedBlocks struct {
 	atStart *catalogue.Catalogue // fixed: the blocks before the start; nil if the ledger was read from record 0
 
@@ -136,27 +136,6 @@ func (b blockLog) records(c *catalogue.Catalogue, from, to uint64) iter.Seq2[cat
 		}
 		b.Blocks(max(from, c.End()), to)(yield)
 	}
-}
-
-// BlockRecords yields the view's block records from a seq on, in order. Most come from the catalogue, which has
-// verified them when it was written. An error is the last thing that it yields.
-func (w *View) BlockRecords(from uint64) iter.Seq2[catalogue.Entry, error] {
-	return func(yield func(catalogue.Entry, error) bool) {
-		log := blockLog{w.ledger, w}
-		c := catalogue.Open(log.source(), w.Size())
-		defer c.Close()
-		for e, err := range log.records(c, from, w.Size()) {
-			if !yield(e, w.ledger.Damaged(err)) {
-				return
-			}
-		}
-	}
-}
-
-// HasBlockRecord reports whether the log has a block record, as verified by the view's tree.
-func (w *View) HasBlockRecord(e catalogue.Entry) bool {
-	logged, err := blockLog{w.ledger, w}.blockAt(e.Seq)
-	return err == nil && e.Seq < w.Size() && logged.Equals(e)
 }
 
 // nextStart returns the size up to which the index covers the log on disk. No startup begins later.

@@ -21,6 +21,8 @@ type Search struct {
 	factLog
 	// Index has the lookups of the value index and the term index. It may know records after the view's position.
 	Index *valueindex.Search
+	// Blocks has the records of sealed blocks.
+	Blocks *BlockList
 	// MaxKeys bounds the keys that one prefix of a selection lists. Beyond it, all records are proposed. 0 is no limit.
 	MaxKeys int
 
@@ -30,12 +32,13 @@ type Search struct {
 
 // Search returns a search of the records up to the view's position. It reads nothing yet.
 func (w *View) Search(ctx context.Context) *Search {
-	return &Search{factLog: factLog{w.ledger, w.pos + 1}, Index: w.ledger.Indexes.Search(ctx, w.newestLog()), ctx: ctx}
+	return &Search{factLog: factLog{w.ledger, w.pos + 1}, Index: w.ledger.Indexes.Search(ctx, w.newestLog()), Blocks: w.BlockList(), ctx: ctx}
 }
 
 // Close closes the files of the search, and replaces those in which it has met damage.
 func (s *Search) Close() {
 	s.Index.Close()
+	s.Blocks.Close()
 	s.ledger.replaceDamagedValues()
 }
 

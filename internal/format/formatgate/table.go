@@ -103,6 +103,7 @@ var Table = []*Feature{
 	{Name: "appliance/1", Since: V040, Effect: Outside},
 
 	{Name: "package/4", Since: V050, Effect: Outside},
+	{Name: "derived-files/2", Since: V050, Effect: Ignored},
 }
 
 func inPolicy(name string, since Release, what string) *Feature {

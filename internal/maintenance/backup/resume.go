@@ -137,12 +137,13 @@ func (p *backupPlan) resumeLog(l *logscan.LogReader, e *earlierBackup) (blocks [
 // earlierBlocks returns the block records of the earlier backup. They come from derived files, so it compares them with
 // the manifest.
 func (p *backupPlan) earlierBlocks(e *earlierBackup) (blocks []record.Block, ok bool) {
-	w, named := p.v.View(), map[record.ID]bool{}
-	for b, err := range w.BlockRecords(0) {
+	list, named := p.v.View().BlockList(), map[record.ID]bool{}
+	defer list.Close()
+	for b, err := range list.From(0) {
 		if err == nil && b.Seq >= e.head.Size {
 			break
 		}
-		if err != nil || !e.lists(b.Block) && !w.HasBlockRecord(b) {
+		if err != nil || !e.lists(b.Block) && !list.Confirms(b) {
 			return nil, false
 		}
 		blocks, named[b.ID] = append(blocks, b.Block), true

@@ -5,14 +5,13 @@ package disposal
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/internal/storage/block"
-	"graven/internal/storage/valueindex"
+	"graven/internal/storage/catalogue"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -82,15 +81,13 @@ func (s *survey) singleWith(p place, id record.ID) (*surveyed, error) {
 	if disposal, err := s.view.DisposalOf(id); err != nil || disposal.Seq != 0 {
 		return nil, err
 	}
-	row, err := s.admissionOf(p.class, id)
+	row, err := s.search.Blocks.Chunks(id)
 	if err != nil || row.Seq == 0 {
 		return nil, err
 	}
 	b := &surveyed{report: retention.BlockReport{Class: p.class}}
 	b.List, b.Value = p.list, p.value
-	if err := s.addRecord(b, row); err != nil {
-		return nil, err
-	}
+	b.addRecord(row)
 	if block.IsSmallCopy(b.Block) && !s.view.Policy().Moves() {
 		return nil, nil
 	}
@@ -107,121 +104,35 @@ func (s *survey) singleWith(p place, id record.ID) (*surveyed, error) {
 	return b, nil
 }
 
-// addRecord gives a block the record that an index has proposed.
-func (s *survey) addRecord(b *surveyed, row valueindex.Block) error {
-	rec, _, err := s.view.Ledger().RecordAt(row.Seq)
-	if err != nil {
-		return err
-	}
-	sealed, is := rec.Body.(*record.Block)
-	if !is || sealed.ID != row.ID || sealed.Class != b.report.Class {
-		return fmt.Errorf(`%w: the term index names record %d for block %v, but that is another; run "graven check"`, base.ErrDamaged, row.Seq, row.ID)
-	}
-	b.Record, b.Block, b.report.Block = row.Seq, *sealed, sealed.ID.String()
-	return nil
-}
-
-// fewLookups is the number of blocks after which one listing of their class costs less than a lookup for each. Without the
-// term index, each lookup may scan the log.
-const fewLookups = 32
-
-// classBlocks is what a survey knows of the records of a class's blocks.
-type classBlocks struct {
-	lookups  int
-	numbered map[uint64]valueindex.Block // nil before they are listed
-	singles  map[record.ID]valueindex.Block
-}
-
-// listedBlocks returns those of a class, or nil while it has had few lookups.
-func (s *survey) listedBlocks(class string) (*classBlocks, error) {
-	if s.listed[class] == nil {
-		s.listed[class] = &classBlocks{}
-	}
-	c := s.listed[class]
-	if c.lookups++; c.lookups <= fewLookups {
-		return nil, nil
-	}
-	if c.numbered != nil {
-		return c, nil
-	}
-	numbered, err := s.search.Index.Numbered(class, 1, s.view.Seq())
-	if err != nil {
-		return nil, err
-	}
-	singles, err := s.search.Index.Singles(class, 1, s.view.Seq())
-	if err != nil {
-		return nil, err
-	}
-	c.numbered, c.singles = map[uint64]valueindex.Block{}, map[record.ID]valueindex.Block{}
-	for _, b := range numbered {
-		c.numbered[b.Number] = b
-	}
-	for _, b := range singles {
-		c.singles[b.ID] = b
-	}
-	return c, nil
-}
-
-// sealOf returns the record that seals a numbered block. Its Seq is 0 if the block is open.
-func (s *survey) sealOf(class string, number uint64) (valueindex.Block, error) {
-	switch listed, err := s.listedBlocks(class); {
-	case err != nil:
-		return valueindex.Block{}, err
-	case listed != nil:
-		return listed.numbered[number], nil
-	}
-	return firstOf(s.search.Index.NumberedAs(class, number, 1, s.view.Seq()))
-}
-
-// admissionOf returns the record of a block without a number. Its Seq is 0 if that is later than the view.
-func (s *survey) admissionOf(class string, id record.ID) (valueindex.Block, error) {
-	switch listed, err := s.listedBlocks(class); {
-	case err != nil:
-		return valueindex.Block{}, err
-	case listed != nil:
-		return listed.singles[id], nil
-	}
-	return firstOf(s.search.Index.SinglesWith(class, id, 1, s.view.Seq()))
-}
-
-func firstOf(blocks []valueindex.Block, err error) (valueindex.Block, error) {
-	if err != nil || len(blocks) == 0 {
-		return valueindex.Block{}, err
-	}
-	return blocks[0], nil
+func (b *surveyed) addRecord(e catalogue.Entry) {
+	b.Record, b.Block, b.report.Block = e.Seq, e.Block, e.ID.String()
 }
 
 // addSeal gives a numbered block its record, unless it is open.
 func (s *survey) addSeal(b *surveyed) error {
-	seal, err := s.sealOf(b.report.Class, *b.report.Number)
+	seal, err := s.search.Blocks.Numbered(b.report.Class, *b.report.Number)
 	if err != nil || seal.Seq == 0 {
 		return err
 	}
 	disposal, err := s.view.DisposalOf(seal.ID) // a replica may not have sealed the file yet
 	b.gone = disposal.Seq != 0
-	return cmp.Or(err, s.addRecord(b, seal))
+	b.addRecord(seal)
+	return err
 }
 
 // addSeals gives the open ones of some blocks the records that a later view has for them.
 func (s *survey) addSeals(w *ledger.View, blocks []*surveyed) error {
-	for seq := s.view.Seq() + 1; seq <= w.Seq(); seq++ {
-		line, err := w.Record(seq)
+	list := w.BlockList()
+	defer list.Close()
+	for e, err := range list.From(s.view.Seq() + 1) {
 		if err != nil {
 			return err
 		}
-		if frame, err := record.ParseFrame(line); err != nil || frame.Kind != record.KindBlock {
+		if e.Number == nil {
 			continue
 		}
-		rec, _, err := w.Ledger().RecordAt(seq)
-		if err != nil {
-			return err
-		}
-		sealed, is := rec.Body.(*record.Block)
-		if !is || sealed.Number == nil {
-			continue
-		}
-		if b := s.byPlace[place{class: sealed.Class, number: *sealed.Number}]; slices.Contains(blocks, b) {
-			b.Record, b.Block, b.report.Block = seq, *sealed, sealed.ID.String()
+		if b := s.byPlace[place{class: e.Class, number: *e.Number}]; slices.Contains(blocks, b) {
+			b.addRecord(e)
 		}
 	}
 	return nil

@@ -22,8 +22,9 @@ type finder struct {
 	*survey
 	ctx      context.Context
 	proposed seqset.Set
-	disposed map[record.ID]uint64 // the records that dispose of blocks; nil until it is needed
-	remains  map[string]*remains  // by class
+	disposed map[record.ID]uint64   // the records that dispose of blocks; nil until it is needed
+	sealed   map[string]classBlocks // nil until it is needed
+	remains  map[string]*remains    // by class
 
 	// searched has, for each class, the record up to which this search has found all its expired values.
 	searched map[string]uint64

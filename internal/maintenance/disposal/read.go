@@ -172,7 +172,7 @@ func (m *mentions) startOf(b *surveyed) (uint64, error) {
 	if end, inBatch := m.visited[m.byPlace[place{class: class, number: number - 1}]]; inBatch {
 		return end, nil // the records before that are visited for the previous block
 	}
-	seal, err := m.sealOf(class, number-1)
+	seal, err := m.search.Blocks.Numbered(class, number-1)
 	if err != nil {
 		return 0, err
 	}

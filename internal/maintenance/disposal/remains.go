@@ -28,12 +28,22 @@ type remains struct {
 	gone []goneBlock // the numbered blocks that were disposed of, by their numbers
 	// between is where the other numbered blocks come from. They are filled in the order of the log.
 	between []span
-	singles []valueindex.Block // the blocks without a number, by their records
+	singles []sealedBlock // the blocks without a number, by their records
 }
+
+// sealedBlock is what the finder keeps of a block's record.
+type sealedBlock struct {
+	Seq    uint64
+	ID     record.ID
+	Number uint64 // 0 for a block without one
+}
+
+// classBlocks has the blocks of a class in the order of the log.
+type classBlocks struct{ numbered, singles []sealedBlock }
 
 // goneBlock is a numbered block that was disposed of.
 type goneBlock struct {
-	valueindex.Block
+	sealedBlock
 	earliest uint64           // the first disposal of this block or a later one
 	disposal *retain.Disposal // nil until it is needed
 }
@@ -45,7 +55,7 @@ func (p *finder) remainsOf(class string) (*remains, error) {
 	r := &remains{finder: p, class: class}
 	last, err := p.readDisposals()
 	if err == nil && last > 0 {
-		err = r.readBlocks(last)
+		err = r.readBlocks()
 	}
 	if err == nil {
 		err = r.findBetween()
@@ -71,23 +81,43 @@ func (p *finder) readDisposals() (uint64, error) {
 	return newest.Seq, nil
 }
 
-// readBlocks needs the numbered blocks only up to the last disposal.
-func (r *remains) readBlocks(last uint64) error {
-	numbered, err := r.search.Index.Numbered(r.class, 1, last)
-	if err != nil {
+// listBlocks reads the catalogue once for all classes.
+func (p *finder) listBlocks() error {
+	if p.sealed != nil {
+		return nil
+	}
+	all := map[string]classBlocks{}
+	for e, err := range p.search.Blocks.From(0) {
+		if err = cmp.Or(err, p.ctx.Err()); err != nil {
+			return err
+		}
+		c := all[e.Class]
+		if e.Number == nil {
+			c.singles = append(c.singles, sealedBlock{Seq: e.Seq, ID: e.ID})
+		} else {
+			c.numbered = append(c.numbered, sealedBlock{e.Seq, e.ID, *e.Number})
+		}
+		all[e.Class] = c
+	}
+	p.sealed = all
+	return nil
+}
+
+func (r *remains) readBlocks() error {
+	if err := r.listBlocks(); err != nil {
 		return err
 	}
-	for _, b := range numbered {
+	for _, b := range r.sealed[r.class].numbered {
 		if seq := r.disposed[b.ID]; seq != 0 {
-			r.gone = append(r.gone, goneBlock{Block: b, earliest: seq})
+			r.gone = append(r.gone, goneBlock{sealedBlock: b, earliest: seq})
 		}
 	}
 	slices.SortFunc(r.gone, func(a, b goneBlock) int { return cmp.Compare(a.Number, b.Number) })
 	for i := len(r.gone) - 2; i >= 0; i-- {
 		r.gone[i].earliest = min(r.gone[i].earliest, r.gone[i+1].earliest)
 	}
-	r.singles, err = r.search.Index.Singles(r.class, 1, r.view.Seq())
-	return err
+	r.singles = r.sealed[r.class].singles
+	return nil
 }
 
 // findBetween reads only the disposals of blocks that have a remaining neighbour.

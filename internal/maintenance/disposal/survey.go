@@ -26,7 +26,6 @@ type survey struct {
 	class     string              // that the request selects, or empty
 	blocks    []*surveyed         // that may hold a due value; in the end, in the order of the log
 	byPlace   map[place]*surveyed // those, and others that were looked up; nil for a block that does not exist
-	listed    map[string]*classBlocks
 	kept      []*surveyed
 	noteSize  uint64
 	withheld  bool      // see [survey.noteWithheld]
@@ -75,7 +74,7 @@ type surveyed struct {
 
 // begin returns a survey without blocks.
 func (d *run) begin() (*survey, error) {
-	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}, listed: map[string]*classBlocks{}}
+	s := &survey{view: d.vault.View(), class: d.request.Class, byPlace: map[place]*surveyed{}}
 	note, _ := retain.Note{Reason: d.request.Reason}.Encode() // the commit reports a bad reason
 	s.note, s.noteSize, s.tally = record.IDOf(note), uint64(len(note)), places.NewTally(s.view)
 	facts, err := s.view.Retention()

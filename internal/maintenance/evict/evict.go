@@ -168,7 +168,9 @@ func (e *Evictor) Run(ctx context.Context, o Options) (r Report, err error) {
 func (e *Evictor) list() error {
 	published := e.vault.Published() // before the view, which then covers it
 	var newer []*candidate
-	for b, err := range e.vault.View().BlockRecords(e.listed) {
+	list := e.vault.View().BlockList()
+	defer list.Close()
+	for b, err := range list.From(e.listed) {
 		if err != nil {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"graven/internal/fsx"
+	"graven/internal/storage/catalogue"
 )
 
 const (
@@ -145,7 +146,7 @@ func mayBorrow(name string) bool {
 	case "tmp":
 		return rest == "tmp" || rest == "tmp/spare"
 	}
-	return inVault && !strings.HasPrefix(vault, ".")
+	return inVault && !strings.HasPrefix(vault, ".") && !strings.HasPrefix(rest, catalogue.Folder)
 }
 
 func (h *headroom) close() {

@@ -16,9 +16,9 @@ import (
 // Catalogue has the records of sealed blocks. [catalogue.Catalogue] documents the methods.
 type Catalogue interface {
 	Totals() catalogue.Totals
-	Numbered(class string, number uint64) (record.Block, error)
+	Numbered(class string, number uint64) (catalogue.Entry, error)
 	Count(class string, number uint64) (uint64, error)
-	Chunks(id record.ID) (rec record.Block, ordinal uint64, found bool, err error)
+	Chunks(id record.ID) (rec catalogue.Entry, ordinal uint64, found bool, err error)
 	All(from uint64) iter.Seq2[catalogue.Entry, error]
 }
 

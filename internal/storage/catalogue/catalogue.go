@@ -74,7 +74,7 @@ func (c *Catalogue) Totals() Totals { return c.totals }
 func (c *Catalogue) MetDamage() bool { return c.rebuilt.Load() != nil }
 
 // Numbered returns the record of a block that [Catalogue.Totals] counts.
-func (c *Catalogue) Numbered(class string, number uint64) (rec record.Block, err error) {
+func (c *Catalogue) Numbered(class string, number uint64) (rec Entry, err error) {
 	err = c.use(func(files chain) error {
 		row, err := c.numberedRow(files, class, number)
 		if err == nil {
@@ -109,7 +109,7 @@ func (c *Catalogue) numberedRow(files chain, class string, number uint64) (segme
 }
 
 // Chunks returns the record of a chunk block, and how many chunk blocks precede it.
-func (c *Catalogue) Chunks(id record.ID) (rec record.Block, ordinal uint64, found bool, err error) {
+func (c *Catalogue) Chunks(id record.ID) (rec Entry, ordinal uint64, found bool, err error) {
 	err = c.use(func(files chain) error {
 		row, has, err := files.find(chunksKey(id))
 		if found = has && row.Seq < c.end; !found {
@@ -128,22 +128,22 @@ func (c *Catalogue) Chunks(id record.ID) (rec record.Block, ordinal uint64, foun
 
 // confirmed returns a block record after comparing it with the log. If that line cannot be read now, the checksums of
 // the row must do: damage to one line of the log should not take a block's values with it.
-func (c *Catalogue) confirmed(files chain, seq uint64) (record.Block, error) {
+func (c *Catalogue) confirmed(files chain, seq uint64) (Entry, error) {
 	row, found, err := files.find(recordKey(seq))
 	if err != nil || !found {
-		return record.Block{}, errors.Join(err, errRow)
+		return Entry{}, errors.Join(err, errRow)
 	}
 	e, err := parseRecord(row)
 	if err != nil {
-		return record.Block{}, err
+		return Entry{}, err
 	}
 	line, _ := c.source.Log.Line(seq) // what was not read does not parse
 	if rec, err := record.Parse(line); err == nil {
 		if b, isBlock := rec.Body.(*record.Block); !isBlock || !e.Equals(Entry{rec.Seq, *b}) {
-			return record.Block{}, fmt.Errorf("the catalogue and the log differ at record %d", seq)
+			return Entry{}, fmt.Errorf("the catalogue and the log differ at record %d", seq)
 		}
 	}
-	return e.Block, nil
+	return e, nil
 }
 
 // All yields the block records from a seq on, in order. Only their checksums are verified. An error is the last thing that

@@ -111,7 +111,7 @@ func compare(c *Catalogue, log *fakeLog) error {
 	for _, e := range log.blocks {
 		rec, ordinal, found, err := c.Chunks(e.ID)
 		isChunks := e.Number == nil && e.Seq < c.End()
-		if err != nil || found != isChunks || found && (ordinal != chunks || !e.Equals(Entry{e.Seq, rec})) {
+		if err != nil || found != isChunks || found && (ordinal != chunks || !e.Equals(rec)) {
 			return fmt.Errorf("record %d as a chunk block: %+v, %d, %v, %w", e.Seq, rec, ordinal, found, err)
 		}
 		if e.Seq >= c.End() {
@@ -126,7 +126,7 @@ func compare(c *Catalogue, log *fakeLog) error {
 			sum.Numbered, sum.Artifacts = *e.Number+1, sum.Artifacts+e.Count
 			rec, err := c.Numbered(e.Class, *e.Number)
 			count, countErr := c.Count(e.Class, *e.Number)
-			if err := errors.Join(err, countErr); err != nil || count != e.Count || !e.Equals(Entry{e.Seq, rec}) {
+			if err := errors.Join(err, countErr); err != nil || count != e.Count || !e.Equals(rec) {
 				return fmt.Errorf("record %d: %+v, %d, %w", e.Seq, rec, count, err)
 			}
 		}
@@ -270,7 +270,7 @@ func TestWrongRowsAreFound(t *testing.T) {
 		}
 		c := Open(s, log.Size())
 		e := honest[5]
-		if rec, err := c.Numbered(e.Class, *e.Number); err != nil || !e.Equals(Entry{e.Seq, rec}) {
+		if rec, err := c.Numbered(e.Class, *e.Number); err != nil || !e.Equals(rec) {
 			t.Errorf("%s: the lookup gives %+v, %v", name, rec, err)
 		}
 		c.Close()

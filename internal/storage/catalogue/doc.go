@@ -5,7 +5,7 @@
 //
 // The catalogue is a few files in the format of package segment. Each has the block records of one range of the log, and
 // the ranges follow each other from record 0. An update adds one file, which takes in the newest files while they are not
-// much larger. So there are O(log n) files, and each row is written O(log n) times. docs/format.md §12.9 specifies them.
+// much larger. So there are O(log n) files, and each row is written O(log n) times. docs/format.md §12.10 specifies them.
 //
 // A range may end at any commit line, unlike those of the index. Startup can begin inside a run, and one run may have
 // thousands of blocks.

@@ -7,7 +7,7 @@
 //
 //   - In the value index (docs/format.md §12.7), the key is the first bytes of a value's id. Encrypted values have a
 //     second row under their size, since their plaintext can only be found by decrypting them.
-//   - In the term index (§12.9), it is an actor, a class, a data key, a table or a block.
+//   - In the term index (§12.9), it is an actor, a class, a data key or a table.
 //
 // Readers keep nothing between jobs. Each job lists the folder, uses the files that belong to its log, and scans the
 // records that no usable file covers. So a reader needs no lock, and works while another process writes.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"io/fs"
 	"math"
@@ -92,47 +91,6 @@ func (s *Search) Mentions(class string, onlyClear bool, first, last uint64, foun
 	return s.terms.lookUp([]Term{term}, first, last, func(row segment.Row) {
 		found(Mention{Seq: row.Seq, Class: class, Form: Form(row.Key[len(row.Key)-1])})
 	})
-}
-
-// Block is the record of a block.
-type Block struct {
-	Seq    uint64
-	ID     record.ID
-	Number uint64 // 0 for a block without one
-}
-
-// Numbered returns the numbered blocks of a class, in the order of the log.
-func (s *Search) Numbered(class string, first, last uint64) ([]Block, error) {
-	return s.blocks(appendNamed(nil, numberedTerm, class), first, last)
-}
-
-// NumberedAs is [Search.Numbered] for one number.
-func (s *Search) NumberedAs(class string, number, first, last uint64) ([]Block, error) {
-	return s.blocks(binary.BigEndian.AppendUint64(appendNamed(nil, numberedTerm, class), number), first, last)
-}
-
-// Singles returns the blocks of a class that have no number, in the order of the log.
-func (s *Search) Singles(class string, first, last uint64) ([]Block, error) {
-	return s.blocks(appendNamed(nil, singleTerm, class), first, last)
-}
-
-// SinglesWith is [Search.Singles] for one id.
-func (s *Search) SinglesWith(class string, id record.ID, first, last uint64) ([]Block, error) {
-	return s.blocks(append(appendNamed(nil, singleTerm, class), id[:]...), first, last)
-}
-
-func (s *Search) blocks(term Term, first, last uint64) (all []Block, err error) {
-	err = s.terms.lookUp([]Term{term}, first, last, func(row segment.Row) {
-		b := Block{Seq: row.Seq}
-		_, rest, _ := bytes.Cut(row.Key, []byte{0})
-		if len(rest) == 8+len(b.ID) {
-			b.Number, rest = binary.BigEndian.Uint64(rest), rest[8:]
-		}
-		copy(b.ID[:], rest)
-		all = append(all, b)
-	})
-	slices.SortFunc(all, func(a, b Block) int { return cmp.Compare(a.Seq, b.Seq) })
-	return slices.Compact(all), err
 }
 
 // source gives a search the rows of one index: from its files, and from the log where those fail.

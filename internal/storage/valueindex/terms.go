@@ -23,12 +23,10 @@ var termKind = &kind{folder: TermFolder, table: "terms/1", newRows: newTermRows}
 // The first bytes of terms.
 const (
 	actorTerm     = 'a'
-	numberedTerm  = 'b'
 	classTerm     = 'c'
 	dependentTerm = 'd'
 	dataKeyTerm   = 'k'
 	markerTerm    = 'm'
-	singleTerm    = 's'
 	tableTerm     = 't'
 )
 
@@ -82,7 +80,6 @@ func WritesTable(number int64) Term {
 func Dependent() Term { return Term{dependentTerm} }
 
 var (
-	blockFrame    = []byte(`{"v":1,"kind":"block",`)
 	actorField    = []byte(`,"actor":"`)
 	idField       = []byte(`,"id":"`)
 	classField    = []byte(`,"class":"`)
@@ -124,30 +121,13 @@ func (r *termRows) note(term Term, seq uint64) {
 	}
 }
 
-func (r *termRows) add(seq uint64, line []byte, ops [][]byte) (err error) {
-	switch {
-	case bytes.HasPrefix(line, txFrame):
-		err = r.addTransaction(seq, line, ops)
-	case bytes.HasPrefix(line, blockFrame):
-		err = r.addBlock(seq, line)
+func (r *termRows) add(seq uint64, line []byte, ops [][]byte) error {
+	if !bytes.HasPrefix(line, txFrame) {
+		return nil
 	}
-	if err != nil {
+	if err := r.addTransaction(seq, line, ops); err != nil {
 		return fmt.Errorf("record %d: %w", seq, err)
 	}
-	return nil
-}
-
-func (r *termRows) addBlock(seq uint64, line []byte) error {
-	rec, err := record.Parse(line)
-	if err != nil {
-		return err
-	}
-	b := rec.Body.(*record.Block)
-	term := appendNamed(r.key, singleTerm, b.Class)
-	if b.Number != nil {
-		term = binary.BigEndian.AppendUint64(appendNamed(r.key, numberedTerm, b.Class), *b.Number)
-	}
-	r.note(append(term, b.ID[:]...), seq)
 	return nil
 }
 

@@ -8,15 +8,16 @@ import (
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
+	"graven/internal/storage/catalogue"
 	"graven/internal/storage/valueindex"
 	"graven/record"
 	"graven/record/retention"
 )
 
-// TermsAsScan compares the term index with a full parse of the log, for every term that the log has.
+// TermsAsScan compares the term index and the catalogue with a full parse of the log, for every term and block.
 func TermsAsScan(w *ledger.View) error {
 	want := map[string][]uint64{}
-	blocks := map[string][]valueindex.Block{}
+	var blocks []catalogue.Entry
 	for seq := range w.Seq() + 1 {
 		rec, _, err := w.Ledger().RecordAt(seq)
 		if err != nil {
@@ -24,11 +25,7 @@ func TermsAsScan(w *ledger.View) error {
 		}
 		switch body := rec.Body.(type) {
 		case *record.Block:
-			b := valueindex.Block{Seq: seq, ID: body.ID}
-			if body.Number != nil {
-				b.Number = *body.Number
-			}
-			blocks[body.Class] = append(blocks[body.Class], b)
+			blocks = append(blocks, catalogue.Entry{Seq: seq, Block: *body})
 		case *record.Tx:
 			ops, err := w.Ops(seq)
 			if err != nil {
@@ -50,24 +47,28 @@ func TermsAsScan(w *ledger.View) error {
 			}
 		}
 	}
-	for class, all := range blocks {
-		if err := blocksAsScan(search, class, all); err != nil {
-			return err
-		}
-	}
-	return nil
+	return blocksAsScan(search.Blocks, blocks)
 }
 
-func blocksAsScan(search *ledger.Search, class string, want []valueindex.Block) error {
-	numbered, err := search.Index.Numbered(class, 1, search.Next()-1)
-	if err != nil {
-		return err
+func blocksAsScan(list *ledger.BlockList, want []catalogue.Entry) error {
+	var listed []catalogue.Entry
+	for e, err := range list.From(0) {
+		if err != nil {
+			return err
+		}
+		listed = append(listed, e)
 	}
-	singles, err := search.Index.Singles(class, 1, search.Next()-1)
-	got := append(numbered, singles...)
-	slices.SortFunc(got, func(a, b valueindex.Block) int { return int(a.Seq) - int(b.Seq) })
-	if err != nil || !slices.Equal(got, want) {
-		return fmt.Errorf("class %q has the blocks %v and error %v, but the log has %v", class, got, err, want)
+	if !slices.EqualFunc(listed, want, catalogue.Entry.Equals) {
+		return fmt.Errorf("the catalogue lists %v, but the log has %v", listed, want)
+	}
+	for _, e := range want {
+		found, err := list.Chunks(e.ID)
+		if e.Number != nil {
+			found, err = list.Numbered(e.Class, *e.Number)
+		}
+		if err != nil || !found.Equals(e) {
+			return fmt.Errorf("the catalogue has %v and error %v, but the log has %v", found, err, e)
+		}
 	}
 	return nil
 }

@@ -212,6 +212,10 @@ var matrix = map[string]matrixRow{
 	"package/3":         {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "records", "RECORDS")}},
 	"appliance/1":       unread,
 
+	"derived-files/2": {
+		cells: "- - - - - - - - - n n", leftOut: "derived", isOutsideTheLog: true,
+		forgeries: []forgery{editedOnDisk("meta/host/catalogue", "blocks/1", "blocks/9")},
+	},
 	"package/4": {
 		cells: packages, isOutsideTheLog: true, files: "file",
 		forgeries: []forgery{editedEvidence("file", "-4.00", "-9.00"), editedEvidence("file", "first value", "FIRST VALUE")},

@@ -281,6 +281,11 @@ var scenarios = map[string]scenario{
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
 		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,
 	},
+	"derived-files/2": { // four sealed blocks, and a run that has ended
+		store: "snapshot make\nput a one\nsnapshot make\nput b two\nsnapshot make\n" +
+			"sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 17000)'",
+		use: "get a prints=one", trace: "meta/host/catalogue",
+	},
 }
 
 func TestEveryFeatureHasAScenario(t *testing.T) {
