@@ -41,5 +41,5 @@ func (s *session) compareIndexes() {
 	v, err := s.opened.Vault(s.ctx, "main")
 	s.must(err)
 	w := (*ledger.View)(v.View())
-	s.must(errors.Join(vaulttest.TermsAsScan(w), vaulttest.ReachesAsScan(w)))
+	s.must(errors.Join(vaulttest.TermsAsScan(w), vaulttest.ReachesAsScan(w), vaulttest.ReportsAsScan(w, s.now(), s.now().Add(s.short/2))))
 }
