@@ -54,6 +54,11 @@ func (r *Retention) Show(ctx context.Context, key []byte) ([]retention.Version, 
 	return r.engine().Show(ctx, key)
 }
 
+// ShowPage is [Retention.Show] for the newest limit versions that were written before a record. 0 sets no bound on either.
+func (r *Retention) ShowPage(ctx context.Context, key []byte, before, limit uint64) ([]retention.Version, error) {
+	return r.engine().ShowPage(ctx, key, before, limit)
+}
+
 // Explain is [Retention.Show] for one live version, with the rules of the view w. It also returns the time against which
 // periods are compared. In a vault without retention it reads nothing, and sets only the version's Seq and N.
 func (r *Retention) Explain(w *View, e Entry) (v retention.Version, now time.Time, err error) {

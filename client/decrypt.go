@@ -76,19 +76,8 @@ func (h *encryptingHash) Write(p []byte) (int, error) {
 
 // provenValues returns the plaintexts in an answer by the ids of their stored forms. Ciphertext cannot pass as the
 // plaintext of an encrypted value, nor can a value in clear text be replaced by what it would decrypt to.
-func provenValues(r *proof.Result, a *ledgerpb.ProveResponse) (map[record.ID][]byte, error) {
+func provenValues(versions []proof.Version, a *ledgerpb.ProveResponse) (map[record.ID][]byte, error) {
 	enc := map[record.ID]string{}
-	var versions []proof.Version
-	switch claim := r.Claim().(type) {
-	case proof.Listed:
-		for _, e := range claim.Entries {
-			versions = append(versions, VersionOf(e))
-		}
-	case proof.History:
-		versions = claim.Versions
-	default:
-		versions = append(versions, versionOf(r))
-	}
 	for _, v := range versions {
 		if v.Enc != "" {
 			enc[v.Value] = v.Enc
@@ -110,6 +99,20 @@ func provenValues(r *proof.Result, a *ledgerpb.ProveResponse) (map[record.ID][]b
 		}
 	}
 	return values, nil
+}
+
+// versionsOf returns the versions that a proof shows.
+func versionsOf(r *proof.Result) (versions []proof.Version) {
+	switch claim := r.Claim().(type) {
+	case proof.Listed:
+		for _, e := range claim.Entries {
+			versions = append(versions, VersionOf(e))
+		}
+		return versions
+	case proof.History:
+		return claim.Versions
+	}
+	return []proof.Version{versionOf(r)}
 }
 
 // findErased is Get after the server has said that the value is erased. Checking that takes the version's proof.

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"strconv"
 	"time"
 
 	"connectrpc.com/connect"
 
+	"graven/internal/service/paging"
 	"graven/merkle"
 	"graven/proof"
 	"graven/server/ledgerpb"
@@ -24,11 +26,46 @@ import (
 // cut off ends the stream with [connect.CodeUnavailable], which does.
 func (c *Client) Follow(ctx context.Context, from uint64) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		for next, tries := from, (attempts{patience: c.line.patience}); ; {
+		for m, err := range c.messages(ctx, span{from: from}) {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, line := range m.Records {
+				if !yield([]byte(line), nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// span is what a stream is asked for.
+type span struct {
+	from   uint64
+	end    uint64 // the first record that is not needed; 0: all are
+	values bool
+}
+
+func (s span) request(vault string) *connect.Request[ledgerpb.FollowRequest] {
+	request := connect.NewRequest(&ledgerpb.FollowRequest{Vault: vault, From: s.from})
+	if s.end > 0 {
+		request.Header().Set(paging.LimitHeader, strconv.FormatUint(s.end-s.from, 10))
+	}
+	if s.values {
+		request.Header().Set(paging.ValuesHeader, "true")
+	}
+	return request
+}
+
+// messages yields verified messages until the caller stops, and resumes a stream that breaks or ends.
+func (c *Client) messages(ctx context.Context, s span) iter.Seq2[*ledgerpb.FollowResponse, error] {
+	return func(yield func(*ledgerpb.FollowResponse, error) bool) {
+		for next, tries := s.from, (attempts{patience: c.line.patience}); ; {
 			first, began := next, time.Now()
-			err := c.followOnce(ctx, first, func(line []byte) bool {
-				next++
-				return yield(line, nil)
+			err := c.followOnce(ctx, span{first, s.end, s.values}, func(m *ledgerpb.FollowResponse) bool {
+				next += uint64(len(m.Records))
+				return yield(m, nil)
 			})
 			if err == nil {
 				return
@@ -69,25 +106,25 @@ func (c *Client) wasIdle(ctx context.Context, err error, next uint64, lasted tim
 }
 
 // followOnce reads one stream. It returns nil only if yield asked to stop.
-func (c *Client) followOnce(ctx context.Context, from uint64, yield func(line []byte) bool) error {
+func (c *Client) followOnce(ctx context.Context, s span, yield func(*ledgerpb.FollowResponse) bool) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	size, err := c.memory.refresh()
 	if err != nil {
 		return err
 	}
-	stream, err := c.api.Follow(ctx, connect.NewRequest(&ledgerpb.FollowRequest{Vault: c.vault, From: from}))
+	stream, err := c.api.Follow(ctx, s.request(c.vault))
 	if err != nil {
 		return &brokenStream{err}
 	}
 	defer stream.Close()
 	defer cancel() // before Close, which would wait for the rest of the stream
 	var tree merkle.Tree
-	next := from
+	next := s.from
 	for first := true; stream.Receive(); first = false {
 		m := stream.Msg()
 		if first {
-			tree, err = merkle.ReadTree(from, edge(m.Edge))
+			tree, err = merkle.ReadTree(s.from, edge(m.Edge))
 		}
 		if err == nil && m.First != next {
 			err = fmt.Errorf("received record %d, expected record %d", m.First, next)
@@ -99,10 +136,8 @@ func (c *Client) followOnce(ctx context.Context, from uint64, yield func(line []
 			return err
 		}
 		next = tree.Size()
-		for _, line := range m.Records {
-			if !yield([]byte(line)) {
-				return nil
-			}
+		if !yield(m) {
+			return nil
 		}
 	}
 	if err = stream.Err(); err == nil {

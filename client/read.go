@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"graven/internal/service/paging"
 	"graven/proof"
 	"graven/record"
 	"graven/record/encryption"
@@ -81,37 +83,53 @@ type ProveOptions struct {
 // Prove asks for a proof of a subject, as [proof.Result.Subject] writes it. Of a time behind
 // which the log has no record yet, the proof is about now.
 func (c *Client) Prove(ctx context.Context, subject string, o ProveOptions) (*Proof, error) {
-	known, err := c.memory.refresh()
+	r, answer, err := c.prove(ctx, subject, o, 0)
 	if err != nil {
 		return nil, err
+	}
+	p := &Proof{Result: r, File: []byte(answer.Proof)}
+	if p.Values, err = provenValues(versionsOf(r), answer); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// prove verifies the proof in an answer, and nothing else of it. With a limit above 0, the server may answer a history
+// by a page of it, whose proof is about the key.
+func (c *Client) prove(ctx context.Context, subject string, o ProveOptions, limit uint64) (*proof.Result, *ledgerpb.ProveResponse, error) {
+	known, err := c.memory.refresh()
+	if err != nil {
+		return nil, nil, err
 	}
 	request := connect.NewRequest(&ledgerpb.ProveRequest{Vault: c.vault, Subject: subject, KnownSize: known, Cosigned: o.Cosigned || o.Witnesses != nil, Values: o.Values})
 	if o.Uncompressed {
 		request.Header().Set(uncompressedHeader, "true")
 	}
+	if limit > 0 {
+		request.Header().Set(paging.LimitHeader, strconv.FormatUint(limit, 10))
+	}
 	a, err := c.api.Prove(ctx, request)
 	at, about := parseSubject(subject)
 	if err != nil { // no proof says that there is no such op, signature or group, or that the log is younger
 		unproven := strings.HasPrefix(subject, "op:") || strings.HasPrefix(subject, "signed:") || strings.HasPrefix(subject, "transition:") || !at.Time.IsZero()
-		return nil, c.checkMoment(ctx, denied(err, known > 0 && !unproven), at, known)
+		return nil, nil, c.checkMoment(ctx, denied(err, known > 0 && !unproven), at, known)
 	}
 	r, err := c.proven(ctx, known, a.Msg.Proof, a.Msg.Consistency)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	if _, whole := r.Claim().(proof.History); limit > 0 && !whole {
+		_, about = parseSubject("past:" + strings.TrimPrefix(subject, "history:"))
 	}
 	if err := asked(r, at, about); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if q := o.Witnesses; q != nil {
 		if err := q.Met(r.Checkpoint(), q.Cosignatures(r.Checkpoint(), r.Note())); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	p := &Proof{Result: r, File: []byte(a.Msg.Proof)}
-	if p.Values, err = provenValues(r, a.Msg); err != nil {
-		return nil, err
-	}
-	return p, nil
+	return r, a.Msg, nil
 }
 
 // checkMoment refutes a server's claim that a moment is outside a log of known records. Other errors stay as they are.
@@ -246,15 +264,14 @@ func VersionOf(p proof.Present) proof.Version {
 }
 
 // History returns the versions of a key, the newest first, deletions among them: all there are,
-// or were at a moment.
+// or were at a moment. [Client.Versions] fetches only those that you use.
 func (c *Client) History(ctx context.Context, key []byte, at record.Moment) ([]proof.Version, error) {
-	p, err := c.Prove(ctx, "history:"+record.FormatSubjectAt(record.SpaceUser, key, at), ProveOptions{})
-	if err != nil {
-		return nil, err
-	}
-	versions := p.Claim().(proof.History).Versions // its subject says so
-	if len(versions) == 0 {
-		return nil, fmt.Errorf("key %q: %w", key, ErrNotFound)
+	var versions []proof.Version
+	for v, err := range c.versions(ctx, key, VersionsOptions{At: at}, paging.MaxVersions) {
+		if err != nil {
+			return nil, err
+		}
+		versions = append(versions, v.Version)
 	}
 	return versions, nil
 }

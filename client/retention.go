@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"graven/internal/format/retain"
+	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
 	"graven/proof"
@@ -90,11 +92,41 @@ func (r *Retention) Overview(ctx context.Context) (*retention.Overview, error) {
 // Show explains how long the versions of a key are kept. The answer is unverified, also where it calls a version erased.
 // Read that version with [Client.Value] to verify its erasure.
 func (r *Retention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
-	a, err := r.reads.ShowRetention(ctx, connect.NewRequest(&ledgerpb.ShowRetentionRequest{Vault: r.c.vault, Key64: key}))
-	if err != nil {
-		return nil, err
+	return r.ShowPage(ctx, key, 0, 0)
+}
+
+// ShowPage is [Retention.Show] for the newest limit versions that were written before a record. 0 sets no bound on either.
+func (r *Retention) ShowPage(ctx context.Context, key []byte, before, limit uint64) (versions []retention.Version, err error) {
+	for {
+		length := uint64(paging.MaxVersions)
+		if limit > 0 {
+			length = min(length, limit-uint64(len(versions)))
+		}
+		request := connect.NewRequest(&ledgerpb.ShowRetentionRequest{Vault: r.c.vault, Key64: key})
+		request.Header().Set(paging.LimitHeader, strconv.FormatUint(length, 10))
+		if before > 0 {
+			request.Header().Set(paging.BeforeHeader, strconv.FormatUint(before, 10))
+		}
+		a, err := r.reads.ShowRetention(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		page := retentionwire.Each(a.Msg.Versions, retentionwire.FromVersion)
+		// A server before release 0.5.0 sends all versions.
+		page = slices.DeleteFunc(page, func(v retention.Version) bool { return before > 0 && v.Seq >= before })
+		if versions == nil {
+			versions = page
+		} else {
+			versions = append(versions, page...)
+		}
+		if limit > 0 && uint64(len(versions)) >= limit {
+			return versions[:limit], nil
+		}
+		if uint64(len(page)) != length {
+			return versions, nil
+		}
+		before = page[length-1].Seq
 	}
-	return retentionwire.Each(a.Msg.Versions, retentionwire.FromVersion), nil
 }
 
 // Holds lists the holds that were in force after a record, or now if at is 0. It is proven that none is left out.

@@ -236,6 +236,9 @@ func (v *Verifier) verifyChain(file []byte) (*Result, error) {
 	if r.claim, err = p.prove(claim, versions); err != nil {
 		return nil, err
 	}
+	if p.State.Leaf != nil {
+		r.created = p.State.Leaf.Created
+	}
 	return &r, nil
 }
 

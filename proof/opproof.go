@@ -124,5 +124,6 @@ func (v *Verifier) verifyOp(file []byte) (*Result, error) {
 		return nil, fmt.Errorf("%w %d: op %d: %w", ErrDamaged, seq, p.Number, err)
 	}
 	r.claim = OpProven{Seq: seq, Number: p.Number, Op: op, Line: line, Record: rec}
+	r.txLine = bytes.Clone(p.Evidence.Record)
 	return &r, nil
 }

@@ -31,6 +31,9 @@ type Result struct {
 	signers    []VKey     // keys that it knows and that have signed the checkpoint
 	cosigned   []Cosigned // those among them that are cosigners'
 
+	created uint64 // of a key in the past: the record that wrote its version 1
+	txLine  []byte // of an op: the line of its transaction
+
 	earlier []record.Predecessor // of a consistency proof: the log's earlier origins, if the verifier knows them
 }
 

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"graven"
+	"graven/reads"
 )
 
 // errEnding: the server takes no new requests.
@@ -147,6 +148,8 @@ type body struct {
 	// recorded: what is answered was.
 	recorded bool
 	owes     *desk // what the caller reads there must be recorded before he has it; nil: there is nothing
+	// streamed is all that a stream will show, if one event records it.
+	streamed *reads.Items
 
 	// checking guards what a check of the caller's grant changes: owes and the response header. A SQL statement
 	// makes such checks from several goroutines, all of which end before the response begins.

@@ -226,6 +226,9 @@ func (b *body) told(ask, answer any, failed error) error {
 		}
 		return err
 	}
+	if b.streamed != nil && answer != nil {
+		items = *b.streamed
+	}
 	if failed != nil {
 		e.Outcome = codeOf(failed).String()
 	}
@@ -278,7 +281,7 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 		}
 	case *ledgerpb.FollowRequest:
 		if a, ok := answer.(*ledgerpb.FollowResponse); ok && a != nil {
-			lines(items, a.Records)
+			showMessage(items, a)
 		}
 	case *ledgerpb.FindRequest:
 		if a, ok := answer.(*ledgerpb.FindResponse); ok && a != nil {
@@ -288,6 +291,7 @@ func shown(ask, answer any, items *reads.Items) (e reads.Event, shows bool, err 
 		e.Key, e.Range = keysOf(q.Subject)
 		if a, ok := answer.(*ledgerpb.ProveResponse); ok && a != nil {
 			items.Line([]byte(a.Proof))
+			lines(items, a.Versions)
 			for _, x := range a.Values {
 				items.Line(x)
 			}

@@ -73,20 +73,21 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 	if err := reserve(r.Context(), pageMemory); err != nil {
 		return nil, err
 	}
-	log := reads.View(own.View())
-	for x, err := range reads.By(log, d.actor()) {
+	newest := own.View()
+	earlier, err := newest.At(min(max(before, 1)-1, newest.Seq()))
+	if err != nil {
+		return nil, err
+	}
+	for x, err := range reads.By(reads.View(earlier), d.actor()) {
 		if err != nil {
 			return nil, err
-		}
-		if x.Seq >= before {
-			continue
 		}
 		if len(list) == maxPage {
 			return list, nil
 		}
 		list = append(list, ownRead{Seq: x.Seq, Time: x.Time, Event: x.Event})
 	}
-	gaps, err := reads.Gaps(log)
+	gaps, err := reads.Gaps(reads.View(newest))
 	for _, g := range gaps {
 		list = append(list, ownRead{Seq: g.Seq, Gap: &g})
 	}

@@ -14,8 +14,9 @@ import (
 
 var errNoEntries = errors.New("expected a list subject, or a key at a record or time")
 
-// entriesOf returns the versions that a subject is about, with the view at its moment and in its space.
-func entriesOf(w *graven.View, subject string) (_ *graven.View, _ iter.Seq2[graven.Entry, error], err error) {
+// entriesOf returns the versions that a subject is about, with the view at its moment and in its space. Of a history
+// it returns only the newest pageLength, unless that is 0.
+func entriesOf(w *graven.View, subject string, pageLength int) (_ *graven.View, _ iter.Seq2[graven.Entry, error], err error) {
 	word, rest, _ := strings.Cut(subject, ":")
 	var s record.RangeSubject
 	switch word {
@@ -41,13 +42,20 @@ func entriesOf(w *graven.View, subject string) (_ *graven.View, _ iter.Seq2[grav
 	case "past":
 		return w, func(yield func(graven.Entry, error) bool) { yield(w.Get(s.From)) }, nil
 	}
-	return w, w.History(s.From), nil
+	return w, func(yield func(graven.Entry, error) bool) {
+		count := 0
+		for e, err := range w.History(s.From) {
+			if count++; !yield(e, err) || count == pageLength {
+				return
+			}
+		}
+	}, nil
 }
 
 // valuesOf reads the values of the keys that a subject is about, as many as an answer holds. Clients match values by
 // their hashes, so bytes are left out if any of their versions here is erased. A request for one value alone says why.
-func valuesOf(w *graven.View, subject string, mayErase bool) (values [][]byte, decrypted []*ledgerpb.DecryptedValue, err error) {
-	w, entries, err := entriesOf(w, subject)
+func valuesOf(w *graven.View, subject string, pageLength int, mayErase bool) (values [][]byte, decrypted []*ledgerpb.DecryptedValue, err error) {
+	w, entries, err := entriesOf(w, subject, pageLength)
 	if err != nil {
 		return nil, nil, err
 	}

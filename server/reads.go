@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/internal/service/errkind"
+	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/proof"
 	"graven/record"
@@ -335,6 +336,10 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 	if r.Msg.Subject == "" {
 		return nil, invalid("subject: a value is required")
 	}
+	most, err := numberHeader(r.Header(), paging.LimitHeader)
+	if err != nil {
+		return nil, err
+	}
 	a, prefix := scopeOf(r.Msg.Subject)
 	v, err := l.vault(ctx, r.Msg.Vault, a, prefix)
 	if err != nil {
@@ -362,15 +367,24 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 	}
 	defer done()
 	out := &ledgerpb.ProveResponse{}
-	out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return w.Prove(r.Msg.Subject) })
+	subject := r.Msg.Subject
+	// A page shows the record of the newest version too, which the role admin alone may not see.
+	rest, paged := strings.CutPrefix(subject, "history:")
+	if paged = paged && most > 0 && a != manage; paged {
+		subject = "past:" + rest
+	}
+	out.Proof, out.Consistency, err = makeProof(w, r.Msg.KnownSize, func() ([]byte, error) { return w.Prove(subject) })
+	if err == nil && paged {
+		out.Versions, err = proveVersions(w, r.Msg.Subject, most)
+	}
 	if err == nil && r.Msg.Values {
 		if _, err := l.vault(ctx, r.Msg.Vault, read, prefix); err != nil {
 			return nil, err
 		}
-		out.Values, out.Decrypted, err = valuesOf(w, r.Msg.Subject, retains(v))
+		out.Values, out.Decrypted, err = valuesOf(w, r.Msg.Subject, len(out.Versions), retains(v))
 	}
 	if err == nil && retentionwire.WantsNotes(r.Header()) {
-		out.Notes, err = notesOf(w, r.Msg.Subject)
+		out.Notes, err = notesOf(w, r.Msg.Subject, len(out.Versions))
 	}
 	return connect.NewResponse(out), err
 }

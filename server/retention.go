@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -9,6 +10,7 @@ import (
 
 	"graven"
 	"graven/internal/format/retain"
+	"graven/internal/service/paging"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
 	"graven/record/retention"
@@ -58,12 +60,17 @@ func (l *retentionService) ShowRetention(ctx context.Context, r *connect.Request
 	if err != nil {
 		return nil, err
 	}
+	before, err1 := numberHeader(r.Header(), paging.BeforeHeader)
+	most, err2 := numberHeader(r.Header(), paging.LimitHeader)
+	if err := cmp.Or(err1, err2); err != nil {
+		return nil, err
+	}
 	manager, done, err := l.longRead(ctx, r.Msg.Vault, key)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	versions, err := manager.Show(ctx, key)
+	versions, err := manager.ShowPage(ctx, key, before, most)
 	return connect.NewResponse(&ledgerpb.ShowRetentionResponse{Versions: retentionwire.Each(versions, retentionwire.Version)}), err
 }
 

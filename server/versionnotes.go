@@ -53,8 +53,8 @@ func newestNote(w *graven.View, key []byte) *ledgerpb.VersionNote {
 }
 
 // notesOf returns the notes of the versions in the proof of a subject.
-func notesOf(w *graven.View, subject string) (notes []*ledgerpb.VersionNote, err error) {
-	w, entries, err := entriesOf(w, subject)
+func notesOf(w *graven.View, subject string, pageLength int) (notes []*ledgerpb.VersionNote, err error) {
+	w, entries, err := entriesOf(w, subject, pageLength)
 	if errors.Is(err, errNoEntries) {
 		return nil, nil
 	} else if err != nil {

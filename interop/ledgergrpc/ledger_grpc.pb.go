@@ -79,7 +79,8 @@ type LedgerServiceClient interface {
 	// ListRecords returns lines of the log as they are.
 	ListRecords(ctx context.Context, in *ListRecordsRequest, opts ...grpc.CallOption) (*ListRecordsResponse, error)
 	// Follow sends the log from a record on, and then what is committed, as it happens. Each
-	// message can be held against the signed checkpoint in it, as far as it goes.
+	// message can be held against the signed checkpoint in it, as far as it goes. With the header
+	// "Graven-Limit: N" it ends after N records, at most 65,536, or earlier at the end of the log.
 	Follow(ctx context.Context, in *FollowRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[FollowResponse], error)
 	// Prove makes any proof that there is.
 	Prove(ctx context.Context, in *ProveRequest, opts ...grpc.CallOption) (*ProveResponse, error)
@@ -290,7 +291,8 @@ type LedgerServiceServer interface {
 	// ListRecords returns lines of the log as they are.
 	ListRecords(context.Context, *ListRecordsRequest) (*ListRecordsResponse, error)
 	// Follow sends the log from a record on, and then what is committed, as it happens. Each
-	// message can be held against the signed checkpoint in it, as far as it goes.
+	// message can be held against the signed checkpoint in it, as far as it goes. With the header
+	// "Graven-Limit: N" it ends after N records, at most 65,536, or earlier at the end of the log.
 	Follow(*FollowRequest, grpc.ServerStreamingServer[FollowResponse]) error
 	// Prove makes any proof that there is.
 	Prove(context.Context, *ProveRequest) (*ProveResponse, error)
@@ -1008,7 +1010,8 @@ type RetentionServiceClient interface {
 	GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error)
 	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
 	SetClass(ctx context.Context, in *SetClassRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
-	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	// ShowRetention explains how long the versions of a key are kept, the newest first. The header
+	// "Graven-Limit: N" asks for at most N, and "Graven-Before: SEQ" for those of earlier records.
 	ShowRetention(ctx context.Context, in *ShowRetentionRequest, opts ...grpc.CallOption) (*ShowRetentionResponse, error)
 	// ExtendRetention keeps the values of a scope at least until a time.
 	ExtendRetention(ctx context.Context, in *ExtendRetentionRequest, opts ...grpc.CallOption) (*RetentionReceipt, error)
@@ -1158,7 +1161,8 @@ type RetentionServiceServer interface {
 	GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error)
 	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
 	SetClass(context.Context, *SetClassRequest) (*RetentionReceipt, error)
-	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	// ShowRetention explains how long the versions of a key are kept, the newest first. The header
+	// "Graven-Limit: N" asks for at most N, and "Graven-Before: SEQ" for those of earlier records.
 	ShowRetention(context.Context, *ShowRetentionRequest) (*ShowRetentionResponse, error)
 	// ExtendRetention keeps the values of a scope at least until a time.
 	ExtendRetention(context.Context, *ExtendRetentionRequest) (*RetentionReceipt, error)

@@ -2902,7 +2902,10 @@ type FollowResponse struct {
 	Proof string `protobuf:"bytes,3,opt,name=proof,proto3" json:"proof,omitempty"`
 	// In the first message: the roots, in base64, of the largest whole subtrees that the records
 	// before `first` make, from the left. From them and the records that root follows.
-	Edge          []string `protobuf:"bytes,4,rep,name=edge,proto3" json:"edge,omitempty"`
+	Edge []string `protobuf:"bytes,4,rep,name=edge,proto3" json:"edge,omitempty"`
+	// Only from a read ledger, with the headers Graven-Limit and "Graven-Values: true": the values
+	// of these records, each once and in any order. Those that cannot be read are left out.
+	Values        [][]byte `protobuf:"bytes,5,rep,name=values,proto3" json:"values,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2961,6 +2964,13 @@ func (x *FollowResponse) GetProof() string {
 func (x *FollowResponse) GetEdge() []string {
 	if x != nil {
 		return x.Edge
+	}
+	return nil
+}
+
+func (x *FollowResponse) GetValues() [][]byte {
+	if x != nil {
+		return x.Values
 	}
 	return nil
 }
@@ -3055,8 +3065,13 @@ type ProveResponse struct {
 	// 3 MiB are left out.
 	Values [][]byte `protobuf:"bytes,3,rep,name=values,proto3" json:"values,omitempty"`
 	// The same for encrypted values. Those that are erased, or whose key is missing, are left out.
-	Decrypted     []*DecryptedValue `protobuf:"bytes,4,rep,name=decrypted,proto3" json:"decrypted,omitempty"`
-	Notes         []*VersionNote    `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"` // only with the header Graven-Notes: true
+	Decrypted []*DecryptedValue `protobuf:"bytes,4,rep,name=decrypted,proto3" json:"decrypted,omitempty"`
+	Notes     []*VersionNote    `protobuf:"bytes,5,rep,name=notes,proto3" json:"notes,omitempty"` // only with the header Graven-Notes: true
+	// With the header "Graven-Limit: N", a history is answered by a page of it. `proof` is then about
+	// the key at that moment, and these are the proofs of the ops that wrote its newest versions up
+	// to then: at most N, 1,000, or about 3 MiB. `values` and `notes` are about the same versions.
+	// The next page is the history as of the record before the last one here.
+	Versions      []string `protobuf:"bytes,6,rep,name=versions,proto3" json:"versions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3122,6 +3137,13 @@ func (x *ProveResponse) GetDecrypted() []*DecryptedValue {
 func (x *ProveResponse) GetNotes() []*VersionNote {
 	if x != nil {
 		return x.Notes
+	}
+	return nil
+}
+
+func (x *ProveResponse) GetVersions() []string {
+	if x != nil {
+		return x.Versions
 	}
 	return nil
 }
@@ -8043,25 +8065,27 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\alargest\x18\x03 \x01(\x04R\alargest\"9\n" +
 	"\rFollowRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x12\n" +
-	"\x04from\x18\x02 \x01(\x04R\x04from\"j\n" +
+	"\x04from\x18\x02 \x01(\x04R\x04from\"\x82\x01\n" +
 	"\x0eFollowResponse\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x18\n" +
 	"\arecords\x18\x02 \x03(\tR\arecords\x12\x14\n" +
 	"\x05proof\x18\x03 \x01(\tR\x05proof\x12\x12\n" +
-	"\x04edge\x18\x04 \x03(\tR\x04edge\"\x91\x01\n" +
+	"\x04edge\x18\x04 \x03(\tR\x04edge\x12\x16\n" +
+	"\x06values\x18\x05 \x03(\fR\x06values\"\x91\x01\n" +
 	"\fProveRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x1d\n" +
 	"\n" +
 	"known_size\x18\x03 \x01(\x04R\tknownSize\x12\x1a\n" +
 	"\bcosigned\x18\x04 \x01(\bR\bcosigned\x12\x16\n" +
-	"\x06values\x18\x05 \x01(\bR\x06values\"\xc6\x01\n" +
+	"\x06values\x18\x05 \x01(\bR\x06values\"\xe2\x01\n" +
 	"\rProveResponse\x12\x14\n" +
 	"\x05proof\x18\x01 \x01(\tR\x05proof\x12 \n" +
 	"\vconsistency\x18\x02 \x01(\tR\vconsistency\x12\x16\n" +
 	"\x06values\x18\x03 \x03(\fR\x06values\x127\n" +
 	"\tdecrypted\x18\x04 \x03(\v2\x19.graven.v1.DecryptedValueR\tdecrypted\x12,\n" +
-	"\x05notes\x18\x05 \x03(\v2\x16.graven.v1.VersionNoteR\x05notes\"C\n" +
+	"\x05notes\x18\x05 \x03(\v2\x16.graven.v1.VersionNoteR\x05notes\x12\x1a\n" +
+	"\bversions\x18\x06 \x03(\tR\bversions\"C\n" +
 	"\x0eDecryptedValue\x12\x14\n" +
 	"\x05value\x18\x01 \x01(\fR\x05value\x12\x1b\n" +
 	"\tvalue_key\x18\x02 \x01(\tR\bvalueKey\"L\n" +

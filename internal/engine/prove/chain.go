@@ -48,10 +48,14 @@ func proveChain(w *ledger.View, key []byte, at uint64, whole bool) ([]byte, erro
 	if err != nil {
 		return nil, w.Ledger().Damaged(err)
 	}
+	size := 0
 	for _, ver := range older {
 		e, err := evidence(w, ver.Seq, uint64(ver.Op))
 		if err != nil {
 			return nil, err
+		}
+		if size += len(e.Record) + len(e.Op); size > proof.MaxFile {
+			return nil, historyTooLong(size)
 		}
 		p.Older = append(p.Older, e)
 		seqs = append(seqs, ver.Seq)
@@ -59,7 +63,16 @@ func proveChain(w *ledger.View, key []byte, at uint64, whole bool) ([]byte, erro
 	if p.Path, err = together(w, seqs...); err != nil {
 		return nil, err
 	}
-	return p.Encode()
+	file, err := p.Encode()
+	if len(file) > proof.MaxFile {
+		return nil, historyTooLong(len(file))
+	}
+	return file, err
+}
+
+// historyTooLong refuses a proof that no verifier would read.
+func historyTooLong(size int) error {
+	return &base.LimitError{Field: "bytes in the proof of a history (prove single versions, or list them with graven history)", Value: uint64(size), Limit: proof.MaxFile}
 }
 
 // wayBack are the older versions that a proof shows, from the newest on: those on

@@ -2,9 +2,11 @@ package retentionadmin
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
+	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
 	"graven/record/encryption"
@@ -13,12 +15,26 @@ import (
 
 // Show implements [retention.Manager].
 func (a *Admin) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
+	return a.ShowPage(ctx, key, 0, 0)
+}
+
+// ShowPage is Show for the newest limit versions that were written before a record. 0 sets no bound on either.
+func (a *Admin) ShowPage(ctx context.Context, key []byte, before, limit uint64) ([]retention.Version, error) {
 	s, err := a.read()
 	if err != nil {
 		return nil, err
 	}
+	earlier := s.view
+	if before > 0 {
+		if earlier, err = s.view.At(min(before-1, s.view.Seq())); err != nil {
+			return nil, err
+		}
+	}
 	versions := []retention.Version{}
-	for e, err := range s.view.History(key) {
+	for e, err := range earlier.History(key) {
+		if before > 0 && errors.Is(err, base.ErrNotFound) {
+			break
+		}
 		if err == nil {
 			err = ctx.Err()
 		}
@@ -33,6 +49,9 @@ func (a *Admin) Show(ctx context.Context, key []byte) ([]retention.Version, erro
 			return nil, err
 		}
 		versions = append(versions, v)
+		if uint64(len(versions)) == limit {
+			break
+		}
 	}
 	return versions, nil
 }

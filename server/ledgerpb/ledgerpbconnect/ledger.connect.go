@@ -160,7 +160,8 @@ type LedgerServiceClient interface {
 	// ListRecords returns lines of the log as they are.
 	ListRecords(context.Context, *connect.Request[ledgerpb.ListRecordsRequest]) (*connect.Response[ledgerpb.ListRecordsResponse], error)
 	// Follow sends the log from a record on, and then what is committed, as it happens. Each
-	// message can be held against the signed checkpoint in it, as far as it goes.
+	// message can be held against the signed checkpoint in it, as far as it goes. With the header
+	// "Graven-Limit: N" it ends after N records, at most 65,536, or earlier at the end of the log.
 	Follow(context.Context, *connect.Request[ledgerpb.FollowRequest]) (*connect.ServerStreamForClient[ledgerpb.FollowResponse], error)
 	// Prove makes any proof that there is.
 	Prove(context.Context, *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error)
@@ -394,7 +395,8 @@ type LedgerServiceHandler interface {
 	// ListRecords returns lines of the log as they are.
 	ListRecords(context.Context, *connect.Request[ledgerpb.ListRecordsRequest]) (*connect.Response[ledgerpb.ListRecordsResponse], error)
 	// Follow sends the log from a record on, and then what is committed, as it happens. Each
-	// message can be held against the signed checkpoint in it, as far as it goes.
+	// message can be held against the signed checkpoint in it, as far as it goes. With the header
+	// "Graven-Limit: N" it ends after N records, at most 65,536, or earlier at the end of the log.
 	Follow(context.Context, *connect.Request[ledgerpb.FollowRequest], *connect.ServerStream[ledgerpb.FollowResponse]) error
 	// Prove makes any proof that there is.
 	Prove(context.Context, *connect.Request[ledgerpb.ProveRequest]) (*connect.Response[ledgerpb.ProveResponse], error)
@@ -823,7 +825,8 @@ type RetentionServiceClient interface {
 	GetRetention(context.Context, *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error)
 	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
 	SetClass(context.Context, *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
-	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	// ShowRetention explains how long the versions of a key are kept, the newest first. The header
+	// "Graven-Limit: N" asks for at most N, and "Graven-Before: SEQ" for those of earlier records.
 	ShowRetention(context.Context, *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error)
 	// ExtendRetention keeps the values of a scope at least until a time.
 	ExtendRetention(context.Context, *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
@@ -1002,7 +1005,8 @@ type RetentionServiceHandler interface {
 	GetRetention(context.Context, *connect.Request[ledgerpb.GetRetentionRequest]) (*connect.Response[ledgerpb.GetRetentionResponse], error)
 	// SetClass creates a class or replaces its rules. The first class switches retention on, for good.
 	SetClass(context.Context, *connect.Request[ledgerpb.SetClassRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)
-	// ShowRetention explains how long the versions of a key are kept, the newest first.
+	// ShowRetention explains how long the versions of a key are kept, the newest first. The header
+	// "Graven-Limit: N" asks for at most N, and "Graven-Before: SEQ" for those of earlier records.
 	ShowRetention(context.Context, *connect.Request[ledgerpb.ShowRetentionRequest]) (*connect.Response[ledgerpb.ShowRetentionResponse], error)
 	// ExtendRetention keeps the values of a scope at least until a time.
 	ExtendRetention(context.Context, *connect.Request[ledgerpb.ExtendRetentionRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error)

@@ -1,0 +1,21 @@
+// Package paging names the request headers with which a client asks for a part of a long answer.
+//
+// They are not fields of the requests, because a server refuses a field that it does not know. A server before
+// release 0.5.0 ignores the headers and sends its usual answer, so a client must accept that too.
+package paging
+
+const (
+	// LimitHeader is the most versions that Prove of a history or ShowRetention returns, or the most records that
+	// Follow sends before it ends.
+	LimitHeader = "Graven-Limit"
+	// BeforeHeader makes ShowRetention skip the versions from this record on.
+	BeforeHeader = "Graven-Before"
+	// ValuesHeader, set to "true", makes a limited Follow of a read ledger send the values of its records.
+	ValuesHeader = "Graven-Values"
+)
+
+// MaxVersions is the most versions in a page of a history.
+const MaxVersions = 1000
+
+// MaxRecords is the most records in a limited Follow.
+const MaxRecords = 1 << 16
