@@ -117,10 +117,13 @@ func (e *Event) keys(actor string) [][]byte {
 	return list
 }
 
+// selfKey has the reads of the read ledger itself.
+const selfKey = "self"
+
 func (e *Event) about() []byte {
 	switch {
 	case e.Self:
-		return []byte("self")
+		return []byte(selfKey)
 	case e.Range:
 		return append([]byte("range/"), e.Key[:min(len(e.Key), record.MaxKey-len("range/"))]...)
 	case e.Key != nil:

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"slices"
 	"time"
 
 	"graven"
@@ -59,23 +58,23 @@ func Refused(w Log) iter.Seq2[Read, error] { return history(w, []byte("refused")
 // queries that may have shown it although they failed. With none, nobody has read it through a server, and
 // [graven.View.Prove] of the histories of [Keys] shows that to others.
 func About(w Log, key []byte) iter.Seq2[Read, error] {
-	return func(yield func(Read, error) bool) {
-		var list []Read
-		for _, at := range Keys(key) {
-			for r, err := range history(w, at) {
-				if err != nil {
-					yield(r, err)
-					return
-				}
-				showedNothing := string(at) == FailedKey && r.Event != nil && !r.mayShowAnyKey()
-				if !showedNothing {
-					list = append(list, r)
-				}
-			}
+	var lists []iter.Seq2[Read, error]
+	for _, at := range Keys(key) {
+		list := history(w, at)
+		if string(at) == FailedKey {
+			list = mayHaveShownData(list)
 		}
-		slices.SortFunc(list, func(a, b Read) int { return cmp.Compare(b.Seq, a.Seq) })
-		for _, r := range list {
-			if !yield(r, nil) {
+		lists = append(lists, list)
+	}
+	return newestFirst(lists)
+}
+
+// mayHaveShownData drops the failed requests that showed nothing.
+func mayHaveShownData(failed iter.Seq2[Read, error]) iter.Seq2[Read, error] {
+	return func(yield func(Read, error) bool) {
+		for r, err := range failed {
+			showedNothing := err == nil && r.Event != nil && !r.mayShowAnyKey()
+			if !showedNothing && !yield(r, err) {
 				return
 			}
 		}
@@ -105,10 +104,27 @@ func Keys(key []byte) [][]byte {
 }
 
 // All yields every event, the newest first. Behind one that is none (the error wraps [graven.ErrDamaged]) it goes on.
-func All(w Log) iter.Seq2[Read, error] {
+func All(w Log) iter.Seq2[Read, error] { return Scan(w, ScanOptions{}) }
+
+// ScanOptions narrow a [Scan]. Both are decided from a record's line, so an event that they exclude is not read.
+type ScanOptions struct {
+	// WithoutSelf leaves out the reads of the read ledger itself.
+	WithoutSelf bool
+	// Since ends the scan at the first record with an earlier time.
+	Since time.Time
+}
+
+// errTooOld ends a scan.
+var errTooOld = errors.New("the record is older than the scan")
+
+// Scan is [All] for some of the events.
+func Scan(w Log, o ScanOptions) iter.Seq2[Read, error] {
 	return func(yield func(Read, error) bool) {
 		for n := range w.Seq() + 1 {
-			r, is, err := at(w, w.Seq()-n)
+			r, is, err := o.at(w, w.Seq()-n)
+			if errors.Is(err, errTooOld) {
+				return
+			}
 			ends := err != nil && !errors.Is(err, graven.ErrDamaged) && !errors.Is(err, graven.ErrUnsupported)
 			if (err != nil || is) && !yield(r, err) || ends {
 				return
@@ -134,7 +150,9 @@ func history(w Log, key []byte) iter.Seq2[Read, error] {
 }
 
 // at reads the event of a record; false: it is a record of another kind.
-func at(w Log, seq uint64) (r Read, is bool, err error) {
+func at(w Log, seq uint64) (r Read, is bool, err error) { return ScanOptions{}.at(w, seq) }
+
+func (o ScanOptions) at(w Log, seq uint64) (r Read, is bool, err error) {
 	line, err := w.Record(seq)
 	if err != nil {
 		return r, false, err
@@ -143,6 +161,9 @@ func at(w Log, seq uint64) (r Read, is bool, err error) {
 	if err != nil {
 		return r, false, fmt.Errorf("%w: record %d: %w", graven.ErrDamaged, seq, err)
 	}
+	if rec.Time.Before(o.Since) {
+		return r, false, errTooOld
+	}
 	tx, is := rec.Body.(*record.Tx)
 	if !is {
 		return r, false, nil
@@ -150,6 +171,9 @@ func at(w Log, seq uint64) (r Read, is bool, err error) {
 	ops, err := w.Ops(seq)
 	if err != nil {
 		return r, false, err
+	}
+	if o.WithoutSelf && string(ops[0].Key) == selfKey {
+		return r, false, nil
 	}
 	if listsWindows(ops) {
 		if _, err := windowsOf(w, seq, ops); err != nil || keeps(ops) {

@@ -41,7 +41,7 @@ func historyCommand(a *cli.App) *cobra.Command {
 			defer notes.end()
 			return l.End(target.WithKeyValuesAt(cmd.Context(), a, at, func(_ target.Ledger, w target.View) error {
 				n, authors := 0, &authors{a: a, view: w}
-				for e, err := range w.History(key) {
+				for e, err := range target.NewestVersions(w, key, limit) {
 					if err == nil {
 						err = cmd.Context().Err()
 					}

@@ -68,7 +68,7 @@ func (c *filingCheck) matches(key string, seq uint64) bool {
 
 // fits reports whether a version has what its binding gives. Its record does not tell, and it may be older than the binding.
 func (c *filingCheck) fits(b graven.Bound, key []byte, seq uint64) bool {
-	versions, _ := c.vault.Retention().Show(c.ctx, key)
+	versions, _ := ShowPage(c.ctx, c.vault.Retention(), key, seq+1, 1)
 	return !slices.ContainsFunc(versions, func(v retention.Version) bool {
 		return v.Seq == seq && (v.Class != b.Class || b.Encrypted && v.DataKey == "" || b.NeedsSubject() && v.Pseudonym == "")
 	})

@@ -49,7 +49,7 @@ func (r *Remote) VKeys() []string { return []string{r.Client.VKey()} }
 // here.
 func (r *Remote) View() View {
 	head, note := r.Client.Checkpoint()
-	return &remoteView{Remote: r, head: head, note: note, pos: head.Size - 1, window: &window{}}
+	return &remoteView{Remote: r, head: head, note: note, pos: head.Size - 1, window: r.newWindow()}
 }
 
 // remoteTx is a transaction for a server.

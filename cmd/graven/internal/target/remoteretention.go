@@ -76,7 +76,22 @@ func (r remoteRetention) Effect(ctx context.Context, a retention.Action) (*reten
 }
 
 func (r remoteRetention) Show(ctx context.Context, key []byte) ([]retention.Version, error) {
-	versions, err := r.remote.Show(ctx, key)
+	return r.ShowPage(ctx, key, 0, 0)
+}
+
+// ShowPage is [retention.Manager.Show] for the newest limit versions that were written before a record. 0 sets no bound
+// on either. m is from [Ledger.Retention].
+func ShowPage(ctx context.Context, m retention.Manager, key []byte, before, limit uint64) ([]retention.Version, error) {
+	return m.(pagedManager).ShowPage(ctx, key, before, limit)
+}
+
+// pagedManager has a method that [retention.Manager] cannot get, because programs may implement that interface.
+type pagedManager interface {
+	ShowPage(ctx context.Context, key []byte, before, limit uint64) ([]retention.Version, error)
+}
+
+func (r remoteRetention) ShowPage(ctx context.Context, key []byte, before, limit uint64) ([]retention.Version, error) {
+	versions, err := r.remote.ShowPage(ctx, key, before, limit)
 	for _, v := range versions {
 		if (v.Erased != nil || v.Lost != nil) && err == nil {
 			err = r.vault.checkErased(ctx, key, v)

@@ -14,8 +14,10 @@ import (
 	"graven"
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/logwindow"
 	encrypted "graven/internal/util/spool"
 	"graven/proof"
+	"graven/reads"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -32,17 +34,40 @@ type remoteView struct {
 	window   *window
 }
 
-// window are lines that were fetched ahead.
+// window is what was fetched ahead.
 type window struct {
-	first uint64
-	lines [][]byte
-	last  uint64 // the record that was asked for last
+	logwindow.Window
+	last uint64 // the record that was asked for last
+
+	version client.KeyVersion // the one that a history has yielded last
+}
+
+func (r *Remote) newWindow() *window {
+	_, isReadLedger := reads.Of(r.Name())
+	return &window{Window: logwindow.Window{Grows: isReadLedger}}
+}
+
+// FetchValuesAhead makes a view of a server's read ledger, and the views derived from it, fetch the values of records
+// and histories together with them. The server would otherwise record one more read for each value.
+func FetchValuesAhead(v View) {
+	if w, remote := v.(*remoteView); remote {
+		w.window.Values = true
+	}
+}
+
+// value returns a value of a record that was fetched ahead.
+func (f *window) value(seq uint64, id record.ID) (Value, bool) {
+	content, ok := f.Value(seq, id)
+	if v := &f.version; v.Content != nil && v.Seq == seq && v.Value == id && v.Enc == "" {
+		content, ok = v.Content, true
+	}
+	return fetched{bytes.NewReader(content), uint64(len(content)), nil}, ok
 }
 
 // ViewWithLine returns the newest view. line is record seq, already verified, so the view does not fetch it again.
 func (r *Remote) ViewWithLine(seq uint64, line []byte) View {
 	w := r.View().(*remoteView)
-	w.window.first, w.window.lines = seq, [][]byte{line}
+	w.window.Set(seq, line)
 	return w
 }
 
@@ -129,19 +154,31 @@ func (w *remoteView) Get(key []byte) (graven.Entry, error) {
 }
 
 // History implements [View].
-func (w *remoteView) History(key []byte) iter.Seq2[graven.Entry, error] {
+func (w *remoteView) History(key []byte) iter.Seq2[graven.Entry, error] { return w.history(key, 0) }
+
+// NewestVersions is [View.History] for a caller that stops after limit versions, so that a server sends no more. 0 is
+// no limit.
+func NewestVersions(v View, key []byte, limit int) iter.Seq2[graven.Entry, error] {
+	if w, remote := v.(*remoteView); remote {
+		return w.history(key, uint64(limit))
+	}
+	return v.History(key)
+}
+
+func (w *remoteView) history(key []byte, limit uint64) iter.Seq2[graven.Entry, error] {
 	return func(yield func(graven.Entry, error) bool) {
 		if w.pos == 0 {
 			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
 			return
 		}
-		versions, err := w.Client.History(w.notes.Collecting(w.ctx), key, w.at())
-		if err != nil {
-			yield(graven.Entry{}, Answered(err))
-			return
-		}
-		for i := range versions {
-			if !yield(w.entryOf(key, &versions[i]), nil) {
+		o := client.VersionsOptions{At: w.at(), Limit: limit, Values: w.window.Values}
+		for v, err := range w.Client.Versions(w.notes.Collecting(w.ctx), key, o) {
+			if err != nil {
+				yield(graven.Entry{}, Answered(err))
+				return
+			}
+			w.window.version = v
+			if !yield(w.entryOf(key, &v.Version), nil) {
 				return
 			}
 		}
@@ -178,29 +215,20 @@ func (w *remoteView) Record(seq uint64) ([]byte, error) {
 	f := w.window
 	last := f.last
 	f.last = seq
-	if seq >= f.first && seq < f.first+uint64(len(f.lines)) {
-		return f.lines[seq-f.first], nil
-	}
-	const most = 1000
-	first := seq
+	line, ahead := f.Line(seq)
+	var err error
 	switch {
+	case ahead:
+	case seq == f.version.Seq && f.version.Record != nil:
+		line = f.version.Record
 	case seq == last+1:
+		line, err = f.Forward(w.ctx, w.Client, seq, w.head.Size)
 	case seq+1 == last:
-		first = max(seq, most-1) - (most - 1)
+		line, err = f.Backward(w.ctx, w.Client, seq, 0)
 	default:
 		return OneRecord(w, seq)
 	}
-	f.first, f.lines = first, nil
-	end := min(first+most, w.head.Size)
-	for line, err := range w.Client.Follow(w.ctx, first) {
-		if err != nil {
-			return nil, Answered(err)
-		}
-		if f.lines = append(f.lines, line); first+uint64(len(f.lines)) == end {
-			break
-		}
-	}
-	return f.lines[seq-first], nil
+	return line, Answered(err)
 }
 
 // Ops implements [View].
@@ -229,6 +257,8 @@ func (w *remoteView) Value(e graven.Entry) (Value, error) {
 	v := proof.Version{Seq: e.Seq, Value: e.Value, Size: e.Size}
 	if enc, ok := w.encrypted.Load(e.Value); ok {
 		v.Enc = enc.(string)
+	} else if value, ahead := w.window.value(e.Seq, e.Value); ahead {
+		return value, nil
 	}
 	value, err := fetch(w.ctx, w.Client.Value(w.ctx, e.Key, v))
 	if errors.Is(err, graven.ErrErased) {
@@ -241,6 +271,9 @@ func (w *remoteView) Value(e graven.Entry) (Value, error) {
 func (w *remoteView) ValueOf(seq uint64, number int, op *record.Op) (Value, error) {
 	if !op.HasValue() {
 		return nil, fmt.Errorf("op %s: %w: it carries no value", op.Kind, graven.ErrNotFound)
+	}
+	if value, ahead := w.window.value(seq, op.Value); ahead && op.Enc == "" {
+		return value, nil
 	}
 	return fetch(w.ctx, w.Client.ValueOf(w.ctx, seq, number, op))
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"iter"
 	"net/textproto"
 	"strconv"
 	"strings"
@@ -155,10 +154,14 @@ func withReads(ctx context.Context, a *cli.App, fn func(readView) error) error {
 			return err
 		}
 	}
-	err := target.WithView(ctx, a.InVault(ledger), "", func(w target.View) error { return fn(readView{w}) })
+	read := func(w target.View) error {
+		target.FetchValuesAhead(w)
+		return fn(readView{w})
+	}
+	err := target.WithView(ctx, a.InVault(ledger), "", read)
 	otherKey := errors.Is(err, proof.ErrOrigin) || errors.Is(err, graven.ErrOtherKey)
 	if otherKey && vault != ledger && isKeyOf(ctx, a, vault) { // the read ledger has its own key
-		err = target.WithView(ctx, a.InAnyVault(ledger), "", func(w target.View) error { return fn(readView{w}) })
+		err = target.WithView(ctx, a.InAnyVault(ledger), "", read)
 	}
 	if errors.Is(err, graven.ErrNoVault) {
 		return cli.WithHint(fmt.Errorf("vault %q has no read ledger: %w", vault, err), noLedgerAdvice(ctx, a, strings.TrimSuffix(vault, reads.Suffix)))
@@ -206,16 +209,13 @@ func runReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error
 			Titled("ACTOR", "READS", "ITEMS", "SIZE", "REFUSED", "FIRST (UTC)", "LAST (UTC)", "UNUSUAL")
 	}
 	return l.End(withReads(ctx, a, func(w readView) error {
-		var list iter.Seq2[reads.Read, error]
-		switch {
-		case key != nil:
-			list = reads.About(w, key)
-		case o.actor != "":
-			list = reads.By(w, o.actor)
-		case o.refused:
-			list = reads.Refused(w)
-		default:
-			list = reads.All(w)
+		scanned := during
+		if o.summary { // it compares with each actor's median day
+			scanned = cli.Period{}
+		}
+		list, err := selectReads(w, key, o, scanned, len(prefix) > 0)
+		if err != nil {
+			return err
 		}
 		n, sums := 0, readSums{}
 		for r, err := range list {
@@ -225,6 +225,9 @@ func runReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error
 			}
 			if err != nil {
 				return err
+			}
+			if scanned.StartsAfter(r.Time) {
+				break
 			}
 			if o.purpose != "" && r.Purpose != o.purpose || o.matter != "" && r.Case != o.matter || len(prefix) > 0 && !r.Touches(prefix) {
 				continue
