@@ -12,6 +12,7 @@ import (
 	"graven/sql/engine"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/fastpath"
+	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
@@ -30,6 +31,8 @@ type access struct {
 	columns  uint64
 	// positions are the limits on the position of a history's versions, such as seq>=. Their values come last.
 	positions []string
+	// descending is the order in which the versions of one row are needed, or 0.
+	descending lineage.Descending
 }
 
 // notNull is an upper bound that only leaves out NULL.
@@ -50,11 +53,11 @@ func (a access) single(t *tables.Table, args []driver.Value) bool {
 }
 
 func (a access) String() string {
-	return fmt.Sprintf("%d %d %s. %s. %v %v %v %s. %v %d", a.index, a.equal, a.low, a.high, a.reverse, a.ordered, a.seek, strings.Join(a.positions, ","), a.inChunks, a.columns)
+	return fmt.Sprintf("%d %d %s. %s. %v %v %v %s. %v %d %d", a.index, a.equal, a.low, a.high, a.reverse, a.ordered, a.seek, strings.Join(a.positions, ","), a.inChunks, a.columns, a.descending)
 }
 
 func parseAccess(text string) (a access) {
-	var f [10]string
+	var f [11]string
 	for i := range f {
 		f[i], text, _ = strings.Cut(text, " ")
 	}
@@ -65,6 +68,8 @@ func parseAccess(text string) (a access) {
 	if a.inChunks {
 		a.columns, _ = strconv.ParseUint(f[9], 10, 64)
 	}
+	descending, _ := strconv.Atoi(f[10])
+	a.descending = lineage.Descending(descending)
 	a.index, _ = strconv.Atoi(f[0])
 	a.equal, _ = strconv.Atoi(f[1])
 	a.low, a.high, a.reverse = strings.TrimSuffix(f[2], "."), strings.TrimSuffix(f[3], "."), f[4] == "true"

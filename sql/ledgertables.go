@@ -27,7 +27,9 @@ type ledgerTable struct {
 	rows func(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error]
 	// groups replaces rows in a table whose second column can be looked up too. It may yield more rows, in any order.
 	groups func(s *Session, r *tables.Reader, second, from, to any) iter.Seq2[[]cell, error]
-	id     int // the place of a column in which no two rows are the same; -1 for events, which have none
+	// timed: the first column is a record's seq, and the second its time, so that a time gives a bound on the first.
+	timed bool
+	id    int // the place of a column in which no two rows are the same; -1 for events, which have none
 }
 
 // cell is a value of such a row, which is read when somebody asks for it.
@@ -48,7 +50,7 @@ var ledgerTables = map[string]*ledgerTable{
 		{Name: "key_bytes", Type: types.Of(types.Bytea)},
 		{Name: "value_bytes", Type: types.Of(types.Bytea)},
 	}},
-	"log": {need: ToAudit, rows: logLines, columns: []Column{
+	"log": {need: ToAudit, rows: logLines, timed: true, columns: []Column{
 		{Name: "seq", Type: types.Of(types.Int8)},
 		{Name: "time", Type: types.Of(types.TimestampTZ)},
 		{Name: "kind", Type: types.Of(types.Text)},
@@ -100,37 +102,6 @@ func userKeys(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, er
 	}
 }
 
-// logLines are the records of the log.
-func logLines(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
-	first, last := int64(0), int64(r.View.Seq())
-	if n, ok := from.(int64); ok {
-		first = max(first, n)
-	}
-	if n, ok := to.(int64); ok {
-		last = max(min(last, n), -1)
-	}
-	return func(yield func([]cell, error) bool) {
-		for i := range max(last-first+1, 0) {
-			seq := first + i
-			if reverse {
-				seq = last - i
-			}
-			rec, line, err := recordAt(r.View, uint64(seq))
-			if err != nil {
-				yield(nil, err)
-				return
-			}
-			var actor, id any
-			if tx, ok := rec.Body.(*record.Tx); ok {
-				actor, id = tx.Actor, tx.ID
-			}
-			if !yield([]cell{is(seq), is(types.Moment(rec.Time)), is(rec.Kind), is(actor), is(id), is(string(line))}, nil) {
-				return
-			}
-		}
-	}
-}
-
 // ledgerSource lets the engine read such a table.
 type ledgerSource struct {
 	session *Session
@@ -138,7 +109,8 @@ type ledgerSource struct {
 	slot    int
 }
 
-// Choose implements [engine.Table]. The plan is made of the words group, from, to, below, one and back.
+// Choose implements [engine.Table]. The plan is made of the words group, from, to, below, one and back, and of
+// limits such as time>=.
 func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 	c := engine.Choice{Rows: guess}
 	var plan []string
@@ -164,6 +136,9 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 			break
 		}
 	}
+	if s.table.timed && !slices.Contains(plan, "one") {
+		plan = append(plan, s.timeLimits(&c, q)...)
+	}
 	number := s.table.columns[0].Type.IsInteger() // a key that is no text is NULL, and stands where it stands
 	if len(q.Order) == 1 && q.Order[0].Column == 0 && number {
 		if c.Ordered = true; q.Order[0].Desc {
@@ -183,6 +158,7 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		return nil, err
 	}
 	var group, from, to any
+	var times []positionBound
 	reverse := false
 	for _, word := range strings.Fields(plan) {
 		if word == "back" {
@@ -192,6 +168,10 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		v := args[0]
 		if args = args[1:]; v == nil { // nothing is equal to NULL, or less or greater
 			return &ledgerCursor{next: func() ([]cell, error, bool) { return nil, nil, false }, stop: func() {}}, nil
+		}
+		if column, op := splitPosition(word); column == "time" {
+			times = append(times, positionBound{column, op, v})
+			continue
 		}
 		switch word {
 		case "group":
@@ -207,8 +187,15 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 			to = v
 		}
 	}
+	r := s.session.readers[s.slot]
+	if times != nil {
+		var err error
+		if from, to, err = withinTimes(r.View, from, to, times); err != nil {
+			return nil, err
+		}
+	}
 	c := &ledgerCursor{source: s}
-	if r := s.session.readers[s.slot]; s.table.groups != nil {
+	if s.table.groups != nil {
 		c.next, c.stop = iter.Pull2(s.table.groups(s.session, r, group, from, to))
 	} else {
 		c.next, c.stop = iter.Pull2(s.table.rows(r, from, to, reverse))

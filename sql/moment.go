@@ -101,7 +101,11 @@ func writtenAt(w tables.View, seq uint64) (time.Time, error) {
 
 // recordAt reads a record of the log, and its line.
 func recordAt(w tables.View, seq uint64) (*record.Record, []byte, error) {
-	line, err := w.Record(seq)
+	return parseRecord(w.Record(seq))
+}
+
+// parseRecord parses the result of reading a record.
+func parseRecord(line []byte, err error) (*record.Record, []byte, error) {
 	if err != nil {
 		return nil, nil, tables.LedgerError(err)
 	}

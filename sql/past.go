@@ -27,25 +27,26 @@ func (b *planner) pastTable(f *syntax.TableRef, at moment) (text string, columns
 	}
 	s := b.session
 	p := &pastRows{table: l.Table, own: historyColumns, last: true, keyed: l.Keyed}
-	// written is nil, or the first and the last record whose versions are needed.
-	history := func(span tables.Span, written *[2]uint64) (versions, describer) {
+	history := func(span tables.Span, read func(tables.View) versions) (versions, describer) {
 		r := s.readers[at.slot]
 		if r.Watched {
 			r.Read(span.From, span.To)
 		}
-		lines, rows := map[uint64]*record.Record{}, l.History(r.View, span, s.tick)
-		if written != nil {
-			rows = l.Written(r.View, span, written[0], written[1], s.tick)
-		}
-		return s.noting(p, l.Alterations, rows), func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
+		lines := map[uint64]*record.Record{}
+		return s.noting(p, l.Alterations, read(r.View)), func(v *lineage.Version, i int) (any, error) { return said(r.View, lines, v, i) }
 	}
-	p.rows = func(span tables.Span) (versions, describer) { return history(span, nil) }
+	p.rows = func(span tables.Span) (versions, describer) {
+		return history(span, func(w tables.View) versions { return l.History(w, span, s.tick) })
+	}
+	p.newest = func(span tables.Span, order lineage.Descending) (versions, describer) {
+		return history(span, func(w tables.View) versions { return l.Newest(w, span, order, s.tick) })
+	}
 	p.written = func(span tables.Span, bounds []positionBound) (versions, describer, error) {
 		first, last, err := recordsWithin(s.readers[at.slot].View, bounds)
 		if err != nil {
 			return nil, nil, err
 		}
-		rows, own := history(span, &[2]uint64{first, last})
+		rows, own := history(span, func(w tables.View) versions { return l.Written(w, span, first, last, s.tick) })
 		return rows, own, nil
 	}
 	return b.past(p, at)
@@ -184,6 +185,7 @@ func (b *planner) pastColumns(p *pastRows, at moment, hide bool) (_ string, colu
 		for _, c := range p.own {
 			a := add(c.Name, c.Type)
 			a.Origin.Ledger = c.Name
+			a.NotNull = p.newest != nil && c.Type.IsInteger() // the engine passes no order with NULLS FIRST to a table
 			long := *a
 			if long.Name = longName(p.table, c); hide || p.table.Column(c.Name) != nil {
 				a.Name, a.Hidden = long.Name, hide

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"graven"
 	"graven/sql/engine"
 	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
@@ -99,6 +100,9 @@ func recordBefore(w tables.View, moment int64) (int64, error) {
 		return int64(w.Seq()), nil
 	}
 	at, err := w.AtTime(types.Time(moment).Add(-time.Nanosecond))
+	if errors.Is(err, graven.ErrNotFound) { // a server has no proof of a time at which the log had only record 0
+		return 0, nil
+	}
 	if err != nil {
 		return 0, tables.LedgerError(err)
 	}

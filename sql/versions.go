@@ -25,6 +25,8 @@ type pastRows struct {
 	rows  func(tables.Span) (versions, describer)
 	// written is rows for at least the versions within some bounds on historyColumns. It is nil except for a history.
 	written func(tables.Span, []positionBound) (versions, describer, error)
+	// newest is rows in the descending order of version or seq. It is nil except for a history.
+	newest func(tables.Span, lineage.Descending) (versions, describer)
 
 	session *Session
 	types   []types.Type // of all columns, in the engine's order
@@ -48,6 +50,7 @@ func (p *pastRows) Choose(q engine.Question) engine.Choice {
 			q.Limits[i].Column -= len(p.own)
 		}
 	}
+	order := q.Order
 	q.Order = nil
 	a, c := accessFor(p.table, 0, p.table.Primary, true, q)
 	if c.Uses != nil && !p.session.db.fast.Take(fastpath.PastByKey) {
@@ -56,8 +59,28 @@ func (p *pastRows) Choose(q engine.Question) engine.Choice {
 	if p.written != nil && a.equal == 0 {
 		a.positions = p.positionLimits(&c, q)
 	}
+	if p.newest != nil && a.equal > 0 && a.equal == len(p.table.Primary) {
+		a.descending = p.descending(order, q.Columns)
+	}
 	rows = max(scaled(c.Rows, rows), 4)
-	return engine.Choice{Plan: a.String(), Uses: c.Uses, Rows: rows, Cost: 4 * float64(rows)}
+	return engine.Choice{Plan: a.String(), Uses: c.Uses, Ordered: a.descending != 0, Rows: rows, Cost: 4 * float64(rows)}
+}
+
+// descending returns the way in which the history of one row can give an order, or 0. used is [engine.Question.Columns].
+func (p *pastRows) descending(order []engine.Order, used uint64) lineage.Descending {
+	version := len(p.table.Columns) // the place of the first of historyColumns; seq is the second
+	if len(order) != 1 || !order[0].Desc || order[0].Column != version && order[0].Column != version+1 {
+		return 0
+	}
+	switch {
+	case !p.session.db.fast.Take(fastpath.PastNewestFirst):
+		return 0
+	case order[0].Column == version:
+		return lineage.ByNumber
+	case used&(1<<min(version, 63)) != 0:
+		return lineage.BySeq
+	}
+	return lineage.BySeqUnnumbered
 }
 
 // Scan implements [engine.Table].
@@ -69,7 +92,9 @@ func (p *pastRows) Scan(plan string, args []driver.Value) (engine.Cursor, error)
 	}
 	var rows versions
 	var own describer
-	if a.positions == nil {
+	if a.descending != 0 {
+		rows, own = p.newest(s, a.descending)
+	} else if a.positions == nil {
 		rows, own = p.rows(s)
 	} else if rows, own, err = p.written(s, positionBounds(a.positions, args)); err != nil {
 		return nil, err

@@ -34,6 +34,8 @@ type Ledger struct {
 	Pinned uint64
 
 	near near
+	// noPages is set once the server has refused pages of its log, which require the role audit.
+	noPages bool
 }
 
 // near is what came before somebody asked for it.
@@ -45,6 +47,9 @@ type near struct {
 
 	values map[record.ID][]byte
 	size   int // of the values
+
+	lines     map[uint64][]byte // records that came with histories
+	lineBytes int
 
 	decrypted []record.ID            // the values that are plaintext of encrypted ones
 	known     uint64                 // the size of the log before they were fetched
@@ -253,18 +258,20 @@ func (w view) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 
 func (w view) History(key []byte) iter.Seq2[graven.Entry, error] {
 	return func(yield func(graven.Entry, error) bool) {
-		p, err := w.prove("history", key)
-		if err != nil {
-			yield(graven.Entry{}, said(err))
-			return
-		}
-		versions := p.Claim().(proof.History).Versions // its subject says so
-		if len(versions) == 0 {
-			yield(graven.Entry{}, fmt.Errorf("key %q: %w", key, graven.ErrNotFound))
-		}
-		for i := range versions {
-			w.near.keep(&versions[i], p.Values)
-			if !yield(entryOf(key, &versions[i]), nil) {
+		o := client.VersionsOptions{At: record.Moment{At: w.pos}, Values: true, Space: w.space, System: w.space == record.SpaceSystem}
+		for v, err := range w.Client.Versions(w.Context, key, o) {
+			if errors.Is(err, client.ErrNotFound) {
+				err = fmt.Errorf("key %q: %w", key, graven.ErrNotFound)
+			}
+			if err != nil {
+				yield(graven.Entry{}, said(err))
+				return
+			}
+			if v.Content != nil {
+				w.near.keep(&v.Version, map[record.ID][]byte{v.Value: v.Content})
+			}
+			w.near.keepRecord(v.Seq, v.Record)
+			if !yield(entryOf(key, &v.Version), nil) {
 				return
 			}
 		}
@@ -340,14 +347,6 @@ func (w view) opsOf(seq uint64) ([]record.Op, error) {
 		w.near.opsOf, w.near.ops = seq, ops
 	}
 	return ops, said(err)
-}
-
-func (w view) Record(seq uint64) ([]byte, error) {
-	r, err := w.Client.Record(w.Context, seq)
-	if err != nil {
-		return nil, said(err)
-	}
-	return r.Line, nil
 }
 
 func (w view) ProveKey(key []byte) ([]byte, error) {

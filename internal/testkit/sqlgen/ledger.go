@@ -2,6 +2,7 @@ package sqlgen
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"graven/record/events"
@@ -41,6 +42,9 @@ func (g *generator) ledgerTable() (*Node, scope) {
 		return seq("graven.keys"), scope{{name: "key", family: "text", typ: "text", indexed: true}, {name: "size", family: "int"}}
 	case 1:
 		log := either(seq("graven.log"), seq("generate_series(0::bigint, 20) AS seq"))
+		if g.percent(50) {
+			log = g.logByTime()
+		}
 		return seq("(SELECT seq FROM ", log, " WHERE seq + 0 < 6)"), scope{{name: "seq", family: "int", typ: "bigint"}}
 	case 2:
 		return seq("(SELECT attnum, attname::text FROM pg_attribute WHERE attrelid = 'a'::regclass AND attnum > 0)"),
@@ -52,4 +56,16 @@ func (g *generator) ledgerTable() (*Node, scope) {
 		{name: "event", family: "jsonb"},
 		{name: "number", family: "int"},
 	}
+}
+
+// logByTime returns the records on one side of a record. Times differ between runs, so the bound on them is one that
+// all these records meet.
+func (g *generator) logByTime() *Node {
+	at := g.IntN(6)
+	bound := pick(g, [2]string{">=", "time >= @"}, [2]string{">=", "time > @ - interval '1 microsecond'"}, [2]string{"=", "time = @"},
+		[2]string{"<=", "time <= @"}, [2]string{"<=", "time < @ + interval '1 microsecond'"})
+	side := fmt.Sprintf("seq + 0 %s %d", bound[0], at)
+	times := strings.Replace(bound[1], "@", fmt.Sprintf("(SELECT time FROM graven.log WHERE seq = %d)", at), 1)
+	return either(seq("(SELECT seq FROM graven.log WHERE ", times, " AND ", side, ") AS timed"),
+		seq("(SELECT seq FROM generate_series(0::bigint, 20) AS seq WHERE ", side, ") AS timed"))
 }

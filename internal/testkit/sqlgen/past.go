@@ -83,7 +83,11 @@ func (g *generator) past(t *table) (*Node, scope) {
 	case 0, 1:
 		return either(seq(t.name, " AS OF SYSTEM TIME ", to), during(t, to, to)), pick(g, t.columns, versions)
 	case 2, 3, 4:
-		return either(seq("graven.", t.name, "_history"), seq(t.name, "_versions")), versions
+		history := either(seq("graven.", t.name, "_history"), seq(t.name, "_versions"))
+		if t.primary != nil && g.percent(40) {
+			return g.newestVersions(t, history)
+		}
+		return history, versions
 	case 5:
 		return either(seq(t.name, " FOR SYSTEM_TIME ALL"), during(t, seq(0), seq(1<<30))), period
 	case 6:
@@ -92,6 +96,20 @@ func (g *generator) past(t *table) (*Node, scope) {
 		return either(seq(t.name, " FOR SYSTEM_TIME FROM ", from, " TO ", to), during(t, from, seq(to, " - 1"))), period
 	}
 	return g.difference(t)
+}
+
+// newestVersions returns the last few versions of one of the rows that have the most.
+func (g *generator) newestVersions(t *table, history *Node) (*Node, scope) {
+	shown := slices.Concat(t.columns, pick(g, versionColumns, versionColumns[1:]))
+	order := pick(g, "graven_seq", shown[len(t.columns)].name)
+	key := t.primary.names("")
+	var equal []string
+	for _, c := range t.primary {
+		equal = append(equal, c.name+" = (SELECT "+c.name+" FROM chosen)")
+	}
+	chosen := seq("SELECT ", key, " FROM ", history, " GROUP BY ", key, " ORDER BY count(*) DESC, ", key, " LIMIT 1 OFFSET ", g.IntN(3))
+	return seq("(WITH chosen AS (", chosen, ") SELECT ", shown.names(""), " FROM ", history, " WHERE ", strings.Join(equal, " AND "),
+		" ORDER BY ", order, " DESC LIMIT ", 1+g.IntN(4), ")"), shown
 }
 
 func (g *generator) difference(t *table) (*Node, scope) {

@@ -47,9 +47,11 @@ const (
 	HashSpill                   // a hash table continues in a file
 	PastByKey                   // a history, period or difference is searched by the primary key
 	PastByPosition              // a history is searched by seq or time
+	PastNewestFirst             // the history of one row is read from its newest version on
 	ChangedKeys                 // a difference lists only the keys that were written between its positions
 	DerivedCatalog              // a catalogue is derived from the one at an earlier position
 	LedgerSearch                // events, keys or the log are searched by their first columns
+	LogByTime                   // the log is searched by time
 	CatalogSearch               // a system table is searched by a column
 	Count                       // the number of paths
 )

@@ -39,6 +39,12 @@ type View interface {
 // Ahead is a View that is far away: it wants to know which keys are asked for soon, to fetch many at a time.
 type Ahead interface{ Ahead(keys [][]byte) }
 
+// LogScanner is a View that reads a run of records at a lower cost than one by one.
+type LogScanner interface {
+	// ScanLog yields the lines of the records from first to last, or from last to first.
+	ScanLog(first, last uint64, reverse bool) iter.Seq2[[]byte, error]
+}
+
 // stored is a view of a vault of this process.
 type stored struct {
 	*graven.View
