@@ -2,6 +2,7 @@
 
 import gzip
 import io
+import json
 import os
 import random
 import re
@@ -157,6 +158,34 @@ class ClientTest(ServerTest):
         self.assertRaises(graven.NotFoundError, ledger.history, "never written")
         self.assertRaises(graven.NotFoundError, lambda: ledger.history("p")[1].value)
         self.assertIn(ledger.seq_at(old.time), (old.seq, old.seq + 1))
+
+    def test_history_in_pages(self):
+        seqs = [self.ledger.put("h", str(n)).seq for n in range(5)]
+        whole, sent = self.ledger.history("h"), []
+
+        def through(edit):
+            def after(request, body):
+                answer = json.loads(body) if request.path.endswith("/Prove") else {}
+                if "versions" not in answer:
+                    return body
+                sent.append(len(answer["versions"]))
+                return json.dumps({**answer, "versions": edit(answer["versions"])}).encode()
+
+            return self.store.client(Proxy(self.store, after=after).url)
+
+        self.assertEqual(through(list).history("h", limit=2), whole[:2])
+        self.assertEqual(sent, [2])
+        self.assertEqual(through(lambda files: files[:2]).history("h", limit=9), whole)
+        self.assertEqual([v.value for v in self.ledger.history("h", at=seqs[2], limit=2)], [b"2", b"1"])
+        self.assertRaises(graven.NotFoundError, self.ledger.history, "never written", limit=1)
+        for edit in (lambda f: [], lambda f: f[1:], lambda f: f[:1] + f[2:], lambda f: f + f[-1:]):
+            self.assertRaises(graven.ProofError, through(edit).history, "h", limit=9)
+
+        def too_long(request):
+            refusal = (400, b'{"code":"invalid_argument","message":"over the limit"}')
+            return request.path.endswith("/Prove") and "Graven-Limit" not in request.headers and refusal
+
+        self.assertEqual(self.store.client(Proxy(self.store, before=too_long).url).history("h"), whole)
 
     def test_pages_are_of_one_moment(self):
         ledger, keys = self.ledger, [b"l/%04d" % i for i in range(1010)]

@@ -5,10 +5,11 @@ import { Download } from "./download.js";
 import { ErasedError, checked } from "./errors.js";
 import { type Hit, find } from "./find.js";
 import { follow } from "./follow.js";
+import { history } from "./history.js";
 import { type Moment, checkBound, checkInteger, checkKey, checkMoment, checkOptions, checkText, checkTime } from "./input.js";
 import { USER_SPACE, list } from "./list.js";
 import type { WitnessPolicy } from "./policy.js";
-import { type Entry, type Found, get, history, lookup } from "./read.js";
+import { type Entry, type Found, get, lookup } from "./read.js";
 import { type LogEntry, type Platform, Session } from "./session.js";
 import { MemoryStore, type Store, reporting } from "./store.js";
 import { type DeleteOptions, type PutOptions, Transaction, type TransactionOptions } from "./transaction.js";
@@ -44,6 +45,8 @@ export interface ReadOptions extends Moment, WitnessOptions {}
 export interface HistoryOptions extends ReadOptions {
   /** Also fetch and verify each version's time, actor and reason. That needs the same rights as `record` and `ops`. */
   details?: boolean;
+  /** Fetch only so many of the newest versions. */
+  limit?: number;
 }
 
 export interface ListOptions extends ReadOptions {
@@ -170,10 +173,11 @@ export class BaseClient {
     }
   }
 
-  /** Returns all versions of a key, the newest first. */
+  /** Returns the versions of a key, the newest first. */
   async history(key: Bytes, options: HistoryOptions = {}): Promise<((Version | Deletion) & Partial<Details>)[]> {
-    const { details, at, time, witnesses, signal } = checkOptions(options, "details", ...READ_OPTIONS);
-    const versions = await history(this.#session, ...readArguments(key, { at, time, witnesses, signal }));
+    const { details, limit, at, time, witnesses, signal } = checkOptions(options, "details", "limit", ...READ_OPTIONS);
+    const most = limit === undefined ? Infinity : checkInteger(limit, "limit");
+    const versions = await history(this.#session, ...readArguments(key, { at, time, witnesses, signal }), most);
     if (!details) return versions;
     for (const version of versions) Object.assign(version, await detailsOf(this.#session, version.seq, { signal, witnesses }));
     return versions;

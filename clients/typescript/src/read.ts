@@ -7,7 +7,7 @@ import type { When } from "./input.js";
 import { ErasureClaim } from "./refusal.js";
 import type { Asking, Proven, Session } from "./session.js";
 import { type Checkpoint, bytesOf, subjects } from "./verifier.js";
-import { type Deletion, type Version, provenVersion, versionOf } from "./version.js";
+import { type Version, provenVersion } from "./version.js";
 
 /** The longest value that an answer carries with it. */
 const MAX_CARRIED = 3 << 20;
@@ -61,10 +61,4 @@ export async function get(session: Session, key: string, when: When, asking: Ask
   await digest.update(value);
   digest.expect(found);
   return { ...found, value, valueKey: found.enc && valueKey };
-}
-
-export async function history(session: Session, key: string, when: When, asking: Asking): Promise<(Version | Deletion)[]> {
-  const { result, file } = await session.prove<"history">(subjects.history(bytesOf(key), when), asking);
-  if (result.versions.length === 0) throw new NotFoundError(showKey(key), file, null);
-  return result.versions.map(versionOf);
 }

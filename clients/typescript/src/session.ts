@@ -39,6 +39,8 @@ export interface Asking {
   witnesses?: WitnessPolicy;
   cosigned?: boolean;
   values?: boolean;
+  /** Lets the server answer a history by a page of so many versions, whose proof is about the newest of them. */
+  pageLength?: number;
 }
 
 /** A record of the log. */
@@ -109,18 +111,20 @@ export class Session {
   }
 
   /** Calls a method whose answer must prove `subject`. */
-  async about<Kind extends Result["kind"]>(subject: string, method: string, fields: object, signal: Signal): Promise<Proven<Kind>> {
+  async about<Kind extends Result["kind"]>(subject: string, method: string, fields: object, signal: Signal, pageLength?: number): Promise<Proven<Kind>> {
+    const headers: Record<string, string> = pageLength ? { "Graven-Limit": String(pageLength) } : {};
     const ask = (knownSize: number) =>
-      this.transport.call(method, { ...fields, knownSize: String(knownSize) }, signal).catch((error) => {
+      this.transport.post(method, { body: this.transport.encode({ ...fields, knownSize: String(knownSize) }), headers, signal }).catch((error) => {
         throw mustHaveProof(subject, knownSize) ? denied(error) : error;
       });
     const proven = await this.proven(ask, signal);
-    checkSubject(proven.result, subject);
+    const isPage = pageLength && proven.result.kind !== "history";
+    checkSubject(proven.result, isPage ? subject.replace("history:", "past:") : subject);
     return proven as Proven<Kind>; // the subject determines the kind
   }
 
-  async prove<Kind extends Result["kind"]>(subject: string, { signal, witnesses, cosigned, values }: Asking): Promise<Proven<Kind>> {
-    const proven = await this.about<Kind>(subject, "Prove", { subject, values, cosigned: cosigned || witnesses !== undefined }, signal);
+  async prove<Kind extends Result["kind"]>(subject: string, { signal, witnesses, cosigned, values, pageLength }: Asking): Promise<Proven<Kind>> {
+    const proven = await this.about<Kind>(subject, "Prove", { subject, values, cosigned: cosigned || witnesses !== undefined }, signal, pageLength);
     witnesses?.check(proven.result.checkpoint, [this.trust.key.current]);
     return proven;
   }

@@ -78,7 +78,7 @@ export class Trust {
 
   /** Verifies a proof that was requested when the log had `minSize` records, and accepts its checkpoint. */
   async proven(file: string, minSize: number, consistency: string, signal: Signal): Promise<Result> {
-    const result = await this.#verify(file, minSize, signal);
+    const result = await this.verify(file, minSize, signal);
     await this.accept(result.checkpoint, consistency, signal);
     return result;
   }
@@ -121,13 +121,13 @@ export class Trust {
   /** Proves that two checkpoints are of one history, and returns the newest checkpoint that this has shown. */
   async #grown(known: Checkpoint, shown: Checkpoint, consistency: string, signal: Signal): Promise<Checkpoint> {
     if (known.size < shown.size && consistency) {
-      const result = await this.#verify(consistency, 0, signal);
+      const result = await this.verify(consistency, 0, signal);
       if (result.kind === "consistency" && result.size === known.size && same(result.checkpoint, shown)) {
         await this.#match(known, result, consistency);
         return shown;
       }
     }
-    return this.#join(known, shown, (file, minSize) => this.#verify(file, minSize, signal), signal);
+    return this.#join(known, shown, (file, minSize) => this.verify(file, minSize, signal), signal);
   }
 
   /** Has the server prove that one checkpoint extends both, and returns that one. */
@@ -213,7 +213,7 @@ export class Trust {
   }
 
   /** Verifies a proof. If another key has signed it, the server must prove that this key has taken over. */
-  async #verify(file: string, minSize: number, signal: Signal): Promise<Result> {
+  async verify(file: string, minSize: number, signal: Signal): Promise<Result> {
     for (let tries = 3; ; tries--) {
       const key = this.key.current;
       try {

@@ -3,6 +3,7 @@ export { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, 
 export type { Bytes, Checkpoint, LogRecord, Op, Predecessor, Result, Signature, Version as StoredVersion } from "../../../console/verifier/index.js";
 export { openCheckpoint as openSavedCheckpoint, readProof, readText, readVKey } from "../../../console/verifier/saved.js";
 export { claimedLoss, describeLoss, newOrigins } from "../../../console/verifier/origin.js";
+export { type RecordedVersion, historyPage } from "../../../console/verifier/history.js";
 export { within } from "../../../console/verifier/within.js";
 export { type Member, isMet, readPolicy } from "../../../console/verifier/policy.js";
 export { OVERHEAD, encrypt, hasWebCrypto } from "../../../console/verifier/encrypted.js";

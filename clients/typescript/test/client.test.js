@@ -39,6 +39,30 @@ test("put, get, delete, history and the past", served, async () => {
   await assert.rejects(verifyValue(proof, "two"), { code: "value" });
 });
 
+test("history comes in pages", served, async () => {
+  const seqs = [];
+  for (let n = 0; n < 5; n++) seqs.unshift((await server.client().put("paged", String(n))).seq);
+  const sent = [];
+  const through = (edit) => server.client({
+    async fetch(url, init) {
+      const response = await fetch(url, init);
+      if (!url.endsWith("/Prove")) return response;
+      const answer = await response.json();
+      sent.push(answer.versions.length);
+      return Response.json({ ...answer, versions: edit(answer.versions) });
+    },
+  });
+  const seqsOf = async (ledger, options) => (await ledger.history("paged", options)).map(({ seq }) => seq);
+  assert.deepEqual([await seqsOf(through((files) => files), { limit: 2 }), sent], [seqs.slice(0, 2), [2]]);
+  assert.deepEqual(await seqsOf(through((files) => files.slice(0, 2))), seqs);
+  for (const edit of [() => [], (files) => files.slice(1), (files) => files.toSpliced(1, 1), (files) => [...files, files.at(-1)]]) {
+    await assert.rejects(seqsOf(through(edit)), { name: "VerificationError" });
+  }
+  const withoutPages = (url, init) => fetch(url, { ...init, headers: [...new Headers(init.headers)].filter(([name]) => name !== "graven-limit") });
+  const old = server.client({ fetch: withoutPages });
+  assert.deepEqual(await old.history("paged", { at: seqs[1], limit: 2 }), await server.client().history("paged", { at: seqs[1], limit: 2 }));
+});
+
 test("keys are bytes", served, async () => {
   const ledger = server.client();
   // In UTF-16, the emoji would come before U+FF5E.

@@ -16,11 +16,12 @@ from typing import IO, TYPE_CHECKING, Literal
 from .commit import commit
 from .content import Content
 from .download import Download
-from .entries import Entry, find_entry, not_found
+from .entries import Entry, find_entry
 from .errors import ProofError
 from .find import Hit, find
 from .follow import follow
-from .listing import Item, Query, list_items
+from .history import history_items
+from .listing import Query, list_items
 from .session import Session
 from .state import State, default_file
 from .transaction import Condition, Receipt, Tx
@@ -28,7 +29,6 @@ from .transport import Endpoint, Transport
 from .verify import (
     Checkpoint,
     CountResult,
-    HistoryResult,
     KeyResult,
     Op,
     Policy,
@@ -218,12 +218,15 @@ class Client:
         """Return how many keys of a range have a value now."""
         return self._session.prove(subjects.count(prefix, start=start, end=end), CountResult).result.count
 
-    def history(self, key: KeyLike, *, at: Moment = None) -> builtins.list[Entry]:
-        """Return all versions of a key, the newest first, including deletions, or raise NotFoundError."""
-        result = self._session.prove(subjects.history(key, at), HistoryResult).result
-        if not result.versions:
-            raise not_found(result.key, None, result.file)
-        return [Entry.of(self._session, Item(version, result.file, None)) for version in result.versions]
+    def history(self, key: KeyLike, *, at: Moment = None, limit: int | None = None) -> builtins.list[Entry]:
+        """Return the versions of a key, the newest first, including deletions, or raise NotFoundError.
+
+        With `limit`, only so many are fetched. The proof of each is then that of its op, as it is if the proof of all
+        versions would exceed 64 MiB.
+        """
+        if limit is not None:
+            check_integer("limit", limit)
+        return [Entry.of(self._session, item) for item in history_items(self._session, key_bytes(key), at, limit)]
 
     def seq_at(self, time: datetime | str) -> int:
         """Return the number of the record that was the newest at a time, by the log's own clock."""

@@ -91,14 +91,20 @@ class Session:
         self.trust = Trust(transport, state, witnesses)
         self._values: dict[int, StoredValues] = {}
 
-    def ask(self, method: str, fields: dict[str, object], subject: str, kind: type[R]) -> tuple[R, Message]:
-        """Call a method whose answer must prove the subject."""
+    def ask(
+        self, method: str, fields: dict[str, object], subject: str, kind: type[R], page_length: int = 0
+    ) -> tuple[R, Message]:
+        """Call a method whose answer must prove the subject. A page of a history proves its newest version instead."""
+        headers = {"Graven-Limit": str(page_length)} if page_length else {}
 
         def send(known_size: int) -> Message:
             with must_exist(_has_proof(subject, known_size)):
-                return self.transport.call(method, {**fields, "knownSize": known_size})
+                body = self.transport.encode({**fields, "knownSize": known_size})
+                return self.transport.call_encoded(method, body, headers)
 
         result, answer = self.trust.ask(send)
+        if page_length and result.kind != "history":
+            subject = "past:" + subject.removeprefix("history:")
         result.check_subject(_answering(result, subject))
         if not isinstance(result, kind):
             raise ProofError(f"the proof of {show(subject)} has the unexpected kind {result.kind}", "subject")

@@ -43,7 +43,7 @@ class Trust:
 
     def proven(self, known_size: int, file: bytes | str, consistency: str = "") -> Result:
         """Verify the answer to a request that was sent when the log was known to have `known_size` records."""
-        result = self._verify(file, known_size)
+        result = self.verify(file, known_size)
         self.accept(result.checkpoint, consistency)
         self._require_witnesses(result.checkpoint)
         return result
@@ -109,12 +109,12 @@ class Trust:
     def _extension(self, old: Checkpoint, shown: Checkpoint, consistency: str) -> Checkpoint:
         """Return a checkpoint that is proven to extend, or to be, each of the two."""
         if consistency and old.size < shown.size:
-            result = self._verify(consistency)
+            result = self.verify(consistency)
             if isinstance(result, ConsistencyResult) and (result.size, result.checkpoint) == (old.size, shown):
                 self._check_prefix(old, result)
                 return shown
         proofs = self._consistency_proofs(old.size, shown.size)
-        return self._common_extension(old, shown, [self._verify(file, max(old.size, shown.size)) for file in proofs])
+        return self._common_extension(old, shown, [self.verify(file, max(old.size, shown.size)) for file in proofs])
 
     def _common_extension(self, old: Checkpoint, shown: Checkpoint, results: list[Result]) -> Checkpoint:
         self._check_prefix(old, results[0])
@@ -129,7 +129,7 @@ class Trust:
         if result.root != old.root:
             raise self._state.fork(old, result.checkpoint, result.file)
 
-    def _verify(self, file: bytes | str, min_size: int = 0) -> Result:
+    def verify(self, file: bytes | str, min_size: int = 0) -> Result:
         """Verify a proof. If another key has signed it, the server must prove that this key replaced the known one."""
         for _ in range(_MAX_KEY_CHANGES):
             verifier = self._state.verifier
@@ -200,7 +200,7 @@ class Trust:
         subject, size = f"size:{accepted.size}", self._state.refresh()
         with must_exist():
             answer = self._transport.call("Prove", {"subject": subject, "knownSize": size, "cosigned": True})
-        result = self._verify(answer.text("proof"), accepted.size)
+        result = self.verify(answer.text("proof"), accepted.size)
         self._check_prefix(accepted, result)
         self.accept(result.checkpoint, answer.text("consistency"))
         keys = [*map(Key.parse, self._state.verifier.log_keys), *self._witnesses.witnesses]

@@ -55,11 +55,11 @@ def _search(r: Reader, space: int, key: bytes) -> tuple[Version | None, int, Rec
 def verify_key(proof: ProofFile) -> Result:
     subject = c.parse(_KEY, proof.subject)
     space, key = subject.get("space", USER_SPACE), subject["key"]
-    version, _, commit = _search(proof.body, space, key)
+    version, created, commit = _search(proof.body, space, key)
     present = version is not None and not version.deleted
     require(present == (proof.kind == "present"), "proof", f"the key is not {proof.kind}")
     proof.prove_commit(commit, [])
-    return KeyResult(*proof.head(subjects.key(key, space=space)), commit, 0, space, key, version)
+    return KeyResult(*proof.head(subjects.key(key, space=space)), commit, 0, space, key, version, created)
 
 
 def _read_transaction(r: Reader) -> tuple[Record, dict[int, Op]]:
@@ -106,7 +106,7 @@ def verify_versions(proof: ProofFile) -> Result:
         version = read_older(jump(op.n), op.skip) if op.skip > limit else read_older(op.n - 1, op.prev)
     proof.prove_commit(commit, records)
     if proof.kind == "past":
-        return KeyResult(*proof.head(), commit, at, space, key, versions[0] if versions else None)
+        return KeyResult(*proof.head(), commit, at, space, key, versions[0] if versions else None, created)
     return HistoryResult(*proof.head(), commit, at, space, key, versions)
 
 

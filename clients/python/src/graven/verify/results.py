@@ -98,6 +98,7 @@ class KeyResult(StateResult):
     space: int
     key: bytes
     version: Version | None
+    created: int = field(default=0, repr=False, compare=False)  # the record that wrote version 1
 
     def _subject_at_commit(self) -> str:
         return subjects.past(self.key, self.commit.seq, space=self.space)
