@@ -23,7 +23,7 @@ type classFact struct {
 
 // ReadClasses returns the classes at the end of a log.
 func ReadClasses(log Log) (Classes, error) {
-	set := Classes{byName: map[string]classFact{}, holds: &holdCache{since: log.Next()}}
+	set := Classes{byName: map[string]classFact{}, holds: &holdCache{}}
 	for f, err := range log.Facts(ClassPrefix) {
 		if err != nil {
 			return Classes{}, err

@@ -28,14 +28,11 @@ type hold struct {
 
 // holdCache keeps the holds for the [Classes] of all positions between two changes of a hold. It is filled on first
 // use, because most writes need no holds. It is safe for concurrent use.
-type holdCache struct {
-	since uint64 // the least [Log.Next] for which it answers
-	set   atomic.Pointer[holdSet]
-}
+type holdCache struct{ set atomic.Pointer[holdSet] }
 
 // holdsAt returns the holds at the end of a log. A nil cache remembers nothing.
 func (c *holdCache) holdsAt(log Log) (*holdSet, error) {
-	if c == nil || log.Next() < c.since {
+	if c == nil {
 		return readHolds(log)
 	}
 	if set := c.set.Load(); set != nil {
@@ -48,10 +45,10 @@ func (c *holdCache) holdsAt(log Log) (*holdSet, error) {
 	return set, err
 }
 
-// after returns the cache for the position after a transaction, which is the next record of a log.
-func (c *holdCache) after(log Log, ops []record.Op) *holdCache {
+// after returns the cache for the position after a transaction.
+func (c *holdCache) after(ops []record.Op) *holdCache {
 	if c == nil || slices.ContainsFunc(ops, changesHoldSet) {
-		return &holdCache{since: log.Next() + 1}
+		return &holdCache{}
 	}
 	return c
 }

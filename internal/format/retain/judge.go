@@ -86,7 +86,7 @@ type Tx struct {
 func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
 	next, err := s.judge(log, tx)
 	if HasFacts(tx.Ops) {
-		next.holds = s.holds.after(log, tx.Ops)
+		next.holds = s.holds.after(tx.Ops)
 	}
 	return next, err
 }
