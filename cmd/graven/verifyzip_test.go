@@ -22,12 +22,7 @@ import (
 func TestVerifyZip(t *testing.T) {
 	t.Parallel()
 	s, dir, archives := newScratchStore(t), filepath.Join(t.TempDir(), "Prüfung"), t.TempDir()
-	s.ok("signed by both", "put", "contract")
-	s.ok("Subject: rent", "put", "post/Müller.eml")
-	s.ok("%PDF-", "put", "合同/表.pdf")
-	s.ok("", "sql", `CREATE TABLE "Aufträge" (id int PRIMARY KEY); INSERT INTO "Aufträge" VALUES (-1)`)
-	s.ok("", "export", dir, "--audit-package")
-	key := strings.Fields(s.ok("", "key"))[0]
+	key := exportForZips(s.ok, dir)
 	verdict, files := s.ok("", "verify", dir, "--vkey", key), filesIn(dir)
 
 	plain := entriesOf(files)
@@ -36,11 +31,11 @@ func TestVerifyZip(t *testing.T) {
 		samples = append(samples, realZips(t, dir)...)
 	}
 	honest := slices.DeleteFunc(slices.Clone(samples), func(c zipSample) bool { return c.code != cli.ExitOK })
-	samples = slices.Concat(samples, changedZips(plain), unreadableZips(plain))
+	samples = slices.Concat(samples, harmlessZips(plain), harmfulZips(plain), changedZips(plain), unreadableZips(plain))
 	for seed := range tally.Seeds(uint64(tally.Cases(0, 250, 4000))) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		c := honest[r.IntN(len(honest))]
-		samples = append(samples, zipSample{fmt.Sprintf("%s, edited with seed %d", c.name, seed), editedZip(r, c.archive), anyVerdict, ""})
+		samples = append(samples, zipSample{name: fmt.Sprintf("%s, edited with seed %d", c.name, seed), archive: editedZip(r, c.archive), code: anyVerdict})
 	}
 
 	var names []string
@@ -59,8 +54,18 @@ func TestVerifyZip(t *testing.T) {
 	}
 	compareWithConsole(t, key, samples, names)
 	for _, unpacker := range []string{"unzip -qq -o ZIP", "7z x -y ZIP", "python3 -I -S -m zipfile -e ZIP ."} {
-		compareWithUnpacker(t, unpacker, files, samples, names)
+		compareWithUnpacker(t, unpacker, files, samples, names, honest)
 	}
+}
+
+// exportForZips writes the package that the samples are made of, and returns its verifier key.
+func exportForZips(graven func(stdin string, args ...string) string, dir string) (key string) {
+	graven("signed by both", "put", "contract")
+	graven("Subject: rent", "put", "post/Müller.eml")
+	graven("%PDF-", "put", "合同/表.pdf")
+	graven("", "sql", `CREATE TABLE "Aufträge" (id int PRIMARY KEY); INSERT INTO "Aufträge" VALUES (-1)`)
+	graven("", "export", dir, "--audit-package")
+	return strings.Fields(graven("", "key"))[0]
 }
 
 func compareWithConsole(t *testing.T, key string, samples []zipSample, names []string) {
@@ -94,8 +99,9 @@ func placeOf(name string) string {
 }
 
 // compareWithUnpacker requires that a program makes every file of the package from each accepted archive, and no other
-// but those of macOS. Its exit code does not matter, because a person would use the files all the same.
-func compareWithUnpacker(t *testing.T, command string, files map[string][]byte, samples []zipSample, names []string) {
+// but those of macOS. Its exit code does not matter, because a person would use the files all the same. It may refuse
+// an archive as a whole, unless that is one of the honest ones.
+func compareWithUnpacker(t *testing.T, command string, files map[string][]byte, samples []zipSample, names []string, honest []zipSample) {
 	program := strings.Fields(command)[0]
 	if _, err := exec.LookPath(program); err != nil {
 		tally.SkipCheck(t, program+" has unpacked no archive, because it is not installed")
@@ -129,7 +135,8 @@ func compareWithUnpacker(t *testing.T, command string, files map[string][]byte, 
 			}
 			found[placeOf(name)] = true
 		}
-		if len(found) != len(expected) {
+		isHonest := slices.ContainsFunc(honest, func(h zipSample) bool { return h.name == c.name })
+		if refused := err != nil && len(found) == 0; len(found) != len(expected) && (isHonest || !refused) {
 			t.Errorf("%s: %s gives %d of %d files: %v\n%.600s", c.name, program, len(found), len(expected), err, said)
 		}
 		cli.Must(os.RemoveAll(dir))

@@ -32,6 +32,7 @@ type zipSample struct {
 	archive []byte
 	code    int
 	says    string
+	harm    string // why it is refused, although release 0.4.0 accepts it
 }
 
 // anyVerdict is the code of a sample on which the verifiers need only agree.
@@ -173,12 +174,12 @@ func fromInfoZipOnWindows(plain zipEntries) zipEntries {
 // honestZips imitates the programs that cannot run here.
 func honestZips(plain zipEntries) []zipSample {
 	ok := func(name string, entries zipEntries) zipSample {
-		return zipSample{name, entries.bytes(), cli.ExitOK, ""}
+		return zipSample{name: name, archive: entries.bytes()}
 	}
 	return []zipSample{
 		ok("as downloaded", plain.deflated(zipDescriptor)),
 		ok("stored", plain),
-		{"from the Finder", fromFinder(plain).bytes(), cli.ExitOK, "ignored 1 file"},
+		{name: "from the Finder", archive: fromFinder(plain).bytes(), says: "ignored 1 file"},
 		ok("from PowerShell", plain.in("Prüfung/").with("Prüfung/files/").renaming("/", `\`).deflated(0)),
 		ok("from Windows in America", plain.in("Prüfung/").deflated(0).inCodePage(charmap.CodePage437)),
 		ok("from Windows in Europe", plain.in("Révision Ø/").with("Révision Ø/").inCodePage(charmap.CodePage850)),
@@ -189,13 +190,13 @@ func honestZips(plain zipEntries) []zipSample {
 		ok("from bsdtar, inside the folder", plain.in("./").with("./", "./files/")),
 		ok("from bsdtar", plain.in("./case/").with("./case/")),
 		ok("a colon in the top folder", plain.in("case 12:30/")),
-		{"padded to a block", append(plain.bytes(), make([]byte, 5000)...), cli.ExitOK, ""},
+		{name: "padded to a block", archive: append(plain.bytes(), make([]byte, 5000)...)},
 	}
 }
 
 func changedZips(plain zipEntries) []zipSample {
 	changed := func(name string, entries zipEntries, says string) zipSample {
-		return zipSample{name, entries.bytes(), cli.ExitDamage, says}
+		return zipSample{name: name, archive: entries.bytes(), code: cli.ExitDamage, says: says}
 	}
 	var link, impostor zipEntry
 	link.Name = ".DS_Store"
@@ -230,15 +231,15 @@ func changedZips(plain zipEntries) []zipSample {
 		changed("exchanged second names", plain.each("index.html", func(e *zipEntry) { e.alias(e.Name, ".DS_Store") }).and(impostor), "does not match"),
 		changed("a first name of another type", plain.each("ller", func(e *zipEntry) { e.alias(e.Name+".exe", e.Name) }), "does not match"),
 		changed("a first name that leads out", plain.each("", func(e *zipEntry) { e.alias("../"+e.Name, "ü/"+e.Name) }), ""),
-		{"another name in the header", bytes.Replace(plain.with("Thumbs.db").bytes(), []byte("Thumbs.db"), []byte("other.txt"), 1), cli.ExitDamage, "does not match"},
-		{"two archives in one file", append(forged.bytes(), plain.bytes()...), cli.ExitDamage, "does not list"},
-		{"an unlisted first entry", withoutListing(zipEntries{}.with("index.html").and(plain...), 0), cli.ExitDamage, "does not list"},
-		{"an unlisted last entry", withoutListing(plain.with("index.html").deflated(zipDescriptor), len(plain)), cli.ExitDamage, "does not list"},
+		{name: "another name in the header", archive: bytes.Replace(plain.with("Thumbs.db").bytes(), []byte("Thumbs.db"), []byte("other.txt"), 1), code: cli.ExitDamage, says: "does not match"},
+		{name: "two archives in one file", archive: append(forged.bytes(), plain.bytes()...), code: cli.ExitDamage, says: "does not list"},
+		{name: "an unlisted first entry", archive: withoutListing(zipEntries{}.with("index.html").and(plain...), 0), code: cli.ExitDamage, says: "does not list"},
+		{name: "an unlisted last entry", archive: withoutListing(plain.with("index.html").deflated(zipDescriptor), len(plain)), code: cli.ExitDamage, says: "does not list"},
 	}
 }
 
 func indexOfMail(entries zipEntries) int {
-	return slices.IndexFunc(entries, func(e zipEntry) bool { return strings.HasSuffix(e.Name, ".eml") })
+	return slices.IndexFunc(entries, func(e zipEntry) bool { return strings.Contains(e.Name, "ller") })
 }
 
 // withoutListing removes an entry from the directory, but not from the data.
@@ -258,24 +259,19 @@ func withoutListing(entries zipEntries, index int) []byte {
 
 func unreadableZips(plain zipEntries) []zipSample {
 	unreadable := func(name string, archive []byte, says string) zipSample {
-		return zipSample{name, archive, cli.ExitUsage, says}
+		return zipSample{name: name, archive: archive, code: cli.ExitUsage, says: says}
 	}
 	edited := func(entries zipEntries, edit func(*zipEntry)) []byte { return entries.each("contract", edit).bytes() }
 	stored, deep := plain.bytes(), strings.Repeat("/a", 30_000)
-	nested := zipEntry{FileHeader: zip.FileHeader{Name: ".DS_Store", Flags: zipDescriptor}, content: plain[:1].bytes()}
 	return []zipSample{
 		unreadable("empty", nil, "incomplete"),
 		unreadable("cut in the middle", stored[:len(stored)/2], "incomplete"),
 		unreadable("cut at the end", stored[:len(stored)-1], "incomplete"),
 		unreadable("a password", edited(plain, func(e *zipEntry) { e.Flags |= 1 }), "password"),
 		unreadable("an unknown method", edited(plain, func(e *zipEntry) { e.Method = 14 }), "unusual compression"),
-		unreadable("a file for VMS", edited(plain, func(e *zipEntry) { e.ReaderVersion = 2 << 8 }), "unusual compression"),
 		unreadable("a damaged value", bytes.ReplaceAll(stored, []byte("signed by both"), []byte("signed by none")), "checksum"),
 		unreadable("a damaged trail", bytes.ReplaceAll(stored, []byte(",put,key,"), []byte(",pot,key,")), "checksum"),
 		unreadable("a wrong checksum", edited(plain.deflated(0), func(e *zipEntry) { e.CRC32 = 1 }), "checksum"),
-		unreadable("data after the compressed content", edited(plain.deflated(0), func(e *zipEntry) { e.surplus = "PK\x03\x04 and more" }), "cannot be unpacked"),
-		unreadable("an archive in an ignored file", plain.and(nested).bytes(), "other entries"),
-		unreadable("other flags in a header", slices.Concat(stored[:6], []byte{4}, stored[7:]), "header"),
 		unreadable("a file that is marked as a folder", edited(plain, func(e *zipEntry) { e.ExternalAttrs = 0x10 }), "unusual kind"),
 		unreadable("letters from the wrong code page", plain.renaming("ü", "Ã¼").bytes(), "converted"),
 		unreadable("a file next to the top folder", plain.in("case/").with("more.txt").bytes(), "a folder that holds everything"),
@@ -321,7 +317,7 @@ func realZips(t *testing.T, dir string) (samples []zipSample) {
 		if err != nil {
 			t.Fatalf("%s: %v", c.command, err)
 		}
-		samples = append(samples, zipSample{c.command, archive, c.code, ""})
+		samples = append(samples, zipSample{name: c.command, archive: archive, code: c.code})
 	}
 	return samples
 }

@@ -2,7 +2,8 @@
 // one, when they are needed.
 import { ProofError } from '../bytes.js';
 import { Source, Unreadable, crc32, expect, readDirectory } from './zipdirectory.js';
-import { STORE, checkLayout } from './ziplayout.js';
+import { STORE } from './zipfeatures.js';
+import { checkLayout } from './ziplayout.js';
 import { buildTree, nameEntries } from './zipnames.js';
 
 /** @import { Folder } from '../check/types.js' */
@@ -46,6 +47,7 @@ async function readTree(zip) {
   nameEntries(entries);
   const tree = buildTree(entries);
   await checkLayout(source, entries, end);
+  for (const entry of entries.filter(({ suspect }) => suspect)) await unpack(zip, entry);
   return tree;
 }
 

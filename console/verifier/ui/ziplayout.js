@@ -1,32 +1,18 @@
 // Compares the directory of a ZIP archive with the headers of its entries (§31.12). Some programs unpack by these
 // headers, and never read the directory.
-import { show, textOf } from '../bytes.js';
+import { show } from '../bytes.js';
 import { LOCAL, Unreadable, ambiguous, expect, readExtras, widen } from './zipdirectory.js';
-import { FLAG_UTF8, checkSeconds, fileType, isFolder } from './zipnames.js';
+import { DEFLATE, STORE, checkFeatures, checkObstacles, isAlteredBy, obstaclesOf } from './zipfeatures.js';
+import { FLAG_UTF8, checkSeconds } from './zipnames.js';
 
 /** @import { Entry, Extras, Fields, Source } from './zipdirectory.js' */
 
-export const STORE = 0;
-const DEFLATE = 8;
-const [FLAG_DESCRIPTOR, FLAGS_OF_LEVEL] = [1 << 3, 3 << 1];
-const [MAX_NEEDS, SYSTEM_VMS] = [46, 2]; // unzip skips an entry that needs a later version, or this system
-const DOS_LABEL_OR_FOLDER = 0x18;
-const TYPE_FILE = 0o10;
+const [FLAGS_OF_LEVEL, FLAG_DESCRIPTOR, FLAG_RESERVED] = [3 << 1, 1 << 3, 1 << 15];
 const LOCAL_SIZE = 30;
 const DESCRIPTOR = 'PK\x07\x08';
 const CHUNK = 1 << 20;
 /** The names that a verifier may not read. */
 const IGNORABLE = /(^|\/)(\.[^/]*|thumbs\.db|desktop\.ini|)$/i;
-
-/** Refuses what programs would not all unpack as a plain file or folder of this name. @param {Entry} entry */
-function checkFeatures(entry) {
-  const { flags, method, size, needs } = entry;
-  const needsMore = (needs & 0xff) > MAX_NEEDS || needs >> 8 === SYSTEM_VMS;
-  expect(!(flags & ~(FLAG_DESCRIPTOR | FLAG_UTF8 | FLAGS_OF_LEVEL)) && [STORE, DEFLATE].includes(method) && !needsMore, 'it has a password or an unusual compression');
-  const plain = isFolder(entry) ? size === 0 : !(entry.attributes & DOS_LABEL_OR_FOLDER) && [0, TYPE_FILE].includes(fileType(entry));
-  const oneName = (!(flags & FLAG_UTF8) && !entry.stale) || (entry.seconds.length === 0 && textOf(entry.raw) !== null);
-  expect(plain && oneName && !entry.unusual && entry.disk === 0 && (method !== STORE || entry.packed === size), `the entry ${entry.name} is malformed or of an unusual kind`);
-}
 
 /**
  * Compares an entry with its header. That may leave to a descriptor what was not known when it was written.
@@ -35,20 +21,23 @@ function checkFeatures(entry) {
 function agreesWith(entry, header, extras) {
   const [size, packed] = widen(extras, [header.u32(22), header.u32(18)]);
   /** @type {(local: number, listed: number) => boolean} */
-  const agrees = (local, listed) => local === listed || (Boolean(entry.flags & FLAG_DESCRIPTOR) && local === 0);
-  const harmless = (entry.method === DEFLATE ? FLAGS_OF_LEVEL : 0) | (/[\x80-\xff]/.test(entry.raw) ? 0 : FLAG_UTF8);
+  const agrees = (local, listed) => local === listed || (Boolean(header.u16(6) & FLAG_DESCRIPTOR) && local === 0);
+  // 7-Zip leaves a file empty if other flags differ, and unzip skips it if only the header announces a descriptor.
+  const harmless = FLAG_UTF8 | FLAG_RESERVED | (entry.flags & FLAG_DESCRIPTOR) | (entry.method === DEFLATE ? FLAGS_OF_LEVEL : 0);
   const differing = (header.u16(6) ^ entry.flags) & ~harmless;
-  return !extras.unusual && differing === 0 && header.u16(8) === entry.method && agrees(header.u32(14), entry.crc) && agrees(packed, entry.packed) && agrees(size, entry.size);
+  return !isAlteredBy(entry, extras) && differing === 0 && header.u16(8) === entry.method && agrees(header.u32(14), entry.crc) && agrees(packed, entry.packed) && agrees(size, entry.size);
 }
 
 /**
  * Returns where an entry ends, or -1. A descriptor may have a signature, and has sizes of 4 or 8 bytes.
- * @type {(source: Source, entry: Entry, next: number) => Promise<number>}
+ * Unless the header has announced it, a program that unpacks a stream searches it for the next header.
+ * @type {(source: Source, entry: Entry, next: number, announced: boolean) => Promise<number>}
  */
-async function skipDescriptor(source, { flags, data, crc, packed, size }, next) {
+async function skipDescriptor(source, { flags, data, crc, packed, size }, next, announced) {
   const start = data + packed;
   if (!(flags & FLAG_DESCRIPTOR)) return start;
   const found = await source.read(start, Math.min(next - start, 24));
+  if (!announced && found.count(LOCAL) > 0) return -1;
   const length = [24, 20, 16, 12].find((length) => {
     const isSigned = length % 8 === 0;
     const d = found.part(isSigned ? DESCRIPTOR.length : 0, length);
@@ -60,15 +49,20 @@ async function skipDescriptor(source, { flags, data, crc, packed, size }, next) 
 
 /**
  * Searches an entry that may never be read for a header. A program that unpacks a stream could find the end of the entry
- * earlier, and take the rest for another one.
+ * earlier, and take the rest for another one. That end is a descriptor in stored data, or else the end of the content, which
+ * the caller of checkLayout finds by unpacking the entry.
  * @type {(source: Source, entry: Entry) => Promise<void>}
  */
-async function checkIgnorable(source, { name, data, packed }) {
+async function checkIgnorable(source, entry) {
+  const { name, data, packed, method, flags } = entry;
   if (!IGNORABLE.test(name)) return;
+  let hasDescriptor = false;
   for (let at = 0; at < packed; at += CHUNK) {
     const chunk = await source.read(data + at, Math.min(packed - at, CHUNK + LOCAL.length));
-    expect(!chunk.raw().includes(LOCAL), `${name} may have other entries in it`);
+    entry.suspect ||= chunk.count(LOCAL) > 0;
+    hasDescriptor ||= chunk.count(DESCRIPTOR) > 0;
   }
+  expect(!(entry.suspect && hasDescriptor && method === STORE && flags & FLAG_DESCRIPTOR), `${name} may have other entries in it`);
 }
 
 /**
@@ -85,7 +79,8 @@ async function checkExtent(source, entry, next) {
   const name = rest.raw(0, header.u16(26));
   const extras = readExtras(rest.part(name.length), name);
   expect(agreesWith(entry, header, extras), malformed);
-  const end = await skipDescriptor(source, entry, next);
+  entry.obstacles = obstaclesOf(entry, header.u16(6), extras);
+  const end = await skipDescriptor(source, entry, next, Boolean(header.u16(6) & FLAG_DESCRIPTOR));
   expect(end >= 0, malformed);
   if (end < next) throw await source.unlisted(end, malformed);
   if (name !== entry.raw) throw ambiguous(`its directory does not match its content at ${show(entry.raw)}`);
@@ -117,4 +112,5 @@ export async function checkLayout(source, entries, end) {
     }
   }
   if (firstUnreadable) throw firstUnreadable;
+  checkObstacles(entries);
 }

@@ -10,8 +10,11 @@ const TYPE_LINK = 0o12;
 const MAX_FOLDERS = 250_000;
 const UNDECODED = '\ufffd';
 
-/** The type in an entry's Unix mode, which is 0 if it has none. @param {Entry} entry */
-export const fileType = ({ attributes }) => attributes >>> 28;
+/** Reports whether the name ends with a slash. Programs then ignore the attributes and the content. @param {Entry} entry */
+export const isAlwaysFolder = ({ raw }) => raw.endsWith('/');
+
+/** It does not ask for the system, because unzip and 7-Zip make links for most of them. @param {Entry} entry */
+const isLink = (entry) => entry.attributes >>> 28 === TYPE_LINK && !isAlwaysFolder(entry);
 
 /** @param {Entry} entry */
 export const isFolder = ({ name }) => name === '' || name.endsWith('/');
@@ -69,7 +72,7 @@ export function nameEntries(entries) {
     const [legacy, text] = [fromCodePage(raw), textOf(seconds[0] ?? raw)];
     entry.name = seconds.length === 0 && inCodePage && (!(flags & FLAG_UTF8) || text === null) ? legacy : withSlashes(text);
     if (raw === '' || leadsOut(entry.name) || leadsOut(legacy) || withSlashes(raw).split('/').includes('..')) throw leadingOut(entry);
-    if (fileType(entry) === TYPE_LINK) throw ambiguous(`${show(entry.name)} is a link, so it is not part of the package`);
+    if (isLink(entry)) throw ambiguous(`${show(entry.name)} is a link, so it is not part of the package`);
   }
 }
 

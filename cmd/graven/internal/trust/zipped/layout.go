@@ -1,54 +1,11 @@
 package zipped
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"slices"
 	"strings"
-	"unicode/utf8"
 )
-
-// The values of APPNOTE 4.4.
-const (
-	methodStore   = 0
-	methodDeflate = 8
-
-	flagDescriptor = 1 << 3
-	flagUTF8       = 1 << 11
-	flagsOfLevel   = 3 << 1
-	knownFlags     = flagDescriptor | flagUTF8 | flagsOfLevel
-
-	// unzip skips an entry that needs a later version, or this system.
-	maxNeeds  = 46
-	systemVMS = 2
-
-	dosLabel  = 0x08
-	dosFolder = 0x10
-
-	typeFile = 0o10
-	typeLink = 0o12
-)
-
-// fileType returns the type in the entry's Unix mode, which is 0 if it has none.
-func (e *entry) fileType() int64 { return e.attributes >> 28 }
-
-// checkFeatures refuses what programs would not all unpack as a plain file or folder of this name.
-func (e *entry) checkFeatures() error {
-	needsMore := e.needs&0xff > maxNeeds || e.needs>>8 == systemVMS
-	if e.flags&^knownFlags != 0 || e.method != methodStore && e.method != methodDeflate || needsMore {
-		return unreadable("it has a password or an unusual compression")
-	}
-	plain := e.attributes&(dosLabel|dosFolder) == 0 && (e.fileType() == 0 || e.fileType() == typeFile)
-	if e.isFolder() {
-		plain = e.size == 0
-	}
-	oneName := e.flags&flagUTF8 == 0 && !e.stale || len(e.seconds) == 0 && utf8.ValidString(e.raw)
-	if !plain || !oneName || e.unusual || e.disk != 0 || e.method == methodStore && e.packed != e.size {
-		return unreadable("the entry %.200q is malformed or of an unusual kind", e.name)
-	}
-	return nil
-}
 
 // checkLayout requires that the entries fill the archive up to end, each under a header that agrees with the directory.
 // Some programs unpack by these headers and never read the directory. What shows a change precedes what cannot be read.
@@ -76,7 +33,7 @@ func checkLayout(in source, entries []*entry, end int64) error {
 		}
 		firstUnreadable = cmp.Or(firstUnreadable, err)
 	}
-	return firstUnreadable
+	return cmp.Or(firstUnreadable, checkObstacles(entries))
 }
 
 // checkExtent requires that the entry's header, data and descriptor end at next.
@@ -102,7 +59,8 @@ func (e *entry) checkExtent(in source, next int64) error {
 	if !e.agreesWith(header, x) {
 		return errHeader()
 	}
-	end, err := e.skipDescriptor(in, next)
+	e.obstacles = e.obstaclesWith(header.u16(6), x)
+	end, err := e.skipDescriptor(in, next, header.u16(6)&flagDescriptor != 0)
 	switch {
 	case err != nil:
 		return err
@@ -125,23 +83,22 @@ func (e *entry) checkExtent(in source, next int64) error {
 // agreesWith compares the entry with its header. That may leave to a descriptor what was not known when it was written.
 func (e *entry) agreesWith(header fields, x extras) bool {
 	crc, packed, size := header.u32(14), header.u32(18), header.u32(22)
-	later := e.flags&flagDescriptor != 0
-	if !x.widen(&size, &packed) || x.unusual {
+	later := header.u16(6)&flagDescriptor != 0
+	if _, ok := x.widen(&size, &packed); !ok || e.isAlteredBy(x) {
 		return false
 	}
 	agrees := func(local, listed int64) bool { return local == listed || later && local == 0 }
-	differing := header.u16(6) ^ e.flags
-	if e.method == methodDeflate { // 7-Zip overlooks these only here
+	// 7-Zip leaves a file empty if other flags differ, and unzip skips it if only the header announces a descriptor.
+	differing := (header.u16(6) ^ e.flags) &^ (flagUTF8 | flagReserved | e.flags&flagDescriptor)
+	if e.method == methodDeflate {
 		differing &^= flagsOfLevel
-	}
-	if !strings.ContainsFunc(e.raw, isBeyondASCII) {
-		differing &^= flagUTF8
 	}
 	return differing == 0 && header.u16(8) == e.method && agrees(crc, e.crc) && agrees(packed, e.packed) && agrees(size, e.size)
 }
 
 // skipDescriptor returns where the entry ends, or -1. A descriptor may have a signature, and has sizes of 4 or 8 bytes.
-func (e *entry) skipDescriptor(in source, next int64) (int64, error) {
+// Unless the header has announced it, a program that unpacks a stream searches it for the next header.
+func (e *entry) skipDescriptor(in source, next int64, announced bool) (int64, error) {
 	start := e.data + e.packed
 	if e.flags&flagDescriptor == 0 {
 		return start, nil
@@ -149,6 +106,9 @@ func (e *entry) skipDescriptor(in source, next int64) (int64, error) {
 	found, err := in.read(start, min(next-start, 24))
 	if err != nil {
 		return 0, err
+	}
+	if !announced && found.has(localSignature) {
+		return -1, nil
 	}
 	for _, length := range []int{24, 20, 16, 12} {
 		if length > len(found) {
@@ -171,20 +131,24 @@ func (e *entry) skipDescriptor(in source, next int64) (int64, error) {
 }
 
 // checkIgnorable searches an entry that may never be read for a header. A program that unpacks a stream could find the
-// end of the entry earlier, and take the rest for another one.
+// end of the entry earlier, and take the rest for another one. That end is a descriptor in stored data, or else the end
+// of the content, which [Open] finds by unpacking the entry.
 func (e *entry) checkIgnorable(in source) error {
 	const chunk = 1 << 20
 	if !ignorable.MatchString(strings.ToLower(e.name)) {
 		return nil
 	}
+	hasDescriptor := false
 	for at := int64(0); at < e.packed; at += chunk {
 		data, err := in.read(e.data+at, min(e.packed-at, chunk+int64(len(localSignature))))
 		if err != nil {
 			return err
 		}
-		if bytes.Contains(data, []byte(localSignature)) {
-			return unreadable("%.200q may have other entries in it", e.name)
-		}
+		e.suspect = e.suspect || data.has(localSignature)
+		hasDescriptor = hasDescriptor || data.has(descriptorSignature)
+	}
+	if e.suspect && hasDescriptor && e.method == methodStore && e.flags&flagDescriptor != 0 {
+		return unreadable("%.200q may have other entries in it", e.name)
 	}
 	return nil
 }

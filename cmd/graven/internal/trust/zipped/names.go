@@ -97,7 +97,7 @@ func nameEntries(entries []*entry) error {
 		if e.raw == "" || leadsOut(e.name) || leadsOut(legacy) || slices.Contains(strings.Split(withSlashes(e.raw), "/"), "..") {
 			return errLeadsOut(e)
 		}
-		if e.fileType() == typeLink {
+		if e.isLink() {
 			return ambiguous("%.200q is a link, so it is not part of the package", e.name)
 		}
 	}

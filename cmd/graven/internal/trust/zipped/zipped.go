@@ -73,7 +73,22 @@ func Open(ctx context.Context, file io.ReaderAt, size, memory int64) (*Folder, e
 	if err := checkLayout(f.in, entries, end); err != nil {
 		return nil, err
 	}
+	for _, e := range entries {
+		if !e.suspect {
+			continue
+		}
+		if err := f.test(&node{entry: e}); err != nil {
+			return nil, err
+		}
+	}
 	return f, nil
+}
+
+// test unpacks a file, and discards the content.
+func (f *Folder) test(n *node) error {
+	opened := f.open(n)
+	_, err := io.Copy(io.Discard, opened)
+	return errors.Join(err, opened.Close())
 }
 
 // A node is a file or a folder, and its [fs.FileInfo].
@@ -151,9 +166,7 @@ func (f *Folder) Open(name string) (fs.File, error) {
 	// A verifier judges the trail line by line. It must not take damage to the archive for a change, so the files at the
 	// top are tested first.
 	if !n.IsDir() && path.Dir(name) == "." {
-		test := f.open(n)
-		_, err := io.Copy(io.Discard, test)
-		if err = errors.Join(err, test.Close()); err != nil {
+		if err := f.test(n); err != nil {
 			return nil, err
 		}
 	}
