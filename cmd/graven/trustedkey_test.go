@@ -125,32 +125,34 @@ func TestAKeyCoversOneVault(t *testing.T) {
 	tally.FromCI(t)
 	t.Parallel()
 	s := newKeyedStores(t)
-	const own, far, served = "GRAVEN_LOG_KEY=@$/main.vkey ", "GRAVEN_LOG_KEY=@$/far.vkey ", "GRAVEN_SERVER=http://ledger.invalid "
+	const own, far, absent = "GRAVEN_LOG_KEY=@$/main.vkey ", "GRAVEN_LOG_KEY=@$/far.vkey ", "GRAVEN_LOG_KEY=@$/absent "
+	const notCompared = `, so no signature was compared with it \(--vkey makes a key a requirement\)`
 	s.expect("check --vkey @$/main.vkey", 0, "does not cover vault other\n")
 	s.expect("check --vkey @$/other.vkey -o json", 0, `"key_verified":false.*"key_verified":true`)
 	s.expect("check --vkey @$/other.vkey --vault main", 1, "UNVERIFIED")
 	s.expect("check --vkey @$/far.vkey", 1, "UNVERIFIED")
-	s.expect(own+"check --vault other", 0, "does not cover vault other\n")
-	s.expect(own+"put k $/value --vault other", 0, "does not cover vault other\n")
+	s.expect(own+"check --vault other", 0, "does not cover vault other"+notCompared)
+	s.expect(own+"put k $/value --vault other", 0, "does not cover vault other"+notCompared)
 	s.expect(own+"get debt", 0, "^owed 900$")
 	s.expect(own+"sync $/store $/mirror", 0, "does not cover vault other\n")
 	s.expect(own+"backup $/second", 0, "does not cover vault other\n")
 	s.expect(own+"restore $/backup --store $/restored", 0, "does not cover vault other\n")
-	s.expect(own+"restore $/backup --store $/part --vault other", 0, "does not cover vault other\n")
+	s.expect(own+"restore $/backup --store $/part --vault other", 0, "does not cover vault other"+notCompared)
 	s.expect(own+"vault create third", 0, "")
 
-	// A setting for another log stops only a verdict, and not even that if it is the key of the server in the settings.
-	s.expect(far+"put k $/value", 0, "does not cover vault main\n")
-	s.expect(far+"backup $/third", 0, "does not cover the vaults main, other, third\n")
+	// A setting that is for another log, or cannot be read, stops nothing.
+	s.expect(far+"put k $/value", 0, "does not cover vault main"+notCompared)
+	s.expect(far+"backup $/third", 0, "does not cover the vaults main, other, third"+notCompared)
 	s.expect(far+"init --store $/new", 0, "")
-	s.expect(far+"check", 7, "does not cover the vaults main, other, third.*UNVERIFIED")
-	s.expect(far+"check -o json", 7, `^[^{]*\{[^\[]*\[\],"key_verified":false,"ok":false`)
-	s.expect(far+"snapshot verify", 7, "does not cover vault main")
-	s.expect(far+"restore $/backup --drill", 7, "does not cover")
-	s.expect(far+"restore $/backup --store $/unverified", 7, "UNVERIFIED")
-	s.expect(far+served+"check --store $/store", 0, "does not cover the vaults main, other, third\n")
-	s.expect("GRAVEN_LOG_KEY=@$/absent get debt", 0, "GRAVEN_LOG_KEY was not used")
-	s.expect("GRAVEN_LOG_KEY=@$/absent check", 3, "GRAVEN_LOG_KEY")
+	s.expect(far+"check", 0, "does not cover the vaults main, other, third"+notCompared+"\nok: ")
+	s.expect(far+"check -o json", 0, `^[^{]*\{[^\[]*\[\],"key_verified":false,"ok":true`)
+	s.expect(far+"snapshot verify", 0, "does not cover vault main"+notCompared)
+	s.expect(far+"restore $/backup --drill", 0, "does not cover the vaults main, other"+notCompared)
+	s.expect(far+"restore $/backup --store $/unverified", 0, notCompared+"\nok: ")
+	s.expect(absent+"get debt", 0, "GRAVEN_LOG_KEY was not used"+notCompared)
+	s.expect(absent+"check", 0, "GRAVEN_LOG_KEY was not used"+notCompared)
+	s.expect(absent+"restore $/backup --drill", 0, "GRAVEN_LOG_KEY was not used"+notCompared)
+	s.expect("check --vkey @$/absent", 3, "absent")
 
 	s.must("key rotate")
 	s.expect(own+"check --vault main", 0, "^ok")
@@ -158,6 +160,9 @@ func TestAKeyCoversOneVault(t *testing.T) {
 	s.expect(own+"sync $/store $/mirror --vault main", 0, "moved")
 	s.write("new.vkey", s.must("key"))
 	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore $/backup --drill --vault main", 1, "not signed by the key")
+	s.expect("GRAVEN_LOG_KEY=@$/new.vkey restore $/backup --store $/earlier --vkey @$/main.vkey", 0, "ok: vault main")
+	s.expect("GRAVEN_LOG_KEY=@$/new.vkey check --store $/earlier", 1, "UNVERIFIED")
+	s.expect("GRAVEN_LOG_KEY=@$/new.vkey check --store $/earlier --vkey @$/main.vkey", 0, "\nok: ")
 }
 
 func TestAKeyInAFileOfTheVaultProvesNothing(t *testing.T) {
@@ -191,18 +196,17 @@ func TestAReplacedStoreCannotVouchForItself(t *testing.T) {
 	const trusted = "GRAVEN_LOG_KEY=@$/main.vkey "
 	forgedKey, _, _ := strings.Cut(mustRun(t, s.path("forged"), "init"), "\n")
 
-	s.write("forged/graven.toml", `server = "http://ledger.invalid"`)
-	s.expect(trusted+"check --store $/forged", 7, "UNVERIFIED")
 	s.write("forged/graven.toml", fmt.Sprintf("log-key = %q", forgedKey))
-	s.expect(trusted+"check --store $/forged", 7, "UNVERIFIED")
+	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "UNVERIFIED")
+	s.expect(trusted+"check --store $/forged", 0, "does not cover vault main, so no signature")
 	s.expect("check --store $/forged", 0, "is part of the store")
 	cli.Must(os.Remove(s.path("forged/graven.toml")))
 
 	s.expect("sync $/store $/forged --vault main --as old", 0, "")
 	s.expect("check --store $/forged --vkey @$/main.vkey", 1, "UNVERIFIED")
-	s.expect(trusted+"check --store $/forged", 7, "UNVERIFIED")
-	s.expect(trusted+"check --store $/forged --vault main", 7, "UNVERIFIED")
+	s.expect(trusted+"check --store $/forged", 0, "does not cover the vaults main, old")
 	s.expect("check --store $/forged --vault old --vkey @$/main.vkey", 0, "^ok")
 	s.expect("backup $/copy --store $/forged", 0, "")
-	s.expect(trusted+"restore $/copy --store $/restored", 7, "UNVERIFIED")
+	s.expect("restore $/copy --store $/refused --vkey @$/main.vkey", 1, "Nothing was restored")
+	s.expect(trusted+"restore $/copy --store $/restored", 0, "does not cover vault main")
 }

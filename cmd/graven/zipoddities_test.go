@@ -52,10 +52,10 @@ const (
 	zipEndLocator = "PK\x06\x07"
 )
 
-// patched overwrites bytes at an offset in the first record with a signature.
+// patched overwrites bytes at an offset in the last record with a signature.
 func patched(archive []byte, signature string, offset int, parts ...any) []byte {
 	archive = slices.Clone(archive)
-	copy(archive[bytes.Index(archive, []byte(signature))+offset:], littleEndian(parts...))
+	copy(archive[bytes.LastIndex(archive, []byte(signature))+offset:], littleEndian(parts...))
 	return archive
 }
 
@@ -85,9 +85,9 @@ func harmlessZips(plain zipEntries) []zipSample {
 	}
 	stored, described := plain.bytes(), plain.deflated(zipDescriptor).bytes()
 	nested := plain.with(".DS_Store").each(".DS_Store", func(e *zipEntry) { e.content = plain[:1].bytes() })
-	first := plain[0].content
-	sized := patched(plain.each(plain[0].Name, func(e *zipEntry) { e.Flags |= zipDescriptor }).bytes(),
-		zipHeader, 14, crc32.ChecksumIEEE(first), uint32(len(first)), uint32(len(first)))
+	last := plain[len(plain)-1]
+	sized := patched(plain.each(last.Name, func(e *zipEntry) { e.Flags |= zipDescriptor }).bytes(),
+		zipHeader, 14, crc32.ChecksumIEEE(last.content), uint32(len(last.content)), uint32(len(last.content)))
 	noOffset := patched(withEnd64(described, ""), zipEnd, 16, uint32(0xffffffff))
 	return []zipSample{
 		ok("regular files in the field of ASi", all(withExtra(asiField(0o100644)))),
@@ -157,7 +157,7 @@ func harmfulZips(plain zipEntries) []zipSample {
 		refused("an empty Unicode path", one(func(e *zipEntry) { e.alias(e.Name, "") }), "unusual kind", "7-Zip gives the file another name"),
 		refused("a version that unzip refuses", one(func(e *zipEntry) { e.ReaderVersion = 63 }), "only one of", "unzip leaves the file out"),
 		refused("a flag that Python refuses", one(func(e *zipEntry) { e.Flags |= 1 << 5 }), "only one of", "Python stops at the file"),
-		refused("a truncated extra field", one(withExtra([]byte("\xfe\xca\x09\x00x"))), "only one of", "bsdtar leaves the file out"),
+		refused("a truncated extra field", one(withExtra([]byte("\xfe\xca\x09\x00x"))), "only one of", "bsdtar, reading from a pipe, leaves the file out"),
 		refused("other flags in a header", patched(stored, zipHeader, 6, uint16(zipUTF8|4)), "header", empty),
 		refused("a descriptor that only a header announces", patched(stored, zipHeader, 6, uint16(zipUTF8|zipDescriptor)), "header", "unzip leaves the file out"),
 		refused("another checksum in a header", patched(stored, zipHeader, 14, uint32(1)), "header", empty),

@@ -35,7 +35,8 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"stop the check of the others. With --vault, only that vault is checked. --vault '' checks all vaults\n" +
 			"even if GRAVEN_VAULT or the vault setting selects one.\n\n" +
 			"Without --vkey, GRAVEN_LOG_KEY or the setting log-key, a check shows only that each vault agrees with\n" +
-			"itself. With a key, that key must have signed the log. The vaults of other logs are named.\n\n" +
+			"itself. A key must have signed the log whose origin it names, and --vkey also requires that this log\n" +
+			"is there. A warning names the vaults of other logs.\n\n" +
 			"The exit code is 0 if everything is intact or was rebuilt, and 1 if damage remains. See\n" +
 			"\"graven help exit-codes\" for the other codes." +
 			cli.Details +
@@ -122,7 +123,7 @@ func checkStore(ctx context.Context, a *cli.App, o graven.CheckOptions) (err err
 	if o.Quick && len(c.items) > 0 {
 		a.Talk("note: the contents of values were not read; to verify them, leave out --quick")
 	}
-	keyErr := c.concludeKey(ctx)
+	keyErr := c.concludeKey()
 	if failedOneOfSeveral := c.several && len(c.errs) > 0; failedOneOfSeveral || c.gap != nil {
 		c.withholdOK()
 	}

@@ -5,7 +5,6 @@ package admin
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"graven/cmd/graven/internal/target"
@@ -50,19 +49,10 @@ func (c *checkRun) compareWithKey(ctx context.Context, vault string) {
 	}
 }
 
-// concludeKey names the vaults that the key does not cover. It returns an error if it covers none.
-func (c *checkRun) concludeKey(ctx context.Context) error {
+// concludeKey names the vaults that the key does not cover. It returns an error if a flag covers none.
+func (c *checkRun) concludeKey() error {
 	if len(c.uncovered) == 0 {
 		return nil
-	}
-	if !c.covered && len(c.errs) == 0 && !c.key.IsDemanded() { // a setting may be for a vault that --vault leaves out
-		others := slices.DeleteFunc(slices.Clone(c.all), func(name string) bool { return slices.Contains(c.names, name) })
-		found, err := target.FindCovered(ctx, others, c.covers)
-		if err != nil {
-			c.distrustAll()
-			return err
-		}
-		c.covered = found != ""
 	}
 	if c.covered || len(c.errs) > 0 {
 		c.key.WarnUncovered(c.uncovered...)
@@ -70,7 +60,9 @@ func (c *checkRun) concludeKey(ctx context.Context) error {
 	}
 	err := c.key.NoneCovered(c.uncovered...)
 	if err != nil {
-		c.distrustAll()
+		for i := range c.items {
+			c.distrust(i)
+		}
 	}
 	return err
 }
@@ -80,11 +72,5 @@ func (o *outcomes) distrust(i int) {
 	o.items[i]["ok"], o.distrusted = false, true
 	if rest, ok := strings.CutPrefix(o.lines[i], "ok: "); ok {
 		o.lines[i] = "UNVERIFIED: " + rest
-	}
-}
-
-func (o *outcomes) distrustAll() {
-	for i := range o.items {
-		o.distrust(i)
 	}
 }

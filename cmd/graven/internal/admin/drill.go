@@ -75,7 +75,7 @@ func (r *restoreRun) reportDrill(took time.Duration) error {
 	}
 	for _, item := range r.items {
 		name, _ := item["vault"].(string)
-		item["ok"] = !slices.Contains(r.failed, name) && !r.distrusted
+		item["ok"] = !slices.Contains(r.failed, name)
 	}
 	out := map[string]any{
 		"drill": true, "ok": len(problems) == 0, "seconds": took.Seconds(), "vaults": append([]map[string]any{}, r.items...), "problems": problems,

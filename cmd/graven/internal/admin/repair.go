@@ -65,7 +65,7 @@ func repairCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			a.Conf.UseOwnKey(vkey)
-			key, err := target.OptionalKey(cmd.Context(), a)
+			key, err := target.GivenKey(cmd.Context(), a)
 			if err != nil {
 				return err
 			}

@@ -39,7 +39,6 @@ type restoreRun struct {
 	audited  []string // restored vaults that have had a read ledger
 
 	uncovered []string // restored vaults that the key does not vouch for
-	vouched   bool     // for the backup, by one of its vaults
 }
 
 // restoreFunc restores one vault from the source.

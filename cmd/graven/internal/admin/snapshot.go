@@ -106,9 +106,6 @@ func snapshotVerifyCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			if err := target.RequireCovered(cmd.Context(), a); err != nil {
-				return err
-			}
 			return target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
 				return adviseSnapshot(verifySnapshot(cmd.Context(), a, v, n, graven.SnapshotOptions{Replay: replay}))
 			})

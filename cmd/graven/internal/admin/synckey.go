@@ -22,7 +22,7 @@ func (o *syncOptions) readKey(ctx context.Context, a *cli.App, to *syncEnd) (err
 	if o.vkey == "" && (o.only == "" || to.folder != "") { // --log-key was accepted here when it had no effect
 		a.Conf.RelaxKey()
 	}
-	if o.key, err = target.OptionalKey(ctx, a); o.key != nil && o.key.IsDemanded() {
+	if o.key, err = target.GivenKey(ctx, a); o.key != nil && o.key.IsDemanded() {
 		o.vkey = o.key.Text
 	}
 	return err

@@ -82,8 +82,6 @@ type Config struct {
 	LogKeySetting string `koanf:"-"`
 	// LogKeyInStore is true if that settings file is the store's own.
 	LogKeyInStore bool `koanf:"-"`
-	// ServerSetting is true if the settings name a server that LogKey may be meant for, whether or not the command uses it.
-	ServerSetting bool `koanf:"-"`
 	// otherParty is true if the command's --vkey is the key of another party.
 	otherParty bool
 
@@ -201,7 +199,7 @@ func (c *Config) Load(cmd *cobra.Command) error {
 	// Neither the default of the flag counts, nor the flag of prove, which means something else.
 	consistency := k.String("consistency")
 	logKey := k.String("log-key") // a flag of that name is an alias, and may be one of the command's own --vkey
-	c.noteSourceOfKey(k.String("server") != "")
+	c.noteSourceOfKey()
 	if err := k.Load(posflag.Provider(cmd.Flags(), ".", k), nil); err != nil {
 		return Usage("flags: %w", err)
 	}

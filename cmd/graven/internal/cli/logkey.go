@@ -2,13 +2,11 @@ package cli
 
 import "slices"
 
-// noteSourceOfKey records where the setting log-key comes from. A server in the store's own file does not count for a key
-// from elsewhere, because whoever has replaced the store has written that file too.
-func (c *Config) noteSourceOfKey(hasServer bool) {
+// noteSourceOfKey records where the setting log-key comes from.
+func (c *Config) noteSourceOfKey() {
 	key := c.sourceOf("log-key")
 	c.LogKeySetting = key.origin("log-key")
 	c.LogKeyInStore = key.inStore
-	c.ServerSetting = hasServer && (key.inStore || !c.sourceOf("server").inStore)
 }
 
 // UseOwnKey makes the value of a command's own --vkey, unless it is empty, the log's key in place of any setting.

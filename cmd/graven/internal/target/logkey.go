@@ -3,8 +3,7 @@ package target
 // This file decides what the user's verifier key means for a vault whose files a command opens.
 //
 // A key on the command line is a demand: the chosen vault must be its log. A key in a variable or the settings file may be
-// meant for a server or for another vault, so it binds only the log whose origin it names. A command that reports a vault
-// as verified needs more: the key must cover some vault, unless the settings also name a server.
+// meant for a server or for another vault, so it binds only the log whose origin it names. Any other log gives a warning.
 
 import (
 	"context"
@@ -19,9 +18,6 @@ import (
 	"graven/proof"
 )
 
-// errKeyCoversNothing accuses nobody, because the key may be meant for another store.
-var errKeyCoversNothing = errors.New("the log's signature was not verified")
-
 // TrustedKey is the log's verifier key from --vkey, GRAVEN_LOG_KEY or the setting log-key.
 type TrustedKey struct {
 	Text   string
@@ -31,23 +27,14 @@ type TrustedKey struct {
 	verifier *proof.Verifier
 }
 
-// GivenKey returns the key of a command that reports vaults as verified, or nil if there is none.
+// GivenKey returns the user's key, or nil if there is none. A setting that cannot be read gives only a warning.
 func GivenKey(ctx context.Context, a *cli.App) (*TrustedKey, error) {
-	return readGivenKey(ctx, a, !a.Conf.ServerSetting)
-}
-
-// OptionalKey is [GivenKey] for other commands. A setting that cannot be read gives only a warning.
-func OptionalKey(ctx context.Context, a *cli.App) (*TrustedKey, error) {
-	return readGivenKey(ctx, a, false)
-}
-
-func readGivenKey(ctx context.Context, a *cli.App, required bool) (*TrustedKey, error) {
 	text, err := settledKey(ctx, a)
 	if setting := a.Conf.LogKeySetting; err != nil && setting != "" {
-		if required || ctx.Err() != nil {
+		if ctx.Err() != nil {
 			return nil, fmt.Errorf("%s: %w", setting, err)
 		}
-		a.WarnOfKey(fmt.Sprintf("%s was not used: %v", setting, err))
+		a.WarnOfKey(fmt.Sprintf("%s was not used, so no signature was compared with it%s: %v", setting, howToRequire(setting), err))
 		return nil, nil
 	}
 	if err != nil || text == "" {
@@ -153,8 +140,8 @@ type unopenedError struct{ error }
 
 func (e *unopenedError) Unwrap() error { return e.error }
 
-// FindCovered returns the first of the vaults that the key covers, or "". It passes over those that do not open.
-func FindCovered(ctx context.Context, names []string, covers func(context.Context, string) (bool, error)) (string, error) {
+// findCovered returns the first of the vaults that the key covers, or "". It passes over those that do not open.
+func findCovered(ctx context.Context, names []string, covers func(context.Context, string) (bool, error)) (string, error) {
 	for _, name := range names {
 		switch covered, err := covers(ctx, name); {
 		case covered:
@@ -171,24 +158,29 @@ func FindCovered(ctx context.Context, names []string, covers func(context.Contex
 // WarnUncovered names vaults that the command has used although the key does not cover them.
 func (k *TrustedKey) WarnUncovered(names ...string) {
 	if len(names) > 0 {
-		k.app.WarnOfKey(fmt.Sprintf("%s is the key of the log %s, and does not cover %s", k.Source(), k.Origin, vaultList(names)))
+		k.app.WarnOfKey(k.uncovered(names))
 	}
 }
 
-// NoneCovered returns the error of a command that would report vaults as verified, although the key covers none. If
-// the key is that of the server in the settings, it only warns.
+// NoneCovered is for a command whose vaults are all other logs. It returns an error for a flag, and warns of a setting.
 func (k *TrustedKey) NoneCovered(names ...string) error {
-	switch {
-	case k.IsDemanded():
+	if k.IsDemanded() {
 		return k.mismatch(names[0])
-	case k.app.Conf.ServerSetting:
-		k.WarnUncovered(names...)
-		return nil
 	}
-	return cli.WithHint(
-		fmt.Errorf("%w: %s is the key of the log %s, and does not cover %s", errKeyCoversNothing, k.Source(), k.Origin, vaultList(names)),
-		"If this should be that log, do not rely on it. Otherwise pass this log's key with --vkey, or remove the setting.",
-	)
+	k.app.WarnOfKey(k.uncovered(names) + ", so no signature was compared with it" + howToRequire(k.Source()))
+	return nil
+}
+
+func (k *TrustedKey) uncovered(names []string) string {
+	return fmt.Sprintf("%s is the key of the log %s, and does not cover %s", k.Source(), k.Origin, vaultList(names))
+}
+
+// howToRequire returns advice for a warning, unless the source is a flag that the command treats like a setting.
+func howToRequire(source string) string {
+	if strings.HasPrefix(source, "--") {
+		return ""
+	}
+	return " (--vkey makes a key a requirement)"
 }
 
 func vaultList(names []string) string {
@@ -200,7 +192,7 @@ func vaultList(names []string) string {
 
 // CompareKey compares an open vault, which the user has chosen, with the key if one is given.
 func CompareKey(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault) error {
-	k, err := OptionalKey(ctx, a)
+	k, err := GivenKey(ctx, a)
 	if k == nil {
 		return err
 	}
@@ -217,8 +209,7 @@ func CompareKey(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vaul
 			}
 		}
 	}
-	k.WarnUncovered(v.Name())
-	return nil
+	return k.NoneCovered(v.Name())
 }
 
 // CompareStore is [CompareKey] for a command that does not open the chosen vault itself. A vault that does not open gives
@@ -227,7 +218,7 @@ func CompareStore(ctx context.Context, a *cli.App) error {
 	if a.Conf.Server != "" {
 		return nil
 	}
-	k, err := OptionalKey(ctx, a)
+	k, err := GivenKey(ctx, a)
 	if k == nil {
 		return err
 	}
@@ -242,10 +233,8 @@ func (k *TrustedKey) compareChosen(ctx context.Context) error {
 		k.app.WarnOfKey(fmt.Sprintf("%s was not compared with vault %s: %v", k.Source(), name, err))
 	case err != nil:
 		return err
-	case k.IsDemanded():
-		return k.mismatch(name)
 	default:
-		k.WarnUncovered(name)
+		return k.NoneCovered(name)
 	}
 	return nil
 }
@@ -255,7 +244,7 @@ func CompareVaults(ctx context.Context, a *cli.App, names []string) error {
 	if a.Conf.Server != "" || len(names) == 0 {
 		return nil
 	}
-	k, err := OptionalKey(ctx, a)
+	k, err := GivenKey(ctx, a)
 	if k == nil {
 		return err
 	}
@@ -268,7 +257,7 @@ func CompareVaults(ctx context.Context, a *cli.App, names []string) error {
 // CompareOpenStore is [CompareVaults] for a store that is open, and whose vaults stay open. A vault that mayLag behind the
 // key is never refused.
 func CompareOpenStore(ctx context.Context, a *cli.App, s *graven.Store, mayLag func(name string) bool) error {
-	k, err := OptionalKey(ctx, a)
+	k, err := GivenKey(ctx, a)
 	if k == nil {
 		return err
 	}
@@ -289,36 +278,13 @@ func (k *TrustedKey) compareSeveral(ctx context.Context, names []string, covers 
 	if i := slices.Index(names, k.app.Conf.Vault); i > 0 { // a genuine copy under another name must not stand in for it
 		names = slices.Concat(names[i:i+1], names[:i], names[i+1:])
 	}
-	covered, err := FindCovered(ctx, names, covers)
+	covered, err := findCovered(ctx, names, covers)
 	switch {
 	case err != nil:
 		return err
-	case covered == "" && k.IsDemanded():
-		return k.mismatch(names[0])
+	case covered == "":
+		return k.NoneCovered(names...)
 	}
 	k.WarnUncovered(slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == covered })...)
 	return nil
-}
-
-// RequireCovered is for a command that reports the chosen local vault as verified. The key must cover a vault of the store.
-func RequireCovered(ctx context.Context, a *cli.App) error {
-	if a.Conf.Server != "" || a.Conf.LogKeySetting == "" { // opening the vault enforces a flag
-		return nil
-	}
-	k, err := GivenKey(ctx, a)
-	if k == nil {
-		return err
-	}
-	list, err := Vaults(ctx, a)
-	if err != nil {
-		return err
-	}
-	covered, err := FindCovered(ctx, slices.Insert(list.Names, 0, a.Conf.Vault), k.VouchesFor)
-	if covered != "" || err != nil {
-		return err
-	}
-	if _, err := k.CoversStored(ctx, a.Conf.Vault); err != nil { // the vault does not open, which matters more
-		return err
-	}
-	return k.NoneCovered(a.Conf.Vault)
 }
