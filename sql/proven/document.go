@@ -110,6 +110,9 @@ func (p *parser) string() (string, error) {
 		return "", errDocument
 	}
 	p.text = rest
+	if !strings.ContainsFunc(raw, mayBeEscaped) {
+		return raw, nil
+	}
 	parts := strings.Split(raw, `\u00`)
 	s := strings.Builder{}
 	s.WriteString(parts[0])
@@ -129,6 +132,9 @@ func (p *parser) string() (string, error) {
 	}
 	return s.String(), nil
 }
+
+// mayBeEscaped is false for characters that are their own canonical spelling. Most strings have no others.
+func mayBeEscaped(r rune) bool { return r < ' ' || r > '~' || r == '\\' }
 
 // known are all names that definitions have, of tables and what is in them, views and sequences.
 var known = strings.Fields(`v last table name columns primary primaryName indexes checks foreign members column member type notNull default deferrable match notValid shown
