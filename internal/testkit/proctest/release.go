@@ -27,15 +27,61 @@ var ErrNoHistory = errors.New("building a release requires git and the repositor
 // A release is built once, in dir, and then kept in ${XDG_CACHE_HOME:-~/.cache}/graven/releases. Concurrent callers,
 // also in other processes, wait for one build.
 func BuildRelease(dir, version string) (string, error) {
+	commit, err := commitOf(version)
+	if err != nil {
+		return "", err
+	}
+	name := fmt.Sprintf("graven-%s-%s-%s", commit, runtime.GOOS, runtime.GOARCH)
+	return cachedRelease(name, func() (string, error) { return buildRelease(dir, version) })
+}
+
+// BuildTool compiles the command in a subfolder of one of the repository's folders, and returns its path in dir. If version
+// is not empty, it copies the folder into the source of that release, so that the command uses the release's packages.
+func BuildTool(dir, version, folder, command string) (string, error) {
+	root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", "graven")
+	if err != nil {
+		return "", err
+	}
+	source, program := root, filepath.Join(dir, command+version)
+	if version != "" {
+		if source, err = unpackRelease(dir, version); err != nil {
+			return "", err
+		}
+		defer os.RemoveAll(source)
+		copied := filepath.Join(source, folder)
+		if err := errors.Join(os.RemoveAll(copied), os.CopyFS(copied, os.DirFS(filepath.Join(root, folder)))); err != nil {
+			return "", err
+		}
+	}
+	_, err = goCommand(source, "build", "-trimpath", "-buildvcs=false", "-o", program, "./"+folder+"/"+command)
+	return program, err
+}
+
+func commitOf(version string) (string, error) {
 	commit, ok := releaseCommits[version]
 	if !ok {
 		return "", fmt.Errorf("the commit of release %q is not known; add it to releaseCommits", version)
 	}
-	name := fmt.Sprintf("graven-%s-%s-%s", commit, runtime.GOOS, runtime.GOARCH)
-	return cachedRelease(name, func() (string, error) { return buildCommit(dir, version, commit) })
+	return commit, nil
 }
 
-func buildCommit(dir, version, commit string) (string, error) {
+func buildRelease(dir, version string) (string, error) {
+	source, err := unpackRelease(dir, version)
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
+	program := filepath.Join(dir, "graven-"+version)
+	_, err = goCommand(source, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/graven")
+	return program, err
+}
+
+// unpackRelease returns a new folder in dir with the source of a release.
+func unpackRelease(dir, version string) (string, error) {
+	commit, err := commitOf(version)
+	if err != nil {
+		return "", err
+	}
 	root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", "graven")
 	if err != nil {
 		return "", err
@@ -44,14 +90,12 @@ func buildCommit(dir, version, commit string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer os.RemoveAll(source)
-	archive, program := filepath.Join(source, "source.tar"), filepath.Join(dir, "graven-"+version)
+	archive := filepath.Join(source, "source.tar")
 	if out, err := exec.Command("git", "-C", root, "archive", "-o", archive, commit).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%s: %w: %v: %s", version, ErrNoHistory, err, out)
+		return "", errors.Join(fmt.Errorf("%s: %w: %v: %s", version, ErrNoHistory, err, out), os.RemoveAll(source))
 	}
 	if out, err := exec.Command("tar", "-C", source, "-xf", archive).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("unpack release %s: %w: %s", version, err, out)
+		return "", errors.Join(fmt.Errorf("unpack release %s: %w: %s", version, err, out), os.RemoveAll(source))
 	}
-	_, err = goCommand(source, "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, "./cmd/graven")
-	return program, err
+	return source, nil
 }
