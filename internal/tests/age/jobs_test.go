@@ -1,0 +1,121 @@
+package age
+
+import (
+	"crypto/rand"
+	"fmt"
+	"io"
+	"iter"
+	"time"
+
+	"graven"
+	"graven/audit/pack"
+	"graven/audit/pack/export"
+	"graven/internal/testkit/aging"
+	"graven/record"
+	"graven/record/retention"
+	"graven/sql"
+)
+
+// A job has the same answer at every age. [aging.Store.Office] describes the data.
+type job struct {
+	name     string
+	writes   bool
+	prepare  func(*visit) error // in an earlier run of the process
+	run      func(*visit) error // nil to measure startup
+	mustGrow string             // the reason, for a job that shows that the counts notice growth
+}
+
+var exhibits = retention.Scope{Kind: retention.OfPrefix, Value: "case/"}
+
+var jobs = []job{
+	{name: "check", mustGrow: "it verifies everything", run: func(v *visit) error {
+		return errorOf(v.vault.Check(v.ctx, graven.CheckOptions{}, func(graven.Finding) {}))
+	}},
+	{name: "get", run: func(v *visit) error { return get(v.vault.View(), "case/1") }},
+	{name: "get an encrypted value", run: func(v *visit) error { return get(v.vault.View(), "docs/dee/1") }},
+	{name: "get at a time", run: func(v *visit) error {
+		past, err := v.vault.View().AtTime(v.End)
+		if err != nil {
+			return err
+		}
+		return get(past, "config/hot")
+	}},
+	{name: "list", run: func(v *visit) error { return take(10, v.vault.View().List(graven.Query{Prefix: []byte("case/")})) }},
+	{name: "history", run: func(v *visit) error { return take(10, v.vault.View().History([]byte("config/hot"))) }},
+	{name: "find", run: func(v *visit) error {
+		return take(1, v.vault.View().FindCandidates(v.ctx, record.IDOf([]byte("exhibit 1\n")), 0))
+	}},
+	{name: "prove a key", run: func(v *visit) error { return errorOf(v.vault.View().ProveKey([]byte("case/1"))) }},
+	{name: "prove a record", run: func(v *visit) error { return errorOf(v.vault.View().ProveRecord(v.Record)) }},
+	{name: "select a row", run: func(v *visit) error { return v.selectRows(1, "SELECT * FROM orders WHERE id = -2") }},
+	{name: "export a package", run: func(v *visit) error {
+		sink := export.NewTar(io.Discard, "")
+		return errorOf(export.Write(v.ctx, v.vault, pack.Selection{Prefix: []byte("case/")}, sink, export.Options{Unsigned: true}))
+	}},
+	{name: "put", writes: true, run: func(v *visit) error { return v.put("docs/dee/1", "new") }},
+	{name: "list holds", run: func(v *visit) error { return errorOf(v.vault.Retention().Holds(v.ctx, 0)) }},
+	{name: "place a hold", writes: true, run: func(v *visit) error {
+		return errorOf(v.vault.Retention().PlaceHold(v.ctx, "new", exhibits, aging.By))
+	}},
+	{name: "erase a subject", writes: true, run: func(v *visit) error { return v.erase("cy") }},
+}
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// take requires that there are at least n items, and asks for no more.
+func take[T any](n int, items iter.Seq2[T, error]) error {
+	for _, err := range items {
+		if n--; err != nil || n == 0 {
+			return err
+		}
+	}
+	return fmt.Errorf("%d items are missing", n)
+}
+
+func get(w *graven.View, key string) error {
+	e, err := w.Get([]byte(key))
+	if err != nil {
+		return err
+	}
+	value, err := w.Value(e)
+	if err != nil {
+		return err
+	}
+	return errorOf(value.Bytes())
+}
+
+func (v *visit) put(key, value string) error {
+	tx := &graven.Tx{Actor: "clerk"}
+	tx.Put([]byte(key), graven.Bytes([]byte(value)), graven.PutOptions{})
+	return errorOf(v.vault.Commit(v.ctx, tx))
+}
+
+func (v *visit) selectRows(expected int, query string) error {
+	db, err := sql.Open(sql.Vault{Vault: v.vault}, sql.Options{Rand: rand.Reader, Now: time.Now})
+	if err != nil {
+		return err
+	}
+	session, err := db.Session("clerk")
+	if err != nil {
+		return err
+	}
+	defer session.Close()
+	statements, err := sql.Parse(query)
+	if err != nil {
+		return err
+	}
+	prepared, err := session.Prepare(statements[0], nil)
+	if err != nil {
+		return err
+	}
+	defer prepared.Close()
+	rows := 0
+	if _, err = prepared.Run(v.ctx, nil, func([]any) error { rows++; return nil }); err == nil && rows != expected {
+		return fmt.Errorf("%s gives %d rows, expected %d", query, rows, expected)
+	}
+	return err
+}
+
+func (v *visit) erase(subject string) error {
+	return errorOf(sql.Shred(v.ctx, v.vault, retention.ShredRequest{DataSubject: subject, Change: aging.By}))
+}
