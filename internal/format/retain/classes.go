@@ -13,6 +13,7 @@ type Classes struct {
 	byName map[string]classFact
 	bound  bindings
 	tables tableNames
+	holds  *holdCache // nil: each [Reader] reads the holds itself
 }
 
 type classFact struct {
@@ -22,7 +23,7 @@ type classFact struct {
 
 // ReadClasses returns the classes at the end of a log.
 func ReadClasses(log Log) (Classes, error) {
-	set := Classes{byName: map[string]classFact{}}
+	set := Classes{byName: map[string]classFact{}, holds: &holdCache{}}
 	for f, err := range log.Facts(ClassPrefix) {
 		if err != nil {
 			return Classes{}, err
@@ -84,7 +85,7 @@ func (s Classes) All() []retention.Class {
 
 // with returns the set with one class added or replaced.
 func (s Classes) with(c *retention.Class, seq uint64) Classes {
-	next := Classes{map[string]classFact{}, s.bound, s.tables}
+	next := Classes{map[string]classFact{}, s.bound, s.tables, s.holds}
 	maps.Copy(next.byName, s.byName)
 	next.byName[c.Name] = classFact{c, seq}
 	return next

@@ -22,7 +22,7 @@ type Owners struct {
 
 // KeepsSubjects reports whether some hold or extension names a data subject.
 func (r *Reader) KeepsSubjects() bool {
-	return len(r.subjects) > 0 || r.used[UntilPrefix+string(retention.OfPseudonym)]
+	return len(r.holds.subjects) > 0 || r.used[UntilPrefix+string(retention.OfPseudonym)]
 }
 
 // OwnersOf returns those that later bindings, subject columns and subject fields give to a version. It finds none for
@@ -131,7 +131,7 @@ func (r *Reader) ownerRules(u Use) (rules []retention.Rule, err error) {
 func (r *Reader) keptSubjects() ([]string, error) {
 	const prefix = UntilPrefix + string(retention.OfPseudonym) + ":"
 	r.finder.dependOnAll(record.SpaceSystem, []byte(prefix))
-	all := slices.Clone(r.subjects)
+	all := slices.Clone(r.holds.subjects)
 	for f, err := range r.log.Facts(prefix) {
 		if err != nil {
 			return nil, err

@@ -84,6 +84,14 @@ type Tx struct {
 // Judge decides whether a transaction may follow a log, and returns the classes after it. The error is a [*Breach], or
 // one of the log.
 func (s Classes) Judge(log Log, tx *Tx) (Classes, error) {
+	next, err := s.judge(log, tx)
+	if HasFacts(tx.Ops) {
+		next.holds = s.holds.after(tx.Ops)
+	}
+	return next, err
+}
+
+func (s Classes) judge(log Log, tx *Tx) (Classes, error) {
 	unmarked := s // the markers of a rename would make its new binding look like an old one
 	s, err := s.judgeDefinitions(tx)
 	if err != nil {

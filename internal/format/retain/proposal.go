@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
@@ -66,6 +67,8 @@ func (p *Proposal) apply(s Classes, seq uint64, numbers []int64) Classes {
 		return s.with(p.note.Class, seq)
 	case p.under(BindPrefix):
 		s.bound = s.bound.with(p.Scope, p.note.Binding, seq)
+	case p.under(HoldPrefix):
+		s.holds = nil // the proposed log must neither use nor fill the cache of the real one
 	}
 	return s
 }
@@ -109,6 +112,20 @@ func (l proposedLog) Fact(key string) (Fact, error) {
 	f, err := l.VaultLog.Fact(key)
 	f.Key = key
 	return l.amend(f), err
+}
+
+// Facts shows the holds that the proposal releases as released. A proposal places none.
+func (l proposedLog) Facts(prefix string) iter.Seq2[Fact, error] {
+	return func(yield func(Fact, error) bool) {
+		for f, err := range l.VaultLog.Facts(prefix) {
+			if strings.HasPrefix(f.Key, HoldPrefix) {
+				f = l.amend(f)
+			}
+			if !yield(f, err) {
+				return
+			}
+		}
+	}
 }
 
 func (l proposedLog) FirstFact(prefix, from string) (Fact, error) {

@@ -15,9 +15,7 @@ import (
 type Reader struct {
 	log     Log
 	classes Classes
-	holds   map[retention.Scope][]hold // by their scopes without dates
-	// prefixes are the held key prefixes, and subjects the held pseudonyms.
-	prefixes, subjects []string
+	holds   *holdSet
 	// used has the prefixes of extensions and events, up to the kind of their scope, under which a fact exists.
 	used map[string]bool
 	// behind is the history of [ClockBehindKey], from the newest version to the oldest.
@@ -42,24 +40,24 @@ type Reader struct {
 	assumesStamp bool
 }
 
-type hold struct {
-	retention.Rule
-	dates retention.Dates
-}
-
-// NewReader reads the holds of a log. classes are those that are in force at its end.
+// NewReader returns a reader of a log. classes must be those at its end, because they carry its holds too.
 func NewReader(log Log, classes Classes) (*Reader, error) {
-	r := &Reader{log: log, classes: classes, holds: map[retention.Scope][]hold{}, used: map[string]bool{}, keys: map[string]dataKey{}}
+	r := &Reader{log: log, classes: classes, used: map[string]bool{}, keys: map[string]dataKey{}}
 	r.finder = newFinder(log)
-	if err := r.readHolds(); err != nil {
+	var err error
+	if r.holds, err = classes.holds.holdsAt(log); err != nil {
+		return nil, err
+	}
+	versionHold, err := first(log, VersionHolds)
+	if err != nil {
 		return nil, err
 	}
 	lock, err := first(log, LockPrefix)
 	if err != nil {
 		return nil, err
 	}
-	r.locks = r.locks || lock.Seq != 0
-	r.perKey = r.perKey || r.locks
+	r.locks = versionHold.Seq != 0 || lock.Seq != 0
+	r.perKey = r.holds.perKey || r.locks
 	for _, prefix := range []string{UntilPrefix, EventPrefix} {
 		for _, kind := range []retention.ScopeKind{retention.OfClass, retention.OfPseudonym, retention.OfKey, retention.OfVersion, retention.OfPrefix, retention.OfTable} {
 			f, err := first(log, prefix+string(kind)+":")
@@ -89,48 +87,6 @@ func history(log Log, key string) (versions []Fact, err error) {
 
 func byKey(kind retention.ScopeKind) bool {
 	return kind == retention.OfKey || kind == retention.OfVersion || kind == retention.OfPrefix || kind == retention.OfTable
-}
-
-// readHolds reads all holds except those under [VersionHolds].
-func (r *Reader) readHolds() error {
-	for from := HoldPrefix; ; {
-		f, err := r.log.FirstFact(HoldPrefix, from)
-		if err != nil || f.Seq == 0 {
-			return err
-		}
-		if from = f.Key + "\x00"; strings.HasPrefix(f.Key, VersionHolds) {
-			from, r.locks = VersionHoldsEnd, true
-		} else if f.Live {
-			if err := r.addHold(f); err != nil {
-				return err
-			}
-		}
-	}
-}
-
-func (r *Reader) addHold(f Fact) error {
-	matter, s, err := ParseHoldKey(f.Key)
-	if err != nil {
-		return breach("the fact %q: %v", f.Key, err)
-	}
-	rule := holdRule(matter, s, f.Seq)
-	s, dates := s.Dates()
-	if s.Kind == retention.OfPrefix && r.holds[s] == nil {
-		r.prefixes = append(r.prefixes, s.Value)
-	}
-	if s.Kind == retention.OfPseudonym {
-		r.subjects = append(r.subjects, s.Value)
-	}
-	r.perKey = r.perKey || byKey(s.Kind) || !dates.IsZero()
-	r.holds[s] = append(r.holds[s], hold{rule, dates})
-	return nil
-}
-
-func holdRule(matter string, s retention.Scope, seq uint64) retention.Rule {
-	return retention.Rule{
-		Kind: retention.ByHold, Scope: s, Matter: matter, Seq: seq,
-		Text: fmt.Sprintf("the legal hold %q covers %v (record %d)", matter, s, seq),
-	}
 }
 
 // covering returns the extensions or the events whose scope selects a value.
@@ -172,7 +128,7 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 		}
 	}
 	scopes, key := r.classes.Scopes(&u, false), u.userKey()
-	for _, prefix := range r.prefixes {
+	for _, prefix := range r.holds.prefixes {
 		if strings.HasPrefix(key, prefix) {
 			scopes = append(scopes, retention.Scope{Kind: retention.OfPrefix, Value: prefix})
 		}
@@ -193,7 +149,7 @@ func (r *Reader) appendExtension(rules []retention.Rule, f Fact, s retention.Sco
 }
 
 func (r *Reader) appendHolds(rules []retention.Rule, s retention.Scope, written time.Time) []retention.Rule {
-	for _, h := range r.holds[s] {
+	for _, h := range r.holds.byScope[s] {
 		if h.dates.Contains(written) {
 			rules = append(rules, h.Rule)
 		}

@@ -57,12 +57,12 @@ func (a *Admin) ReleaseHold(ctx context.Context, matter string, only *retention.
 		}
 		missing = fmt.Errorf("the legal hold %q on %v: %w", matter, *only, base.ErrNotFound)
 	}
-	s, err := a.read()
-	if err != nil {
-		return 0, err
+	w := a.vault.View()
+	if w.Policy().Newer { // it may have holds of another kind
+		return 0, a.vault.Ledger().Newer()
 	}
 	f := a.newFacts(by)
-	for hold, err := range s.list(retain.HoldPrefix + matter + "/") {
+	for hold, err := range (&state{view: w}).list(retain.HoldPrefix + matter + "/") {
 		if err != nil {
 			return 0, err
 		}
