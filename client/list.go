@@ -31,11 +31,23 @@ type Item struct {
 // out. It asks for as many at a time as an answer should hold. Space 0 means users' keys.
 //
 // A list is proven as of a commit. Where the moment is between two, what the records since the
-// first of them wrote is looked up key by key.
+// first of them wrote is looked up key by key. A small list of the distant past is instead
+// derived from the present one, with the past of each key that was written since.
 func (c *Client) List(ctx context.Context, s record.RangeSubject, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
 		if s.Space == 0 && !o.System {
 			s.Space = record.SpaceUser
+		}
+		if items, ok, err := c.listFromPresent(ctx, s, o); err != nil {
+			yield(Item{}, err)
+			return
+		} else if ok {
+			for _, it := range items {
+				if !yield(it, nil) {
+					return
+				}
+			}
+			return
 		}
 		wanted, n := s.Limit, uint64(0)
 		give := func(it Item) bool {
@@ -144,15 +156,11 @@ func (c *Client) sinceCommit(ctx context.Context, s record.RangeSubject, p *Proo
 		}
 	}
 	for key := range keys {
-		p, err := c.Prove(ctx, "past:"+record.FormatSubjectAt(s.Space, []byte(key), record.Moment{At: at}), ProveOptions{Values: o.Values})
+		it, err := c.pastItem(ctx, s.Space, []byte(key), at, o)
 		if err != nil {
 			return nil, err
 		}
-		v := p.Version()
-		list = append(list, Item{
-			Present: proof.Present{Space: s.Space, Key: []byte(key), Seq: v.Seq, N: v.N, Value: v.Value, Size: v.Size, Type: v.Type, Enc: v.Enc, Op: v.Op},
-			Deleted: !v.Live, Content: p.Values[v.Value],
-		})
+		list = append(list, it)
 	}
 	slices.SortFunc(list, func(x, y Item) int { return order(x, y, s.Reverse) })
 	return list, nil
