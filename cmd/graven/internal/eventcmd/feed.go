@@ -20,6 +20,8 @@ import (
 const (
 	// positionEvery is after how many events a long search announces its position.
 	positionEvery = 1000
+	// manyBatches is from how many a feed that resumes reads the records since its position, rather than all keys.
+	manyBatches = 256
 	// lastRead is how long an interrupted feed tries to finish the record that it is printing.
 	lastRead = 5 * time.Second
 )
@@ -90,7 +92,7 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 	after := f.reached.record
 	var tally events.Tally
 	unwritten := f.app.Buffered(func() error {
-		if tally, err = f.searchView(ctx, from); err != nil {
+		if tally, err = f.searchView(ctx, w, from); err != nil {
 			return nil
 		}
 		f.reached = position{w.Seq(), f.out.matches}
@@ -154,7 +156,7 @@ func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after 
 	f.doubts.said = f.doubts.now
 }
 
-func (f *feed) searchView(ctx context.Context, from eventlog.Source) (events.Tally, error) {
+func (f *feed) searchView(ctx context.Context, w target.View, from eventlog.Source) (events.Tally, error) {
 	now, err := eventlog.CountBatches(ctx, from, &f.search.Query)
 	if err != nil {
 		return events.Tally{}, err
@@ -170,6 +172,14 @@ func (f *feed) searchView(ctx context.Context, from eventlog.Source) (events.Tal
 		return events.Tally{}, nil
 	case f.started && now > before: // otherwise all keys are listed, which names a batch that is gone
 		span.Batches = now - before
+	case !f.started && now >= manyBatches && w.Seq()-span.After < now:
+		// Keys are ordered by hour, and a late batch may be under any. The number of new ones lets the list end early.
+		first, end := f.search.Keys()
+		count, known, err := target.CountWritten(w, span.After, []byte(events.KeyPrefix(f.search.Stream)), first, end)
+		if err != nil || known && count == 0 {
+			return events.Tally{}, err
+		}
+		span.Batches = count
 	}
 	reading, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()

@@ -99,6 +99,25 @@ func writtenBetween(older, newer View, prefix []byte) ([]string, error) {
 	return slices.Sorted(maps.Keys(keys)), nil
 }
 
+// CountWritten returns how many users' keys of a range got a version after a record, deletions included. known is false
+// if that would take many records to tell, or if the caller may not read the log.
+func CountWritten(w View, after uint64, prefix, from, to []byte) (count uint64, known bool, err error) {
+	then, err := w.At(after)
+	if err != nil {
+		return 0, false, err
+	}
+	keys, err := writtenBetween(then, w, prefix)
+	if errors.Is(err, errTooMuch) || errors.Is(err, graven.ErrDenied) {
+		return 0, false, nil
+	}
+	for _, key := range keys {
+		if key >= string(from) && key < string(to) {
+			count++
+		}
+	}
+	return count, err == nil, err
+}
+
 // lookUp returns those of some keys that have a value in a view.
 func lookUp(w View, keys []string) (entries []graven.Entry, err error) {
 	for _, key := range keys {
