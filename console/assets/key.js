@@ -37,18 +37,31 @@ async function changeView(vault, version) {
 
 /** The versions of a key, the newest first. A grant for a prefix gets the server's list. */
 async function* history(vault, key, newest, said) {
-  if (!said) yield* vault.versions(key, newest);
+  if (!newest) return;
+  if (!said) yield* vault.versions(key, newest.seq);
   else for await (const page of saidPages({ key, history: true, seq: newest.seq, limit: 50 })) yield* page;
+}
+
+/** Returns a function that gives what the server says about the retention of a version. It asks for a page at a time. */
+function retentionOf(vault, key) {
+  const known = new Map();
+  return async (version) => {
+    if (version?.live && !known.has(version.seq)) {
+      for (const said of (await ifAllowed(vault.saidKept(key, 50, version.seq + 1))) ?? []) known.set(Number(said.seq), said);
+      if (!known.has(version.seq)) known.set(version.seq, undefined);
+    }
+    return known.get(version?.seq);
+  };
 }
 
 async function* historyRows(vault, key, versions, move, kept) {
   for await (const version of versions) {
-    const [writer] = await writersOf(vault, [version]);
+    const [writer] = version.record ? [version.record] : await writersOf(vault, [version]);
     const compare = async () => {
       const [before, after] = await Promise.all([versionAt(vault, key, version.seq - 1), writer.said ? versionAt(vault, key, version.seq) : { version }]);
       fill($('difference'), h('h2', {}, `Changes in version ${after.version?.n}`), await differenceView(vault, before.version, after.version)).focus();
     };
-    const erased = kept?.some((said) => said.erased && Number(said.seq) === version.seq);
+    const erased = Boolean((await kept?.(version))?.erased);
     const show = async () => {
       await move(version.seq);
       $('main').scrollIntoView();
@@ -82,7 +95,7 @@ start(async () => {
   const now = await vault.key(key);
   fill($('tree'), statePath(now));
 
-  const kept = now.version && (await ifAllowed(vault.hasRetention())) ? await ifAllowed(vault.saidKept(key)) : undefined;
+  const kept = now.version && (await ifAllowed(vault.hasRetention())) ? retentionOf(vault, key) : undefined;
 
   const said = now.version && !(await ifAllowed(vault.record(now.version.seq)));
 
@@ -94,6 +107,7 @@ start(async () => {
     const absent = h('p', { class: 'empty' }, version ? `The proof shows that record ${number(version.seq)} deleted this document. Its earlier versions are listed below.` : `The proof shows that this document ${at ? 'had not been written yet' : 'has never been written'}.`);
     const view = !version?.live ? absent : version.seq !== shown && ((await ifAllowed(valueView(vault, { ...version, key }))) ?? h('p', {}, 'Your access token does not allow reading values.'));
     const change = version && version.seq !== shown && (await changeView(vault, version));
+    const retention = await kept?.(version);
     return () => {
       if (!version || version.seq !== shown) fill($('change'), change);
       shown = version?.seq;
@@ -106,7 +120,7 @@ start(async () => {
         ...(version.live && { Size: size(plainSize(version)), Type: version.type && foreign(version.type), Hash: code(version.value) }),
         Encrypted: version.enc && ['with data key ', code(version.enc.replace('ctr1.', '')), `. The hash is that of the ${size(version.size)} that are stored.`],
       }));
-      fill($('kept'), keptView(kept?.find((said) => Number(said.seq) === version?.seq)));
+      fill($('kept'), keptView(retention));
       fill($('proof'), proofFile(proven));
       if (now.version) offerDownloads(vault, key, at);
     };

@@ -38,13 +38,17 @@ function what(event) {
 
 /** The events under some keys, the newest first. */
 async function* events(ledger, keys) {
-  const newest = await Promise.all(keys.map(async (key) => ({ key, version: (await ledger.key(key)).version })));
-  for (let next; ([next] = newest.filter((k) => k.version).sort((a, b) => b.version.seq - a.version.seq)).length > 0; ) {
+  const at = ledger.size - 1;
+  const histories = await Promise.all(keys.map(async (key) => {
+    const versions = ledger.versions(key, at, true);
+    return { key, versions, version: (await versions.next()).value };
+  }));
+  for (let next; ([next] = histories.filter((k) => k.version).sort((a, b) => b.version.seq - a.version.seq)).length > 0; ) {
     const { key, version } = next;
-    const [{ record }, bytes] = await Promise.all([ledger.record(version.seq), ledger.value({ ...version, key })]);
-    const event = JSON.parse(textOf(bytes));
+    const { record } = version;
+    const event = JSON.parse(textOf(version.bytes ?? (await ledger.value(version))));
     if (key !== FAILED || mayShowAnyKey(event)) yield [recordLink(version.seq, ledger.name), time(record.time), foreign(record.actor), foreign(event.how ?? ''), what(event), foreign(event.purpose ?? ''), foreign(event.outcome ?? 'answered')];
-    next.version = version.n > 1 && (await ledger.key(key, version.seq - 1)).version;
+    next.version = (await next.versions.next()).value;
   }
 }
 

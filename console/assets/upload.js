@@ -43,7 +43,7 @@ async function keepProtection(vault, key) {
     throw new Error(`Nothing was stored. ${why}`);
   };
   /** @type {{ class: string, dataKey?: string, pseudonym?: string, rules?: { kind: string }[] }[] | undefined} */
-  const versions = await ifAllowed(vault.saidKept(key)).catch((/** @type {{ code?: string }} */ error) => (error.code === 'not_found' ? [] : Promise.reject(error)));
+  const versions = await ifAllowed(vault.saidKept(key, 1)).catch((/** @type {{ code?: string }} */ error) => (error.code === 'not_found' ? [] : Promise.reject(error)));
   if (!versions && !className.value.trim()) refuse(className, 'Your role cannot see how the existing version is protected, so name the retention class of the new one.');
   const previous = versions?.[0];
   if (!previous?.dataKey && !previous?.rules?.some((rule) => rule.kind === 'period')) return;

@@ -134,8 +134,8 @@ export async function ask(what, cli, path, body, { streamed = false, once = fals
 export const asciiJSON = (message) => JSON.stringify(message).replace(/[^ -~]/g, (c) => `\\u${hex(c.charCodeAt(0)).padStart(4, '0')}`);
 
 /** Calls a method of the typed API. */
-export async function call(what, cli, method, message, service = 'LedgerService') {
-  return (await ask(what, cli, `/graven.v1.${service}/${method}`, asciiJSON(message))).json();
+export async function call(what, cli, method, message, service = 'LedgerService', more = {}) {
+  return (await ask(what, cli, `/graven.v1.${service}/${method}`, asciiJSON(message), { more })).json();
 }
 
 /** Lists the vaults. `gap` says why one may be missing, and is empty if the list is complete. */

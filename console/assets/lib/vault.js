@@ -1,6 +1,7 @@
 // A vault of the server, which is not believed. All that its methods return is proven, under a
 // checkpoint of the history that this browser knows; those whose names begin with "said" excepted.
 import { encrypt, hasWebCrypto, verifyPlaintext } from '../../verifier/encrypted.js';
+import { historyPage } from '../../verifier/history.js';
 import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, wideOps } from '../../verifier/index.js';
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
@@ -11,6 +12,7 @@ import { evidence, given, memory, names, origins, witnesses } from './trusted.js
 
 const lie = (message) => new ProofError('proof', message);
 const encryptionOverhead = 72; // bytes that a stored value has beyond its plaintext
+const pageLength = 50; // versions
 const bytesOf = async (answer) => new Uint8Array(await answer.arrayBuffer());
 const atFlag = (at) => (at ? ['--at', at] : []);
 
@@ -60,7 +62,7 @@ class Vault {
   }
 
   #cli(words) { return words && ['--vault', this.name, '--vkey', this.#known.vkey, ...words]; }
-  #call(what, words, method, message, service) { return call(what, this.#cli(words), method, { vault: this.name, ...message }, service); }
+  #call(what, words, method, message, service, headers) { return call(what, this.#cli(words), method, { vault: this.name, ...message }, service, headers); }
   #get(what, words, route, path = '') { return ask(what, this.#cli(words), `/${route}/${encodeURIComponent(this.name)}${path}`); }
 
   #grown = async (sizes) => (await this.#call('Proof that the log has only grown', ['prove', '--consistency', sizes[0]], 'ProveConsistency', { oldSizes: sizes })).proofs ?? [];
@@ -166,9 +168,33 @@ class Vault {
     return this.#prove('List of keys', words, subjects.list(range));
   }
 
-  /** The versions of a key from one on down, each when it is wanted: a whole history may be too long for a page. */
-  async *versions(key, version) {
-    for (; version; version = version.n > 1 && (await this.key(key, version.seq - 1)).version) yield version;
+  /**
+   * The versions of a key as of a record, the newest first, each with its `record`. They are fetched in pages as they are used,
+   * because a server may record each request. With `values`, a version has its `bytes` if they came with the page.
+   */
+  async *versions(key, at, values = false) {
+    for (let last; last?.n !== 1; ) {
+      const page = await this.#historyPage(key, last ? last.seq - 1 : at, values, last);
+      if (page.length === 0) return;
+      yield* page;
+      last = page.at(-1);
+    }
+  }
+
+  async #historyPage(key, at, values, previous) {
+    let said;
+    const fetchFile = async () => {
+      const words = ['history', formatKey(key), ...atFlag(at), '--limit', pageLength];
+      said = await this.#call('Versions of a key', words, 'Prove', { subject: subjects.history(key, { at }), values }, undefined, { 'Graven-Limit': pageLength });
+      return said.proof;
+    };
+    const { page } = await this.#proven(fetchFile, (file, vkeys) => {
+      const newest = verify(file, vkeys, { subject: subjects.past(key, { at }) });
+      const ops = [said.versions ?? []].flat().map((op) => verify(String(op), vkeys));
+      return { checkpoint: newest.checkpoint, page: historyPage(newest, file, ops, previous) };
+    });
+    const sent = new Map([said.values ?? []].flat().map(fromBase64).map((bytes) => [idOf(bytes), bytes]));
+    return page.map((version) => ({ ...version, bytes: version.enc ? undefined : sent.get(version.value) }));
   }
 
   /** All records from one up to before another, at most 1,000. */
@@ -358,7 +384,12 @@ class Vault {
   }
 
   saidRetention() { return this.#call('State of retention', null, 'GetRetention', {}, 'RetentionService'); }
-  async saidKept(key) { return (await this.#call('Retention of a key', ['retention', 'show', formatKey(key)], 'ShowRetention', { key64: toBase64(key) }, 'RetentionService')).versions ?? []; }
+  /** How the newest versions of a key are kept: so many, of those before a record or of all. */
+  async saidKept(key, limit, before = undefined) {
+    const headers = { 'Graven-Limit': limit, ...(before && { 'Graven-Before': before }) };
+    return (await this.#call('Retention of a key', ['retention', 'show', formatKey(key)], 'ShowRetention', { key64: toBase64(key) }, 'RetentionService', headers)).versions ?? [];
+  }
+
   saidDiff(prefix, from, to, after, limit) {
     const message = { prefix64: toBase64(prefix), from: { seq: from }, to: { seq: to }, after64: after && toBase64(after), limit };
     return this.#call('Changed keys', ['diff', prefix.length > 0 ? formatKey(prefix) : null, '--from', from, '--to', to], 'Diff', message);
