@@ -12,10 +12,9 @@ import (
 	"graven"
 	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
+	"graven/internal/fsx"
 	"graven/record/retention"
 )
-
-var byOfficer = retention.Change{Actor: "officer", Reason: "a test"}
 
 // mattersHolding returns the matters whose holds keep a key in a view, as a reader of the rules sees it.
 func (f *Fixture) mattersHolding(w *graven.View, key string) (matters []string) {
@@ -42,7 +41,12 @@ func TestCachedHoldsFollowEveryChange(t *testing.T) {
 	matters := []string{"early", "s", "s3-like", "s30", "s4", "t", "t2"}
 	held := map[string]string{} // the prefix of each matter
 	pasts := map[uint64]map[string]string{}
-	compare := func(w *graven.View, held map[string]string) {
+	mirror := &Fixture{T: t, Disk: fsx.NewMem(), Clock: f.Clock}
+	var err error
+	mirror.Store, err = graven.OpenForSync(t.Context(), mirror.Host(), graven.Options{})
+	f.Must(err)
+	defer mirror.Store.Close()
+	compare := func(f *Fixture, w *graven.View, held map[string]string) {
 		t.Helper()
 		for _, key := range keys {
 			expected := slices.DeleteFunc(slices.Sorted(maps.Keys(held)), func(matter string) bool { return !strings.HasPrefix(key, held[matter]) })
@@ -52,12 +56,11 @@ func TestCachedHoldsFollowEveryChange(t *testing.T) {
 		}
 	}
 	for step := range 120 {
-		var err error
 		matter := matters[random.IntN(len(matters))]
 		switch _, isHeld := held[matter]; {
 		case step == 40:
 			version := retention.VersionScope([]byte("other"), f.Put("other", nil, "", ""))
-			_, err = f.Vault.Retention().PlaceHold(t.Context(), retention.ObjectLockMatter, version, byOfficer)
+			_, err = f.Vault.Retention().PlaceHold(t.Context(), retention.ObjectLockMatter, version, By)
 		case step%25 == 24:
 			f.Reopen()
 		case step%7 == 6:
@@ -65,20 +68,28 @@ func TestCachedHoldsFollowEveryChange(t *testing.T) {
 		case isHeld && step%2 == 0: // a forecast must leave no trace
 			_, err = f.Vault.Retention().Effect(t.Context(), retention.Action{Kind: retention.ActionRelease, Target: "hold/" + matter})
 		case isHeld:
-			_, err = f.Vault.Retention().ReleaseHold(t.Context(), matter, nil, byOfficer)
+			_, err = f.Vault.Retention().ReleaseHold(t.Context(), matter, nil, By)
 			delete(held, matter)
 		default:
 			held[matter] = []string{"a/", "b/"}[random.IntN(2)]
-			_, err = f.Vault.Retention().PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: held[matter]}, byOfficer)
+			_, err = f.Vault.Retention().PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: held[matter]}, By)
 		}
 		f.Must(err)
 		w := f.Vault.View()
-		compare(w, held)
+		compare(f, w, held)
 		pasts[w.Seq()] = maps.Clone(held)
 		seq := slices.Sorted(maps.Keys(pasts))[random.IntN(len(pasts))]
 		then, err := w.At(seq)
 		f.Must(err)
-		compare(then, pasts[seq])
+		compare(f, then, pasts[seq])
+		if step%3 == 0 {
+			f.Must(f.Vault.Publish())
+			_, err = graven.Sync(t.Context(), f.Vault, mirror.Store.Mirror("main", graven.SyncOptions{}))
+			f.Must(err)
+			mirror.Vault, err = mirror.Store.Vault(t.Context(), "main")
+			f.Must(err)
+			compare(mirror, mirror.Vault.View(), held)
+		}
 	}
 	f.expectCleanCheck()
 }
@@ -119,9 +130,9 @@ func TestAReaderCostsTheSameWithMoreHolds(t *testing.T) {
 	for round, holds := range []int{2, 40} {
 		for i := range holds {
 			matter := fmt.Sprint("matter-", round, "-", i)
-			_, err := f.Vault.Retention().PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: matter}, byOfficer)
+			_, err := f.Vault.Retention().PlaceHold(t.Context(), matter, retention.Scope{Kind: retention.OfPrefix, Value: matter}, By)
 			if err == nil && i%2 == 0 {
-				_, err = f.Vault.Retention().ReleaseHold(t.Context(), matter, nil, byOfficer)
+				_, err = f.Vault.Retention().ReleaseHold(t.Context(), matter, nil, By)
 			}
 			f.Must(err)
 		}
