@@ -100,6 +100,7 @@ type startup struct {
 	base      *statestore.Set // the state pages that the open began with; nil: none
 	stumbled  uint64          // the size of the tree at which it could not begin; 0 if it could
 	Entry     start           // where the open began
+	policy    uint64          // the number of the policy in force there
 	Synced    uint64          // how many records the open knew to be synced
 	Longer    bool            // it is read while a writer or a sync is at work behind the checkpoint, or was cut off there
 	lost      error           // why a sealed block could not be loaded; nil: all could

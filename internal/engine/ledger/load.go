@@ -257,7 +257,15 @@ func (l *Ledger) loadBlocks(sealed []record.Block, mend bool) error {
 // also due after many records that change no key. Only the writer may call it.
 func (l *Ledger) PagesAreBehind() bool {
 	newest, _ := l.Pages.Before(l.Tip.Next)
-	return l.Tip.State.Puts() >= l.Options.ClosePuts || l.Tip.Next-newest.Position >= uint64(l.Options.CloseRecords)
+	records := l.Tip.Next - newest.Position
+	return l.Tip.State.Puts() >= l.Options.ClosePuts || records >= uint64(l.Options.CloseRecords) || records > 0 && l.hasManyNewPolicies()
+}
+
+// hasManyNewPolicies reports whether replaying the policies since the start would slow the next startup. Each new stream
+// writes one that lists all earlier streams.
+func (l *Ledger) hasManyNewPolicies() bool {
+	const many = 16
+	return l.Tip.Policy.Number >= l.Startup.policy+many
 }
 
 // FindMissing finds what a clean end leaves of derived files and this one, which was

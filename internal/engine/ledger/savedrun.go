@@ -112,7 +112,8 @@ func (l *Ledger) SaveForStartup() error {
 	if resumed {
 		unsaved -= saved.run.Ops
 	}
-	if unsaved >= uint64(l.Options.SaveOps) && l.EndedRuns() == 0 && l.owner.Standalone() && l.Tip.Next == l.View().Size() {
+	isDue := unsaved >= uint64(l.Options.SaveOps) || l.Tip.Run.Records > 0 && l.hasManyNewPolicies()
+	if isDue && l.EndedRuns() == 0 && l.owner.Standalone() && l.Tip.Next == l.View().Size() {
 		return errors.Join(err, l.saveRun(partial), l.updateCatalogue(context.Background(), l.Tip.Next))
 	}
 	if there, _ := l.Dir.Exists(SavedRunFile); there && !resumed {

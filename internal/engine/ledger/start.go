@@ -279,6 +279,7 @@ func (l *Ledger) begin() (*block.Order, error) {
 			return nil, err
 		}
 	}
+	l.Startup.policy = l.Tip.Policy.Number
 	return block.NewOrder(l.Blocks, l.runMark), nil
 }
 

@@ -202,6 +202,21 @@ func TestOpeningCostsTheSameAtAnyAge(t *testing.T) {
 	}
 }
 
+func TestStartupReplaysFewPolicies(t *testing.T) {
+	s := vaulttest.NewScript(t, fsx.NewMem(), nil)
+	for i := range 40 {
+		if _, err := s.SetPolicy(func(p *record.Policy) { p.AddOnce(fmt.Sprintf("p%02d/", i)) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s.Close()
+	s.Reopen()
+	defer s.Close()
+	if start, w := s.Vault.Ledger().Startup.Entry.Size, s.Vault.View(); start != w.Size() || w.Policy().Number != 40 {
+		t.Errorf("startup began at size %d of %d, and found policy %d", start, w.Size(), w.Policy().Number)
+	}
+}
+
 // TestDefaultScheduleSealsOnceADay writes every five minutes for two days and a half.
 func TestDefaultScheduleSealsOnceADay(t *testing.T) {
 	host, now := vaulttest.ScriptHost(fsx.NewMem(), 1), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
