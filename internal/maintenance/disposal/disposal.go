@@ -3,10 +3,9 @@
 // # Model
 //
 // [Run] finds the blocks that hold a due value (find.go), reads their records (read.go), and makes a plan: the versions that
-// S3 is to hide, and the blocks whose values may all go. A dry run ends there. Otherwise it
-// records one fact for each block, except for those that other writes overtake. The
-// vault applies the rule of package [retain] to these facts, so a mistake here cannot destroy anything. Every copy of
-// the vault removes a block when it publishes a checkpoint over the fact.
+// S3 is to hide, and the blocks whose values may all go. A dry run ends there. Otherwise it records one fact for each
+// block, except for those that other writes overtake. The vault applies the rule of package [retain] to these facts, so a
+// mistake here cannot destroy anything. Every copy of the vault removes a block when it publishes a checkpoint over the fact.
 //
 // Indexes only propose the records to read. A process remembers why blocks stayed (memory.go), and stores nothing.
 //

@@ -25,7 +25,7 @@ type survey struct {
 	note      record.ID           // of the fact that the disposal will put
 	class     string              // that the request selects, or empty
 	blocks    []*surveyed         // that may hold a due value; in the end, in the order of the log
-	byPlace   map[place]*surveyed // those, and others that were looked up; nil for a block that does not exist
+	byPlace   map[place]*surveyed // those, and others that were looked up
 	listed    map[string]*classBlocks
 	kept      []*surveyed
 	noteSize  uint64
