@@ -209,6 +209,10 @@ bench: ## benchmarks, including the bounds on time; run them on a quiet machine
 bench-peers: ## compare Graven with other ledgers, whose modules it fetches; see bench/README.md
 	cd bench && $(GO) run .
 
+.PHONY: bench-growth
+bench-growth: ## fail if a job costs more in an older store; GROWTH has flags, such as -years 7; see bench/README.md
+	cd bench && $(GO) run ./growth $(GROWTH)
+
 .PHONY: proto
 proto: ## regenerate the code of the typed API from its .proto (needs protoc)
 	@bin=$$(mktemp -d) && trap 'rm -rf "$$bin"' EXIT && \

@@ -16,7 +16,8 @@ const Day = 24 * time.Hour
 //
 // In every hour, each of three encrypted classes gets a value: records under docs/ for ten years, people under people/ until
 // they are erased, and logs under logs/ for 30 days. The first is docs/client-0/0. A disposal runs every night. Every month,
-// a hold is replaced, a data subject is erased, and the backup is updated. The log's key is rotated every year.
+// a hold is replaced, a data subject is erased, and the backup is updated. The log's key is rotated every year,
+// or at the end of a shorter life.
 func (s *Store) Years(days int, backup graven.Disk, evening func(day int) error) (err error) {
 	defer s.catch(&err)
 	s.class("records", "10y", "docs/", 2)
@@ -31,7 +32,7 @@ func (s *Store) Years(days int, backup graven.Disk, evening func(day int) error)
 			check(s.Settle())
 		}
 		must(s.Main.Retention().Dispose(s.ctx, retention.DisposeRequest{Change: By}))
-		if day%365 == 0 {
+		if day%min(365, days) == 0 {
 			must(s.Main.Rotate(s.ctx))
 		}
 		if day%30 == 0 {
