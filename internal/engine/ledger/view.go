@@ -3,6 +3,7 @@ package ledger
 import (
 	"fmt"
 	"iter"
+	"math/bits"
 	"slices"
 	"strings"
 	"time"
@@ -184,7 +185,7 @@ func (w *View) AtTime(t time.Time) (*View, error) {
 	}
 	lo, hi := uint64(0), w.pos+1
 	for hi-lo > 1 {
-		mid := lo + (hi-lo)/2
+		mid := roundestBetween(lo, hi)
 		at, err := w.TimeOf(mid)
 		if err != nil {
 			return nil, err
@@ -204,6 +205,15 @@ func (w *View) AtTime(t time.Time) (*View, error) {
 	}
 	past.asked = t.UTC().Round(0)
 	return past, nil
+}
+
+// roundestBetween returns the number with the most trailing zero bits among those
+// above lo and below hi; there must be one. A search that probes there takes as
+// many steps as one by halves, and meets the records whose position in the log
+// is indexed before any other.
+func roundestBetween(lo, hi uint64) uint64 {
+	last := hi - 1
+	return last &^ (1<<(bits.Len64(lo^last)-1) - 1)
 }
 
 // Entry is a version of a key.

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"bytes"
 	"fmt"
 	"sort"
 	"sync"
@@ -76,6 +77,11 @@ func (l *Log) oldPart(s stretch, from, to uint64) (part, error) {
 	to = min(to, s.end)
 	b, ok := l.bundles.get(s)
 	var data []byte
+	if !ok && from == s.first && to == from+1 && to < s.end {
+		if p, found, err := l.firstLine(s); found || err != nil {
+			return p, err
+		}
+	}
 	if !ok {
 		var err error
 		if b, data, err = l.count(s, from == s.first && to == s.end); err != nil {
@@ -89,6 +95,33 @@ func (l *Log) oldPart(s stretch, from, to uint64) (part, error) {
 		p.end = int64(b.offsets[n])
 	}
 	return p, nil
+}
+
+// usualLineBytes is more than most lines have.
+const usualLineBytes = 2 << 10
+
+// firstLine returns the first line of a stretch without counting the others, if
+// its place is known and it is of a usual length. A search by time asks for one
+// such line in each of many stretches.
+func (l *Log) firstLine(s stretch) (p part, found bool, err error) {
+	at, off, err := l.known(s)
+	if err != nil || at != s.first || off >= s.limit {
+		return part{}, false, err
+	}
+	h, err := l.readers.get(s.file)
+	if err != nil {
+		return part{}, false, err
+	}
+	defer l.readers.put(h)
+	data := make([]byte, min(usualLineBytes, s.limit-off))
+	if err := readFull(h.f, data, off); err != nil {
+		return part{}, false, l.readError(s.file, off, err)
+	}
+	n := bytes.IndexByte(data, '\n') + 1
+	if n == 0 {
+		return part{}, false, nil
+	}
+	return part{first: s.file, offsets: []uint32{uint32(off)}, end: off + int64(n), data: data[:n]}, true, nil
 }
 
 // count reads the lines of a stretch. With keep it returns them too.

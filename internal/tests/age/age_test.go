@@ -8,8 +8,10 @@ import (
 	"graven"
 	"graven/internal/engine/base"
 	"graven/internal/fsx"
+	"graven/internal/storage/tilestore"
 	"graven/internal/testkit/aging"
 	"graven/internal/testkit/vaulttest"
+	"graven/merkle"
 	"graven/record"
 )
 
@@ -92,11 +94,20 @@ func (o office) measure(t *testing.T, j job) aging.Work {
 	}
 	open(!j.writes)
 	defer func() { must(t, v.store.Close()) }()
-	if j.run != nil {
-		meter.Take()
-		must(t, j.run(v))
+	if j.run == nil {
+		return withoutTreeEdge(meter.Take(), v.vault.View().Size())
 	}
+	meter.Take()
+	must(t, j.run(v))
 	return meter.Take()
+}
+
+// withoutTreeEdge subtracts the tiles that startup reads to resume a tree of the given size. Their number rises to 255 for
+// each level and then starts again at 0, so between two small stores it would look like growth.
+func withoutTreeEdge(w aging.Work, size uint64) aging.Work {
+	const tileBytes = merkle.TileWidth * 45 // each hash is a line of Base64
+	tiles := int64(len(tilestore.ResumeTiles(size)))
+	return aging.Work{Read: w.Read - tiles*tileBytes, Opened: w.Opened - tiles}
 }
 
 func must(t *testing.T, err error) {

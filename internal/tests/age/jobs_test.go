@@ -2,6 +2,7 @@ package age
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"io"
 	"iter"
@@ -31,6 +32,8 @@ var jobs = []job{
 	{name: "check", mustGrow: "it verifies everything", run: func(v *visit) error {
 		return errorOf(v.vault.Check(v.ctx, graven.CheckOptions{}, func(graven.Finding) {}))
 	}},
+	{name: "startup for reading"},
+	{name: "startup for writing", writes: true},
 	{name: "get", run: func(v *visit) error { return get(v.vault.View(), "case/1") }},
 	{name: "get an encrypted value", run: func(v *visit) error { return get(v.vault.View(), "docs/dee/1") }},
 	{name: "get at a time", run: func(v *visit) error {
@@ -58,6 +61,26 @@ var jobs = []job{
 		return errorOf(v.vault.Retention().PlaceHold(v.ctx, "new", exhibits, aging.By))
 	}},
 	{name: "erase a subject", writes: true, run: func(v *visit) error { return v.erase("cy") }},
+	{name: "find an actor's records", run: func(v *visit) error {
+		w := v.vault.View()
+		return take(10, w.RecordsBy(v.ctx, "rare", 1, w.Seq(), true))
+	}},
+	{name: "coverage of a prefix", run: func(v *visit) error { return errorOf(v.vault.Retention().Coverage(v.ctx, "case/")) }},
+	{name: "expiry", run: func(v *visit) error { return errorOf(v.vault.Retention().Expiry(v.ctx, "", 30*aging.Day)) }},
+	{name: "create a class", writes: true, run: func(v *visit) error {
+		class := retention.Class{Name: "new", Mode: retention.Governance, Encrypt: true, Keep: retention.Period{Seconds: 60}}
+		return errorOf(v.vault.Retention().SetClass(v.ctx, class, aging.By))
+	}},
+	{name: "shred what has expired", writes: true, run: func(v *visit) error {
+		return errorOf(v.vault.Retention().Shred(v.ctx, retention.ShredRequest{Expired: true, Change: aging.By}))
+	}},
+	{name: "back up after a put", writes: true, prepare: (*visit).backUp, run: func(v *visit) error {
+		return errors.Join(v.put("docs/dee/1", "new"), v.backUp())
+	}},
+}
+
+func (v *visit) backUp() error {
+	return errorOf(v.store.Backup(v.ctx, "main", v.backup, graven.BackupOptions{}))
 }
 
 func errorOf[T any](_ T, err error) error { return err }
