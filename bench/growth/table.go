@@ -69,8 +69,8 @@ var officeJobs = []job{
 	do(both, "retention show docs/dee/1"),
 	do(both, "retention coverage"),
 	do(both, "retention coverage --prefix case/"),
-	do(both, "hold list").grows("it lists them", holds, releasedHolds),
-	do(both, "hold list --prove out-{n}").grows("it lists them", holds, releasedHolds),
+	do(both, "hold list").grows("it lists them", holds),
+	do(both, "hold list --prove out-{n}").grows("the proof covers all holds, also the released ones", holds, releasedHolds),
 	do(both, "hold list --at {after}"),
 
 	// Events, SQL and exports.
@@ -203,7 +203,7 @@ var officeJobs = []job{
 	do(api, "GET /versions/main?actor=rare&history=true"),
 	do(api, "GET /versions/main?status=held").grows("it asks each hold", holds),
 	do(api, "GET /versions/main?prefix=case/&status=any"),
-	do(api, `POST /graven.v1.RetentionService/GetRetention {"vault":"main"}`).grows("it lists the holds", holds, releasedHolds),
+	do(api, `POST /graven.v1.RetentionService/GetRetention {"vault":"main"}`).grows("it lists the holds", holds),
 	do(api, `POST /graven.v1.RetentionService/ShowRetention {"vault":"main","key":"config/hot"}`),
 	do(api, `POST /graven.v1.LedgerService/ListRecords {"vault":"main","kind":"policy","limit":20}`),
 
