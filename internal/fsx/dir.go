@@ -238,12 +238,12 @@ func (d Dir) Sync(name string) error {
 
 // SyncDiscards makes it durable that files were discarded from a folder. A missing folder is fine.
 func (d Dir) SyncDiscards(folder string) error {
-	folder, err := d.full("sync", folder)
+	path, err := d.full("sync", folder)
 	if err == nil {
-		err = d.reach(folder)
+		err = d.reach(path)
 	}
 	if err == nil {
-		err = d.syncFolder(folder)
+		err = d.syncFolder(path)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

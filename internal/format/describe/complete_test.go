@@ -86,7 +86,7 @@ func TestEveryKeyOfTheSpecification(t *testing.T) {
 
 // notSystemKeys are constants that only look like system keys to TestEveryKeyOfTheCode.
 var notSystemKeys = []string{
-	"lanes/", "conflicts/", "values/", "ahead", "gap", "elsewhere", // in the users' space
+	"lanes/", "conflicts/", "values/", "ahead", "gap", "elsewhere", "self", // in the users' space
 	"key", "document", "permit-key", "master-key-file", "recovery-key", // not in a ledger
 }
 
