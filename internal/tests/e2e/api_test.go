@@ -148,7 +148,7 @@ func TestPublicTypesHaveTheEnginesFields(t *testing.T) {
 		public, engine any
 		engineOnly     string
 	}{
-		{graven.Options{}, base.Options{}, "Budget SharedCache WALBytes StateBytes StatePuts ClosePuts SaveOps SnapshotBytes Scripted"},
+		{graven.Options{}, base.Options{}, "Budget SharedCache WALBytes StateBytes StateEvery StatePuts ClosePuts CloseRecords SaveOps SnapshotBytes Scripted"},
 		{graven.CreateOptions{}, base.CreateOptions{}, "Genesis"},
 		{graven.Host{}, base.Host{}, "Handles Units"},
 		{graven.Status{}, vault.Status{}, ""},
