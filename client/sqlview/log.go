@@ -61,7 +61,8 @@ func (w view) scanned(window *logwindow.Window, seq, first, last uint64, reverse
 	default:
 		line, err = window.Forward(w.Context, w.Client, seq, last+1)
 	}
-	if connect.CodeOf(err) == connect.CodePermissionDenied {
+	// Proofs of single records need a lesser role than the stream, and also pass a gateway that has no streams.
+	if code := connect.CodeOf(err); code == connect.CodePermissionDenied || code == connect.CodeUnimplemented {
 		w.noPages = true
 		return w.Record(seq)
 	}
