@@ -62,9 +62,12 @@ func TestDroppedValues(t *testing.T) {
 	old := firstKey(s)
 	s.ok("value", "put", "a")
 	s.ok("", "key", "rotate")
-	settings := filepath.Join(t.TempDir(), "graven.toml")
-	if err := os.WriteFile(settings, []byte("actor = 'clerk'\nlog-key = '"+firstKey(other)+"'\n"), 0o600); err != nil {
-		t.Fatal(err)
+	settings := func(key string) string {
+		name := filepath.Join(t.TempDir(), "graven.toml")
+		if err := os.WriteFile(name, []byte("actor = 'clerk'\nlog-key = '"+key+"'\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return name
 	}
 	for _, c := range []struct {
 		words  []string
@@ -81,7 +84,8 @@ func TestDroppedValues(t *testing.T) {
 		{[]string{"--actor", "ann", "get", "a"}, cli.ExitOK, "--actor has no effect on graven get"},
 		{[]string{"get", "a", "--read-for", "audit"}, cli.ExitOK, "--read-for has no effect without --server"},
 		{[]string{"get", "a", "--actor", "", "--no-color", "-o", "text"}, cli.ExitOK, ""},
-		{[]string{"get", "a", "--config", settings}, cli.ExitOK, ""},
+		{[]string{"get", "a", "--config", settings(firstKey(s))}, cli.ExitOK, ""},
+		{[]string{"get", "a", "--config", settings(firstKey(other))}, cli.ExitOK, "does not cover vault main"},
 		{[]string{"get", "a", "--log-key", firstKey(s)}, cli.ExitOK, ""},
 		{[]string{"get", "a", "--log-key", old}, cli.ExitOK, ""},
 		{[]string{"get", "a", "--log-key", firstKey(other)}, cli.ExitDamage, "--vkey is neither"},
