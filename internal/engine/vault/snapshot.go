@@ -24,10 +24,11 @@ import (
 // snapshots makes and drops the vault's snapshots, on request and on its schedule.
 type snapshots struct {
 	component
-	snapping   gate     // held while a snapshot is made or dropped; it guards what follows
-	lastSnap   snapMark // what the policy counts from
-	lists      snapshot.Files
-	stateSaved time.Time // of the commit from which the next state pages are due
+	snapping    gate     // held while a snapshot is made or dropped; it guards what follows
+	lastSnap    snapMark // what the policy counts from
+	lists       snapshot.Files
+	stateSaved  time.Time             // of the commit from which the next state pages are due
+	blockStarts map[string]blockStart // by class
 
 	// For a replica. These need no lock.
 	complete atomic.Bool                       // it has all manifests that its peers have

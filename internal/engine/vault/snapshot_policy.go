@@ -31,7 +31,14 @@ func (s *snapshots) tendSnapshots(ctx context.Context) error {
 			s.ledger.Options.Logger.Error("the state pages of snapshots could not be written or released", "vault", s.ledger.Name, "err", err)
 		}
 	}
-	return s.snapshotIfDue(ctx)
+	err := s.snapshotIfDue(ctx)
+	if s.snapping.TryLock() {
+		defer s.snapping.Unlock()
+		if err := s.sealIfDue(ctx); err != nil && ctx.Err() == nil {
+			s.ledger.Options.Logger.Error("blocks could not be sealed on schedule; will retry", "vault", s.ledger.Name, "err", err)
+		}
+	}
+	return err
 }
 
 // saveStateIfDue writes state pages between two snapshots, so that a startup replays no more than a few minutes. It needs
