@@ -280,10 +280,25 @@ func (w *View) FindCandidates(ctx context.Context, value record.ID, encryptedSiz
 	}
 }
 
-// RecordsBy yields numbers of records from first to last, in ascending or descending order. All transactions of an actor
-// are among them, and others may be, so the caller must read each. It uses the term index, and proves nothing to a client.
-func (w *View) RecordsBy(ctx context.Context, actor string, first, last uint64, ascending bool) iter.Seq2[uint64, error] {
-	return w.engine().RecordsBy(ctx, actor, first, last, ascending)
+// RecordQuery selects those of the records from First to Last that any of its other fields selects.
+type RecordQuery struct {
+	First, Last uint64
+	// Reverse asks for the newest record first.
+	Reverse bool
+	// Actors selects their transactions.
+	Actors []string
+	// MatchActor, unless it is nil, selects the transactions of the actors that it accepts.
+	MatchActor func(actor string) bool
+	// Keys and Prefixes select the transactions that put or delete such a key in the view's space.
+	Keys, Prefixes [][]byte
+	// Kinds selects the records of these kinds.
+	Kinds []string
+}
+
+// Candidates yields numbers of records up to the view's position, in order. All that a query selects are among them, and
+// others may be, so the caller must read each. It uses the indexes, and proves nothing to a client.
+func (w *View) Candidates(ctx context.Context, q RecordQuery) iter.Seq2[uint64, error] {
+	return w.engine().Candidates(ctx, ledger.RecordQuery(q))
 }
 
 // EncryptedValues counts the puts and appends of encrypted values under the view's checkpoint. It uses the value index.

@@ -16,6 +16,9 @@ import (
 const (
 	// distantPast is how many records must lie on both sides of a position. The server replays fewer quickly.
 	distantPast = 2048
+	// A list of at most fewKeys needs only recentPast records after its position. Even then the server may have no state
+	// pages before it.
+	fewKeys, recentPast = 4, 16
 	// maxPresentKeys bounds the keys with a value that the range has now.
 	maxPresentKeys = 256
 	// maxPastProofs bounds the keys that were written since. Each takes a request, which a read ledger records.
@@ -25,7 +28,11 @@ const (
 // listFromPresent returns a whole list of the past, or false if the server must prove that list itself.
 func (c *Client) listFromPresent(ctx context.Context, s record.RangeSubject, o ListOptions) (items []Item, ok bool, err error) {
 	known := c.memory.newest().Size
-	if s.Compact || !s.Time.IsZero() || s.At < distantPast || s.At >= known || known-s.At < distantPast {
+	later := uint64(distantPast)
+	if 0 < s.Limit && s.Limit <= fewKeys {
+		later = recentPast
+	}
+	if s.Compact || !s.Time.IsZero() || s.At < distantPast || s.At >= known || known-s.At < later {
 		return nil, false, nil
 	}
 	items, ok, err = c.undoLaterWrites(ctx, s, o)

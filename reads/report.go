@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"time"
 
 	"graven"
@@ -106,12 +107,34 @@ func Keys(key []byte) [][]byte {
 // All yields every event, the newest first. Behind one that is none (the error wraps [graven.ErrDamaged]) it goes on.
 func All(w Log) iter.Seq2[Read, error] { return Scan(w, ScanOptions{}) }
 
-// ScanOptions narrow a [Scan]. Both are decided from a record's line, so an event that they exclude is not read.
+// ScanOptions narrow a [Scan]. An event that they exclude is not read.
 type ScanOptions struct {
 	// WithoutSelf leaves out the reads of the read ledger itself.
 	WithoutSelf bool
 	// Since ends the scan at the first record with an earlier time.
 	Since time.Time
+	// Among, unless it is nil, yields the only records to read, the newest first; see [Touching].
+	Among iter.Seq2[uint64, error]
+}
+
+// Touching selects the records of a read ledger whose events may touch a prefix, the newest first; see [Event.Touches].
+func Touching(prefix []byte) graven.RecordQuery {
+	under := [][]byte{append([]byte("key/"), prefix...), append([]byte("range/"), prefix...), []byte("long/")}
+	return graven.RecordQuery{Last: math.MaxUint64, Reverse: true, Keys: Keys(prefix), Prefixes: under}
+}
+
+// records yields those that the scan reads.
+func (o ScanOptions) records(w Log) iter.Seq2[uint64, error] {
+	if o.Among != nil {
+		return o.Among
+	}
+	return func(yield func(uint64, error) bool) {
+		for n := range w.Seq() + 1 {
+			if !yield(w.Seq()-n, nil) {
+				return
+			}
+		}
+	}
 }
 
 // errTooOld ends a scan.
@@ -120,8 +143,12 @@ var errTooOld = errors.New("the record is older than the scan")
 // Scan is [All] for some of the events.
 func Scan(w Log, o ScanOptions) iter.Seq2[Read, error] {
 	return func(yield func(Read, error) bool) {
-		for n := range w.Seq() + 1 {
-			r, is, err := o.at(w, w.Seq()-n)
+		for seq, err := range o.records(w) {
+			if err != nil {
+				yield(Read{}, err)
+				return
+			}
+			r, is, err := o.at(w, seq)
 			if errors.Is(err, errTooOld) {
 				return
 			}

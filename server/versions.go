@@ -24,7 +24,7 @@ import (
 	"graven/record"
 )
 
-// No index knows names or actors, so a search walks the keys. One request does a bounded amount of work, in which a
+// No index knows parts of names, so a search walks the keys. One request does a bounded amount of work, in which a
 // key counts 1, and returns a cursor.
 const (
 	searchWork  = 200_000
@@ -198,7 +198,7 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 		found.Cursor = fmt.Sprintf("%s.%d", base64.RawURLEncoding.EncodeToString(key), below)
 		return true
 	}
-	for newest, err := range s.status.list(w, s.keys) {
+	for newest, err := range s.list(ctx, w, first, end) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return nil, err
 		}
@@ -230,7 +230,7 @@ func (s *versionSearch) run(ctx context.Context, w *graven.View, work int) (*fou
 				}
 			}
 			tx, ok := last.Body.(*record.Tx)
-			if !ok || !strings.Contains(s.fold(tx.Actor), s.actor) {
+			if !ok || !s.matchesActor(tx.Actor) {
 				continue
 			}
 			status, selected, err := s.status.apply(e)

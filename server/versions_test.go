@@ -120,6 +120,16 @@ func TestSearchVersions(t *testing.T) {
 	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
+	if got, pages := r.searchAll(t, token, "actor=eve"); got != "o/a#1:Eve" || pages != 1 {
+		t.Errorf("the search for a rare actor gives %q in %d pages", got, pages)
+	}
+	tx = &graven.Tx{Actor: "Eve"} // too many ops to find her keys from her records
+	for range 10_000 {
+		tx.Append(graven.Bytes(nil), "")
+	}
+	if _, err := r.vault.Commit(t.Context(), tx); err != nil {
+		t.Fatal(err)
+	}
 	if got, pages := r.searchAll(t, token, "actor=eve"); got != "o/a#1:Eve" || pages != 2 {
 		t.Errorf("a long search gives %q in %d pages", got, pages)
 	}

@@ -3,10 +3,8 @@ package server
 import (
 	"context"
 	"errors"
-	"iter"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"graven"
@@ -58,26 +56,6 @@ func (f *statusFilter) use(ctx context.Context, v *graven.Vault) {
 	f.explain = v.Retention().Explainer(now)
 	if f.want == "held" {
 		f.keys, f.hasKeys, _ = v.Retention().HeldKeys(ctx, now) // after an error, the walk meets it if it matters
-	}
-}
-
-// list is [graven.View.List], but may leave out keys of which the filter selects no version.
-func (f *statusFilter) list(w *graven.View, q graven.Query) iter.Seq2[graven.Entry, error] {
-	if !f.hasKeys {
-		return w.List(q)
-	}
-	return func(yield func(graven.Entry, error) bool) {
-		for _, key := range f.keys {
-			inRange := key >= string(q.From) && (len(q.To) == 0 || key < string(q.To))
-			if !inRange || !strings.HasPrefix(key, string(q.Prefix)) {
-				continue
-			}
-			for e, err := range w.List(graven.Query{From: []byte(key), To: []byte(key + "\x00"), Deleted: q.Deleted}) {
-				if !yield(e, err) {
-					return
-				}
-			}
-		}
 	}
 }
 

@@ -138,6 +138,7 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 	}
 	if s.table.timed && !slices.Contains(plan, "one") {
 		plan = append(plan, s.timeLimits(&c, q)...)
+		plan = append(plan, s.actorLimit(&c, q)...)
 	}
 	number := s.table.columns[0].Type.IsInteger() // a key that is no text is NULL, and stands where it stands
 	if len(q.Order) == 1 && q.Order[0].Column == 0 && number {
@@ -157,7 +158,7 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 	if err := s.session.allowed(s.table.need); err != nil {
 		return nil, err
 	}
-	var group, from, to any
+	var group, actor, from, to any
 	var times []positionBound
 	reverse := false
 	for _, word := range strings.Fields(plan) {
@@ -176,6 +177,8 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		switch word {
 		case "group":
 			group = v
+		case "actor":
+			actor = v
 		case "from":
 			from = v
 		case "one":
@@ -195,9 +198,12 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		}
 	}
 	c := &ledgerCursor{source: s}
-	if s.table.groups != nil {
+	switch name, byActor := actor.(string); {
+	case byActor:
+		c.next, c.stop = iter.Pull2(logLinesBy(s.session.ctx, r, name, from, to, reverse))
+	case s.table.groups != nil:
 		c.next, c.stop = iter.Pull2(s.table.groups(s.session, r, group, from, to))
-	} else {
+	default:
 		c.next, c.stop = iter.Pull2(s.table.rows(r, from, to, reverse))
 	}
 	return c, nil

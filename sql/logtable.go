@@ -1,9 +1,12 @@
 package sql
 
 import (
+	"context"
 	"iter"
+	"slices"
 	"strings"
 
+	"graven"
 	"graven/record"
 	"graven/sql/engine"
 	"graven/sql/internal/fastpath"
@@ -11,9 +14,39 @@ import (
 	"graven/sql/types"
 )
 
+// actorColumn is the place of the column actor in graven.log.
+const actorColumn = 3
+
 // logLines are the records of the log.
 func logLines(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error] {
-	first, last := int64(0), int64(r.View.Seq())
+	return logRows(r.View, from, to, func(first, last uint64) iter.Seq2[[]byte, error] { return scanLog(r.View, first, last, reverse) })
+}
+
+// logLinesBy is [logLines] for at least the transactions of an actor. Only a vault of this process leaves others out.
+func logLinesBy(ctx context.Context, r *tables.Reader, actor string, from, to any, reverse bool) iter.Seq2[[]cell, error] {
+	indexed, local := r.View.(tables.Indexed)
+	if !local {
+		return logLines(r, from, to, reverse)
+	}
+	return logRows(r.View, from, to, func(first, last uint64) iter.Seq2[[]byte, error] {
+		return func(yield func([]byte, error) bool) {
+			// A cursor outlives the statement that opens it, and each of its rows is a point to cancel at.
+			for seq, err := range indexed.Candidates(context.WithoutCancel(ctx), graven.RecordQuery{First: first, Last: last, Reverse: reverse, Actors: []string{actor}}) {
+				var line []byte
+				if err == nil {
+					line, err = r.View.Record(seq)
+				}
+				if !yield(line, err) {
+					return
+				}
+			}
+		}
+	})
+}
+
+// logRows turns the lines within bounds on seq into rows.
+func logRows(w tables.View, from, to any, lines func(first, last uint64) iter.Seq2[[]byte, error]) iter.Seq2[[]cell, error] {
+	first, last := int64(0), int64(w.Seq())
 	if n, ok := from.(int64); ok {
 		first = max(first, n)
 	}
@@ -24,11 +57,7 @@ func logLines(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, er
 		if first > last {
 			return
 		}
-		seq, step := first, int64(1)
-		if reverse {
-			seq, step = last, -1
-		}
-		for line, err := range scanLog(r.View, uint64(first), uint64(last), reverse) {
+		for line, err := range lines(uint64(first), uint64(last)) {
 			rec, line, err := parseRecord(line, err)
 			if err != nil {
 				yield(nil, err)
@@ -38,10 +67,9 @@ func logLines(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, er
 			if tx, ok := rec.Body.(*record.Tx); ok {
 				actor, id = tx.Actor, tx.ID
 			}
-			if !yield([]cell{is(seq), is(types.Moment(rec.Time)), is(rec.Kind), is(actor), is(id), is(string(line))}, nil) {
+			if !yield([]cell{is(int64(rec.Seq)), is(types.Moment(rec.Time)), is(rec.Kind), is(actor), is(id), is(string(line))}, nil) {
 				return
 			}
-			seq += step
 		}
 	}
 }
@@ -81,6 +109,17 @@ func (s *ledgerSource) timeLimits(c *engine.Choice, q engine.Question) (names []
 	c.Uses = append(c.Uses, uses...)
 	c.Rows = max(c.Rows/16, 1)
 	return names
+}
+
+// actorLimit is [ledgerSource.timeLimits] for an equality on the column actor. It leaves the estimate as it is, because one
+// actor may have written everything.
+func (s *ledgerSource) actorLimit(c *engine.Choice, q engine.Question) (names []string) {
+	i := slices.Index(q.Limits, engine.Limit{Column: actorColumn, Op: "="})
+	if i < 0 || !s.session.db.fast.Take(fastpath.LogByActor) {
+		return nil
+	}
+	c.Uses = append(c.Uses, i)
+	return []string{"actor"}
 }
 
 // withinTimes narrows the bounds on the log's column seq to the records within bounds on time. Times never go back

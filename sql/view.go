@@ -103,6 +103,14 @@ type remoteView struct {
 
 func (w remoteView) Ahead(keys [][]byte) { w.fetcher.Ahead(keys) }
 
+// KeysWritten implements [tables.WriteLister].
+func (w remoteView) KeysWritten(first, last uint64) (keys []string, known bool, err error) {
+	if lister, can := w.View.(tables.WriteLister); can {
+		return lister.KeysWritten(first, last)
+	}
+	return nil, false, nil
+}
+
 func internalView(w View) tables.View {
 	switch own := w.(type) {
 	case nil:

@@ -1,11 +1,16 @@
 package sqlview
 
 import (
+	"errors"
 	"iter"
+	"maps"
+	"slices"
 
 	"connectrpc.com/connect"
 
+	"graven"
 	"graven/internal/service/logwindow"
+	"graven/record"
 )
 
 func (w view) Record(seq uint64) ([]byte, error) {
@@ -67,4 +72,48 @@ func (w view) scanned(window *logwindow.Window, seq, first, last uint64, reverse
 		return w.Record(seq)
 	}
 	return line, said(err)
+}
+
+// The bounds of [view.KeysWritten]. The caller asks for each key by itself, so beyond them a list is likely to be cheaper.
+const maxWritingRecords, maxWrittenKeys = 1024, 256
+
+// KeysWritten returns, in order, the keys of the view's space that the records from first to last have put or deleted.
+// known is false if there are too many, or the log may not be read.
+func (w view) KeysWritten(first, last uint64) (keys []string, known bool, err error) {
+	if first > last || last-first >= maxWritingRecords {
+		return nil, first > last, nil
+	}
+	written := map[string]bool{}
+	for line, err := range w.ScanLog(first, last, false) {
+		var ops []record.Op
+		if err == nil {
+			ops, known, err = w.fewOps(line)
+		}
+		if errors.Is(err, graven.ErrDenied) {
+			return nil, false, nil
+		}
+		for i := range ops {
+			if ops[i].Kind.WritesKey() && ops[i].Space == w.space {
+				written[string(ops[i].Key)] = true
+			}
+		}
+		if err != nil || !known || len(written) > maxWrittenKeys {
+			return nil, false, err
+		}
+	}
+	return slices.Sorted(maps.Keys(written)), true, nil
+}
+
+// fewOps returns the ops of a verified line, or false if they are too many to fetch.
+func (w view) fewOps(line []byte) ([]record.Op, bool, error) {
+	rec, err := record.Parse(line)
+	if err != nil {
+		return nil, false, err
+	}
+	tx, isTx := rec.Body.(*record.Tx)
+	if !isTx || tx.Wide != nil && tx.Wide.Count > maxWrittenKeys {
+		return nil, !isTx, nil
+	}
+	ops, err := w.Client.Ops(w.Context, rec.Seq, tx)
+	return ops, true, said(err)
 }

@@ -96,6 +96,7 @@ func VaultRules() Rules {
 		{"meta/host/run", Replace | Discard},
 		{"meta/host/catalogue/*", Replace | Discard},
 		{"meta/host/disposed", Replace | Discard},
+		{"meta/host/memo/*", Replace | Discard},
 		{"meta/host/check", Replace | Discard},
 		{"meta/host/damage-*", Publish | Discard},
 		// What can be made again.

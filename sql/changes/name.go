@@ -1,10 +1,16 @@
 package changes
 
 import (
+	"errors"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
+
+	"graven"
+	"graven/sql/internal/tables"
+	"graven/sql/proven"
 )
 
 // publicSchema matches the only schema that a table's name can be qualified with.
@@ -57,6 +63,28 @@ func (d *Decoder) OtherNames(at uint64, name string, first, last uint64) (names 
 		}
 	}
 	return names, nil
+}
+
+// SelectTable adds to a query of the space of SQL every transaction with a change that [Change.Concerns] a table's name.
+// history yields the versions of a key in that space.
+func (d *Decoder) SelectTable(q *graven.RecordQuery, name string, history func(key []byte) iter.Seq2[graven.Entry, error]) error {
+	key := tables.DocKey(tables.TablePrefix, name)
+	q.Keys = append(q.Keys, key)
+	numbers := map[int64]bool{}
+	for e, err := range history(key) {
+		var def *definition
+		if err == nil && e.Live {
+			def, err = d.readDefinition(e)
+		}
+		if err != nil && !errors.Is(err, graven.ErrNotFound) {
+			return err
+		}
+		if def != nil && !numbers[def.number] {
+			numbers[def.number] = true
+			q.Prefixes = append(q.Prefixes, proven.RowPrefix(def.number))
+		}
+	}
+	return nil
 }
 
 // lastNamed returns the newest definition of a table with this name up to record at, or nil.

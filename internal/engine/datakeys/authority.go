@@ -11,6 +11,8 @@ type Ledger interface {
 	// MarkFacts is about a shred mark that names the record seq, for a key that the ledger has not shredded.
 	MarkFacts(id encryption.KeyID, seq uint64) (MarkFacts, error)
 	History() (History, error)
+	// ShredRecord returns the record that shredded a key, or 0. Unlike [Config.Shredded], it does not read that record.
+	ShredRecord(id encryption.KeyID) (uint64, error)
 	// Uses reports whether the ledger has ever used a key of a batch.
 	Uses(id BatchID) (bool, error)
 }

@@ -79,13 +79,13 @@ func (r *Ring) mergeCopy(b *batch, replaced []byte, rights Rights) (all Differen
 
 // markForCopy returns the shred mark that a key gets in a backup, or 0.
 func (r *Ring) markForCopy(id encryption.KeyID, own, theirs slot, rights Rights) (uint64, Differences, error) {
-	switch erased, err := r.Shredded(id); {
+	switch shred, err := r.Ledger.ShredRecord(id); {
 	case err != nil:
 		return 0, 0, err
-	case erased != nil && theirs.hasKey() && erased.Seq >= rights.below:
+	case shred != 0 && theirs.hasKey() && shred >= rights.below:
 		return 0, Withheld, nil
-	case erased != nil:
-		return erased.Seq, 0, nil
+	case shred != 0:
+		return shred, 0, nil
 	case own.shredded != 0 && theirs.hasKey():
 		return r.passMarkOn(id, own.shredded, rights)
 	case theirs.shredded != 0 && own.hasKey():

@@ -69,6 +69,16 @@ func (k *DataKeys) shredded(id encryption.KeyID) (*retention.ErasedError, error)
 	return k.gone(retention.LostShred, id)
 }
 
+// ShredRecord implements [datakeys.Ledger].
+func (k *DataKeys) ShredRecord(id encryption.KeyID) (uint64, error) {
+	w := k.ledger.View()
+	f, err := w.Facts().Fact(retain.GoneKey("", id.String()))
+	if err == nil && f.Seq == 0 && w.WritesOff() {
+		f, err = w.Facts().Fact(retain.GoneKey(retention.LostShred, id.String()))
+	}
+	return f.Seq, err
+}
+
 // Pseudonym returns what the ledger has in place of a data subject's name. The error matches [base.ErrNotFound] if
 // the vault has no encrypted class.
 func (k *DataKeys) Pseudonym(subject string) (string, error) {

@@ -104,6 +104,10 @@ func (j *KeyLosses) markFacts(id encryption.KeyID, seq uint64) (facts datakeys.M
 
 // Unrecorded reports whether the log uses a key that is marked as shredded, and has neither its shred nor its write-off.
 func (j *KeyLosses) Unrecorded(id encryption.KeyID) (bool, error) {
+	// Most marks have their record. That fact is cheaper to find than the marker, which has a version for every few uses.
+	if shred, err := j.Log.Fact(retain.ShredPrefix + id.String()); err != nil || shred.Seq != 0 {
+		return false, err
+	}
 	_, marker, err := retain.MarkerOf(j.Log, id)
 	if err != nil || !marker.Live {
 		return false, err

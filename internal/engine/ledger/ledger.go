@@ -58,7 +58,7 @@ type Ledger struct {
 	Arriving sync.Map             // record.ID → []byte: artifacts of the group under way, which are in no block yet
 	Current  atomic.Pointer[View] // newest durable position; stored by the writer
 
-	DisposalMemory atomic.Value // belongs to package disposal
+	writingMemo sync.Mutex // held while a file in MemoFolder is replaced
 
 	partial partialState
 

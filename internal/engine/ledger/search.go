@@ -7,7 +7,6 @@ import (
 	"iter"
 	"slices"
 
-	"graven/internal/engine/base"
 	"graven/internal/format/retain"
 	"graven/internal/format/seqset"
 	"graven/internal/storage/index"
@@ -142,91 +141,4 @@ func (s *Search) addVersions(records *seqset.Set, c retain.Criterion, first, las
 		}
 	}
 	return nil
-}
-
-// MarkedKey is a data key with the newest version of its marker.
-type MarkedKey struct {
-	retain.DataKey
-	Seq      uint64 // of that version
-	Shredded bool
-}
-
-// DataKeys returns all that the log has marked, in the order of their ids. Do not change them.
-func (s *Search) DataKeys() ([]MarkedKey, error) {
-	if s.dataKeys != nil {
-		return s.dataKeys, nil
-	}
-	all := []MarkedKey{}
-	for f, err := range s.Facts(retain.MarkerPrefix) {
-		if err = cmp.Or(err, s.ctx.Err()); err != nil {
-			return nil, err
-		}
-		key, err := retain.ParseMarker(f.Key)
-		if err != nil {
-			return nil, fmt.Errorf("%w: the fact %q: %w", base.ErrDamaged, f.Key, err)
-		}
-		all = append(all, MarkedKey{DataKey: key, Seq: f.Seq, Shredded: !f.Live})
-	}
-	s.dataKeys = all
-	return all, nil
-}
-
-// MayUseKeys reports whether a record from first to last can have a value under a data key of a class.
-func (s *Search) MayUseKeys(class string, first, last uint64) (marked bool, err error) {
-	if first > last {
-		return false, nil
-	}
-	err = s.Index.Records([]valueindex.Term{valueindex.MarksKeyOf(class)}, first-min(first, retain.Window), last, func(uint64) { marked = true })
-	return marked, malformed(err)
-}
-
-// LiveKeys returns the data keys of a class that are not shredded, and that a record from first to last may have used.
-func (s *Search) LiveKeys(class string, first, last uint64) (live []MarkedKey, err error) {
-	if used, err := s.MayUseKeys(class, first, last); err != nil || !used {
-		return nil, err
-	}
-	all, err := s.DataKeys()
-	for _, key := range all {
-		if key.Class == class && !key.Shredded && key.Seq+retain.Window >= first {
-			live = append(live, key)
-		}
-	}
-	return live, err
-}
-
-// RecordsBy yields records from first to last, among which are all transactions of an actor.
-func (w *View) RecordsBy(ctx context.Context, actor string, first, last uint64, ascending bool) iter.Seq2[uint64, error] {
-	return func(yield func(uint64, error) bool) {
-		s := w.Search(ctx)
-		defer s.Close()
-		// The scan of a long gap would begin at its start, although most callers need only a few records.
-		indexed := s.Index.Unindexed() <= 2*w.ledger.Genesis.RunRecords
-		const firstWindow, largestWindow = 1 << 10, 1 << 20
-		end := min(last, w.pos) + 1
-		for first, size := first, uint64(firstWindow); first < end; size = min(4*size, largestWindow) {
-			from, to := first, min(end, first+size)
-			if ascending {
-				first = to
-			} else {
-				from, to = end-(to-from), end
-				end = from
-			}
-			var records seqset.Set
-			if !indexed {
-				records.AddRange(from, to-1)
-			} else if err := s.Index.Records([]valueindex.Term{valueindex.ByActor(actor)}, from, to-1, records.Add); err != nil {
-				yield(0, malformed(err))
-				return
-			}
-			window := slices.Collect(records.All())
-			if !ascending {
-				slices.Reverse(window)
-			}
-			for _, seq := range window {
-				if !yield(seq, nil) {
-					return
-				}
-			}
-		}
-	}
 }

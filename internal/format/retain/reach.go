@@ -191,6 +191,17 @@ func ScopeOf(fact string) (s retention.Scope, ok bool) {
 	return s, false
 }
 
+// KeptScopeOf returns the scope of a fact that can change what keeps an earlier value, but not when its period ends: a
+// hold, an extension, a lock or a binding. ok is false for any other fact.
+func KeptScopeOf(fact string) (s retention.Scope, ok bool) {
+	if text, binds := strings.CutPrefix(fact, BindPrefix); binds {
+		s, err := parseScope(text)
+		return s, err == nil
+	}
+	s, ok = ScopeOf(fact)
+	return s, ok && !strings.HasPrefix(fact, EventPrefix)
+}
+
 // ReachOfFacts is [Reader.Reach] for the live holds, extensions or locks whose keys have a prefix.
 func (r *Reader) ReachOfFacts(prefix string) (Selection, error) {
 	var scopes []retention.Scope

@@ -7,7 +7,7 @@
 // block, except for those that other writes overtake. The vault applies the rule of package [retain] to these facts, so a
 // mistake here cannot destroy anything. Every copy of the vault removes a block when it publishes a checkpoint over the fact.
 //
-// Indexes only propose the records to read. A process remembers why blocks stayed (memory.go), and stores nothing.
+// Indexes only propose the records to read. A memo tells the next disposal why blocks stayed (memory.go).
 //
 // # Invariants
 //
@@ -57,6 +57,9 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 	if unpublished == nil {
 		d.finish(pending)
 	}
+	if unpublished == nil && d.saveMemo != nil {
+		d.saveMemo()
+	}
 	return d.report, errors.Join(err, unpublished)
 }
 
@@ -68,6 +71,8 @@ type run struct {
 	gone    []*surveyed        // the blocks that it disposed of
 	report  *retention.DisposeReport
 	search  *ledger.Search // of the plan
+	// saveMemo is nil until the plan is made. It is called last, so that it takes no space from the disposal.
+	saveMemo func()
 }
 
 func (d *run) closeSearch() {

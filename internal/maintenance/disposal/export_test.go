@@ -16,6 +16,9 @@ func reportOf(v *vault.Vault, r retention.DisposeRequest, makePlan func(*run) (*
 	if err == nil {
 		p.describe(d.report)
 	}
+	if d.saveMemo != nil {
+		d.saveMemo()
+	}
 	return d.report, err
 }
 

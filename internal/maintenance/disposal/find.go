@@ -7,6 +7,7 @@ package disposal
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,6 +26,9 @@ type finder struct {
 	disposed map[record.ID]uint64   // the records that dispose of blocks; nil until it is needed
 	sealed   map[string]classBlocks // nil until it is needed
 	remains  map[string]*remains    // by class
+	shredded map[string]uint64      // the records of the shreds since the earlier search, by the encs of their keys
+	// onlyNew is set while the proposals are values that have become due since that search. Few of them are gone.
+	onlyNew bool
 
 	// searched has, for each class, the record up to which this search has found all its expired values.
 	searched map[string]uint64
@@ -34,7 +38,7 @@ type finder struct {
 }
 
 func newFinder(ctx context.Context, s *survey) *finder {
-	return &finder{survey: s, ctx: ctx, remains: map[string]*remains{}, searched: map[string]uint64{}}
+	return &finder{survey: s, ctx: ctx, remains: map[string]*remains{}, searched: map[string]uint64{}, shredded: map[string]uint64{}}
 }
 
 // findAll looks only at what has happened since an earlier search, which may be the zero value.
@@ -46,12 +50,14 @@ func (p *finder) findAll(earlier *memory) error {
 	if err := p.resume(earlier, quiet); err != nil {
 		return err
 	}
-	if err := p.shreds(earlier.seq); err != nil {
+	p.onlyNew = earlier.Seq != 0
+	if err := p.shreds(earlier.Seq); err != nil {
 		return err
 	}
-	if err := p.expiries(earlier.searched); err != nil {
+	if err := p.expiries(earlier.Searched); err != nil {
 		return err
 	}
+	p.onlyNew = false
 	if !quiet {
 		if err := p.prunings(); err != nil {
 			return err
@@ -65,7 +71,7 @@ func (p *finder) findAll(earlier *memory) error {
 			return err
 		}
 	}
-	p.keys.settled = p.keys.settled && !p.hides && !p.lapses && !p.withheld
+	p.keys.Settled = p.keys.Settled && !p.hides && !p.lapses && !p.withheld
 	return nil
 }
 
@@ -87,7 +93,7 @@ func (p *finder) judge(u retain.Use) error {
 	b, _, err := p.blockOf(u)
 	if b != nil {
 		p.want(b, u.Seq)
-		if standing.Shredded && b.outlook.dataKeys[u.Op.Enc] {
+		if p.shredded[u.Op.Enc] != 0 {
 			b.outlook.stale = true
 		}
 	}
@@ -123,6 +129,11 @@ func (p *finder) asksFor(class string) bool {
 // data key, or never.
 func (p *finder) proposeMention(m valueindex.Mention, shredded uint64) error {
 	if !p.asksFor(m.Class) {
+		return nil
+	}
+	const few = 4096 // reading so many records costs about as much as listing the blocks of some years
+	if p.onlyNew && p.proposed.Len() < few {
+		p.proposed.Add(m.Seq)
 		return nil
 	}
 	left, err := p.remainsOf(m.Class)
@@ -178,31 +189,23 @@ func (p *finder) proposeRemaining(classes []string, last uint64) error {
 
 // shreds proposes the uses of the data keys that were shredded after a record, or that a dry run would have shredded.
 func (p *finder) shreds(after uint64) error {
-	newest, err := p.search.Fact(retain.ErasureKey)
-	if err != nil || newest.Seq <= after && len(p.assumed) == 0 {
-		return err
-	}
-	keys, err := p.search.DataKeys()
+	keys, err := p.search.KeysShreddedAfter(after)
 	if err != nil {
 		return err
 	}
-	var names []string
-	shredded := map[string]uint64{}
 	last := uint64(0)
 	for _, key := range keys {
-		seq := key.Seq
-		if p.assumed[key.ID] {
-			seq = p.view.Seq() + 1
-		} else if !key.Shredded || seq <= after {
-			continue
-		}
-		names = append(names, key.ID.Name())
-		shredded[key.ID.Name()] = seq
-		last = max(last, seq-1)
+		p.shredded[key.ID.Name()] = key.Seq
+		last = max(last, key.Seq-1)
 	}
+	for id := range p.assumed {
+		p.shredded[id.Name()] = p.view.Seq() + 1
+		last = p.view.Seq()
+	}
+	names := slices.Collect(maps.Keys(p.shredded))
 	return p.proposeEach(
 		func(found func(valueindex.Mention)) error { return p.search.Index.KeyUses(names, 1, last, found) },
-		func(m valueindex.Mention) uint64 { return shredded[m.Enc] })
+		func(m valueindex.Mention) uint64 { return p.shredded[m.Enc] })
 }
 
 // horizon returns the last record for which a period may have ended, or 0.

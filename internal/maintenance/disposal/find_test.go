@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"graven"
 	"graven/internal/format/retain"
@@ -104,7 +105,7 @@ func (h *history) lifecycle(rule retention.PruneRule) {
 
 func (h *history) step() {
 	key := fmt.Sprint("k", h.random.IntN(3))
-	switch n := h.random.IntN(27); {
+	switch n := h.random.IntN(30); {
 	case n < 8:
 		h.write(key)
 	case n < 12:
@@ -122,6 +123,8 @@ func (h *history) step() {
 		h.toggleHold(key)
 	case n < 22:
 		h.loseIndexFile()
+	case n < 25:
+		h.changeRule(key)
 	case h.bucket:
 		h.changeObject(key)
 	default:
@@ -129,9 +132,36 @@ func (h *history) step() {
 	}
 }
 
+func (h *history) someScope(key string) retention.Scope {
+	scopes := []retention.Scope{
+		{Kind: retention.OfPrefix, Value: key}, {Kind: retention.OfPrefix, Value: "bound/" + key}, {Kind: retention.OfKey, Value: key},
+		{Kind: retention.OfClass, Value: h.classes[len(h.classes)-1]},
+	}
+	if slices.Contains(h.classes, "people") {
+		scopes = append(scopes, retention.Scope{Kind: retention.OfDataSubject, Value: max(key, "k1")})
+	}
+	return scopes[h.random.IntN(len(scopes))]
+}
+
+// changeRule makes one of the changes that a memo outlives.
+func (h *history) changeRule(key string) {
+	h.Clock.Pass(time.Minute)
+	h.written++
+	if h.random.IntN(2) == 0 {
+		_, err := h.Vault.Retention().Extend(ctx, h.someScope(key), h.Clock.Now().Add(2*day), retentiontest.By)
+		h.Must(err)
+		return
+	}
+	name := fmt.Sprint("new-", h.written)
+	h.Class(name, "1d", retention.Governance, true)
+	_, err := h.Vault.Retention().Bind(ctx, retention.Binding{Scope: retention.Scope{Kind: retention.OfPrefix, Value: name}, Class: name}, retentiontest.By)
+	h.Must(err)
+}
+
 func (h *history) toggleHold(key string) {
 	if h.holds = !h.holds; h.holds {
-		h.hold(retention.OfPrefix, []string{key, "bound/" + key}[h.random.IntN(2)])
+		scope := h.someScope(key)
+		h.hold(scope.Kind, scope.Value)
 		return
 	}
 	_, err := h.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)

@@ -1,6 +1,6 @@
 package disposal
 
-// A block may stay for years, and each report lists it. So a process remembers what the last disposal has found. The next
+// A block may stay for years, and each report lists it. So a disposal leaves a memo of what it has found. The next
 // one reads a block again only after a fact, a write or a date that concerns it, and searches only what is new. This can
 // only leave a block where it is: one that is to go is always read, and then judged by the rule.
 
@@ -9,44 +9,40 @@ import (
 	"slices"
 	"time"
 
+	"graven/internal/engine/ledger"
 	"graven/internal/format/retain"
-	"graven/internal/format/stampkeys"
 	"graven/internal/storage/valueindex"
-	"graven/record"
 	"graven/record/retention"
 )
 
-// maxRemembered bounds a memory, in bytes.
-const maxRemembered = 16 << 20
+// memoName names the [ledger.Memo] of disposals.
+const memoName = "disposal"
 
-// memory is what a search has found. It never changes. The zero value has found nothing.
+// memory is what a search has found, and the body of its memo. The zero value has found nothing.
 type memory struct {
-	seq      uint64 // of its view
-	policy   uint64
-	now      time.Time
-	searched map[string]uint64 // as in [finder]
-	keys     keyProgress
-	blocks   []*surveyed // all that held a due value, before any was chosen
+	ledger.Memo   `json:"-"`
+	Policy        uint64            `json:"policy"`   // its number
+	Features      []string          `json:"features"` // of that policy
+	KeepsSubjects bool              `json:"keepsSubjects"`
+	Now           time.Time         `json:"now"`
+	Searched      map[string]uint64 `json:"searched"` // as in [finder]
+	Keys          keyProgress       `json:"keys"`
+	Blocks        []keptBlock       `json:"blocks"` // all that held a due value, before any was chosen
+
+	reached retain.Selection // the values for which a hold, a lock or a binding has changed since
 }
 
 // outlook says for how long the survey of a block stays true.
 type outlook struct {
-	known    bool            // it comes from a memory
-	stale    bool            // it must be repeated
-	prunable bool            // a rule can prune one of its values
-	until    time.Time       // the first end of a rule that binds; zero if there is none
-	dataKeys map[string]bool // the encs of its values that are not shredded
+	known    bool      // it comes from a memory
+	stale    bool      // it must be repeated
+	prunable bool      // a rule can prune one of its values
+	until    time.Time // the first end of a rule that binds; zero if there is none
 }
 
 // foresee notes what could change the standing of a value, besides a change of the rules.
 func (s *survey) foresee(b *surveyed, u retain.Use, standing *retain.Standing, stays bool) error {
 	o := &b.outlook
-	if u.Op.Enc != "" && !standing.Shredded {
-		if o.dataKeys == nil {
-			o.dataKeys = map[string]bool{}
-		}
-		o.dataKeys[u.Op.Enc] = true
-	}
 	for _, rule := range standing.Rules {
 		switch {
 		case rule.Until.IsZero():
@@ -74,86 +70,45 @@ func (b *surveyed) forget() {
 	}
 }
 
-// remembers reports whether the request looks at all blocks as they are.
-func (d *run) remembers() bool { return d.request.Class == "" && len(d.assumed) == 0 }
-
-// remember keeps the result of a search for the next one.
-func (d *run) remember(f *finder) {
-	if !d.remembers() || d.request.DryRun { // a dry run assumes a time stamp
-		return
+// remember returns a function that saves the result of a search for the next one.
+func (d *run) remember(f *finder, earlier *memory) func() {
+	if d.request.Class != "" || d.request.DryRun { // a dry run assumes a time stamp and a shred
+		return func() {}
 	}
-	m := &memory{seq: f.view.Seq(), policy: f.view.Policy().Number, now: f.now, searched: f.searched, keys: f.keys}
-	const blockSize, keySize = 1024, 96 // about, in bytes
-	size := 0
+	policy := f.view.Policy()
+	m := &memory{Policy: policy.Number, Features: policy.Features, KeepsSubjects: f.appraiser.KeepsSubjects(), Now: f.now, Searched: f.searched, Keys: f.keys}
 	for _, b := range f.blocks {
-		kept := b.clone()
-		kept.outlook.known = true
-		if mayGo := !b.shared && !b.held && !b.open; mayGo || kept.outlook.stale {
-			kept.forget()
-			kept.outlook = outlook{known: true, stale: true}
-		} else if b.report.Number != nil && !f.pays(b) {
-			kept.survivors.prefixes, kept.pruned = nil, nil
-			kept.survivors.dropped = true
-		}
-		m.blocks = append(m.blocks, kept)
-		size += blockSize + keySize*len(kept.outlook.dataKeys) + 4*len(kept.survivors.prefixes)
+		m.Blocks = append(m.Blocks, f.keptOf(b))
 	}
-	if size > maxRemembered {
-		m = &memory{}
-	}
-	f.view.Ledger().DisposalMemory.Store(m)
+	return func() { f.view.WriteMemo(memoName, earlier.Memo, m) }
 }
 
-// clone returns a block that a plan can change.
-func (b *surveyed) clone() *surveyed {
-	c := *b
-	c.report.Rules = slices.Clone(b.report.Rules)
-	c.survivors.prefixes = slices.Clone(b.survivors.prefixes)
-	c.places, c.shown = nil, nil // they count only if the block goes, and are then found again
-	return &c
-}
-
-// recall returns the last memory, or the zero value if the rules or the clock have changed since.
+// recall returns the last memory, or the zero value if the clock or the rules have changed too much since.
 func (d *run) recall(s *survey) *memory {
-	m, _ := s.view.Ledger().DisposalMemory.Load().(*memory)
-	if m == nil || !d.remembers() || m.seq == 0 || m.seq > s.view.Seq() {
+	m, policy := &memory{}, s.view.Policy()
+	if d.request.Class == "" {
+		m.Memo = s.view.ReadMemo(memoName, m)
+	}
+	judgesAlike := slices.Equal(m.Features, policy.Features) && m.KeepsSubjects == s.appraiser.KeepsSubjects()
+	if m.Seq == 0 || !judgesAlike || s.now.Before(m.Now) {
 		return &memory{}
 	}
-	if m.policy != s.view.Policy().Number || s.now.Before(m.now) || s.rulesChanged(m.seq) {
+	changes, ok := s.ruleChanges(m.Seq)
+	if !ok {
 		return &memory{}
 	}
+	m.reached = changes.reach
+	m.Keys.Settled = m.Keys.Settled && changes.count == 0 && m.Policy == policy.Number
 	return m
-}
-
-// harmless has the prefixes of the facts that change no rule, in order. The finder follows shreds and disposals.
-var harmless = slices.Sorted(slices.Values([]string{
-	retain.MarkerPrefix, retain.SubjectPrefix, retain.ShredPrefix, retain.ErasureKey, retain.DisposePrefix, retain.DisposalKey,
-	retain.ApprovalPrefix, retain.ClockJumpKey, retain.ClockConfirmKey,
-}))
-
-// rulesChanged reports whether any other fact was written after a record. An error counts as a change.
-func (s *survey) rulesChanged(since uint64) bool {
-	changed := func(from, to string) bool {
-		changed, err := s.view.In(record.SpaceSystem).Changed([]byte(from), []byte(to), since)
-		return changed || err != nil
-	}
-	const beyond = "\xff" // no key of a fact has this byte
-	from := retain.Prefix
-	for _, prefix := range harmless {
-		if changed(from, prefix) {
-			return true
-		}
-		from = prefix + beyond
-	}
-	return changed(from, retain.Prefix+beyond) || changed(stampkeys.Settings, stampkeys.Settings+"\x00")
 }
 
 // resume adds the blocks of a memory to the survey, and marks those that must be read again. quiet is the result of
 // [finder.keysAreQuiet].
 func (p *finder) resume(m *memory, quiet bool) error {
 	classes := map[string]bool{}
-	for _, kept := range m.blocks {
-		b := kept.clone()
+	values := 0
+	for i := range m.Blocks {
+		b := m.Blocks[i].surveyed(p.view.Policy().Moves())
 		gone, err := p.isGone(b)
 		if err != nil {
 			return err
@@ -174,12 +129,39 @@ func (p *finder) resume(m *memory, quiet bool) error {
 		p.blocks = append(p.blocks, b)
 		if !b.outlook.stale {
 			classes[b.report.Class] = true
+			values += int(b.report.Values)
 		}
 	}
 	if len(classes) == 0 {
 		return nil
 	}
-	for u, err := range retain.Values(p.search, p.search.DefaultClass(), classes, m.seq+1, p.view.Seq()) {
+	return p.markTouched(m, classes, values)
+}
+
+// markTouched marks the remembered blocks that a changed rule reaches, or whose bytes were written again. They are of some
+// classes, and have a number of values.
+func (p *finder) markTouched(m *memory, classes map[string]bool, values int) error {
+	const few = 256
+	p.search.MaxKeys = max(values, few)
+	records, err := p.search.Propose(m.reached, 1, m.Seq)
+	p.search.MaxKeys = 0
+	if err != nil {
+		return err
+	}
+	var written []valueindex.Term
+	for class := range classes {
+		written = append(written, valueindex.InClass(class))
+	}
+	if err := p.search.Index.Records(written, m.Seq+1, p.view.Seq(), records.Add); err != nil {
+		return err
+	}
+	if records.Len() > max(values, few) { // the blocks have fewer records
+		for _, b := range p.blocks {
+			b.outlook.stale = true
+		}
+		return nil
+	}
+	for u, err := range retain.ValuesOf(p.search, p.search.DefaultClass(), classes, records) {
 		if err = cmp.Or(err, p.ctx.Err()); err != nil {
 			return err
 		}
@@ -187,7 +169,7 @@ func (p *finder) resume(m *memory, quiet bool) error {
 		if err != nil {
 			return err
 		}
-		if b != nil { // its bytes were written again
+		if b != nil {
 			b.outlook.stale = true
 		}
 	}

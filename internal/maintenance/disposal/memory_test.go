@@ -41,16 +41,20 @@ func TestAKeptBlockIsReadAgainOnlyForACause(t *testing.T) {
 		happen func(*fixture)
 		blocks int
 	}{
-		"nothing":        {func(*fixture) {}, 0},
-		"other writes":   {func(f *fixture) { f.fill("later/", "people", "cy") }, 0},
-		"a shred":        {func(f *fixture) { f.shred("bob") }, 1},
-		"a date":         {func(f *fixture) { f.Clock.Pass(2 * day) }, 1},
-		"repeated bytes": {func(f *fixture) { f.put("again", text("first", 100), "plain", "") }, 1},
-		"a restart":      {(*fixture).Reopen, 3},
+		"nothing":         {func(*fixture) {}, 0},
+		"other writes":    {func(f *fixture) { f.fill("later/", "people", "cy") }, 0},
+		"a shred":         {func(f *fixture) { f.shred("bob") }, 1},
+		"a date":          {func(f *fixture) { f.Clock.Pass(2 * day) }, 1},
+		"repeated bytes":  {func(f *fixture) { f.put("again", text("first", 100), "plain", "") }, 1},
+		"a restart":       {(*fixture).Reopen, 0},
+		"a new class":     {func(f *fixture) { f.Class("new", "1d", retention.Governance, true) }, 0},
+		"a longer period": {func(f *fixture) { f.Class("plain", "60h", retention.Governance, false) }, 3},
+		"a hold":          {func(f *fixture) { f.hold(retention.OfKey, "bob") }, 1},
+		"a month":         {func(f *fixture) { f.Clock.Pass(30 * day); f.put("other", nil, "", "") }, 3},
 		"a release": {func(f *fixture) {
 			_, err := f.Vault.Retention().ReleaseHold(ctx, "case", nil, retentiontest.By)
 			f.Must(err)
-		}, 3},
+		}, 1},
 	} {
 		f := withKeptBlocks(t)
 		c.happen(f)

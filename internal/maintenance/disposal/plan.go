@@ -34,14 +34,14 @@ func (d *run) plan(ctx context.Context) (*plan, error) {
 			return nil, err
 		}
 	}
-	f := newFinder(ctx, s)
-	if err := f.findAll(d.recall(s)); err != nil {
+	f, earlier := newFinder(ctx, s), d.recall(s)
+	if err := f.findAll(earlier); err != nil {
 		return nil, err
 	}
 	if err := s.readBlocks(ctx, f.hides); err != nil {
 		return nil, err
 	}
-	d.remember(f)
+	d.saveMemo = d.remember(f, earlier)
 	p, err := d.choose(ctx, s)
 	if err == nil && f.lapses {
 		p.lapsed, err = s.lapses(ctx)

@@ -15,10 +15,10 @@ import (
 
 // keyProgress is how far the delays of the rules for keys had come at a search.
 type keyProgress struct {
-	// settled is set if the search left nothing to hide or delete, and nothing that waits for a date.
-	settled bool
-	// ended has, for each delay, the last record for which it has ended.
-	ended []uint64
+	// Settled is set if the search left nothing to hide or delete, and nothing that waits for a date.
+	Settled bool `json:"settled"`
+	// Ended has, for each delay, the last record for which it has ended.
+	Ended []uint64 `json:"ended,omitempty"`
 }
 
 // delays returns the ends of all delays, in an order that depends only on the rules.
@@ -44,20 +44,20 @@ func (p *finder) keysAreQuiet(earlier *memory) (bool, error) {
 	if err != nil || !p.view.Policy().Prunes() || !p.appraiser.StartsInOrder() {
 		return false, err
 	}
-	p.keys.settled = true
+	p.keys.Settled = true
 	for _, end := range delays {
 		last, err := p.appraiser.LastEnded(end)
 		if err != nil {
 			return false, err
 		}
-		p.keys.ended = append(p.keys.ended, last)
+		p.keys.Ended = append(p.keys.Ended, last)
 	}
-	if !earlier.keys.settled {
+	if !earlier.Keys.Settled || len(earlier.Keys.Ended) != len(delays) {
 		return false, nil
 	}
-	windows := []span{{earlier.seq + 1, p.view.Seq()}}
-	for i, last := range p.keys.ended {
-		windows = append(windows, span{earlier.keys.ended[i] + 1, last})
+	windows := []span{{earlier.Seq + 1, p.view.Seq()}}
+	for i, last := range p.keys.Ended {
+		windows = append(windows, span{earlier.Keys.Ended[i] + 1, last})
 	}
 	for _, window := range windows {
 		if writes, err := p.writesKeys(window); err != nil || writes {

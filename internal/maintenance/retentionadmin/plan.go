@@ -27,6 +27,8 @@ type plan struct {
 	written map[spacedKey]map[uint64]bool
 	// explained has the records whose reasons it covers.
 	explained map[uint64]bool
+	// saveMemo is nil unless the search for expired keys has advanced. It is called last, so that it takes no space from a shred.
+	saveMemo func()
 }
 
 func (a *Admin) plan(ctx context.Context, r retention.ShredRequest) (p *plan, err error) {

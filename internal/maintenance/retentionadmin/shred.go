@@ -56,6 +56,9 @@ func (a *Admin) Shred(ctx context.Context, r retention.ShredRequest, with Compan
 		if changed := errors.Is(err, base.ErrConflict) || errors.As(err, new(*retain.Breach)); changed && done == 0 && attempt < attempts {
 			continue
 		}
+		if err == nil && p.saveMemo != nil {
+			p.saveMemo()
+		}
 		if err == nil && !r.DryRun && !r.Expired && !r.Partial {
 			err = refusal(r.DataSubject, p.report.Blocked)
 		}

@@ -52,6 +52,20 @@ func (s *Search) Records(terms []Term, first, last uint64, found func(seq uint64
 	return s.terms.lookUp(terms, first, last, func(row segment.Row) { found(row.Seq) })
 }
 
+// OfActors reports the transactions of the actors that a function accepts. It skips the rows of all others.
+func (s *Search) OfActors(accepts func(actor string) bool, first, last uint64, found func(seq uint64)) error {
+	var judged []byte
+	var rejected bool
+	rejects := func(key []byte) bool {
+		if !bytes.Equal(key, judged) {
+			judged = append(judged[:0], key...)
+			rejected = !accepts(string(bytes.TrimSuffix(key[1:], []byte{0})))
+		}
+		return rejected
+	}
+	return s.terms.answer(&lookup{terms: []Term{{actorTerm}}, first: first, last: last, rejects: rejects, found: func(row segment.Row) { found(row.Seq) }})
+}
+
 // Writers reports the records that may put or append one of some values.
 func (s *Search) Writers(values []record.ID, first, last uint64, found func(seq uint64)) error {
 	keys := make([]Term, len(values))
@@ -124,8 +138,11 @@ func (s *source) usable() []part {
 type lookup struct {
 	terms       []Term
 	first, last uint64
+	rejects     func(key []byte) bool // may be nil
 	found       func(segment.Row)
 }
+
+func (q *lookup) skips(key []byte) bool { return q.rejects != nil && q.rejects(key) }
 
 func (s *source) lookUp(terms []Term, first, last uint64, found func(segment.Row)) error {
 	if len(terms) == 0 || first > last {
@@ -133,13 +150,16 @@ func (s *source) lookUp(terms []Term, first, last uint64, found func(segment.Row
 	}
 	terms = slices.Clone(terms)
 	slices.SortFunc(terms, func(a, b Term) int { return bytes.Compare(a, b) }) // each page is then read once
-	q := &lookup{terms, first, last, found}
+	return s.answer(&lookup{terms: terms, first: first, last: last, found: found})
+}
+
+func (s *source) answer(q *lookup) error {
 	at := uint64(0)
 	for _, p := range slices.Clone(s.usable()) {
 		if err := s.ctx.Err(); err != nil {
 			return err
 		}
-		if overlaps := p.From <= last && p.To > first; overlaps && !s.readFile(q, p) {
+		if overlaps := p.From <= q.last && p.To > q.first; overlaps && !s.readFile(q, p) {
 			continue // its records belong to the next gap
 		}
 		if err := s.scan(q, at, p.From); err != nil {
@@ -189,10 +209,10 @@ func (s *source) open(p part) (f *file, err error) {
 func (q *lookup) inFile(rows *segment.Iter, term Term) error {
 	for ok := rows.Seek(term, math.MaxUint64); ok && bytes.HasPrefix(rows.Row().Key, term); {
 		switch row := rows.Row(); {
+		case row.Seq < q.first, q.skips(row.Key):
+			ok = rows.Skip()
 		case row.Seq > q.last:
 			ok = rows.Seek(bytes.Clone(row.Key), q.last)
-		case row.Seq < q.first:
-			ok = rows.Skip()
 		default:
 			q.found(row)
 			ok = rows.Next()
@@ -282,7 +302,7 @@ func (q *lookup) inRun(rows runRows, term Term) {
 		if row = rows.at(i, row.Key[:0]); !bytes.HasPrefix(row.Key, term) {
 			return
 		}
-		if q.first <= row.Seq && row.Seq <= q.last {
+		if q.first <= row.Seq && row.Seq <= q.last && !q.skips(row.Key) {
 			q.found(row)
 		}
 	}

@@ -3,9 +3,12 @@ package lifetest
 import (
 	"errors"
 	"os"
+	"path"
 	"path/filepath"
+	"strings"
 
 	"graven/internal/engine/ledger"
+	"graven/internal/storage/catalogue"
 	"graven/internal/storage/valueindex"
 	"graven/internal/testkit/vaulttest"
 )
@@ -17,6 +20,7 @@ func (s *site) ageIndexes() {
 		return
 	}
 	s.indexTurns++
+	s.ageHostFiles()
 	for _, folder := range valueindex.Folders() {
 		files, err := filepath.Glob(filepath.Join(s.store, "vaults", "main", folder, "0-*.seg"))
 		s.must(err)
@@ -30,6 +34,34 @@ func (s *site) ageIndexes() {
 				s.counts["stale index"]++
 			}
 		}
+	}
+}
+
+// ageHostFiles does the same to the catalogue of blocks, the mark of disposals and the memos. Stale ones are those that it
+// has last found there.
+func (s *site) ageHostFiles() {
+	turn := (s.indexTurns + s.Seed) % 5 // so that each state meets each state of the indexes
+	if turn > 1 {
+		return
+	}
+	found := map[string][]byte{}
+	for _, pattern := range []string{catalogue.Folder + "/*", ledger.MemoFolder + "/*", ledger.DisposedFile} {
+		files, err := filepath.Glob(filepath.Join(s.store, "vaults", "main", pattern))
+		s.must(err)
+		for _, name := range files {
+			found[name], err = os.ReadFile(name)
+			s.must(errors.Join(err, os.Remove(name)))
+			s.counts["absent "+path.Base(path.Dir(pattern))]++
+		}
+	}
+	if turn == 0 {
+		for name, content := range s.hostFiles {
+			if strings.HasPrefix(name, s.store+string(filepath.Separator)) {
+				s.must(errors.Join(os.MkdirAll(filepath.Dir(name), 0o700), os.WriteFile(name, content, 0o600)))
+				s.counts["stale "+filepath.Base(filepath.Dir(name))]++
+			}
+		}
+		s.hostFiles = found
 	}
 }
 

@@ -159,6 +159,7 @@ func (c Counts) Absent() (absent []string) {
 		"deleted version", "shred --data-subject", "shred --expired", "dispose", "refused erasure", "write-off", "removal", "refused removal",
 		"file stored again", "failed check", "failed drill", "erased in a restore", "moved survivor", "expired object",
 		"erased compressed batch", "freed space", "absent index", "stale index",
+		"absent catalogue", "stale catalogue", "absent memo", "stale memo",
 	}
 	for _, incident := range incidents {
 		expected = append(expected, incident.name)

@@ -44,7 +44,8 @@ type site struct {
 	ledgerBackup, keyBackup string // both are brought up to date after each step
 	mirror                  string
 
-	indexTurns uint64 // see [site.ageIndexes]
+	indexTurns uint64            // see [site.ageIndexes]
+	hostFiles  map[string][]byte // see [site.ageHostFiles]
 }
 
 func (l *life) newSite(name string, m *model.Vault) *site {

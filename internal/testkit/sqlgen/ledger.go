@@ -41,7 +41,8 @@ func (g *generator) ledgerTable() (*Node, scope) {
 	case 0:
 		return seq("graven.keys"), scope{{name: "key", family: "text", typ: "text", indexed: true}, {name: "size", family: "int"}}
 	case 1:
-		log := either(seq("graven.log"), seq("generate_series(0::bigint, 20) AS seq"))
+		const byActor = "(SELECT seq FROM graven.log WHERE actor = 'alice' UNION ALL SELECT seq FROM graven.log WHERE coalesce(actor, '') <> 'alice') AS parts"
+		log := either(seq(byActor), seq("generate_series(0::bigint, 20) AS seq"))
 		if g.percent(50) {
 			log = g.logByTime()
 		}

@@ -38,6 +38,7 @@ var indifferent = []struct{ pattern, harm, why string }{
 	{"meta/host/run", "", "the index of the unfinished run: it is used only if its checksum holds, and else the run is replayed"},
 	{"meta/host/catalogue/*.seg", "", "the catalogue of blocks: what cannot be used of it is read from the log, and written again"},
 	{"meta/host/disposed", "", "how far disposals were carried out: it is used only if its checksum holds, and else all are looked at"},
+	{"meta/host/memo/*", "", "what a job has searched: it is used only if its checksum holds, and else the job searches everything"},
 	{"snapshots/kept", "", "of which snapshots pages are kept: those that are let go follow from the log"},
 	{"snapshots/*/pinned-segments.txt", "", "which derived files there were at a snapshot: nothing hangs on it"},
 	{"state/*.pages", "killed", "sets behind the last records that are known to be synced are left out of play, and go"},

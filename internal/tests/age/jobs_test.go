@@ -63,8 +63,13 @@ var jobs = []job{
 	{name: "erase a subject", writes: true, run: func(v *visit) error { return v.erase("cy") }},
 	{name: "find an actor's records", run: func(v *visit) error {
 		w := v.vault.View()
-		return take(10, w.RecordsBy(v.ctx, "rare", 1, w.Seq(), true))
+		return take(10, w.Candidates(v.ctx, graven.RecordQuery{Last: w.Seq(), Actors: []string{"rare"}}))
 	}},
+	{name: "find the records of a prefix", run: func(v *visit) error {
+		w := v.vault.View()
+		return take(10, w.Candidates(v.ctx, graven.RecordQuery{Last: w.Seq(), Prefixes: [][]byte{[]byte("case/")}}))
+	}},
+	{name: "dispose after a new hold", writes: true, prepare: (*visit).keepABlock, run: (*visit).dispose},
 	{name: "coverage of a prefix", run: func(v *visit) error { return errorOf(v.vault.Retention().Coverage(v.ctx, "case/")) }},
 	{name: "expiry", run: func(v *visit) error { return errorOf(v.vault.Retention().Expiry(v.ctx, "", 30*aging.Day)) }},
 	{name: "create a class", writes: true, run: func(v *visit) error {
@@ -77,6 +82,19 @@ var jobs = []job{
 	{name: "back up after a put", writes: true, prepare: (*visit).backUp, run: func(v *visit) error {
 		return errors.Join(v.put("docs/dee/1", "new"), v.backUp())
 	}},
+}
+
+// keepABlock leaves a block that has an erased value among all others of its class.
+func (v *visit) keepABlock() error {
+	return errors.Join(v.erase("cy"), v.dispose(), errorOf(v.vault.Retention().PlaceHold(v.ctx, "new", exhibits, aging.By)))
+}
+
+func (v *visit) dispose() error {
+	report, err := v.vault.Retention().Dispose(v.ctx, retention.DisposeRequest{Change: aging.By})
+	if err == nil && len(report.Kept) != 1 {
+		return fmt.Errorf("the disposal keeps %d blocks, expected 1", len(report.Kept))
+	}
+	return err
 }
 
 func (v *visit) backUp() error {

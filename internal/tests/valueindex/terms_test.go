@@ -14,6 +14,7 @@ import (
 
 	"graven/internal/cache"
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
 	"graven/internal/fsx"
@@ -96,7 +97,7 @@ func TestRecordsByActor(t *testing.T) {
 		w := openReading(t, mem.Clone()).View()
 		for _, ascending := range []bool{true, false} {
 			var proposed []uint64
-			for seq, err := range w.RecordsBy(t.Context(), "", 5, w.Seq()-5, ascending) {
+			for seq, err := range w.Candidates(t.Context(), ledger.RecordQuery{First: 5, Last: w.Seq() - 5, Reverse: !ascending, Actors: []string{""}}) {
 				must(t, err)
 				proposed = append(proposed, seq)
 			}

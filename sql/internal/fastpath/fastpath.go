@@ -52,6 +52,7 @@ const (
 	DerivedCatalog              // a catalogue is derived from the one at an earlier position
 	LedgerSearch                // events, keys or the log are searched by their first columns
 	LogByTime                   // the log is searched by time
+	LogByActor                  // the log is searched by actor
 	CatalogSearch               // a system table is searched by a column
 	Count                       // the number of paths
 )

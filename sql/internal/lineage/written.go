@@ -19,29 +19,59 @@ func (l *Lineage) Written(w tables.View, s tables.Span, first, last uint64, tick
 		return l.History(w, s, tick)
 	}
 	return func(yield func(*Version, error) bool) {
+		for key, err := range keysWritten(w, Under(t, s), first, last) {
+			if err != nil {
+				yield(nil, tables.LedgerError(err))
+				return
+			}
+			for v, err := range l.History(w, tables.Span{From: key, To: append(slices.Clone(key), 0)}, tick) {
+				if !yield(v, err) || err != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// keysWritten yields, in order, at least those keys of a span that the records from first to last have written.
+func keysWritten(w tables.View, s tables.Span, first, last uint64) iter.Seq2[[]byte, error] {
+	remote, isRemote := w.(tables.WriteLister)
+	if !isRemote {
+		return keysListed(w, s, first, last)
+	}
+	keys, known, err := remote.KeysWritten(first, last)
+	if !known && err == nil {
+		return keysListed(w, s, first, last)
+	}
+	return func(yield func([]byte, error) bool) {
+		if err != nil {
+			yield(nil, err)
+		}
+		for _, key := range keys {
+			if key >= string(s.From) && key < string(s.To) && !yield([]byte(key), nil) {
+				return
+			}
+		}
+	}
+}
+
+// keysListed is [keysWritten] from the list at the last of the records.
+func keysListed(w tables.View, s tables.Span, first, last uint64) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
 		before, err := w.At(first - 1)
 		var after tables.View
 		if err == nil {
 			after, err = w.At(last)
 		}
 		if err != nil {
-			yield(nil, tables.LedgerError(err))
+			yield(nil, err)
 			return
 		}
 		_, after = tables.OnlyChanged(before, after)
-		keys := Under(t, s)
-		for e, err := range after.List(graven.Query{From: keys.From, To: keys.To, Deleted: true}) {
-			if err != nil {
-				yield(nil, tables.LedgerError(err))
+		for e, err := range after.List(graven.Query{From: s.From, To: s.To, Deleted: true}) {
+			isOlder := err == nil && e.Seq != 0 && e.Seq < first // a proven list has all keys
+			if !isOlder && !yield(e.Key, err) {
 				return
-			}
-			if e.Seq != 0 && e.Seq < first { // a proven list has all keys
-				continue
-			}
-			for v, err := range l.History(w, tables.Span{From: e.Key, To: append(slices.Clone(e.Key), 0)}, tick) {
-				if !yield(v, err) || err != nil {
-					return
-				}
 			}
 		}
 	}

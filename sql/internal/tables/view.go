@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"context"
 	"errors"
 	"iter"
 	"sync"
@@ -43,6 +44,18 @@ type Ahead interface{ Ahead(keys [][]byte) }
 type LogScanner interface {
 	// ScanLog yields the lines of the records from first to last, or from last to first.
 	ScanLog(first, last uint64, reverse bool) iter.Seq2[[]byte, error]
+}
+
+// Indexed is a View that finds records in the vault's indexes; see [graven.View.Candidates].
+type Indexed interface {
+	Candidates(ctx context.Context, q graven.RecordQuery) iter.Seq2[uint64, error]
+}
+
+// WriteLister is a View that is far away, and for which a list of the past costs more than a few records.
+type WriteLister interface {
+	// KeysWritten returns, in order, the keys that the records from first to last have put or deleted. known is false if
+	// there are too many, or the log may not be read.
+	KeysWritten(first, last uint64) (keys []string, known bool, err error)
 }
 
 // stored is a view of a vault of this process.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/record"
@@ -149,10 +150,25 @@ func (f *logFilter) span(w target.View) (first, end uint64, err error) {
 }
 
 // candidates yields the records from first to last that can pass the filter, in its order. A server could leave some out,
-// so only a local view is asked for those of an actor.
+// so only a local view is asked for them.
 func (f *logFilter) candidates(ctx context.Context, w target.View, first, last uint64) iter.Seq2[uint64, error] {
-	if stored, local := w.(target.StoredView); local && f.actor != nil {
-		return stored.RecordsBy(ctx, *f.actor, first, last, f.ascending)
+	q := graven.RecordQuery{First: first, Last: last, Reverse: !f.ascending}
+	switch stored, local := w.(target.StoredView); {
+	case !local:
+	case f.actor != nil:
+		q.Actors = []string{*f.actor}
+		return stored.Candidates(ctx, q)
+	case len(f.prefix) > 0:
+		q.Prefixes = [][]byte{f.prefix}
+		return stored.Candidates(ctx, q)
+	case f.table != "":
+		tables := stored.In(record.SpaceSQL)
+		if changes.NewDecoder(w.Tables()).SelectTable(&q, f.table, tables.History) == nil { // otherwise the scan reports the cause
+			return tables.Candidates(ctx, q)
+		}
+	case len(f.kinds) > 0:
+		q.Kinds = f.kinds
+		return stored.Candidates(ctx, q)
 	}
 	return func(yield func(uint64, error) bool) {
 		for i := range last - first + 1 {

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"graven"
 	"graven/record"
@@ -39,10 +40,10 @@ func diffByLog(before, after View, prefix []byte) iter.Seq2[graven.Change, error
 		var old, now []graven.Entry
 		keys, err := writtenBetween(before, after, prefix)
 		if err == nil {
-			old, err = lookUp(before, keys)
+			old, err = lookUp(before.Get, keys)
 		}
 		if err == nil {
-			now, err = lookUp(after, keys)
+			now, err = lookUp(after.Get, keys)
 		}
 		switch {
 		case errors.Is(err, errTooMuch) || errors.Is(err, graven.ErrDenied):
@@ -118,10 +119,10 @@ func CountWritten(w View, after uint64, prefix, from, to []byte) (count uint64, 
 	return count, err == nil, err
 }
 
-// lookUp returns those of some keys that have a value in a view.
-func lookUp(w View, keys []string) (entries []graven.Entry, err error) {
+// lookUp returns those of some keys that have a value.
+func lookUp(get func(key []byte) (graven.Entry, error), keys []string) (entries []graven.Entry, err error) {
 	for _, key := range keys {
-		if e, err := w.Get([]byte(key)); err == nil {
+		if e, err := get([]byte(key)); err == nil {
 			entries = append(entries, e)
 		} else if !errors.Is(err, graven.ErrNotFound) { // which the client has verified
 			return nil, err
@@ -148,4 +149,40 @@ func (t storedTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Chan
 		return func(yield func(graven.Change, error) bool) { yield(graven.Change{}, err) }
 	}
 	return Diff(StoredView{before}, StoredView{after}, prefix)
+}
+
+// writtenRows has the keys of SQL that were written between two positions, so that all tables share one read of the log.
+type writtenRows struct {
+	from, to uint64
+	keys     []string
+	known    bool
+	err      error
+}
+
+// writeLister is what the views of package sqlview offer.
+type writeLister interface {
+	KeysWritten(first, last uint64) (keys []string, known bool, err error)
+}
+
+// Diff implements [graven/sql/changes.Differ], in the way of [diffByLog].
+func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Change, error] {
+	return func(yield func(graven.Change, error) bool) {
+		w := t.written
+		if w.from != from || w.to != to {
+			*w = writtenRows{from: from, to: to}
+			w.keys, w.known, w.err = t.at(max(from, to)).(writeLister).KeysWritten(min(from, to)+1, max(from, to))
+		}
+		if !w.known && w.err == nil {
+			graven.Diff(t.List(from, prefix), t.List(to, prefix))(yield)
+			return
+		}
+		keys := slices.DeleteFunc(slices.Clone(w.keys), func(key string) bool { return !strings.HasPrefix(key, string(prefix)) })
+		old, errOld := lookUp(func(key []byte) (graven.Entry, error) { return t.Get(from, key) }, keys)
+		now, errNow := lookUp(func(key []byte) (graven.Entry, error) { return t.Get(to, key) }, keys)
+		if err := cmp.Or(Answered(w.err), errOld, errNow); err != nil {
+			yield(graven.Change{}, err)
+			return
+		}
+		graven.Diff(listOf(old), listOf(now))(yield)
+	}
 }

@@ -43,11 +43,14 @@ func (t storedTables) Bytes(e graven.Entry) ([]byte, error) {
 }
 
 // remoteTables is the space of SQL in a vault of a server. Everything that it returns is proven.
-type remoteTables struct{ ledger *sqlview.Ledger }
+type remoteTables struct {
+	ledger  *sqlview.Ledger
+	written *writtenRows
+}
 
 // Tables implements [View].
 func (w *remoteView) Tables() changes.Source {
-	return remoteTables{&sqlview.Ledger{Client: w.Client, Context: w.ctx}}
+	return remoteTables{&sqlview.Ledger{Client: w.Client, Context: w.ctx}, &writtenRows{}}
 }
 
 func (t remoteTables) at(seq uint64) sql.View {

@@ -213,7 +213,7 @@ func runReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error
 		if o.summary { // it compares with each actor's median day
 			scanned = cli.Period{}
 		}
-		list, err := selectReads(w, key, o, scanned, len(prefix) > 0)
+		list, err := selectReads(ctx, w, key, prefix, o, scanned)
 		if err != nil {
 			return err
 		}

@@ -1,17 +1,19 @@
 package trust
 
 import (
+	"context"
 	"errors"
 	"iter"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/reads"
 )
 
 // selectReads returns at least the events of a report, the newest first, beginning at the end of a period. Times never
 // go back within a vault, so the caller can stop at the first event before the period.
-func selectReads(w readView, key []byte, o readsOptions, during cli.Period, onlyOfVault bool) (iter.Seq2[reads.Read, error], error) {
+func selectReads(ctx context.Context, w readView, key, prefix []byte, o readsOptions, during cli.Period) (iter.Seq2[reads.Read, error], error) {
 	if during.Until != nil {
 		then, err := w.AtTime(*during.Until)
 		if errors.Is(err, graven.ErrNotFound) { // the ledger is younger
@@ -30,7 +32,10 @@ func selectReads(w readView, key []byte, o readsOptions, during cli.Period, only
 	case o.refused:
 		return reads.Refused(w), nil
 	}
-	scan := reads.ScanOptions{WithoutSelf: onlyOfVault}
+	scan := reads.ScanOptions{WithoutSelf: len(prefix) > 0}
+	if stored, local := w.View.(target.StoredView); local && len(prefix) > 0 {
+		scan.Among = stored.Candidates(ctx, reads.Touching(prefix))
+	}
 	if during.Since != nil {
 		scan.Since = *during.Since
 	}

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"graven/internal/testkit/tally"
+	"graven/reads"
+)
+
+// A store finds records in its indexes, and changed rows in its lists. A client finds both in the log. They must agree.
+func TestIndexesAndLogFindTheSameChanges(t *testing.T) {
+	t.Parallel()
+	random := rand.New(rand.NewPCG(tally.Seed(0), 1))
+	s := newAuditedStore(t)
+	const create = "CREATE TABLE @ (id int PRIMARY KEY, n int)"
+	const write = "INSERT INTO @ VALUES (#, 0) ON CONFLICT (id) DO UPDATE SET n = @.n + 1"
+	statements := []string{
+		write, write, write, write, "UPDATE @ SET n = n + 1", "DELETE FROM @ WHERE id = #", "TRUNCATE @", "DROP TABLE @; " + create,
+		"ALTER TABLE @ ALTER n TYPE numeric", "BEGIN; ALTER TABLE a RENAME TO c; ALTER TABLE b RENAME TO a; ALTER TABLE c RENAME TO b; COMMIT",
+	}
+	positions := []string{s.sql(strings.ReplaceAll(create, "@", "a")), s.sql(strings.ReplaceAll(create, "@", "b"))}
+	for _, i := range random.Perm(3 * len(statements)) {
+		fill := strings.NewReplacer("@", []string{"a", "b"}[random.IntN(2)], "#", fmt.Sprint(random.IntN(3)))
+		s.put("clerk", fill.Replace("@/#"), fmt.Sprint(i))
+		positions = append(positions, s.sql(fill.Replace(statements[i%len(statements)])))
+	}
+	for _, filter := range []string{"--table a", "--table b --from 9", "--prefix a/", "--prefix b -n 3", "--kind genesis,policy", "--actor ann --table b"} {
+		if s.ask(strings.Fields("log "+filter)...) == "" {
+			t.Errorf("log %s lists nothing", filter)
+		}
+	}
+	rows := 0
+	for some := range slices.Chunk(positions, 4) {
+		from, to := some[0], some[len(some)-1]
+		rows += strings.Count(s.ask("diff", "--from", from, "--to", to, "--text"), "(id=")
+		s.ask("sql", fmt.Sprintf("SELECT id, n, version, seq FROM a_history WHERE seq BETWEEN %s AND %s ORDER BY seq, id", from, to))
+	}
+	if rows == 0 {
+		t.Error("no diff has a row")
+	}
+}
+
+func TestIndexedReadsOfAPrefixAreThoseOfAScan(t *testing.T) {
+	t.Parallel()
+	s := serveReads(t, rand.New(rand.NewPCG(tally.Seed(0), 1)), 60)
+	w := s.ledger.View()
+	for _, text := range []string{"a", "a/", "a/1", "a/12", "b", "c"} {
+		prefix := []byte(text)
+		var got, want []uint64
+		for r, err := range reads.Scan(reads.View(w), reads.ScanOptions{Among: w.Candidates(t.Context(), reads.Touching(prefix))}) {
+			if err != nil {
+				t.Fatal(err)
+			}
+			if r.Touches(prefix) {
+				got = append(got, r.Seq)
+			}
+		}
+		for _, r := range s.events() {
+			if r.Touches(prefix) {
+				want = append(want, r.Seq)
+			}
+		}
+		if !slices.Equal(got, want) || len(want) == 0 {
+			t.Errorf("the prefix %q has the reads %v, expected %v", prefix, got, want)
+		}
+	}
+}
