@@ -100,6 +100,9 @@ type VaultInfo struct {
 // cannot read. For an unknown name it returns the zero value.
 func (s *Store) Describe(name string) VaultInfo { return VaultInfo(s.engine().Describe(name)) }
 
+// Identify is [Store.Describe] without the sizes, so its cost does not grow with the vault's files.
+func (s *Store) Identify(name string) VaultInfo { return VaultInfo(s.engine().Identify(name)) }
+
 // Shutdown is what a store's files say about how a vault's last writer ended. Nothing in it is verified.
 type Shutdown struct {
 	Marked  bool   // a writer has left its mark, which a copy without meta/host lacks

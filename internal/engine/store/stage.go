@@ -113,7 +113,7 @@ func (s *Store) sweepStages() error {
 			there, _ := s.dir.Exists(vaultdir.VaultsName + "/" + name)
 			resumable := !there && s.InCluster()
 			if s.isRestoring(name) {
-				resumable = !s.InCluster() && (!there || s.Describe(name).Restored)
+				resumable = !s.InCluster() && (!there || s.Identify(name).Restored)
 			}
 			if !resumable {
 				err = errors.Join(err, s.DiscardStage(name))

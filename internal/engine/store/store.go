@@ -455,6 +455,14 @@ func (s *Store) Describe(name string) vaultdir.VaultInfo {
 	return vaultdir.DescribeVault(fsx.Under(s.host.Disk, vaultdir.VaultsName+"/"+name))
 }
 
+// Identify is [Store.Describe] without the sizes.
+func (s *Store) Identify(name string) vaultdir.VaultInfo {
+	if base.CheckName(name) != nil {
+		return vaultdir.VaultInfo{}
+	}
+	return vaultdir.IdentifyVault(fsx.Under(s.host.Disk, vaultdir.VaultsName+"/"+name))
+}
+
 // Host returns the store's host.
 func (s *Store) Host() base.Host { return s.host }
 

@@ -20,8 +20,14 @@ type VaultInfo struct {
 
 // DescribeVault is [store.Store.Describe] for any copy of a vault's folder, such as a backup.
 func DescribeVault(disk fsx.Disk) VaultInfo {
+	info, dir := IdentifyVault(disk), fsx.NewDir(disk, nil)
+	info.LogBytes, info.BlockBytes = SizeBelow(dir, "log"), SizeBelow(dir, "blocks")
+	return info
+}
+
+// IdentifyVault is [DescribeVault] without the sizes, which take a look at every block.
+func IdentifyVault(disk fsx.Disk) (info VaultInfo) {
 	dir := fsx.NewDir(disk, nil)
-	info := VaultInfo{LogBytes: SizeBelow(dir, "log"), BlockBytes: SizeBelow(dir, "blocks")}
 	if g, err := ReadGenesis(dir); err == nil {
 		info.ID, info.Name = g.Vault.String(), g.Name
 	}

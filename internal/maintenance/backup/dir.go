@@ -49,8 +49,10 @@ type backupDir struct {
 // openBackup takes hold of a folder that is empty or holds a backup.
 func openBackup(disk fsx.Disk, owner string) (*backupDir, error) {
 	t := &backupDir{dir: fsx.NewDir(disk, fsx.BackupRules())}
-	if err := t.look(); err != nil {
-		return nil, err // before the lock leaves a file in a folder that is not ours
+	if !t.looksLikeBackup() {
+		if err := t.look(); err != nil {
+			return nil, err // before the lock leaves a file in a folder that is not ours
+		}
 	}
 	var err error
 	if t.lock, err = disk.Lock(BackupLock, owner); err != nil {
@@ -60,6 +62,13 @@ func openBackup(disk fsx.Disk, owner string) (*backupDir, error) {
 		return nil, errors.Join(err, t.close())
 	}
 	return t, nil
+}
+
+// looksLikeBackup reports whether the folder has a manifest and a lock file, so that taking the lock adds nothing to it.
+func (t *backupDir) looksLikeBackup() bool {
+	hasManifest, _ := t.dir.Exists(ManifestFile) // look reports the error
+	hasLock, _ := t.dir.Exists(BackupLock)
+	return hasManifest && hasLock
 }
 
 func (t *backupDir) close() error { return t.lock.Close() }

@@ -18,6 +18,7 @@ type Store interface {
 	Dir() fsx.Dir
 	DiscardStage(name string) error
 	Host() base.Host
+	Identify(name string) vaultdir.VaultInfo
 	InstallStage(name string) error
 	Options() *base.Options
 	ReaderOf(ctx context.Context, name string) (*vault.Vault, error)

@@ -59,6 +59,8 @@ type backupPlan struct {
 	states  hashStates // of the files that grow
 	resumed bool       // what the earlier backup has was not read again
 
+	stubs map[record.ID]bool // the blocks that had the stub of a disposal when the plan began
+
 	held   *Held
 	waited time.Duration // for evicted blocks that were unavailable
 }
@@ -101,6 +103,10 @@ func planBackup(ctx context.Context, v Vault, o Options, held *Held, earlier *ea
 		return p, fmt.Errorf("%w: the first %d records of the log have root %v, the published checkpoint says %v", base.ErrDamaged, w.Head().Size, root, w.Head().Root)
 	}
 	p.time, blocks = l.Scan.Time, append(blocks, l.Scan.Blocks...)
+	p.stubs = map[record.ID]bool{}
+	for _, id := range v.Ledger().Blocks.Stubs() { // one listing, instead of a look at each block
+		p.stubs[id] = true
+	}
 	for _, rec := range blocks {
 		f, err := p.sealedOrLess(ctx, rec)
 		if err != nil {

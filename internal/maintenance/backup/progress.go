@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/vaultdir"
 )
 
 // backupMeter reports the progress of a backup. Sealed blocks that the earlier backup has are not
@@ -21,9 +22,11 @@ func newBackupMeter(s Store, name string, earlier *Manifest, o Options) *backupM
 	if o.Progress == nil {
 		return m
 	}
-	info := s.Describe(name)
-	if earlier != nil {
-		info.BlockBytes = max(0, info.BlockBytes-earlier.info().SealedBytes)
+	var info vaultdir.VaultInfo
+	if earlier == nil {
+		info = s.Describe(name)
+	} else { // few blocks are new, and their size is not worth a look at all
+		info.LogBytes = vaultdir.SizeBelow(s.VaultDir(name), "log")
 	}
 	m.Total = info.LogBytes + info.BlockBytes
 	m.scan = m.Pass(info.LogBytes/2, info.LogBytes)

@@ -217,7 +217,7 @@ func (r *restorer) isDone() bool {
 
 // verifyExisting verifies the vault that an earlier restore left.
 func (r *restorer) verifyExisting() error {
-	r.report.Existing, r.report.Keys = true, r.s.Describe(r.name).Keys
+	r.report.Existing, r.report.Keys = true, r.s.Identify(r.name).Keys
 	r.report.Files, r.report.Bytes = len(r.m.Files), r.meter.Total
 	d := fsx.Under(r.s.Host().Disk, vaultdir.VaultsName+"/"+r.name)
 	if err := r.check(r.ctx, d); err != nil {

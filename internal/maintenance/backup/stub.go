@@ -53,7 +53,7 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 	switch {
 	case err != nil:
 		return planned{}, err
-	case fact.Seq == 0 && blocks.Where(rec.ID) == block.Stubbed: // the next attempt sees the record, if there is one by then
+	case fact.Seq == 0 && p.stubs[rec.ID]: // the next attempt sees the record, if there is one by then
 		return planned{}, fmt.Errorf("%w: %w", ledger.Unrecorded(rec.ID), fs.ErrNotExist)
 	case fact.Seq == 0 && blocks.IsLost(rec.ID), blocks.LostTable(rec) != nil:
 		return p.lost(rec)

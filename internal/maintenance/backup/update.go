@@ -23,7 +23,7 @@ var errOtherHistory = fmt.Errorf("%w, with another history than the backup", bas
 
 // canUpdate reports whether the store has the backup's vault, and it waits for adoption.
 func (r *restorer) canUpdate() bool {
-	info := r.s.Describe(r.name)
+	info := r.s.Identify(r.name)
 	return info.Restored && !info.Mirror && !r.asMirror() && info.ID == r.report.ID
 }
 
@@ -95,7 +95,7 @@ func (r *restorer) keep(old fsx.Dir, head proof.Checkpoint) error {
 		}
 	}
 	r.report.Existing = len(keys) == 0
-	r.report.Size, r.report.Root, r.report.Keys = head.Size, head.Root, r.s.Describe(r.name).Keys
+	r.report.Size, r.report.Root, r.report.Keys = head.Size, head.Root, r.s.Identify(r.name).Keys
 	r.report.Files, r.report.Bytes = len(r.m.Files), r.meter.Total
 	if head.Size > r.m.head.Size {
 		r.report.Notes = append(r.report.Notes, fmt.Sprintf("the backup has size %d, so the newer restore in the store was kept", r.m.head.Size))

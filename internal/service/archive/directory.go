@@ -221,7 +221,7 @@ func (r Round) tombstone(name string) (end *retention.End, _ error) {
 // vaultIDs is the [backupset.Store] of a [Round].
 type vaultIDs map[string]string
 
-func (ids vaultIDs) Describe(name string) graven.VaultInfo {
+func (ids vaultIDs) Identify(name string) graven.VaultInfo {
 	return graven.VaultInfo{Name: name, ID: ids[name]}
 }
 

@@ -85,7 +85,7 @@ func (w *Writer) begin(s Store, names, all []string) (err error) {
 func (w *Writer) plan(s Store, names, all []string) (List, error) {
 	owner, known := w.Owner(s, all)
 	if !known && !slices.ContainsFunc(w.List, func(name string) bool {
-		id := s.Describe(name).ID
+		id := s.Identify(name).ID
 		return id != "" && id == identify(fsx.Under(w.disk, w.List.Path(name))).ID
 	}) {
 		top := w.top()

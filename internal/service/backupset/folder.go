@@ -127,12 +127,12 @@ func (f *Folder) Owner(s Store, names []string) (name string, known bool) {
 	}
 	if slices.Contains(names, top.Name) {
 		// A vault whose first record is unreadable has only its name.
-		if id := s.Describe(top.Name).ID; cmp.Or(id, top.ID) == top.ID {
+		if id := s.Identify(top.Name).ID; cmp.Or(id, top.ID) == top.ID {
 			return top.Name, true
 		}
 	}
 	for _, name := range names { // a mirror may have another name
-		if s.Describe(name).ID == top.ID {
+		if s.Identify(name).ID == top.ID {
 			return name, true
 		}
 	}

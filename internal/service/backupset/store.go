@@ -10,7 +10,7 @@ import (
 
 // Store is what a backup needs of a store, which may be on a server. [graven.Store] documents the methods.
 type Store interface {
-	Describe(name string) graven.VaultInfo
+	Identify(name string) graven.VaultInfo
 	BeginBackup(target graven.Disk) error
 }
 
@@ -19,7 +19,7 @@ type Store interface {
 func (f *Folder) MissingFrom(s *graven.Store, names []string) (missing []string) {
 	ids := map[string]bool{}
 	for _, name := range names {
-		ids[s.Describe(name).ID] = true
+		ids[s.Identify(name).ID] = true
 	}
 	list := f.List
 	if len(list) == 0 {

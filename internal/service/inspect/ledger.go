@@ -81,7 +81,7 @@ func (c *contents) mayBeCopy(v *graven.Vault) bool {
 	if c.Files == nil {
 		return c.unwritable
 	}
-	info := c.Files.Describe(v.Name())
+	info := c.Files.Identify(v.Name())
 	if c.unwritable {
 		return !info.Keys || info.Restored
 	}
@@ -96,7 +96,7 @@ func (c *contents) atRest(v *graven.Vault) bool {
 	if c.Files == nil {
 		return false
 	}
-	info, last := c.Files.Describe(v.Name()), c.Files.LastShutdown(v.Name())
+	info, last := c.Files.Identify(v.Name()), c.Files.LastShutdown(v.Name())
 	writtenHere := (info.Keys || v.Status().Writable) && !last.Replica && !info.Mirror && !info.Restored
 	return writtenHere && last.Clean && last.Size == v.View().Size()
 }

@@ -41,7 +41,7 @@ func (s *Selection) accompanies(name string) bool {
 // restored it, the restore of that vault finds out.
 func (s *Selection) Blocked(store *graven.Store, present []string) bool {
 	first := s.Names[0]
-	info := store.Describe(first)
+	info := store.Identify(first)
 	renamedMirror := info.Mirror && info.Name != first
 	return slices.Contains(present, first) && !s.accompanies(first) && !info.Restored && !renamedMirror
 }

@@ -151,7 +151,7 @@ func noteUnadopted(ctx context.Context, a *cli.App, s *graven.Store) error {
 	names, err := s.Vaults(ctx)
 	var waiting, keyless []string
 	for _, name := range names {
-		if info := s.Describe(name); name != a.Conf.Vault && info.Restored && !info.Mirror {
+		if info := s.Identify(name); name != a.Conf.Vault && info.Restored && !info.Mirror {
 			waiting = append(waiting, name)
 			if !info.Keys {
 				keyless = append(keyless, name)

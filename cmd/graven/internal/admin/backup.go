@@ -154,6 +154,9 @@ func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
 		b.names = slices.DeleteFunc(slices.Clone(set.List), func(name string) bool { return !slices.Contains(b.names, name) })
 	}
 	b.progress = b.a.NewVaultsProgress("backed up", b.names, func(name string) int64 {
+		if name == b.names[0] {
+			return 0 // it reports its own total at once
+		}
 		earlier, _ := folder.Describe(name) // without one, everything is copied
 		return b.info[name].LogBytes + max(0, b.info[name].BlockBytes-earlier.SealedBytes)
 	})

@@ -107,16 +107,16 @@ func (n *newOrigin) run(ctx context.Context, a *cli.App, newest, keys []string, 
 		if err != nil {
 			return err
 		}
-		all = slices.DeleteFunc(all, func(name string) bool { return s.Describe(name).Mirror })
+		all = slices.DeleteFunc(all, func(name string) bool { return s.Identify(name).Mirror })
 		notes, err := newestByVault(ctx, a, s, all, newest)
 		if err != nil {
 			return err
 		}
 		names := slices.DeleteFunc(all, func(name string) bool {
 			if o.Proposal != nil {
-				return s.Describe(name).ID != o.Proposal.Vault.String()
+				return s.Identify(name).ID != o.Proposal.Vault.String()
 			}
-			return !s.Describe(name).Restored
+			return !s.Identify(name).Restored
 		})
 		if a.Conf.VaultGiven || len(names) == 0 {
 			names = []string{a.Conf.Vault}

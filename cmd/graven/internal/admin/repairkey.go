@@ -14,7 +14,7 @@ func repairUnderKey(ctx context.Context, a *cli.App, s *graven.Store, key *targe
 	if key == nil {
 		return repairFrom(ctx, a, s, vault, from, o)
 	}
-	if vault == a.Conf.Vault && s.Describe(vault).ID == "" { // without its first record, nothing else names the log's key
+	if vault == a.Conf.Vault && s.Identify(vault).ID == "" { // without its first record, nothing else names the log's key
 		o.VKey = key.Text
 	}
 	r, err := repairFrom(ctx, a, s, vault, from, o)

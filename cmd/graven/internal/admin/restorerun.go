@@ -159,7 +159,7 @@ func (r *restoreRun) member(ctx context.Context, name string, restore restoreFun
 }
 
 func (r *restoreRun) reportMember(name string, err error, backup graven.BackupInfo) {
-	switch r.selected.Judge(name, err, backup, r.store.Describe(name)) {
+	switch r.selected.Judge(name, err, backup, r.store.Identify(name)) {
 	case restoring.LedgerKept:
 		r.a.Talk("note: the store already has the read ledger %s, which was kept", name)
 	case restoring.VaultKept:
@@ -206,7 +206,7 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 	} else {
 		r.fresh++
 	}
-	mirror := r.store.Describe(v.Vault).Mirror
+	mirror := r.store.Identify(v.Vault).Mirror
 	if mirror {
 		r.mirrors = append(r.mirrors, v.Vault)
 	} else if !v.Keys {

@@ -44,7 +44,7 @@ func openServer(ctx context.Context, a *cli.App) (source, coverage, error) {
 	if c.gap != nil && len(c.all) == 0 {
 		return nil, c, c.gap
 	}
-	c.choose(a, s.Describe)
+	c.choose(a, s.Identify)
 	return s, c, nil
 }
 
@@ -59,8 +59,8 @@ func (s *serverSource) addLedgers(c *coverage) {
 	}
 }
 
-// Describe implements [backupset.Store].
-func (s *serverSource) Describe(name string) graven.VaultInfo {
+// Identify implements [backupset.Store].
+func (s *serverSource) Identify(name string) graven.VaultInfo {
 	v := s.vaults[name]
 	return graven.VaultInfo{ID: v.ID, Name: v.Name, Mirror: v.Mirror, LogBytes: v.LogBytes, BlockBytes: v.BlockBytes}
 }

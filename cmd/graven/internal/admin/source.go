@@ -131,7 +131,7 @@ func (l *storeSource) ids(names []string) (map[string]string, error) {
 func idsOf(s backupset.Store, names []string) map[string]string {
 	ids := map[string]string{}
 	for _, name := range names {
-		ids[name] = s.Describe(name).ID
+		ids[name] = s.Identify(name).ID
 	}
 	return ids
 }

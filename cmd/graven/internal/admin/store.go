@@ -65,7 +65,7 @@ func initCommand(a *cli.App) *cobra.Command {
 
 // noteKeyFiles warns someone who may have expected the signer's keys for a new vault.
 func noteKeyFiles(a *cli.App, s *graven.Store, vault, origin string) {
-	if origin != "" && a.Conf.SignerSocket != "" && a.Conf.Output == "text" && s.Describe(vault).Keys {
+	if origin != "" && a.Conf.SignerSocket != "" && a.Conf.Output == "text" && s.Identify(vault).Keys {
 		a.Talk("note: the signer is down or has no unused keys named %q, so the vault's signing keys are files in the store", origin)
 	}
 }

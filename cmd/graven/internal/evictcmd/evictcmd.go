@@ -118,7 +118,7 @@ func backUp(ctx context.Context, a *cli.App, s *graven.Store, v *graven.Vault, t
 	}
 	ids := map[string]string{}
 	for _, name := range list.Names {
-		ids[name] = s.Describe(name).ID
+		ids[name] = s.Identify(name).ID
 	}
 	vaults, err := to.Begin(ctx, []string{v.Name()}, ids)
 	if err != nil {

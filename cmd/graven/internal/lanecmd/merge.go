@@ -112,7 +112,7 @@ func inStore(ctx context.Context, a *cli.App, s *graven.Store) (found []arrival,
 		return nil, err
 	}
 	for _, name := range names {
-		if s.Describe(name).Mirror && strings.HasSuffix(name, lanes.HomeName("")) {
+		if s.Identify(name).Mirror && strings.HasSuffix(name, lanes.HomeName("")) {
 			continue
 		}
 		v, err := s.Vault(ctx, name)

@@ -189,14 +189,14 @@ func openVaults(ctx context.Context, a *cli.App, store *graven.Store) error {
 	if err != nil {
 		return errors.Join(err, store.Close())
 	}
-	isMirror := func(name string) bool { return store.Describe(name).Mirror } // it learns of a new key only if it is served
+	isMirror := func(name string) bool { return store.Identify(name).Mirror } // it learns of a new key only if it is served
 	if err := target.CompareOpenStore(ctx, a, store, isMirror); err != nil {
 		return errors.Join(err, store.Close())
 	}
 	for _, name := range names {
 		if _, err := store.Vault(ctx, name); err != nil { // the others are served all the same
 			a.Talk("vault %s is not served: %s", name, cli.OneLine(err.Error()))
-		} else if info := store.Describe(name); info.Restored && !info.Mirror {
+		} else if info := store.Identify(name); info.Restored && !info.Mirror {
 			logger(a).Warn("the vault was restored, and is read-only until you stop the server and run graven adopt", "vault", name)
 		}
 	}

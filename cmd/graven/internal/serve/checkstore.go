@@ -118,7 +118,7 @@ func (c *vaultCheck) tryVaults(ctx context.Context, site *machine, options grave
 			err = tryNewFolder(filepath.Join(site.store, "vaults", name))
 		}
 		if !c.failed("vault "+name, err) {
-			c.tryVault(ctx, v, store.Describe(name))
+			c.tryVault(ctx, v, store.Identify(name))
 		}
 	}
 	c.tryRELPVault(names)

@@ -110,9 +110,9 @@ func (k *TrustedKey) CoversStored(ctx context.Context, name string) (covered boo
 func (k *TrustedKey) VouchesFor(ctx context.Context, name string) (covered bool, err error) {
 	err = withOptions(ctx, k.app, WithMemory(ctx, k.app, graven.Options{ReadOnly: true}), func(s *graven.Store) error {
 		covered, err = k.coversIn(ctx, s, name)
-		original := s.Describe(name).Name
+		original := s.Identify(name).Name
 		isChosen := k.app.Conf.VaultGiven && name == k.app.Conf.Vault
-		if covered && original != name && !isChosen && s.Describe(original).ID != "" {
+		if covered && original != name && !isChosen && s.Identify(original).ID != "" {
 			covered, _ = k.coversIn(ctx, s, original) // the comparison of that vault reports the error
 		}
 		return err
