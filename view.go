@@ -220,6 +220,10 @@ func (w *View) Record(seq uint64) ([]byte, error) { return w.engine().Record(seq
 // Ops returns the ops of the transaction in a record, also if they are stored outside its line.
 func (w *View) Ops(seq uint64) ([]record.Op, error) { return w.engine().Ops(seq) }
 
+// Op returns one of [View.Ops], counted from 0. The error matches [ErrNotFound] if there are fewer. Only the first call for a
+// wide transaction reads all of its ops.
+func (w *View) Op(seq, number uint64) (record.Op, error) { return w.engine().Op(seq, number) }
+
 // Group is the records that became durable together.
 type Group struct {
 	First uint64    // the number of its first record

@@ -201,7 +201,7 @@ func (r *round) storedValue(ctx context.Context, seq uint64, tx *record.Tx, i in
 		byKey, byNumber = r.client.StoredValue, r.client.StoredValueOf
 	}
 	if tx.Wide != nil && op.Kind == record.OpPut && op.Space == record.SpaceUser {
-		// By its number the server would read all the op lines again for each value.
+		// By its number, a server before release 0.5.0 would read all the op lines again for each value.
 		return byKey(ctx, op.Key, proof.Version{Seq: seq, Value: op.Value, Size: op.Size, Enc: op.Enc})
 	}
 	return byNumber(ctx, seq, i, op)

@@ -177,9 +177,9 @@ func opsMemory(view *graven.View, seq uint64) int64 {
 // dataSpaces are the spaces whose ops anyone may see who can read the entire vault.
 var dataSpaces = []byte{record.SpaceUser, record.SpaceSQL, record.SpaceObject, record.SpaceHidden, record.SpaceTags}
 
-// opsOf finds the ops of the transaction that a request to /records/ is about. The caller may
-// see those with the numbers [from, to).
-func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq uint64, ops []record.Op, err error) {
+// opsOf finds the ops of the transaction that a request to /records/ is about, if the caller may see
+// them: all, or only the one with a number.
+func (s *Server) opsOf(r *http.Request, only *uint64) (v *graven.Vault, seq uint64, ops []record.Op, err error) {
 	d, err := s.desk(r.Context(), r.PathValue("vault"))
 	if err != nil {
 		return nil, 0, nil, err
@@ -188,7 +188,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 		return nil, 0, nil, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path)
 	}
 	if v, err = d.vault(read, nil); err != nil {
-		if v = d.Granted(); to != from+1 || !s.mayReadBack(r.Context(), v, seq) {
+		if v = d.Granted(); only == nil || !s.mayReadBack(r.Context(), v, seq) {
 			return nil, 0, nil, err
 		}
 	}
@@ -196,11 +196,16 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 	if err := reserve(r.Context(), opsMemory(view, seq)); err != nil {
 		return nil, 0, nil, err
 	}
-	ops, err = view.Ops(seq)
+	if only == nil {
+		ops, err = view.Ops(seq)
+	} else {
+		ops = make([]record.Op, 1)
+		ops[0], err = view.Op(seq, *only)
+	}
 	grants := func(op record.Op) bool {
 		return op.Kind.WritesKey() && !slices.Contains(dataSpaces, op.Space) && !isFact(op.Space, op.Key) && !stampkeys.Writes(&op)
 	}
-	if n := uint64(len(ops)); err == nil && slices.ContainsFunc(ops[min(from, n):min(to, n)], grants) {
+	if err == nil && slices.ContainsFunc(ops, grants) {
 		_, err = d.vault(manage, nil)
 	}
 	return v, seq, ops, err
@@ -209,7 +214,7 @@ func (s *Server) opsOf(r *http.Request, from, to uint64) (v *graven.Vault, seq u
 // getOps answers with the op lines of a transaction, as they are hashed: each with a line
 // feed. Of a wide one the record has no more than their hash.
 func (s *Server) getOps(w http.ResponseWriter, r *http.Request) {
-	_, _, ops, err := s.opsOf(r, 0, record.MaxOps)
+	_, _, ops, err := s.opsOf(r, nil)
 	var lines []byte
 	for i := 0; err == nil && i < len(ops); i++ {
 		lines, err = ops[i].Append(lines)
@@ -236,15 +241,12 @@ func (s *Server) getOp(w http.ResponseWriter, r *http.Request) {
 		fail(w, invalid("path %q: expected /records/VAULT/SEQ/OP, where SEQ and OP are numbers", r.URL.Path))
 		return
 	}
-	v, seq, ops, err := s.opsOf(r, number, number+1)
-	if err == nil && number >= uint64(len(ops)) {
-		err = fmt.Errorf("op %d of record %d: %w: the record has %d ops", number, seq, graven.ErrNotFound, len(ops))
-	}
+	v, seq, ops, err := s.opsOf(r, &number)
 	if err != nil {
 		fail(w, err)
 		return
 	}
-	s.serveOp(w, r, v, seq, ops[number])
+	s.serveOp(w, r, v, seq, ops[0])
 }
 
 // serveOp answers with the value of an op. It takes a copy, so that the other ops do not stay in memory.

@@ -3,6 +3,7 @@ package ledger
 import (
 	"bytes"
 	"fmt"
+	"hash/maphash"
 
 	"graven/internal/engine/base"
 	"graven/merkle"
@@ -83,6 +84,54 @@ func (r *OpLineReader) Line(stored []byte, seq uint64, digest merkle.Hash) ([]by
 		r.ahead = r.view.ledger.readOps(found.places, found.next, found.next+opLinesAhead)
 	}
 	return found.line, err
+}
+
+// Op returns one op of a transaction. The error matches [base.ErrNotFound] if it has fewer.
+func (w *View) Op(seq, number uint64) (record.Op, error) {
+	_, tx, err := w.Transaction(seq)
+	if err != nil {
+		return record.Op{}, err
+	}
+	count := uint64(len(tx.Ops))
+	if tx.Wide != nil {
+		count = tx.Wide.Count
+	}
+	switch {
+	case number >= count:
+		return record.Op{}, fmt.Errorf("op %d of record %d: %w: the record has %d ops", number, seq, base.ErrNotFound, count)
+	case tx.Wide == nil:
+		return tx.Ops[number], nil
+	}
+	return w.opByNumber(seq, int(number))
+}
+
+// opByNumber returns an op of a wide transaction. With no digest at hand, it verifies all the lines once. Later it reads
+// one alone, and compares it with its tag.
+func (w *View) opByNumber(seq uint64, number int) (record.Op, error) {
+	l := w.ledger
+	p, _ := l.locateOps(seq)
+	if p != nil && number < len(p.tags) {
+		if line := l.lineAt(p, number); maphash.Bytes(p.seed, line) == p.tags[number] {
+			return record.ParseOp(line)
+		}
+	}
+	lines, err := w.OpLines(seq)
+	if err != nil {
+		return record.Op{}, err
+	}
+	if number >= len(lines) {
+		return record.Op{}, errNoSuchOp(seq, len(lines), number)
+	}
+	l.read.Remove(l.placesPage(seq)) // the artifact may have moved
+	if p, _ = l.locateOps(seq); p != nil {
+		p = &opPlaces{ref: p.ref, count: p.count, starts: make([]uint32, len(lines)+1), tags: make([]uint64, len(lines)), seed: maphash.MakeSeed()}
+		for i, line := range lines {
+			p.starts[i+1] = p.starts[i] + uint32(len(line)) + 1
+			p.tags[i] = maphash.Bytes(p.seed, line)
+		}
+		l.keepPlaces(seq, p)
+	}
+	return record.ParseOp(lines[number])
 }
 
 // OpLines reads and verifies the op lines of a transaction. It does not parse them.

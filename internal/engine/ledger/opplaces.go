@@ -6,6 +6,7 @@ package ledger
 
 import (
 	"bytes"
+	"hash/maphash"
 	"sync/atomic"
 
 	"graven/internal/cache"
@@ -20,8 +21,9 @@ type opPlaces struct {
 	count int64     // at least 1
 	// starts has the offset of each line, and of the artifact's end. It is nil while places are estimated.
 	starts []uint32
-	// verified says that starts come from bytes that had the artifact's hash.
-	verified bool
+	// tags has a keyed hash of each line, if the bytes had the artifact's hash. Otherwise it is nil.
+	tags []uint64
+	seed maphash.Seed
 	// estimates counts the lines that were searched by an estimate.
 	estimates atomic.Int64
 }
@@ -50,7 +52,7 @@ func (l *Ledger) placesPage(seq uint64) cache.Page { return cache.Page{File: l.o
 func (l *Ledger) keepPlaces(seq uint64, p *opPlaces) {
 	const overhead = 200
 	l.read.Remove(l.placesPage(seq))
-	l.read.Put(l.placesPage(seq), p, overhead+int64(4*len(p.starts)))
+	l.read.Put(l.placesPage(seq), p, overhead+int64(4*len(p.starts)+8*len(p.tags)))
 }
 
 // locateOps returns the places of a wide transaction's op lines, or the op lines of an inline one. It returns neither

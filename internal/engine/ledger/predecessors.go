@@ -66,31 +66,3 @@ func (p *Predecessors) op(v index.Version) (record.Op, error) {
 	}
 	return p.view.opByNumber(v.Seq, int(v.Op))
 }
-
-// opByNumber returns an op of a wide transaction. With no digest at hand, it verifies all
-// the lines once, and later reads them alone.
-func (w *View) opByNumber(seq uint64, number int) (record.Op, error) {
-	l := w.ledger
-	p, _ := l.locateOps(seq)
-	if p != nil && p.verified {
-		if op, err := record.ParseOp(l.lineAt(p, number)); err == nil {
-			return op, nil
-		}
-	}
-	lines, err := w.OpLines(seq)
-	if err != nil {
-		return record.Op{}, err
-	}
-	if number >= len(lines) {
-		return record.Op{}, errNoSuchOp(seq, len(lines), number)
-	}
-	l.read.Remove(l.placesPage(seq)) // the artifact may have moved
-	if p, _ = l.locateOps(seq); p != nil {
-		starts := make([]uint32, len(lines)+1)
-		for i, line := range lines {
-			starts[i+1] = starts[i] + uint32(len(line)) + 1
-		}
-		l.keepPlaces(seq, &opPlaces{ref: p.ref, count: p.count, starts: starts, verified: true})
-	}
-	return record.ParseOp(lines[number])
-}

@@ -92,7 +92,14 @@ func (s *Search) keysMarkedBy(records *seqset.Set) ([]MarkedKey, error) {
 
 // LiveKeys returns the data keys of a class that are not shredded, and that a record from first to last may have used.
 func (s *Search) LiveKeys(class string, first, last uint64) ([]MarkedKey, error) {
-	if first > last {
+	created := s.next // a class gets keys only once it has rules
+	for f, err := range s.History(retain.ClassPrefix + class) {
+		if err != nil {
+			return nil, err
+		}
+		created = f.Seq
+	}
+	if first = max(first, created); first > last {
 		return nil, nil
 	}
 	var records seqset.Set

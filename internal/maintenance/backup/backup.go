@@ -179,7 +179,7 @@ func planWithTries(ctx context.Context, s Store, name string, o Options, held *H
 		}
 		p, err := planBackup(ctx, v, o, held, earlier, roots, progress.scan.Add)
 		if err == nil {
-			p.warnings = append(retentionadmin.New(v).Warnings(), CapacityWarnings(v.Ledger())...)
+			p.warnings = append(retentionadmin.New(forWarnings(s, v)).Warnings(), CapacityWarnings(v.Ledger())...)
 			if warning := s.Unrecovered(name); warning != "" {
 				p.warnings = append(p.warnings, warning)
 			}

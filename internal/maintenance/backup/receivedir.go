@@ -99,7 +99,7 @@ func (t *receivingDir) isIntact(f backedUp) (bool, error) {
 		return false, err
 	case !info.Regular, info.Size < f.Size, info.Size > f.Size && !isAppended(name):
 		return false, nil
-	case f.Name == "" && !t.verify, isAppended(name) && t.held.states != nil:
+	case f.Name == "" && !t.verify, (isAppended(name) || isStub(name)) && t.held.states != nil:
 		return true, nil
 	}
 	got, err := HashFirst(t.ctx, t.dir, name, f.Size)

@@ -36,6 +36,15 @@ type openVault struct {
 
 func (openVault) Unrecovered(string) string { return "" }
 
+// forWarnings returns the vault that a backup asks for warnings. One that stays open has compared its keyring with the ledger
+// already, whereas the reader of each round would read all data keys again.
+func forWarnings(s Store, reader *vault.Vault) *vault.Vault {
+	if served, is := s.(openVault); is {
+		return served.v
+	}
+	return reader
+}
+
 // ReaderOf publishes the vault, and opens it again at that checkpoint.
 func (s openVault) ReaderOf(ctx context.Context, name string) (*vault.Vault, error) {
 	if err := s.v.Publish(); err != nil && !errors.Is(err, base.ErrReadOnly) {

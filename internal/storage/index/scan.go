@@ -116,7 +116,8 @@ func (s *scan) batch() (items []Item, more bool, err error) {
 			return nil, false, err
 		}
 	}
-	for len(items) < batch {
+	// Batches begin small, because many callers take one key, and each key ahead may have pages of versions.
+	for limit := min(batch, max(1, 4*len(s.items))); len(items) < limit; {
 		var old *source
 		if len(s.sources) > 0 {
 			old = s.sources[0]

@@ -214,7 +214,9 @@ var matrix = map[string]matrixRow{
 
 	"derived-files/2": {
 		cells: "- - - - - - - - - n n", leftOut: "derived", isOutsideTheLog: true,
-		forgeries: []forgery{editedOnDisk("meta/host/catalogue", "blocks/1", "blocks/9")},
+		// rescue.sh would take minutes for the values of a whole run. TestReadersOfLives has short runs, and so a term index.
+		replacesScenario: true, script: blocksAndMemo + scenarios["derived-files/1"].store,
+		forgeries: []forgery{editedOnDisk("meta/host/catalogue", "blocks/1", "blocks/9"), editedOnDisk("meta/host/memo", `"now"`, `"NOW"`)},
 	},
 	"package/4": {
 		cells: packages, isOutsideTheLog: true, files: "file",

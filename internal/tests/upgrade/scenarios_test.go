@@ -281,12 +281,21 @@ var scenarios = map[string]scenario{
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
 		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,
 	},
-	"derived-files/2": { // four sealed blocks, and a run that has ended
-		store: "snapshot make\nput a one\nsnapshot make\nput b two\nsnapshot make\n" +
-			"sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 17000)'",
-		use: "get a prints=one", trace: "meta/host/catalogue",
+	"derived-files/2": { // with a run that has ended
+		store: blocksAndMemo + "sql 'CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 17000)'",
+		needs: "retention/1", use: "get a prints='first value'", trace: "meta/host/catalogue",
 	},
 }
+
+// blocksAndMemo seals enough blocks for a file of the catalogue, and leaves the memo of a disposal.
+const blocksAndMemo = `put a one
+	snapshot make
+	put b two
+	put c large
+	retention set brief --keep 1d
+	dispose
+	snapshot make
+`
 
 func TestEveryFeatureHasAScenario(t *testing.T) {
 	for _, f := range formatgate.Table {
