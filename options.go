@@ -45,7 +45,8 @@ type Options struct {
 	// SnapshotCommits and SnapshotEvery schedule snapshots: so many commits after the last one, or so much later by the
 	// times of the records, if there was a transaction. The defaults are 10,000 and 24 hours. Negative means never.
 	// Each snapshot seals one block for every class that was written, so a short interval makes many small files. If
-	// SnapshotEvery is 0, the state is also saved every 5 minutes, which keeps recovery short and seals nothing.
+	// SnapshotEvery is 0, the state is also saved every 5 minutes, which keeps recovery short. As often, the vault then
+	// seals the blocks of classes that prune or that expire in clear text, unless they keep values for a year or more.
 	SnapshotCommits int
 	SnapshotEvery   time.Duration
 	// SnapshotKeep is how many scheduled snapshots keep their state pages and lists of files. The default is 2. Fewer

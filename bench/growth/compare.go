@@ -70,14 +70,14 @@ func (b *bench) compareDimensions(ctx context.Context) error {
 	return nil
 }
 
-// office returns the ager's flags for a store that has a multiple of the smaller amount in one dimension.
+// office returns the ager's flags for a store that has a multiple of the smaller amount in one dimension. Every store
+// has at least the smaller number of records. In a younger one the write-ahead log is still filling, which looks like growth.
 func (b *bench) office(dimension string, times int) string {
-	const young = 20 // rounds
 	rounds := max(2, b.records/aging.RoundRecords)
 	if dimension == records {
 		return fmt.Sprintf("-rounds %d", rounds*times)
 	}
-	return fmt.Sprintf("-rounds %d -add %s -steps %d", min(rounds, young), dimension, b.steps*times)
+	return fmt.Sprintf("-rounds %d -add %s -steps %d", rounds, dimension, b.steps*times)
 }
 
 // withSites calls do with working copies of two aged stores.

@@ -39,6 +39,7 @@ type job struct {
 	steps    []string          // commands before each run, which are not measured
 	says     string            // a regular expression that the output must match
 	reasons  map[string]string // why it must grow, by dimension
+	reads    string            // why it must read more bytes, although its CPU time may not grow
 	manifest string            // the file of a backup, which the job may read twice, and spend its CPU time on
 }
 
@@ -59,6 +60,11 @@ func (j job) after(steps ...string) job {
 
 func (j job) saying(pattern string) job {
 	j.says = pattern
+	return j
+}
+
+func (j job) readsMore(reason string) job {
+	j.reads = reason
 	return j
 }
 

@@ -49,6 +49,8 @@ func (r *report) row(j job, dimension string, small, large cost, err error) {
 		verdict = "FAILED: " + strings.Join(strings.Fields(strings.ReplaceAll(err.Error(), "|", `\|`)), " ")
 	case grown != "" && reason != "":
 		verdict = "must grow: " + reason
+	case grown == "bytes" && j.reads != "":
+		verdict = "must read more: " + j.reads
 	case grown != "":
 		r.grown++
 		verdict = "GROWS in " + grown

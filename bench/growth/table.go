@@ -6,7 +6,13 @@ import "slices"
 const (
 	readsEverything = "it verifies everything"
 	verifiedScan    = "no index can prove to a client that a record was not left out"
+	pastState       = "it replays the log to build a past state"
+	everyDataKey    = "it compares every data key with the keyring"
+	listsFiles      = "it lists every block"
+	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
+
+const datedSearch = "events search app --since {begin} --until {end}"
 
 // officeJobs is the table of the growth check. aging.Store.Office describes the data.
 var officeJobs = []job{
@@ -49,8 +55,8 @@ var officeJobs = []job{
 	do(both, "anchor status"),
 	do(both, "anchor list"),
 	do(both, "grant list"),
-	do(both, "keyring status"),
-	do(both, "keyring write-off --dry-run"),
+	do(both, "keyring status").grows(everyDataKey, records),
+	do(both, "keyring write-off --dry-run").grows(everyDataKey, records),
 	do(both, "timestamp status"),
 	do(both, "timestamp roots"),
 	do(both, "evidence case/1 --out out-{n}"),
@@ -59,15 +65,15 @@ var officeJobs = []job{
 	do(both, "prove --history case/1 --out out-{n}"),
 	do(both, "prove case/1 --stamped --out out-{n}"),
 	do(both, "prove --list case/ --out out-{n}"),
-	do(both, "prove --list case/ --at {after} --out out-{n}"),
+	do(both, "prove --list case/ --at {after} --out out-{n}").grows(pastState, records),
 	do(both, "prove --count invoices/ --out out-{n}"),
 	do(both, "prove --record {record} --out out-{n}"),
-	do(both, "prove --transition {after} --out out-{n}"),
+	do(both, "prove --transition {after} --out out-{n}").grows(pastState, records),
 
 	// Reports on retention.
 	do(both, "retention list"),
 	do(both, "retention show docs/dee/1"),
-	do(both, "retention coverage"),
+	do(both, "retention coverage").grows("it counts all values", records),
 	do(both, "retention coverage --prefix case/"),
 	do(both, "hold list").grows("it lists them", holds),
 	do(both, "hold list --prove out-{n}").grows("the proof covers all holds, also the released ones", holds, releasedHolds),
@@ -76,7 +82,7 @@ var officeJobs = []job{
 	// Events, SQL and exports.
 	do(both, "events list").grows("it lists them", streams),
 	do(both, "events search small"),
-	do(both, "events search app --since {begin} --until {end}"),
+	do(both, datedSearch).after(datedSearch), // a server counts the guessed times of a stream once
 	do(both, "events search app --limit 10"),
 	do(both, "events search app --after {last}"),
 	do(both, "events search small --prove out-{n}"),
@@ -84,9 +90,11 @@ var officeJobs = []job{
 	do(both, `sql "SELECT * FROM orders WHERE customer = 7"`),
 	do(both, `sql "SELECT * FROM orders ORDER BY id DESC LIMIT 10"`),
 	do(both, `sql "SELECT max(id) FROM orders"`),
-	do(both, `sql "SELECT * FROM queue"`),
-	do(both, `sql "SELECT * FROM orders_history WHERE id = -2"`),
-	do(both, `sql "SELECT * FROM orders_history WHERE id = -1 ORDER BY version DESC LIMIT 10"`),
+	do(local, `sql "SELECT * FROM queue"`),
+	do(remote, `sql "SELECT * FROM queue"`).grows("the proof of a range has its deleted keys", records),
+	do(local, `sql "SELECT * FROM orders_history WHERE id = -2"`),
+	do(remote, `sql "SELECT * FROM orders_history WHERE id = -2"`).readsMore("to prove that the table began empty, the server passes over its rows in the index"),
+	do(both, `sql "SELECT * FROM orders_history WHERE id = -1 ORDER BY version DESC LIMIT 10"`).grows("it counts the row's versions", records),
 	do(both, `sql "SELECT * FROM rates_history"`),
 	do(both, `sql "SELECT * FROM orders_history WHERE seq BETWEEN {before} AND {after} + 10"`),
 	do(local, `sql "SELECT seq FROM graven.log WHERE actor = 'rare'"`),
@@ -99,7 +107,7 @@ var officeJobs = []job{
 	do(both, "export out-{n} --audit-package --prefix docs/dee/"),
 	do(both, "export out-{n} --audit-package --hold probe"),
 	do(both, "export out-{n} --audit-package --table rates"),
-	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}"),
+	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}").grows("it lists each change that the dates leave out", records),
 	do(both, "export out-{n} --data-subject cy"),
 
 	// Writes.
@@ -132,20 +140,23 @@ var officeJobs = []job{
 	do(both, "shred --data-subject cy --dry-run"),
 	do(both, "shred --data-subject gone-{n} --reason test").after("put people/gone-{n}/1 exhibit"),
 	do(both, "shred --expired"),
-	do(both, "dispose"),
+	do(both, "dispose").after("dispose"), // the first one meets all erasures of the store's life
 	do(both, "retention set records --keep {n}d"),
 	do(both, "retention set brief-{n} --keep 1y --encrypt"),
 	do(both, "retention bind brief-{n} --prefix brief-{n}/").after("retention set brief-{n} --keep 1y --encrypt"),
 	do(both, "timestamp now"),
-	do(both, "snapshot make"),
+	do(both, "snapshot make").grows(listsFiles, records),
 	disposalOfOneValue(both, "timestamp now"),
+	do(local, "dispose --reason test -o json").named("dispose of one value in clear text").saying(`"disposed":\[\{`).
+		after("retention set clear-{n} --keep 1s", "put clear/{n} large --class clear-{n}", "retention set clear-{n} --closed", "timestamp now", pause).
+		grows("any record could have the same bytes, and no index may permit a destruction", records),
 	do(both, "retention unbind --prefix brief-{n}/ --override --reason test").
 		after("retention set brief-{n} --keep 1y --encrypt", "retention bind brief-{n} --prefix brief-{n}/"),
-	do(both, "timestamp renew"),
+	do(both, "timestamp renew").grows("its token covers every time stamp", records),
 	do(both, "vault create other-{n}"),
 
 	// Copies that are up to date but for one change.
-	afterOnePut(local, "backup backup").besides("backup/backup.txt"),
+	afterOnePut(local, "backup backup").besides("backup/backup.txt").readsMore(everyDataKey),
 	afterOnePut(remote, "backup fetched --vault main").besides("fetched/backup.txt"),
 	afterOnePut(local, "keyring backup keys --recovery-key recovery.pub"),
 	afterOnePut(local, "sync store mirror --vault main"),
@@ -160,7 +171,7 @@ var officeJobs = []job{
 	do(both, "reads case/1"),
 	do(both, "reads config/hot --limit 10"),
 	do(both, "reads --by nobody"),
-	do(local, "reads --case inquiry"),
+	do(local, "reads --case inquiry").grows("only the event itself names its case", records),
 	do(both, "reads --since {begin} --until {end}"),
 	do(local, "reads --prefix case/"),
 	do(local, "reads --refused"),
@@ -178,10 +189,10 @@ var officeJobs = []job{
 	do(api, "GET /values/main/config/hot?seq={record}"),
 	do(api, "PUT /values/main/config/hot 1"),
 	do(api, "GET /reads/main?limit=10"),
-	do(api, "GET /events/main").grows("it lists them", streams),
+	do(api, "GET /events/main").after("events list").grows("it lists them", streams), // a server finds the last arrivals once
 	do(api, "GET /access/main"),
 	do(api, "GET /timestamps/main"),
-	do(api, "GET /retention/main/inventory"),
+	do(api, "GET /retention/main/inventory").grows(everyDataKey, records),
 	do(api, "GET /versions/main?key=config/hot&history=true&limit=10"),
 	do(api, `POST /graven.v1.LedgerService/GetStatus {"vault":"main"}`),
 	do(s3, "GET /"),
@@ -204,13 +215,13 @@ var officeJobs = []job{
 	do(api, "GET /versions/main?status=held").grows("it asks each hold", holds),
 	do(api, "GET /versions/main?prefix=case/&status=any"),
 	do(api, `POST /graven.v1.RetentionService/GetRetention {"vault":"main"}`).grows("it lists the holds", holds),
-	do(api, `POST /graven.v1.RetentionService/ShowRetention {"vault":"main","key":"config/hot"}`),
+	do(api, `POST /graven.v1.RetentionService/ShowRetention {"vault":"main","key":"config/hot"}`).grows("without a limit, it lists all versions", records),
 	do(api, `POST /graven.v1.LedgerService/ListRecords {"vault":"main","kind":"policy","limit":20}`),
 
 	// The server by itself.
 	do(startup, "GET /values/main/heartbeat"),
-	do(guarded, "").named("idle"),
-	do(guarded, "put docs/new/{n} exhibit").named("with one put"),
+	do(guarded, "").named("idle").readsMore(samplesKeys),
+	do(guarded, "put docs/new/{n} exhibit").named("with one put").grows(listsFiles, records),
 }
 
 func afterOnePut(w way, line string) job {

@@ -11,7 +11,8 @@ import (
 var yearJobs = []job{
 	do(local, "get docs/client-0/0").saying("lorem ipsum"),
 	do(startup, "GET /values/main/docs/client-0/0"),
-	do(guarded, "").named("idle"),
+	do(guarded, "").named("idle").readsMore(samplesKeys),
+	do(guarded, "put docs/new/{n} exhibit").named("with one put").grows(listsFiles, records),
 	disposalOfOneValue(local),
 	do(local, "backup backup").named("backup, after one put").after("backup backup", "put docs/new/{n} exhibit").besides("backup/backup.txt"),
 	do(local, restore).after("backup backup").grows(readsEverything, records),

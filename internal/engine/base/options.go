@@ -74,7 +74,8 @@ type Options struct {
 	SnapshotCommits int
 	SnapshotEvery   time.Duration
 	// StateEvery is how long after the last ones state pages are written, by the times of the records. They shorten a
-	// startup as a snapshot does, but end no block. It is 5 minutes if SnapshotEvery has its default, and otherwise 0: never.
+	// startup as a snapshot does. The blocks of classes in which only a disposal destroys a value end as often.
+	// It is 5 minutes if SnapshotEvery has its default, and otherwise 0: never.
 	StateEvery time.Duration
 	// SnapshotKeep is of how many of these snapshots, the newest, the state pages and
 	// the lists of pinned files are kept. Default: 2. It is fewer while the pages that

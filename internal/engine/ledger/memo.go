@@ -80,6 +80,13 @@ func (w *View) WriteMemo(job string, earlier Memo, body any) {
 	}
 }
 
+// DiscardMemos makes each job search everything in its next run.
+func (l *Ledger) DiscardMemos() error {
+	l.writingMemo.Lock()
+	defer l.writingMemo.Unlock()
+	return l.Dir.DiscardAll(MemoFolder)
+}
+
 func (w *View) memoText(m Memo, body any) ([]byte, error) {
 	head, err := w.memoHead(m)
 	if err != nil {

@@ -157,7 +157,8 @@ func (l *Ledger) RepairValueIndex(fault valueindex.Fault) base.Finding {
 	}
 	job := AllValues
 	job.Replaced = func(string, error) {} // the caller reports it
-	if _, err := l.UpdateValueIndex(l.Context(), job); err != nil {
+	_, err := l.UpdateValueIndex(l.Context(), job)
+	if err = errors.Join(err, l.DiscardMemos()); err != nil { // their searches may have missed what the index lacked
 		f.NotRepaired("rebuilt", err)
 	} else {
 		f.Mended = l.Context().Err() == nil

@@ -63,7 +63,7 @@ func proveRange(w *ledger.View, q ledger.Query, counting bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	covered, err := covered(w, m, p.Subject, commit)
+	covered, err := covered(w, p.Subject, commit)
 	if err != nil {
 		return nil, err
 	}
@@ -104,15 +104,10 @@ func commits(w *ledger.View, commit, next uint64) (first, second []byte, path []
 
 // covered is the range that a list at a commit shows: up to the last key that the
 // limit lets in.
-func covered(w *ledger.View, m state.Map, s record.RangeSubject, commit uint64) (state.Range, error) {
+func covered(w *ledger.View, s record.RangeSubject, commit uint64) (state.Range, error) {
 	all := proof.Covered(s, 0, nil, nil)
 	if s.Limit == 0 {
 		return all, nil
-	}
-	if isPast := commit+1 < w.Size(); isPast { // to find no key, the scan would pass over all younger ones
-		if live, err := m.Count(all); err == nil && live == 0 {
-			return all, nil
-		}
 	}
 	var live uint64
 	var last []byte

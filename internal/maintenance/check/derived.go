@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
 	"graven/internal/engine/vaultdir"
 	"graven/internal/storage/valueindex"
 	"graven/merkle"
@@ -166,4 +167,14 @@ func (c *checker) checkText(name string, want []byte) {
 		return
 	}
 	c.derived(name, want, false)
+}
+
+// discardMemos is the rebuild of the memos. Only the job that has written one can repeat its search.
+func (c *checker) discardMemos() {
+	if !c.opts.Rebuild || c.live == nil {
+		return
+	}
+	if err := c.live.Ledger().DiscardMemos(); err != nil {
+		c.add(base.Findingf(ledger.MemoFolder, -1, "it could not be removed: %v", err))
+	}
 }

@@ -97,6 +97,7 @@ func (c *checker) checkState(v *ledger.Ledger, open *openBlocks) (err error) {
 		return fmt.Errorf("value index: %w", values.err)
 	}
 	c.checkCatalogue(size)
+	c.discardMemos()
 	if s.docErr == nil && size > 0 {
 		c.checkStubs(v, size, size == c.report.Size)
 	}

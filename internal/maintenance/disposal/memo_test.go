@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"graven"
 	"graven/internal/engine/ledger"
 	"graven/internal/maintenance/disposal"
 	"graven/internal/testkit/retentiontest"
@@ -68,6 +69,13 @@ func TestAWrongMemoDoesNotOutliveAMonth(t *testing.T) {
 			t.Errorf("after week %d, a disposal keeps %d blocks, expected %d", week+1, len(r.Kept), kept)
 		}
 	}
+}
+
+func TestARebuildEndsAWrongMemo(t *testing.T) {
+	f := withKeptBlocks(t)
+	f.falsify(`"blocks":.*`, `"blocks":[]}`)
+	f.Must(errorOf(f.Vault.Check(ctx, graven.CheckOptions{Rebuild: true}, func(found graven.Finding) { t.Error(found) })))
+	f.bothPlans(retention.DisposeRequest{})
 }
 
 // The oracle knows when each value was written. A data key takes values for a 32nd of the period, so only that is left open.
