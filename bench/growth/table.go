@@ -148,7 +148,7 @@ var officeJobs = []job{
 	do(both, "snapshot make").grows(listsFiles, records),
 	disposalOfOneValue(both, "timestamp now"),
 	do(local, "dispose --reason test -o json").named("dispose of one value in clear text").saying(`"disposed":\[\{`).
-		after("retention set clear-{n} --keep 1s", "put clear/{n} large --class clear-{n}", "retention set clear-{n} --closed", "timestamp now", pause).
+		after("retention set clear-{n} --keep 1s", "put clear/{n} large --class clear-{n}", "retention set clear-{n} --close", "timestamp now", pause).
 		grows("any record could have the same bytes, and no index may permit a destruction", records),
 	do(both, "retention unbind --prefix brief-{n}/ --override --reason test").
 		after("retention set brief-{n} --keep 1y --encrypt", "retention bind brief-{n} --prefix brief-{n}/"),
