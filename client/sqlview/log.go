@@ -74,20 +74,26 @@ func (w view) scanned(window *logwindow.Window, seq, first, last uint64, reverse
 	return line, said(err)
 }
 
-// The bounds of [view.KeysWritten]. The caller asks for each key by itself, so beyond them a list is likely to be cheaper.
-const maxWritingRecords, maxWrittenKeys = 1024, 256
+// The bounds of [view.KeysWritten]. Beyond them a list is likely to be cheaper, and a read ledger records each request.
+const (
+	// youngLog is how many records a server replays quickly, to prove a list of the past.
+	youngLog                          = 2048
+	maxWritingRecords, maxWrittenKeys = 1024, 256
+	// maxSingleRequests bounds those for one record, or for the ops of one.
+	maxSingleRequests = 16
+)
 
 // KeysWritten returns, in order, the keys of the view's space that the records from first to last have put or deleted.
-// known is false if there are too many, or the log may not be read.
+// known is false if a list is cheaper, or the log may not be read.
 func (w view) KeysWritten(first, last uint64) (keys []string, known bool, err error) {
-	if first > last || last-first >= maxWritingRecords {
+	if first > last || last < youngLog || last-first >= maxWritingRecords {
 		return nil, first > last, nil
 	}
-	written := map[string]bool{}
+	written, requests := map[string]bool{}, maxSingleRequests
 	for line, err := range w.ScanLog(first, last, false) {
 		var ops []record.Op
 		if err == nil {
-			ops, known, err = w.fewOps(line)
+			ops, known, err = w.fewOps(line, &requests)
 		}
 		if errors.Is(err, graven.ErrDenied) {
 			return nil, false, nil
@@ -97,23 +103,30 @@ func (w view) KeysWritten(first, last uint64) (keys []string, known bool, err er
 				written[string(ops[i].Key)] = true
 			}
 		}
-		if err != nil || !known || len(written) > maxWrittenKeys {
+		tooMany := len(written) > maxWrittenKeys || w.noPages && last-first >= maxSingleRequests
+		if err != nil || !known || tooMany {
 			return nil, false, err
 		}
 	}
 	return slices.Sorted(maps.Keys(written)), true, nil
 }
 
-// fewOps returns the ops of a verified line, or false if they are too many to fetch.
-func (w view) fewOps(line []byte) ([]record.Op, bool, error) {
+// fewOps returns the ops of a verified line, or false if they are too many, or no request is left to fetch them.
+func (w view) fewOps(line []byte, requests *int) ([]record.Op, bool, error) {
 	rec, err := record.Parse(line)
 	if err != nil {
 		return nil, false, err
 	}
-	tx, isTx := rec.Body.(*record.Tx)
-	if !isTx || tx.Wide != nil && tx.Wide.Count > maxWrittenKeys {
-		return nil, !isTx, nil
+	switch tx, isTx := rec.Body.(*record.Tx); {
+	case !isTx:
+		return nil, true, nil
+	case tx.Wide == nil:
+		return tx.Ops, true, nil
+	case tx.Wide.Count > maxWrittenKeys || *requests == 0:
+		return nil, false, nil
+	default:
+		*requests--
+		ops, err := w.Client.Ops(w.Context, rec.Seq, tx)
+		return ops, true, said(err)
 	}
-	ops, err := w.Client.Ops(w.Context, rec.Seq, tx)
-	return ops, true, said(err)
 }

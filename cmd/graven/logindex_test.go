@@ -3,19 +3,65 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
+	"graven"
 	"graven/internal/testkit/tally"
 	"graven/reads"
 )
+
+// newOldStore has so many records that a client spares its server the replay of the log.
+func newOldStore(t *testing.T) *auditedStore {
+	s := newAuditedStore(t)
+	var writers sync.WaitGroup
+	for range 32 {
+		writers.Go(func() {
+			for range 64 {
+				tx := &graven.Tx{}
+				tx.Append(graven.Bytes(nil), "")
+				if _, err := s.vault.Commit(t.Context(), tx); err != nil {
+					t.Error(err)
+				}
+			}
+		})
+	}
+	writers.Wait()
+	return s
+}
+
+// A read ledger would record each request for good.
+func TestChangedRowsTakeFewRequests(t *testing.T) {
+	t.Parallel()
+	s := newOldStore(t)
+	var requests atomic.Int64
+	counting := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		requests.Add(1)
+		s.http.Config.Handler.ServeHTTP(w, r)
+	}))
+	defer counting.Close()
+	s.sql("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t SELECT i, 0 FROM generate_series(1, 200) i")
+	from := fmt.Sprint(s.vault.View().Seq())
+	for _, updates := range []int{1, 50} {
+		s.sql(strings.Repeat("UPDATE t SET n = n + 1;", updates))
+		requests.Store(0)
+		_, out, said := runWords(t, "diff", "--table", "t", "--from", from, "--server", counting.URL, "--log-key", s.vault.VKeys()[0])
+		if strings.Count(out, "(id=") != 200 || requests.Load() > 40 {
+			t.Errorf("after %d updates, the diff takes %d requests:\n%.200s%s", updates, requests.Load(), out, said)
+		}
+	}
+}
 
 // A store finds records in its indexes, and changed rows in its lists. A client finds both in the log. They must agree.
 func TestIndexesAndLogFindTheSameChanges(t *testing.T) {
 	t.Parallel()
 	random := rand.New(rand.NewPCG(tally.Seed(0), 1))
-	s := newAuditedStore(t)
+	s := newOldStore(t)
 	const create = "CREATE TABLE @ (id int PRIMARY KEY, n int)"
 	const write = "INSERT INTO @ VALUES (#, 0) ON CONFLICT (id) DO UPDATE SET n = @.n + 1"
 	statements := []string{

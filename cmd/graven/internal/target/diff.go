@@ -28,6 +28,7 @@ const (
 	maxDiffRecords = 4096
 	maxDiffOps     = 20_000
 	maxDiffKeys    = 256 // each takes two requests
+	maxDiffRows    = 16  // of one table, likewise
 )
 
 // errTooMuch says that too much was written between two views to look at each key.
@@ -172,11 +173,11 @@ func (t remoteTables) Diff(from, to uint64, prefix []byte) iter.Seq2[graven.Chan
 			*w = writtenRows{from: from, to: to}
 			w.keys, w.known, w.err = t.at(max(from, to)).(writeLister).KeysWritten(min(from, to)+1, max(from, to))
 		}
-		if !w.known && w.err == nil {
+		keys := slices.DeleteFunc(slices.Clone(w.keys), func(key string) bool { return !strings.HasPrefix(key, string(prefix)) })
+		if !w.known && w.err == nil || len(keys) > maxDiffRows {
 			graven.Diff(t.List(from, prefix), t.List(to, prefix))(yield)
 			return
 		}
-		keys := slices.DeleteFunc(slices.Clone(w.keys), func(key string) bool { return !strings.HasPrefix(key, string(prefix)) })
 		old, errOld := lookUp(func(key []byte) (graven.Entry, error) { return t.Get(from, key) }, keys)
 		now, errNow := lookUp(func(key []byte) (graven.Entry, error) { return t.Get(to, key) }, keys)
 		if err := cmp.Or(Answered(w.err), errOld, errNow); err != nil {
