@@ -38,6 +38,10 @@ func TestVerifyZip(t *testing.T) {
 		samples = append(samples, zipSample{name: fmt.Sprintf("%s, edited with seed %d", c.name, seed), archive: editedZip(r, c.archive), code: anyVerdict})
 	}
 
+	renamed := filepath.Join(archives, "package.zip.1")
+	cli.Must(os.WriteFile(renamed, honest[0].archive, 0o600))
+	wantText(t, s.ok("", "verify", renamed, "--vkey", key), verdict)
+
 	var names []string
 	for i := range samples {
 		c, name := &samples[i], filepath.Join(archives, fmt.Sprintf("%d.ZIP", i))

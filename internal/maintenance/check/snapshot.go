@@ -99,6 +99,9 @@ func (c *snapshotVerifier) path(name string) string {
 func (c *snapshotVerifier) readManifest() error {
 	name := c.path(vaultdir.ManifestName)
 	text, err := c.v.Ledger().Dir.ReadFile(name, ledger.MaxPinList)
+	if errors.Is(err, fs.ErrNotExist) {
+		c.note("backups and mirrors do not copy manifests, so a missing one is normal in a restored vault or a mirror; graven check verifies all records and values without it")
+	}
 	if err != nil {
 		c.find(name, "%v", err)
 		return nil

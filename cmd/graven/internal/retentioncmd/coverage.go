@@ -23,6 +23,8 @@ type coverage struct {
 	text  string
 	// deleted counts the deleted keys under a prefix, which empty and text leave out.
 	deleted string
+	// gone counts those of the counted keys whose newest value is erased or missing.
+	gone int
 	// noTable is set for the name of a table that does not exist.
 	noTable bool
 }
@@ -34,13 +36,25 @@ func coverageOf(ctx context.Context, v target.Ledger, s retention.Scope) coverag
 	case s.Kind == retention.OfDataSubject:
 		return subjectCoverage(ctx, v.Retention(), s.Value)
 	case s.Kind == retention.OfKey:
-		for _, err := range v.View().History([]byte(s.Value)) {
-			return coverage{known: err == nil || errors.Is(err, graven.ErrNotFound), empty: err != nil, text: "1 key"}
+		w := v.View()
+		for e, err := range w.History([]byte(s.Value)) {
+			return coverage{known: err == nil || errors.Is(err, graven.ErrNotFound), empty: err != nil, text: "1 key", gone: countGone(w, e)}
 		}
 	case s.Kind == retention.OfPrefix && s.Value != "":
 		return prefixCoverage(v.View(), s.Value)
 	}
 	return coverage{}
+}
+
+// countGone returns 1 if the value of a version is known to be erased or missing, and otherwise 0.
+func countGone(w target.View, e graven.Entry) int {
+	if !e.Live {
+		return 0
+	}
+	if where, err := w.Locate(e); err != nil || !where.Gone() {
+		return 0
+	}
+	return 1
 }
 
 func subjectCoverage(ctx context.Context, m retention.Manager, subject string) coverage {
@@ -114,11 +128,13 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 
 func prefixCoverage(w target.View, prefix string) coverage {
 	var keys []string
+	gone := 0
 	for e, err := range w.List(graven.Query{Prefix: []byte(prefix), Limit: maxCounted}) {
 		if err != nil {
 			return coverage{}
 		}
 		keys = append(keys, cli.OneLine(cli.FormatKey(e.Key)))
+		gone += countGone(w, e)
 	}
 	text := cli.CountOf(len(keys), "key")
 	if len(keys) == maxCounted {
@@ -127,7 +143,7 @@ func prefixCoverage(w target.View, prefix string) coverage {
 	if len(keys) > 3 {
 		keys = []string{keys[0], keys[1], "…", keys[len(keys)-1]}
 	}
-	return coverage{known: true, empty: len(keys) == 0, text: text + ": " + strings.Join(keys, ", "), deleted: deletedUnder(w, prefix)}
+	return coverage{known: true, empty: len(keys) == 0, text: text + ": " + strings.Join(keys, ", "), deleted: deletedUnder(w, prefix), gone: gone}
 }
 
 // deletedUnder describes the deleted keys under a prefix, whose earlier values the scope selects too. It returns "" if
@@ -167,6 +183,9 @@ func (c coverage) say(a *cli.App, s retention.Scope) {
 		a.Talk("warning: %s selects no current value; check its spelling", cli.OneLine(s.String()))
 	default:
 		a.Talk("At present that is %s.", c.text)
+	}
+	if c.gone > 0 {
+		a.Talk("warning: the newest value of %s among these is already erased or missing, and this does not bring it back", cli.CountOf(c.gone, "key"))
 	}
 	c.sayDeleted(a)
 }

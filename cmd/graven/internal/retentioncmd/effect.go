@@ -77,7 +77,7 @@ func (f forecast) lines() (lines []string) {
 		}
 	}
 	if len(f.effect.Due) > 0 {
-		lines = append(lines, "A due value stays while it shares its data key with one that must be kept.")
+		lines = append(lines, "A due value stays while it shares its data key with one that must be kept. In clear text, the same holds for its block.")
 	}
 	return lines
 }

@@ -15,8 +15,25 @@ import (
 	"graven/cmd/graven/internal/trust/zipped"
 )
 
+// isZip also knows an archive by its first bytes, because downloads get names such as package.zip.1. A Word document is a
+// ZIP archive too, and gets the advice for a proof that was pasted into it.
 func isZip(name string) bool {
-	return strings.EqualFold(filepath.Ext(name), ".zip") && !isFolder(name)
+	if strings.EqualFold(filepath.Ext(name), ".zip") {
+		return !isFolder(name)
+	}
+	isDocument := slices.Contains([]string{".docx", ".odt"}, strings.ToLower(filepath.Ext(name)))
+	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() || name == "-" || isDocument {
+		return false
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return false // reading it as a proof reports that
+	}
+	defer file.Close()
+	const signature = "PK\x03\x04"
+	start := make([]byte, len(signature))
+	_, err = file.ReadAt(start, 0)
+	return err == nil && string(start) == signature
 }
 
 // verifyZip verifies the audit package in a ZIP archive.
