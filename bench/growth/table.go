@@ -9,6 +9,7 @@ const (
 	pastState       = "it replays the log to build a past state"
 	everyDataKey    = "it compares every data key with the keyring"
 	listsFiles      = "it lists every block"
+	listsTables     = "it reads the definition of every table"
 	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
 
@@ -34,8 +35,8 @@ var officeJobs = []job{
 	do(both, "find exhibit"),
 	do(local, "find exhibit --all-vaults"),
 	do(both, "diff case/ --from {before}"),
-	do(both, "diff --from {before} --to {after}"),
-	do(both, "diff --table rates --from {before}"),
+	do(both, "diff --from {before} --to {after}").grows(listsTables, tables),
+	do(both, "diff --table rates --from {before}").grows(listsTables, tables),
 	do(local, "log -n 10"),
 	do(remote, "log -n 10").grows("it fetches a page of 1,000 records, and those that add subjects are long", subjects),
 	do(both, "log --since {begin} --until {end}"),
@@ -48,7 +49,7 @@ var officeJobs = []job{
 	// The vault and its proofs.
 	do(both, "checkpoint"),
 	do(both, "key"),
-	do(both, "status"),
+	do(both, "status").grows(listsTables, tables),
 	do(both, "vault list"),
 	do(both, "policy show"),
 	do(both, "authority show"),
@@ -100,7 +101,7 @@ var officeJobs = []job{
 	do(both, `sql "SELECT * FROM orders_history WHERE seq BETWEEN {before} AND {after} + 10"`),
 	do(local, `sql "SELECT seq FROM graven.log WHERE actor = 'rare'"`),
 	do(local, `sql "SELECT seq FROM graven.log WHERE time BETWEEN '{begin}' AND '{end}'"`),
-	do(both, `sql "SELECT * FROM rates AS OF SYSTEM TIME '{end}'"`),
+	do(both, `sql "SELECT * FROM rates AS OF SYSTEM TIME '{end}'"`).grows(listsTables, tables),
 	do(both, `sql "SELECT count(*) FROM graven.events WHERE stream = 'small'"`),
 	do(both, "export out-{n} --prefix case/"),
 	do(both, "export out-{n} --prefix case/ --at {after}"),
@@ -109,7 +110,7 @@ var officeJobs = []job{
 	do(both, "export out-{n} --audit-package --hold probe"),
 	do(both, "export out-{n} --audit-package --table rates"),
 	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}").grows("it lists each change that the dates leave out", records),
-	do(both, "export out-{n} --data-subject cy"),
+	do(both, "export out-{n} --data-subject cy").grows(listsTables, tables),
 
 	// Writes.
 	do(both, "put new/{n} exhibit"),
@@ -133,7 +134,7 @@ var officeJobs = []job{
 	// Changes to retention, and destruction.
 	do(both, "hold place a-{n} --prefix case/ --reason test"),
 	do(both, "hold place b-{n} --data-subject dee --reason test"),
-	do(both, "hold place c-{n} --table rates --reason test"),
+	do(both, "hold place c-{n} --table rates --reason test").grows(listsTables, tables),
 	do(both, "hold place d-{n} --key case/1 --reason test"),
 	do(both, "hold release a-{n} --reason test").after("hold place a-{n} --prefix case/ --reason test"),
 	do(both, "retention extend --prefix case/1 --until {n}-01-01 --reason test"),

@@ -134,7 +134,9 @@ func (h *history) step() {
 
 func (h *history) someScope(key string) retention.Scope {
 	scopes := []retention.Scope{
-		{Kind: retention.OfPrefix, Value: key}, {Kind: retention.OfPrefix, Value: "bound/" + key}, {Kind: retention.OfKey, Value: key},
+		{Kind: retention.OfPrefix, Value: key},
+		{Kind: retention.OfPrefix, Value: "bound/" + key},
+		{Kind: retention.OfKey, Value: key},
 		{Kind: retention.OfClass, Value: h.classes[len(h.classes)-1]},
 	}
 	if slices.Contains(h.classes, "people") {
