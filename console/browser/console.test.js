@@ -405,11 +405,12 @@ story('an honest server: it is written to while a key is shown', async ({ page, 
 });
 
 story('an honest server: it is away for a moment', async ({ page, unfold, context, resume, visit, idle, text, press }) => {
-  for (let i = 0; i < 13; i++) await server.put('often', String(i));
+  for (let i = 0; i < 53; i++) await server.put('often', String(i));
   await resume(server, vkey);
   await visit('key?vault=main&key=often');
   await unfold();
   const position = await page.inputValue('#slider');
+  for (let shown = 10; shown < 40; shown += 10) await press('More'); // the next rows need a second page of 50 versions
   await context.setOffline(true);
   await press('More');
   await page.fill('#slider', '5');

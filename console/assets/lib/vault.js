@@ -184,7 +184,7 @@ class Vault {
   async #historyPage(key, at, values, previous) {
     let said;
     const fetchFile = async () => {
-      const words = ['history', formatKey(key), ...atFlag(at), '--limit', pageLength];
+      const words = ['prove', '--history', formatKey(key), ...atFlag(at)];
       said = await this.#call('Versions of a key', words, 'Prove', { subject: subjects.history(key, { at }), values }, undefined, { 'Graven-Limit': pageLength });
       return said.proof;
     };
