@@ -206,6 +206,7 @@ function inspectField(l, previous) {
   const value = l.line.slice(start[0].length);
   if (value === "") return; // if its value is on the next line, that line shows it
   if (value[0] !== "{") {
+    if (l.rest === "" && value.endsWith(" ")) return l.is("truncated"); // the file ends between two words
     const cause = inspectCharacters(l.line);
     return cause && l.is(cause);
   }

@@ -203,6 +203,8 @@ func (l *lines) inspectField(previous lines) error {
 	switch {
 	case len(object) == 0 || hasSuffix(value, " ") && hasPrefix(l.line, "sig "):
 		return nil // if its value is on the next line, that line shows it
+	case !hasPrefix(object, "{") && len(l.rest) == 0 && hasSuffix(value, " "): // the file ends between two words
+		return truncated.at(l.number)
 	case !hasPrefix(object, "{"):
 		return inspectCharacters(l.line).at(l.number)
 	case len(object) > 1 && !hasPrefix(object, `{"`, "{}"), hasSuffix(bytes.TrimRight(object, " \t\r"), "}") && !hasSuffix(object, "}"):

@@ -92,6 +92,18 @@ func TestEveryTruncationIsNamed(t *testing.T) {
 	}
 }
 
+func TestATruncationAfterASpaceIsNamed(t *testing.T) {
+	v, file := verifierOf("armor/log.vkey"), sample("armor/plain.proof")
+	for n := len("graven-proof 1"); n < len(file); n++ {
+		if file[n-1] != ' ' {
+			continue
+		}
+		if _, err := saved.ReadProof(strings.NewReader(file[:n]), v.Verify); err == nil || !strings.Contains(err.Error(), "truncated") {
+			t.Errorf("cut after %q: %v", file[max(0, n-30):n], err)
+		}
+	}
+}
+
 func TestErrorsCountLinesOfTheFile(t *testing.T) {
 	file := sample("armor/plain.proof")
 	_, err := saved.ReadProof(strings.NewReader(strings.Replace(file, "—", "-", 1)), verifierOf("armor/log.vkey").Verify)
