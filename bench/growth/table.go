@@ -9,6 +9,7 @@ const (
 	pastState       = "it replays the log to build a past state"
 	everyDataKey    = "it compares every data key with the keyring"
 	listsFiles      = "it lists every block"
+	listsOmitted    = "it lists each change that the dates leave out"
 	listsTables     = "it reads the definition of every table"
 	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
@@ -109,7 +110,7 @@ var officeJobs = []job{
 	do(both, "export out-{n} --audit-package --prefix docs/dee/"),
 	do(both, "export out-{n} --audit-package --hold probe"),
 	do(both, "export out-{n} --audit-package --table rates"),
-	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}").grows("it lists each change that the dates leave out", records),
+	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}").grows(listsOmitted, records),
 	do(both, "export out-{n} --data-subject cy").grows(listsTables, tables),
 
 	// Writes.

@@ -14,7 +14,8 @@ var yearJobs = []job{
 	do(guarded, "").named("idle").readsMore(samplesKeys),
 	do(guarded, "put docs/new/{n} exhibit").named("with one put").grows(listsFiles, records),
 	disposalOfOneValue(local),
-	do(local, "backup backup").named("backup, after one put").after("backup backup", "put docs/new/{n} exhibit").besides("backup/backup.txt"),
+	do(local, "backup backup").named("backup, after one put").after("backup backup", "put docs/new/{n} exhibit").
+		besides("backup/backup.txt").readsMore(everyDataKey),
 	do(local, restore).after("backup backup").grows(readsEverything, records),
 	do(local, "check --store restored-{n} --vkey @main.vkey").after("backup backup", restore).saying("ok: ").grows(readsEverything, records),
 	do(local, "check --vkey @main.vkey").saying("ok: ").grows(readsEverything, records),
@@ -23,7 +24,7 @@ var yearJobs = []job{
 	do(local, "verify {n}.proof --vkey @main.vkey --subject docs/client-0/0").named("verify a new proof of the first document").
 		after("prove docs/client-0/0 --out {n}.proof"),
 	do(local, "verify {n} --vkey @main.vkey").named("verify a new package of the first week").
-		after("export {n} --audit-package --prefix docs/ --until {end}"),
+		after("export {n} --audit-package --prefix docs/ --until {end}").grows(listsOmitted, records),
 }
 
 const restore = "restore backup --store restored-{n} --vkey @main.vkey"

@@ -44,25 +44,20 @@ func (m *Manifest) firstLine() string {
 }
 
 // sealedOrStub plans a sealed block, or its stub if a record before the backup's position disposes of it.
-func (p *backupPlan) sealedOrStub(rec record.Block) (_ planned, err error) {
+func (p *backupPlan) sealedOrStub(rec record.Block) (planned, error) {
 	w := p.v.View()
 	blocks := w.Ledger().Blocks
+	fact, err := w.DisposalOf(rec.ID)
 	had, isSaved := p.held.earlier.File(block.StubFile(rec.ID))
 	isSaved = isSaved && p.resumed && p.held.partial == nil // like a sealed block, such a stub is not read again
-	isDisposed := isSaved && p.stubs[rec.ID]
-	if !isDisposed {
-		fact, err := w.DisposalOf(rec.ID)
-		if err != nil {
-			return planned{}, err
-		}
-		isDisposed = fact.Seq != 0
-	}
 	switch {
-	case !isDisposed && p.stubs[rec.ID]: // the next attempt sees the record, if there is one by then
+	case err != nil:
+		return planned{}, err
+	case fact.Seq == 0 && p.stubs[rec.ID]: // the next attempt sees the record, if there is one by then
 		return planned{}, fmt.Errorf("%w: %w", ledger.Unrecorded(rec.ID), fs.ErrNotExist)
-	case !isDisposed && blocks.IsLost(rec.ID), blocks.LostTable(rec) != nil:
+	case fact.Seq == 0 && blocks.IsLost(rec.ID), blocks.LostTable(rec) != nil:
 		return p.lost(rec)
-	case !isDisposed:
+	case fact.Seq == 0:
 		return p.sealed(rec), nil
 	case !isSaved && blocks.Where(rec.ID) == block.Stubbed:
 		if err := w.CheckStub(rec.ID); err != nil {
@@ -74,9 +69,8 @@ func (p *backupPlan) sealedOrStub(rec record.Block) (_ planned, err error) {
 		if err != nil {
 			return nil, base.WrapDamage(err)
 		}
-		fact, err := w.DisposalOf(rec.ID)
 		st.Seq = fact.Seq
-		return st.Text(), err
+		return st.Text(), nil
 	}
 	f := planned{backedUp: had, block: &rec}
 	if !isSaved {
