@@ -93,7 +93,8 @@ func TestEveryTruncationIsNamed(t *testing.T) {
 }
 
 func TestATruncationAfterASpaceIsNamed(t *testing.T) {
-	v, file := verifierOf("armor/log.vkey"), sample("armor/plain.proof")
+	const file = "graven-proof 1\nclaim list\nsubject {}\nspace 00 25+OhgjRJBchTJCeuCXVydKmu9Xum3taBlTwJAjsjjY= 1 0\n"
+	v := verifierOf("armor/log.vkey")
 	for n := len("graven-proof 1"); n < len(file); n++ {
 		if file[n-1] != ' ' {
 			continue
