@@ -2,6 +2,7 @@ package graven
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"graven/internal/engine/rules"
@@ -98,9 +99,10 @@ func (v *Vault) Status() Status {
 }
 
 // Warnings returns what needs an operator's attention: a clock that is wrong or unconfirmed, data keys without a
-// backup, and half of the files that a backup can hold.
+// backup, and half of any limit that the vault can grow into.
 func (v *Vault) Warnings() []string {
-	warnings := append(v.Retention().engine().Warnings(), backup.CapacityWarnings(v.engine().Ledger())...)
+	w := v.engine().View()
+	warnings := slices.Concat(v.Retention().engine().Warnings(), backup.CapacityWarnings(v.engine().Ledger()), w.Policy().CapacityWarnings(), w.Authority().CapacityWarnings())
 	if v.engine().RefusesDefaultLocks() {
 		warnings = append(warnings, `the default retention locks no new value, because the policy refuses unsigned records; see "graven manual s3"`)
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/engine/rules"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
 	"graven/internal/service/lanes"
@@ -17,9 +18,6 @@ import (
 	"graven/record/events"
 	"graven/record/retention"
 )
-
-// maxStreams bounds the streams that each have their own entry in the policy, which any writer can add.
-const maxStreams = 1000
 
 // Declaration returns the key and the value in the system space that declare a stream. Its media type has the settings.
 func Declaration(name string) (key string, value []byte) { return events.Prefix + name, []byte{} }
@@ -198,9 +196,8 @@ func checkUnused(v *graven.Vault, name string) error {
 		}
 	}
 	policy, _ := v.Policy()
-	listed := slices.DeleteFunc(slices.Clone(policy.Once), func(once string) bool { return !strings.HasPrefix(once, events.Prefix) })
-	if len(listed) >= maxStreams && !isWriteOnce(v, name) {
-		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "graven policy set --once %s"`, graven.ErrDenied, len(listed), events.Prefix)
+	if listed := rules.ListedStreams(policy.Once); listed >= rules.MaxStreams && !isWriteOnce(v, name) {
+		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "graven policy set --once %s"`, graven.ErrDenied, listed, events.Prefix)
 	}
 	return nil
 }

@@ -1,0 +1,44 @@
+package rules
+
+import (
+	"fmt"
+	"strings"
+
+	"graven/proof"
+	"graven/record"
+	"graven/record/events"
+)
+
+// MaxStreams bounds the event streams that each have their own entry in the policy, which any writer can add.
+const MaxStreams = 1000
+
+// ListedStreams counts the write-once prefixes of event streams.
+func ListedStreams(once []string) (count int) {
+	for _, prefix := range once {
+		if strings.HasPrefix(prefix, events.Prefix) {
+			count++
+		}
+	}
+	return count
+}
+
+// CapacityWarnings names each limit of the policy that it has reached by half.
+func (p *Policy) CapacityWarnings() (warnings []string) {
+	if len(p.Text) >= MaxPolicy/2 {
+		warnings = append(warnings, fmt.Sprintf("the policy has %d bytes, and cannot grow beyond %d; remove the actors and keys that no longer write", len(p.Text), MaxPolicy))
+	}
+	_, coversAll := p.WritesOnce(append([]byte{record.SpaceUser}, events.Prefix...))
+	if streams := ListedStreams(p.Once); streams >= MaxStreams/2 && !coversAll {
+		warnings = append(warnings, fmt.Sprintf(`the policy lists %d event streams, and a new one is refused at %d; to lift that limit, run "graven policy set --once %s"`,
+			streams, MaxStreams, events.Prefix))
+	}
+	return warnings
+}
+
+// CapacityWarnings warns once a log has taken half of the new origins that it can.
+func (a *Authority) CapacityWarnings() []string {
+	if taken := len(a.Predecessors()); taken >= proof.MaxPredecessors/2 {
+		return []string{fmt.Sprintf("the log has taken %d new origins, and can take at most %d; plan to write to a new vault before then", taken, proof.MaxPredecessors)}
+	}
+	return nil
+}
