@@ -6,7 +6,9 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"graven/internal/engine/vaultdir"
 	"graven/internal/format/retain"
+	"graven/internal/fsx"
 	"graven/merkle"
 	"graven/record"
 )
@@ -20,9 +22,10 @@ type disposedMark struct {
 	seq           uint64      // of the last of their transactions
 	leaf          merkle.Hash // of that record, so that the mark of another history does not count
 	blocks, bytes uint64      // that they dispose of
+	folder        uint64      // see [Ledger.folderID]
 }
 
-const disposedText = "graven disposed 1\nrecord %d %x\nblocks %d %d\n"
+const disposedText = "graven disposed 1\nrecord %d %x\nblocks %d %d\nfolder %016x\n"
 
 func (m *disposedMark) add(b record.Block) {
 	m.blocks++
@@ -30,14 +33,14 @@ func (m *disposedMark) add(b record.Block) {
 }
 
 func (m disposedMark) text() []byte {
-	text := fmt.Appendf(nil, disposedText, m.seq, m.leaf[:], m.blocks, m.bytes)
+	text := fmt.Appendf(nil, disposedText, m.seq, m.leaf[:], m.blocks, m.bytes, m.folder)
 	return fmt.Appendf(text, "sum %016x\n", xxhash.Sum64(text))
 }
 
 // parseDisposedMark reads what [disposedMark.text] writes, and nothing else.
 func parseDisposedMark(text []byte) (m disposedMark, ok bool) {
 	var leaf []byte
-	_, err := fmt.Sscanf(string(text), disposedText, &m.seq, &leaf, &m.blocks, &m.bytes)
+	_, err := fmt.Sscanf(string(text), disposedText, &m.seq, &leaf, &m.blocks, &m.bytes, &m.folder)
 	copy(m.leaf[:], leaf)
 	return m, err == nil && bytes.Equal(m.text(), text)
 }
@@ -53,6 +56,17 @@ func (l *Ledger) readDisposedMark(log retain.Log) disposedMark {
 		return disposedMark{}
 	}
 	return m
+}
+
+// folderID tells the vault's folder from its copies, or is 0 if the disk cannot. A tool that updates a copy brings the
+// mark along, but may leave the blocks that were disposed of in between.
+func (l *Ledger) folderID() uint64 {
+	disk, can := fsx.As[fsx.Identifier](l.Host.Disk)
+	if !can {
+		return 0
+	}
+	id := disk.Identify(vaultdir.VaultsName + "/" + l.Name)
+	return xxhash.Sum64(fmt.Appendf(nil, "%d %d", id.Inode, id.Created.UnixMicro()))
 }
 
 // disposalsAfter returns the facts of the blocks that records after a mark dispose of, and the mark at the last of those

@@ -97,6 +97,9 @@ func (l *Ledger) removeDisposed(log retain.Log, turn sync.Locker) error {
 		return t
 	}
 	before := l.readDisposedMark(log)
+	if folder := l.folderID(); before.folder != folder {
+		before = disposedMark{folder: folder}
+	}
 	facts, mark, err := disposalsAfter(log, before)
 	if err != nil {
 		return err
@@ -135,14 +138,24 @@ func (l *Ledger) removeDisposed(log retain.Log, turn sync.Locker) error {
 // maxSample is about the most blocks that [Ledger.returnedBlocks] looks at.
 const maxSample = 256
 
-// returnedBlocks returns the facts of disposals up to a mark whose blocks are on the disk again, as after a copy with
-// plain tools into an older copy. Of many blocks it looks at a sample, which changes with each record. A check and the
-// scrub look at all, and remove the mark if they find one.
-func (l *Ledger) returnedBlocks(log retain.Log, mark disposedMark) (facts []retain.Fact, err error) {
+// returnedBlocks returns the facts of disposals up to a mark whose blocks were copied back. Of many blocks it looks at a
+// sample, which changes with each record, and at all once it finds one. A check and the scrub always look at all, and
+// remove the mark if they find one.
+func (l *Ledger) returnedBlocks(log retain.Log, mark disposedMark) ([]retain.Fact, error) {
 	if mark.blocks == 0 {
 		return nil, nil
 	}
-	for f, err := range log.Facts(retain.DisposePrefix + samplePrefix(mark.blocks, l.View().Head().Root)) {
+	sample := samplePrefix(mark.blocks, l.View().Head().Root)
+	facts, err := l.returnedAmong(log, mark, sample)
+	if err != nil || len(facts) == 0 || sample == "" {
+		return facts, err
+	}
+	return l.returnedAmong(log, mark, "")
+}
+
+// returnedAmong looks at the blocks whose ids begin with some hex digits.
+func (l *Ledger) returnedAmong(log retain.Log, mark disposedMark, digits string) (facts []retain.Fact, err error) {
+	for f, err := range log.Facts(retain.DisposePrefix + digits) {
 		if err != nil {
 			return nil, err
 		}

@@ -63,8 +63,8 @@ func TestStatusSubtractsDisposedBlocksWithAnyMark(t *testing.T) {
 	}
 }
 
-// TestABlockThatComesBackIsRemovedAgain has more disposed blocks than a startup looks at.
-func TestABlockThatComesBackIsRemovedAgain(t *testing.T) {
+// manyDisposed returns a closed vault with more disposed blocks than a startup looks at, and their former files.
+func manyDisposed(t *testing.T) (*fixture, map[string][]byte) {
 	f := newFixture(t)
 	f.Class("plain", "1d", "compliance", false)
 	for i := range 300 {
@@ -79,6 +79,40 @@ func TestABlockThatComesBackIsRemovedAgain(t *testing.T) {
 	f.Must(f.Store.Close())
 	left := retentiontest.Files(t, f.Disk)
 	maps.DeleteFunc(blocks, func(name string, _ []byte) bool { return left[name] != nil || !strings.Contains(name, "/sealed/") })
+	return f, blocks
+}
+
+// copiedFolder is a disk on which the vault's folder has another inode.
+type copiedFolder struct {
+	*fsx.Mem
+	fsx.Identifier
+}
+
+func (copiedFolder) Identify(string) fsx.Identity { return fsx.Identity{Inode: 7} }
+
+func TestADisposalRemovesTheBlocksThatACopyHasKept(t *testing.T) {
+	f, blocks := manyDisposed(t)
+	names := slices.Sorted(maps.Keys(blocks))
+	for way, c := range map[string]struct {
+		disk graven.Disk
+		kept []string
+	}{
+		"two blocks in another folder":  {copiedFolder{Mem: f.Disk.(*fsx.Mem).Clone()}, []string{names[0], names[len(names)-1]}},
+		"all blocks in the same folder": {f.Disk.(*fsx.Mem).Clone(), names},
+	} {
+		for _, name := range c.kept {
+			vaulttest.WritePlain(t, c.disk, name, blocks[name], false)
+		}
+		g := f.on(c.disk).open()
+		g.dispose(false)
+		if err := errors.Join(g.leftovers(), g.mismatch()); err != nil {
+			t.Errorf("%s: %v", way, err)
+		}
+	}
+}
+
+func TestABlockThatComesBackIsRemovedAgain(t *testing.T) {
+	f, blocks := manyDisposed(t)
 	names := slices.Sorted(maps.Keys(blocks))
 	ways := map[string]func(f *fixture){
 		"a check and a disposal": func(f *fixture) { f.findings(); f.dispose(false) },
