@@ -22,6 +22,11 @@ func (e *encrypter) warnings(seq uint64) (list []string) {
 		return nil
 	}
 	list = e.nearMisses()
+	for _, text := range []string{e.startedPeriod(), e.strandedClearText()} {
+		if text != "" && len(list) < maxWarnings {
+			list = append(list, text)
+		}
+	}
 	before := e.vault.View().Predecessors(seq)
 	for i := range e.tx.ops {
 		op, f := &e.tx.ops[i], e.filings[i]
@@ -59,6 +64,9 @@ func (e *encrypter) nearMisses() (list []string) {
 		if !op.HasValue() || retain.KindOf(op) != retain.KeyVersion {
 			continue
 		}
+		if text := e.classes.MissedSpelling(op.Key, f.class, f.subject != ""); text != "" && !slices.Contains(list, text) && len(list) < maxWarnings {
+			list = append(list, text)
+		}
 		b := e.classes.NearMiss(op.Key)
 		if b == nil || slices.Contains(named, b) {
 			continue
@@ -70,6 +78,56 @@ func (e *encrypter) nearMisses() (list []string) {
 		}
 	}
 	return list
+}
+
+// startedPeriod warns of the first value whose class waits for an event that has been recorded already. The write has
+// succeeded, so an error only costs the warning.
+func (e *encrypter) startedPeriod() string {
+	var reader *retain.Reader
+	for i := range e.tx.ops {
+		op, f := &e.tx.ops[i], e.filings[i]
+		if c := e.classes.Get(f.class); c == nil || !c.FromEvent || !op.HasValue() {
+			continue
+		}
+		if _, isRow := retain.TableOf(op); !isRow && !retain.IsUsers(op) {
+			continue
+		}
+		pseudonym, err := e.pseudonym(f)
+		if err == nil && reader == nil {
+			reader, err = e.newestReader()
+		}
+		if err != nil {
+			return ""
+		}
+		if text, _ := reader.StartedWarning(retain.Use{Op: op, Class: f.class, Pseudonym: pseudonym}); text != "" {
+			return text
+		}
+	}
+	return ""
+}
+
+// strandedClearText warns of the first bound key that expires in clear text, but is in the blocks of another class. No
+// disposal frees those.
+func (e *encrypter) strandedClearText() string {
+	blocks := e.vault.ledger.ClassName(e.tx.Class)
+	for i := range e.tx.ops {
+		op, f := &e.tx.ops[i], e.filings[i]
+		c := e.classes.Get(f.class)
+		if f.bound && f.class != blocks && op.HasValue() && retain.KindOf(op) == retain.KeyVersion && c != nil && c.Expires() && !c.Encrypt {
+			return fmt.Sprintf("values of class %q were stored in clear text in the blocks of the default class, so no disposal destroys them when their period ends; "+
+				"write them in a transaction of their own that names the class (--class %[1]s), or encrypt the class", f.class)
+		}
+	}
+	return ""
+}
+
+func (e *encrypter) newestReader() (*retain.Reader, error) {
+	w := e.vault.View()
+	facts, err := w.Retention()
+	if err != nil {
+		return nil, err
+	}
+	return retain.NewReader(w.Facts(), facts.Classes)
 }
 
 func (e *encrypter) belowDefault(class string) string {

@@ -116,10 +116,12 @@ func (r *Reader) ownerRules(u Use) (rules []retention.Rule, err error) {
 		if err == nil && f.Live {
 			rules, err = r.appendExtension(rules, f, scope)
 		}
+		if err == nil {
+			rules, err = r.appendHolds(rules, scope, &u)
+		}
 		if err != nil {
 			return nil, err
 		}
-		rules = r.appendHolds(rules, scope, u.Time)
 	}
 	for i := 0; o.Unknown && i < len(rules); i++ {
 		rules[i].Text += ", which may be the subject of this value; that cannot be checked while the keyring or the value is unreadable"

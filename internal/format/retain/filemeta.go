@@ -7,7 +7,9 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"iter"
 	"slices"
+	"time"
 
 	"graven/record"
 	"graven/record/encryption"
@@ -38,8 +40,14 @@ func stemOf(part Use) []byte {
 	return part.Op.Key[:bytes.LastIndex(part.Op.Key, []byte(FileMetaMarker))]
 }
 
-// namesIn returns the names of the files in a part. known is false if the part exists, but cannot be read from this disk.
-func (f *finder) namesIn(part Use) (names []string, known bool, err error) {
+// listedFile is an entry of a part.
+type listedFile struct {
+	name     string
+	modified time.Time // zero if the entry has none
+}
+
+// filesIn returns the files in a part. known is false if the part exists, but cannot be read from this disk.
+func (f *finder) filesIn(part Use) (files []listedFile, known bool, err error) {
 	where, err := f.Locate(part)
 	switch {
 	case err != nil, where.State == retention.Erased, part.Op.Size > MaxFileMeta+encryption.Overhead:
@@ -53,6 +61,7 @@ func (f *finder) namesIn(part Use) (names []string, known bool, err error) {
 			Name, Type string
 			Name64     []byte
 			V          int
+			Mtime      any
 		}
 		if json.Unmarshal(line, &entry) != nil {
 			continue
@@ -61,10 +70,12 @@ func (f *finder) namesIn(part Use) (names []string, known bool, err error) {
 			return nil, false, nil
 		}
 		if entry.Type == "file" {
-			names = append(names, cmp.Or(entry.Name, string(entry.Name64)))
+			text, _ := entry.Mtime.(string)
+			modified, _ := time.Parse(time.RFC3339Nano, text) // the entry describes its file also without a time
+			files = append(files, listedFile{cmp.Or(entry.Name, string(entry.Name64)), modified})
 		}
 	}
-	return names, unreadable == nil, nil
+	return files, unreadable == nil, nil
 }
 
 // namesUnder returns the names of all files that a folder has had.
@@ -82,7 +93,14 @@ func (f *finder) namesUnder(stem []byte) (names []string, err error) {
 }
 
 // mentions has the parts of a folder by the names of their files. Those that cannot be read are under the empty name.
-type mentions map[string][]*Use
+type mentions map[string][]mention
+
+// mention is a part that may describe a file, with what it says of it.
+type mention struct {
+	*Use
+	modified   time.Time
+	unreadable bool
+}
 
 func (f *finder) mentionsIn(stem []byte) (mentions, error) {
 	if m, known := f.folders[string(stem)]; known {
@@ -96,18 +114,18 @@ func (f *finder) mentionsIn(stem []byte) (mentions, error) {
 		if !IsFileMeta(part.Op) || !bytes.Equal(stemOf(part), stem) {
 			continue
 		}
-		names, known, err := f.namesIn(part)
+		files, known, err := f.filesIn(part)
 		if err != nil {
 			return nil, err
 		}
 		if !known {
-			names = []string{""}
+			files = []listedFile{{}}
 		}
 		part.Op = new(*part.Op) // the other ops of its record need not stay in memory
-		for _, name := range names {
-			m[name] = append(m[name], &part)
+		for _, file := range files {
+			m[file.name] = append(m[file.name], mention{&part, file.modified, !known})
 		}
-		count += len(names)
+		count += len(files)
 	}
 	if f.mentions > maxRemembered {
 		f.folders, f.mentions = map[string]mentions{}, 0
@@ -120,7 +138,11 @@ func (f *finder) mentionsIn(stem []byte) (mentions, error) {
 // describedFiles returns the versions that a part describes. One that cannot be read may describe any file of its folder,
 // except those of another data subject than its own.
 func (r *Reader) describedFiles(part Use) ([]Use, error) {
-	names, known, err := r.finder.namesIn(part)
+	listed, known, err := r.finder.filesIn(part)
+	var names []string
+	for _, file := range listed {
+		names = append(names, file.name)
+	}
 	if err == nil && !known {
 		names, err = r.finder.namesUnder(stemOf(part))
 	}
@@ -191,26 +213,28 @@ func (f *finder) describedVersions(part Use, key []byte) (records []uint64, err 
 func (f *finder) mentionedAgain(part Use, key []byte, upTo uint64) (bool, error) {
 	stem := stemOf(part)
 	m, err := f.mentionsIn(stem)
-	return slices.ContainsFunc(m[string(key[len(stem):])], func(later *Use) bool { return part.Seq < later.Seq && later.Seq <= upTo }), err
+	return slices.ContainsFunc(m[string(key[len(stem):])], func(later mention) bool { return part.Seq < later.Seq && later.Seq <= upTo }), err
 }
 
-// metadataOf returns the parts that describe a version. The prefix of an import need not end with a slash.
-func (f *finder) metadataOf(file Use) (parts []Use, err error) {
-	key := file.Op.Key
-	for cut := bytes.LastIndexByte(key, '/') + 1; cut < len(key); cut++ {
-		m, err := f.mentionsIn(key[:cut])
-		if err != nil {
-			return nil, err
-		}
-		for _, part := range slices.Concat(m[string(key[cut:])], m[""]) {
-			records, err := f.describedVersions(*part, key)
+// mentionsOf yields the parts that describe a version. The prefix of an import need not end with a slash.
+func (f *finder) mentionsOf(file Use) iter.Seq2[mention, error] {
+	return func(yield func(mention, error) bool) {
+		key := file.Op.Key
+		for cut := bytes.LastIndexByte(key, '/') + 1; cut < len(key); cut++ {
+			m, err := f.mentionsIn(key[:cut])
 			if err != nil {
-				return nil, err
+				yield(mention{}, err)
+				return
 			}
-			if slices.Contains(records, file.Seq) {
-				parts = append(parts, *part)
+			for _, part := range slices.Concat(m[string(key[cut:])], m[""]) {
+				records, err := f.describedVersions(*part.Use, key)
+				if err == nil && !slices.Contains(records, file.Seq) {
+					continue
+				}
+				if !yield(part, err) || err != nil {
+					return
+				}
 			}
 		}
 	}
-	return parts, nil
 }

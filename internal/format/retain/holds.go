@@ -17,8 +17,10 @@ type holdSet struct {
 	byScope map[retention.Scope][]hold // by their scopes without dates
 	// prefixes are the held key prefixes, and subjects the held pseudonyms.
 	prefixes, subjects []string
-	// perKey is set if some hold depends on the key or the date of a value.
-	perKey bool
+	// named are the held keys and prefixes that may have other spellings.
+	named []retention.Scope
+	// perKey is set if some hold depends on the key or the date of a value, and dated if one depends on the date.
+	perKey, dated bool
 }
 
 type hold struct {
@@ -117,7 +119,11 @@ func (set *holdSet) add(f Fact) error {
 	if s.Kind == retention.OfPseudonym {
 		set.subjects = append(set.subjects, s.Value)
 	}
-	set.perKey = set.perKey || byKey(s.Kind) || !dates.IsZero()
+	if isNamed(s) && set.byScope[s] == nil {
+		set.named = append(set.named, s)
+	}
+	set.dated = set.dated || !dates.IsZero()
+	set.perKey = set.perKey || byKey(s.Kind) || set.dated
 	set.byScope[s] = append(set.byScope[s], hold{rule, dates})
 	return nil
 }

@@ -1,8 +1,9 @@
 package retain
 
 // A writer keeps more than the recorded rule demands: values that other records have added to a version (tags.go and
-// filemeta.go), and the versions of a data subject that are older than their binding (earlier.go). That takes the index
-// and the keyring, so no verifier repeats it.
+// filemeta.go), the versions of a data subject that are older than their binding (earlier.go), keys that look like held
+// ones (spellings.go), and files by their own dates (owndates.go). That takes the index and the keyring, so no verifier
+// repeats it.
 
 import (
 	"cmp"
@@ -200,8 +201,11 @@ func (r *Reader) Describing(version Use) (found []Use, err error) {
 		return nil, nil
 	}
 	if !IsFileMeta(version.Op) {
-		if found, err = r.finder.metadataOf(version); err != nil {
-			return nil, err
+		for part, err := range r.finder.mentionsOf(version) {
+			if err != nil {
+				return nil, err
+			}
+			found = append(found, *part.Use)
 		}
 	}
 	for tags, err := range r.finder.values(record.SpaceTags, HiddenKey(version.Op.Key, version.Op.N)) {

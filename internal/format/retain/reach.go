@@ -53,9 +53,9 @@ func (r *Reader) reachOf(s retention.Scope) (Selection, error) {
 	case s.Kind == retention.OfTable:
 		return r.classes.ofTable(s.Value), nil
 	case s.Kind == retention.OfPrefix && s.Value != "":
-		return Selection{userKeys(ByPrefix, s.Value)}, nil
+		return r.ofName(ByPrefix, s.Value)
 	case s.Kind == retention.OfKey:
-		return Selection{userKeys(ByKey, s.Value)}, nil
+		return r.ofName(ByKey, s.Value)
 	case spelled:
 		return Selection{userKeys(ByKey, key)}, nil
 	}

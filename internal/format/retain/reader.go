@@ -134,10 +134,16 @@ func (r *Reader) rules(u Use) (rules []retention.Rule, err error) {
 		}
 	}
 	for _, s := range scopes {
-		rules = r.appendHolds(rules, s, u.Time)
+		if rules, err = r.appendHolds(rules, s, &u); err != nil {
+			return nil, err
+		}
+	}
+	respelled, err := r.respelledRules(&u)
+	if err != nil {
+		return nil, err
 	}
 	owners, err := r.ownerRules(u)
-	return append(rules, owners...), err
+	return append(append(rules, respelled...), owners...), err
 }
 
 func (r *Reader) appendExtension(rules []retention.Rule, f Fact, s retention.Scope) ([]retention.Rule, error) {
@@ -146,15 +152,6 @@ func (r *Reader) appendExtension(rules []retention.Rule, f Fact, s retention.Sco
 		Kind: retention.ByExtension, Scope: s, Until: n.Until, Seq: f.Seq,
 		Text: fmt.Sprintf("record %d keeps %v until %s", f.Seq, s, timeText(n.Until)),
 	}), err
-}
-
-func (r *Reader) appendHolds(rules []retention.Rule, s retention.Scope, written time.Time) []retention.Rule {
-	for _, h := range r.holds.byScope[s] {
-		if h.dates.Contains(written) {
-			rules = append(rules, h.Rule)
-		}
-	}
-	return rules
 }
 
 // timeText rounds up, so that a value is free at the time that it shows.

@@ -111,6 +111,8 @@ type watchedLog struct {
 	under map[string]bool // prefixes of stored keys
 	users bool            // some are not facts
 	stamp string          // the highest key of a time stamp that a search has reached
+
+	fileMeta bool // the own date of some file was looked up, which any later metadata could change
 }
 
 func (w *watchedLog) Line(seq uint64) ([]byte, error) {
@@ -177,7 +179,7 @@ func (w *watchedLog) couldKeep(op record.Op) bool {
 	if id := (&Use{Op: &op}).Artifact(); w.users && op.HasValue() && w.keys[maphash.Bytes(w.seed, id[:])] {
 		return true
 	}
-	if w.users && op.Kind.WritesKey() && w.watches(op.StoredKey()) {
+	if w.fileMeta && IsFileMeta(&op) || w.users && op.Kind.WritesKey() && w.watches(op.StoredKey()) {
 		return true
 	}
 	if !IsInput(&op) {

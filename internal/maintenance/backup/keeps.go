@@ -74,7 +74,7 @@ func (s *keepSurvey) addSince(since uint64, earlier retain.Selection) (keeps map
 		if s.appraiser.KeepsSubjects() && mayNameOwners {
 			return s.keeps, true, s.addRecords(1, s.view.Seq())
 		}
-		if err := errors.Join(s.addValue(u), s.addKeptBy(u, since, keys)); err != nil {
+		if err := errors.Join(s.addValue(u), s.addKeptBy(u, since, keys), s.addDatedBy(u, since)); err != nil {
 			return nil, false, err
 		}
 	}
@@ -98,6 +98,17 @@ func (s *keepSurvey) addKeptBy(u retain.Use, since uint64, keys map[string]bool)
 		keys[string(u.Op.Key)] = true
 	}
 	return s.addDescribing(u, since)
+}
+
+// addDatedBy adds the files from before a record that new metadata may have brought under a hold with dates.
+func (s *keepSurvey) addDatedBy(u retain.Use, before uint64) error {
+	files, err := s.appraiser.DatedBy(u)
+	for _, file := range files {
+		if err == nil && file.Seq < before {
+			err = errors.Join(s.addValue(file), s.addDescribing(file, before))
+		}
+	}
+	return err
 }
 
 // addDescribing adds the tags and the file metadata of a version that were written before a record.

@@ -1,11 +1,13 @@
 package backup_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
 	"graven"
 	"graven/internal/engine/ledger"
+	"graven/internal/format/backupwire"
 	"graven/internal/maintenance/backup"
 	"graven/internal/testkit/retentiontest"
 	"graven/record"
@@ -45,4 +47,34 @@ func TestALaterHoldLocksTheWholeRecord(t *testing.T) {
 			t.Errorf("since record %d: %v, from the whole log: %v", since, keeps, whole)
 		}
 	}
+}
+
+func TestALaterRoundLocksWhatAHoldWasMeantToKeep(t *testing.T) {
+	t.Parallel()
+	f := retentiontest.New(t, graven.Options{})
+	f.Class("main", "none", retention.Governance, false)
+	for _, key := range []string{"Ja\u0308ger/offer", "old", "other"} {
+		f.Put(key, []byte(key+strings.Repeat(" ", 300_000)), "", "")
+	}
+	hold := func(s retention.Scope) uint64 {
+		seq, err := f.Vault.Retention().PlaceHold(t.Context(), "case", s, retentiontest.By)
+		f.Must(err)
+		return seq
+	}
+	locksSince := func(since uint64, want int) {
+		t.Helper()
+		keeps, whole, err := backup.KeepsOf(t.Context(), (*ledger.View)(f.Vault.View()), f.Clock.Now(), since)
+		f.Must(err)
+		maps.DeleteFunc(keeps, func(_ string, keep backupwire.Keep) bool { return !keep.Hold })
+		if len(keeps) != want || whole {
+			t.Errorf("since record %d: %v, from the whole log: %v", since, keeps, whole)
+		}
+	}
+	locksSince(hold(retention.Scope{Kind: retention.OfPrefix, Value: "J\u00e4ger/"}), 1)
+	locksSince(hold(retention.Scope{Kind: retention.OfPrefix, Value: "o"}.During(retention.Dates{Before: f.Clock.Now().AddDate(-1, 0, 0)})), 0)
+	tx := &graven.Tx{}
+	tx.Put([]byte(".graven-meta.00000001"), graven.Bytes([]byte(`{"name":"old","type":"file","mtime":"2020-03-31T12:00:00Z"}`)), graven.PutOptions{Type: "application/vnd.graven.tree+jsonl"})
+	r, err := f.Vault.Commit(t.Context(), tx)
+	f.Must(err)
+	locksSince(r.Seq, 2) // the file and its metadata
 }

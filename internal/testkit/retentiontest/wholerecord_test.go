@@ -11,7 +11,6 @@ import (
 	"graven"
 	"graven/internal/engine/vault"
 	"graven/internal/format/retain"
-	"graven/record"
 	"graven/record/retention"
 )
 
@@ -75,18 +74,9 @@ func TestOnlyAWriterKeepsFileMetadata(t *testing.T) {
 	f.Class("papers", "none", retention.Governance, true)
 	f.Class("long", "1y", retention.Governance, true)
 	f.Put("file", []byte("1"), "papers", "")
-	shown, err := f.Vault.Retention().Show(t.Context(), []byte(f.putPart("", 1, "ann", "file")))
-	f.Must(err)
 	log := func() retain.VaultLog { return (*vault.Vault)(f.Vault).View().Facts().(retain.VaultLog) }
-	prefix := retain.MarkerPrefix + shown[0].DataKey
-	marker, err := log().FirstFact(prefix, prefix)
-	f.Must(err)
-	note := []byte(`{"v":1}`)
-	tx := retain.Tx{Class: "main", DefaultClass: "main", New: true, Time: f.Clock.Now(), Value: func(int) ([]byte, error) { return note, nil }, Ops: []record.Op{
-		{Kind: record.OpPut, Space: record.SpaceSystem, Key: []byte(retain.ErasureKey), Size: uint64(len(note))},
-		{Kind: record.OpPut, Space: record.SpaceSystem, Key: []byte(retain.ShredPrefix + shown[0].DataKey)},
-		{Kind: record.OpDelete, Space: record.SpaceSystem, Key: []byte(marker.Key)},
-	}}
+	part := f.putPart("", 1, "ann", "file")
+	tx := f.shredOf(part, log())
 	classes, err := retain.ReadClasses(log())
 	f.Must(err)
 	verdict, err := classes.JudgeAhead(t.Context(), log(), tx)

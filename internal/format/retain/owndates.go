@@ -1,0 +1,74 @@
+package retain
+
+// An imported file may be years older than its record. A writer keeps it under a hold with dates if either its record or
+// a modification time in its metadata is within them. That time is the importer's claim, so it never ends or starts a period.
+
+import (
+	"slices"
+	"time"
+
+	"graven/record"
+	"graven/record/retention"
+)
+
+// ownDates are the modification times that an import has recorded for a version.
+type ownDates struct {
+	times []time.Time
+	// unknown is set if metadata that may describe the version cannot be read here.
+	unknown bool
+}
+
+// ownDatesOf finds none for a verifier, and for a value that is not a file.
+func (r *Reader) ownDatesOf(u *Use) (d ownDates, err error) {
+	if r.recorded || r.finder == nil || u.Op.Kind != record.OpPut || KindOf(u.Op) != KeyVersion || IsFileMeta(u.Op) {
+		return d, nil
+	}
+	if w, ahead := r.log.(*watchedLog); ahead {
+		w.fileMeta, w.users = true, true
+	}
+	for m, err := range r.finder.mentionsOf(*u) {
+		if err != nil {
+			return d, err
+		}
+		if d.unknown = d.unknown || m.unreadable; !m.modified.IsZero() {
+			d.times = append(d.times, m.modified)
+		}
+	}
+	return d, nil
+}
+
+// appendHolds adds the holds on a scope whose dates fit a value.
+func (r *Reader) appendHolds(rules []retention.Rule, s retention.Scope, u *Use) ([]retention.Rule, error) {
+	var own *ownDates // nil until they are needed
+	for _, h := range r.holds.byScope[s] {
+		if h.dates.Contains(u.Time) {
+			rules = append(rules, h.Rule)
+			continue
+		}
+		if own == nil {
+			dates, err := r.ownDatesOf(u)
+			if err != nil {
+				return nil, err
+			}
+			own = &dates
+		}
+		switch {
+		case slices.ContainsFunc(own.times, h.dates.Contains):
+			h.Text += "; that includes files whose recorded modification time is within the dates"
+		case own.unknown:
+			h.Text += "; the file's recorded modification time may be within the dates, but its metadata is unreadable"
+		default:
+			continue
+		}
+		rules = append(rules, h.Rule)
+	}
+	return rules, nil
+}
+
+// DatedBy returns the earlier versions that a value can bring under a hold with dates, if it is the metadata of files.
+func (r *Reader) DatedBy(u Use) ([]Use, error) {
+	if !r.holds.dated || !IsFileMeta(u.Op) {
+		return nil, nil
+	}
+	return r.described(u)
+}

@@ -1,0 +1,111 @@
+package retain
+
+// A scope is compared byte by byte, and verifiers know no other rule. A writer keeps more: a hold or an extension also
+// covers the keys that look the same. Events, bindings and rules of pruning do not, because they lead to destruction.
+
+import (
+	"fmt"
+
+	"graven/internal/format/spelling"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// isNamed reports whether a scope selects keys by a name that may have other spellings.
+func isNamed(s retention.Scope) bool {
+	return (s.Kind == retention.OfKey || s.Kind == retention.OfPrefix) && spelling.MayVary(s.Value)
+}
+
+// selectsRespelled reports whether a scope selects a key only in another spelling.
+func selectsRespelled(s retention.Scope, key string) bool {
+	if s.Kind == retention.OfKey {
+		return key != s.Value && spelling.Equal(key, s.Value)
+	}
+	hasBytes := len(key) >= len(s.Value) && key[:len(s.Value)] == s.Value
+	return !hasBytes && spelling.HasPrefix(key, s.Value)
+}
+
+// respelledRules returns the holds and extensions that name a value's key in another spelling.
+func (r *Reader) respelledRules(u *Use) (rules []retention.Rule, err error) {
+	key := u.userKey()
+	if r.recorded || r.finder == nil || !r.perKey || !spelling.MayVary(key) {
+		return nil, nil
+	}
+	for _, s := range r.holds.named {
+		if !selectsRespelled(s, key) {
+			continue
+		}
+		if rules, err = r.appendHolds(rules, s, u); err != nil {
+			return nil, err
+		}
+	}
+	for _, kind := range []retention.ScopeKind{retention.OfKey, retention.OfPrefix} {
+		if rules, err = r.appendRespelledExtensions(rules, kind, key); err != nil {
+			return nil, err
+		}
+	}
+	for i := range rules {
+		rules[i].Text += "; that includes other Unicode spellings of the name"
+	}
+	return rules, nil
+}
+
+func (r *Reader) appendRespelledExtensions(rules []retention.Rule, kind retention.ScopeKind, key string) ([]retention.Rule, error) {
+	if !r.used[UntilPrefix+string(kind)] {
+		return rules, nil
+	}
+	under, search := UntilPrefix+string(kind)+":", spelling.OtherPrefixes
+	if kind == retention.OfKey {
+		search = spelling.Others
+	}
+	r.finder.dependOnAll(record.SpaceSystem, []byte(under))
+	names, err := search(key, func(prefix string) (bool, error) {
+		f, err := first(r.log, under+prefix)
+		return f.Seq != 0, err
+	})
+	for i := 0; err == nil && i < len(names); i++ {
+		var f Fact
+		if f, err = r.log.Fact(under + names[i]); err == nil && f.Live {
+			rules, err = r.appendExtension(rules, f, retention.Scope{Kind: kind, Value: names[i]})
+		}
+	}
+	return rules, err
+}
+
+// ofName selects the keys that have a name in any spelling.
+func (r *Reader) ofName(by By, name string) (Selection, error) {
+	all := Selection{userKeys(by, name)}
+	if r.finder == nil {
+		return all, nil
+	}
+	others, err := spelling.Others(name, func(prefix string) (bool, error) {
+		for _, err := range r.finder.Keys(record.SpaceUser, []byte(prefix)) {
+			return true, err
+		}
+		return false, nil
+	})
+	for _, other := range others {
+		all = append(all, userKeys(by, other))
+	}
+	return all, err
+}
+
+// MissedSpelling warns if a key lacks a binding only because it spells the bound prefix in another way. Otherwise it
+// returns "". class is the one that the key has got, and hasSubject whether it has a data subject.
+func (s Classes) MissedSpelling(key []byte, class string, hasSubject bool) string {
+	if len(s.bound.prefixes) == 0 || !spelling.MayVary(string(key)) {
+		return ""
+	}
+	own := s.KeyBinding(key)
+	for _, p := range s.bound.prefixes {
+		b := p.history.at(upcoming)
+		if b == nil || b.Class == class && (hasSubject || !b.NeedsSubject()) || !selectsRespelled(b.Scope, string(key)) {
+			continue
+		}
+		if own == nil || !spelling.HasPrefix(own.Scope.Value, b.Scope.Value) { // otherwise its own is as specific
+			return fmt.Sprintf("the prefix %+.80q is bound to class %q, but keys that look the same and have another Unicode spelling are stored in class %q; "+
+				"bind that spelling too, or rename them", b.Scope.Value, b.Class, class)
+		}
+	}
+	return ""
+}
