@@ -58,6 +58,10 @@ func importCommand(a *cli.App) *cobra.Command {
 				return err
 			}
 			for _, text := range exclude {
+				if meant, ok := filetree.ThroughFolder(text, argv[0]); ok {
+					a.Talk("note: --exclude %q begins with the imported folder, so it is read as %q", text, meant)
+					text = meant
+				}
 				pattern, err := filetree.ParsePattern(text)
 				if err != nil {
 					return cli.Usage("--exclude %q: %w", text, err)
@@ -138,6 +142,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	o.SigningKey = func(path string) {
 		a.Talk("warning: %s is a signing key. Once it is imported, every reader of the vault can get it, even after a delete. Leave it out with --exclude.", cli.OneLine(path))
 	}
+	o.Warn = func(text string) { a.Talk("warning: %s", cli.OneLine(text)) }
 	o.Planned = func(action filetree.Action) error { return printAction(a, action) }
 	o.Replacing = vault.warnerOfClearVersions()
 	notePrefix(a, o.Prefix)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"iter"
 	"slices"
+	"unicode/utf8"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
@@ -118,7 +119,8 @@ func (t treeVault) Stage(ctx context.Context, key []byte, r io.Reader, progress 
 		r = io.TeeReader(r, byteCounter(progress))
 	}
 	c, err := t.v.StageKey(ctx, r, t.filingOf(key), key)
-	if errors.Is(err, graven.ErrDenied) && t.rules.Binding(key).Class != "" { // a lane refuses it this early
+	isBound := t.rules.Binding(key).Class != ""
+	if errors.Is(err, graven.ErrDenied) && isBound || isBadSubject(err, key) { // a lane refuses it this early
 		err = &filetree.RefusedError{Err: err}
 	}
 	return c, err
@@ -165,7 +167,7 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 	if err != nil {
 		return err
 	}
-	return refusalOfChange(commit(ctx, t.a, t.v, tx))
+	return refusalOfChange(commit(ctx, t.a, t.v, tx), changes)
 }
 
 // Admits gives every change a condition that can never be true. Grants and the policy are checked
@@ -193,7 +195,7 @@ func (t treeVault) Admits(ctx context.Context, changes []filetree.Change) error 
 	} else if _, err = t.v.Commit(ctx, tx); errors.Is(err, graven.ErrConflict) { // Admits asks no server about deletes alone
 		return nil
 	}
-	return refusalOfChange(err)
+	return refusalOfChange(err, changes)
 }
 
 // refuseReserved keeps files from becoming home's records of its lanes.
@@ -206,10 +208,17 @@ func refuseReserved(changes []filetree.Change) error {
 	return nil
 }
 
+// isBadSubject reports whether an error may mean that a segment of a key cannot be a data subject. The caller may lack the
+// right to read the binding that makes it one.
+func isBadSubject(err error, key []byte) bool {
+	return errors.Is(err, graven.ErrInvalid) && (!utf8.Valid(key) || len(key) > retention.MaxScope)
+}
+
 // refusalOfChange marks an error that one change of a transaction may have caused.
-func refusalOfChange(err error) error {
+func refusalOfChange(err error, changes []filetree.Change) error {
 	keyDenied := errors.Is(err, graven.ErrDenied) && isAboutOneOp(err)
-	if keyDenied || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
+	badName := slices.ContainsFunc(changes, func(c filetree.Change) bool { return isBadSubject(err, c.Key) })
+	if keyDenied || badName || errors.Is(err, graven.ErrConflict) || errors.Is(err, graven.ErrLimit) {
 		return &filetree.RefusedError{Err: &target.AnsweredError{Text: errreason.WithoutOp(err.Error()), Kind: err}}
 	}
 	return err

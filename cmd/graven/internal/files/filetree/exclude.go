@@ -2,11 +2,14 @@ package filetree
 
 import (
 	"errors"
+	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"strings"
 
 	"github.com/bmatcuk/doublestar/v4"
+	"golang.org/x/text/unicode/norm"
 )
 
 // A Pattern matches paths in a tree by the rules of a line in a .gitignore file, without negation.
@@ -49,7 +52,7 @@ func ParsePattern(text string) (Pattern, error) {
 	if strings.HasSuffix(p.glob, "/**") {
 		p.glob += "/*" // what is in the folder, not the folder itself
 	}
-	p.glob = escapeBraces(p.glob)
+	p.glob = norm.NFC.String(escapeBraces(p.glob))
 	if !doublestar.ValidatePattern(p.glob) {
 		return p, errors.New(`it has an unclosed or empty [ ], or ends with \`)
 	}
@@ -70,12 +73,31 @@ func escapeBraces(glob string) string {
 	return string(out)
 }
 
-// match reports whether the pattern matches this path itself, regardless of the folders above it.
+// ThroughFolder returns the pattern for a text that begins with the imported folder itself, as a shell completes it, and
+// so would match nothing. ok is false for any other text.
+func ThroughFolder(text, dir string) (pattern string, ok bool) {
+	absolute, _ := filepath.Abs(dir) // without it, only the path as typed is recognized
+	text = strings.TrimPrefix(text, "./")
+	for _, start := range []string{filepath.Clean(dir), absolute} {
+		rest, found := strings.CutPrefix(text, filepath.ToSlash(start)+"/")
+		if !found || rest == "" || start == "" {
+			continue
+		}
+		_, err := os.Lstat(filepath.Join(dir, start))
+		if isInside := err == nil && !strings.HasPrefix(start, ".."); !isInside {
+			return "/" + rest, true
+		}
+	}
+	return "", false
+}
+
+// match reports whether the pattern matches this path itself, regardless of the folders above it. A name matches in any
+// Unicode spelling.
 func (p Pattern) match(name string, isDir bool) bool {
 	if !p.anchored {
 		name = path.Base(name)
 	}
-	return (isDir || !p.dirOnly) && doublestar.MatchUnvalidated(p.glob, name)
+	return (isDir || !p.dirOnly) && doublestar.MatchUnvalidated(p.glob, norm.NFC.String(name))
 }
 
 // excluded reports whether a pattern matches the path or a folder above it.

@@ -3,10 +3,8 @@ package filetree
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -17,7 +15,6 @@ import (
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
-	"graven/record/encryption"
 )
 
 // ImportOptions say what an import does. The functions may be nil.
@@ -45,6 +42,9 @@ type ImportOptions struct {
 	SigningKey func(path string)
 	// Replacing is called for a key that has a value, before its file is stored. It may be nil.
 	Replacing func(key string)
+
+	// Warn gets what is probably a mistake: files that are stored again although they may be unchanged, and mass deletions.
+	Warn func(text string)
 
 	Skipped  func(path, why string)
 	Failed   func(err error) // receives the cause of each failure that Skipped describes
@@ -90,6 +90,8 @@ type importer struct {
 	meter meter
 
 	replacedIn map[string]bool // the folders in which a file got a new value
+	repeats    map[string]bool // the reasons for storing files again that were reported
+	deletions  deletionTally
 }
 
 // Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the
@@ -100,7 +102,7 @@ func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
 		batch: batch{vault: v, dryRun: t.o.DryRun, askFirst: t.o.DryRun, classOf: t.o.ClassOf},
 		meter: meter{show: t.o.Progress, total: t.bytes},
 
-		replacedIn: map[string]bool{},
+		replacedIn: map[string]bool{}, repeats: map[string]bool{},
 	}
 	err := im.run()
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
@@ -138,6 +140,7 @@ func (im *importer) run() (err error) {
 	if err == nil {
 		err = im.batch.flush(im.ctx)
 	}
+	im.warn(im.deletions.warnings(im.Tree)...)
 	if err == nil && im.known != nil {
 		err = im.recordMetadata()
 	}
@@ -258,59 +261,6 @@ func (im *importer) open(n *node, path string) (*os.File, error) {
 	return in, nil
 }
 
-// lookup returns the newest version of a key, or nil. Without a listing, any error counts as an absent
-// key, since a caller may have the right to write but not to read.
-func (im *importer) lookup(key string) *version {
-	if im.known != nil {
-		return im.known.get(key)
-	}
-	e, err := im.vault.Get([]byte(key))
-	if err != nil {
-		return nil
-	}
-	v := versionOf(e)
-	return &v
-}
-
-// unchanged reports whether old still has the file's contents. A media type counts only if it was asked for,
-// so that values stored without one are not written again. The file is left at its start.
-func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, error) {
-	if old == nil || im.o.Type != "" && im.o.Type != old.mediaType {
-		return false, nil
-	}
-	id, known := old.value, old.size == uint64(size)
-	if old.size == uint64(size)+encryption.Overhead {
-		id, known = im.plainID(old)
-	}
-	if !known || im.o.Filed != nil && !im.o.Filed(old.key, old.seq) {
-		return false, nil
-	}
-	h := sha256.New()
-	buffer := make([]byte, min(size+1, 256<<10))
-	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
-		return false, err
-	}
-	if _, err := in.Seek(0, io.SeekStart); err != nil || record.ID(h.Sum(nil)) != id {
-		return false, err
-	}
-	kept, err := im.vault.Keeps(old.entry())
-	if errors.Is(err, graven.ErrDamaged) {
-		im.result.Damaged++
-	}
-	return kept, err
-}
-
-// plainID hashes a value that may be encrypted, since the ledger has only the id of its ciphertext. ok is false if the
-// value cannot be read.
-func (im *importer) plainID(old *version) (id record.ID, ok bool) {
-	h := sha256.New()
-	e, err := im.vault.Get([]byte(old.key))
-	if err == nil {
-		err = im.vault.WriteValue(&meteredWriter{ctx: im.ctx, w: h, add: func(int) {}}, e)
-	}
-	return record.ID(h.Sum(nil)), err == nil
-}
-
 // pathOf returns the path of a key that an import with this prefix could have written as a file.
 func (im *importer) pathOf(v *version) (string, bool) {
 	path := strings.TrimPrefix(v.key, im.o.Prefix)
@@ -336,7 +286,10 @@ func (im *importer) deleteGone() error {
 	for i := range im.known.versions {
 		v := &im.known.versions[i]
 		path, ok := im.pathOf(v)
-		if !ok || !im.gone(path, treemeta.File) {
+		if !ok {
+			continue
+		}
+		if im.deletions.files++; !im.gone(path, treemeta.File) {
 			continue
 		}
 		refused := func(err error) { im.fail(nil, path, fmt.Errorf("it is gone, but its key was not deleted: %w", err)) }
@@ -349,6 +302,7 @@ func (im *importer) deleteGone() error {
 			done: func() error {
 				v.deleted = true
 				im.result.Deleted++
+				im.deletions.note(im.Tree, path)
 				return im.plan("delete", v.key)
 			},
 		})
@@ -368,4 +322,12 @@ func (im *importer) plan(verb, key string) error {
 		return nil
 	}
 	return im.o.Planned(Action{verb, key})
+}
+
+func (im *importer) warn(texts ...string) {
+	for _, text := range texts {
+		if im.o.Warn != nil {
+			im.o.Warn(text)
+		}
+	}
 }

@@ -1,0 +1,97 @@
+package filetree
+
+// An import writes only what has changed. Where it cannot tell, it stores the file and says so, because a retention period
+// keeps every copy.
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"graven"
+	"graven/cmd/graven/internal/files/steady"
+	"graven/record"
+	"graven/record/encryption"
+)
+
+// lookup returns the newest version of a key, or nil. Without a listing, any error counts as an absent
+// key, since a caller may have the right to write but not to read.
+func (im *importer) lookup(key string) *version {
+	if im.known != nil {
+		return im.known.get(key)
+	}
+	e, err := im.vault.Get([]byte(key))
+	switch {
+	case errors.Is(err, graven.ErrNotFound):
+		return nil
+	case errors.Is(err, graven.ErrDenied):
+		im.warnOfRepeat("comparing them with the vault requires the role read, and with a prefix also prove", key, nil)
+		return nil
+	case err != nil:
+		im.warnOfRepeat("their keys cannot be looked up", key, err)
+		return nil
+	}
+	v := versionOf(e)
+	return &v
+}
+
+// unchanged reports whether old still has the file's contents. A media type counts only if it was asked for,
+// so that values stored without one are not written again. The file is left at its start.
+func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, error) {
+	if old == nil || im.o.Type != "" && im.o.Type != old.mediaType {
+		return false, nil
+	}
+	id, known := old.value, old.size == uint64(size)
+	if old.size == uint64(size)+encryption.Overhead {
+		id, known = im.plainID(old)
+	}
+	if !known {
+		return false, nil
+	}
+	h := sha256.New()
+	buffer := make([]byte, min(size+1, 256<<10))
+	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
+		return false, err
+	}
+	if _, err := in.Seek(0, io.SeekStart); err != nil || record.ID(h.Sum(nil)) != id {
+		return false, err
+	}
+	if im.o.Filed != nil && !im.o.Filed(old.key, old.seq) {
+		im.warnOfRepeat("their stored versions have another class or data subject", old.key, nil)
+		return false, nil
+	}
+	kept, err := im.vault.Keeps(old.entry())
+	if errors.Is(err, graven.ErrDamaged) {
+		im.result.Damaged++
+	}
+	return kept, err
+}
+
+// plainID hashes a value that may be encrypted, since the ledger has only the id of its ciphertext. ok is false if the
+// value cannot be read.
+func (im *importer) plainID(old *version) (id record.ID, ok bool) {
+	h := sha256.New()
+	e, err := im.vault.Get([]byte(old.key))
+	if err == nil {
+		err = im.vault.WriteValue(&meteredWriter{ctx: im.ctx, w: h, add: func(int) {}}, e)
+	}
+	if err != nil && !errors.Is(err, graven.ErrErased) { // the vault reports an erasure
+		im.warnOfRepeat("their encrypted values cannot be read for a comparison", old.key, err)
+	}
+	return record.ID(h.Sum(nil)), err == nil
+}
+
+// warnOfRepeat says once for each reason that files are stored again. example is the first such key, and cause may be nil.
+func (im *importer) warnOfRepeat(reason, example string, cause error) {
+	if im.repeats[reason] || im.ctx.Err() != nil {
+		return
+	}
+	im.repeats[reason] = true
+	text := fmt.Sprintf("files are stored again even if they are unchanged, because %s; the first is %q", reason, example)
+	if cause != nil {
+		text += ": " + cause.Error()
+	}
+	im.warn(text)
+}
