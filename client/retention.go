@@ -222,6 +222,7 @@ func change[Request any](ctx context.Context, r *Retention, send func(context.Co
 	if err != nil {
 		return 0, err
 	}
+	retentionwire.PassWarningsOn(ctx, a.Header())
 	return r.proveChange(ctx, a.Msg.Seq, known, expected)
 }
 

@@ -4,18 +4,45 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"path"
 
 	"graven"
 	"graven/internal/service/othervaults"
+	"graven/internal/service/retentionwire"
 	"graven/reads"
 	"graven/record/retention"
 	"graven/server/internal/routes"
+	"graven/server/ledgerpb"
 )
 
-// searchOthers is [othervaults.Search.Annotate] for the vaults that the caller administers. A tenant's store has only its own.
-func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject string, report *retention.Report, shredErr error) error {
+// searchOthers is [othervaults.Search.Annotate] for a request.
+func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject string, report *retention.Report, err error) error {
+	s.withOthers(ctx, v, "Shred", func(ctx context.Context, search othervaults.Search) {
+		err = search.Annotate(ctx, v.Name(), subject, report, err)
+	})
+	return err
+}
+
+// warnOfOthers names the other vaults of the data subject that a change is about, if any.
+func (s *Server) warnOfOthers(ctx context.Context, v *graven.Vault, m changeRequest) {
+	scoped, has := m.(interface{ GetScope() *ledgerpb.Scope })
+	if !has || scoped.GetScope() == nil {
+		return
+	}
+	scope := retentionwire.FromScope(scoped.GetScope())
+	if inner, _ := scope.Dates(); inner.Kind != retention.OfDataSubject {
+		return
+	}
+	s.withOthers(ctx, v, path.Base(bodyOf(ctx).request.URL.Path), func(searching context.Context, search othervaults.Search) {
+		warnCaller(ctx, search.Uncovered(searching, v.Name(), scope)...)
+	})
+}
+
+// withOthers calls use with the vaults that the caller administers. A tenant's store has only its own. how names the
+// request in their read ledgers.
+func (s *Server) withOthers(ctx context.Context, v *graven.Vault, how string, use func(context.Context, othervaults.Search)) {
 	header := bodyOf(ctx).request.Header
-	event := reads.Event{How: "Shred", Query: "search for a data subject", Purpose: header.Get(routes.PurposeHeader), Case: header.Get(routes.CaseHeader)}
+	event := reads.Event{How: how, Query: "search for a data subject", Purpose: header.Get(routes.PurposeHeader), Case: header.Get(routes.CaseHeader)}
 	open := func(ctx context.Context, name string) (*graven.Vault, error) {
 		d, err := s.desk(ctx, name)
 		if errors.Is(err, errIncomplete) { // the report must not name the vault
@@ -36,8 +63,7 @@ func (s *Server) searchOthers(ctx context.Context, v *graven.Vault, subject stri
 	}
 	// The position that the request demands, and that of its answer, are those of v.
 	defer s.position(ctx, v.View().Size())
-	search := othervaults.Search{Vaults: s.vaultsToSearch, Open: open}
-	return search.Annotate(context.WithValue(ctx, demandKey{}, demand{}), v.Name(), subject, report, shredErr)
+	use(context.WithValue(ctx, demandKey{}, demand{}), othervaults.Search{Vaults: s.vaultsToSearch, Open: open})
 }
 
 // vaultsToSearch is [othervaults.Search.Vaults].

@@ -116,6 +116,7 @@ func (l *retentionService) changeVault(ctx context.Context, m changeRequest, app
 		return 0, &changeError{error: err}
 	}
 	warnCaller(ctx, changeWarnings(v, m)...)
+	l.s.warnOfOthers(ctx, v, m)
 	_, err = l.s.confirm(ctx, v, seq, 0, "the change IS in force, as", "do not repeat it; see graven witnesses")
 	return seq, err
 }

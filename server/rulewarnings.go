@@ -88,7 +88,7 @@ func scopeWarnings(v *graven.Vault, s retention.Scope) []string {
 func changeWarnings(v *graven.Vault, m changeRequest) []string {
 	switch m := m.(type) {
 	case *ledgerpb.SetClassRequest:
-		return slices.Concat(duration.Warnings(m.GetClass().GetKeep()), duration.Warnings(m.GetClass().GetPruneAfter()))
+		return slices.Concat(duration.PeriodWarnings(m.GetClass().GetKeep()), duration.PeriodWarnings(m.GetClass().GetPruneAfter()))
 	case *ledgerpb.ReleaseHoldRequest: // it names a rule that exists
 	case interface{ GetScope() *ledgerpb.Scope }:
 		return scopeWarnings(v, retentionwire.FromScope(m.GetScope()))
@@ -101,7 +101,7 @@ func policyWarnings(v *graven.Vault, before record.Policy) (warnings []string) {
 	now, _ := v.Policy()
 	for _, prefix := range now.Once {
 		if !slices.Contains(before.Once, prefix) {
-			warnings = append(warnings, keyprefix.RuleWarnings(prefix)...)
+			warnings = append(warnings, keyprefix.OnceWarnings(prefix)...)
 		}
 	}
 	return warnings

@@ -44,6 +44,9 @@ func checkCommandLine(a *cli.App, cmd *cobra.Command, words []string) error {
 			return cli.Usage("--%s was given twice, as %q and %q; it takes one value", typed.Name, cli.Shortened(earlier), cli.Shortened(value))
 		default:
 			a.Talk("note: --%s was given more than once; %q replaces %q", typed.Name, cli.Shortened(value), cli.Shortened(earlier))
+			if listsFlag("place extend", cmd.Name()) && listsFlag("prefix key", f.Name) {
+				a.Talk("warning: %q stays unprotected; run the command once for each --%s", cli.Shortened(earlier), f.Name)
+			}
 		}
 		return nil
 	})

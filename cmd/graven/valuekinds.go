@@ -38,10 +38,12 @@ var valueKinds = []struct {
 		"--tls-client-ca, --tls-key, --token, --transit-ca, --transit-token-file, --tsa-root, --value, --vaults, adopt --key, restore --key, " +
 		"put 2, append 1, apply 1, import 1, find 1, load 2, events add 2+, verify 1, demo 1, man 1, cluster new 1, cluster renew 1+, " +
 		"signer accept 1, witnesses set 1, authority show 1, authority sign 1, authority apply 1+"},
-	{rulePrefix, "grant --prefix, policy set --once"},
+	{rulePrefix, "grant --prefix"},
+	{oncePrefix, "policy set --once"},
 	{scopePrefix, "retention bind --prefix, retention extend --prefix, hold place --prefix"},
 	{keyPrefix, "--prefix, prove --list, prove --count, list 1, diff 1"},
-	{lengthOfTime, "--keep, --prune-after, --expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
+	{period, "--keep, --prune-after, retention extend --until"},
+	{lengthOfTime, "--expires, --every, --max-skew, --shred-every, --dispose-every, --renew-every, " +
 		"--at, --since, --until, --uploaded-before, diff --from, diff --to"},
 }
 
@@ -63,6 +65,8 @@ func destination(others location.Kind) valueParser {
 
 func rulePrefix(text string) ([]string, error) { return keyprefix.RuleWarnings(text), nil }
 
+func oncePrefix(text string) ([]string, error) { return keyprefix.OnceWarnings(text), nil }
+
 // scopePrefix is rulePrefix for a command that decodes base64, and refuses an empty prefix.
 func scopePrefix(text string) ([]string, error) {
 	if text == "" || strings.HasPrefix(text, keyprefix.Encoded) {
@@ -76,6 +80,9 @@ func keyPrefix(text string) ([]string, error) { return keyprefix.Warnings(text),
 
 // lengthOfTime leaves a refusal to the command, which may also take a date or a record number.
 func lengthOfTime(text string) ([]string, error) { return duration.Warnings(text), nil }
+
+// period is lengthOfTime for one that says how long data is kept.
+func period(text string) ([]string, error) { return duration.PeriodWarnings(text), nil }
 
 // parserOf returns the parser of a value that has these names in valueKinds, or nil.
 func parserOf(names ...string) valueParser {

@@ -228,6 +228,7 @@ func (w *writer) writeContents(wanted *seqSet) error {
 	if err := w.noteAbsentStream(); err != nil {
 		return err
 	}
+	w.noteSpellings()
 	if w.hasGzip {
 		w.report.Notes = append(w.report.Notes, GzipNote)
 	}

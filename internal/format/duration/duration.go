@@ -95,3 +95,22 @@ func Warnings(text string) []string {
 	}
 	return []string{fmt.Sprintf("%.40q means %s, because m stands for minutes; for months, write %sy%smo", text, s.period.Words(), part[1], part[2])}
 }
+
+var (
+	minutes    = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)(\d+) *m(?:[^a-z]|$)`) })
+	partOfADay = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`(?i)\d *[hs]`) })
+)
+
+// PeriodWarnings is [Warnings] for a time after which data is destroyed. Other programs read 18m as months, and such a
+// period seldom has minutes without hours or seconds.
+func PeriodWarnings(text string) []string {
+	if warnings := Warnings(text); warnings != nil {
+		return warnings
+	}
+	period, err := Period(text)
+	part := minutes().FindStringSubmatch(text)
+	if err != nil || part == nil || period.IsZero() || partOfADay().MatchString(text) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%.40q means %s, because m stands for minutes; for months, write %smo", text, period.Words(), part[1])}
+}

@@ -61,3 +61,11 @@ func TestRefusalsAndWarnings(t *testing.T) {
 		}
 	}
 }
+
+func TestPeriodsInMinutesGetAWarning(t *testing.T) {
+	for text, count := range map[string]int{"18m": 1, "6 m": 1, "2w3m": 1, "1y6m": 1, "18mo": 0, "18 minutes": 0, "1h30m": 0, "1m30s": 0, "0m": 0, "2040-12-31": 0} {
+		if got := PeriodWarnings(text); len(got) != count {
+			t.Errorf("%q: %q", text, got)
+		}
+	}
+}

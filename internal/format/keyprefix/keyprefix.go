@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"path"
 	"strings"
+
+	"graven/internal/format/spelling"
 )
 
 // Encoded begins a key or a prefix that is written in base64.
@@ -50,6 +52,19 @@ func RuleWarnings(text string) []string {
 	}
 	return append(Warnings(text), strayCharacters(text)...)
 }
+
+// SpellingWarnings says if a rule that protects by bytes, such as a binding, misses a usual spelling of its prefix.
+func SpellingWarnings(prefix string) []string {
+	other := spelling.Usual(prefix)
+	if other == "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("this covers only the Unicode spelling %+.80q, and not %+.80q, which looks the same; "+
+		"macOS and other systems differ in that, so add the same rule for it", prefix, other)}
+}
+
+// OnceWarnings is [RuleWarnings] for a write-once rule.
+func OnceWarnings(text string) []string { return append(RuleWarnings(text), SpellingWarnings(text)...) }
 
 // Loose returns a key without the differences that a person overlooks: case, the kind and number of slashes, and
 // folders named by dots. It serves only for warnings.

@@ -36,10 +36,12 @@ func under(prefix string) retain.Selection {
 func (s *survey) each(ctx context.Context, selection retain.Selection, visit func(places.Place, retain.Use, retain.Protection)) error {
 	search := s.view.Search(ctx)
 	defer search.Close()
+	show := progressOf(ctx)
 	for u, err := range search.Values(selection) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err
 		}
+		show(u.Seq, s.view.Seq())
 		at := s.Of(u.Op)
 		if at.Kind == "" {
 			continue

@@ -1,7 +1,7 @@
-// Package othervaults tells whoever erases a data subject in one vault which other vaults of the store have the subject.
+// Package othervaults tells whoever acts on a data subject in one vault which other vaults of the store have the subject.
 //
 // Each vault has its own pseudonyms, so each is asked by the subject's name. A vault that cannot be searched is reported,
-// and never fails the erasure.
+// and never fails the request.
 //
 //	report, err := manager.Shred(ctx, request)
 //	err = othervaults.Search{Vaults: store.Vaults, Open: store.Vault}.Annotate(ctx, "main", request.DataSubject, report, err)
@@ -11,6 +11,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 
 	"graven"
@@ -26,13 +28,44 @@ type Search struct {
 	Open func(ctx context.Context, name string) (*graven.Vault, error)
 }
 
+// holder is a vault with readable values of the subject.
+type holder struct {
+	name    string
+	blocked []retention.KeyReport
+}
+
+// hasValues follows the vault in each warning about a [holder]. Released servers send the same words.
+const hasValues = " has readable values of the subject"
+
+func (h holder) warning(format string, args ...any) string {
+	return "vault " + strconv.Quote(h.name) + hasValues + fmt.Sprintf(format, args...)
+}
+
+// Named returns the vault of a warning that says it has the subject. ok is false for any other text.
+func Named(warning string) (vault string, ok bool) {
+	head, _, found := strings.Cut(warning, hasValues)
+	vault, err := strconv.Unquote(strings.TrimPrefix(head, "vault "))
+	return vault, found && err == nil
+}
+
+// IsWarning reports whether a text is one of this package: about a vault that has the subject, or was not searched.
+func IsWarning(text string) bool {
+	_, has := Named(text)
+	return has || strings.Contains(text, " not searched for the subject")
+}
+
 // Annotate adds warnings to the report of a shred in the vault own, and returns the shred's error. If that vault has
 // nothing of the subject, there is no report, and the error gets the warnings.
 func (s Search) Annotate(ctx context.Context, own, subject string, report *retention.Report, err error) error {
 	if subject == "" || report == nil && !errors.Is(err, graven.ErrNotFound) {
 		return err
 	}
-	warnings := s.warnings(ctx, own, subject)
+	holders, doubts := s.find(ctx, own, subject)
+	var blocked []retention.KeyReport
+	if report != nil {
+		blocked = report.Blocked
+	}
+	warnings := append(shredAdvice(holders, blocked), doubts...)
 	if report != nil {
 		report.Warnings = append(report.Warnings, warnings...)
 	} else if len(warnings) > 0 {
@@ -41,32 +74,100 @@ func (s Search) Annotate(ctx context.Context, own, subject string, report *reten
 	return err
 }
 
-func (s Search) warnings(ctx context.Context, own, subject string) (warnings []string) {
+// shredAdvice never advises erasing what a hold covers, or a person who is under a hold in any vault.
+func shredAdvice(holders []holder, ownBlocked []retention.KeyReport) (warnings []string) {
+	everywhere := slices.Clone(ownBlocked)
+	for _, h := range holders {
+		everywhere = append(everywhere, h.blocked...)
+	}
+	onPerson := firstHold(everywhere, func(r retention.Rule) bool {
+		s, _ := r.Scope.Dates()
+		return s.Kind == retention.OfPseudonym
+	})
+	for _, h := range holders {
+		switch own := firstHold(h.blocked, func(retention.Rule) bool { return true }); {
+		case own != "":
+			warnings = append(warnings, h.warning(", and its legal hold %q keeps some or all of them", own))
+		case onPerson != "":
+			warnings = append(warnings, h.warning("; the legal hold %q names this person in another vault, so consider placing it there too, with --vault %s", onPerson, h.name))
+		default:
+			warnings = append(warnings, h.warning("; shred there too, with --vault %s", h.name))
+		}
+	}
+	return warnings
+}
+
+// firstHold returns the matter of the first hold that blocks a data key and is accepted, or "".
+func firstHold(blocked []retention.KeyReport, accepts func(retention.Rule) bool) string {
+	for _, key := range blocked {
+		for _, rule := range key.Rules {
+			if rule.Kind == retention.ByHold && accepts(rule) {
+				return rule.Matter
+			}
+		}
+	}
+	return ""
+}
+
+// Uncovered returns the warnings for a hold, a release, an extension or an event in the vault own. It has none unless the
+// scope names a data subject.
+func (s Search) Uncovered(ctx context.Context, own string, scope retention.Scope) (warnings []string) {
+	if scope, _ = scope.Dates(); scope.Kind != retention.OfDataSubject {
+		return nil
+	}
+	holders, doubts := s.find(ctx, own, scope.Value)
+	const most = 5 // so that all warnings fit into the header of a response
+	for i, h := range holders[:min(most, len(holders))] {
+		more := ""
+		if i == most-1 && len(holders) > most {
+			more = fmt.Sprintf(", and so have %d more", len(holders)-most)
+		}
+		warnings = append(warnings, h.warning("%s, and this change does not apply there; repeat it with --vault %s, or use --all-vaults", more, h.name))
+	}
+	return append(warnings, doubts...)
+}
+
+// find returns the other vaults that have a subject, and a warning for each that was not searched.
+func (s Search) find(ctx context.Context, own, subject string) (holders []holder, doubts []string) {
 	names, err := s.Vaults(ctx)
 	if err != nil {
-		warnings = []string{fmt.Sprintf("other vaults were not searched for the subject: %v", err)}
+		doubts = []string{fmt.Sprintf("other vaults were not searched for the subject: %v", err)}
 	}
 	hidden := false
 	for _, name := range names {
 		if _, isReadLedger := reads.Of(name); isReadLedger || name == own {
 			continue
 		}
-		has := false
-		v, err := s.Open(ctx, name)
-		if err == nil {
-			has, err = v.Retention().HasSubject(ctx, subject)
-		}
-		switch {
+		switch h, err := s.ask(ctx, name, subject); {
 		case errors.Is(err, graven.ErrDenied):
 			hidden = true
 		case err != nil:
-			warnings = append(warnings, fmt.Sprintf("vault %q was not searched for the subject: %v", name, err))
-		case has:
-			warnings = append(warnings, fmt.Sprintf("vault %q has readable values of the subject; shred there too, with --vault %s", name, name))
+			doubts = append(doubts, fmt.Sprintf("vault %q was not searched for the subject: %v", name, err))
+		case h != nil:
+			holders = append(holders, *h)
 		}
 	}
 	if hidden {
-		warnings = append(warnings, "vaults that you do not administer were not searched for the subject")
+		doubts = append(doubts, "vaults that you do not administer were not searched for the subject")
 	}
-	return warnings
+	return holders, doubts
+}
+
+// ask returns nil if a vault has no readable value of a subject.
+func (s Search) ask(ctx context.Context, name, subject string) (*holder, error) {
+	v, err := s.Open(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if has, err := v.Retention().HasSubject(ctx, subject); err != nil || !has {
+		return nil, err
+	}
+	switch report, err := v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true}); {
+	case errors.Is(err, graven.ErrNotFound): // all its values are older than their binding
+		return &holder{name: name}, nil
+	case err != nil:
+		return nil, err
+	default:
+		return &holder{name, report.Blocked}, nil
+	}
 }

@@ -43,10 +43,10 @@ func checkCommand(a *cli.App) *cobra.Command {
 			"If the vault is intact, its time stamps and their renewals are verified too. No authority is\n" +
 			"contacted.\n\n" +
 			"A signing key that other users can read is not damage. It gets a warning.\n\n" +
-			"Tiles, the checkpoint, the verifier keys, the copies of documents, the index and the state are\n" +
-			"derived from the log and blocks. If they are damaged and no other process has locked the store, they\n" +
-			"are rebuilt and listed as such. \"graven rebuild\" also rebuilds the other derived files, and an\n" +
-			"undamaged index and state.\n\n" +
+			"Tiles, the checkpoint, the verifier keys, the copies of documents, the indexes, the catalogue of\n" +
+			"blocks and the state are derived from the log and blocks. If they are damaged and no other process\n" +
+			"has locked the store, they are rebuilt. \"graven rebuild\" also rebuilds the other derived files and\n" +
+			"an undamaged index and state, and makes the next disposal search everything again.\n\n" +
 			"Read-only commands work while a check runs. Commands that write wait for --lock-wait and then exit\n" +
 			"with 5, so give them a longer --lock-wait if you run checks on a schedule. If another process is\n" +
 			"already writing, the check blocks nobody and rebuilds nothing.\n\n" +

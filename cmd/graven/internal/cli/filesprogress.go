@@ -1,6 +1,9 @@
 package cli
 
-import "time"
+import (
+	"fmt"
+	"time"
+)
 
 // FilesProgress shows a job that knows how much of its work is done, but not how many files and bytes are to come. It
 // belongs to one goroutine.
@@ -36,6 +39,9 @@ func (p *FilesProgress) Share(done float64) {
 }
 
 func (p *FilesProgress) describe(spent time.Duration) string {
+	if p.files == 0 && p.share > 0 {
+		return fmt.Sprintf("%.0f %% done", 100*p.share) + TimeLeft(p.share, 1, time.Since(p.began))
+	}
 	return p.text(p.files, p.bytes, -1, spent) + TimeLeft(p.share, 1, time.Since(p.began))
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -50,7 +51,8 @@ func exportCommand(a *cli.App) *cobra.Command {
 			"in clear text.\n\n" +
 			"--data-subject writes every version of that subject's keys, appended values and rows with their\n" +
 			"trail, and lists the versions of those keys that are not the subject's. Proofs can name other keys,\n" +
-			"so they are added only with --audit-package.",
+			"so they are added only with --audit-package. --all-vaults writes a folder DIR/VAULT for each vault\n" +
+			"that has the subject.",
 		Example: "  graven export /tmp/then --prefix documents/ --at 2026-11-21\n  graven export /var/www/log --tlog\n  graven export handover --audit-package --prefix trades/",
 		Args:    cli.Args(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, argv []string) (err error) {
@@ -62,6 +64,11 @@ func exportCommand(a *cli.App) *cobra.Command {
 			}
 			if tlog && !audit.dates.IsZero() {
 				return cli.Usage("--tlog writes the entire current log and cannot be used with --since or --until")
+			}
+			if audit.allVaults {
+				return target.InEachVault(cmd.Context(), a, func(a *cli.App) error {
+					return exportPackage(cmd.Context(), a, filepath.Join(argv[0], a.Conf.Vault), prefix, at, &audit)
+				})
 			}
 			if audit.enabled || audit.subject != "" {
 				return exportPackage(cmd.Context(), a, argv[0], prefix, at, &audit)
@@ -137,6 +144,7 @@ func exportTree(ctx context.Context, a *cli.App, from datedSource, dir string, o
 	if folder := o.Prefix + "/"; r.Skipped > 0 && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/") && from.hasPrefix(folder) {
 		a.Talk("note: the prefix does not end with /; to export that folder, use --prefix %s", cli.Quote(cli.FormatKey([]byte(folder))))
 	}
+	warnOfSpellings(a, from.View, o.Prefix)
 	noteOmissions(ctx, a, from, []byte(o.Prefix))
 	seq, links := from.Seq(), ""
 	out := map[string]any{"files": r.Files, "bytes": r.Bytes, "skipped": r.Skipped, "damaged": r.Damaged, "seq": seq}

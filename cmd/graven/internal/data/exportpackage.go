@@ -19,6 +19,7 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/timestamps"
 	"graven/internal/format/errreason"
+	"graven/internal/service/othervaults"
 	"graven/record/retention"
 	"graven/record/stamping"
 	"graven/sql/changes"
@@ -27,6 +28,7 @@ import (
 // packageFlags are the flags of export that select for a package.
 type packageFlags struct {
 	enabled, withLog, unsigned bool
+	allVaults                  bool
 	dates                      retention.Dates
 	hold, subject              string
 	tables                     []string
@@ -37,6 +39,7 @@ func (p *packageFlags) register(cmd *cobra.Command) {
 	f.BoolVar(&p.enabled, "audit-package", false, "write an audit package: files, audit trail, proofs and a signed report")
 	f.StringVar(&p.hold, "hold", "", "with --audit-package: only what the legal holds of this matter cover")
 	f.StringVar(&p.subject, "data-subject", "", "only the values of this person, with all their versions")
+	f.BoolVar(&p.allVaults, "all-vaults", false, "with --data-subject: export from every vault that has the subject, each to a folder of its name")
 	cli.DatesFlags(cmd)
 	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
 	f.BoolVar(&p.withLog, "with-log", false, "with --audit-package: add all records of the log, which proves a hold on a class or a data subject complete")
@@ -49,6 +52,9 @@ func (p *packageFlags) check(cmd *cobra.Command) error {
 		if !p.enabled && cmd.Flags().Changed(name) {
 			return cli.Usage("--%s requires --audit-package", name)
 		}
+	}
+	if p.allVaults && (p.subject == "" || len(p.tables) > 0 || cmd.Flags().Changed("at")) {
+		return cli.Usage("--all-vaults requires --data-subject, and cannot be used with --table or --at")
 	}
 	mode := "audit-package"
 	if cmd.Flags().Changed("data-subject") {
@@ -106,7 +112,7 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	if p.subject != "" && errors.Is(err, graven.ErrNotFound) {
 		// The erasure's error also names what the vault has of the person from before a binding.
 		if _, searched := planErasure(ctx, a, p.subject); errors.Is(searched, graven.ErrNotFound) {
-			return cli.WithHint(searched, "Data from before a binding has no subject. Export it by its prefix or table.")
+			return cli.WithHint(othervaults.ForExport(searched), "Data from before a binding has no subject. Export it by its prefix or table.")
 		}
 	}
 	if err != nil {
@@ -115,6 +121,7 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	if p.subject != "" {
 		warnOfUnattributed(ctx, a, p.subject)
 	}
+	warnOfKeptOmissions(ctx, a, report)
 	return printPackage(a, dir, report, !r.options.Unsigned, p.enabled)
 }
 
@@ -231,8 +238,11 @@ func writePackage(ctx context.Context, a *cli.App, r *packageRequest, folder *ex
 
 // planErasure searches for all data of a subject, and changes nothing.
 func planErasure(ctx context.Context, a *cli.App, subject string) (r *retention.Report, err error) {
-	err = target.WithLedger(ctx, a, true, func(v target.Ledger) (err error) {
+	err = target.WithOtherVaults(ctx, a, true, func(v target.Ledger, others *othervaults.Search) (err error) {
 		r, err = v.Retention().Shred(ctx, retention.ShredRequest{DataSubject: subject, DryRun: true, Partial: true})
+		if others != nil {
+			err = others.Annotate(ctx, v.Name(), subject, r, err)
+		}
 		return err
 	})
 	return r, err
@@ -247,7 +257,9 @@ func warnOfUnattributed(ctx context.Context, a *cli.App, subject string) {
 		return
 	}
 	for _, text := range r.Warnings {
-		if errreason.IsReadableWarning(text) {
+		if vault, has := othervaults.Named(text); has {
+			a.Warn(othervaults.ExportAdvice(vault))
+		} else if errreason.IsReadableWarning(text) {
 			a.Talk("warning: review this for the request too: %s", cli.OneLine(text))
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"sync"
 
 	"graven"
 	"graven/audit/pack"
@@ -20,11 +21,14 @@ func downloadPackage(ctx context.Context, a *cli.App, r *packageRequest, folder 
 		if err := r.resolve(a, v.View()); err != nil {
 			return err
 		}
+		arrives := sync.OnceFunc(a.NewProgress("").AwaitServer("selecting the records"))
+		defer arrives()
 		bar := a.NewFilesProgress("verified")
 		defer bar.End()
 		request := client.PackageRequest{Selection: r.selection, At: r.options.At.At, Unsigned: r.options.Unsigned, DataSubject: r.subject}
 		request.Verified, request.VerifiedShare = bar.Files, bar.Share
 		result, err := v.(*target.Remote).Client.AuditPackage(ctx, request, func(archive io.Reader) (fs.FS, error) {
+			arrives()
 			return folder.FS(), folder.Unpack(ctx, archive, r.options.Progress)
 		})
 		if err == nil {

@@ -73,3 +73,16 @@ func (in *valueInput) warnIfUnread(a *cli.App) {
 			cli.Quote(in.argv[0])))
 	}
 }
+
+// warnIfTwoFiles notices a pattern such as *.txt that a shell has expanded to two names. The first becomes the key.
+func (in *valueInput) warnIfTwoFiles(a *cli.App) {
+	if in.at != 1 {
+		return
+	}
+	key, errKey := os.Stat(in.argv[0])
+	file, errFile := os.Stat(in.argv[1])
+	if errKey == nil && errFile == nil && key.Mode().IsRegular() && file.Mode().IsRegular() && !os.SameFile(key, file) {
+		a.Warn(fmt.Sprintf("the key %s is also a file, but it gets the bytes of %s, and that file is not stored; to store several files, use graven import",
+			cli.Quote(in.argv[0]), cli.Quote(in.argv[1])))
+	}
+}

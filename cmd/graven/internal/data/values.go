@@ -57,6 +57,7 @@ func stage(ctx context.Context, a *cli.App, argv []string, i int, id string, key
 		if err := in.open(ctx, a); err != nil {
 			return err
 		}
+		in.warnIfTwoFiles(a)
 	}
 	return target.WithKeyValues(ctx, a, false, func(v target.Ledger) error {
 		if err := askFiling(v, id, key, f); err != nil {

@@ -124,6 +124,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 	} else {
 		a.Talk("The dates narrow the hold to what records %d to %d wrote, so far.", ends[0], ends[1]-1)
 	}
+	a.Talk("It also keeps a file that was imported with --metadata if its recorded modification time is within the dates.")
 }
 
 func prefixCoverage(w target.View, prefix string) coverage {
@@ -198,17 +199,21 @@ func sayEarlierVersions(a *cli.App, s retention.Scope) {
 }
 
 // changeScope is [change] for a command that selects values, and then says what they are.
-func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, fn changeFunc) error {
-	return withScope(ctx, a, s, func(v target.Ledger) error { return changeScopeIn(ctx, a, v, reason, s, fn) })
+func changeScope(ctx context.Context, a *cli.App, reason string, s *retention.Scope, others respelled, fn changeFunc) error {
+	return withScope(ctx, a, s, func(v target.Ledger) error { return changeScopeIn(ctx, a, v, reason, s, others, fn) })
 }
 
 // changeScopeIn is changeScope for an open vault and a resolved scope.
-func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, s *retention.Scope, fn changeFunc) error {
+func changeScopeIn(ctx context.Context, a *cli.App, v target.Ledger, reason string, s *retention.Scope, others respelled, fn changeFunc) error {
 	return changeIn(ctx, a, v, reason, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-		seq, err := fn(ctx, m, by)
+		seq, err := fn(namingOtherVaults(ctx, a, s), m, by)
 		if err == nil {
 			s, dates := s.Dates()
-			if c := coverageOf(ctx, v, s); dates.IsZero() || c.empty { // its count ignores the dates
+			c, found := coverageOf(ctx, v, s), others.say(ctx, a, v, s)
+			if c.empty && found {
+				c.known = false // the spelling is no typing error
+			}
+			if dates.IsZero() || c.empty { // its count ignores the dates
 				c.say(a, s)
 			}
 			if !dates.IsZero() {
@@ -233,6 +238,7 @@ func previewEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
 			c.text = "no current value"
 		}
 		c.sayDeleted(a)
+		missesRespelled.say(ctx, a, v, s)
 		f := forecastEvent(ctx, v.Retention(), s)
 		return a.Print(map[string]any{"dry_run": true, "scope": s, "selects": c.text, "effect": f.effect}, func(w io.Writer) {
 			fmt.Fprintf(w, "dry run: %s selects %s\n%v\n", cli.OneLine(s.String()), c.text, f)

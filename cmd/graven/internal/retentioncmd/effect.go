@@ -42,15 +42,12 @@ func bindAction(b retention.Binding) retention.Action {
 }
 
 func forecastEvent(ctx context.Context, m retention.Manager, s retention.Scope) forecast {
-	if s.Kind == retention.OfDataSubject {
-		r, err := m.Shred(ctx, retention.ShredRequest{DataSubject: s.Value, DryRun: true})
-		if errors.Is(err, graven.ErrNotFound) {
-			return forecast{effect: &retention.Effect{}}
-		}
-		if err != nil {
-			return forecast{err: err}
-		}
-		s = retention.Scope{Kind: retention.OfPseudonym, Value: r.Pseudonym}
+	s, err := storedScope(ctx, m, s)
+	if errors.Is(err, graven.ErrNotFound) {
+		return forecast{effect: &retention.Effect{}}
+	}
+	if err != nil {
+		return forecast{err: err}
 	}
 	return forecastOf(ctx, m, retain.OverrideAction(retain.EventPrefix+retain.ScopeText(s), &retain.Note{}))
 }

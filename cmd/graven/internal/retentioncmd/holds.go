@@ -33,10 +33,17 @@ func holdCommand(a *cli.App) *cobra.Command {
 	}, holdListCommand(a), placeCommand(a), releaseCommand(a), holdConfirmCommand(a))
 }
 
-// checkHold refuses a bad matter or a missing reason before the store is opened.
-func checkHold(matter, reason string) error {
+func checkMatter(matter string) error {
 	if err := retention.CheckMatter(matter); err != nil {
 		return cli.Usage("%w", err)
+	}
+	return nil
+}
+
+// checkHold refuses a bad matter or a missing reason before the store is opened.
+func checkHold(matter, reason string) error {
+	if err := checkMatter(matter); err != nil {
+		return err
 	}
 	if strings.TrimSpace(reason) == "" {
 		return cli.Usage("--reason TEXT is missing: placing and releasing a legal hold each require one")
@@ -47,12 +54,13 @@ func checkHold(matter, reason string) error {
 func placeCommand(a *cli.App) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
-		Use:   "place MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] --reason TEXT",
+		Use:   "place MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] [--all-vaults] --reason TEXT",
 		Short: "Place a legal hold",
 		Long: "Keep the selected values, present and future, until MATTER is released. Run the command again to add\n" +
 			"another selection to the same matter.\n\n" +
 			"--since and --until narrow the selection to what was written in that range, and alone they select from\n" +
-			"the whole vault. They do not end the hold. A held table stays held when it is renamed or dropped.\n\n" +
+			"the whole vault. They do not end the hold. A file that was imported with --metadata is also kept if its\n" +
+			"modification time is in the range. A held table stays held when it is renamed or dropped.\n\n" +
 			"The matter and the reason are stored in clear text and can never be erased, so keep personal data out\n" +
 			"of them. Of a data subject, only a pseudonym is stored.\n\n" +
 			"A hold switches retention on for the vault, and Graven 0.1.0 then opens the vault read-only. After a\n" +
@@ -76,13 +84,20 @@ func placeCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return withScope(cmd.Context(), a, s, func(v target.Ledger) error { return placeHold(cmd.Context(), a, v, argv[0], reason, s) })
+		return inChosenVaults(cmd, a, func(a *cli.App) error {
+			err := withScope(cmd.Context(), a, s, func(v target.Ledger) error { return placeHold(cmd.Context(), a, v, argv[0], reason, s) })
+			if coversAllVaults(cmd) && errors.Is(err, graven.ErrConflict) { // so the command can be repeated for a new vault
+				a.Talk("%s", cli.OneLine(err.Error()))
+				return nil
+			}
+			return err
+		})
 	}
 	return cmd
 }
 
 func placeHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reason string, s *retention.Scope) error {
-	return changeScopeIn(ctx, a, v, reason, s, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
+	return changeScopeIn(ctx, a, v, reason, s, keepsRespelled, func(ctx context.Context, _ retention.Manager, by retention.Change) (uint64, error) {
 		seq, warnings, err := target.PlaceHold(ctx, v, matter, *s, by)
 		if err != nil {
 			return seq, err
@@ -94,41 +109,6 @@ func placeHold(ctx context.Context, a *cli.App, v target.Ledger, matter, reason 
 		}
 		return seq, nil
 	})
-}
-
-func releaseCommand(a *cli.App) *cobra.Command {
-	var reason string
-	cmd := &cobra.Command{
-		Use:   "release MATTER [" + scopeSynopsis + "] [--since TIME] [--until TIME] --reason TEXT",
-		Short: "Release a legal hold",
-		Long: "Release every hold of MATTER. With a selection, release only the hold that was placed with the same\n" +
-			"selection and dates. Periods and the holds of other matters still apply.",
-		Example: "  graven hold release case-17 --reason settled\n  graven hold release case-17 --prefix t/ --reason 'out of scope'",
-		Args:    cli.Args(cobra.ExactArgs(1)),
-	}
-	scope := addScopeFlags(cmd)
-	cli.DatesFlags(cmd)
-	cmd.Flags().Lookup("all").Usage = "select the hold that was placed with --all"
-	reasonFlag(cmd, &reason)
-	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
-		s, err := scope.dated(a)
-		if err == nil {
-			err = checkHold(argv[0], reason)
-		}
-		if err != nil {
-			return err
-		}
-		return change(cmd.Context(), a, reason, s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			seq, err := m.ReleaseHold(ctx, argv[0], s, by)
-			if err == nil && s == nil {
-				a.Talk("The legal hold %q is released.", argv[0])
-			} else if err == nil {
-				a.Talk("The legal hold %q is released for %s.", argv[0], cli.OneLine(s.String()))
-			}
-			return seq, notFound(err, "See the holds that are in force with: graven hold list. To release all of a matter, give no selection.")
-		})
-	}
-	return cmd
 }
 
 func holdListCommand(a *cli.App) *cobra.Command {

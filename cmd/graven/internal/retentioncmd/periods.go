@@ -114,7 +114,7 @@ func keptText(v retention.Version, clock string) string {
 func extendCommand(a *cli.App) *cobra.Command {
 	var until, reason string
 	cmd := &cobra.Command{
-		Use:   "extend (" + scopeSynopsis + ") --until DATE [--reason TEXT]",
+		Use:   "extend (" + scopeSynopsis + ") --until DATE [--all-vaults] [--reason TEXT]",
 		Short: "Keep some values at least until a date",
 		Long: "Keep the selected values at least until DATE, whatever their class says. That includes values that are\n" +
 			"written later. DATE is a date (its end in UTC), a time, or a period from now such as 2y.\n\n" +
@@ -135,16 +135,20 @@ func extendCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return changeScope(cmd.Context(), a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			seq, err := m.Extend(ctx, s, end, by)
-			if err == nil {
-				a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
-				sayEarlierVersions(a, s)
-			}
-			return seq, err
-		})
+		return inChosenVaults(cmd, a, func(a *cli.App) error { return extend(cmd.Context(), a, s, end, reason) })
 	}
 	return cmd
+}
+
+func extend(ctx context.Context, a *cli.App, s retention.Scope, end time.Time, reason string) error {
+	return changeScope(ctx, a, reason, &s, keepsRespelled, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		seq, err := m.Extend(ctx, s, end, by)
+		if err == nil {
+			a.Talk("The values of %s are kept at least until %s.\n%s", cli.OneLine(s.String()), formatEnd(end), clockNote(clockOf(ctx, m)))
+			sayEarlierVersions(a, s)
+		}
+		return seq, err
+	})
 }
 
 func parseEnd(text string, now time.Time) (time.Time, error) {
@@ -161,11 +165,12 @@ func eventCommand(a *cli.App) *cobra.Command {
 	var reason string
 	var dryRun bool
 	cmd := &cobra.Command{
-		Use:   "event (" + scopeSynopsis + ") [--reason TEXT | --dry-run]",
+		Use:   "event (" + scopeSynopsis + ") [--all-vaults] [--reason TEXT | --dry-run]",
 		Short: "Start the periods that wait for an event",
 		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
 			"concerns only classes that were set with --from-event. Each selection can have one event, which\n" +
-			"cannot be withdrawn. Values that are written to the selection later start their period at once.\n\n" +
+			"cannot be withdrawn. Values that are written to the selection later start their period at once, and\n" +
+			"their write warns of that.\n\n" +
 			"The prefix accounts/1 also selects accounts/17, so check a selection with --dry-run first.",
 		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'",
 		Args:    cli.Args(cobra.NoArgs),
@@ -178,20 +183,31 @@ func eventCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if dryRun {
-			return previewEvent(cmd.Context(), a, s)
-		}
-		return changeScope(cmd.Context(), a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-			effect := forecastEvent(ctx, m, s)
-			seq, err := m.Event(ctx, s, by)
-			defer effect.say(a, err)
-			if err == nil {
-				a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
+		return inChosenVaults(cmd, a, func(a *cli.App) error {
+			if coversAllVaults(cmd) {
+				if err := refuseIdleEvent(cmd.Context(), a, s); err != nil {
+					return err
+				}
 			}
-			return seq, err
+			if dryRun {
+				return previewEvent(cmd.Context(), a, s)
+			}
+			return recordEvent(cmd.Context(), a, s, reason)
 		})
 	}
 	return cmd
+}
+
+func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason string) error {
+	return changeScope(ctx, a, reason, &s, missesRespelled, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		effect := forecastEvent(ctx, m, s)
+		seq, err := m.Event(ctx, s, by)
+		defer effect.say(a, err)
+		if err == nil {
+			a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
+		}
+		return seq, err
+	})
 }
 
 func confirmClockCommand(a *cli.App) *cobra.Command {

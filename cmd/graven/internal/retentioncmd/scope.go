@@ -7,6 +7,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
 
@@ -29,6 +30,7 @@ func addScopeFlags(cmd *cobra.Command) scopeFlags {
 	f.String(string(retention.OfClass), "", "select all values of this class")
 	f.String(string(retention.OfDataSubject), "", "select the encrypted values of this data subject")
 	f.Bool("all", false, "select every value of the vault")
+	allVaultsFlag(cmd)
 	return scopeFlags{cmd, "--key, --prefix, --table, --class, --data-subject"}
 }
 
@@ -114,12 +116,29 @@ func resolve(ctx context.Context, v target.Ledger, s *retention.Scope) (err erro
 	return err
 }
 
-// withScope opens the chosen vault for writing, resolves s, and runs fn.
+// withScope opens the chosen vault for writing, resolves s, and runs fn. It names the other vaults of a data subject,
+// as a server does by itself.
 func withScope(ctx context.Context, a *cli.App, s *retention.Scope, fn func(target.Ledger) error) error {
-	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
+	return target.WithOtherVaults(ctx, a, false, func(v target.Ledger, others *othervaults.Search) error {
 		if err := resolve(ctx, v, s); err != nil {
 			return err
 		}
+		if others != nil && s != nil {
+			a.Warn(others.Uncovered(ctx, v.Name(), *s)...)
+		}
 		return fn(v)
 	})
+}
+
+// storedScope replaces the name of a data subject with its pseudonym. That requires an encrypted value of the subject.
+func storedScope(ctx context.Context, m retention.Manager, s retention.Scope) (retention.Scope, error) {
+	inner, dates := s.Dates()
+	if inner.Kind != retention.OfDataSubject {
+		return s, nil
+	}
+	r, err := m.Shred(ctx, retention.ShredRequest{DataSubject: inner.Value, DryRun: true})
+	if err != nil {
+		return s, err
+	}
+	return retention.Scope{Kind: retention.OfPseudonym, Value: r.Pseudonym}.During(dates), nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,7 @@ import (
 func shredCommand(a *cli.App) *cobra.Command {
 	var r retention.ShredRequest
 	cmd := &cobra.Command{
-		Use:   "shred (--data-subject SUBJECT [--partial] | --expired) [--class CLASS] [--dry-run] [--reason TEXT]",
+		Use:   "shred (--data-subject SUBJECT [--partial] [--all-vaults] | --expired) [--class CLASS] [--dry-run] [--reason TEXT]",
 		Short: "Erase encrypted values by destroying their data keys",
 		Long: "Destroy the data keys of one data subject, or those whose values have all outlived the period of their\n" +
 			"class. The values can then no longer be read in this store, its replicas or its ledger backups. This\n" +
@@ -31,7 +32,8 @@ func shredCommand(a *cli.App) *cobra.Command {
 			"takes a stamp first. --dry-run only assumes one.\n\n" +
 			"The report says what is gone, what is blocked and why, and where copies of the keys may remain. Run\n" +
 			"the command again for a subject to see what is still pending. It also names the other vaults of the\n" +
-			"store that have the subject.\n\n" +
+			"store that have the subject. --all-vaults shreds in each, and without --partial in none if one of them\n" +
+			"must keep a value.\n\n" +
 			"Shredding does not erase keys, actors, times, sizes, media types, indexed columns, or values that\n" +
 			"were written without encryption.",
 		Example: "  graven shred --data-subject c-4711 --dry-run\n  graven shred --data-subject c-4711 --reason 'request 2031-114'\n" +
@@ -44,23 +46,13 @@ func shredCommand(a *cli.App) *cobra.Command {
 			if r.Expired && r.Partial {
 				return cli.Usage("--partial applies only to --data-subject; --expired always shreds what is free")
 			}
-			return target.WithOtherVaults(cmd.Context(), a, r.DryRun, func(v target.Ledger, others *othervaults.Search) (err error) {
-				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
+			all := coversAllVaults(cmd)
+			if all && r.DataSubject != "" && !r.Partial && !r.DryRun {
+				if err := refuseKeptAnywhere(cmd.Context(), a, r); err != nil {
 					return err
 				}
-				if !r.DryRun {
-					stampFirst(cmd.Context(), a, v)
-				}
-				report, err := shred(cmd.Context(), v, r)
-				if err = askApprover(a, err); others != nil {
-					err = others.Annotate(cmd.Context(), v.Name(), r.DataSubject, report, err)
-				}
-				err = notFound(err, "Check the spelling, --class and --vault. Only values that were written with a data subject can be shredded by one.")
-				if report == nil {
-					return err
-				}
-				return errors.Join(err, printReport(a, report, r))
-			})
+			}
+			return inChosenVaults(cmd, a, func(a *cli.App) error { return shredVault(cmd.Context(), a, r, all) })
 		},
 	}
 	f := cmd.Flags()
@@ -69,8 +61,35 @@ func shredCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&r.Class, "class", "", "shred only values of this class")
 	f.BoolVar(&r.Partial, "partial", false, "shred the subject's free values even if others must be kept")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be shredded and what blocks it, and change nothing")
+	allVaultsFlag(cmd)
 	reasonFlag(cmd, &r.Reason)
 	return cmd
+}
+
+// shredVault shreds in the chosen vault, and prints the report. isOneOfAll is set if the other vaults get their turn too.
+func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOneOfAll bool) error {
+	return target.WithOtherVaults(ctx, a, r.DryRun, func(v target.Ledger, others *othervaults.Search) (err error) {
+		if r.Change, err = target.Author(a, v, r.Reason); err != nil {
+			return err
+		}
+		if !r.DryRun {
+			stampFirst(ctx, a, v)
+		}
+		report, err := shred(ctx, v, r)
+		if err = askApprover(a, err); others != nil && !isOneOfAll {
+			err = others.Annotate(ctx, v.Name(), r.DataSubject, report, err)
+		}
+		err = notFound(err, "Check the spelling, --class and --vault. Only values that were written with a data subject can be shredded by one.")
+		if report == nil {
+			return err
+		}
+		vault := ""
+		if isOneOfAll {
+			vault = v.Name()
+			report.Warnings = slices.DeleteFunc(report.Warnings, func(text string) bool { _, namesVault := othervaults.Named(text); return namesVault })
+		}
+		return errors.Join(err, printReport(a, vault, report, r))
+	})
 }
 
 // shred carries out a request. A refusal comes with its report.
@@ -81,12 +100,17 @@ func shred(ctx context.Context, v target.Ledger, r retention.ShredRequest) (*ret
 // notErased is what no shred removes.
 var notErased = []string{"keys", "actors", "times", "sizes", "media types", "indexed columns", "values written without encryption", "copies that readers have made"}
 
-func printReport(a *cli.App, r *retention.Report, request retention.ShredRequest) error {
+// printReport names the vault unless that is empty.
+func printReport(a *cli.App, vault string, r *retention.Report, request retention.ShredRequest) error {
 	out := struct {
+		Vault string `json:"vault,omitempty"`
 		*retention.Report
 		NotErased []string `json:"notErased"`
-	}{r, notErased}
+	}{vault, r, notErased}
 	return a.Print(out, func(w io.Writer) {
+		if vault != "" {
+			field(w, "vault", "%s", vault)
+		}
 		if r.Pseudonym != "" {
 			field(w, "subject", "pseudonym %s", r.Pseudonym)
 		}

@@ -1,6 +1,7 @@
 package retentioncmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -8,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/maintenance/retentionadmin"
 	"graven/record/retention"
 )
 
@@ -35,7 +37,7 @@ func coverageCommand(a *cli.App) *cobra.Command {
 				}
 			}
 			return read(cmd.Context(), a, func(m retention.Manager) error {
-				c, err := m.(retention.Surveyor).Coverage(cmd.Context(), string(key))
+				c, err := countCoverage(cmd.Context(), a, m, string(key))
 				if err != nil {
 					return err
 				}
@@ -46,6 +48,16 @@ func coverageCommand(a *cli.App) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&prefix, "prefix", "", "count only the keys with this prefix")
 	return cmd
+}
+
+// countCoverage shows its progress, because without a prefix it reads the whole log.
+func countCoverage(ctx context.Context, a *cli.App, m retention.Manager, prefix string) (*retention.Coverage, error) {
+	bar := a.NewProgress("counted the values of")
+	defer bar.End()
+	if a.Conf.Server != "" {
+		defer bar.AwaitServer("counting the values")()
+	}
+	return m.(retention.Surveyor).Coverage(retentionadmin.WithProgress(ctx, bar.ShowRecords), prefix)
 }
 
 func printCoverage(w io.Writer, c *retention.Coverage) {

@@ -5,7 +5,6 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/lanes"
 	"graven/internal/service/othervaults"
 )
 
@@ -14,12 +13,7 @@ func WithOtherVaults(ctx context.Context, a *cli.App, readOnly bool, fn func(v L
 	if a.Conf.Server != "" {
 		return WithLedger(ctx, a, readOnly, func(v Ledger) error { return fn(v, nil) })
 	}
-	return WithVaultInStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
-		if lanes.IsLane(v) {
-			if err := limitToOwnLog(a, v, readOnly); err != nil {
-				return err
-			}
-		}
+	return withVaultAndStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {
 		return fn(Stored{v, a}, &othervaults.Search{Vaults: s.Vaults, Open: s.Vault})
 	})
 }

@@ -217,6 +217,9 @@ func runReads(ctx context.Context, a *cli.App, key []byte, o readsOptions) error
 		if err != nil {
 			return err
 		}
+		if o.summary { // it prints nothing before its end
+			list = withProgress(a.NewProgress("summed up"), w.Seq(), list)
+		}
 		n, sums := 0, readSums{}
 		for r, err := range list {
 			if err = errors.Join(err, ctx.Err()); errors.Is(err, graven.ErrDamaged) {

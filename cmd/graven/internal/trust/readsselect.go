@@ -41,3 +41,18 @@ func selectReads(ctx context.Context, w readView, key, prefix []byte, o readsOpt
 	}
 	return reads.Scan(w, scan), nil
 }
+
+// withProgress shows how far a list has come, which runs from the record last back to the first.
+func withProgress(bar *cli.ProgressBar, last uint64, list iter.Seq2[reads.Read, error]) iter.Seq2[reads.Read, error] {
+	return func(yield func(reads.Read, error) bool) {
+		defer bar.End()
+		for r, err := range list {
+			if err == nil {
+				bar.ShowRecords(last-r.Seq, last)
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
+}

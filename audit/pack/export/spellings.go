@@ -1,0 +1,24 @@
+package export
+
+import (
+	"fmt"
+	"slices"
+
+	"graven/internal/format/spelling"
+	"graven/record/retention"
+)
+
+// noteSpellings tells the recipient which names of the selection have other spellings. It does not say whether the vault
+// has such keys, which are outside what the exporter has asked to disclose.
+func (w *writer) noteSpellings() {
+	names := []string{string(w.report.Selection.Prefix)}
+	for _, s := range w.plan.Scopes {
+		if s, _ = s.Dates(); s.Kind == retention.OfPrefix || s.Kind == retention.OfKey {
+			names = append(names, s.Value)
+		}
+	}
+	if i := slices.IndexFunc(names, func(name string) bool { return spelling.Usual(name) != "" }); i >= 0 {
+		w.report.Notes = append(w.report.Notes, fmt.Sprintf("Names are compared byte by byte. The package has no keys that look like a selected one "+
+			"but have another Unicode spelling, such as %+.80q for %+.80q.", spelling.Usual(names[i]), names[i]))
+	}
+}

@@ -1,0 +1,51 @@
+package data
+
+// An export selects by bytes, so it says which keys it leaves out although they look the same.
+
+import (
+	"context"
+
+	"graven/audit/pack"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/format/spelling"
+	"graven/record/retention"
+)
+
+func warnOfSpellings(a *cli.App, w target.View, prefix string) {
+	others, err := target.OtherSpellings(w, prefix)
+	if err != nil {
+		a.Talk("warning: keys that look like %s but have another Unicode spelling are left out, and were not searched for: %s", cli.FormatKey([]byte(prefix)), cli.OneLine(err.Error()))
+	}
+	for _, other := range others {
+		a.Talk("warning: left out the keys that begin with another Unicode spelling of %s; export them too, with --prefix %s", cli.FormatKey([]byte(prefix)), target.ExactPrefix(other))
+	}
+}
+
+// warnOfKeptOmissions names what a package leaves out, although its prefix or its holds were probably meant to cover it.
+func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
+	prefix, matter := string(r.Selection.Prefix), r.Selection.Hold
+	if matter == "" && spelling.Usual(prefix) == "" {
+		return
+	}
+	err := target.WithLedger(ctx, a, true, func(v target.Ledger) error {
+		if warnOfSpellings(a, v.View(), prefix); matter == "" {
+			return nil
+		}
+		holds, err := v.Retention().Holds(ctx, r.Position)
+		isDated := false
+		for _, h := range holds {
+			s, dates := h.Scope.Dates()
+			if isDated = isDated || h.Matter == matter && !dates.IsZero(); h.Matter == matter && (s.Kind == retention.OfPrefix || s.Kind == retention.OfKey) {
+				warnOfSpellings(a, v.View(), s.Value)
+			}
+		}
+		if isDated && r.Omitted > 0 {
+			a.Talk("note: the package selects by the dates of the writes. The hold also keeps imported files whose recorded modification time is within its dates; omitted.jsonl lists them among the others")
+		}
+		return err
+	})
+	if err != nil {
+		a.Talk("warning: keys with another Unicode spelling are left out, and were not searched for: %s", cli.OneLine(err.Error()))
+	}
+}

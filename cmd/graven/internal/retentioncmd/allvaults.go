@@ -1,0 +1,91 @@
+package retentioncmd
+
+// A person is not bound to one vault. Each command about a data subject names the others that have the subject, and can
+// act on all.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+	"graven/internal/service/othervaults"
+	"graven/internal/service/retentionwire"
+	"graven/record/retention"
+)
+
+const allVaultsName = "all-vaults"
+
+func allVaultsFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool(allVaultsName, false, "with --data-subject: do the same in every vault that has the subject")
+}
+
+func coversAllVaults(cmd *cobra.Command) bool {
+	all, _ := cmd.Flags().GetBool(allVaultsName) // the command has the flag
+	return all
+}
+
+// inChosenVaults runs a command in the chosen vault, or with --all-vaults in each.
+func inChosenVaults(cmd *cobra.Command, a *cli.App, run func(in *cli.App) error) error {
+	switch {
+	case !coversAllVaults(cmd):
+		return run(a)
+	case !cmd.Flags().Changed(string(retention.OfDataSubject)):
+		return cli.Usage("--all-vaults requires --data-subject")
+	}
+	return target.InEachVault(cmd.Context(), a, run)
+}
+
+// namingOtherVaults returns a context for a change of a scope. It prints the server's warnings about the other vaults of
+// a data subject. The command finds the remaining warnings by itself.
+func namingOtherVaults(ctx context.Context, a *cli.App, s *retention.Scope) context.Context {
+	if s == nil {
+		return ctx
+	}
+	if inner, _ := s.Dates(); inner.Kind != retention.OfDataSubject {
+		return ctx
+	}
+	return retentionwire.WithWarnings(ctx, func(texts ...string) {
+		a.Warn(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return !othervaults.IsWarning(text) })...)
+	})
+}
+
+// refuseIdleEvent keeps --all-vaults from recording an event, which is for good, in a vault that it does not concern.
+func refuseIdleEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
+	return read(ctx, a, func(m retention.Manager) error {
+		o, err := m.Overview(ctx)
+		if err != nil {
+			return err
+		}
+		if !slices.ContainsFunc(o.Classes, func(c retention.Class) bool { return c.FromEvent }) {
+			return fmt.Errorf("a class that waits for an event: %w", graven.ErrNotFound)
+		}
+		_, err = m.Shred(ctx, retention.ShredRequest{DataSubject: s.Value, DryRun: true})
+		return err
+	})
+}
+
+// refuseKeptAnywhere makes a shred in all vaults erase nothing while one of them must keep a value of the subject, or
+// cannot be asked.
+func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredRequest) error {
+	r.DryRun = true
+	a.Talk("Searching all vaults for what must be kept.")
+	err := target.InEachVault(ctx, a, func(in *cli.App) error {
+		return read(ctx, in, func(m retention.Manager) error {
+			report, err := m.Shred(ctx, r)
+			if err == nil && len(report.Blocked) > 0 {
+				err = fmt.Errorf("%w: %s of the subject must be kept: %s", graven.ErrDenied, countValues(report.Blocked), report.Blocked[0].Rules[0].Text)
+			}
+			return err
+		})
+	})
+	if err != nil && !errors.Is(err, graven.ErrNotFound) && ctx.Err() == nil {
+		return cli.WithHint(err, "Nothing was shredded in any vault. See all that blocks it with --dry-run.")
+	}
+	return err
+}

@@ -1,0 +1,54 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/othervaults"
+	"graven/reads"
+)
+
+// InEachVault runs a command about a data subject in every vault of the store or the server, except read ledgers. A vault
+// in which it ends with [graven.ErrNotFound] does not know the subject. Another failure does not stop the others, and is
+// returned at the end.
+func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) error {
+	if a.Conf.VaultFlag && a.Conf.LogKey == "" {
+		return cli.Usage("--all-vaults covers every vault; leave out --vault, unless it names the vault of --vkey")
+	}
+	list, err := Vaults(ctx, a)
+	if err != nil {
+		return err
+	}
+	if list.Gap == nil && list.Warning != "" {
+		a.Warn(list.Warning)
+	}
+	a.Mute(func(warning string) bool { _, namesVault := othervaults.Named(warning); return namesVault })
+	failures, done := slices.Clone(list.Elsewhere), 0
+	for _, name := range list.Names {
+		if _, isReadLedger := reads.Of(name); isReadLedger {
+			continue
+		}
+		a.Talk("vault %s:", name)
+		switch err := run(a.InAnyVault(name)); {
+		case err == nil:
+			done++
+		case ctx.Err() != nil:
+			return fmt.Errorf("vault %q, and those after it: %w", name, err)
+		case errors.Is(err, graven.ErrNotFound):
+			a.Talk("left out: %s", cli.OneLine(err.Error()))
+		default:
+			failures = append(failures, fmt.Errorf("vault %q: %w", name, err))
+		}
+	}
+	if err := errors.Join(append(failures, list.Gap)...); err != nil {
+		return fmt.Errorf("the command succeeded in %s, but not in all: %w", cli.CountOf(done, "vault"), err)
+	}
+	if done == 0 {
+		return cli.WithHint(fmt.Errorf("%w in any vault", graven.ErrNotFound), "Check the spelling of the data subject.")
+	}
+	return nil
+}
