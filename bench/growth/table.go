@@ -11,6 +11,7 @@ const (
 	listsFiles      = "it lists every block"
 	listsOmitted    = "it lists each change that the dates leave out"
 	listsTables     = "it reads the definition of every table"
+	everyPolicy     = "it reads every version of the policy, and each new stream adds one"
 	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
 
@@ -135,8 +136,10 @@ var officeJobs = []job{
 	// Changes to retention, and destruction.
 	do(both, "hold place a-{n} --prefix case/ --reason test"),
 	do(both, "hold place b-{n} --data-subject dee --reason test"),
+	do(local, "hold place e-{n} --data-subject dee --reason test --all-vaults"),
 	do(both, "hold place c-{n} --table rates --reason test").grows(listsTables, tables),
 	do(both, "hold place d-{n} --key case/1 --reason test"),
+	do(both, "hold release a-{n} --dry-run").after("hold place a-{n} --prefix case/ --reason test"),
 	do(both, "hold release a-{n} --reason test").after("hold place a-{n} --prefix case/ --reason test"),
 	do(both, "retention extend --prefix case/1 --until {n}-01-01 --reason test"),
 	do(both, "retention confirm-clock --reason test"),
@@ -161,7 +164,7 @@ var officeJobs = []job{
 	// Copies that are up to date but for one change.
 	afterOnePut(local, "backup backup").besides("backup/backup.txt").readsMore(everyDataKey),
 	afterOnePut(remote, "backup fetched --vault main").besides("fetched/backup.txt"),
-	afterOnePut(local, "keyring backup keys --recovery-key recovery.pub"),
+	afterOnePut(local, "keyring backup keys --recovery-key recovery.pub").grows(everyDataKey, records),
 	afterOnePut(local, "sync store mirror --vault main"),
 	afterOnePut(remote, "sync {url} follower --vault main"),
 	afterOnePut(remote, "audit {url}/log/main --dir audit --once --vkey @main.vkey"),
@@ -171,9 +174,10 @@ var officeJobs = []job{
 	do(local, "check").grows(readsEverything, records),
 
 	// Reports on reads. They are the last commands, because through a server they are recorded as reads themselves.
-	do(both, "reads case/1"),
-	do(both, "reads config/hot --limit 10"),
-	do(both, "reads --by nobody"),
+	do(local, "reads case/1"),
+	do(remote, "reads case/1").grows("it lists the reads of the whole log, and the scans above have added one for each page", records),
+	do(both, "reads config/hot --limit 10").grows(everyPolicy, streams),
+	do(both, "reads --by nobody").grows(everyPolicy, streams),
 	do(local, "reads --case inquiry").grows("only the event itself names its case", records),
 	do(both, "reads --since {begin} --until {end}"),
 	do(local, "reads --prefix case/"),
@@ -186,7 +190,7 @@ var officeJobs = []job{
 	do(api, "GET /readyz"),
 	do(api, "GET /status"),
 	do(api, "GET /vaults"),
-	do(debug, "GET /metrics"),
+	do(debug, "GET /metrics").grows("it lists them", streams),
 	do(api, "GET /log/main/checkpoint"),
 	do(api, "GET /values/main/case/1"),
 	do(api, "GET /values/main/config/hot?seq={record}"),
