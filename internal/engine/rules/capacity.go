@@ -2,25 +2,12 @@ package rules
 
 import (
 	"fmt"
-	"strings"
 
+	"graven/internal/format/streamlimit"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
 )
-
-// MaxStreams bounds the event streams that each have their own entry in the policy, which any writer can add.
-const MaxStreams = 1000
-
-// ListedStreams counts the write-once prefixes of event streams.
-func ListedStreams(once []string) (count int) {
-	for _, prefix := range once {
-		if strings.HasPrefix(prefix, events.Prefix) {
-			count++
-		}
-	}
-	return count
-}
 
 // CapacityWarnings names each limit of the policy that it has reached by half.
 func (p *Policy) CapacityWarnings() (warnings []string) {
@@ -28,9 +15,9 @@ func (p *Policy) CapacityWarnings() (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("the policy has %d bytes, and cannot grow beyond %d; remove the actors and keys that no longer write", len(p.Text), MaxPolicy))
 	}
 	_, coversAll := p.WritesOnce(append([]byte{record.SpaceUser}, events.Prefix...))
-	if streams := ListedStreams(p.Once); streams >= MaxStreams/2 && !coversAll {
+	if streams := streamlimit.Listed(p.Once); streams >= streamlimit.Max/2 && !coversAll {
 		warnings = append(warnings, fmt.Sprintf(`the policy lists %d event streams, and a new one is refused at %d; to lift that limit, run "graven policy set --once %s"`,
-			streams, MaxStreams, events.Prefix))
+			streams, streamlimit.Max, events.Prefix))
 	}
 	return warnings
 }

@@ -140,6 +140,22 @@ func IsReadableWarning(warning string) bool {
 	return Says(warning, " readable", "cannot be shredded")
 }
 
+// HasSubject follows the name of another vault in each warning that it has a data subject.
+const HasSubject = " has readable values of the subject"
+
+// VaultWithSubject returns the vault that such a warning names. ok is false for any other text.
+func VaultWithSubject(warning string) (vault string, ok bool) {
+	head, _, found := strings.Cut(warning, HasSubject)
+	vault, err := strconv.Unquote(strings.TrimPrefix(head, "vault "))
+	return vault, found && err == nil
+}
+
+// IsAboutOtherVaults recognizes a warning that another vault has a data subject, or was not searched for it.
+func IsAboutOtherVaults(warning string) bool {
+	_, has := VaultWithSubject(warning)
+	return has || strings.Contains(warning, " not searched for the subject")
+}
+
 // IsClockWarning recognizes a vault's warning about the host's clock.
 func IsClockWarning(warning string) bool { return Says(warning, " clock") }
 

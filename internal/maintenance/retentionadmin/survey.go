@@ -6,6 +6,7 @@ import (
 
 	"graven/internal/format/retain"
 	"graven/internal/maintenance/places"
+	"graven/internal/util/progress"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -36,7 +37,7 @@ func under(prefix string) retain.Selection {
 func (s *survey) each(ctx context.Context, selection retain.Selection, visit func(places.Place, retain.Use, retain.Protection)) error {
 	search := s.view.Search(ctx)
 	defer search.Close()
-	show := progressOf(ctx)
+	show := progress.Of(ctx)
 	for u, err := range search.Values(selection) {
 		if err = cmp.Or(err, ctx.Err()); err != nil {
 			return err

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/engine/rules"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
+	"graven/internal/format/streamlimit"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/events"
@@ -196,7 +196,7 @@ func checkUnused(v *graven.Vault, name string) error {
 		}
 	}
 	policy, _ := v.Policy()
-	if listed := rules.ListedStreams(policy.Once); listed >= rules.MaxStreams && !isWriteOnce(v, name) {
+	if listed := streamlimit.Listed(policy.Once); listed >= streamlimit.Max && !isWriteOnce(v, name) {
 		return fmt.Errorf(`%w: the policy lists %d streams; to have more, make all of them write-once with "graven policy set --once %s"`, graven.ErrDenied, listed, events.Prefix)
 	}
 	return nil

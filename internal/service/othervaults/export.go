@@ -3,7 +3,11 @@ package othervaults
 // An export learns of other vaults from the dry run of a shred, which every server offers. It must not pass on that
 // report's advice to erase.
 
-import "strings"
+import (
+	"strings"
+
+	"graven/internal/format/errreason"
+)
 
 // ExportAdvice is the warning of an export about another vault that has the subject.
 func ExportAdvice(vault string) string {
@@ -12,7 +16,7 @@ func ExportAdvice(vault string) string {
 
 // ForExport rewords an error of [Search.Annotate]. The result matches the same errors.
 func ForExport(err error) error {
-	return reworded{err, strings.ReplaceAll(err.Error(), hasValues+"; shred there too", hasValues+"; export them")}
+	return reworded{err, strings.ReplaceAll(err.Error(), errreason.HasSubject+"; shred there too", errreason.HasSubject+"; export them")}
 }
 
 type reworded struct {

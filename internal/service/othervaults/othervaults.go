@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/format/errreason"
 	"graven/reads"
 	"graven/record/retention"
 )
@@ -34,24 +35,8 @@ type holder struct {
 	blocked []retention.KeyReport
 }
 
-// hasValues follows the vault in each warning about a [holder]. Released servers send the same words.
-const hasValues = " has readable values of the subject"
-
 func (h holder) warning(format string, args ...any) string {
-	return "vault " + strconv.Quote(h.name) + hasValues + fmt.Sprintf(format, args...)
-}
-
-// Named returns the vault of a warning that says it has the subject. ok is false for any other text.
-func Named(warning string) (vault string, ok bool) {
-	head, _, found := strings.Cut(warning, hasValues)
-	vault, err := strconv.Unquote(strings.TrimPrefix(head, "vault "))
-	return vault, found && err == nil
-}
-
-// IsWarning reports whether a text is one of this package: about a vault that has the subject, or was not searched.
-func IsWarning(text string) bool {
-	_, has := Named(text)
-	return has || strings.Contains(text, " not searched for the subject")
+	return "vault " + strconv.Quote(h.name) + errreason.HasSubject + fmt.Sprintf(format, args...)
 }
 
 // Annotate adds warnings to the report of a shred in the vault own, and returns the shred's error. If that vault has

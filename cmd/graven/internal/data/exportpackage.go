@@ -257,7 +257,7 @@ func warnOfUnattributed(ctx context.Context, a *cli.App, subject string) {
 		return
 	}
 	for _, text := range r.Warnings {
-		if vault, has := othervaults.Named(text); has {
+		if vault, has := errreason.VaultWithSubject(text); has {
 			a.Warn(othervaults.ExportAdvice(vault))
 		} else if errreason.IsReadableWarning(text) {
 			a.Talk("warning: review this for the request too: %s", cli.OneLine(text))

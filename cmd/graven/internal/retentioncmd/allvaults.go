@@ -14,7 +14,8 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/othervaults"
+	"graven/internal/format/errreason"
+	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
 	"graven/record/retention"
 )
@@ -51,7 +52,7 @@ func namingOtherVaults(ctx context.Context, a *cli.App, s *retention.Scope) cont
 		return ctx
 	}
 	return retentionwire.WithWarnings(ctx, func(texts ...string) {
-		a.Warn(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return !othervaults.IsWarning(text) })...)
+		a.Warn(slices.DeleteFunc(slices.Clone(texts), func(text string) bool { return !errreason.IsAboutOtherVaults(text) })...)
 	})
 }
 
@@ -70,6 +71,15 @@ func refuseIdleEvent(ctx context.Context, a *cli.App, s retention.Scope) error {
 	})
 }
 
+// refuseIdleShred keeps --all-vaults from failing in a vault that cannot be written, but has nothing of the subject.
+func refuseIdleShred(ctx context.Context, a *cli.App, r retention.ShredRequest) error {
+	r.DryRun = true
+	return read(ctx, a, func(m retention.Manager) error {
+		_, err := m.Shred(ctx, r)
+		return err
+	})
+}
+
 // refuseKeptAnywhere makes a shred in all vaults erase nothing while one of them must keep a value of the subject, or
 // cannot be asked.
 func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredRequest) error {
@@ -78,10 +88,10 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 	err := target.InEachVault(ctx, a, func(in *cli.App) error {
 		return read(ctx, in, func(m retention.Manager) error {
 			report, err := m.Shred(ctx, r)
-			if err == nil && len(report.Blocked) > 0 {
-				err = fmt.Errorf("%w: %s of the subject must be kept: %s", graven.ErrDenied, countValues(report.Blocked), report.Blocked[0].Rules[0].Text)
+			if err != nil || len(report.Blocked) == 0 {
+				return err
 			}
-			return err
+			return fmt.Errorf("%w: %w", graven.ErrDenied, retain.Retained(countValues(report.Blocked)+" of the subject", report.Blocked[0].Rules))
 		})
 	})
 	if err != nil && !errors.Is(err, graven.ErrNotFound) && ctx.Err() == nil {

@@ -12,6 +12,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/format/errreason"
 	"graven/internal/service/othervaults"
 	"graven/record/retention"
 )
@@ -52,7 +53,14 @@ func shredCommand(a *cli.App) *cobra.Command {
 					return err
 				}
 			}
-			return inChosenVaults(cmd, a, func(a *cli.App) error { return shredVault(cmd.Context(), a, r, all) })
+			return inChosenVaults(cmd, a, func(a *cli.App) error {
+				if all && !r.DryRun {
+					if err := refuseIdleShred(cmd.Context(), a, r); err != nil {
+						return err
+					}
+				}
+				return shredVault(cmd.Context(), a, r, all)
+			})
 		},
 	}
 	f := cmd.Flags()
@@ -86,7 +94,7 @@ func shredVault(ctx context.Context, a *cli.App, r retention.ShredRequest, isOne
 		vault := ""
 		if isOneOfAll {
 			vault = v.Name()
-			report.Warnings = slices.DeleteFunc(report.Warnings, func(text string) bool { _, namesVault := othervaults.Named(text); return namesVault })
+			report.Warnings = slices.DeleteFunc(report.Warnings, func(text string) bool { _, namesVault := errreason.VaultWithSubject(text); return namesVault })
 		}
 		return errors.Join(err, printReport(a, vault, report, r))
 	})

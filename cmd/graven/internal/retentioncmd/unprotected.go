@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/maintenance/retentionadmin"
+	"graven/internal/util/progress"
 	"graven/record/retention"
 )
 
@@ -57,7 +57,7 @@ func countCoverage(ctx context.Context, a *cli.App, m retention.Manager, prefix 
 	if a.Conf.Server != "" {
 		defer bar.AwaitServer("counting the values")()
 	}
-	return m.(retention.Surveyor).Coverage(retentionadmin.WithProgress(ctx, bar.ShowRecords), prefix)
+	return m.(retention.Surveyor).Coverage(progress.With(ctx, bar.ShowRecords), prefix)
 }
 
 func printCoverage(w io.Writer, c *retention.Coverage) {

@@ -8,7 +8,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/othervaults"
+	"graven/internal/format/errreason"
 	"graven/reads"
 )
 
@@ -26,7 +26,7 @@ func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) e
 	if list.Gap == nil && list.Warning != "" {
 		a.Warn(list.Warning)
 	}
-	a.Mute(func(warning string) bool { _, namesVault := othervaults.Named(warning); return namesVault })
+	a.Mute(func(warning string) bool { _, namesVault := errreason.VaultWithSubject(warning); return namesVault })
 	failures, done := slices.Clone(list.Elsewhere), 0
 	for _, name := range list.Names {
 		if _, isReadLedger := reads.Of(name); isReadLedger {
