@@ -80,7 +80,7 @@ func TestImportDelete(t *testing.T) {
 		if after := l.ok("checkpoint").out; after != before {
 			l.Errorf("a dry run changed the vault:\n%s%s", before, after)
 		}
-		l.ok(line+" --exclude d/stays", "1 excluded, 2 deleted", `"d/stays" matches nothing`)
+		l.ok(line+" --exclude e/stays", "1 excluded, 2 deleted", `"e/stays" matches nothing`)
 		l.prints("list", "a a//no-file a/build/x a/moved/x a/new a/old.tmp a/stays ab/x")
 		l.prints(line, "")
 	})

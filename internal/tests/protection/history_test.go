@@ -190,13 +190,23 @@ func (h *history) write(by way, w write) {
 		h.events["refused"]++
 	case err != nil || added != 1 || !bytes.Equal(h.versions(w.key)[0].text, w.text):
 		h.T.Fatalf("the value is not stored: %v", err)
-	case warns != (len(warnings) > 0):
+	case (warns || h.isStranded(w.key)) != (len(warnings) > 0):
 		h.T.Fatalf("the warnings are %q, but the versions are %v", warnings, h.versions(w.key))
 	case warns:
 		h.events["warned"]++
 	default:
 		h.events[by.name]++
 	}
+}
+
+// isStranded reports whether a key's newest value expires in clear text, but its record has another class.
+func (h *history) isStranded(key string) bool {
+	v := h.versions(key)[0]
+	line, err := h.Vault.View().Record(v.seq)
+	h.Must(err)
+	parsed, err := record.Parse(line)
+	h.Must(err)
+	return key != "" && classes[v.class].keep > 0 && !v.encrypted() && parsed.Body.(*record.Tx).Class != v.class
 }
 
 func (h *history) deleteKey() {

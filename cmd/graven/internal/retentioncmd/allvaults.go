@@ -95,7 +95,7 @@ func refuseKeptAnywhere(ctx context.Context, a *cli.App, r retention.ShredReques
 		})
 	})
 	if err != nil && !errors.Is(err, graven.ErrNotFound) && ctx.Err() == nil {
-		return cli.WithHint(err, "Nothing was shredded in any vault. See all that blocks it with --dry-run.")
+		return fmt.Errorf("nothing was shredded in any vault, because %w", err)
 	}
 	return err
 }

@@ -45,7 +45,7 @@ func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) e
 		}
 	}
 	if err := errors.Join(append(failures, list.Gap)...); err != nil {
-		return fmt.Errorf("the command succeeded in %s, but not in all: %w", cli.CountOf(done, "vault"), err)
+		return fmt.Errorf("the command cannot cover all vaults: %w", err)
 	}
 	if done == 0 {
 		return cli.WithHint(fmt.Errorf("%w in any vault", graven.ErrNotFound), "Check the spelling of the data subject.")
