@@ -11,6 +11,7 @@ const (
 	listsFiles      = "it lists every block"
 	listsOmitted    = "it lists each change that the dates leave out"
 	listsTables     = "it reads the definition of every table"
+	listsScans      = "it lists the reads of the whole log, and the earlier jobs' scans have added one for each page"
 	everyPolicy     = "it reads every version of the policy, and each new stream adds one"
 	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
@@ -175,7 +176,7 @@ var officeJobs = []job{
 
 	// Reports on reads. They are the last commands, because through a server they are recorded as reads themselves.
 	do(local, "reads case/1"),
-	do(remote, "reads case/1").grows("it lists the reads of the whole log, and the scans above have added one for each page", records),
+	do(remote, "reads case/1").grows(listsScans, records),
 	do(both, "reads config/hot --limit 10").grows(everyPolicy, streams),
 	do(both, "reads --by nobody").grows(everyPolicy, streams),
 	do(local, "reads --case inquiry").grows("only the event itself names its case", records),
@@ -184,7 +185,8 @@ var officeJobs = []job{
 	do(local, "reads --refused"),
 	do(local, "reads --summary").grows("it counts all reads", records),
 	do(local, "reads --never --prefix case/"),
-	do(both, "reads case/1 --prove out-{n}"),
+	do(local, "reads case/1 --prove out-{n}"),
+	do(remote, "reads case/1 --prove out-{n}").grows(listsScans, records),
 
 	// Requests, among them those of the console's pages.
 	do(api, "GET /readyz"),
