@@ -18,7 +18,7 @@ func (w *writer) noteSpellings() {
 		}
 	}
 	if i := slices.IndexFunc(names, func(name string) bool { return spelling.Usual(name) != "" }); i >= 0 {
-		w.report.Notes = append(w.report.Notes, fmt.Sprintf("Names are compared byte by byte. The package has no keys that look like a selected one "+
+		w.report.Notes = append(w.report.Notes, fmt.Sprintf("Names are compared byte by byte. So a selected name does not select the keys that look the same "+
 			"but have another Unicode spelling, such as %+.80q for %+.80q.", spelling.Usual(names[i]), names[i]))
 	}
 }

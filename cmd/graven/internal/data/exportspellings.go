@@ -4,6 +4,7 @@ package data
 
 import (
 	"context"
+	"slices"
 
 	"graven/audit/pack"
 	"graven/cmd/graven/internal/cli"
@@ -12,12 +13,13 @@ import (
 	"graven/record/retention"
 )
 
-func warnOfSpellings(a *cli.App, w target.View, prefix string) {
+// warnOfSpellings leaves out the spellings that the export selects too.
+func warnOfSpellings(a *cli.App, w target.View, prefix string, selected ...string) {
 	others, err := target.OtherSpellings(w, prefix)
 	if err != nil {
 		a.Talk("warning: keys that look like %s but have another Unicode spelling are left out, and were not searched for: %s", cli.FormatKey([]byte(prefix)), cli.OneLine(err.Error()))
 	}
-	for _, other := range others {
+	for _, other := range slices.DeleteFunc(others, func(other string) bool { return slices.Contains(selected, other) }) {
 		a.Talk("warning: left out the keys that begin with another Unicode spelling of %s; export them too, with --prefix %s", cli.FormatKey([]byte(prefix)), target.ExactPrefix(other))
 	}
 }
@@ -33,12 +35,17 @@ func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
 			return nil
 		}
 		holds, err := v.Retention().Holds(ctx, r.Position)
+		var names []string
 		isDated := false
-		for _, h := range holds {
+		for _, h := range slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }) {
 			s, dates := h.Scope.Dates()
-			if isDated = isDated || h.Matter == matter && !dates.IsZero(); h.Matter == matter && (s.Kind == retention.OfPrefix || s.Kind == retention.OfKey) {
-				warnOfSpellings(a, v.View(), s.Value)
+			isDated = isDated || !dates.IsZero()
+			if s.Kind == retention.OfPrefix || s.Kind == retention.OfKey {
+				names = append(names, s.Value)
 			}
+		}
+		for _, name := range names {
+			warnOfSpellings(a, v.View(), name, names...)
 		}
 		if isDated && r.Omitted > 0 {
 			a.Talk("note: the package selects by the dates of the writes. The hold also keeps imported files whose recorded modification time is within its dates; omitted.jsonl lists them among the others")

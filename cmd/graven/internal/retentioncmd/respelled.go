@@ -28,10 +28,18 @@ func (applies respelled) say(ctx context.Context, a *cli.App, v target.Ledger, s
 		case c.empty && c.deleted == "":
 		case bool(applies):
 			found = true
-			a.Talk("It also covers another Unicode spelling that looks the same, %+q, which has %s.", other, c.text)
+			a.Talk("It also covers another Unicode spelling that looks the same, %+q, which has %s.%s", other, c.text, unlessOldServer(a))
 		default:
 			a.Talk("warning: this does not apply to another Unicode spelling that looks the same, which has %s; select that with --%s %s", c.text, s.Kind, target.ExactPrefix(other))
 		}
 	}
 	return found
+}
+
+// unlessOldServer qualifies a promise that only the program which writes the vault can keep.
+func unlessOldServer(a *cli.App) string {
+	if a.Conf.Server == "" {
+		return ""
+	}
+	return " That requires a server of 0.5.0 or later."
 }

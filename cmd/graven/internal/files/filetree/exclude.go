@@ -52,7 +52,7 @@ func ParsePattern(text string) (Pattern, error) {
 	if strings.HasSuffix(p.glob, "/**") {
 		p.glob += "/*" // what is in the folder, not the folder itself
 	}
-	p.glob = norm.NFC.String(escapeBraces(p.glob))
+	p.glob = escapeBraces(p.glob)
 	if !doublestar.ValidatePattern(p.glob) {
 		return p, errors.New(`it has an unclosed or empty [ ], or ends with \`)
 	}
@@ -97,7 +97,11 @@ func (p Pattern) match(name string, isDir bool) bool {
 	if !p.anchored {
 		name = path.Base(name)
 	}
-	return (isDir || !p.dirOnly) && doublestar.MatchUnvalidated(p.glob, norm.NFC.String(name))
+	if p.dirOnly && !isDir {
+		return false
+	}
+	// A wildcard can match only one spelling, as "Ja*" does a decomposed "Jäger".
+	return doublestar.MatchUnvalidated(p.glob, name) || doublestar.MatchUnvalidated(norm.NFC.String(p.glob), norm.NFC.String(name))
 }
 
 // excluded reports whether a pattern matches the path or a folder above it.
