@@ -32,7 +32,9 @@ func (f Finding) Because(err error) Finding {
 // NotRepaired adds to f that its repair has failed. verb is a participle, such as "rebuilt".
 func (f *Finding) NotRepaired(verb string, err error) {
 	f.What += "; it could not be " + verb + ": " + err.Error()
-	f.Facts.Unreadable = f.Facts.Unreadable || flaw.Unreadable(err)
+	cause := flaw.Of(err)
+	f.Facts.Unreadable = f.Facts.Unreadable || cause.Unreadable
+	f.Facts.NoHandles = f.Facts.NoHandles || cause.NoHandles
 }
 
 func (f Finding) String() string {

@@ -19,9 +19,7 @@ import (
 )
 
 func (c *checker) addDamage(d *block.Damage) {
-	f := BlockFinding(d)
-	c.noteUnreadable("blocks", f.Facts)
-	c.add(f)
+	c.add(BlockFinding(d))
 }
 
 // tableBytes is roughly the memory for verifying a block of so many artifacts.

@@ -351,12 +351,12 @@ func (c *checker) checkMark() error {
 }
 
 func (c *checker) find(file string, offset int64, format string, args ...any) {
-	c.noteCauses(args...)
 	c.add(base.Findingf(file, offset, format, args...))
 }
 
 // add takes a finding into the report, as one line: errors that were joined have several.
 func (c *checker) add(f base.Finding) {
+	c.noteCause(f.Facts)
 	f.What = strings.ReplaceAll(f.What, "\n", "; ")
 	c.report.Findings = append(c.report.Findings, f)
 }

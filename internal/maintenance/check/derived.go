@@ -134,7 +134,6 @@ func (c *checker) compare(name string, want []byte, always bool) {
 	if errors.Is(err, fs.ErrNotExist) {
 		f.What = "the file is missing"
 	} else if err != nil {
-		c.noteCauses(err)
 		f = base.Findingf(f.File, -1, "%v", err)
 	}
 	if v := cmp.Or(c.live, c.mirror); v != nil && c.broken == base.NoLimit && (always || c.opts.Rebuild) {

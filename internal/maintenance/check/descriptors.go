@@ -1,7 +1,6 @@
 package check
 
 import (
-	"errors"
 	"fmt"
 
 	"graven/internal/fsx"
@@ -10,20 +9,12 @@ import (
 
 // A file that could not be opened for lack of descriptors may be intact, and later findings may only follow from that.
 
-// noteCauses is called before a finding is added, with the values that it was made from.
-func (c *checker) noteCauses(causes ...any) {
-	for _, cause := range causes {
-		err, _ := cause.(error)
-		if errors.Is(err, fsx.ErrTooManyFiles) && c.reliable == nil {
-			c.reliable = new(len(c.report.Findings))
-		}
-	}
-}
+var errNoDescriptors = fmt.Errorf("the check did not finish: %w; raise the limit with ulimit -n", fsx.ErrTooManyFiles)
 
-// noteUnreadable is noteCauses for a finding that no longer has its error.
-func (c *checker) noteUnreadable(folder string, facts flaw.Facts) {
-	if facts.Unreadable && c.reliable == nil && MayRead(c.dir, folder) == nil {
-		c.noteCauses(fsx.ErrTooManyFiles)
+// noteCause is called with the facts of every finding, before the finding is added.
+func (c *checker) noteCause(facts flaw.Facts) {
+	if facts.NoHandles && c.reliable == nil {
+		c.reliable = new(len(c.report.Findings))
 	}
 }
 
@@ -33,5 +24,5 @@ func (c *checker) dropUnreliable() error {
 		return nil
 	}
 	c.report.Findings, c.chunked, c.unreachable = c.report.Findings[:*c.reliable], nil, nil
-	return fmt.Errorf("the check did not finish: %w; raise the limit with ulimit -n", fsx.ErrTooManyFiles)
+	return errNoDescriptors
 }

@@ -41,3 +41,49 @@ func TestTooFewDescriptorsAreNoDamage(t *testing.T) {
 		t.Error("no check ran out of descriptors")
 	}
 }
+
+// Which open fails first depends on how the parts of a check are scheduled. So each file is also refused on its own,
+// from each of its opens on.
+func TestOneFileWithoutADescriptorIsNoDamage(t *testing.T) {
+	mem, _ := vaulttest.Settled(t, 3)
+	run := func(refuses func(name string) bool) (*check.Report, error) {
+		var checking atomic.Bool
+		disk := fsx.Fault(mem.Clone(), func(c fsx.Call) error {
+			opens := c.Op == "open" || c.Op == "create" || c.Op == "readdir"
+			if opens && checking.Load() && refuses(c.Name) {
+				return fsx.ErrTooManyFiles
+			}
+			return nil
+		})
+		store, _ := vaulttest.OpenMain(t, disk, vaulttest.ScriptOptions())
+		defer store.Close()
+		checking.Store(true)
+		defer checking.Store(false)
+		return check.Run(t.Context(), store, "main", check.Options{})
+	}
+	opens := map[string]int{}
+	if _, err := run(func(name string) bool { opens[name]++; return false }); err != nil {
+		t.Fatal(err)
+	}
+	unfinished := 0
+	for file, count := range opens {
+		for allowed := range count {
+			left := allowed
+			report, err := run(func(name string) bool {
+				if name == file {
+					left--
+				}
+				return name == file && left < 0
+			})
+			if report != nil && report.Damaged() {
+				t.Errorf("after %d opens of %s: %v, %v", allowed, file, report.Findings, err)
+			}
+			if errors.Is(err, fsx.ErrTooManyFiles) {
+				unfinished++
+			}
+		}
+	}
+	if unfinished == 0 {
+		t.Error("no check ran out of descriptors")
+	}
+}

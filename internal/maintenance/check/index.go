@@ -67,7 +67,6 @@ func (c *checker) checkPages(read *derivedFiles) error {
 		}
 	}
 	for _, err := range read.inPages {
-		c.noteCauses(err)
 		var d *statestore.DamageError
 		if errors.As(err, &d) {
 			c.addDerived(base.Findingf(d.File, int64(d.Offset), "expected %s, got %s", d.Wanted, d.Got).Because(err))
@@ -100,7 +99,6 @@ func (c *checker) readPages(ctx context.Context, pages *statestore.Store) []erro
 
 // findDerived reports damage of a file that can be made again.
 func (c *checker) findDerived(file string, offset int64, format string, args ...any) {
-	c.noteCauses(args...)
 	c.addDerived(base.Findingf(file, offset, format, args...))
 }
 

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"graven/internal/engine/base"
@@ -67,6 +68,9 @@ func VerifySnapshot(ctx context.Context, v Vault, number uint64, o SnapshotOptio
 	}
 	if o.Replay {
 		c.replay()
+	}
+	if slices.ContainsFunc(c.report.Findings, func(f base.Finding) bool { return f.Facts.NoHandles }) {
+		return nil, errNoDescriptors
 	}
 	if ctx.Err() == nil && !v.Closed() {
 		c.remember(pass)

@@ -3,7 +3,6 @@ package check
 import (
 	"bytes"
 	"context"
-	"path"
 
 	"graven/internal/engine/base"
 	"graven/internal/engine/ledger"
@@ -46,7 +45,7 @@ func (c *checker) checkValueIndex(v *ledger.Ledger, ahead *valueIndexCheck) {
 		c.find(valueindex.Folder, -1, "%v", err)
 	}
 	for _, f := range faults {
-		c.noteUnreadable(path.Dir(f.File), f.Facts)
+		c.noteCause(f.Facts) // a repair reports its own outcome
 	}
 	if c.live != nil {
 		for _, f := range faults { // all of them first, so that no merge builds on one

@@ -64,7 +64,7 @@ func (s *checker) openToCheck(name string, report func(*Damage)) (f fsx.File, si
 	if errors.Is(err, fs.ErrNotExist) {
 		got = "nothing"
 	}
-	report(&Damage{File: s.files.path(name), What: "file", Wanted: "a regular file that can be read", Got: got, unreadable: flaw.Unreadable(err)})
+	report(&Damage{File: s.files.path(name), What: "file", Wanted: "a regular file that can be read", Got: got, cause: flaw.Of(err).Facts})
 	return nil, 0, false
 }
 
@@ -79,7 +79,7 @@ func (s *checker) CheckHealed(report func(*Damage)) {
 		if _, err := s.ReadHealed(id); err != nil && !errors.Is(err, ErrNotFound) { // else it went just now
 			var d *Damage
 			if !errors.As(err, &d) {
-				d = &Damage{File: s.files.path(name), What: "file", ID: id, Wanted: "a regular file that can be read", Got: err.Error(), unreadable: flaw.Unreadable(err)}
+				d = &Damage{File: s.files.path(name), What: "file", ID: id, Wanted: "a regular file that can be read", Got: err.Error(), cause: flaw.Of(err).Facts}
 			}
 			report(d)
 		}
@@ -186,7 +186,7 @@ func (s *blockDir) folder(top string, report func(*Damage), visit func(name stri
 	list := func(name string) []fsx.Entry {
 		entries, err := s.dir.ReadDir(name)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			report(&Damage{File: s.files.path(name), What: "file", Wanted: "a directory that can be read", Got: err.Error(), unreadable: flaw.Unreadable(err)})
+			report(&Damage{File: s.files.path(name), What: "file", Wanted: "a directory that can be read", Got: err.Error(), cause: flaw.Of(err).Facts})
 		}
 		return entries
 	}

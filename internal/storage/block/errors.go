@@ -61,7 +61,7 @@ type Damage struct {
 	// InArchive says that File is the location of an evicted block, so that nothing on this disk is at fault.
 	InArchive bool
 
-	unreadable bool // this process could not open the file
+	cause flaw.Facts // of the error with which the file could not be read
 }
 
 // Error says file, offset, what was wanted and what was found.
@@ -83,7 +83,7 @@ func (d *Damage) Is(target error) bool {
 
 // Flaw implements [flaw.Describer].
 func (d *Damage) Flaw() flaw.Damage {
-	facts := flaw.Facts{Unreadable: d.unreadable, Salvaged: d.Got == Lost, InArchive: d.InArchive}
+	facts := flaw.Facts{Unreadable: d.cause.Unreadable, NoHandles: d.cause.NoHandles, Salvaged: d.Got == Lost, InArchive: d.InArchive}
 	if d.What == "artifact" || d.What == "frame" {
 		facts.Value = d.ID
 	}

@@ -45,7 +45,7 @@ func Verify(file string, r io.ReaderAt, size int64, h Header, rec record.Block, 
 	}
 	got, err := hashFile(r, size)
 	if err != nil {
-		report(&Damage{File: file, What: "file", Wanted: "bytes that can be read", Got: err.Error(), unreadable: flaw.Unreadable(err)})
+		report(&Damage{File: file, What: "file", Wanted: "bytes that can be read", Got: err.Error(), cause: flaw.Of(err).Facts})
 	} else if got != rec.ID {
 		report(&Damage{File: file, What: "file", Wanted: rec.ID.String(), Got: got.String()})
 	}
@@ -81,7 +81,7 @@ func (a *audit) text(what string, off int64, want []byte) bool {
 }
 
 func (a *audit) unreadable(off int64, err error) {
-	a.report(&Damage{File: a.file, Offset: off, What: "file", Wanted: "bytes that can be read", Got: err.Error(), unreadable: flaw.Unreadable(err)})
+	a.report(&Damage{File: a.file, Offset: off, What: "file", Wanted: "bytes that can be read", Got: err.Error(), cause: flaw.Of(err).Facts})
 }
 
 // readTOC reads the lines of the table that make sense into known, and returns

@@ -35,6 +35,7 @@ type Facts struct {
 	Record     uint64    // 0 if unknown
 	Value      record.ID // zero if unknown
 	Unreadable bool      // this process could not open a file, which may be intact
+	NoHandles  bool      // the reason for Unreadable is that the process has too many open files
 	Salvaged   bool      // a salvage has marked the bytes as lost
 	InArchive  bool      // the archive's copy is at fault, and nothing on this disk
 }
@@ -56,6 +57,7 @@ func Of(args ...any) Damage {
 		d.add(arg)
 		if err, is := arg.(error); is && Unreadable(err) {
 			d.Unreadable = true
+			d.NoHandles = d.NoHandles || errors.Is(err, fsx.ErrTooManyFiles)
 		}
 	}
 	return d
@@ -96,6 +98,7 @@ func (d *Damage) merge(other Damage) {
 	}
 	d.Record, d.Value = cmp.Or(d.Record, other.Record), cmp.Or(d.Value, other.Value)
 	d.Unreadable = d.Unreadable || other.Unreadable
+	d.NoHandles = d.NoHandles || other.NoHandles
 	d.Salvaged = d.Salvaged || other.Salvaged
 	d.InArchive = d.InArchive || other.InArchive
 }
