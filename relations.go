@@ -2,6 +2,7 @@ package graven
 
 import (
 	"fmt"
+	"time"
 
 	"graven/internal/format/retain"
 	"graven/record"
@@ -29,6 +30,17 @@ func (r *Relations) Describing(seq uint64, op *record.Op, found func(seq uint64,
 		found(u.Seq, u.Op)
 	}
 	return public(err)
+}
+
+// OwnDates returns the dates that the writer of a file claims for it: that in its media type, and the modification times
+// in its metadata. If that metadata cannot be read, the error is [ErrUnavailable].
+func (r *Relations) OwnDates(seq uint64, op *record.Op) ([]time.Time, error) {
+	dates, unknown, err := r.reader.OwnDates(retain.Use{Seq: seq, Op: op})
+	if err == nil && unknown {
+		return nil, fmt.Errorf(`%w: the own date of key %q is unknown, because the metadata of its folder cannot be read here; run "graven check", `+
+			`or "graven recall" if it is evicted`, ErrUnavailable, op.Key)
+	}
+	return dates, public(err)
 }
 
 // Owners returns the pseudonyms of the data subjects that later bindings give to a version of a key or a row. There are

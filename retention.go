@@ -76,6 +76,14 @@ func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.C
 	return publicResult(r.engine().Event(ctx, s, by))
 }
 
+// Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next
+// event. The first reopening switches [FeatureRecords] on.
+func (r *Retention) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	return publicResult(r.engine().Reopen(ctx, s, by))
+}
+
+var _ retention.Reopener = (*Retention)(nil)
+
 // PlaceHold keeps the values of a scope until the matter is released.
 func (r *Retention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
 	return publicResult(r.engine().PlaceHold(ctx, matter, s, by))
@@ -111,12 +119,16 @@ func (r *Retention) ShredWith(ctx context.Context, request retention.ShredReques
 
 // Dispose shreds what has expired, and frees the disk space of the blocks that hold only shredded, expired or pruned values.
 // Reading such a value gives [ErrErased], and all proofs stay valid. The report says which blocks stay, and why.
+// With [retention.DisposeRequest.Versions] it destroys only those, and switches [FeatureRecords] on.
 func (r *Retention) Dispose(ctx context.Context, request retention.DisposeRequest) (*retention.DisposeReport, error) {
 	return r.DisposeWith(ctx, request, r.Shred)
 }
 
 // DisposeWith is [Retention.Dispose] with another way to shred what has expired, such as one that also deletes rows.
 func (r *Retention) DisposeWith(ctx context.Context, request retention.DisposeRequest, shred func(context.Context, retention.ShredRequest) (*retention.Report, error)) (*retention.DisposeReport, error) {
+	if len(request.Versions) > 0 {
+		return publicResult(disposal.Destroy(ctx, r.engine().Vault(), request))
+	}
 	shredded, err := shred(ctx, retention.ShredRequest{Expired: true, Class: request.Class, DryRun: request.DryRun, Change: request.Change})
 	if err != nil {
 		return nil, err
@@ -156,6 +168,10 @@ func (t *Tx) Override(reason string) error { return retentionadmin.Override(&t.o
 
 // FeaturePrune extends [FeatureWriteOff] with pruning. The first class or prefix that prunes switches it on.
 const FeaturePrune = retain.PruneFeature
+
+// FeatureRecords extends [FeaturePrune] with the destruction of single versions, with reopenings, and with
+// [retention.Class.FromOwnDate] and [retention.Class.FreeExpired]. The first use of any of them switches it on.
+const FeatureRecords = retain.RecordsFeature
 
 // SetPruneRules replaces the rules that prune the keys with some prefixes; see [retention.Overview]. The transaction must
 // have the default class. If shreds require an approval, so does a rule that prunes sooner.

@@ -49,6 +49,7 @@ func (r *PackageRequest) query() string {
 	if r.Events != nil {
 		q.Set("events", string(r.Events.AppendJSON(nil)))
 	}
+	set(r.OwnDates, "own-dates", "true")
 	set(r.WithLog, "log", "true")
 	set(r.Unsigned, "unsigned", "true")
 	set(r.At > 0, "seq", strconv.FormatUint(r.At, 10))

@@ -9,6 +9,7 @@ import (
 	"graven/internal/format/retain"
 	"graven/internal/service/retentionwire"
 	"graven/internal/service/signedwire"
+	"graven/record"
 	"graven/record/retention"
 )
 
@@ -30,11 +31,11 @@ func (r *Retention) Approve(ctx context.Context, a retention.Action, until time.
 		return r.put(ctx, "approvals", q, signedwire.Writes(retain.ApprovalKey(a), nil))
 	}
 	n := retain.Note{Action: &a, Until: until, Reason: by.Reason}
-	approval := putsNote(named(retain.ApprovalKey(a)), n)
-	if n.Expiring() {
-		return r.put(ctx, "approvals", q, approval, puts(retain.ExpiringKey))
+	expected := []func(record.Op) bool{putsNote(named(retain.ApprovalKey(a)), n)}
+	for _, mark := range n.Marks() {
+		expected = append(expected, puts(mark))
 	}
-	return r.put(ctx, "approvals", q, approval)
+	return r.put(ctx, "approvals", q, expected...)
 }
 
 // Effect counts the stored values that an override or a release would make due. It requires the right to read all keys,

@@ -151,7 +151,8 @@ func (r *Retention) SetClass(ctx context.Context, c retention.Class, by retentio
 	c.Officers = slices.Compact(slices.Sorted(slices.Values(c.Officers)))
 	class := putsNote(named(retain.ClassPrefix+c.Name), retain.Note{Class: &c, Reason: by.Reason})
 	ctx = signedwire.ExpectOnly(ctx, class, overrides(by), func(op record.Op) bool {
-		return c.Encrypt && puts(retain.PseudonymKey)(op) || !c.PruneAfter.IsZero() && puts(retain.PruningKey)(op)
+		needsRecords := c.FromOwnDate || c.FreeExpired
+		return c.Encrypt && puts(retain.PseudonymKey)(op) || !c.PruneAfter.IsZero() && puts(retain.PruningKey)(op) || needsRecords && puts(retain.RecordsKey)(op)
 	})
 	return change(ctx, r, r.changes.SetClass, q, class)
 }
@@ -167,6 +168,15 @@ func (r *Retention) Extend(ctx context.Context, s retention.Scope, until time.Ti
 func (r *Retention) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
 	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason}
 	fact := putsNote(scoped(retain.EventPrefix, s), retain.Note{Reason: by.Reason})
+	return change(expectScoped(ctx, s, fact), r, r.changes.RecordEvent, q, fact)
+}
+
+var _ retention.Reopener = (*Retention)(nil)
+
+// Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next event.
+func (r *Retention) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	q := &ledgerpb.RecordEventRequest{Vault: r.c.vault, Scope: retentionwire.Scope(s), Reason: by.Reason, Reopen: true}
+	fact := putsNote(scoped(retain.ReopenPrefix, s), retain.Note{Reason: by.Reason})
 	return change(expectScoped(ctx, s, fact), r, r.changes.RecordEvent, q, fact)
 }
 

@@ -81,7 +81,7 @@ func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err er
 			return s, o, invalid("query parameter events is %.80q; expected a JSON object {stream, from, before, where, text}", q.Get("events"))
 		}
 	}
-	if err := flagsOf(q, map[string]*bool{"log": &s.WithLog, "unsigned": &o.Unsigned}); err != nil {
+	if err := flagsOf(q, map[string]*bool{"log": &s.WithLog, "own-dates": &s.OwnDates, "unsigned": &o.Unsigned}); err != nil {
 		return s, o, err
 	}
 	if q.Has("seq") {

@@ -19,7 +19,7 @@ func (l *retentionService) Dispose(ctx context.Context, r *connect.Request[ledge
 	}
 	var report *retention.DisposeReport
 	warnings, err := l.erase(ctx, v, m.DryRun, func() (_ bool, err error) {
-		report, err = l.dispose(ctx, v, retention.DisposeRequest{Class: m.Class, DryRun: m.DryRun, Change: by})
+		report, err = l.dispose(ctx, v, retentionwire.FromDisposeRequest(m, by))
 		return err == nil, err
 	})
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
@@ -187,8 +188,19 @@ func (l *retentionService) RecordEvent(ctx context.Context, r *connect.Request[l
 		if err := checkTable(manager, retentionwire.FromScope(r.Msg.Scope)); err != nil {
 			return 0, err
 		}
+		if r.Msg.Reopen {
+			return reopen(ctx, manager, retentionwire.FromScope(r.Msg.Scope), by)
+		}
 		return manager.Event(ctx, retentionwire.FromScope(r.Msg.Scope), by)
 	})
+}
+
+func reopen(ctx context.Context, manager retention.Manager, s retention.Scope, by retention.Change) (uint64, error) {
+	reopener, can := manager.(retention.Reopener)
+	if !can {
+		return 0, fmt.Errorf("%w: this server's retention manager cannot reopen", graven.ErrUnsupported)
+	}
+	return reopener.Reopen(ctx, s, by)
 }
 
 func (l *retentionService) PlaceHold(ctx context.Context, r *connect.Request[ledgerpb.PlaceHoldRequest]) (*connect.Response[ledgerpb.RetentionReceipt], error) {

@@ -145,6 +145,7 @@ func (s *Server) dataRoutes() []routes.Route {
 				"query events: a search as JSON, {stream, from, before, where, text}; select the events of its hours, and add its result",
 				"query log: true, to add all records of the log", "query unsigned: true, for a report without a signature, as from a mirror",
 				"query from: keep only what was written at this RFC 3339 time or later", "query before: keep only what was written before this time",
+				"query own-dates: true, to keep also the files whose own date is within those times; it requires version 4 of the format",
 				"query zip: true, for a zip archive, which allows version 2 of the format",
 				"header " + routes.SubjectHeader + ": keep only the values of this person", "query pseudonym: the same, by the subject's pseudonym",
 				"header Prefer: " + routes.PreferPackage2 + ", to allow version 2 of the format, which has companions and S3 deletes; add " + routes.PreferPackage3 + " for all that a matter keeps, and " + routes.PreferPackage4 + " for file names with all their letters and CSV files with negative numbers",

@@ -70,7 +70,9 @@ func (s *Server) shredExpired(ctx context.Context, v *graven.Vault) error {
 }
 
 func (s *Server) disposeExpired(ctx context.Context, v *graven.Vault) error {
-	return s.eraseOnSchedule(ctx, v, true, func(c retention.Class) bool { return c.Encrypt || c.Expires() && c.Closed || !c.PruneAfter.IsZero() }, func() error {
+	return s.eraseOnSchedule(ctx, v, true, func(c retention.Class) bool {
+		return c.Encrypt || c.Expires() && (c.Closed || c.FreeExpired) || !c.PruneAfter.IsZero()
+	}, func() error {
 		by := retention.Change{Actor: scheduleActor, Reason: "scheduled disposal of shredded and expired values"}
 		report, err := (&retentionService{ledger{s}}).dispose(ctx, v, retention.DisposeRequest{Change: by})
 		if report == nil {

@@ -22,6 +22,7 @@ type leftOut struct {
 	altered altered
 	changes eventChanges
 	scans   eventScans // only of graven.events
+	notText notText    // only of graven.keys
 }
 
 // goneRows are the rows of a table with one fate.
@@ -78,6 +79,7 @@ func (s *Session) tellErased() {
 		s.erased[table].altered.tell(s)
 		s.erased[table].changes.tell(s)
 		s.erased[table].scans.tell(s)
+		s.erased[table].notText.tell(s)
 		for _, f := range slices.Sorted(maps.Keys(s.erased[table].gone)) {
 			s.tell(s.erased[table].gone[f].notice(table, f))
 		}

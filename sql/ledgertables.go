@@ -233,6 +233,11 @@ func (c *ledgerCursor) Column(i int) (driver.Value, error) {
 		c.source.session.noteErased(keysTable, key, by)
 		return nil, err
 	}
+	if c.source.table == ledgerTables["keys"] && c.source.table.columns[i].Name == "value" && v == nil && err == nil {
+		id, err := c.ID()
+		c.source.session.leftOutOf(keysTable).notText.add(id)
+		return nil, err
+	}
 	return bind.ToEngine(c.source.table.columns[i].Type, v), err
 }
 

@@ -30,6 +30,9 @@ type Selection struct {
 	WithLog bool
 	// Dates narrows the selection to what was written then. Its bounds must be in the years 1 to 9999.
 	Dates retention.Dates
+	// OwnDates also selects the files whose own date is within Dates. That date is the claim of their writer, such as a
+	// modification time in the metadata of an import. It requires version 4 of the format.
+	OwnDates bool
 	// Pseudonym narrows the selection to the values of one data subject; see export.PseudonymOf. It excludes Hold.
 	Pseudonym string
 	// Events selects the batches of the hours of a search, and adds its result. It excludes all other fields but WithLog.
@@ -60,6 +63,8 @@ func (s Selection) Check() error {
 	switch from := s.Dates.From.UTC().Year(); {
 	case from < 1 || max(from, s.Dates.Before.UTC().Year()) > 9999:
 		return errors.New("the dates must be in the years 1 to 9999")
+	case s.OwnDates && s.Dates.IsZero():
+		return errors.New("selecting by own dates requires a range of dates")
 	case s.Events != nil && (len(s.Prefix)+len(s.Tables) > 0 || s.Hold != "" || s.Pseudonym != "" || !s.Dates.IsZero()):
 		return errors.New("a package for a search of events cannot select anything else")
 	case s.Events != nil:
@@ -92,6 +97,9 @@ func (s Selection) String() string {
 	}
 	if !s.Dates.IsZero() {
 		what += ", as far as written " + s.Dates.String()
+	}
+	if s.OwnDates {
+		what += ", or dated then by their writer"
 	}
 	return what
 }
@@ -147,6 +155,9 @@ func (s Selection) json() []byte {
 	if !s.Dates.Before.IsZero() {
 		members = append(members, record.AppendString([]byte(`"before":`), s.Dates.Before.UTC().Format(TimeLayout)))
 	}
+	if s.OwnDates {
+		members = append(members, []byte(`"ownDates":true`))
+	}
 	if s.Events != nil {
 		members = append(members, s.Events.AppendJSON([]byte(`"events":`)))
 	}
@@ -158,18 +169,18 @@ func (s Selection) json() []byte {
 
 func parseSelection(text string) (Selection, error) {
 	var in struct {
-		Prefix, Hold string
-		Prefix64     []byte
-		Tables       []string
-		Log          bool
-		Pseudonym    string
-		Events       *events.Query
+		Prefix, Hold  string
+		Prefix64      []byte
+		Tables        []string
+		Log, OwnDates bool
+		Pseudonym     string
+		Events        *events.Query
 		retention.Dates
 	}
 	if err := json.Unmarshal([]byte(text), &in); err != nil {
 		return Selection{}, err
 	}
-	s := Selection{Prefix: append(in.Prefix64, in.Prefix...), Tables: in.Tables, Hold: in.Hold, WithLog: in.Log, Dates: in.Dates, Pseudonym: in.Pseudonym, Events: in.Events}
+	s := Selection{Prefix: append(in.Prefix64, in.Prefix...), Tables: in.Tables, Hold: in.Hold, WithLog: in.Log, Dates: in.Dates, OwnDates: in.OwnDates, Pseudonym: in.Pseudonym, Events: in.Events}
 	if string(s.json()) != text {
 		return s, errors.New("it is not in canonical form")
 	}

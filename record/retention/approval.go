@@ -81,7 +81,8 @@ func (a Approvers) String() string {
 type Action struct {
 	Kind ActionKind `json:"kind"`
 	// Target is hold/MATTER or hold/MATTER/SCOPE for a release, and subject/PSEUDONYM for a shred. For an override it is
-	// the key of the changed fact without "retention/", such as class/trades. A write-off is the shred of lost-keys.
+	// the key of the changed fact without "retention/", such as class/trades. A write-off is the shred of lost-keys,
+	// and the destruction of a version that of destroy/RECORD/version:KEY@N.
 	Target string `json:"target"`
 	// To is the new value of that fact without its reason. It is empty for a removal, a release and a shred.
 	To string `json:"to,omitempty"`

@@ -30,13 +30,19 @@ type Class struct {
 	Mode      Mode `json:"mode"`
 	// Encrypt cannot be switched off again.
 	Encrypt bool `json:"encrypt"`
-	// Closed means that the class takes no more values, for good. Only then can its unencrypted blocks be disposed of.
+	// Closed means that the class takes no more values, for good. Only then, or with FreeExpired, can its expired
+	// clear text be disposed of.
 	Closed bool `json:"closed"`
 	// Officers are the only actors who may override governance mode, sorted. If there are none, any actor may.
 	Officers []string `json:"officers,omitempty"`
 	// PruneAfter lets a disposal free the versions of keys that were replaced or deleted that long ago. Periods, locks and
 	// holds still keep them. If it is zero, they stay.
 	PruneAfter Period `json:"pruneAfter,omitzero"`
+	// FromOwnDate starts the period of a version at the date that its writer claims, if that is before the write. The claim
+	// is the end of its media type, as in "text/plain; graven-date=20160301T120000Z". Only a new class can set it.
+	FromOwnDate bool `json:"fromOwnDate,omitempty"`
+	// FreeExpired lets a disposal free expired values in clear text although the class is not closed.
+	FreeExpired bool `json:"freeExpired,omitempty"`
 }
 
 var className = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,62}$`)
@@ -62,6 +68,9 @@ func (c *Class) Check() error {
 	}
 	if c.FromEvent && c.Keep.Unlimited {
 		return fmt.Errorf("an unlimited period cannot start with an event")
+	}
+	if c.FromEvent && c.FromOwnDate {
+		return fmt.Errorf("a period cannot start both with an event and at a record's own date")
 	}
 	for i, actor := range c.Officers {
 		if actor == "" || len(actor) > record.MaxName || !utf8.ValidString(actor) || i > 0 && c.Officers[i-1] >= actor {

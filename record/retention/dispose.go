@@ -17,8 +17,21 @@ type Disposer interface {
 type DisposeRequest struct {
 	Class  string `json:"class,omitempty"`  // if set, only blocks of this class
 	DryRun bool   `json:"dryRun,omitempty"` // write nothing, and report what would happen
+	// Versions, if there are any, are destroyed whether or not they are due, and nothing else is. That requires a reason and
+	// excludes Class. Either all go, or the request fails. A period in governance mode yields to [Change.Override]. Any other
+	// period, a hold, an extension, a lock or a write-once rule refuses it.
+	Versions []KeyVersion `json:"versions,omitempty"`
 	Change
 }
+
+// KeyVersion names version N of a user's key, counted from 1.
+type KeyVersion struct {
+	Key []byte `json:"key64"`
+	N   uint64 `json:"n"`
+}
+
+// MaxDestroyed bounds the versions of one [DisposeRequest].
+const MaxDestroyed = 100
 
 // DisposeReport says what a disposal has freed, and what stays.
 type DisposeReport struct {

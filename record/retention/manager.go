@@ -21,7 +21,8 @@ type Manager interface {
 	Show(ctx context.Context, key []byte) ([]Version, error)
 	// Extend keeps the values of a scope at least until a time. That time can never be moved closer.
 	Extend(ctx context.Context, s Scope, until time.Time, by Change) (uint64, error)
-	// Event starts the periods that wait for an event, for the values of a scope. Each scope has one event.
+	// Event starts the periods that wait for an event, for the values of a scope. A scope has one event, and
+	// another after each reopening; see [Reopener].
 	Event(ctx context.Context, s Scope, by Change) (uint64, error)
 
 	// PlaceHold keeps the values of a scope until the matter is released. It requires a reason.
@@ -37,11 +38,19 @@ type Manager interface {
 	ConfirmClock(ctx context.Context, by Change) (uint64, error)
 }
 
+// Reopener undoes an event for later values. A vault's [graven.Retention] and a client's both implement it.
+type Reopener interface {
+	// Reopen makes the values of a scope that were written since its last event, and those that follow, wait for the next
+	// event. The periods of earlier values keep running.
+	Reopen(ctx context.Context, s Scope, by Change) (uint64, error)
+}
+
 // Change says who makes a change, and why. Both are stored in clear text, for good.
 type Change struct {
 	Actor  string `json:"-"` // a server uses the caller's name instead
 	Reason string `json:"reason,omitempty"`
-	// Override lets [Manager.SetClass] weaken a class in governance mode, and a [Binder] a binding. It requires a reason.
+	// Override lets [Manager.SetClass] weaken a class in governance mode, a [Binder] weaken a binding, and a
+	// [Disposer] destroy a version within a period in governance mode. It requires a reason.
 	Override bool `json:"override,omitempty"`
 	// Sign signs the change for Actor in an embedded vault, as [graven.Tx.Sign] does. It may be nil.
 	Sign func(vault record.VaultID, req record.ID) (record.Sig, error) `json:"-"`

@@ -4837,13 +4837,15 @@ func (x *RevokeGrantResponse) GetSeq() uint64 {
 type RetentionClass struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Keep          string                 `protobuf:"bytes,2,opt,name=keep,proto3" json:"keep,omitempty"`                               // such as 6y, 1y6mo or 30s; or unlimited, or none
-	FromEvent     bool                   `protobuf:"varint,3,opt,name=from_event,json=fromEvent,proto3" json:"from_event,omitempty"`   // the period starts with RecordEvent instead of with the write
-	Mode          string                 `protobuf:"bytes,4,opt,name=mode,proto3" json:"mode,omitempty"`                               // compliance or governance
-	Encrypt       bool                   `protobuf:"varint,5,opt,name=encrypt,proto3" json:"encrypt,omitempty"`                        // it cannot be switched off again
-	Closed        bool                   `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"`                          // the class takes no more values, for good
-	Officers      []string               `protobuf:"bytes,7,rep,name=officers,proto3" json:"officers,omitempty"`                       // the only actors who may override governance mode; none: any
-	PruneAfter    string                 `protobuf:"bytes,8,opt,name=prune_after,json=pruneAfter,proto3" json:"prune_after,omitempty"` // how long after its replacement or deletion a version may be disposed of; empty: never
+	Keep          string                 `protobuf:"bytes,2,opt,name=keep,proto3" json:"keep,omitempty"`                                     // such as 6y, 1y6mo or 30s; or unlimited, or none
+	FromEvent     bool                   `protobuf:"varint,3,opt,name=from_event,json=fromEvent,proto3" json:"from_event,omitempty"`         // the period starts with RecordEvent instead of with the write
+	Mode          string                 `protobuf:"bytes,4,opt,name=mode,proto3" json:"mode,omitempty"`                                     // compliance or governance
+	Encrypt       bool                   `protobuf:"varint,5,opt,name=encrypt,proto3" json:"encrypt,omitempty"`                              // it cannot be switched off again
+	Closed        bool                   `protobuf:"varint,6,opt,name=closed,proto3" json:"closed,omitempty"`                                // the class takes no more values, for good
+	Officers      []string               `protobuf:"bytes,7,rep,name=officers,proto3" json:"officers,omitempty"`                             // the only actors who may override governance mode; none: any
+	PruneAfter    string                 `protobuf:"bytes,8,opt,name=prune_after,json=pruneAfter,proto3" json:"prune_after,omitempty"`       // how long after its replacement or deletion a version may be disposed of; empty: never
+	FromOwnDate   bool                   `protobuf:"varint,9,opt,name=from_own_date,json=fromOwnDate,proto3" json:"from_own_date,omitempty"` // the period starts at the date in a version's media type; only for a new class
+	FreeExpired   bool                   `protobuf:"varint,10,opt,name=free_expired,json=freeExpired,proto3" json:"free_expired,omitempty"`  // a disposal frees expired clear text although the class is not closed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4932,6 +4934,20 @@ func (x *RetentionClass) GetPruneAfter() string {
 		return x.PruneAfter
 	}
 	return ""
+}
+
+func (x *RetentionClass) GetFromOwnDate() bool {
+	if x != nil {
+		return x.FromOwnDate
+	}
+	return false
+}
+
+func (x *RetentionClass) GetFreeExpired() bool {
+	if x != nil {
+		return x.FreeExpired
+	}
+	return false
 }
 
 // Scope selects present and future values.
@@ -5887,6 +5903,7 @@ type RecordEventRequest struct {
 	Vault         string                 `protobuf:"bytes,1,opt,name=vault,proto3" json:"vault,omitempty"`
 	Scope         *Scope                 `protobuf:"bytes,2,opt,name=scope,proto3" json:"scope,omitempty"`
 	Reason        string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
+	Reopen        bool                   `protobuf:"varint,4,opt,name=reopen,proto3" json:"reopen,omitempty"` // instead, make what was written since the last event wait for the next one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5940,6 +5957,13 @@ func (x *RecordEventRequest) GetReason() string {
 		return x.Reason
 	}
 	return ""
+}
+
+func (x *RecordEventRequest) GetReopen() bool {
+	if x != nil {
+		return x.Reopen
+	}
+	return false
 }
 
 type PlaceHoldRequest struct {
@@ -6879,6 +6903,8 @@ type DisposeRequest struct {
 	Class         string                 `protobuf:"bytes,2,opt,name=class,proto3" json:"class,omitempty"`                  // only blocks of this class
 	DryRun        bool                   `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"` // write nothing, and report what would happen
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Versions      []*KeyVersion          `protobuf:"bytes,5,rep,name=versions,proto3" json:"versions,omitempty"`  // destroy these, whether or not they are due, and nothing else; requires a reason
+	Override      bool                   `protobuf:"varint,6,opt,name=override,proto3" json:"override,omitempty"` // with versions: also within a period in governance mode; requires the role governance
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6941,6 +6967,73 @@ func (x *DisposeRequest) GetReason() string {
 	return ""
 }
 
+func (x *DisposeRequest) GetVersions() []*KeyVersion {
+	if x != nil {
+		return x.Versions
+	}
+	return nil
+}
+
+func (x *DisposeRequest) GetOverride() bool {
+	if x != nil {
+		return x.Override
+	}
+	return false
+}
+
+// KeyVersion names one version of a key.
+type KeyVersion struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key64         []byte                 `protobuf:"bytes,1,opt,name=key64,proto3" json:"key64,omitempty"`
+	N             uint64                 `protobuf:"varint,2,opt,name=n,proto3" json:"n,omitempty"` // counted from 1
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyVersion) Reset() {
+	*x = KeyVersion{}
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyVersion) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyVersion) ProtoMessage() {}
+
+func (x *KeyVersion) ProtoReflect() protoreflect.Message {
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyVersion.ProtoReflect.Descriptor instead.
+func (*KeyVersion) Descriptor() ([]byte, []int) {
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
+}
+
+func (x *KeyVersion) GetKey64() []byte {
+	if x != nil {
+		return x.Key64
+	}
+	return nil
+}
+
+func (x *KeyVersion) GetN() uint64 {
+	if x != nil {
+		return x.N
+	}
+	return 0
+}
+
 // DisposeReport says what a disposal has freed, and what stays.
 type DisposeReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -6963,7 +7056,7 @@ type DisposeReport struct {
 
 func (x *DisposeReport) Reset() {
 	*x = DisposeReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6975,7 +7068,7 @@ func (x *DisposeReport) String() string {
 func (*DisposeReport) ProtoMessage() {}
 
 func (x *DisposeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[91]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6988,7 +7081,7 @@ func (x *DisposeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisposeReport.ProtoReflect.Descriptor instead.
 func (*DisposeReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{91}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *DisposeReport) GetDryRun() bool {
@@ -7102,7 +7195,7 @@ type BlockReport struct {
 
 func (x *BlockReport) Reset() {
 	*x = BlockReport{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7114,7 +7207,7 @@ func (x *BlockReport) String() string {
 func (*BlockReport) ProtoMessage() {}
 
 func (x *BlockReport) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[92]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7127,7 +7220,7 @@ func (x *BlockReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BlockReport.ProtoReflect.Descriptor instead.
 func (*BlockReport) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{92}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *BlockReport) GetBlock() string {
@@ -7219,7 +7312,7 @@ type PendingFile struct {
 
 func (x *PendingFile) Reset() {
 	*x = PendingFile{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7231,7 +7324,7 @@ func (x *PendingFile) String() string {
 func (*PendingFile) ProtoMessage() {}
 
 func (x *PendingFile) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[93]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7244,7 +7337,7 @@ func (x *PendingFile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingFile.ProtoReflect.Descriptor instead.
 func (*PendingFile) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{93}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *PendingFile) GetFile() string {
@@ -7285,7 +7378,7 @@ type Safeguards struct {
 
 func (x *Safeguards) Reset() {
 	*x = Safeguards{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7297,7 +7390,7 @@ func (x *Safeguards) String() string {
 func (*Safeguards) ProtoMessage() {}
 
 func (x *Safeguards) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[94]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7310,7 +7403,7 @@ func (x *Safeguards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguards.ProtoReflect.Descriptor instead.
 func (*Safeguards) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{94}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Safeguards) GetBackup() *KnownBackup {
@@ -7374,7 +7467,7 @@ type KnownBackup struct {
 
 func (x *KnownBackup) Reset() {
 	*x = KnownBackup{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7386,7 +7479,7 @@ func (x *KnownBackup) String() string {
 func (*KnownBackup) ProtoMessage() {}
 
 func (x *KnownBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[95]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7399,7 +7492,7 @@ func (x *KnownBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownBackup.ProtoReflect.Descriptor instead.
 func (*KnownBackup) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{95}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *KnownBackup) GetKind() string {
@@ -7438,7 +7531,7 @@ type Attester struct {
 
 func (x *Attester) Reset() {
 	*x = Attester{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7450,7 +7543,7 @@ func (x *Attester) String() string {
 func (*Attester) ProtoMessage() {}
 
 func (x *Attester) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[96]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7463,7 +7556,7 @@ func (x *Attester) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attester.ProtoReflect.Descriptor instead.
 func (*Attester) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{96}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *Attester) GetKind() string {
@@ -7520,7 +7613,7 @@ type Lack struct {
 
 func (x *Lack) Reset() {
 	*x = Lack{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7532,7 +7625,7 @@ func (x *Lack) String() string {
 func (*Lack) ProtoMessage() {}
 
 func (x *Lack) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[97]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7545,7 +7638,7 @@ func (x *Lack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lack.ProtoReflect.Descriptor instead.
 func (*Lack) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{97}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Lack) GetKind() string {
@@ -7586,7 +7679,7 @@ type Safeguard struct {
 
 func (x *Safeguard) Reset() {
 	*x = Safeguard{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7598,7 +7691,7 @@ func (x *Safeguard) String() string {
 func (*Safeguard) ProtoMessage() {}
 
 func (x *Safeguard) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[98]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7611,7 +7704,7 @@ func (x *Safeguard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Safeguard.ProtoReflect.Descriptor instead.
 func (*Safeguard) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{98}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *Safeguard) GetKind() string {
@@ -7688,7 +7781,7 @@ type TimeStamp struct {
 
 func (x *TimeStamp) Reset() {
 	*x = TimeStamp{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7700,7 +7793,7 @@ func (x *TimeStamp) String() string {
 func (*TimeStamp) ProtoMessage() {}
 
 func (x *TimeStamp) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[99]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7713,7 +7806,7 @@ func (x *TimeStamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeStamp.ProtoReflect.Descriptor instead.
 func (*TimeStamp) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{99}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *TimeStamp) GetKind() string {
@@ -7791,7 +7884,7 @@ type OldestRelease struct {
 
 func (x *OldestRelease) Reset() {
 	*x = OldestRelease{}
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7803,7 +7896,7 @@ func (x *OldestRelease) String() string {
 func (*OldestRelease) ProtoMessage() {}
 
 func (x *OldestRelease) ProtoReflect() protoreflect.Message {
-	mi := &file_server_ledgerpb_ledger_proto_msgTypes[100]
+	mi := &file_server_ledgerpb_ledger_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7816,7 +7909,7 @@ func (x *OldestRelease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OldestRelease.ProtoReflect.Descriptor instead.
 func (*OldestRelease) Descriptor() ([]byte, []int) {
-	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{100}
+	return file_server_ledgerpb_ledger_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *OldestRelease) GetRelease() string {
@@ -8217,7 +8310,7 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"credential\x18\x02 \x01(\tR\n" +
 	"credential\"'\n" +
 	"\x13RevokeGrantResponse\x12\x10\n" +
-	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\xda\x01\n" +
+	"\x03seq\x18\x01 \x01(\x04R\x03seq\"\xa1\x02\n" +
 	"\x0eRetentionClass\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04keep\x18\x02 \x01(\tR\x04keep\x12\x1d\n" +
@@ -8228,7 +8321,10 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x06closed\x18\x06 \x01(\bR\x06closed\x12\x1a\n" +
 	"\bofficers\x18\a \x03(\tR\bofficers\x12\x1f\n" +
 	"\vprune_after\x18\b \x01(\tR\n" +
-	"pruneAfter\"1\n" +
+	"pruneAfter\x12\"\n" +
+	"\rfrom_own_date\x18\t \x01(\bR\vfromOwnDate\x12!\n" +
+	"\ffree_expired\x18\n" +
+	" \x01(\bR\vfreeExpired\"1\n" +
 	"\x05Scope\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
@@ -8303,11 +8399,12 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x120\n" +
 	"\x05until\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"j\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x82\x01\n" +
 	"\x12RecordEventRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12&\n" +
 	"\x05scope\x18\x02 \x01(\v2\x10.graven.v1.ScopeR\x05scope\x12\x16\n" +
-	"\x06reason\x18\x03 \x01(\tR\x06reason\"\x80\x01\n" +
+	"\x06reason\x18\x03 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06reopen\x18\x04 \x01(\bR\x06reopen\"\x80\x01\n" +
 	"\x10PlaceHoldRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x16\n" +
 	"\x06matter\x18\x02 \x01(\tR\x06matter\x12&\n" +
@@ -8383,12 +8480,18 @@ const file_server_ledgerpb_ledger_proto_rawDesc = "" +
 	"\aUNKNOWN\x10\x00\x12\v\n" +
 	"\aSERVING\x10\x01\x12\x0f\n" +
 	"\vNOT_SERVING\x10\x02\x12\x13\n" +
-	"\x0fSERVICE_UNKNOWN\x10\x03\"m\n" +
+	"\x0fSERVICE_UNKNOWN\x10\x03\"\xbc\x01\n" +
 	"\x0eDisposeRequest\x12\x14\n" +
 	"\x05vault\x18\x01 \x01(\tR\x05vault\x12\x14\n" +
 	"\x05class\x18\x02 \x01(\tR\x05class\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xf5\x03\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x121\n" +
+	"\bversions\x18\x05 \x03(\v2\x15.graven.v1.KeyVersionR\bversions\x12\x1a\n" +
+	"\boverride\x18\x06 \x01(\bR\boverride\"0\n" +
+	"\n" +
+	"KeyVersion\x12\x14\n" +
+	"\x05key64\x18\x01 \x01(\fR\x05key64\x12\f\n" +
+	"\x01n\x18\x02 \x01(\x04R\x01n\"\xf5\x03\n" +
 	"\rDisposeReport\x12\x17\n" +
 	"\adry_run\x18\x01 \x01(\bR\x06dryRun\x12\x14\n" +
 	"\x05clock\x18\x02 \x01(\tR\x05clock\x12,\n" +
@@ -8520,7 +8623,7 @@ func file_server_ledgerpb_ledger_proto_rawDescGZIP() []byte {
 }
 
 var file_server_ledgerpb_ledger_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
+var file_server_ledgerpb_ledger_proto_msgTypes = make([]protoimpl.MessageInfo, 102)
 var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(HealthCheckResponse_ServingStatus)(0), // 0: graven.v1.HealthCheckResponse.ServingStatus
 	(*ListVaultsRequest)(nil),              // 1: graven.v1.ListVaultsRequest
@@ -8614,17 +8717,18 @@ var file_server_ledgerpb_ledger_proto_goTypes = []any{
 	(*HealthCheckRequest)(nil),             // 89: graven.v1.HealthCheckRequest
 	(*HealthCheckResponse)(nil),            // 90: graven.v1.HealthCheckResponse
 	(*DisposeRequest)(nil),                 // 91: graven.v1.DisposeRequest
-	(*DisposeReport)(nil),                  // 92: graven.v1.DisposeReport
-	(*BlockReport)(nil),                    // 93: graven.v1.BlockReport
-	(*PendingFile)(nil),                    // 94: graven.v1.PendingFile
-	(*Safeguards)(nil),                     // 95: graven.v1.Safeguards
-	(*KnownBackup)(nil),                    // 96: graven.v1.KnownBackup
-	(*Attester)(nil),                       // 97: graven.v1.Attester
-	(*Lack)(nil),                           // 98: graven.v1.Lack
-	(*Safeguard)(nil),                      // 99: graven.v1.Safeguard
-	(*TimeStamp)(nil),                      // 100: graven.v1.TimeStamp
-	(*OldestRelease)(nil),                  // 101: graven.v1.OldestRelease
-	(*timestamppb.Timestamp)(nil),          // 102: google.protobuf.Timestamp
+	(*KeyVersion)(nil),                     // 92: graven.v1.KeyVersion
+	(*DisposeReport)(nil),                  // 93: graven.v1.DisposeReport
+	(*BlockReport)(nil),                    // 94: graven.v1.BlockReport
+	(*PendingFile)(nil),                    // 95: graven.v1.PendingFile
+	(*Safeguards)(nil),                     // 96: graven.v1.Safeguards
+	(*KnownBackup)(nil),                    // 97: graven.v1.KnownBackup
+	(*Attester)(nil),                       // 98: graven.v1.Attester
+	(*Lack)(nil),                           // 99: graven.v1.Lack
+	(*Safeguard)(nil),                      // 100: graven.v1.Safeguard
+	(*TimeStamp)(nil),                      // 101: graven.v1.TimeStamp
+	(*OldestRelease)(nil),                  // 102: graven.v1.OldestRelease
+	(*timestamppb.Timestamp)(nil),          // 103: google.protobuf.Timestamp
 }
 var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	3,   // 0: graven.v1.ListVaultsResponse.vaults:type_name -> graven.v1.Vault
@@ -8640,9 +8744,9 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	12,  // 10: graven.v1.Put.if:type_name -> graven.v1.Condition
 	12,  // 11: graven.v1.Delete.if:type_name -> graven.v1.Condition
 	12,  // 12: graven.v1.Require.if:type_name -> graven.v1.Condition
-	102, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
+	103, // 13: graven.v1.CommitResponse.time:type_name -> google.protobuf.Timestamp
 	15,  // 14: graven.v1.CommitResponse.encrypted:type_name -> graven.v1.EncryptedOp
-	102, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
+	103, // 15: graven.v1.At.time:type_name -> google.protobuf.Timestamp
 	16,  // 16: graven.v1.GetRequest.at:type_name -> graven.v1.At
 	20,  // 17: graven.v1.GetResponse.entry:type_name -> graven.v1.Entry
 	19,  // 18: graven.v1.GetResponse.note:type_name -> graven.v1.VersionNote
@@ -8655,56 +8759,56 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	16,  // 25: graven.v1.DiffRequest.from:type_name -> graven.v1.At
 	16,  // 26: graven.v1.DiffRequest.to:type_name -> graven.v1.At
 	27,  // 27: graven.v1.DiffResponse.changes:type_name -> graven.v1.Change
-	102, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
+	103, // 28: graven.v1.FindResponse.time:type_name -> google.protobuf.Timestamp
 	32,  // 29: graven.v1.FindResponse.summary:type_name -> graven.v1.FindSummary
 	19,  // 30: graven.v1.FindResponse.note:type_name -> graven.v1.VersionNote
 	37,  // 31: graven.v1.ProveResponse.decrypted:type_name -> graven.v1.DecryptedValue
 	19,  // 32: graven.v1.ProveResponse.notes:type_name -> graven.v1.VersionNote
-	102, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
-	102, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
-	102, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
+	103, // 33: graven.v1.GetStatusResponse.time:type_name -> google.protobuf.Timestamp
+	103, // 34: graven.v1.GetStatusResponse.scrub_started:type_name -> google.protobuf.Timestamp
+	103, // 35: graven.v1.GetStatusResponse.scrub_finished:type_name -> google.protobuf.Timestamp
 	44,  // 36: graven.v1.GetStatusResponse.damage:type_name -> graven.v1.Damage
 	43,  // 37: graven.v1.GetStatusResponse.recovery_point:type_name -> graven.v1.RecoveryPoint
 	42,  // 38: graven.v1.GetStatusResponse.eviction:type_name -> graven.v1.Eviction
-	95,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
-	100, // 40: graven.v1.GetStatusResponse.newest_stamp:type_name -> graven.v1.TimeStamp
-	101, // 41: graven.v1.GetStatusResponse.oldest_release:type_name -> graven.v1.OldestRelease
-	102, // 42: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
-	102, // 43: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
+	96,  // 39: graven.v1.GetStatusResponse.safeguards:type_name -> graven.v1.Safeguards
+	101, // 40: graven.v1.GetStatusResponse.newest_stamp:type_name -> graven.v1.TimeStamp
+	102, // 41: graven.v1.GetStatusResponse.oldest_release:type_name -> graven.v1.OldestRelease
+	103, // 42: graven.v1.RecoveryPoint.time:type_name -> google.protobuf.Timestamp
+	103, // 43: graven.v1.Damage.time:type_name -> google.protobuf.Timestamp
 	45,  // 44: graven.v1.Damage.keys:type_name -> graven.v1.DamagedKey
-	102, // 45: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
+	103, // 45: graven.v1.Snapshot.time:type_name -> google.protobuf.Timestamp
 	46,  // 46: graven.v1.ListSnapshotsResponse.snapshots:type_name -> graven.v1.Snapshot
 	3,   // 47: graven.v1.CreateVaultResponse.vault:type_name -> graven.v1.Vault
 	46,  // 48: graven.v1.CreateSnapshotResponse.snapshot:type_name -> graven.v1.Snapshot
-	102, // 49: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
+	103, // 49: graven.v1.Grant.expires:type_name -> google.protobuf.Timestamp
 	56,  // 50: graven.v1.Grant.tables:type_name -> graven.v1.TableGrant
 	55,  // 51: graven.v1.CreateGrantRequest.grant:type_name -> graven.v1.Grant
 	55,  // 52: graven.v1.CreateGrantResponse.grant:type_name -> graven.v1.Grant
 	55,  // 53: graven.v1.ListGrantsResponse.grants:type_name -> graven.v1.Grant
 	63,  // 54: graven.v1.GetRetentionResponse.classes:type_name -> graven.v1.RetentionClass
-	102, // 55: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
+	103, // 55: graven.v1.GetRetentionResponse.now:type_name -> google.protobuf.Timestamp
 	68,  // 56: graven.v1.GetRetentionResponse.keyring:type_name -> graven.v1.Keyring
 	69,  // 57: graven.v1.Keyring.backups:type_name -> graven.v1.KeyringBackup
-	102, // 58: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
+	103, // 58: graven.v1.KeyringBackup.time:type_name -> google.protobuf.Timestamp
 	63,  // 59: graven.v1.SetClassRequest.class:type_name -> graven.v1.RetentionClass
 	73,  // 60: graven.v1.ShowRetentionResponse.versions:type_name -> graven.v1.RetainedVersion
-	102, // 61: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
-	102, // 62: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
+	103, // 61: graven.v1.RetainedVersion.written:type_name -> google.protobuf.Timestamp
+	103, // 62: graven.v1.RetainedVersion.until:type_name -> google.protobuf.Timestamp
 	74,  // 63: graven.v1.RetainedVersion.rules:type_name -> graven.v1.RetentionRule
 	75,  // 64: graven.v1.RetainedVersion.erased:type_name -> graven.v1.Erased
 	75,  // 65: graven.v1.RetainedVersion.lost:type_name -> graven.v1.Erased
 	64,  // 66: graven.v1.RetentionRule.scope:type_name -> graven.v1.Scope
-	102, // 67: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
-	102, // 68: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
+	103, // 67: graven.v1.RetentionRule.until:type_name -> google.protobuf.Timestamp
+	103, // 68: graven.v1.Erased.time:type_name -> google.protobuf.Timestamp
 	64,  // 69: graven.v1.ExtendRetentionRequest.scope:type_name -> graven.v1.Scope
-	102, // 70: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
+	103, // 70: graven.v1.ExtendRetentionRequest.until:type_name -> google.protobuf.Timestamp
 	64,  // 71: graven.v1.RecordEventRequest.scope:type_name -> graven.v1.Scope
 	64,  // 72: graven.v1.PlaceHoldRequest.scope:type_name -> graven.v1.Scope
 	64,  // 73: graven.v1.ReleaseHoldRequest.scope:type_name -> graven.v1.Scope
 	82,  // 74: graven.v1.ListHoldsResponse.holds:type_name -> graven.v1.Hold
 	64,  // 75: graven.v1.Hold.scope:type_name -> graven.v1.Scope
-	102, // 76: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
-	102, // 77: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
+	103, // 76: graven.v1.Hold.time:type_name -> google.protobuf.Timestamp
+	103, // 77: graven.v1.ShredReport.now:type_name -> google.protobuf.Timestamp
 	86,  // 78: graven.v1.ShredReport.shredded:type_name -> graven.v1.DataKeyReport
 	86,  // 79: graven.v1.ShredReport.blocked:type_name -> graven.v1.DataKeyReport
 	86,  // 80: graven.v1.ShredReport.waiting:type_name -> graven.v1.DataKeyReport
@@ -8714,91 +8818,92 @@ var file_server_ledgerpb_ledger_proto_depIdxs = []int32{
 	75,  // 84: graven.v1.RetentionError.erased:type_name -> graven.v1.Erased
 	84,  // 85: graven.v1.RetentionError.report:type_name -> graven.v1.ShredReport
 	0,   // 86: graven.v1.HealthCheckResponse.status:type_name -> graven.v1.HealthCheckResponse.ServingStatus
-	102, // 87: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
-	84,  // 88: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
-	93,  // 89: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
-	93,  // 90: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
-	94,  // 91: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
-	85,  // 92: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
-	85,  // 93: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
-	74,  // 94: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
-	96,  // 95: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
-	97,  // 96: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
-	98,  // 97: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
-	99,  // 98: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
-	102, // 99: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
-	102, // 100: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
-	102, // 101: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
-	102, // 102: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
-	102, // 103: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
-	102, // 104: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
-	1,   // 105: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
-	4,   // 106: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
-	4,   // 107: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
-	17,  // 108: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
-	21,  // 109: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
-	23,  // 110: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
-	28,  // 111: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
-	30,  // 112: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
-	25,  // 113: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
-	33,  // 114: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
-	35,  // 115: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
-	38,  // 116: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
-	40,  // 117: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
-	47,  // 118: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
-	49,  // 119: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
-	51,  // 120: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
-	53,  // 121: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
-	57,  // 122: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
-	59,  // 123: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
-	61,  // 124: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
-	66,  // 125: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
-	70,  // 126: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
-	71,  // 127: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
-	76,  // 128: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
-	77,  // 129: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
-	78,  // 130: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
-	79,  // 131: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
-	80,  // 132: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
-	83,  // 133: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
-	91,  // 134: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
-	87,  // 135: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
-	2,   // 136: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
-	14,  // 137: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
-	5,   // 138: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
-	18,  // 139: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
-	22,  // 140: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
-	24,  // 141: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
-	29,  // 142: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
-	31,  // 143: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
-	26,  // 144: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
-	34,  // 145: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
-	36,  // 146: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
-	39,  // 147: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
-	41,  // 148: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
-	48,  // 149: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
-	50,  // 150: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
-	52,  // 151: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
-	54,  // 152: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
-	58,  // 153: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
-	60,  // 154: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
-	62,  // 155: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
-	67,  // 156: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
-	65,  // 157: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
-	72,  // 158: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
-	65,  // 159: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
-	65,  // 160: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
-	65,  // 161: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
-	65,  // 162: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
-	81,  // 163: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
-	84,  // 164: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
-	92,  // 165: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
-	65,  // 166: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
-	136, // [136:167] is the sub-list for method output_type
-	105, // [105:136] is the sub-list for method input_type
-	105, // [105:105] is the sub-list for extension type_name
-	105, // [105:105] is the sub-list for extension extendee
-	0,   // [0:105] is the sub-list for field type_name
+	92,  // 87: graven.v1.DisposeRequest.versions:type_name -> graven.v1.KeyVersion
+	103, // 88: graven.v1.DisposeReport.now:type_name -> google.protobuf.Timestamp
+	84,  // 89: graven.v1.DisposeReport.shred:type_name -> graven.v1.ShredReport
+	94,  // 90: graven.v1.DisposeReport.disposed:type_name -> graven.v1.BlockReport
+	94,  // 91: graven.v1.DisposeReport.kept:type_name -> graven.v1.BlockReport
+	95,  // 92: graven.v1.DisposeReport.pending:type_name -> graven.v1.PendingFile
+	85,  // 93: graven.v1.DisposeReport.places:type_name -> graven.v1.PlaceCount
+	85,  // 94: graven.v1.DisposeReport.deleted_in:type_name -> graven.v1.PlaceCount
+	74,  // 95: graven.v1.BlockReport.rules:type_name -> graven.v1.RetentionRule
+	97,  // 96: graven.v1.Safeguards.backup:type_name -> graven.v1.KnownBackup
+	98,  // 97: graven.v1.Safeguards.attesters:type_name -> graven.v1.Attester
+	99,  // 98: graven.v1.Safeguards.lacks:type_name -> graven.v1.Lack
+	100, // 99: graven.v1.Safeguards.checks:type_name -> graven.v1.Safeguard
+	103, // 100: graven.v1.KnownBackup.time:type_name -> google.protobuf.Timestamp
+	103, // 101: graven.v1.Attester.time:type_name -> google.protobuf.Timestamp
+	103, // 102: graven.v1.Attester.expires:type_name -> google.protobuf.Timestamp
+	103, // 103: graven.v1.Safeguard.last_success:type_name -> google.protobuf.Timestamp
+	103, // 104: graven.v1.TimeStamp.time:type_name -> google.protobuf.Timestamp
+	103, // 105: graven.v1.TimeStamp.expires:type_name -> google.protobuf.Timestamp
+	1,   // 106: graven.v1.LedgerService.ListVaults:input_type -> graven.v1.ListVaultsRequest
+	4,   // 107: graven.v1.LedgerService.Commit:input_type -> graven.v1.CommitRequest
+	4,   // 108: graven.v1.LedgerService.CommitStream:input_type -> graven.v1.CommitRequest
+	17,  // 109: graven.v1.LedgerService.Get:input_type -> graven.v1.GetRequest
+	21,  // 110: graven.v1.LedgerService.List:input_type -> graven.v1.ListRequest
+	23,  // 111: graven.v1.LedgerService.ListVersions:input_type -> graven.v1.ListVersionsRequest
+	28,  // 112: graven.v1.LedgerService.Diff:input_type -> graven.v1.DiffRequest
+	30,  // 113: graven.v1.LedgerService.Find:input_type -> graven.v1.FindRequest
+	25,  // 114: graven.v1.LedgerService.ListRecords:input_type -> graven.v1.ListRecordsRequest
+	33,  // 115: graven.v1.LedgerService.Follow:input_type -> graven.v1.FollowRequest
+	35,  // 116: graven.v1.LedgerService.Prove:input_type -> graven.v1.ProveRequest
+	38,  // 117: graven.v1.LedgerService.ProveConsistency:input_type -> graven.v1.ProveConsistencyRequest
+	40,  // 118: graven.v1.LedgerService.GetStatus:input_type -> graven.v1.GetStatusRequest
+	47,  // 119: graven.v1.LedgerService.ListSnapshots:input_type -> graven.v1.ListSnapshotsRequest
+	49,  // 120: graven.v1.AdminService.CreateVault:input_type -> graven.v1.CreateVaultRequest
+	51,  // 121: graven.v1.AdminService.CreateSnapshot:input_type -> graven.v1.CreateSnapshotRequest
+	53,  // 122: graven.v1.AdminService.DropSnapshot:input_type -> graven.v1.DropSnapshotRequest
+	57,  // 123: graven.v1.AdminService.CreateGrant:input_type -> graven.v1.CreateGrantRequest
+	59,  // 124: graven.v1.AdminService.ListGrants:input_type -> graven.v1.ListGrantsRequest
+	61,  // 125: graven.v1.AdminService.RevokeGrant:input_type -> graven.v1.RevokeGrantRequest
+	66,  // 126: graven.v1.RetentionService.GetRetention:input_type -> graven.v1.GetRetentionRequest
+	70,  // 127: graven.v1.RetentionService.SetClass:input_type -> graven.v1.SetClassRequest
+	71,  // 128: graven.v1.RetentionService.ShowRetention:input_type -> graven.v1.ShowRetentionRequest
+	76,  // 129: graven.v1.RetentionService.ExtendRetention:input_type -> graven.v1.ExtendRetentionRequest
+	77,  // 130: graven.v1.RetentionService.RecordEvent:input_type -> graven.v1.RecordEventRequest
+	78,  // 131: graven.v1.RetentionService.PlaceHold:input_type -> graven.v1.PlaceHoldRequest
+	79,  // 132: graven.v1.RetentionService.ReleaseHold:input_type -> graven.v1.ReleaseHoldRequest
+	80,  // 133: graven.v1.RetentionService.ListHolds:input_type -> graven.v1.ListHoldsRequest
+	83,  // 134: graven.v1.RetentionService.Shred:input_type -> graven.v1.ShredRequest
+	91,  // 135: graven.v1.RetentionService.Dispose:input_type -> graven.v1.DisposeRequest
+	87,  // 136: graven.v1.RetentionService.ConfirmClock:input_type -> graven.v1.ConfirmClockRequest
+	2,   // 137: graven.v1.LedgerService.ListVaults:output_type -> graven.v1.ListVaultsResponse
+	14,  // 138: graven.v1.LedgerService.Commit:output_type -> graven.v1.CommitResponse
+	5,   // 139: graven.v1.LedgerService.CommitStream:output_type -> graven.v1.CommitStreamResponse
+	18,  // 140: graven.v1.LedgerService.Get:output_type -> graven.v1.GetResponse
+	22,  // 141: graven.v1.LedgerService.List:output_type -> graven.v1.ListResponse
+	24,  // 142: graven.v1.LedgerService.ListVersions:output_type -> graven.v1.ListVersionsResponse
+	29,  // 143: graven.v1.LedgerService.Diff:output_type -> graven.v1.DiffResponse
+	31,  // 144: graven.v1.LedgerService.Find:output_type -> graven.v1.FindResponse
+	26,  // 145: graven.v1.LedgerService.ListRecords:output_type -> graven.v1.ListRecordsResponse
+	34,  // 146: graven.v1.LedgerService.Follow:output_type -> graven.v1.FollowResponse
+	36,  // 147: graven.v1.LedgerService.Prove:output_type -> graven.v1.ProveResponse
+	39,  // 148: graven.v1.LedgerService.ProveConsistency:output_type -> graven.v1.ProveConsistencyResponse
+	41,  // 149: graven.v1.LedgerService.GetStatus:output_type -> graven.v1.GetStatusResponse
+	48,  // 150: graven.v1.LedgerService.ListSnapshots:output_type -> graven.v1.ListSnapshotsResponse
+	50,  // 151: graven.v1.AdminService.CreateVault:output_type -> graven.v1.CreateVaultResponse
+	52,  // 152: graven.v1.AdminService.CreateSnapshot:output_type -> graven.v1.CreateSnapshotResponse
+	54,  // 153: graven.v1.AdminService.DropSnapshot:output_type -> graven.v1.DropSnapshotResponse
+	58,  // 154: graven.v1.AdminService.CreateGrant:output_type -> graven.v1.CreateGrantResponse
+	60,  // 155: graven.v1.AdminService.ListGrants:output_type -> graven.v1.ListGrantsResponse
+	62,  // 156: graven.v1.AdminService.RevokeGrant:output_type -> graven.v1.RevokeGrantResponse
+	67,  // 157: graven.v1.RetentionService.GetRetention:output_type -> graven.v1.GetRetentionResponse
+	65,  // 158: graven.v1.RetentionService.SetClass:output_type -> graven.v1.RetentionReceipt
+	72,  // 159: graven.v1.RetentionService.ShowRetention:output_type -> graven.v1.ShowRetentionResponse
+	65,  // 160: graven.v1.RetentionService.ExtendRetention:output_type -> graven.v1.RetentionReceipt
+	65,  // 161: graven.v1.RetentionService.RecordEvent:output_type -> graven.v1.RetentionReceipt
+	65,  // 162: graven.v1.RetentionService.PlaceHold:output_type -> graven.v1.RetentionReceipt
+	65,  // 163: graven.v1.RetentionService.ReleaseHold:output_type -> graven.v1.RetentionReceipt
+	81,  // 164: graven.v1.RetentionService.ListHolds:output_type -> graven.v1.ListHoldsResponse
+	84,  // 165: graven.v1.RetentionService.Shred:output_type -> graven.v1.ShredReport
+	93,  // 166: graven.v1.RetentionService.Dispose:output_type -> graven.v1.DisposeReport
+	65,  // 167: graven.v1.RetentionService.ConfirmClock:output_type -> graven.v1.RetentionReceipt
+	137, // [137:168] is the sub-list for method output_type
+	106, // [106:137] is the sub-list for method input_type
+	106, // [106:106] is the sub-list for extension type_name
+	106, // [106:106] is the sub-list for extension extendee
+	0,   // [0:106] is the sub-list for field type_name
 }
 
 func init() { file_server_ledgerpb_ledger_proto_init() }
@@ -8833,14 +8938,14 @@ func file_server_ledgerpb_ledger_proto_init() {
 		(*At_Seq)(nil),
 		(*At_Time)(nil),
 	}
-	file_server_ledgerpb_ledger_proto_msgTypes[92].OneofWrappers = []any{}
+	file_server_ledgerpb_ledger_proto_msgTypes[93].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_server_ledgerpb_ledger_proto_rawDesc), len(file_server_ledgerpb_ledger_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   101,
+			NumMessages:   102,
 			NumExtensions: 0,
 			NumServices:   3,
 		},

@@ -2,44 +2,56 @@ package export
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"time"
 
 	"graven"
 	"graven/audit/pack/internal/layout"
 	"graven/internal/format/retain"
+	"graven/internal/format/spelling"
 	"graven/record"
 	"graven/record/retention"
 )
 
-// attacher finds what a matter's holds keep, and version 2 of the format does not select.
+// attacher finds what a matter's holds keep or what own dates select, and version 2 of the format does not select.
 type attacher struct {
 	*writer
 	scopes    *layout.Plan // of version 2
 	relations *graven.Relations
+	records   *seqSet                  // that it decides; the package discloses only those with an attached op
 	subjects  bool                     // some hold is on a data subject
 	found     map[layout.Digest]uint64 // with their records
 	selected  []layout.Digest          // the file metadata that is an entry anyway
+	respelled map[string]bool          // the keys that look like those of a hold
+	byDate    bool                     // some file is attached for its own date
 }
 
 // attach returns those ops, and adds their records to the package.
 func (w *writer) attach() (named layout.Named, err error) {
 	named = layout.Named{}
-	if w.report.Selection.Hold == "" || w.options.PreferVersion1 || w.options.PreferVersion2 {
+	if w.report.Selection.OwnDates && !w.options.allowsVersion4() {
+		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, layout.ErrOwnDates)
+	}
+	if !w.attaches() {
 		return named, nil
 	}
-	a := &attacher{writer: w, found: map[layout.Digest]uint64{}}
+	a := &attacher{writer: w, found: map[layout.Digest]uint64{}, respelled: map[string]bool{}}
 	if a.scopes, err = layout.NewPlan(2, w.report.Selection, w.basis); err != nil {
 		return nil, err
 	}
 	if a.relations, err = w.then.Relations(); err != nil {
 		return nil, err
 	}
-	records := w.wanted
-	a.subjects = slices.ContainsFunc(a.scopes.Filters, func(s retention.Scope) bool { return s.Kind == retention.OfPseudonym })
-	if a.subjects {
-		records = &seqSet{all: true} // no marker leads to a version without a subject
+	a.records = w.wanted.clone()
+	if err := a.findRespelled(); err != nil {
+		return nil, err
 	}
-	for seq := range records.upTo(w.report.Position) {
+	a.subjects = w.report.Selection.Hold != "" && slices.ContainsFunc(a.scopes.Filters, func(s retention.Scope) bool { return s.Kind == retention.OfPseudonym })
+	if a.subjects {
+		a.records = &seqSet{all: true} // no marker leads to a version without a subject
+	}
+	for seq := range a.records.upTo(w.report.Position) {
 		if err := a.record(seq); err != nil {
 			return nil, err
 		}
@@ -51,7 +63,14 @@ func (w *writer) attach() (named layout.Named, err error) {
 		named[digest] = true
 		w.wanted.add(seq)
 	}
+	if a.byDate && !w.report.Selection.OwnDates { // otherwise the plan has the note
+		w.report.Notes = append(w.report.Notes, layout.OwnDatesNote)
+	}
 	return named, nil
+}
+
+func (w *writer) attaches() bool {
+	return w.report.Selection.OwnDates || w.report.Selection.Hold != "" && !w.options.PreferVersion1 && !w.options.PreferVersion2
 }
 
 func (a *attacher) record(seq uint64) error {
@@ -63,7 +82,7 @@ func (a *attacher) record(seq uint64) error {
 	for i := range r.Ops {
 		op := &r.Ops[i].Op
 		isEntry, err := a.decide(r.Record, op, facts)
-		if err == nil && isEntry && op.Kind == record.OpPut {
+		if err == nil && isEntry && op.Kind == record.OpPut && a.report.Selection.Hold != "" {
 			err = a.relations.Describing(seq, op, a.add)
 		}
 		if err != nil {
@@ -75,12 +94,16 @@ func (a *attacher) record(seq uint64) error {
 
 func (a *attacher) add(seq uint64, op *record.Op) { a.found[layout.AttachedDigest(op)] = seq }
 
-// decide reports whether an op is an entry. It attaches a version of a held subject from before its binding.
+// decide reports whether an op is an entry. It attaches a version of a held subject from before its binding, one that
+// has a name in another spelling, and one whose own date fits.
 func (a *attacher) decide(r *layout.Record, op *record.Op, facts layout.Facts) (bool, error) {
 	s, err := a.scopes.Select(r, op, facts)
 	isEntry := s.Kind != "" && s.Omitted == ""
 	if isEntry && retain.IsFileMeta(op) {
 		a.selected = append(a.selected, layout.AttachedDigest(op))
+	}
+	if err == nil && !isEntry && retain.KindOf(op) == retain.KeyVersion && op.Kind.WritesKey() {
+		isEntry, err = a.decideFile(r, op, s, facts)
 	}
 	if err != nil || isEntry || !a.subjects || !a.scopes.Within(r, op) {
 		return isEntry, err
@@ -91,4 +114,64 @@ func (a *attacher) decide(r *layout.Record, op *record.Op, facts layout.Facts) (
 		a.add(r.Seq, op)
 	}
 	return held, err
+}
+
+// decideFile attaches a version of a key that the selection leaves out only for the date of its record or for its spelling.
+func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected, facts layout.Facts) (fits bool, err error) {
+	isUntimely, isRespelled := s.Omitted == layout.OtherDate, a.respelled[string(op.Key)]
+	if !isUntimely && !isRespelled {
+		return false, nil
+	}
+	var own []time.Time
+	if a.scopes.Dated() {
+		if own, err = a.relations.OwnDates(r.Seq, op); err != nil {
+			return false, err
+		}
+	}
+	if isUntimely && len(own) > 0 {
+		fits, err = a.scopes.FitsByOwnDate(r, op, own, facts)
+		a.byDate = a.byDate || fits
+	}
+	if !fits && isRespelled {
+		fits = a.scopes.HoldsRespelled(r, op, own)
+		a.byDate = a.byDate || fits && !a.scopes.HoldsRespelled(r, op, nil)
+		a.hasRespelled = a.hasRespelled || fits
+	}
+	if fits {
+		a.add(r.Seq, op)
+	}
+	return fits, err
+}
+
+// findRespelled finds the keys that look like those of a hold, and adds their records to those that are decided.
+func (a *attacher) findRespelled() error {
+	begins := func(prefix string) (bool, error) {
+		for _, err := range a.then.List(graven.Query{Prefix: []byte(prefix), Deleted: true, Limit: 1}) {
+			return true, err
+		}
+		return false, nil
+	}
+	for _, name := range a.heldNames() {
+		others, err := spelling.Others(name, begins)
+		for i := 0; err == nil && i < len(others); i++ {
+			err = a.addRespelled(others[i])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a *attacher) addRespelled(prefix string) error {
+	for e, err := range a.then.List(graven.Query{Prefix: []byte(prefix), Deleted: true}) {
+		if err = cmp.Or(err, a.ctx.Err()); err == nil {
+			err = a.records.addHistory(a.then, e.Key)
+		}
+		if err != nil {
+			return err
+		}
+		a.respelled[string(e.Key)] = true
+	}
+	return nil
 }

@@ -96,6 +96,8 @@ type writer struct {
 	bytes   int64
 	effort  effort
 	hasGzip bool // a value is a compressed batch of events
+
+	hasRespelled bool // a version is attached because its key looks like one of a hold
 }
 
 // Write writes the audit package of a selection to a sink, and returns its report. After an error the caller must

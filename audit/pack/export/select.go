@@ -146,6 +146,14 @@ func (s *seqSet) add(seq uint64) {
 	s.stretches[seq/stretch][seq%stretch/64] |= 1 << (seq % 64)
 }
 
+func (s *seqSet) clone() *seqSet {
+	c := &seqSet{all: s.all, stretches: map[uint64]*[stretch / 64]uint64{}}
+	for i, words := range s.stretches {
+		c.stretches[i] = new(*words)
+	}
+	return c
+}
+
 // upTo yields the members up to last in ascending order, also those that are added ahead meanwhile.
 func (s *seqSet) upTo(last uint64) iter.Seq[uint64] { return s.between(0, last+1) }
 

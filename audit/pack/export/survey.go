@@ -73,7 +73,7 @@ func (w *writer) survey() (err error) {
 		return err
 	}
 	switch {
-	case s.misspelled:
+	case s.misspelled, w.report.Selection.OwnDates:
 		w.report.Version = 4
 	case s.moved:
 		w.report.Version = 3

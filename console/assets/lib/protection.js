@@ -6,7 +6,7 @@ import { foreign, h } from './show.js';
 
 /** @typedef {import('./manage.js').Vault} Vault */
 /** @typedef {{ prefix: string, class: string, requireSubject?: boolean, subjectSegment?: number }} Binding */
-/** @typedef {{ encrypt?: boolean, keep?: string, fromEvent?: boolean }} Class */
+/** @typedef {{ encrypt?: boolean, keep?: string, fromEvent?: boolean, fromOwnDate?: boolean }} Class */
 /** @typedef {{ classes: Map<string, Class>, bindings: Binding[], usual: string }} Rules */
 
 /**
@@ -47,9 +47,9 @@ function loose(name) {
 const loosePrefix = (binding) => loose(binding?.prefix.replace(/[*%]+$/, '') ?? '');
 
 /** @param {Class} rules */
-function periodOf({ keep = 'none', fromEvent }) {
+function periodOf({ keep = 'none', fromEvent, fromOwnDate }) {
   if (keep === 'none') return 'no retention period';
-  return `the retention period ${periodText(String(keep))}${fromEvent ? ' after an event' : ''}`;
+  return `the retention period ${periodText(String(keep))}${fromEvent ? ' after an event' : ''}${fromOwnDate ? " after a record's own date" : ''}`;
 }
 
 /**

@@ -37,6 +37,7 @@ export function doubts({ selection, position, notes }, { plan, unproven }, undec
     ...(plan.search?.proven(position, censusOf(notes)).slice(1) ?? []),
     plan.search && "Not proven: that every event reached the vault in time, or that what it says is true.",
     (plan.version === 1 || unproven || hasAttachments) && "Not proven: that the notes on the records, such as reasons, locks and tags, are complete.",
+    (selection.ownDates || notes.some((note) => note.includes("by its own date"))) && "Not proven: the files' own dates, which are their writers' claims, or that every file with such a date is here.",
     selection.pseudonym && "Not proven: whose pseudonym this is, or that no other record concerns that person.",
     undecodedRows > 0 && 'Not checked: some labels in the column "row" of the list of records.',
   ].filter((sentence) => typeof sentence === "string");
@@ -82,6 +83,7 @@ export function unchecked({ counts, selection }, { plan, unproven }, { signed, u
     !plan.complete && `That no ${filteredValue(selection)} Only a package with the whole log proves that.`,
     (plan.version === 1 || unproven) && `That no ${COMPANIONS} of an entry is missing.`,
     plan.version > 2 && selection.hold && "That the later S3 tags, the file metadata and the versions from before a binding belong to the matter, and that none is missing.",
+    selection.ownDates && "That a file which is selected by its own date has that date, and that no such file is missing.",
     selection.pseudonym && "Whose pseudonym it is, and whether values that were not written for the data subject concern that person.",
     !signed && "Who made the package. Its report is not signed, so anyone may have chosen the selection and written index.html and README.txt.",
     counts.stamped > 0 && !tokensChecked &&

@@ -85,6 +85,7 @@ export class Plan {
     this.dated = Boolean(from || before) || this.scopes.some((scope) => scope.startsWith("dates:"));
     const holdsTables = this.scopes.some((scope) => splitScope(scope)[0].startsWith("table:"));
     need(version > 1 || !(this.dated || holdsTables || pseudonym), "format", "dates, a data subject and holds on tables require version 2 of the format");
+    need(!selection.ownDates || (version > 3 && Boolean(from || before)), "format", "selecting by own dates requires a range of dates, and version 4 of the format");
     need(!(hold && pseudonym), "format", "a package is for a matter or for a data subject, not for both");
     need(!events || (version > 1 && !(prefix || tables.length > 0 || hold || pseudonym || this.dated)), "format", "a package for a search of events cannot select anything else");
     this.search = events && new Search(events);

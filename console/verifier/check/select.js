@@ -91,7 +91,7 @@ export class Selector {
    */
   #attachedKind(op, own) {
     const { version, selection } = this.plan;
-    if (version < 3 || !selection.hold || op.op === "append" || !this.named.has(digestOf(`version ${op.n} ${op.stored}`))) return "";
+    if (version < 3 || !(selection.hold || selection.ownDates) || op.op === "append" || !this.named.has(digestOf(`version ${op.n} ${op.stored}`))) return "";
     if (op.stored[0] === TAGS) return "s3-tags";
     if (op.stored[0] === USER && !companionKind(op)) return "key";
     return own === "row" ? own : "";

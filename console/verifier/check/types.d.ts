@@ -38,6 +38,7 @@ export interface Selection {
   pseudonym?: string;
   from?: string;
   before?: string;
+  ownDates?: true;
   events?: Query;
   log?: true;
 }

@@ -36,14 +36,14 @@ function placeOf({ prefix, tables = [] }) {
 
 /** Names what a selection selects, as the object of a sentence. @param {Selection} selection */
 export function describe(selection) {
-  const { hold, pseudonym, from, before, events } = selection;
+  const { hold, pseudonym, from, before, ownDates, events } = selection;
   if (events) return describeSearch(events);
   const parts = [];
   if (hold) parts.push(`the records under legal hold for the matter ${quoted(hold)}`);
   if (pseudonym) parts.push(`the records of the person with the pseudonym ${pseudonym}`);
   const what = [...parts, placeOf(selection)].filter(Boolean).join(" in ") || "all documents and tables";
   const dates = [from && `on or after ${bound(from)}`, before && `before ${bound(before)}`].filter(Boolean).join(" and ");
-  return dates ? `${what}, limited to what was written ${dates}` : what;
+  return dates ? `${what}, limited to what was written ${dates}${ownDates ? ", or is dated then by its writer" : ""}` : what;
 }
 
 /** @type {(result: Result, grounds: Grounds) => string[]} */

@@ -45,7 +45,11 @@ type namedKey struct {
 }
 
 // purpose is what a data key is shared by.
-type purpose struct{ class, pseudonym string }
+type purpose struct {
+	class, pseudonym string
+	// dates numbers the stretch of own dates, in a class that counts from those.
+	dates int64
+}
 
 type currentKey struct {
 	id    encryption.KeyID
@@ -170,27 +174,24 @@ func (k *DataKeys) pseudonymKey() (id encryption.KeyID, err error) {
 	return id, err
 }
 
-// lifetime says how long one data key takes new values. A key is shredded when its newest value expires, so older
-// values outlive their period by at most this time.
-func lifetime(c *retention.Class) time.Duration {
-	const longest = 30 * 24 * 60 * 60
-	seconds := int64(longest)
-	if c.Expires() {
-		seconds = min(max(1, (c.Keep.Months*longest+c.Keep.Seconds)/32), longest)
-	}
-	return time.Duration(seconds) * time.Second
-}
-
-// For returns the data key for a new value of a class and a subject, which may be [retain.NoSubject].
-func (k *DataKeys) For(ctx context.Context, c *retention.Class, pseudonym string) (*encryption.DataKey, error) {
+// For returns the data key for a new value of a class and a subject, which may be [retain.NoSubject]. A key is
+// shredded when its newest value expires, so it takes only values whose periods start within [retain.Slack].
+func (k *DataKeys) For(ctx context.Context, c *retention.Class, pseudonym string, op *record.Op) (*encryption.DataKey, error) {
 	if c.FromEvent && pseudonym == retain.NoSubject {
 		return k.Fresh(ctx) // each value may have an event of its own
 	}
-	p, now := purpose{c.Name, pseudonym}, k.ledger.Host.Now()
+	p, now := purpose{class: c.Name, pseudonym: pseudonym}, k.ledger.Host.Now()
+	if c.FromOwnDate {
+		start := now
+		if own, claims := retain.ClaimedDate(op); claims && own.Before(now) {
+			start = own
+		}
+		p.dates = start.Truncate(retain.Slack(c)).Unix()
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	current, known := k.current[p]
-	if !known {
+	if !known && !c.FromOwnDate { // a listing does not say for which dates its key is
 		var err error
 		if current, known, err = k.newest(p); err != nil {
 			return nil, err
@@ -201,7 +202,7 @@ func (k *DataKeys) For(ctx context.Context, c *retention.Class, pseudonym string
 		return nil, err
 	}
 	var key *encryption.DataKey
-	if age := now.Sub(current.first); known && lost == nil && age.Abs() < lifetime(c) {
+	if age := now.Sub(current.first); known && lost == nil && age.Abs() < retain.Slack(c) {
 		var err error
 		if key, err = k.Key(current.id); err != nil && !errors.Is(err, retention.ErrErased) && !errors.Is(err, retention.ErrNoKey) {
 			return nil, err

@@ -254,6 +254,7 @@ func (r *Replayer) replayRetention(seq uint64, at time.Time, tx *record.Tx, ops 
 	if err == nil {
 		judged := &retain.Tx{
 			Actor: tx.Actor, Class: l.ClassName(tx.Class), DefaultClass: l.Genesis.Class, Ops: ops, Wide: tx.Wide != nil, Time: at,
+			WriteOnce: p.IsWriteOnce,
 			Value: func(op int) ([]byte, error) {
 				if follows {
 					if value := incoming.Artifact(ops[op].Value); value != nil {

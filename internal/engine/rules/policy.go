@@ -191,6 +191,12 @@ func (p *Policy) Prunes() bool { return slices.Contains(p.Features, retain.Prune
 // Moves reports whether a disposal may move values into copies, and dispose of those.
 func (p *Policy) Moves() bool { return slices.Contains(p.Features, retain.MoveFeature) }
 
+// IsWriteOnce reports whether the policy makes a stored key write-once.
+func (p *Policy) IsWriteOnce(storedKey []byte) bool {
+	_, once := p.WritesOnce(storedKey)
+	return once
+}
+
 // LacksFeature reports whether the policy does not list the feature of retention that a transaction needs.
 func (p *Policy) LacksFeature(ops []record.Op) bool {
 	return !slices.Contains(p.Features, retain.FeatureFor(ops))

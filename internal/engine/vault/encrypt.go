@@ -178,7 +178,7 @@ func (e *encrypter) encrypt(ctx context.Context, i int, f filing) (err error) {
 	if id := c.stagedKey(); id != nil {
 		b.ID, c.secret = *id, nil // from here on it describes the ciphertext
 	} else {
-		data, err := l.DataKeys.For(ctx, e.classes.Get(f.class), b.Pseudonym)
+		data, err := l.DataKeys.For(ctx, e.classes.Get(f.class), b.Pseudonym, &e.tx.ops[i])
 		if err != nil {
 			return err
 		}

@@ -63,6 +63,7 @@ func (c *committer) sequenceRetention(g *group, r *Request, wide bool) (*ledger.
 		known = &ledger.Retention{}
 	}
 	tx := c.vault.forRule(r, wide, c.clock.trusted)
+	tx.WriteOnce = tip.Policy.IsWriteOnce
 	judge := func() (*ledger.Retention, error) {
 		if r.retention || retain.HasSettings(r.Ops) {
 			r.dated = c.now()
@@ -143,6 +144,8 @@ func (c *committer) allowClasses(g *group, feature string, next, known *ledger.R
 		flag = "--pruning"
 	case retain.MoveFeature:
 		flag = "--moves"
+	case retain.RecordsFeature:
+		flag = "--records"
 	}
 	return c.extendPolicy(g, feature, flag, classes...)
 }

@@ -80,13 +80,13 @@ func (e *encrypter) nearMisses() (list []string) {
 	return list
 }
 
-// startedPeriod warns of the first value whose class waits for an event that has been recorded already. The write has
-// succeeded, so an error only costs the warning.
+// startedPeriod warns of the first value whose class waits for an event that has been recorded already, or that has expired
+// by its own date. The write has succeeded, so an error only costs the warning.
 func (e *encrypter) startedPeriod() string {
 	var reader *retain.Reader
 	for i := range e.tx.ops {
 		op, f := &e.tx.ops[i], e.filings[i]
-		if c := e.classes.Get(f.class); c == nil || !c.FromEvent || !op.HasValue() {
+		if c := e.classes.Get(f.class); c == nil || !c.FromEvent && !c.FromOwnDate || !op.HasValue() {
 			continue
 		}
 		if _, isRow := retain.TableOf(op); !isRow && !retain.IsUsers(op) {
@@ -99,7 +99,7 @@ func (e *encrypter) startedPeriod() string {
 		if err != nil {
 			return ""
 		}
-		if text, _ := reader.StartedWarning(retain.Use{Op: op, Class: f.class, Pseudonym: pseudonym}); text != "" {
+		if text, _ := reader.StartedWarning(retain.Use{Time: e.vault.View().CommitTime(), Op: op, Class: f.class, Pseudonym: pseudonym}); text != "" {
 			return text
 		}
 	}
@@ -113,9 +113,9 @@ func (e *encrypter) strandedClearText() string {
 	for i := range e.tx.ops {
 		op, f := &e.tx.ops[i], e.filings[i]
 		c := e.classes.Get(f.class)
-		if f.bound && f.class != blocks && op.HasValue() && retain.KindOf(op) == retain.KeyVersion && c != nil && c.Expires() && !c.Encrypt {
+		if f.bound && f.class != blocks && op.HasValue() && retain.KindOf(op) == retain.KeyVersion && c != nil && c.Expires() && !c.Encrypt && !c.FreeExpired {
 			return fmt.Sprintf("values of class %q were stored in clear text in the blocks of the default class, so no disposal destroys them when their period ends; "+
-				"write them in a transaction of their own that names the class (--class %[1]s), or encrypt the class", f.class)
+				`to let a disposal free them, run "graven retention set %[1]s --free-expired"`, f.class)
 		}
 	}
 	return ""

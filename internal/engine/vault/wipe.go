@@ -45,7 +45,7 @@ func (c *committer) tryWipe() {
 		log.Warn("disposed values may still be in the write-ahead log", "vault", c.ledger.Name, "err", err)
 	}
 	if c.wiped.Load() > before {
-		for _, text := range c.vault.ownRemains() {
+		for _, text := range c.vault.OwnRemains() {
 			log.Warn(text, "vault", c.ledger.Name)
 		}
 	}
@@ -53,12 +53,12 @@ func (c *committer) tryWipe() {
 
 // Remains names the places that may still have the bytes of disposed values, and that a disposal must not overwrite.
 func (v *Vault) Remains() []string {
-	return append(v.ownRemains(), "earlier backups, archives and disk snapshots can keep disposed values in clear text, and so does a mirror until it syncs; "+
+	return append(v.OwnRemains(), "earlier backups, archives and disk snapshots can keep disposed values in clear text, and so does a mirror until it syncs; "+
 		"replace those copies if the values must be gone everywhere")
 }
 
-// ownRemains are the places in the store.
-func (v *Vault) ownRemains() (warnings []string) {
+// OwnRemains are those of [Vault.Remains] that are in the store.
+func (v *Vault) OwnRemains() (warnings []string) {
 	if v.replica.shared != nil {
 		warnings = append(warnings, "disposed values that are not encrypted can stay in each node's Raft log until its files are reused, and in "+
 			"copies that a node has set aside; use an encrypted class for what must be erased at once")

@@ -102,6 +102,7 @@ var Table = []*Feature{
 	{Name: "package/3", Since: V040, Effect: Outside},
 	{Name: "appliance/1", Since: V040, Effect: Outside},
 
+	inPolicy("retention/2", V050, "destroyed versions, reopenings, own dates and the freeing of clear text"),
 	{Name: "package/4", Since: V050, Effect: Outside},
 	{Name: "derived-files/2", Since: V050, Effect: Ignored},
 }

@@ -14,13 +14,17 @@ import (
 type Standing struct {
 	Protection      // with only the rules that still bind
 	Expired    bool // it is a user's value that has outlived the period of its class
-	Closed     bool // its class takes no more values
+	Closed     bool // its class takes no more values, or frees expired ones all the same
 	Pruned     bool // it is a version that a rule prunes; only [Appraiser.Fate] sets it
+	Destroyed  bool // a fact destroys this version; periods in governance mode do not keep it
+	// Deadline is when a disposal frees the value even if moving its neighbours does not pay. It is zero unless the value
+	// has expired in clear text, in a class that frees those.
+	Deadline time.Time
 }
 
 // Free reports whether the value may be disposed of.
 func (s *Standing) Free() bool {
-	return s.Shredded || (s.Expired && s.Closed || s.Pruned) && len(s.Rules) == 0
+	return s.Shredded || (s.Expired && s.Closed || s.Pruned || s.Destroyed) && len(s.Rules) == 0
 }
 
 // Appraiser finds the standing of values at one time. It is for one goroutine.
@@ -30,6 +34,8 @@ type Appraiser struct {
 	now     time.Time
 	assumed map[encryption.KeyID]bool
 	index   Indexed // see [Appraiser.Foresee]
+	// destroying has the facts of [Appraiser.Destroy], and whether the version of each was appraised.
+	destroying map[string]bool
 
 	scannedTags map[string]Use // the versions of tags, by their keys; nil unless the log was scanned for them
 }
@@ -52,16 +58,34 @@ func (a *Appraiser) Foresee(index Indexed) { a.index = index }
 func (a *Appraiser) Standing(u Use) (Standing, error) {
 	p, err := a.Protection(u)
 	s := Standing{Protection: p}
+	if err == nil {
+		s.Destroyed, err = a.isDestroyed(u)
+	}
 	if p.Shredded || a.assumed[p.DataKey] {
 		s.Shredded, s.Rules = u.Op.Kind == record.OpAppend || u.Op.Space != record.SpaceSystem, nil
 		return s, err
 	}
 	s.Rules = AppendBinding(nil, p.Rules, a.now)
 	if c := a.classes.Get(p.Class); c != nil && c.Expires() && IsUsers(u.Op) {
-		s.Closed = c.Closed && p.Class == u.Class // a bound value may be in the blocks of the default class, which stays open
+		s.Closed = c.FreeExpired || c.Closed && p.Class == u.Class // a bound value may be in the blocks of the default class, which stays open
 		s.Expired = !slices.ContainsFunc(s.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
+		if s.Expired && c.FreeExpired && u.Op.Enc == "" {
+			s.Deadline = lastPeriodEnd(p.Rules).Add(Slack(c))
+		}
+	}
+	if s.Destroyed {
+		s.Rules = slices.DeleteFunc(s.Rules, isGovernancePeriod)
 	}
 	return s, err
+}
+
+func lastPeriodEnd(rules []retention.Rule) (end time.Time) {
+	for _, r := range rules {
+		if r.Kind == retention.ByPeriod && r.Until.After(end) {
+			end = r.Until
+		}
+	}
+	return end
 }
 
 // Fate is [Appraiser.Standing], and also finds out whether the value is pruned. That can take a look at later versions.

@@ -62,6 +62,10 @@ func CheckAction(a retention.Action) error {
 	case !utf8.ValidString(a.Target) || len(a.Target) > record.MaxKey:
 	case a.Kind == retention.ActionShred && kind == "subject" && a.To == "":
 		return retention.Scope{Kind: retention.OfPseudonym, Value: rest}.Check()
+	case a.Kind == retention.ActionShred && kind == "destroy" && a.To == "":
+		if _, _, ok := ParseDestroyKey(Prefix + a.Target); ok {
+			return nil
+		}
 	case a.Kind == retention.ActionRelease && kind == "hold" && a.To == "":
 		matter, _, _ := strings.Cut(rest, "/")
 		return retention.CheckMatter(matter)

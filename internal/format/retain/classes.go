@@ -71,6 +71,15 @@ func (s Classes) Encrypts(name string) bool {
 	return c != nil && c.Encrypt
 }
 
+func (s Classes) countsOwnDates() bool {
+	for _, c := range s.byName {
+		if c.FromOwnDate {
+			return true
+		}
+	}
+	return false
+}
+
 // All returns copies of all classes, sorted by name.
 func (s Classes) All() []retention.Class {
 	list := make([]retention.Class, 0, len(s.byName))

@@ -219,12 +219,20 @@ func (j *factJudge) dispose(c change) error {
 }
 
 func (j *factJudge) disposal(c change) error {
-	if _, err := j.note(c); err != nil {
+	n, err := j.note(c)
+	if err != nil {
 		return err
+	}
+	destroyed := j.destroyedKeys()
+	if len(destroyed) > 0 && strings.TrimSpace(n.Reason) == "" {
+		return breach("destroying a version requires a reason")
 	}
 	var targets []Target
 	for i := range j.tx.Ops {
 		op := &j.tx.Ops[i]
+		if len(destroyed) > 0 && accompaniesDestruction(op) {
+			continue
+		}
 		if !IsFact(op) && op.Kind != record.OpIf || IsFact(op) && i != c.op && !strings.HasPrefix(string(op.Key), DisposePrefix) {
 			return c.malformed("a transaction that disposes of blocks can do nothing else")
 		}
@@ -239,11 +247,7 @@ func (j *factJudge) disposal(c change) error {
 		targets = append(targets, t)
 	}
 	return j.appraise(c, func(now time.Time) error {
-		refusals, err := j.reader.Appraiser(now).Refusals(targets, j.tx.DefaultClass)
-		if refusal := cmp.Or(refusals...); refusal != nil {
-			return refusal
-		}
-		return err
+		return j.reader.Appraiser(now).refusalOf(targets, destroyed, j.tx.DefaultClass)
 	})
 }
 

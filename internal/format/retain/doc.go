@@ -21,6 +21,8 @@
 //   - A value under a data key is at most [Window] records after a version of the key's marker.
 //   - A data key is shredded only if no period and no hold covers any of its values, and it is never used again.
 //   - Pruning frees no current version, and no bytes that a version which must stay has too.
+//   - A version is destroyed on purpose only by the transaction that disposes of its block, and only a period in
+//     governance mode yields to that.
 //   - A class in compliance mode is never weakened, and an extension never moves closer.
 //   - Until it ends, a lock on a version is weakened only in governance mode, and only with an override.
 //   - A [Classes] value never changes, so whoever takes back a transaction can return to the earlier one.

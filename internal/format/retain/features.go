@@ -1,6 +1,7 @@
 package retain
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -24,27 +25,61 @@ const (
 	// MoveFeature adds disposals that move a block's survivors into copies, the disposal of those copies, and the
 	// expiration of current objects.
 	MoveFeature = "prune/2"
+	// RecordsFeature adds the destruction of single versions, reopenings, periods from a record's own date, and the
+	// disposal of expired clear text in an open class.
+	RecordsFeature = "retention/2"
 )
+
+// RecordsKey is empty. It is put with every note for which [Note.NeedsRecords] holds, so that the transaction needs
+// [RecordsFeature].
+const RecordsKey = Prefix + "version-2"
+
+// Marks returns the empty facts that must be put with a note.
+func (n Note) Marks() (keys []string) {
+	if n.Expiring() {
+		keys = append(keys, ExpiringKey)
+	}
+	if n.NeedsRecords() {
+		keys = append(keys, RecordsKey)
+	}
+	return keys
+}
+
+// NeedsRecords reports whether only a reader that knows [RecordsFeature] can read a note.
+func (n Note) NeedsRecords() bool {
+	if n.Action != nil && strings.HasPrefix(Prefix+n.Action.Target, DestroyPrefix) {
+		return true
+	}
+	if n.Action != nil {
+		n, _ = ParseNote([]byte(n.Action.To)) // it is zero for a removal
+	}
+	return n.Class != nil && (n.Class.FromOwnDate || n.Class.FreeExpired)
+}
 
 // FeaturesUpTo returns a feature after those that it extends. It is empty unless the feature is one of this package.
 func FeaturesUpTo(feature string) []string {
-	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature, PruneFeature, MoveFeature}
+	all := []string{Feature, LocksFeature, ProtectionFeature, WriteOffFeature, PruneFeature, MoveFeature, RecordsFeature}
 	return all[:slices.Index(all, feature)+1]
 }
 
 // FeatureFor returns the feature that a transaction needs in a vault with retention.
 func FeatureFor(ops []record.Op) string {
-	var prunes, writesOff bool
+	var moves, prunes, writesOff bool
 	for i := range ops {
 		switch op := &ops[i]; {
 		case !IsFact(op):
+		case string(op.Key) == RecordsKey, bytes.HasPrefix(op.Key, []byte(DestroyPrefix)), bytes.HasPrefix(op.Key, []byte(ReopenPrefix)):
+			return RecordsFeature
 		case string(op.Key) == ExpiringKey:
-			return MoveFeature
+			moves = true
 		case string(op.Key) == PruningKey, string(op.Key) == LifecycleKey:
 			prunes = true
 		case string(op.Key) == WriteOffKey: // the other facts of a write-off require this one
 			writesOff = true
 		}
+	}
+	if moves {
+		return MoveFeature
 	}
 	if prunes {
 		return PruneFeature

@@ -74,6 +74,9 @@ type Tx struct {
 	New bool
 	// Pseudonym returns that of a data subject. It is nil without the keyring, and any subject then counts as the right one.
 	Pseudonym func(subject string) (string, error)
+	// WriteOnce reports whether the vault policy makes a stored key write-once. It is nil for a verifier that does not check
+	// the policy.
+	WriteOnce func(storedKey []byte) bool
 	// TableMarkers is set by [Classes.Judge] for a new transaction. The vault must put these facts before it.
 	TableMarkers []string
 	// Verdict, if it is set, replaces the reading of the values that the transaction destroys. It must have followed all

@@ -50,6 +50,8 @@ func (j *factJudge) approved() (err error) {
 			check = j.releaseApproved
 		case under(MarkerPrefix) && !c.put:
 			check = j.shredApproved
+		case under(DestroyPrefix):
+			check = j.destructionApproved
 		case under(LostPrefix):
 			check = j.writeOffApproved
 		case overridable(c.key) && (!under(LockPrefix) || j.puts(OverrideKey)):
@@ -159,12 +161,13 @@ func expiresSooner(c, than *retention.Class) bool {
 	if c == nil || than == nil {
 		return false
 	}
-	return endsSooner(c, than) || prunesSooner([]retention.PruneRule{{After: c.PruneAfter}}, []retention.PruneRule{{After: than.PruneAfter}})
+	startsFreeing := c.FreeExpired && c.Expires() && !than.FreeExpired
+	return endsSooner(c, than) || startsFreeing || prunesSooner([]retention.PruneRule{{After: c.PruneAfter}}, []retention.PruneRule{{After: than.PruneAfter}})
 }
 
 // endsSooner is [expiresSooner] without pruning.
 func endsSooner(c, than *retention.Class) bool {
-	startsSooner := than.FromEvent && !c.FromEvent
+	startsSooner := than.FromEvent && !c.FromEvent || c.FromOwnDate && !than.FromOwnDate
 	shorter := !than.Expires() || !c.Keep.AtLeast(than.Keep) || startsSooner
 	return c.Expires() && shorter
 }

@@ -30,6 +30,8 @@ func (s Classes) KeepsLess(class, than string) string {
 		return fmt.Sprintf("the period of class %q is %s, but that of class %q is %s", class, c.Keep.Words(), than, other.Keep.Words())
 	case other.FromEvent && !c.FromEvent && !c.Keep.Unlimited:
 		return fmt.Sprintf("class %q does not wait for an event, but class %q does", class, than)
+	case c.FromOwnDate && !other.FromOwnDate && !c.Keep.Unlimited:
+		return fmt.Sprintf("class %q counts from a record's own date, but class %q does not", class, than)
 	case other.Mode == retention.Compliance && c.Mode != retention.Compliance:
 		return fmt.Sprintf("class %q is not in compliance mode, but class %q is", class, than)
 	}

@@ -99,7 +99,9 @@ func (j *factJudge) judge(c change) error {
 		return j.lost(c)
 	case under(DisposePrefix), c.key == DisposalKey:
 		return j.dispose(c)
-	case c.key == PruningKey && j.tx.Ops[c.op].Size == 0, c.key == ExpiringKey && j.tx.Ops[c.op].Size == 0:
+	case under(DestroyPrefix):
+		return j.destroy(c)
+	case (c.key == PruningKey || c.key == ExpiringKey || c.key == RecordsKey) && j.tx.Ops[c.op].Size == 0:
 		return nil
 	}
 	n, err := j.note(c)
@@ -112,6 +114,9 @@ func (j *factJudge) judge(c change) error {
 		return j.extension(c, n)
 	case under(EventPrefix):
 		return j.event(c)
+	case under(ReopenPrefix):
+		_, err := j.undated(c, ReopenPrefix)
+		return err
 	case under(ReleasePrefix), c.key == OverrideKey, c.key == WriteOffKey:
 		return needsReason(n)
 	case c.key == ApproversKey:
@@ -146,6 +151,9 @@ func (j *factJudge) note(c change) (Note, error) {
 	}
 	if err == nil && n.Expiring() && !j.puts(ExpiringKey) {
 		err = errors.New("a rule that deletes current values must be put with " + ExpiringKey)
+	}
+	if err == nil && n.NeedsRecords() && !j.puts(RecordsKey) {
+		err = errors.New("it must be put with " + RecordsKey)
 	}
 	if err = cmp.Or(err, n.checkApprovalFields(c.key)); err != nil {
 		return n, c.malformed(err)
@@ -194,6 +202,8 @@ func (j *factJudge) class(c change, next *retention.Class) error {
 		return breach("class %q is encrypted, and that cannot be switched off", next.Name).because(errreason.ClassRule)
 	case earlier.Closed && !next.Closed:
 		return breach("class %q is closed, and cannot be opened again", next.Name).because(errreason.ClassRule)
+	case next.FromOwnDate && !earlier.FromOwnDate:
+		return breach("class %q exists already, and only a new class can count from a record's own date", next.Name).because(errreason.ClassRule)
 	case weaker == "":
 		return nil
 	case earlier.Mode == retention.Compliance:
@@ -236,7 +246,7 @@ func (j *factJudge) hold(c change) error {
 	return cmp.Or(needsReason(n), j.tracked(c, s))
 }
 
-// undated returns the scope of an extension or an event, whose key has a prefix.
+// undated returns the scope of an extension, an event or a reopening, whose key has a prefix.
 func (j *factJudge) undated(c change, prefix string) (retention.Scope, error) {
 	s, err := parseScope(strings.TrimPrefix(c.key, prefix))
 	switch {
@@ -264,17 +274,6 @@ func (j *factJudge) extension(c change, n Note) error {
 		return breach("record %d keeps %v until %s, and that cannot be shortened", c.last.Seq, s, timeText(earlier.Until)).because(errreason.PeriodFixed)
 	}
 	return err
-}
-
-func (j *factJudge) event(c change) error {
-	s, err := j.undated(c, EventPrefix)
-	if err != nil {
-		return err
-	}
-	if c.last.Seq != 0 {
-		return breach("record %d already has the event for %v", c.last.Seq, s).because(errreason.PeriodFixed)
-	}
-	return nil
 }
 
 func (j *factJudge) clock(c change) error {

@@ -1,7 +1,8 @@
 package retain
 
-// An imported file may be years older than its record. A writer keeps it under a hold with dates if either its record or
-// a modification time in its metadata is within them. That time is the importer's claim, so it never ends or starts a period.
+// An imported file may be years older than its record. A writer keeps it under a hold with dates if its record, the date in
+// its media type or a modification time in its metadata is within them. Later imports can change the metadata, so it never
+// starts a period.
 
 import (
 	"slices"
@@ -23,6 +24,9 @@ func (r *Reader) ownDatesOf(u *Use) (d ownDates, err error) {
 	if r.recorded || r.finder == nil || u.Op.Kind != record.OpPut || KindOf(u.Op) != KeyVersion || IsFileMeta(u.Op) {
 		return d, nil
 	}
+	if date, claims := ClaimedDate(u.Op); claims {
+		d.times = append(d.times, date)
+	}
 	if w, ahead := r.log.(*watchedLog); ahead {
 		w.fileMeta, w.users = true, true
 	}
@@ -35,6 +39,13 @@ func (r *Reader) ownDatesOf(u *Use) (d ownDates, err error) {
 		}
 	}
 	return d, nil
+}
+
+// OwnDates returns the dates that a writer has claimed for a version. unknown is set if metadata that may have more of them
+// cannot be read.
+func (r *Reader) OwnDates(u Use) (dates []time.Time, unknown bool, err error) {
+	d, err := r.ownDatesOf(&u)
+	return d.times, d.unknown, err
 }
 
 // appendHolds adds the holds on a scope whose dates fit a value.

@@ -81,8 +81,8 @@ func (p *Proposal) hastens(log Log, s Classes) (bool, error) {
 		earlier := cmp.Or(s.Get(p.note.Class.Name), &retention.Class{})
 		return expiresSooner(p.note.Class, earlier) || closesExpiring(p.note.Class, earlier) || p.note.Class.Weakens(earlier) != "", nil
 	case p.under(EventPrefix):
-		earlier, err := log.Fact(p.key)
-		return s.awaitsEvents() && !earlier.Live, err
+		takes, err := TakesEvent(log, p.Scope)
+		return s.awaitsEvents() && takes, err
 	case p.key == LifecycleKey:
 		return s.hastenedBy(log, p.note.Prune)
 	case p.under(Prefix + DefaultTarget):
@@ -125,6 +125,15 @@ func (l proposedLog) Facts(prefix string) iter.Seq2[Fact, error] {
 				return
 			}
 		}
+	}
+}
+
+func (l proposedLog) History(key string) iter.Seq2[Fact, error] {
+	return func(yield func(Fact, error) bool) {
+		if key == l.proposal.key && !yield(l.amend(Fact{Key: key}), nil) {
+			return
+		}
+		l.VaultLog.History(key)(yield)
 	}
 }
 

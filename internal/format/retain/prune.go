@@ -54,9 +54,8 @@ type pruner struct {
 }
 
 type cutoffKey struct {
-	key   string
-	after retention.Period
-	newer int
+	key  string
+	rule retention.PruneRule
 }
 
 // maxCutoffs bounds the keys of which an [Appraiser] remembers the cutoff.
@@ -108,7 +107,7 @@ func (a *Appraiser) Due(key []byte, seq uint64, class string) (bool, error) {
 			continue
 		}
 		if own.Hidden != 0 {
-			if over, err := a.over(own.Hidden, rule.After); over || err != nil {
+			if over, err := a.over(own.Hidden, rule); over || err != nil {
 				return over, err
 			}
 			if due, err := a.dueByMarker(key, own, rule); due || err != nil {
@@ -132,7 +131,7 @@ func (a *Appraiser) dueByMarker(key []byte, own Version, rule retention.PruneRul
 		if err != nil || newest.Live || newest.Hidden <= own.Hidden {
 			return false, err
 		}
-		return a.over(newest.Seq, rule.After)
+		return a.over(newest.Seq, rule)
 	}
 	return false, nil
 }
@@ -140,7 +139,7 @@ func (a *Appraiser) dueByMarker(key []byte, own Version, rule retention.PruneRul
 // cutoff returns the record before which all versions of a key are due by a rule, or 0. It is that of the newest version
 // that is old enough, that S3 shows, and that is not among the rule's newer ones.
 func (a *Appraiser) cutoff(key []byte, rule retention.PruneRule) (seq uint64, err error) {
-	name := cutoffKey{string(key), rule.After, rule.Newer}
+	name := cutoffKey{string(key), rule}
 	if seq, known := a.cutoffs[name]; known {
 		return seq, nil
 	}
@@ -149,7 +148,7 @@ func (a *Appraiser) cutoff(key []byte, rule retention.PruneRule) (seq uint64, er
 		var over bool
 		if err == nil && v.Hidden == 0 {
 			if shown++; shown > rule.Newer {
-				over, err = a.over(v.Seq, rule.After)
+				over, err = a.over(v.Seq, rule)
 			}
 		}
 		if err != nil {
@@ -167,10 +166,24 @@ func (a *Appraiser) cutoff(key []byte, rule retention.PruneRule) (seq uint64, er
 	return seq, nil
 }
 
-// over reports whether a period has passed since a record. It starts as that of a class does.
-func (a *Appraiser) over(seq uint64, p retention.Period) (bool, error) {
+// over reports whether the delay of a rule has passed since a record. It starts as the period of a class does.
+func (a *Appraiser) over(seq uint64, rule retention.PruneRule) (bool, error) {
+	end := rule.After.End
+	if !a.recorded && slices.Contains(a.pruner.rules, rule) {
+		end = DelayOf(rule)
+	}
 	start, known, err := a.startOf(seq)
-	return known && err == nil && !a.now.Before(p.End(start)), err
+	return known && err == nil && !a.now.Before(end(start)), err
+}
+
+// DelayOf returns when a writer ends the delay of a rule for a prefix. Whole days end at the next midnight UTC, as
+// NoncurrentDays do in S3. A verifier accepts the exact time, which release 0.4.0 used.
+func DelayOf(rule retention.PruneRule) (end func(start time.Time) time.Time) {
+	const day = 24 * 60 * 60
+	if rule.After.Months != 0 || rule.After.Seconds%day != 0 {
+		return rule.After.End
+	}
+	return func(start time.Time) time.Time { return LapseTime(start, int(rule.After.Seconds/day)) }
 }
 
 // startOf returns when the periods of a record start, if that is known yet.

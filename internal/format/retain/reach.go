@@ -222,7 +222,7 @@ func (r *Reader) EndingBy(t time.Time) (all Selection, err error) {
 		if !c.Expires() {
 			continue
 		}
-		last, err := Horizon(r.log, t, c.Keep.End)
+		last, err := ClassHorizon(r.log, t, &c)
 		if err != nil {
 			return nil, err
 		}

@@ -1,7 +1,6 @@
 package retain
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,7 +15,7 @@ type Reader struct {
 	log     Log
 	classes Classes
 	holds   *holdSet
-	// used has the prefixes of extensions and events, up to the kind of their scope, under which a fact exists.
+	// used has the prefixes of extensions, events and reopenings, up to the kind of their scope, under which a fact exists.
 	used map[string]bool
 	// behind is the history of [ClockBehindKey], from the newest version to the oldest.
 	behind []Fact
@@ -30,6 +29,8 @@ type Reader struct {
 	perKey bool
 	// locks is set if some version has ever had a lock, or a hold of S3.
 	locks bool
+	// reopens and destroys are set if some scope was reopened, or some version destroyed.
+	reopens, destroys bool
 	// recorded selects the rule of docs/format.md §26.4 alone, by which a transaction in a log is valid. It does not keep a
 	// custody record or a lane's receipt with its key, and release 0.2.0 destroyed those by it.
 	recorded bool
@@ -39,6 +40,9 @@ type Reader struct {
 
 	assumesStamp bool
 }
+
+// scopeKinds are those of extensions, events and reopenings.
+var scopeKinds = []retention.ScopeKind{retention.OfClass, retention.OfPseudonym, retention.OfKey, retention.OfVersion, retention.OfPrefix, retention.OfTable}
 
 // NewReader returns a reader of a log. classes must be those at its end, because they carry its holds too.
 func NewReader(log Log, classes Classes) (*Reader, error) {
@@ -57,9 +61,22 @@ func NewReader(log Log, classes Classes) (*Reader, error) {
 		return nil, err
 	}
 	r.locks = versionHold.Seq != 0 || lock.Seq != 0
-	r.perKey = r.holds.perKey || r.locks
-	for _, prefix := range []string{UntilPrefix, EventPrefix} {
-		for _, kind := range []retention.ScopeKind{retention.OfClass, retention.OfPseudonym, retention.OfKey, retention.OfVersion, retention.OfPrefix, retention.OfTable} {
+	r.perKey = r.holds.perKey || r.locks || classes.countsOwnDates()
+	reopening, err := first(log, ReopenPrefix)
+	if err != nil {
+		return nil, err
+	}
+	destruction, err := first(log, DestroyPrefix)
+	if err != nil {
+		return nil, err
+	}
+	r.reopens, r.destroys = reopening.Seq != 0, destruction.Seq != 0
+	prefixes := []string{UntilPrefix, EventPrefix}
+	if r.reopens {
+		prefixes = append(prefixes, ReopenPrefix)
+	}
+	for _, prefix := range prefixes {
+		for _, kind := range scopeKinds {
 			f, err := first(log, prefix+string(kind)+":")
 			if err != nil {
 				return nil, err
@@ -89,7 +106,7 @@ func byKey(kind retention.ScopeKind) bool {
 	return kind == retention.OfKey || kind == retention.OfVersion || kind == retention.OfPrefix || kind == retention.OfTable
 }
 
-// covering returns the extensions or the events whose scope selects a value.
+// covering returns the extensions, the events or the reopenings whose scope selects a value.
 func (r *Reader) covering(prefix string, u *Use) (facts []Fact, scopes []retention.Scope, err error) {
 	for _, s := range r.classes.Scopes(u, r.used[prefix+string(retention.OfPrefix)]) {
 		if !r.used[prefix+string(s.Kind)] || len(s.Value) > retention.MaxScope {
@@ -168,16 +185,24 @@ func (r *Reader) period(c classFact, u *Use) (retention.Rule, error) {
 		return rule, nil
 	}
 	keeps += " for " + c.Keep.Words()
+	if own, counts := ownStart(c.Class, u); counts {
+		rule.Until = c.Keep.End(own)
+		rule.Text = fmt.Sprintf("%s from the date that their writer claims, here %s, until %s", keeps, timeText(own), timeText(rule.Until))
+		return rule, nil
+	}
 	seq, at := u.Seq, u.Time
 	if c.FromEvent {
-		events, _, err := r.covering(EventPrefix, u)
-		if rule.Text = keeps + " after an event, which has not been recorded"; err != nil || len(events) == 0 {
+		event, reopened, err := r.startingEvent(u)
+		rule.Text = keeps + " after an event, which has not been recorded"
+		if reopened != 0 {
+			rule.Text += fmt.Sprintf(" since the reopening of record %d", reopened)
+		}
+		if err != nil || event == 0 {
 			return rule, err
 		}
-		event := slices.MinFunc(events, func(a, b Fact) int { return cmp.Compare(a.Seq, b.Seq) })
-		keeps += fmt.Sprintf(" after the event of record %d", event.Seq)
-		if event.Seq > seq {
-			seq = event.Seq
+		keeps += fmt.Sprintf(" after the event of record %d", event)
+		if event > seq {
+			seq = event
 			if at, err = TimeOf(r.log, seq); err != nil {
 				return rule, err
 			}

@@ -86,8 +86,8 @@ func IsDependent(op *record.Op) bool {
 	return op.Kind == record.OpPut && op.Space == record.SpaceTags || IsFileMeta(op) || KindOf(op) == LaneOrigin
 }
 
-// Horizon returns the last record for which a period may have ended by a time, or 0. No period starts before its record's
-// time, and those times never go back.
+// Horizon returns the last record for which a period may have ended by a time, or 0. The period must not start before its
+// record's time. Those times never go back.
 func Horizon(log Log, now time.Time, end func(start time.Time) time.Time) (uint64, error) {
 	return lastRecord(log, func(seq uint64) (bool, error) {
 		at, err := TimeOf(log, seq)

@@ -16,8 +16,11 @@ func isNamed(s retention.Scope) bool {
 	return (s.Kind == retention.OfKey || s.Kind == retention.OfPrefix) && spelling.MayVary(s.Value)
 }
 
-// selectsRespelled reports whether a scope selects a key only in another spelling.
-func selectsRespelled(s retention.Scope, key string) bool {
+// SelectsRespelled reports whether a scope selects a key only in another spelling.
+func SelectsRespelled(s retention.Scope, key string) bool {
+	if !isNamed(s) {
+		return false
+	}
 	if s.Kind == retention.OfKey {
 		return key != s.Value && spelling.Equal(key, s.Value)
 	}
@@ -32,7 +35,7 @@ func (r *Reader) respelledRules(u *Use) (rules []retention.Rule, err error) {
 		return nil, nil
 	}
 	for _, s := range r.holds.named {
-		if !selectsRespelled(s, key) {
+		if !SelectsRespelled(s, key) {
 			continue
 		}
 		if rules, err = r.appendHolds(rules, s, u); err != nil {
@@ -99,7 +102,7 @@ func (s Classes) MissedSpelling(key []byte, class string, hasSubject bool) strin
 	own := s.KeyBinding(key)
 	for _, p := range s.bound.prefixes {
 		b := p.history.at(upcoming)
-		if b == nil || b.Class == class && (hasSubject || !b.NeedsSubject()) || !selectsRespelled(b.Scope, string(key)) {
+		if b == nil || b.Class == class && (hasSubject || !b.NeedsSubject()) || !SelectsRespelled(b.Scope, string(key)) {
 			continue
 		}
 		if own == nil || !spelling.HasPrefix(own.Scope.Value, b.Scope.Value) { // otherwise its own is as specific

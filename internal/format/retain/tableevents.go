@@ -28,7 +28,7 @@ func (s Classes) refuseInheritedEvent(log Log, tx *Tx) error {
 		if i < 0 {
 			continue
 		}
-		own, err := eventOfTable(log, s.tables.of(tables[i].Name, tables[i].Numbers())...)
+		own, err := closingOfTable(log, s.tables.of(tables[i].Name, tables[i].Numbers()))
 		if err != nil {
 			return err
 		}
@@ -43,15 +43,24 @@ func (s Classes) refuseInheritedEvent(log Log, tx *Tx) error {
 	return nil
 }
 
+// closingOfTable is eventOfTable, except that a table which was ever reopened has rows that any other event could start.
+func closingOfTable(log Log, names []string) (uint64, error) {
+	for _, name := range names {
+		if f, err := log.Fact(ReopenPrefix + ScopeText(tableScope(name))); f.Live || err != nil {
+			return math.MaxUint64, err
+		}
+	}
+	return eventOfTable(log, names...)
+}
+
 // eventOfTable returns the record of the earliest event for some names, or [math.MaxUint64].
 func eventOfTable(log Log, names ...string) (uint64, error) {
 	earliest := uint64(math.MaxUint64)
 	for _, name := range names {
-		f, err := log.Fact(EventPrefix + ScopeText(tableScope(name)))
-		if err != nil {
-			return 0, err
-		}
-		if f.Live {
+		for f, err := range log.History(EventPrefix + ScopeText(tableScope(name))) {
+			if err != nil {
+				return 0, err
+			}
 			earliest = min(earliest, f.Seq)
 		}
 	}

@@ -78,7 +78,7 @@ func (j *factJudge) appraise(c change, check func(now time.Time) error) error {
 
 // looksUpLike reports whether two readers skip the same kinds of facts, of which their logs have none.
 func (r *Reader) looksUpLike(o *Reader) bool {
-	return r.perKey == o.perKey && r.locks == o.locks && maps.Equal(r.used, o.used)
+	return r.perKey == o.perKey && r.locks == o.locks && r.destroys == o.destroys && maps.Equal(r.used, o.used)
 }
 
 // Follow reads the records that the log has gained since the last call, and returns their number. Its error is

@@ -88,7 +88,7 @@ func (s *survey) singleWith(p place, id record.ID) (*surveyed, error) {
 	b := &surveyed{report: retention.BlockReport{Class: p.class}}
 	b.List, b.Value = p.list, p.value
 	b.addRecord(row)
-	if block.IsSmallCopy(b.Block) && !s.view.Policy().Moves() {
+	if block.IsSmallCopy(b.Block) && !s.mayMove() {
 		return nil, nil
 	}
 	l := s.view.Ledger()

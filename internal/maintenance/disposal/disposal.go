@@ -7,6 +7,8 @@
 // block, except for those that other writes overtake. The vault applies the rule of package [retain] to these facts, so a
 // mistake here cannot destroy anything. Every copy of the vault removes a block when it publishes a checkpoint over the fact.
 //
+// [Destroy] plans for the blocks of some versions instead, and commits all of them at once (destroy.go).
+//
 // Indexes only propose the records to read. A memo tells the next disposal why blocks stayed (memory.go).
 //
 // # Invariants
@@ -32,11 +34,7 @@ import (
 
 // Run disposes of a vault's blocks. shred is the report on the expired data keys, which the caller has shredded first.
 func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred *retention.Report) (_ *retention.DisposeReport, err error) {
-	d := &run{vault: v, request: r}
-	d.report = &retention.DisposeReport{
-		DryRun: r.DryRun, Clock: shred.Clock, Now: shred.Now, Shred: shred, Places: slices.Clone(shred.Places),
-		Disposed: []retention.BlockReport{}, Kept: []retention.BlockReport{}, Pending: []retention.PendingFile{},
-	}
+	d := newRun(v, r, shred)
 	for _, k := range shred.Shredded {
 		d.report.Current += k.Current
 		if id, err := encryption.ParseKeyID(k.DataKey); err == nil && r.DryRun {
@@ -46,21 +44,37 @@ func Run(ctx context.Context, v *vault.Vault, r retention.DisposeRequest, shred 
 	if !d.vault.View().Policy().Retains() {
 		return d.report, nil
 	}
-	if r.DryRun {
-		err = d.dispose(ctx)
+	err = d.carryOut(func() error { return d.dispose(ctx) })
+	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.clear }) {
+		shred.Warnings = append(shred.Warnings, v.Remains()...)
+	}
+	return d.report, err
+}
+
+func newRun(v *vault.Vault, r retention.DisposeRequest, shred *retention.Report) *run {
+	return &run{vault: v, request: r, report: &retention.DisposeReport{
+		DryRun: r.DryRun, Clock: shred.Clock, Now: shred.Now, Shred: shred, Places: slices.Clone(shred.Places),
+		Disposed: []retention.BlockReport{}, Kept: []retention.BlockReport{}, Pending: []retention.PendingFile{},
+	}}
+}
+
+// carryOut calls dispose, has the files of its blocks removed, and completes the report.
+func (d *run) carryOut(dispose func() error) (err error) {
+	if d.request.DryRun {
+		err = dispose()
 		d.finish(nil)
 		d.foreseeRefusal()
 		d.foreseeFullDisk()
-		return d.report, err
+		return err
 	}
-	pending, unpublished := v.Dispose(func() { err = d.dispose(ctx) })
+	pending, unpublished := d.vault.Dispose(func() { err = dispose() })
 	if unpublished == nil {
 		d.finish(pending)
 	}
 	if unpublished == nil && d.saveMemo != nil {
 		d.saveMemo()
 	}
-	return d.report, errors.Join(err, unpublished)
+	return errors.Join(err, unpublished)
 }
 
 // run is one disposal under way.
@@ -119,7 +133,4 @@ func (d *run) finish(pending map[string]error) {
 		d.report.Pending = append(d.report.Pending, p)
 	}
 	d.report.Freed = freedBy(d.gone, pending)
-	if slices.ContainsFunc(d.gone, func(b *surveyed) bool { return b.clear }) {
-		d.report.Shred.Warnings = append(d.report.Shred.Warnings, d.vault.Remains()...)
-	}
 }

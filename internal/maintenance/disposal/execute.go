@@ -66,14 +66,19 @@ func (p *plan) drop(b *surveyed, because retention.KeptBecause, text string) {
 	}
 }
 
-// seal ends the open blocks of a plan, and gives them their records.
-func (d *run) seal(ctx context.Context, p *plan) error {
-	var classes []string
+// openClasses returns the classes whose open block the plan disposes of.
+func (p *plan) openClasses() (classes []string) {
 	for _, b := range p.free {
 		if b.Record == 0 && !slices.Contains(classes, b.report.Class) {
 			classes = append(classes, b.report.Class)
 		}
 	}
+	return classes
+}
+
+// seal ends the open blocks of a plan, and gives them their records.
+func (d *run) seal(ctx context.Context, p *plan) error {
+	classes := p.openClasses()
 	if len(classes) == 0 {
 		return nil
 	}
@@ -102,7 +107,7 @@ func (d *run) disposeAll(ctx context.Context, p *plan) error {
 		defer d.isolateFacts(ctx)
 	}
 	s := step[*surveyed]{
-		commit: func(blocks []*surveyed) error { return d.commit(ctx, blocks) },
+		commit: func(blocks []*surveyed) error { return d.commit(ctx, blocks, nil) },
 		review: func(blocks []*surveyed) ([]*surveyed, error) { return d.stillFree(p, blocks) },
 	}
 	var whole, moving []*surveyed
@@ -185,7 +190,8 @@ func (d *run) isolateFacts(ctx context.Context) {
 	_ = d.vault.SealBlocks(ctx, []string{d.vault.Ledger().Genesis.Class})
 }
 
-func (d *run) commit(ctx context.Context, blocks []*surveyed) error {
+// commit disposes of some blocks. add, unless it is nil, puts more ops into the transaction.
+func (d *run) commit(ctx context.Context, blocks []*surveyed, add func(*vault.Tx) error) error {
 	note, err := retain.Note{Reason: d.request.Reason}.Encode()
 	if err != nil {
 		return fmt.Errorf("%w: %w", base.ErrInvalid, err)
@@ -196,6 +202,11 @@ func (d *run) commit(ctx context.Context, blocks []*surveyed) error {
 	tx.Put([]byte(retain.DisposalKey), vault.Bytes(note), asJSON)
 	for _, b := range blocks {
 		tx.Put([]byte(retain.DisposeKey(b.Block.ID)), vault.Bytes(b.Disposal.Encode()), asJSON)
+	}
+	if add != nil {
+		if err := add(tx); err != nil {
+			return err
+		}
 	}
 	receipt, err := d.vault.Commit(ctx, tx)
 	if err != nil {

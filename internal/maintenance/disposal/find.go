@@ -219,7 +219,7 @@ func (p *finder) expiries(done map[string]uint64) error {
 		if !c.Expires() {
 			continue
 		}
-		last, err := p.horizon(c.Keep.End)
+		last, err := retain.ClassHorizon(p.search, p.now, &c)
 		started := !c.FromEvent
 		if err == nil && !started {
 			started, err = p.hasEvent(last)
@@ -237,6 +237,9 @@ func (p *finder) expiries(done map[string]uint64) error {
 
 // hasEvent reports whether a record up to last has started any period.
 func (p *finder) hasEvent(last uint64) (bool, error) {
+	if f, err := p.search.FirstFact(retain.ReopenPrefix, retain.ReopenPrefix); err != nil || f.Live {
+		return true, err // an event may have an earlier version
+	}
 	for f, err := range p.view.Facts().Facts(retain.EventPrefix) {
 		if err != nil || f.Seq <= last {
 			return true, err

@@ -40,6 +40,7 @@ type keptReason struct {
 	Shared   bool             `json:"shared,omitempty"`
 	Held     bool             `json:"held,omitempty"`
 	Open     bool             `json:"open,omitempty"`
+	Forced   bool             `json:"forced,omitempty"`
 	Bound    string           `json:"bound,omitempty"`
 	Prunable bool             `json:"prunable,omitempty"`
 	Until    time.Time        `json:"until,omitzero"`
@@ -82,7 +83,7 @@ func (s *survey) keptOf(b *surveyed) keptBlock {
 	}
 	k.Stays = &keptReason{
 		To: b.To, Values: b.report.Values, Due: b.report.Due, Bytes: b.report.Bytes, Rules: slices.Clone(b.report.Rules),
-		Selected: b.selected, Shared: b.shared, Held: b.held, Open: b.open, Bound: b.bound,
+		Selected: b.selected, Shared: b.shared, Held: b.held, Open: b.open, Forced: b.forced, Bound: b.bound,
 		Prunable: b.outlook.prunable, Until: b.outlook.until,
 	}
 	if movePays {
@@ -117,6 +118,7 @@ func (k *keptBlock) surveyed(moves bool) *surveyed {
 	b.report.Values, b.report.Due, b.report.Bytes = r.Values, r.Due, r.Bytes
 	b.report.Rules = r.Rules
 	b.selected, b.bound = r.Selected, r.Bound
+	b.forced = r.Forced
 	b.shared, b.held, b.open = r.Shared, r.Held, r.Open
 	b.outlook = outlook{known: true, prunable: r.Prunable, until: r.Until}
 	b.survivors = survivors{dropped: true}

@@ -37,7 +37,7 @@ type outlook struct {
 	known    bool      // it comes from a memory
 	stale    bool      // it must be repeated
 	prunable bool      // a rule can prune one of its values
-	until    time.Time // the first end of a rule that binds; zero if there is none
+	until    time.Time // the first end of a rule that binds, or the first deadline; zero if there is none
 }
 
 // foresee notes what could change the standing of a value, besides a change of the rules.
@@ -50,6 +50,9 @@ func (s *survey) foresee(b *surveyed, u retain.Use, standing *retain.Standing, s
 		case o.until.IsZero() || rule.Until.Before(o.until):
 			o.until = rule.Until
 		}
+	}
+	if s.now.Before(standing.Deadline) && (o.until.IsZero() || standing.Deadline.Before(o.until)) {
+		o.until = standing.Deadline
 	}
 	if isCurrentRow := stays && standing.Free(); o.stale || isCurrentRow {
 		o.stale = true

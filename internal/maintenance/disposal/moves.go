@@ -23,6 +23,8 @@ import (
 const (
 	// maxSurvivors bounds the values that are moved out of one block. Writes wait while their copies are admitted.
 	maxSurvivors = 4096
+	// maxForcedSurvivors replaces it if a value must go. No more fit into the fact of a disposal.
+	maxForcedSurvivors = (retain.MaxFact - disposalSize) / retain.MovedSize
 	// fileOverhead is the disk space that a copy takes besides its value: its record, its table, and half a page or more.
 	fileOverhead = 4096
 	// A move copies at most this many bytes for each that it frees. So a block that stays is about four fifths alive.
@@ -37,7 +39,7 @@ const movesAdvice = `some blocks stay only for values that could be moved; "grav
 
 // survivors are the values that keep a block. A survey has them for all blocks, so each takes only four bytes.
 type survivors struct {
-	prefixes []uint32 // of their ids, sorted; incomplete if there are more than maxSurvivors
+	prefixes []uint32 // of their ids, sorted; incomplete if there are more than maxForcedSurvivors
 	// count and bytes leave out those that only a later record keeps, until [survey.measure] has run.
 	count, bytes uint64
 	dropped      bool // prefixes was given up, because no move pays
@@ -45,7 +47,7 @@ type survivors struct {
 
 func (v *survivors) add(id record.ID) {
 	prefix := binary.BigEndian.Uint32(id[:])
-	if i, has := slices.BinarySearch(v.prefixes, prefix); !has && len(v.prefixes) <= maxSurvivors {
+	if i, has := slices.BinarySearch(v.prefixes, prefix); !has && len(v.prefixes) <= maxForcedSurvivors {
 		v.prefixes = slices.Insert(v.prefixes, i, prefix)
 	}
 }
@@ -63,14 +65,22 @@ func (v *survivors) moved() retain.Moved {
 	return retain.MovedOf(ids...)
 }
 
+// survivorLimit returns how many survivors fit the fact of a disposal.
+func (s *survey) survivorLimit() int {
+	return (int(min(retain.MaxFact, s.view.Ledger().Genesis.ValueLimit)) - disposalSize) / retain.MovedSize
+}
+
 // pays reports whether a block's survivors fit a disposal, and whether moving them frees enough.
 func (s *survey) pays(b *surveyed) bool {
-	live, room := &b.survivors, int(min(retain.MaxFact, s.view.Ledger().Genesis.ValueLimit))-disposalSize
-	if len(live.prefixes) > min(maxSurvivors, room/retain.MovedSize) {
+	live := &b.survivors
+	if len(live.prefixes) > s.survivorLimit() {
 		return false
 	}
+	if b.forced {
+		return live.count < b.report.Values
+	}
 	dead := b.report.Bytes - live.bytes
-	return dead > live.count*fileOverhead && dead*copiedPerFreed >= live.bytes
+	return len(live.prefixes) <= maxSurvivors && dead > live.count*fileOverhead && dead*copiedPerFreed >= live.bytes
 }
 
 // planMoves takes those of the kept blocks into the plan that can go by moving their survivors.
@@ -81,7 +91,7 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 		if err != nil {
 			return err
 		}
-		if can && !p.view.Policy().Moves() {
+		if can && !p.mayMove() {
 			d.report.Shred.Warnings = append(d.report.Shred.Warnings, movesAdvice)
 			return nil
 		}
@@ -106,6 +116,9 @@ func (d *run) planMoves(ctx context.Context, p *plan) error {
 // prepareMove gives a block the disposal that moves its survivors, and reports whether that should be done.
 func (s *survey) prepareMove(ctx context.Context, v *vault.Vault, b *surveyed) (bool, error) {
 	if b.report.Number == nil || b.survivors.dropped || !s.pays(b) {
+		if b.forced && b.report.Values-b.report.Due > uint64(s.survivorLimit()) {
+			b.report.Text = fmt.Sprintf("its other values must stay, and at most %d can be moved out of one block", s.survivorLimit())
+		}
 		return false, nil
 	}
 	for _, id := range b.pruned {
@@ -172,7 +185,7 @@ func (s *survey) recount(ctx context.Context, moving []*surveyed) error {
 		if b.Moves(u.Op.Value) {
 			return nil
 		}
-		standing, err := s.appraiser.Fate(u)
+		standing, err := s.standingOf(u)
 		if err != nil {
 			return err
 		}

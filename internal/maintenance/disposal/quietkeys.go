@@ -24,15 +24,17 @@ type keyProgress struct {
 // delays returns the ends of all delays, in an order that depends only on the rules.
 func (p *finder) delays() (ends []func(start time.Time) time.Time, err error) {
 	rules, err := retain.ReadPruneRules(p.search)
-	for _, c := range p.classes.All() {
-		rules = append(rules, retention.PruneRule{After: c.PruneAfter})
-	}
 	for _, rule := range rules {
 		if !rule.After.IsZero() {
-			ends = append(ends, rule.After.End)
+			ends = append(ends, retain.DelayOf(rule))
 		}
 		if rule.ExpireDays != 0 {
 			ends = append(ends, func(start time.Time) time.Time { return retain.LapseTime(start, rule.ExpireDays) })
+		}
+	}
+	for _, c := range p.classes.All() {
+		if !c.PruneAfter.IsZero() {
+			ends = append(ends, c.PruneAfter.End)
 		}
 	}
 	return ends, err

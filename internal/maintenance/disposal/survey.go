@@ -32,6 +32,7 @@ type survey struct {
 	objects   []*hiding // in the order of their keys
 	tally     *places.Tally
 	assumed   map[encryption.KeyID]bool // as in [run]
+	destroys  bool                      // the request names versions, so nothing else is due
 	deletable map[int64]bool            // see deletableTables; nil unless a dry run assumes a shred
 }
 
@@ -61,7 +62,7 @@ type surveyed struct {
 	bound    string
 	judged   bool            // Due is known, for a block without a number
 	clear    bool            // some of its values are not encrypted
-	pruned   []record.ID     // its values that are free only by pruning, and small enough to be facts
+	pruned   []record.ID     // its values that go although their class is open, and are small enough to be facts
 	places   places.Counts   // of the values that go with it, and are not shredded
 	shown    []*shownVersion // that must be hidden before it goes
 
@@ -69,6 +70,7 @@ type surveyed struct {
 	footprint footprint
 	survivors survivors
 	moving    bool // the plan disposes of it despite them
+	forced    bool // a value must go even if moving them does not pay
 	foreseen  bool // a dry run counts the note of its shred among the values
 }
 
@@ -96,12 +98,20 @@ func (d *run) begin() (*survey, error) {
 		s.assumed[id] = true
 	}
 	s.appraiser, s.classes = reader.Appraiser(s.now, d.assumed...), facts.Classes
+	s.destroys = len(d.request.Versions) > 0
 	return s, nil
 }
+
+// mayMove reports whether the policy allows moves, or will when versions are destroyed.
+func (s *survey) mayMove() bool { return s.destroys || s.view.Policy().Moves() }
 
 // standingOf is [retain.Appraiser.Fate] for a report.
 func (s *survey) standingOf(u retain.Use) (retain.Standing, error) {
 	standing, err := s.appraiser.Fate(u)
+	if s.destroys {
+		standing.Expired, standing.Pruned = false, false
+		return standing, err
+	}
 	if c := s.classes.Get(standing.Class); standing.Kind == retain.Row && u.Op.Enc == "" && standing.Class != u.Class && c != nil && c.Expires() {
 		// A bound row in clear text is never freed, and the report must say so.
 		standing.Expired = !slices.ContainsFunc(standing.Rules, func(r retention.Rule) bool { return r.Kind == retention.ByPeriod })
@@ -110,7 +120,7 @@ func (s *survey) standingOf(u retain.Use) (retain.Standing, error) {
 }
 
 // isDue reports whether a value puts its block into the report. The search for due values must know of each cause.
-func isDue(s *retain.Standing) bool { return s.Shredded || s.Expired || s.Pruned }
+func isDue(s *retain.Standing) bool { return s.Shredded || s.Expired || s.Pruned || s.Destroyed }
 
 // addValue adds one mention of a value to its block.
 func (s *survey) addValue(b *surveyed, offset int64, u retain.Use) error {
@@ -120,9 +130,10 @@ func (s *survey) addValue(b *surveyed, offset int64, u retain.Use) error {
 	}
 	if standing.Pruned && !standing.Shredded { // it needs no closed class
 		standing.Expired = false
-		if u.Op.Size <= retain.MaxFact && offset >= b.next {
-			b.pruned = append(b.pruned, u.Op.Value)
-		}
+	}
+	goesFromOpenClass := standing.Pruned || standing.Destroyed || standing.Expired && standing.Closed && u.Class == s.view.Ledger().Genesis.Class
+	if goesFromOpenClass && !standing.Shredded && u.Op.Size <= retain.MaxFact && offset >= b.next {
+		b.pruned = append(b.pruned, u.Op.Value)
 	}
 	if err := s.count(b, u, &standing); err != nil {
 		return err
@@ -134,6 +145,8 @@ func (s *survey) addValue(b *surveyed, offset int64, u retain.Use) error {
 	if stays {
 		b.survivors.add(u.Op.Value)
 	}
+	overdue := !standing.Deadline.IsZero() && !s.now.Before(standing.Deadline)
+	b.forced = b.forced || s.destroys || overdue && !stays
 	if err := s.foresee(b, u, &standing, stays); err != nil {
 		return err
 	}
@@ -143,7 +156,7 @@ func (s *survey) addValue(b *surveyed, offset int64, u retain.Use) error {
 		return err
 	}
 	b.selected = b.selected || counts && (s.class == "" || s.class == u.Class || s.class == standing.Class)
-	if standing.Expired && u.Op.Enc == "" && standing.Class != u.Class && (b.bound == "" || standing.Class == s.class) {
+	if standing.Expired && !standing.Closed && u.Op.Enc == "" && standing.Class != u.Class && (b.bound == "" || standing.Class == s.class) {
 		b.bound = standing.Class
 	}
 	if offset >= b.next {

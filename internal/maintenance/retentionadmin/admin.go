@@ -133,7 +133,9 @@ func (a *Admin) SetClass(ctx context.Context, c retention.Class, by retention.Ch
 		return 0, err
 	}
 	f := a.newFacts(by)
-	f.note(retain.ClassPrefix+c.Name, retain.Note{Class: &c, Reason: by.Reason}, nil)
+	n := retain.Note{Class: &c, Reason: by.Reason}
+	f.note(retain.ClassPrefix+c.Name, n, nil)
+	markFeatures(&f.Tx, n)
 	if f.override(by); f.err != nil {
 		return 0, f.err
 	}
@@ -197,27 +199,6 @@ func (a *Admin) Extend(ctx context.Context, s retention.Scope, until time.Time, 
 	f := a.newFacts(by)
 	f.note(retain.UntilPrefix+retain.ScopeText(s), retain.Note{Until: until, Reason: by.Reason}, nil)
 	f.noteFormer(a.vault.View(), retain.UntilPrefix, all[1:], retain.Note{Until: until, Reason: by.Reason})
-	f.track(a.vault.View(), s)
-	return a.commit(ctx, f)
-}
-
-// Event implements [retention.Manager].
-func (a *Admin) Event(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
-	all, err := a.allStored(s)
-	if err != nil {
-		return 0, err
-	}
-	s = all[0]
-	facts, err := a.vault.View().Retention()
-	if err != nil {
-		return 0, err
-	}
-	if !slices.ContainsFunc(facts.All(), func(c retention.Class) bool { return c.FromEvent }) {
-		return 0, fmt.Errorf("%w: no class starts its period with an event", base.ErrInvalid)
-	}
-	f := a.newFacts(by)
-	f.note(retain.EventPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
-	f.noteFormer(a.vault.View(), retain.EventPrefix, all[1:], retain.Note{Reason: by.Reason})
 	f.track(a.vault.View(), s)
 	return a.commit(ctx, f)
 }

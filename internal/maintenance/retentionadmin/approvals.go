@@ -46,7 +46,7 @@ func (a *Admin) Approve(ctx context.Context, action retention.Action, until time
 		return 0, invalid(fmt.Errorf("the expiry %s must be within the next %d days", until.Format(time.RFC3339), retention.MaxApproval/(24*time.Hour)))
 	default:
 		n := retain.Note{Action: &action, Until: until, Reason: by.Reason}
-		markExpiring(&f.Tx, n)
+		markFeatures(&f.Tx, n)
 		f.note(retain.ApprovalKey(action), n, nil)
 	}
 	seq, err := a.commit(ctx, f)

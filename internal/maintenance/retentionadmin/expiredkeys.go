@@ -35,7 +35,7 @@ func (p *plan) mayHaveExpired(ctx context.Context, class string) (old []retain.D
 		if !c.Expires() || class != "" && c.Name != class {
 			continue
 		}
-		horizon, err := retain.Horizon(search, p.now, c.Keep.End)
+		horizon, err := retain.ClassHorizon(search, p.now, &c)
 		if err != nil {
 			return nil, err
 		}

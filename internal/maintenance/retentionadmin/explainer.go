@@ -50,7 +50,7 @@ func (x *Explainer) readState() error {
 	return err
 }
 
-// Pruned reports whether a disposal has removed the bytes of a version because it was replaced or deleted.
+// Pruned reports whether a disposal has removed the bytes of a version because it was replaced or deleted, or on purpose.
 func (x *Explainer) Pruned(e ledger.Entry) (bool, error) {
 	if !e.Live || !x.view.Policy().Prunes() {
 		return false, nil
@@ -62,8 +62,8 @@ func (x *Explainer) Pruned(e ledger.Entry) (bool, error) {
 	if err := x.readState(); err != nil {
 		return false, err
 	}
-	// Without a shred or a closed class, nothing else lets a value go. That spares reading its record.
-	if where.By.DataKey == "" && !slices.ContainsFunc(x.state.facts.All(), func(c retention.Class) bool { return c.Closed }) {
+	// Without a shred or a class that frees what has expired, nothing else lets a value go. That spares reading its record.
+	if where.By.DataKey == "" && !slices.ContainsFunc(x.state.facts.All(), func(c retention.Class) bool { return c.Closed || c.FreeExpired }) {
 		return true, nil
 	}
 	u, err := x.useOf(e)
@@ -77,7 +77,7 @@ func (x *Explainer) Pruned(e ledger.Entry) (bool, error) {
 		x.appraiser = x.state.reader.Appraiser(x.state.now)
 	}
 	standing, err := x.appraiser.Fate(u)
-	return standing.Pruned, err
+	return standing.Pruned || standing.Destroyed, err
 }
 
 func (x *Explainer) useOf(e ledger.Entry) (retain.Use, error) {

@@ -73,14 +73,14 @@ func SetPruneRules(tx *vault.Tx, rules []retention.PruneRule) error {
 		}
 	}
 	n := retain.Note{Prune: rules}
-	markExpiring(tx, n)
+	markFeatures(tx, n)
 	return addFact(tx, retain.LifecycleKey, &n)
 }
 
-// markExpiring adds [retain.ExpiringKey] to a transaction if one of its notes requires that.
-func markExpiring(tx *vault.Tx, n retain.Note) {
-	if n.Expiring() {
-		op, empty := record.Op{Kind: record.OpPut, Space: record.SpaceSystem, Key: []byte(retain.ExpiringKey)}, vault.Bytes(nil)
+// markFeatures adds the empty facts that one of a transaction's notes requires.
+func markFeatures(tx *vault.Tx, n retain.Note) {
+	for _, key := range n.Marks() {
+		op, empty := record.Op{Kind: record.OpPut, Space: record.SpaceSystem, Key: []byte(key)}, vault.Bytes(nil)
 		tx.Add(vault.ValueOp(op, empty), empty, false)
 	}
 }

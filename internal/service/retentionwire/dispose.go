@@ -5,6 +5,24 @@ import (
 	"graven/server/ledgerpb"
 )
 
+// DisposeRequest returns the message of a request.
+func DisposeRequest(vault string, r retention.DisposeRequest) *ledgerpb.DisposeRequest {
+	return &ledgerpb.DisposeRequest{
+		Vault: vault, Class: r.Class, DryRun: r.DryRun, Reason: r.Reason, Override: r.Override && len(r.Versions) > 0,
+		Versions: Each(r.Versions, func(v retention.KeyVersion) *ledgerpb.KeyVersion { return &ledgerpb.KeyVersion{Key64: v.Key, N: v.N} }),
+	}
+}
+
+// FromDisposeRequest reads a request of an author.
+func FromDisposeRequest(m *ledgerpb.DisposeRequest, by retention.Change) retention.DisposeRequest {
+	return retention.DisposeRequest{
+		Class: m.Class, DryRun: m.DryRun, Change: by,
+		Versions: Each(m.Versions, func(v *ledgerpb.KeyVersion) retention.KeyVersion {
+			return retention.KeyVersion{Key: v.GetKey64(), N: v.GetN()}
+		}),
+	}
+}
+
 // DisposeReport returns the message of a report.
 func DisposeReport(r *retention.DisposeReport) *ledgerpb.DisposeReport {
 	return &ledgerpb.DisposeReport{

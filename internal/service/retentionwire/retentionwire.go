@@ -48,6 +48,7 @@ func fromTimestamp(t *timestamppb.Timestamp) time.Time {
 func Class(c retention.Class) *ledgerpb.RetentionClass {
 	m := &ledgerpb.RetentionClass{
 		Name: c.Name, Keep: c.Keep.String(), FromEvent: c.FromEvent, Mode: string(c.Mode), Encrypt: c.Encrypt, Closed: c.Closed, Officers: c.Officers,
+		FromOwnDate: c.FromOwnDate, FreeExpired: c.FreeExpired,
 	}
 	if !c.PruneAfter.IsZero() {
 		m.PruneAfter = c.PruneAfter.String()
@@ -62,6 +63,7 @@ func FromClass(m *ledgerpb.RetentionClass) (retention.Class, error) {
 	return retention.Class{
 		Name: m.GetName(), Keep: keep, FromEvent: m.GetFromEvent(), Mode: retention.Mode(m.GetMode()),
 		Encrypt: m.GetEncrypt(), Closed: m.GetClosed(), Officers: m.GetOfficers(), PruneAfter: prune,
+		FromOwnDate: m.GetFromOwnDate(), FreeExpired: m.GetFreeExpired(),
 	}, cmp.Or(err, badPrune)
 }
 

@@ -5,9 +5,12 @@ package layout
 
 import (
 	"fmt"
+	"slices"
+	"time"
 
 	"graven/internal/format/retain"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // AttachedDigest returns the entry of [Named] that attaches a put or a delete.
@@ -15,10 +18,14 @@ func AttachedDigest(op *record.Op) Digest {
 	return DigestOf(fmt.Appendf(nil, "version %d %s", op.N, op.StoredKey()))
 }
 
+func (p *Plan) attaches() bool {
+	return p.Version >= 3 && p.selection.Hold != "" || p.selection.OwnDates
+}
+
 // attachedKind returns the kind of an attached op, or "". own is the kind that it has within the prefix and the tables.
 func (p *Plan) attachedKind(op *record.Op, own string) string {
 	switch {
-	case p.Version < 3 || p.selection.Hold == "" || !op.Kind.WritesKey() || !p.Named[AttachedDigest(op)]:
+	case !p.attaches() || !op.Kind.WritesKey() || !p.Named[AttachedDigest(op)]:
 	case op.Space == record.SpaceTags:
 		return KindObjectTags
 	case retain.KindOf(op) == retain.KeyVersion:
@@ -47,6 +54,44 @@ func (p *Plan) HoldsFor(r *Record, op *record.Op, pseudonym string) bool {
 	_, during := p.holdsOn(op, retain.DataKey{Pseudonym: pseudonym}, r.Parsed.Time)
 	return during
 }
+
+// Dated reports whether the selection or one of the matter's holds has dates.
+func (p *Plan) Dated() bool { return p.dated }
+
+// FitsByOwnDate reports whether a version that is omitted for the date of its record is selected by one of its own dates.
+// Those count for the dates of a hold, and with [pack.Selection.OwnDates] for those of the selection.
+func (p *Plan) FitsByOwnDate(r *Record, op *record.Op, own []time.Time, facts Facts) (bool, error) {
+	filed, err := p.filing(r, op, KindKey, facts)
+	either := append(slices.Clip(own), r.Parsed.Time)
+	held := slices.ContainsFunc(either, func(t time.Time) bool {
+		_, during := p.holdsOn(op, filed, t)
+		return during
+	})
+	return held && p.selects(r, own), err
+}
+
+func (p *Plan) selects(r *Record, own []time.Time) bool {
+	dates := p.selection.Dates
+	return dates.Contains(r.Parsed.Time) || p.selection.OwnDates && slices.ContainsFunc(own, dates.Contains)
+}
+
+// HoldsRespelled reports whether a scope of the matter names a version of a key only in another Unicode spelling.
+func (p *Plan) HoldsRespelled(r *Record, op *record.Op, own []time.Time) bool {
+	if kind, _ := p.kindOf(op, false); kind != KindKey || !p.selects(r, own) {
+		return false
+	}
+	for scope, ranges := range p.holds {
+		fits := func(d retention.Dates) bool { return d.Contains(r.Parsed.Time) || slices.ContainsFunc(own, d.Contains) }
+		if retain.SelectsRespelled(scope, string(op.Key)) && slices.ContainsFunc(ranges, fits) {
+			return true
+		}
+	}
+	return false
+}
+
+// OwnDatesNote is in the report of each package that selects by own dates, or has a file only because of one.
+const OwnDatesNote = "NOT PROVEN: that a file which is selected by its own date has that date, and that no such file is missing. " +
+	"The date is the claim of the file's writer, and the vault has chosen the files."
 
 // attachedNote is in the report of each package of version 3.
 const attachedNote = "NOT PROVEN: that the later S3 tags, the file metadata and the versions from before a binding belong to the matter, " +

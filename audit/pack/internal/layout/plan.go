@@ -103,6 +103,9 @@ type Plan struct {
 // ErrVersion1 means that version 1 of the format cannot express a selection.
 var ErrVersion1 = errors.New("dates, a data subject, events and holds on tables require version 2 of the format")
 
+// ErrOwnDates is the same for a selection by own dates.
+var ErrOwnDates = errors.New("selecting by own dates requires version 4 of the format")
+
 var wholeVault = retention.Scope{Kind: retention.OfPrefix}
 
 // NewPlan returns the plan of a selection in a version of the format.
@@ -353,6 +356,9 @@ func (p *Plan) omissions() (notes []string) {
 	}
 	if p.Version > 2 && p.selection.Hold != "" {
 		notes = append(notes, attachedNote)
+	}
+	if p.selection.OwnDates {
+		notes = append(notes, OwnDatesNote)
 	}
 	for _, why := range slices.Sorted(maps.Keys(p.omitted)) {
 		notes = append(notes, fmt.Sprintf("LEFT OUT, and listed in %s as %q: %d.", Omitted, why, p.omitted[why]))

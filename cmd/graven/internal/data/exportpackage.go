@@ -28,7 +28,7 @@ import (
 // packageFlags are the flags of export that select for a package.
 type packageFlags struct {
 	enabled, withLog, unsigned bool
-	allVaults                  bool
+	allVaults, ownDates        bool
 	dates                      retention.Dates
 	hold, subject              string
 	tables                     []string
@@ -41,6 +41,7 @@ func (p *packageFlags) register(cmd *cobra.Command) {
 	f.StringVar(&p.subject, "data-subject", "", "only the values of this person, with all their versions")
 	f.BoolVar(&p.allVaults, "all-vaults", false, "with --data-subject: export from every vault that has the subject, each to a folder of its name")
 	cli.DatesFlags(cmd)
+	f.BoolVar(&p.ownDates, "own-dates", false, "with --audit-package or --data-subject: also select files whose own date is within --since and --until")
 	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
 	f.BoolVar(&p.withLog, "with-log", false, "with --audit-package: add all records of the log, which proves a hold on a class or a data subject complete")
 	f.BoolVar(&p.unsigned, "unsigned", false, "with --audit-package: do not sign the report, as on a mirror, which has no signing key")
@@ -59,6 +60,8 @@ func (p *packageFlags) check(cmd *cobra.Command) error {
 	mode := "audit-package"
 	if cmd.Flags().Changed("data-subject") {
 		mode = "data-subject"
+	} else if !p.enabled && p.ownDates {
+		return cli.Usage("--own-dates requires --audit-package or --data-subject")
 	} else if !p.enabled {
 		return nil
 	}
@@ -100,7 +103,7 @@ func (r *packageRequest) resolve(a *cli.App, w target.View) (err error) {
 }
 
 func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *packageFlags) (err error) {
-	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates}, at: at, subject: p.subject}
+	r := &packageRequest{selection: pack.Selection{Tables: p.tables, Hold: p.hold, WithLog: p.withLog, Dates: p.dates, OwnDates: p.ownDates}, at: at, subject: p.subject}
 	if r.selection.Prefix, err = cli.ParsePrefix(prefix); err != nil {
 		return err
 	}
@@ -279,6 +282,9 @@ func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) e
 	if r.Omitted > 0 {
 		a.Talk("note: left out %s; omitted.jsonl says which, and why", cli.CountOf(r.Omitted, "change"))
 	}
+	if r.Omitted > 0 && !r.Selection.Dates.IsZero() && !r.Selection.OwnDates {
+		a.Talk("note: --since and --until select by the dates of the writes; to select imported files by their own dates too, add --own-dates")
+	}
 	if !r.Complete && proofs {
 		a.Talk("note: the proofs do not show that the values of a class or a data subject are complete; --with-log proves that, but discloses all keys of the vault")
 	}
@@ -286,7 +292,7 @@ func printPackage(a *cli.App, dir string, r *pack.Report, signed, proofs bool) e
 		a.Talk("note: no time stamp covers %s yet; to include evidence, run graven timestamp now and export again", cli.CountOf(r.Values-r.Stamped, "value"))
 	}
 	if r.Version > 3 && proofs {
-		a.Talk("note: the package has version %d of its format, for the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later", r.Version)
+		a.Talk("note: the package has version %d of its format, for own dates, the names of its files or the cells of its CSV files; the recipient needs its index.html, or Graven 0.5.0 or later", r.Version)
 	}
 	out := cli.PackageItem(r, signed)
 	out["dir"] = dir

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"graven/audit/pack"
+	"graven/audit/pack/export"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/spelling"
@@ -24,9 +25,13 @@ func warnOfSpellings(a *cli.App, w target.View, prefix string, selected ...strin
 	}
 }
 
-// warnOfKeptOmissions names what a package leaves out, although its prefix or its holds were probably meant to cover it.
+// warnOfKeptOmissions names what a package leaves out, although its prefix was probably meant to cover it. A server before
+// release 0.5.0 also leaves out what a hold keeps in another spelling.
 func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
 	prefix, matter := string(r.Selection.Prefix), r.Selection.Hold
+	if a.Conf.Server == "" || slices.Contains(r.Notes, export.RespelledNote) {
+		matter = ""
+	}
 	if matter == "" && spelling.Usual(prefix) == "" {
 		return
 	}
@@ -36,23 +41,17 @@ func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
 		}
 		holds, err := v.Retention().Holds(ctx, r.Position)
 		var names []string
-		isDated := false
 		for _, h := range slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }) {
-			s, dates := h.Scope.Dates()
-			isDated = isDated || !dates.IsZero()
-			if s.Kind == retention.OfPrefix || s.Kind == retention.OfKey {
+			if s, dates := h.Scope.Dates(); dates.IsZero() && (s.Kind == retention.OfPrefix || s.Kind == retention.OfKey) {
 				names = append(names, s.Value)
 			}
 		}
 		for _, name := range names {
 			warnOfSpellings(a, v.View(), name, names...)
 		}
-		if isDated && r.Omitted > 0 {
-			a.Talk("note: the package selects by the dates of the writes. The hold also keeps imported files whose recorded modification time is within its dates; omitted.jsonl lists them among the others")
-		}
 		return err
 	})
 	if err != nil {
-		a.Talk("warning: keys with another Unicode spelling are left out, and were not searched for: %s", cli.OneLine(err.Error()))
+		a.Talk("warning: keys with another Unicode spelling may be left out, and were not searched for: %s", cli.OneLine(err.Error()))
 	}
 }

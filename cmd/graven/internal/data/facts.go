@@ -31,6 +31,7 @@ var factWords = []struct{ prefix, words string }{
 	{retain.ErasureKey, "the reason for an erasure"},
 	{retain.PseudonymKey, "create the key for the pseudonyms of data subjects"},
 	{retain.PruningKey, "allow pruning"},
+	{retain.RecordsKey, "use version 2 of the retention rules"},
 	{retain.LifecycleKey, "set the rules that prune prefixes"},
 	{retain.ClockConfirmKey, "confirm the host's clock"},
 }
@@ -75,6 +76,12 @@ func factText(op *record.Op) string {
 	}
 	if scope, ok := strings.CutPrefix(key, retain.EventPrefix); ok {
 		return "the event that starts the period of " + scopeText(scope)
+	}
+	if scope, ok := strings.CutPrefix(key, retain.ReopenPrefix); ok {
+		return "reopen " + scopeText(scope)
+	}
+	if _, version, ok := retain.ParseDestroyKey(key); ok {
+		return "destroy " + version.String()
 	}
 	switch key {
 	case retain.ClockJumpKey:

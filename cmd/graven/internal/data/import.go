@@ -1,11 +1,13 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 	"unicode/utf8"
 
@@ -17,6 +19,7 @@ import (
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
+	"graven/record"
 )
 
 func importCommand(a *cli.App) *cobra.Command {
@@ -25,7 +28,7 @@ func importCommand(a *cli.App) *cobra.Command {
 	var filing target.Filing
 	var o filetree.ImportOptions
 	cmd := &cobra.Command{
-		Use:   "import DIR [--prefix P] [--metadata] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT] [--dry-run]",
+		Use:   "import DIR [--prefix P] [--metadata [--mail-dates]] [--delete [--allow-empty]] [--exclude PATTERN]... [--type TYPE] [--class CLASS] [--data-subject SUBJECT] [--reason TEXT] [--dry-run]",
 		Short: "Store every file of a directory, with its path as the key",
 		Long: "Store every regular file under DIR. The key is P followed by the file's path relative to DIR, with /\n" +
 			"as the separator, and the media type follows from the file's extension. A file is not written again\n" +
@@ -34,6 +37,8 @@ func importCommand(a *cli.App) *cobra.Command {
 			"--metadata also records modes, modification times, symbolic links and empty folders, which\n" +
 			"\"graven export\" restores. Without it, links and empty folders are listed as skipped. Other file\n" +
 			"types and the store's own directory always are.\n\n" +
+			"A file's modification time is its own date, by which holds, packages and classes can select or count.\n" +
+			"--mail-dates takes a mail's from its Date header instead, in .eml files and in a Maildir.\n\n" +
 			"--delete deletes the keys under P whose files are gone. P must end with /. Keys of paths that are\n" +
 			"excluded, skipped or unreadable are kept. Without --delete, no file's key is deleted. A DIR without\n" +
 			"files, such as a drive that is not mounted, is refused unless you add --allow-empty.\n\n" +
@@ -83,6 +88,7 @@ func importCommand(a *cli.App) *cobra.Command {
 	}
 	prefixFlag(cmd, &prefix)
 	cmd.Flags().BoolVar(&o.Metadata, "metadata", false, "also record modes, modification times, symbolic links and empty folders")
+	cmd.Flags().BoolVar(&o.MailDates, "mail-dates", false, "with --metadata, record the date in a mail's header as its modification time")
 	cmd.Flags().BoolVar(&o.Delete, "delete", false, "delete the keys under the prefix whose files are gone")
 	cmd.Flags().BoolVar(&o.AllowEmpty, "allow-empty", false, "with --delete, accept a folder without files and delete the keys of all files")
 	cmd.Flags().StringArrayVar(&exclude, "exclude", nil, "leave out the paths that match this `pattern`; may be repeated")
@@ -103,6 +109,8 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 		return cli.Usage("--prefix is empty, so --delete would cover the entire vault; leave --prefix out if you mean that")
 	case o.Delete && o.Prefix != "" && !strings.HasSuffix(o.Prefix, "/"):
 		return cli.Usage("--delete requires a prefix that ends with /, because %q also covers keys such as %q", o.Prefix, o.Prefix+"2/file")
+	case o.MailDates && !o.Metadata:
+		return cli.Usage("--mail-dates requires --metadata")
 	case o.AllowEmpty && !o.Delete:
 		return cli.Usage("--allow-empty applies only to --delete")
 	case len(o.Type) > maxType || !utf8.ValidString(o.Type):
@@ -116,7 +124,7 @@ func checkImportFlags(cmd *cobra.Command, o filetree.ImportOptions) error {
 // importTree imports dir and prints the summary.
 func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o filetree.ImportOptions, f target.Filing) error {
 	rules, noRules := target.Rules(ctx, v) // the vault applies them also for a caller that may not read them
-	vault := treeVault{a: a, v: v, ctx: ctx, filing: f, rules: rules}
+	vault := treeVault{a: a, v: v, ctx: ctx, filing: f, rules: rules, records: map[uint64]bool{}}
 	if err := vault.plan(&o); err != nil { // a wrong --actor or --sign is found before any file is read
 		return err
 	}
@@ -129,6 +137,7 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	if o.DryRun {
 		verb = "would import"
 	}
+	o.Now, o.Memory = a.Now, importMemory(a, dir, o.Prefix)
 	o.Store, _ = os.Stat(a.Conf.Store) // with --server there may be none
 	advice := "Leave out a refused file with --exclude, or store it under another key with graven put."
 	o.Skipped = func(path, why string) {
@@ -197,6 +206,19 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 		return fmt.Errorf("%s could not be imported; see above", cli.CountOf(r.Failed, "file"))
 	}
 	return nil
+}
+
+// importMemory returns [filetree.ImportOptions.Memory] for the imports of a folder to one place, or "" if this user has no
+// folder for state.
+func importMemory(a *cli.App, dir, prefix string) string {
+	home, err := target.StateHome(a)
+	dir, _ = filepath.Abs(dir) // equal names only share a file
+	store, _ := filepath.Abs(a.Conf.Store)
+	if err != nil {
+		return ""
+	}
+	name := record.IDOf(fmt.Appendf(nil, "%q %q %q %q", cmp.Or(a.Conf.Server, store), a.Conf.Vault, dir, prefix))
+	return filepath.Join(home, "imports", name.Hex()[:32])
 }
 
 // notePrefix points out a prefix that probably does not give the intended keys.

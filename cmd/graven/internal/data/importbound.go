@@ -5,6 +5,7 @@ package data
 import (
 	"errors"
 	"fmt"
+	"sync"
 
 	"graven"
 	"graven/cmd/graven/internal/files/filetree"
@@ -21,6 +22,9 @@ func (t *treeVault) plan(o *filetree.ImportOptions) error {
 	}
 	o.Filed = target.FilingCheck(t.ctx, t.v, t.filing, t.rules, t.WriteOnce)
 	o.ClassOf = func(key []byte) string { return t.rules.Binding(key).Class }
+	predicted := sync.OnceValue(func() outlook { return outlookOf(t.v, t.rules, t.filing) })
+	o.Encrypts = func(key []byte) bool { return t.rules.Class(predicted().of(key).class).Encrypt }
+	o.CountsOwnDate = func(key []byte) bool { return t.rules.Class(predicted().of(key).class).FromOwnDate }
 	o.NoMetadata = func(key []byte) string {
 		switch b := t.rules.Binding(key); {
 		case b.SubjectSegment != 0 && b.SubjectIn(key) == "":

@@ -68,6 +68,7 @@ type treeVault struct {
 	rules  filing.Rules
 	// unmarked stands for the objects whose delete markers S3 has removed. It is set only for --delete.
 	unmarked []graven.Entry
+	records  map[uint64]bool // that it has committed
 }
 
 func (t treeVault) Get(key []byte) (graven.Entry, error) { return t.v.View().Get(key) }
@@ -167,7 +168,20 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 	if err != nil {
 		return err
 	}
-	return refusalOfChange(commit(ctx, t.a, t.v, tx), changes)
+	r, err := t.v.Commit(context.WithoutCancel(ctx), tx)
+	if err != nil {
+		return refusalOfChange(err, changes)
+	}
+	t.records[r.Seq] = true
+	return t.a.Receipt(r)
+}
+
+func (t treeVault) Committed(seq uint64) bool { return t.records[seq] }
+
+// IsPresent accepts a server's claim, as Keeps does.
+func (t treeVault) IsPresent(e graven.Entry) bool {
+	where, err := t.v.View().Locate(e)
+	return err == nil && (where.State == retention.Readable || where.State == retention.Evicted)
 }
 
 // Admits gives every change a condition that can never be true. Grants and the policy are checked

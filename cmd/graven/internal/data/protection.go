@@ -62,6 +62,8 @@ func (o outlook) describe(p protection) string {
 	period := class.Keep.Words()
 	if class.FromEvent {
 		period += " after an event"
+	} else if class.FromOwnDate {
+		period += " after a file's own date"
 	}
 	return fmt.Sprintf("%s; class %s, retention period %s", form, p.class, period)
 }

@@ -170,6 +170,9 @@ func explainAction(ctx context.Context, m retention.Manager, action *retention.A
 	if err := retain.CheckAction(*action); err != nil {
 		return "", cli.WithHint(cli.Usage("%w", err), "A shred has the target data-subject/SUBJECT, and a release hold/MATTER.")
 	}
+	if seq, version, destroys := retain.ParseDestroyKey(retain.Prefix + action.Target); destroys {
+		return cli.OneLine(fmt.Sprintf("the destruction of %v, which record %d wrote, also by an override of a period in governance mode", version, seq)), nil
+	}
 	if action.Kind == retention.ActionShred {
 		return "the shredding of the data subject with pseudonym " + strings.TrimPrefix(action.Target, "subject/"), nil
 	}

@@ -44,14 +44,15 @@ func retentionCommand(a *cli.App) *cobra.Command {
 type classFlags struct {
 	keep, mode, reason, pruneAfter                          string
 	encrypt, fromEvent, close, noOfficers, override, dryRun bool
+	fromOwnDate, freeExpired                                bool
 	officers                                                []string
 }
 
 func setCommand(a *cli.App) *cobra.Command {
 	var o classFlags
 	cmd := &cobra.Command{
-		Use: "set CLASS [--keep PERIOD] [--mode compliance|governance] [--encrypt] [--from-event] [--close] " +
-			"[--prune-after PERIOD] [--officer ACTOR]… [--no-officers] [--override --reason TEXT] [--dry-run]",
+		Use: "set CLASS [--keep PERIOD] [--mode compliance|governance] [--encrypt] [--from-event | --from-own-date] [--close] " +
+			"[--free-expired] [--prune-after PERIOD] [--officer ACTOR]… [--no-officers] [--override --reason TEXT] [--dry-run]",
 		Short: "Create a class, or change its rules",
 		Long: "Create a retention class, or change its rules. Rules that you do not name stay as they are. The period\n" +
 			"and the mode also apply to the values that the class already has. Encryption applies to new values.\n" +
@@ -62,6 +63,10 @@ func setCommand(a *cli.App) *cobra.Command {
 			"default, --override with a --reason can. If the class has officers, only they can override it.\n\n" +
 			"With --prune-after, graven dispose frees the versions of keys that were replaced or deleted that long\n" +
 			"ago. Current versions stay, and so does whatever a period, a lock or a hold keeps.\n\n" +
+			"--from-own-date counts the period of a file from the date that graven import --metadata records for it,\n" +
+			"which is the importer's claim. Only a new class can choose it.\n\n" +
+			"Expired values in clear text go only after --close, or with --free-expired. Releases before 0.5.0 open\n" +
+			"a vault read-only once it has used --from-own-date or --free-expired.\n\n" +
 			"--encrypt and --close cannot be undone. The first class switches retention on for the vault, and\n" +
 			"Graven 0.1.0 then opens the vault read-only.",
 		Example: "  graven retention set trades --keep 6y --mode compliance --encrypt\n" +
@@ -100,6 +105,8 @@ func setCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.mode, "mode", "", "who can shorten the period: compliance (nobody) or governance (an override)")
 	f.BoolVar(&o.encrypt, "encrypt", false, "encrypt new values, so that they can be shredded")
 	f.BoolVar(&o.fromEvent, "from-event", false, "start the period with graven retention event instead of with the write")
+	f.BoolVar(&o.fromOwnDate, "from-own-date", false, "for a new class: start the period at a record's own date instead of with the write")
+	f.BoolVar(&o.freeExpired, "free-expired", false, "let graven dispose destroy expired clear text although the class is not closed")
 	f.BoolVar(&o.close, "close", false, "accept no more values in this class, permanently")
 	f.StringArrayVar(&o.officers, "officer", nil, "an actor who may override governance mode; repeat it to name all of them")
 	f.BoolVar(&o.noOfficers, "no-officers", false, "let any actor override governance mode again")
@@ -132,6 +139,12 @@ func (o *classFlags) apply(flags *pflag.FlagSet, c *retention.Class) (err error)
 	}
 	if flags.Changed("from-event") {
 		c.FromEvent = o.fromEvent
+	}
+	if flags.Changed("from-own-date") {
+		c.FromOwnDate = o.fromOwnDate
+	}
+	if flags.Changed("free-expired") {
+		c.FreeExpired = o.freeExpired
 	}
 	if flags.Changed("close") {
 		c.Closed = o.close
@@ -183,6 +196,13 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 			a.Talk("note: nothing is bound to this class, so it has only values that name it. S3 objects are in class %s; choose a bucket with --vault", defaultClass(v))
 		}
 	}
+	if c.FromOwnDate && !before.FromOwnDate {
+		a.Talk("A file has its own date only if graven import --metadata stores it, with --mail-dates for mail. Other values count from their write.\n" +
+			"A file that is older than the period has expired when it arrives, so place your holds first.")
+	}
+	if c.Expires() && !c.Encrypt && !c.Closed && !c.FreeExpired && !before.Expires() {
+		a.Talk("note: the class is not encrypted, so graven dispose destroys its expired values only after --close, or with --free-expired")
+	}
 	if c.Encrypt && !before.Encrypt {
 		a.Talk("The data keys are in the vault's keyring, which graven backup does not copy. Losing the keyring loses the\n" +
 			"encrypted values, so back it up after you write: graven keyring backup DIR")
@@ -206,6 +226,8 @@ func describeClass(c retention.Class) string {
 		period = "kept for " + c.Keep.Words() + " after an event"
 	case c.Keep.IsZero():
 		period = "no retention period"
+	case c.FromOwnDate:
+		period = "kept for " + c.Keep.Words() + " after a record's own date"
 	default:
 		period = "kept for " + c.Keep.Words() + " after the write"
 	}
@@ -215,6 +237,9 @@ func describeClass(c retention.Class) string {
 	}
 	if c.Closed {
 		parts = append(parts, "closed")
+	}
+	if c.FreeExpired {
+		parts = append(parts, "expired clear text is freed")
 	}
 	if !c.PruneAfter.IsZero() {
 		parts = append(parts, "old versions pruned after "+c.PruneAfter.Words())

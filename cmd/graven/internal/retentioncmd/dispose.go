@@ -17,26 +17,37 @@ import (
 
 func disposeCommand(a *cli.App) *cobra.Command {
 	var r retention.DisposeRequest
+	var versions []string
+	var override bool
 	cmd := &cobra.Command{
-		Use:   "dispose [--class CLASS] [--dry-run] [--reason TEXT]",
-		Short: "Free the disk space of what is shredded, expired or pruned",
+		Use:   "dispose [--class CLASS | --version KEY@N... [--override]] [--dry-run] [--reason TEXT]",
+		Short: "Free the disk space of what is shredded, expired or pruned, or destroy one version",
 		Long: "Shred the encrypted values that have expired, then remove each block that holds only shredded, expired\n" +
 			"or pruned values. A record names each block, and a small stub takes its place. This cannot be undone.\n" +
 			"Every proof still verifies. Replicas, mirrors and backups remove the block when they get the record.\n\n" +
 			"A period of a class also ends for current values, and the report counts those that go. To free only\n" +
 			"old versions, give the class no period, and use graven retention set CLASS --prune-after PERIOD.\n\n" +
 			"A block stays while one of its values is under retention or a legal hold, or is\n" +
-			"still in use. Unencrypted values that have expired go only after their class is closed. The report\n" +
-			"says which blocks stay, and why; the exit code is 0 all the same.\n\n" +
+			"still in use. Unencrypted values that have expired go only if their class is closed, or has\n" +
+			"--free-expired. The report says which blocks stay, and why; the exit code is 0 all the same.\n\n" +
+			"--version destroys version N of KEY, as graven history numbers it, and nothing else. It requires a\n" +
+			"--reason, and an approval if shreds do. A hold, an extension, a lock, a write-once rule or a period in\n" +
+			"compliance mode refuses it, with exit code 4. A period in governance mode yields to --override. The\n" +
+			"report names the copies that remain. Releases before 0.5.0 then open the vault read-only.\n\n" +
 			"A vault that prunes also frees a block of which a fifth or more may go: it first moves the other values\n" +
 			"into files of their own. In any other vault, graven policy set --moves allows that.\n\n" +
 			"Freeing values that are not shredded takes a read of the whole log, but a server continues to take\n" +
 			"writes. If the vault has a time-stamp authority, the command takes a stamp first. --dry-run only\n" +
 			"assumes one.",
-		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'",
-		Args:    cli.Args(cobra.NoArgs),
+		Example: "  graven dispose --dry-run\n  graven dispose --class trades-2026 --reason 'records schedule 12'\n" +
+			"  graven dispose --version config/app.env@2 --reason 'it has a password'",
+		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := cli.RefuseEmpty(cmd, "class"); err != nil {
+				return err
+			}
+			var err error
+			if r.Versions, err = parseVersions(versions, r, override); err != nil {
 				return err
 			}
 			return target.WithLedger(cmd.Context(), a, r.DryRun, func(v target.Ledger) (err error) {
@@ -47,25 +58,31 @@ func disposeCommand(a *cli.App) *cobra.Command {
 				if r.Change, err = target.Author(a, v, r.Reason); err != nil {
 					return err
 				}
-				if !r.DryRun {
+				if r.Override = override; !r.DryRun {
 					stampFirst(cmd.Context(), a, v)
+				}
+				if len(r.Versions) > 0 {
+					return destroy(cmd.Context(), a, disposer, r)
 				}
 				report, err := disposer.Dispose(cmd.Context(), r)
 				if err = notFound(err, "Run graven retention list to see the classes."); report == nil {
 					return err
 				}
-				return errors.Join(err, a.Print(report, func(w io.Writer) { printDisposal(w, report) }))
+				return errors.Join(err, a.Print(report, func(w io.Writer) { printDisposal(w, report, "pending") }))
 			})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&r.Class, "class", "", "dispose only of blocks of this class")
+	f.StringArrayVar(&versions, "version", nil, "destroy this version, written as `KEY@N`, whether or not it is due; repeatable")
+	f.BoolVar(&override, "override", false, "with --version: also within a period in governance mode")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would go and what stays, and change nothing")
 	reasonFlag(cmd, &r.Reason)
 	return cmd
 }
 
-func printDisposal(w io.Writer, r *retention.DisposeReport) {
+// printDisposal prints the places where destroyed data may still exist under the label copies.
+func printDisposal(w io.Writer, r *retention.DisposeReport, copies string) {
 	shredded, disposed, deleted, freed := "shredded", "disposed", "deleted", "%s freed in %s"
 	if r.DryRun {
 		shredded, disposed, deleted, freed = "to shred", "would go", "to delete", "dry run: %s would be freed in %s"
@@ -93,7 +110,7 @@ func printDisposal(w io.Writer, r *retention.DisposeReport) {
 	}
 	printBlocks(w, "stays", r.Kept)
 	for _, text := range r.Shred.Pending {
-		field(w, "pending", "%s", text)
+		field(w, copies, "%s", text)
 	}
 	for _, p := range r.Pending {
 		field(w, "pending", "%s: %s", p.File, p.Text)

@@ -63,7 +63,7 @@ func (f forecast) lines() (lines []string) {
 	}{
 		{"is due for destruction at once", f.effect.Due},
 		{"becomes due sooner than before, but not at once", f.effect.Later},
-		{"is past its period; in clear text, it is due only in the blocks of a closed class", f.effect.Unkept},
+		{"is past its period; in clear text, it is due only in the blocks of a closed class, or with --free-expired", f.effect.Unkept},
 		{"gets a delete marker at the next disposal", f.effect.Deleted},
 	} {
 		if len(group.places) > 0 {

@@ -2,6 +2,7 @@ package retentioncmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/duration"
+	"graven/internal/format/errreason"
 	"graven/record/retention"
 )
 
@@ -163,31 +165,41 @@ func parseEnd(text string, now time.Time) (time.Time, error) {
 
 func eventCommand(a *cli.App) *cobra.Command {
 	var reason string
-	var dryRun bool
+	var dryRun, reopen bool
 	cmd := &cobra.Command{
-		Use:   "event (" + scopeSynopsis + ") [--all-vaults] [--reason TEXT | --dry-run]",
+		Use:   "event (" + scopeSynopsis + ") [--reopen] [--all-vaults] [--reason TEXT | --dry-run]",
 		Short: "Start the periods that wait for an event",
 		Long: "Record the event, such as the closing of an account, that starts the period of the selected values. It\n" +
-			"concerns only classes that were set with --from-event. Each selection can have one event, which\n" +
-			"cannot be withdrawn. Values that are written to the selection later start their period at once, and\n" +
-			"their write warns of that.\n\n" +
+			"concerns only classes that were set with --from-event. An event cannot be withdrawn. Values that are\n" +
+			"written to the selection later start their period at once, and their write warns of that.\n\n" +
+			"If the account opens again, repeat the selection with --reopen. Whatever was written since the last event,\n" +
+			"or is written later, then waits for the next event. The periods of earlier values keep running. Releases\n" +
+			"before 0.5.0 open a vault read-only after a reopening.\n\n" +
 			"The prefix accounts/1 also selects accounts/17, so check a selection with --dry-run first.",
-		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'",
-		Args:    cli.Args(cobra.NoArgs),
+		Example: "  graven retention event --data-subject c-4711 --reason 'account closed'\n" +
+			"  graven retention event --data-subject c-4711 --reopen --reason 'new contract'",
+		Args: cli.Args(cobra.NoArgs),
 	}
 	scope := addScopeFlags(cmd)
 	reasonFlag(cmd, &reason)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what is selected and what becomes due, and write nothing")
+	cmd.Flags().BoolVar(&reopen, "reopen", false, "make what was written since the last event, and later values, wait for the next event")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		s, err := scope.required()
 		if err != nil {
 			return err
+		}
+		if reopen && dryRun {
+			return cli.Usage("--reopen only keeps values longer, so it has no --dry-run")
 		}
 		return inChosenVaults(cmd, a, func(a *cli.App) error {
 			if coversAllVaults(cmd) {
 				if err := refuseIdleEvent(cmd.Context(), a, s); err != nil {
 					return err
 				}
+			}
+			if reopen {
+				return recordReopening(cmd.Context(), a, s, reason)
 			}
 			if dryRun {
 				return previewEvent(cmd.Context(), a, s)
@@ -203,8 +215,22 @@ func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason stri
 		effect := forecastEvent(ctx, m, s)
 		seq, err := m.Event(ctx, s, by)
 		defer effect.say(a, err)
+		if errors.Is(err, errreason.PeriodFixed) {
+			err = cli.WithHint(err, "Nothing was written. If the account has opened again since, first repeat this command with --reopen.")
+		}
 		if err == nil {
 			a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))
+		}
+		return seq, err
+	})
+}
+
+func recordReopening(ctx context.Context, a *cli.App, s retention.Scope, reason string) error {
+	return changeScope(ctx, a, reason, &s, missesRespelled, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		seq, err := m.(retention.Reopener).Reopen(ctx, s, by)
+		if err == nil {
+			a.Talk("For %s, what was written since the last event now waits for the next one, and so do later values.\n"+
+				"The periods of earlier values keep running. To keep those too, place a hold or extend them.", cli.OneLine(s.String()))
 		}
 		return seq, err
 	})

@@ -108,6 +108,10 @@ func (r remoteRetention) Event(ctx context.Context, s retention.Scope, by retent
 	return answeredResult(r.remote.Event(ctx, s, by))
 }
 
+func (r remoteRetention) Reopen(ctx context.Context, s retention.Scope, by retention.Change) (uint64, error) {
+	return answeredResult(r.remote.Reopen(ctx, s, by))
+}
+
 func (r remoteRetention) PlaceHold(ctx context.Context, matter string, s retention.Scope, by retention.Change) (uint64, error) {
 	return answeredResult(r.remote.PlaceHold(ctx, matter, s, by))
 }
@@ -132,6 +136,9 @@ func (r remoteRetention) ConfirmClock(ctx context.Context, by retention.Change) 
 }
 
 func (r remoteRetention) Dispose(ctx context.Context, request retention.DisposeRequest) (_ *retention.DisposeReport, err error) {
+	if len(request.Versions) > 0 {
+		return answeredResult(r.remote.Dispose(expectDestruction(ctx, request), request))
+	}
 	e := &erasure{ShredRequest: retention.ShredRequest{Expired: true, Class: request.Class, DryRun: request.DryRun, Change: request.Change}, disposes: true}
 	e.lifecycle = sync.OnceValue(func() []retention.PruneRule {
 		if o, err := r.remote.Overview(ctx); err == nil {

@@ -106,6 +106,33 @@ func (e *erasure) allows(op record.Op) bool {
 	return err == nil && (e.Class == "" || b.Class == e.Class) && (e.Expired || b.Pseudonym == e.pseudonym)
 }
 
+// expectDestruction lets a request sign only what destroys its versions.
+func expectDestruction(ctx context.Context, r retention.DisposeRequest) context.Context {
+	named := map[string]bool{}
+	for _, v := range r.Versions {
+		named[retention.VersionScope(v.Key, v.N).Value] = true
+	}
+	note, _ := retain.Note{Reason: r.Reason}.Encode() // the server refuses a bad reason
+	allows := func(op record.Op) bool {
+		key := string(op.Key)
+		_, version, destroys := retain.ParseDestroyKey(key)
+		switch {
+		case op.Kind != record.OpPut:
+			return op.Kind == record.OpIf
+		case !retain.IsFact(&op):
+			return op.Space == record.SpaceHidden && named[key]
+		case key == retain.DisposalKey, key == retain.OverrideKey && r.Override:
+			return op.Value == record.IDOf(note)
+		case destroys:
+			return named[version.Value]
+		}
+		return key == retain.RecordsKey || strings.HasPrefix(key, retain.DisposePrefix)
+	}
+	return signedwire.Expect(ctx, signedwire.Expected{ID: new(""), Accepts: func(draft []record.Op) bool {
+		return !r.DryRun && !slices.ContainsFunc(draft, func(op record.Op) bool { return !allows(op) })
+	}})
+}
+
 // annotate warns if a report may lack the transactions of earlier rounds.
 func (e *erasure) annotate(r *retention.Report) {
 	if r != nil && e.drafts > 1 {

@@ -120,6 +120,9 @@ func describeSelection(s pack.Selection) string {
 	if len(dates) > 0 {
 		what += ", limited to what was written " + joinWithAnd(dates)
 	}
+	if s.OwnDates {
+		what += ", or is dated then by its writer"
+	}
 	return what
 }
 

@@ -48,12 +48,13 @@ type policyChange struct {
 	propose                           string
 	appendOnly, retention, timestamps bool
 	protection, pruning, moves        bool
+	records                           bool
 }
 
 func policySetCommand(a *cli.App) *cobra.Command {
 	var c policyChange
 	cmd := &cobra.Command{
-		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--protection] [--pruning] [--moves] [--timestamps] [--propose FILE]",
+		Use:   "set [--key NAME=VKEY|@FILE]… [--retire NAME]… [--forget NAME]… [--others allow|refuse] [--class NAME]… [--reads strict|bounded|off] [--purpose wanted|free] [--once PREFIX]… [--not-once PREFIX]… [--append-only-tables] [--retention] [--protection] [--pruning] [--moves] [--records] [--timestamps] [--propose FILE]",
 		Short: "Change the vault policy",
 		Long: "Change the vault policy. One command can make several changes.\n\n" +
 			"--key gives an actor a verifier key (Ed25519 or ML-DSA-44, as printed by \"graven keygen\"). From then\n" +
@@ -83,7 +84,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 			"  graven put notes/today notes.txt --actor alice --sign alice.skey",
 		Args: cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.pruning && !c.moves && !c.timestamps {
+			if len(c.keys)+len(c.retired)+len(c.forgotten)+len(c.classes)+len(c.once)+len(c.again) == 0 && c.others+c.reads+c.purpose == "" && !c.appendOnly && !c.retention && !c.protection && !c.pruning && !c.moves && !c.records && !c.timestamps {
 				return cli.Usage("no change was given; usage: %s", cli.Synopsis(cmd))
 			}
 			if err := cli.RefuseEmpty(cmd, "propose", "others", "reads", "purpose"); err != nil {
@@ -104,6 +105,7 @@ func policySetCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&c.appendOnly, "append-only-tables", false, "allow append-only SQL tables, and enforce them permanently")
 	f.BoolVar(&c.retention, "retention", false, "allow retention classes, legal holds and encryption, and enforce them permanently")
 	f.BoolVar(&c.pruning, "pruning", false, "as --protection, and also allow the pruning of old versions")
+	f.BoolVar(&c.records, "records", false, "as --moves, and also allow dispose --version, reopenings, --from-own-date and --free-expired")
 	f.BoolVar(&c.moves, "moves", false, "as --pruning, and also let a disposal move the values that keep a block, and S3 expire objects")
 	f.BoolVar(&c.protection, "protection", false, "as --retention, and also allow bindings, approvals, write-offs, and holds on tables and dates")
 	f.BoolVar(&c.timestamps, "timestamps", false, "allow time stamps and anchors; this cannot be removed")
@@ -212,7 +214,9 @@ func setPolicy(ctx context.Context, a *cli.App, c policyChange) error {
 		if c.appendOnly {
 			a.Talk("note: the rule for append-only tables cannot be removed")
 		}
-		if c.moves {
+		if c.records {
+			a.Talk("note: the rule for records cannot be removed")
+		} else if c.moves {
 			a.Talk("note: the rule for moves cannot be removed")
 		} else if c.protection || c.pruning {
 			a.Talk("note: the rule for protection cannot be removed")
@@ -324,6 +328,9 @@ func amend(ctx context.Context, a *cli.App, doc *record.Policy, c policyChange) 
 	}
 	if i, there := slices.BinarySearch(doc.Features, retain.MoveFeature); c.moves && !there {
 		doc.Features = slices.Insert(doc.Features, i, retain.MoveFeature)
+	}
+	if c.records {
+		doc.Features = slices.Compact(slices.Sorted(slices.Values(slices.Concat(doc.Features, retain.FeaturesUpTo(retain.RecordsFeature)))))
 	}
 	if i, there := slices.BinarySearch(doc.Features, graven.FeatureTimestamps); c.timestamps && !there {
 		doc.Features = slices.Insert(doc.Features, i, graven.FeatureTimestamps)

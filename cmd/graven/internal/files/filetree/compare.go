@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 )
@@ -40,14 +41,11 @@ func (im *importer) lookup(key string) *version {
 // unchanged reports whether old still has the file's contents. A media type counts only if it was asked for,
 // so that values stored without one are not written again. The file is left at its start.
 func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, error) {
-	if old == nil || im.o.Type != "" && im.o.Type != old.mediaType {
+	if old == nil || im.o.Type != "" && im.o.Type != old.mediaType && im.o.Type != retain.WithoutDate(old.mediaType) {
 		return false, nil
 	}
-	id, known := old.value, old.size == uint64(size)
-	if old.size == uint64(size)+encryption.Overhead {
-		id, known = im.plainID(old)
-	}
-	if !known {
+	mayBeEncrypted := old.size == uint64(size)+encryption.Overhead
+	if old.size != uint64(size) && !mayBeEncrypted {
 		return false, nil
 	}
 	h := sha256.New()
@@ -55,8 +53,11 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 	if _, err := io.CopyBuffer(&meteredWriter{ctx: im.ctx, w: h, add: im.meter.add}, steady.NewReader(in), buffer); err != nil {
 		return false, err
 	}
-	if _, err := in.Seek(0, io.SeekStart); err != nil || record.ID(h.Sum(nil)) != id {
+	if _, err := in.Seek(0, io.SeekStart); err != nil {
 		return false, err
+	}
+	if id := record.ID(h.Sum(nil)); mayBeEncrypted && !im.decryptsTo(old, id) || !mayBeEncrypted && id != old.value {
+		return false, nil
 	}
 	if im.o.Filed != nil && !im.o.Filed(old.key, old.seq) {
 		im.warnOfRepeat("their stored versions have another class or data subject", old.key, nil)
@@ -69,11 +70,27 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 	return kept, err
 }
 
+// decryptsTo reports whether a value that may be encrypted has a plaintext. It downloads the value unless an earlier
+// import has found that.
+func (im *importer) decryptsTo(old *version, plain record.ID) bool {
+	e := valueEquality(old.value, plain)
+	if !im.memory.earlier[e] || !im.vault.IsPresent(old.entry()) {
+		if id, ok := im.plainID(old); !ok || id != plain {
+			return false
+		}
+	}
+	im.memory.kept[e] = true
+	return true
+}
+
 // plainID hashes a value that may be encrypted, since the ledger has only the id of its ciphertext. ok is false if the
 // value cannot be read.
 func (im *importer) plainID(old *version) (id record.ID, ok bool) {
 	h := sha256.New()
 	e, err := im.vault.Get([]byte(old.key))
+	if err == nil && e.Seq != old.seq { // it was written since the listing
+		return id, false
+	}
 	if err == nil {
 		err = im.vault.WriteValue(&meteredWriter{ctx: im.ctx, w: h, add: func(int) {}}, e)
 	}

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"graven"
 	"graven/cmd/graven/internal/files/steady"
@@ -26,6 +27,11 @@ type ImportOptions struct {
 	Delete   bool   // delete the keys of files that are gone
 	DryRun   bool   // call Planned and write nothing
 
+	MailDates bool      // with Metadata: record the date in a mail's header in place of its modification time
+	Now       time.Time // a later date of a file is not plausible
+	// Memory is a file in which the import notes what it has found equal, so that the next one need not download it. It may be empty.
+	Memory string
+
 	AllowEmpty bool // with Delete: accept a tree without files
 
 	Store fs.FileInfo // the store's own folder, which is skipped; may be nil
@@ -35,6 +41,8 @@ type ImportOptions struct {
 	Filed func(key string, seq uint64) bool
 	// ClassOf returns the class to which a key is bound. A transaction has keys of only one.
 	ClassOf func(key []byte) string
+	// Encrypts and CountsOwnDate report whether the class that a key will get is encrypted, or counts from a file's own date.
+	Encrypts, CountsOwnDate func(key []byte) bool
 	// NoMetadata says why the vault cannot have metadata under a key, or returns "".
 	NoMetadata func(key []byte) string
 
@@ -92,6 +100,10 @@ type importer struct {
 	replacedIn map[string]bool // the folders in which a file got a new value
 	repeats    map[string]bool // the reasons for storing files again that were reported
 	deletions  deletionTally
+
+	undated, undatedMail examples
+	memory               *memory
+	encrypted            map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
 }
 
 // Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the
@@ -103,13 +115,26 @@ func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
 		meter: meter{show: t.o.Progress, total: t.bytes},
 
 		replacedIn: map[string]bool{}, repeats: map[string]bool{},
+		memory: loadMemory(t.o.Memory), encrypted: map[string]record.ID{},
 	}
 	err := im.run()
+	if !t.o.DryRun && t.o.Memory != "" {
+		im.remember(err == nil)
+	}
 	if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 		err = cmp.Or(im.batch.flush(ctx), err)
 	}
 	im.batch.discard()
 	return t.result, err
+}
+
+func (im *importer) remember(complete bool) {
+	if complete {
+		im.rememberWrites()
+	}
+	if err := im.memory.save(complete); err != nil {
+		im.warn(fmt.Sprintf("the next import must download encrypted values and metadata to compare them, because this one could not save its digests: %v", err))
+	}
 }
 
 func (im *importer) run() (err error) {
@@ -141,7 +166,8 @@ func (im *importer) run() (err error) {
 		err = im.batch.flush(im.ctx)
 	}
 	im.warn(im.deletions.warnings(im.Tree)...)
-	if err == nil && im.known != nil {
+	im.warnOfDates()
+	if err == nil && im.known != nil && !im.knowsMetadata() {
 		err = im.recordMetadata()
 	}
 	if err == nil && !im.o.Metadata {
@@ -162,6 +188,9 @@ func (im *importer) file(n *node, path string) error {
 	defer in.Close()
 	if im.o.SigningKey != nil && isSigningKey(in, n) {
 		im.o.SigningKey(filepath.Join(im.dir, path))
+	}
+	if im.o.MailDates {
+		im.takeMailDate(n, in, path)
 	}
 	key := im.o.Prefix + path
 	old := im.lookup(key)
@@ -185,7 +214,7 @@ func (im *importer) file(n *node, path string) error {
 	if old != nil && im.o.Replacing != nil {
 		im.o.Replacing(key)
 	}
-	change := Change{Key: []byte(key), Value: unread{}, Type: cmp.Or(im.o.Type, mediaType(path))}
+	change := Change{Key: []byte(key), Value: unread{}, Type: im.typeOf(n, path)}
 	if !im.o.DryRun {
 		change.Value, err = im.vault.Stage(im.ctx, change.Key, steady.NewReader(in), im.meter.add)
 		if why := faultOfFile(err, in, n.size); why != nil {
@@ -201,6 +230,9 @@ func (im *importer) file(n *node, path string) error {
 		refused: func(err error) { im.fail(n, path, err) },
 		done: func() error {
 			n.stored = true
+			if im.o.Encrypts != nil && im.o.Encrypts(change.Key) {
+				im.encrypted[key] = change.Value.ID()
+			}
 			if old != nil {
 				im.replacedIn[folderOf(path)] = true
 			}

@@ -70,6 +70,10 @@ func (v *memoryVault) Stage(_ context.Context, _ []byte, r io.Reader, progress f
 	return memoryContent(append(first, rest...)), errors.Join(err, err2)
 }
 
+func (*memoryVault) IsPresent(graven.Entry) bool { return true }
+
+func (*memoryVault) Committed(uint64) bool { return false }
+
 func (v *memoryVault) Commit(_ context.Context, changes []Change) error {
 	v.commits++
 	if slices.ContainsFunc(changes, func(c Change) bool { return v.refuses[string(c.Key)] }) {

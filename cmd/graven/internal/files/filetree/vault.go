@@ -36,6 +36,10 @@ type Vault interface {
 	Reader
 	// Keeps reports whether a version is neither erased nor deleted through S3. A missing value is an error.
 	Keeps(e graven.Entry) (bool, error)
+	// IsPresent reports whether a version can be read, from the vault's disk or from its archive. It reads no value.
+	IsPresent(e graven.Entry) bool
+	// Committed reports whether Commit has written a record.
+	Committed(seq uint64) bool
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
 	// It returns a [*RefusedError] if the vault takes no value for this key.
 	Stage(ctx context.Context, key []byte, r io.Reader, progress func(n int)) (Content, error)

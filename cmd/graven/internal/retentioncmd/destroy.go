@@ -1,0 +1,66 @@
+package retentioncmd
+
+// graven dispose --version destroys single versions on purpose.
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strconv"
+	"strings"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/format/errreason"
+	"graven/record/retention"
+)
+
+// parseVersions reads the values of --version, and refuses the flags that do not go with them.
+func parseVersions(texts []string, r retention.DisposeRequest, override bool) (versions []retention.KeyVersion, err error) {
+	switch {
+	case len(texts) == 0 && override:
+		return nil, cli.Usage("--override applies only to --version")
+	case len(texts) == 0:
+		return nil, nil
+	case r.Class != "":
+		return nil, cli.Usage("--version cannot be used with --class")
+	case !r.DryRun && strings.TrimSpace(r.Reason) == "":
+		return nil, cli.Usage("--version requires --reason TEXT; to see the plan first, add --dry-run")
+	}
+	for _, text := range texts {
+		at := strings.LastIndexByte(text, '@')
+		n, err := strconv.ParseUint(text[at+1:], 10, 63)
+		if at < 1 || err != nil || n == 0 {
+			return nil, cli.Usage("--version %q: expected KEY@N, such as report.pdf@2; graven history KEY lists the numbers", text)
+		}
+		key, err := cli.ParseKey(text[:at])
+		if err != nil {
+			return nil, err
+		}
+		versions = append(versions, retention.KeyVersion{Key: key, N: n})
+	}
+	return versions, nil
+}
+
+func destroy(ctx context.Context, a *cli.App, disposer retention.Disposer, r retention.DisposeRequest) error {
+	report, err := disposer.Dispose(context.WithoutCancel(ctx), r)
+	switch {
+	case report != nil:
+		return errors.Join(err, a.Print(report, func(w io.Writer) { printDestruction(w, r.Versions, report) }))
+	case errors.Is(err, errreason.NeedsApproval):
+		return askApprover(a, err)
+	case errors.Is(err, errreason.NeedsOverride):
+		return cli.WithHint(err, "Nothing was destroyed. If you may override the period, add --override.")
+	}
+	return notFound(err, "Nothing was destroyed. List the versions with: graven history KEY")
+}
+
+func printDestruction(w io.Writer, versions []retention.KeyVersion, r *retention.DisposeReport) {
+	label := "destroyed"
+	if r.DryRun {
+		label = "to destroy"
+	}
+	for _, v := range versions {
+		field(w, label, "version %d of %s", v.N, cli.FormatKey(v.Key))
+	}
+	printDisposal(w, r, "remains")
+}

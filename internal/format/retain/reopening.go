@@ -1,0 +1,140 @@
+package retain
+
+// An event starts the periods that wait for it. A reopening makes what was written since that event wait for the next one
+// (docs/format.md §58.3).
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"graven/internal/format/errreason"
+	"graven/record/retention"
+)
+
+// ReopenPrefix begins the facts of reopenings. A scope follows.
+const ReopenPrefix = Prefix + "reopen/"
+
+// startingEvent returns the record of the event that counts for a value, or 0 if the value still waits. reopened is the
+// reopening that it waits or has waited behind, or 0.
+func (r *Reader) startingEvent(u *Use) (event, reopened uint64, err error) {
+	events, err := r.recordsCovering(EventPrefix, u)
+	if err != nil || len(events) == 0 {
+		return 0, 0, err
+	}
+	earlier, _ := slices.BinarySearch(events, u.Seq)
+	if earlier == 0 || !r.reopens {
+		return events[0], 0, nil
+	}
+	reopenings, err := r.recordsCovering(ReopenPrefix, u)
+	closed := events[earlier-1]
+	if reopened = firstAfter(reopenings, closed); err != nil || reopened == 0 {
+		return closed, 0, err
+	}
+	return firstAfter(events, reopened), reopened, nil
+}
+
+// firstAfter returns the first of some sorted records that follows another, or 0.
+func firstAfter(records []uint64, seq uint64) uint64 {
+	if i, _ := slices.BinarySearch(records, seq+1); i < len(records) {
+		return records[i]
+	}
+	return 0
+}
+
+// recordsCovering returns the records of all events, or of all reopenings, whose scope selects a value, in order.
+func (r *Reader) recordsCovering(prefix string, u *Use) (records []uint64, err error) {
+	newest, _, err := r.covering(prefix, u)
+	for _, f := range newest {
+		versions := []Fact{f}
+		if r.reopens && err == nil { // otherwise each has one version
+			versions, err = history(r.log, f.Key)
+		}
+		for _, v := range versions {
+			records = append(records, v.Seq)
+		}
+	}
+	slices.Sort(records)
+	return records, err
+}
+
+// TakesEvent reports whether a scope has had no event, or was reopened after its last one.
+func TakesEvent(log Log, s retention.Scope) (bool, error) {
+	event, err := log.Fact(EventPrefix + ScopeText(s))
+	if err != nil || event.Seq == 0 {
+		return err == nil, err
+	}
+	reopening, err := log.Fact(ReopenPrefix + ScopeText(s))
+	return reopening.Seq > event.Seq, err
+}
+
+func (j *factJudge) event(c change) error {
+	s, err := j.undated(c, EventPrefix)
+	if err != nil {
+		return err
+	}
+	if takes, err := TakesEvent(j.log, s); takes || err != nil {
+		return err
+	}
+	return breach("record %d already has the event for %v", c.last.Seq, s).because(errreason.PeriodFixed)
+}
+
+// MayBeClosed reports whether some event can select values of a scope. It is false for a scope whose name is mistyped,
+// unless the vault has events with other kinds of scopes.
+func MayBeClosed(log Log, s retention.Scope) (bool, error) {
+	for _, kind := range scopeKinds {
+		under := EventPrefix + string(kind) + ":"
+		isName := s.Kind == retention.OfKey || s.Kind == retention.OfPrefix
+		var exact []string
+		switch {
+		case isName && kind == retention.OfPrefix:
+			for n := range len(s.Value) + 1 {
+				exact = append(exact, under+s.Value[:n])
+			}
+		case kind == s.Kind:
+			exact = []string{under + s.Value}
+		}
+		for _, key := range exact {
+			if f, err := log.Fact(key); f.Live || err != nil {
+				return f.Live, err
+			}
+		}
+		if s.Kind == retention.OfPrefix && (kind == retention.OfPrefix || kind == retention.OfKey) {
+			under += s.Value
+		} else if exact != nil {
+			continue
+		}
+		if f, err := first(log, under); f.Live || err != nil {
+			return f.Live, err
+		}
+	}
+	return false, nil
+}
+
+// StartedWarning says if the period of a new value runs already, or has ended, although the writer may expect it to wait.
+// Otherwise it returns "". u has the time of the write, and no record yet.
+func (r *Reader) StartedWarning(u Use) (string, error) {
+	c := r.classes.Get(u.Class)
+	if c == nil || c.Keep.Unlimited {
+		return "", nil
+	}
+	if own, counts := ownStart(c, &u); counts && c.Expires() && !u.Time.Before(c.Keep.End(own)) {
+		return fmt.Sprintf("class %q counts %s from a record's own date, so key %.80q of %s has expired already, and the next disposal may destroy it; "+
+			"if that date is wrong, place a hold or extend it", c.Name, c.Keep.Words(), u.Op.Key, own.Format(time.DateOnly)), nil
+	}
+	if !c.FromEvent {
+		return "", nil
+	}
+	u.Seq = upcoming
+	event, _, err := r.startingEvent(&u)
+	if err != nil || event == 0 {
+		return "", err
+	}
+	end := ""
+	if !c.Keep.IsZero() {
+		end = "expires in " + c.Keep.Words()
+	}
+	return fmt.Sprintf("record %d has the event that starts the period of class %q, so what is written now waits for no other and %s; "+
+		`to make it wait for the next one, run "graven retention event --reopen" with the selection of that event`, event, c.Name, cmp.Or(end, "expires at once")), nil
+}

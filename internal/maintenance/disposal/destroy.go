@@ -1,0 +1,275 @@
+package disposal
+
+// A version that is destroyed on purpose goes as a pruned one does: its block is disposed of, after the other values have
+// been moved out. One transaction has the reason, the facts of the versions and those of their blocks.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"graven/internal/engine/base"
+	"graven/internal/engine/ledger"
+	"graven/internal/engine/vault"
+	"graven/internal/format/retain"
+	"graven/internal/maintenance/retentionadmin"
+	"graven/record"
+	"graven/record/retention"
+)
+
+// Destroy destroys the versions that a request names, or none of them. It returns a report unless the ledger is unchanged
+// by an error.
+func Destroy(ctx context.Context, v *vault.Vault, r retention.DisposeRequest) (*retention.DisposeReport, error) {
+	if err := checkDestruction(r); err != nil {
+		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
+	}
+	d := newRun(v, r, &retention.Report{DryRun: r.DryRun, Shredded: []retention.KeyReport{}, Blocked: []retention.KeyReport{}, Pending: []string{}})
+	err := d.carryOut(func() error { return d.destroy(ctx) })
+	if len(d.gone) == 0 {
+		return nil, err
+	}
+	return d.report, err
+}
+
+func checkDestruction(r retention.DisposeRequest) error {
+	switch _, err := (retain.Note{Reason: r.Reason}).Encode(); {
+	case err != nil:
+		return err
+	case r.Class != "":
+		return errors.New("a disposal takes versions or a class, but not both")
+	case len(r.Versions) > retention.MaxDestroyed:
+		return fmt.Errorf("one request can destroy at most %d versions, but this names %d", retention.MaxDestroyed, len(r.Versions))
+	case !r.DryRun && strings.TrimSpace(r.Reason) == "":
+		return errors.New("destroying a version requires a reason")
+	}
+	return nil
+}
+
+// destruction is a plan for the blocks of some versions.
+type destruction struct {
+	*plan
+	versions []retain.Use
+	remains  []string // see [destruction.findRemains]
+}
+
+// destroy plans, removes what prevents a commit, and plans again. So a request that is refused changes nothing.
+func (d *run) destroy(ctx context.Context) error {
+	const attempts = 5 // two may be needed to prepare, and other writes can overtake a plan
+	for attempt := 1; ; attempt++ {
+		p, err := d.planDestruction(ctx)
+		if err != nil {
+			return refused(err)
+		}
+		if !d.request.DryRun {
+			err = d.commitDestruction(ctx, p)
+		}
+		if err == nil {
+			p.describe(d.report)
+			d.gone = p.free
+			d.report.Clock = p.clock()
+			shred := d.report.Shred
+			shred.Clock, shred.Now, shred.Pending = p.clock(), p.now, p.remains
+			return nil
+		}
+		if attempt == attempts || !changed(err) {
+			return err
+		}
+	}
+}
+
+func refused(err error) error {
+	if errors.As(err, new(*retain.Breach)) {
+		return fmt.Errorf("%w: %w", base.ErrDenied, err)
+	}
+	return err
+}
+
+func (s *survey) clock() string {
+	if s.appraiser.Stamped() {
+		return retention.StampClock
+	}
+	return retention.HostClock
+}
+
+func (d *run) planDestruction(ctx context.Context) (*destruction, error) {
+	s, err := d.begin()
+	if err != nil {
+		return nil, err
+	}
+	s.search = s.view.Search(ctx)
+	defer s.search.Close()
+	s.appraiser.Foresee(s.search)
+	p := &destruction{}
+	if p.versions, err = d.admitVersions(s); err != nil {
+		return nil, err
+	}
+	var facts []string
+	blocks := make([]*surveyed, len(p.versions))
+	for i, u := range p.versions {
+		facts = append(facts, retain.DestroyKey(u))
+		if blocks[i], _, err = s.blockOf(u); err != nil {
+			return nil, err
+		}
+		if blocks[i] == nil {
+			return nil, fmt.Errorf("%w: no block has the value of %v; run graven check", base.ErrDamaged, scopeOf(u))
+		}
+		s.want(blocks[i], u.Seq)
+	}
+	s.appraiser.Destroy(facts...)
+	if err := s.readBlocks(ctx, false); err != nil {
+		return nil, err
+	}
+	if p.plan, err = d.choose(ctx, s); err != nil {
+		return nil, err
+	}
+	for i, u := range p.versions {
+		if err := p.obstacle(ctx, u, blocks[i]); err != nil {
+			return nil, err
+		}
+	}
+	if err := d.checkApprovals(p); err != nil {
+		return nil, err
+	}
+	return p, p.findRemains(ctx, d.vault)
+}
+
+func scopeOf(u retain.Use) retention.Scope { return retention.VersionScope(u.Op.Key, u.Op.N) }
+
+func (d *run) destroyer(s *survey) retain.Destroyer {
+	return retain.Destroyer{Actor: d.request.Actor, Override: d.request.Override, WriteOnce: s.view.Policy().IsWriteOnce}
+}
+
+// admitVersions returns the versions of the request, each once, unless one is gone or must be kept.
+func (d *run) admitVersions(s *survey) (versions []retain.Use, err error) {
+	for _, name := range d.request.Versions {
+		u, err := s.versionNamed(name)
+		if err == nil {
+			err = s.appraiser.MayDestroy(u, d.destroyer(s), s.now)
+		}
+		if err != nil {
+			return nil, err
+		}
+		if !slices.ContainsFunc(versions, func(o retain.Use) bool { return scopeOf(o) == scopeOf(u) }) {
+			versions = append(versions, u)
+		}
+	}
+	return versions, nil
+}
+
+// versionNamed returns a version that has a value, and is not erased.
+func (s *survey) versionNamed(name retention.KeyVersion) (u retain.Use, err error) {
+	what := fmt.Sprintf("version %d of key %s", name.N, base.KeyText(name.Key))
+	if name.N == 0 || len(name.Key) == 0 || len(name.Key) > record.MaxKey {
+		return u, fmt.Errorf("%w: %.200s: expected a key of 1 to %d bytes, and a number from 1", base.ErrInvalid, what, record.MaxKey)
+	}
+	v, err := s.search.Write(record.SpaceUser, name.Key, name.N)
+	switch {
+	case err != nil:
+		return u, err
+	case v.Seq == 0:
+		return u, fmt.Errorf("%s: %w", what, base.ErrNotFound)
+	case !v.Live:
+		return u, fmt.Errorf("the value of %s: %w: that version is a delete", what, base.ErrNotFound)
+	}
+	if u, err = s.view.UseOf(ledger.Entry{Key: name.Key, Seq: v.Seq}); err != nil {
+		return u, err
+	}
+	where, err := s.view.Locate(u)
+	if err == nil && where.State == retention.Erased {
+		return u, fmt.Errorf("the value of %s: %w: record %d has erased it already", what, base.ErrNotFound, where.By.Seq)
+	}
+	return u, err
+}
+
+// obstacle returns why the plan does not destroy a version, which is in block b, or nil.
+func (p *destruction) obstacle(ctx context.Context, u retain.Use, b *surveyed) error {
+	if slices.Contains(p.free, b) && !b.Moves(u.Op.Value) {
+		return nil
+	}
+	equal, err := p.equalValues(ctx, u)
+	if err != nil {
+		return err
+	}
+	equal = slices.DeleteFunc(equal, func(o retain.Use) bool { return o.Class != u.Class })
+	why := "its block stays: " + b.report.Text
+	switch {
+	case len(equal) > 0:
+		why = fmt.Sprintf("equal bytes are stored only once in a class, and these have them too: %s; "+
+			"name those versions as well, and store again what you need of them", listValues(equal))
+	case u.Op.Size == 0:
+		why = "it is empty"
+	case b.Moves(u.Op.Value) || b.report.Text == "":
+		why = "the vault's own records, or a value that must be moved, cannot be told from it"
+	}
+	return fmt.Errorf("%w: %v cannot be destroyed, because %s", base.ErrDenied, scopeOf(u), why)
+}
+
+// checkApprovals only warns in a dry run, which is how an approver sees the plan.
+func (d *run) checkApprovals(p *destruction) error {
+	if !p.view.Policy().Retains() {
+		return nil
+	}
+	for _, u := range p.versions {
+		err := retain.DestructionApproved(p.view.Facts(), u, d.destroyer(p.survey), d.vault.Clock().Now)
+		if d.request.DryRun && errors.As(err, new(*retain.Breach)) {
+			d.report.Shred.Warnings = append(d.report.Shred.Warnings, err.Error())
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errPrepared = fmt.Errorf("%w: other writes have overtaken the plan; nothing was destroyed, so try again", base.ErrConflict)
+
+// commitDestruction commits a plan, or else prepares the vault for the next one and returns errPrepared.
+func (d *run) commitDestruction(ctx context.Context, p *destruction) error {
+	if !slices.Contains(p.view.Policy().Features, retain.RecordsFeature) { // survivors are copied only under a policy with moves
+		tx := &vault.Tx{Actor: d.request.Actor, Sign: d.request.Sign}
+		tx.AllowFacts()
+		tx.In(record.SpaceSystem)
+		tx.Put([]byte(retain.RecordsKey), vault.Bytes(nil), vault.PutOptions{})
+		_, err := d.vault.Commit(ctx, tx)
+		return cmp.Or(err, errPrepared)
+	}
+	if open := p.openClasses(); len(open) > 0 {
+		err := d.vault.SealBlocks(ctx, open)
+		if errors.Is(err, base.ErrNotLeader) {
+			err = fmt.Errorf("the version's block is still open, and only the leader of the cluster can seal it; run this on the leader: %w", err)
+		}
+		return cmp.Or(err, errPrepared)
+	}
+	return d.commit(ctx, p.free, func(tx *vault.Tx) error {
+		for _, u := range p.versions {
+			tx.Put([]byte(retain.DestroyKey(u)), vault.Bytes(nil), vault.PutOptions{})
+		}
+		if d.request.Override {
+			if err := retentionadmin.Override(tx, d.request.Reason); err != nil {
+				return err
+			}
+		}
+		return p.hideVersions(tx)
+	})
+}
+
+// hideVersions takes the versions out of S3's listings, so that an object's previous version is current again.
+func (p *destruction) hideVersions(tx *vault.Tx) error {
+	bucket, err := p.isBucket()
+	if err != nil || !bucket || p.view.Policy().Closed() {
+		return err
+	}
+	tx.In(record.SpaceHidden)
+	for _, u := range p.versions {
+		name := retain.HiddenKey(u.Op.Key, u.Op.N)
+		switch _, err := p.view.In(record.SpaceHidden).Get(name); {
+		case errors.Is(err, base.ErrNotFound):
+			tx.Put(name, vault.Bytes(nil), vault.PutOptions{})
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
