@@ -13,6 +13,7 @@ const (
 	listsTables     = "it reads the definition of every table"
 	listsScans      = "it lists the reads of the whole log, and the earlier jobs' scans have added one for each page"
 	everyPolicy     = "it reads every version of the policy, and each new stream adds one"
+	equalBytes      = "any record could have the same bytes, and no index may permit a destruction"
 	samplesKeys     = "the key backup verifies up to 16 of its files in each round"
 )
 
@@ -111,6 +112,7 @@ var officeJobs = []job{
 	do(both, "export out-{n} --audit-package --prefix case/"),
 	do(both, "export out-{n} --audit-package --prefix docs/dee/"),
 	do(both, "export out-{n} --audit-package --hold probe"),
+	do(both, "export out-{n} --audit-package --prefix case/ --until 2001-12-31 --own-dates"),
 	do(both, "export out-{n} --audit-package --table rates"),
 	do(both, "export out-{n} --audit-package --prefix invoices/ --since {begin} --until {end}").grows(listsOmitted, records),
 	do(both, "export out-{n} --data-subject cy").grows(listsTables, tables),
@@ -156,7 +158,14 @@ var officeJobs = []job{
 	disposalOfOneValue(both, "timestamp now"),
 	do(local, "dispose --reason test -o json").named("dispose of one value in clear text").saying(`"disposed":\[\{`).
 		after("retention set clear-{n} --keep 1s", "put clear/{n} large --class clear-{n}", "retention set clear-{n} --close", "timestamp now", pause).
-		grows("any record could have the same bytes, and no index may permit a destruction", records),
+		grows(equalBytes, records),
+	do(both, "dispose --version slip/{n}@1 --reason test").
+		after("retention set slips-{n} --keep none", "put slip/{n} large --class slips-{n}").grows(equalBytes, records),
+	do(both, "dispose --version slip/dry-{n}@1 --dry-run").after("retention set dry-{n} --keep none", "put slip/dry-{n} large --class dry-{n}"),
+	do(both, "retention event --prefix account/{n}/ --reopen --reason test").
+		after("retention set accounts-{n} --keep 1y --from-event", "retention event --prefix account/{n}/ --reason test"),
+	do(both, "dispose --dry-run").named("dispose with a class that counts from own dates").
+		after("retention set migrated-{n} --keep 30y --from-own-date --encrypt", "import tree --prefix migrated-{n}/ --metadata --class migrated-{n}", "dispose"),
 	do(both, "retention unbind --prefix brief-{n}/ --override --reason test").
 		after("retention set brief-{n} --keep 1y --encrypt", "retention bind brief-{n} --prefix brief-{n}/"),
 	do(both, "timestamp renew").grows("its token covers every time stamp", records),

@@ -28,7 +28,7 @@ func TestDocsRecipes(t *testing.T) {
 		"sensors.md":        {least: 19},
 	}
 	files, err := os.ReadDir(filepath.Join(docsRoot(t), "docs", "recipes"))
-	if err != nil || len(files) != len(recipes) {
+	if err != nil || len(files) != len(recipes)+1 { // TestMigrationRecipe runs one on a simulated clock
 		t.Fatalf("docs/recipes has %d files (%v), but this test runs %d", len(files), err, len(recipes))
 	}
 	for name, recipe := range recipes {

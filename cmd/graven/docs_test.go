@@ -274,6 +274,12 @@ func TestDocsRetention(t *testing.T) {
 	docsTest(t, "docs/prove/retention.md")
 }
 
+func TestDocsMistakes(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	docsTest(t, "docs/prove/mistakes.md")
+}
+
 // docsTest runs the blocks of a page, with some texts replaced by others: old, new, and so on.
 func docsTest(t *testing.T, page string, replaced ...string) {
 	// The timeouts of a page only end hangs, so they become the limit that all tests have.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/format/retain"
 	"graven/record/retention"
 	"graven/server/s3/object"
 )
@@ -213,7 +214,7 @@ func (q *request) deleteLifecycle() error {
 func (q *request) abortTime(v *graven.Vault) (at time.Time, err error) {
 	rules, err := object.Rules[lifecycleRule](object.Open(v), object.LifecycleSetting)
 	for _, r := range rules {
-		if end := q.now().Add(time.Duration(r.AbortDays) * day); !r.Disabled && r.AbortDays > 0 && strings.HasPrefix(string(q.key), r.Prefix) && (at.IsZero() || end.Before(at)) {
+		if end := retain.LapseTime(q.now(), r.AbortDays); !r.Disabled && r.AbortDays > 0 && strings.HasPrefix(string(q.key), r.Prefix) && (at.IsZero() || end.Before(at)) {
 			at = end
 		}
 	}

@@ -132,6 +132,8 @@ func TestLifecycleRuleEndsUploads(t *testing.T) {
 	c.Clock.Pass(2 * multipart.Idle)
 	c.restart()
 	c.uploadPart("k", id, 1, "late")
-	c.Clock.Pass(24 * time.Hour)
+	c.Clock.Pass(35 * time.Hour) // the three days ended at noon, and S3 waits for midnight
+	c.uploadPart("k", id, 2, "later")
+	c.Clock.Pass(time.Hour)
 	c.want("404 NoSuchUpload", "GET /main/k?uploadId="+id, "")
 }

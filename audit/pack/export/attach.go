@@ -24,7 +24,6 @@ type attacher struct {
 	found     map[layout.Digest]uint64 // with their records
 	selected  []layout.Digest          // the file metadata that is an entry anyway
 	respelled map[string]bool          // the keys that look like those of a hold
-	byDate    bool                     // some file is attached for its own date
 }
 
 // attach returns those ops, and adds their records to the package.
@@ -62,9 +61,6 @@ func (w *writer) attach() (named layout.Named, err error) {
 	for digest, seq := range a.found {
 		named[digest] = true
 		w.wanted.add(seq)
-	}
-	if a.byDate && !w.report.Selection.OwnDates { // otherwise the plan has the note
-		w.report.Notes = append(w.report.Notes, layout.OwnDatesNote)
 	}
 	return named, nil
 }
@@ -130,11 +126,11 @@ func (a *attacher) decideFile(r *layout.Record, op *record.Op, s layout.Selected
 	}
 	if isUntimely && len(own) > 0 {
 		fits, err = a.scopes.FitsByOwnDate(r, op, own, facts)
-		a.byDate = a.byDate || fits
+		a.hasOwnDated = a.hasOwnDated || fits
 	}
 	if !fits && isRespelled {
 		fits = a.scopes.HoldsRespelled(r, op, own)
-		a.byDate = a.byDate || fits && !a.scopes.HoldsRespelled(r, op, nil)
+		a.hasOwnDated = a.hasOwnDated || fits && !a.scopes.HoldsRespelled(r, op, nil)
 		a.hasRespelled = a.hasRespelled || fits
 	}
 	if fits {

@@ -26,6 +26,7 @@ const defaultTarget = 'lock/default:';
 /** An action in a few words. @param {Action} action */
 export function summary({ kind, target }) {
   const [fact, rest] = cut(target, '/');
+  if (kind === 'shred' && fact === 'destroy') return `Destroy ${scopeText(cut(rest, '/')[1])}, even within a period in governance mode`;
   if (kind === 'shred') return { vault: 'Remove the entire vault, once it is closed', 'lost-keys': 'Write off the data keys that are lost' }[target] ?? `Erase the person with pseudonym ${rest}`;
   if (target.startsWith(defaultTarget)) return `Weaken the default retention of new objects to: ${target.slice(defaultTarget.length).replace('/', ' mode for ')}`;
   if (fact === 'event') return `Start the periods of ${scopeText(rest)}`;

@@ -1,6 +1,6 @@
 package retain
 
-// A class can count its period from a record's own date (docs/format.md §58.4). Every verifier must see that date, and no
+// A class can count its period from a record's own date (docs/format.md §56.4). Every verifier must see that date, and no
 // later write may change it. So it is in the version's media type, and not in the file's metadata.
 
 import (

@@ -1,6 +1,6 @@
 package retain
 
-// A disposal can destroy single versions on purpose (docs/format.md §58.2). The fact that frees a version is written by
+// A disposal can destroy single versions on purpose (docs/format.md §56.2). The fact that frees a version is written by
 // the transaction that disposes of its block, so no permission to destroy is ever left standing.
 
 import (

@@ -1,7 +1,7 @@
 package retain
 
 // An event starts the periods that wait for it. A reopening makes what was written since that event wait for the next one
-// (docs/format.md §58.3).
+// (docs/format.md §56.3).
 
 import (
 	"cmp"

@@ -22,10 +22,10 @@ type vectorTx struct {
 	Class, Actor string
 	Wide, New    bool
 	Ops          []struct {
-		Fact, Key, SQL, Enc string
-		Value               *string
-		N                   uint64
-		Metadata, Custody   bool
+		Fact, Key, SQL, Enc, Type string
+		Value                     *string
+		N                         uint64
+		Metadata, Custody         bool
 	}
 }
 
@@ -98,7 +98,7 @@ func (m *memoryLog) apply(v vectorTx) (err error) {
 			m.values[op.Value] = []byte(*o.Value)
 		}
 		if o.Key != "" {
-			op = record.Op{Kind: record.OpPut, Space: record.SpaceUser, Key: []byte(o.Key), Size: 100, Enc: o.Enc, N: o.N}
+			op = record.Op{Kind: record.OpPut, Space: record.SpaceUser, Key: []byte(o.Key), Size: 100, Enc: o.Enc, N: o.N, Type: o.Type}
 			if o.Metadata {
 				op.Space, op.Type = record.SpaceObject, record.TypeObjectMeta
 			}
@@ -136,6 +136,8 @@ func TestApprovalVectors(t *testing.T) { checkVectors(t, "retention/approvals.js
 
 func TestWriteOffVectors(t *testing.T) { checkVectors(t, "retention/writeoff.json") }
 
+func TestRecordsVectors(t *testing.T) { checkVectors(t, "retention/records.json") }
+
 func checkVectors(t *testing.T, name string) {
 	text, err := os.ReadFile("../../../testdata/format/" + name)
 	if err != nil {
@@ -171,7 +173,7 @@ func checkVectors(t *testing.T, name string) {
 // FuzzFacts checks that the keys and values of facts have one spelling.
 func FuzzFacts(f *testing.F) {
 	id := strings.Repeat("ab", 16)
-	for _, seed := range []string{`{"v":1,"reason":"r"}`, MarkerPrefix + id + "/c/none", SubjectPrefix + id + "/c/000000000001/" + id, HoldPrefix + "m/prefix:a/b", VersionHolds + "a@1", LostPrefix + "key/" + id} {
+	for _, seed := range []string{`{"v":1,"reason":"r"}`, MarkerPrefix + id + "/c/none", SubjectPrefix + id + "/c/000000000001/" + id, HoldPrefix + "m/prefix:a/b", VersionHolds + "a@1", LostPrefix + "key/" + id, DestroyPrefix + "7/version:a@1"} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -184,6 +186,8 @@ func FuzzFacts(f *testing.F) {
 			again = HoldKey(matter, s)
 		} else if loss, id, err := ParseLostKey(text); err == nil {
 			again = GoneKey(loss, id.String())
+		} else if seq, version, ok := ParseDestroyKey(text); ok {
+			again = fmt.Sprintf("%s%d/%s", DestroyPrefix, seq, ScopeText(version))
 		} else if n, err := ParseNote([]byte(text)); err == nil {
 			encoded, _ := n.Encode()
 			again = string(encoded)

@@ -58,11 +58,14 @@ type destruction struct {
 // destroy plans, removes what prevents a commit, and plans again. So a request that is refused changes nothing.
 func (d *run) destroy(ctx context.Context) error {
 	const attempts = 5 // two may be needed to prepare, and other writes can overtake a plan
+	var first *plan
 	for attempt := 1; ; attempt++ {
 		p, err := d.planDestruction(ctx)
 		if err != nil {
 			return refused(err)
 		}
+		first = cmp.Or(first, p.plan)
+		p.keepFootprints(first)
 		if !d.request.DryRun {
 			err = d.commitDestruction(ctx, p)
 		}
@@ -76,6 +79,18 @@ func (d *run) destroy(ctx context.Context) error {
 		}
 		if attempt == attempts || !changed(err) {
 			return err
+		}
+	}
+}
+
+// keepFootprints reports the space of each block as it was when the request began, before the request sealed it.
+func (p *destruction) keepFootprints(first *plan) {
+	for _, b := range p.free {
+		if b.report.Number == nil {
+			continue
+		}
+		if was := first.byPlace[place{class: b.report.Class, number: *b.report.Number}]; was != nil && was.report.Values == b.report.Values {
+			b.footprint = was.footprint
 		}
 	}
 }
@@ -227,19 +242,19 @@ var errPrepared = fmt.Errorf("%w: other writes have overtaken the plan; nothing 
 
 // commitDestruction commits a plan, or else prepares the vault for the next one and returns errPrepared.
 func (d *run) commitDestruction(ctx context.Context, p *destruction) error {
+	if open := p.openClasses(); len(open) > 0 {
+		err := d.vault.SealBlocks(ctx, open)
+		if errors.Is(err, base.ErrNotLeader) {
+			err = fmt.Errorf("the version's block is still open, and only the leader of the cluster can seal it; run this on the leader: %w", err)
+		}
+		return cmp.Or(err, errPrepared)
+	}
 	if !slices.Contains(p.view.Policy().Features, retain.RecordsFeature) { // survivors are copied only under a policy with moves
 		tx := &vault.Tx{Actor: d.request.Actor, Sign: d.request.Sign}
 		tx.AllowFacts()
 		tx.In(record.SpaceSystem)
 		tx.Put([]byte(retain.RecordsKey), vault.Bytes(nil), vault.PutOptions{})
 		_, err := d.vault.Commit(ctx, tx)
-		return cmp.Or(err, errPrepared)
-	}
-	if open := p.openClasses(); len(open) > 0 {
-		err := d.vault.SealBlocks(ctx, open)
-		if errors.Is(err, base.ErrNotLeader) {
-			err = fmt.Errorf("the version's block is still open, and only the leader of the cluster can seal it; run this on the leader: %w", err)
-		}
 		return cmp.Or(err, errPrepared)
 	}
 	return d.commit(ctx, p.free, func(tx *vault.Tx) error {

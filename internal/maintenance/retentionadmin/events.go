@@ -57,7 +57,7 @@ func (a *Admin) Reopen(ctx context.Context, s retention.Scope, by retention.Chan
 		f.note(retain.ReopenPrefix+retain.ScopeText(s), retain.Note{Reason: by.Reason}, nil)
 	}
 	if !closed {
-		return 0, fmt.Errorf("an event for %v: %w, so there is nothing to reopen", s, base.ErrNotFound)
+		return 0, fmt.Errorf("an event for %v: %w, so there is nothing to reopen; repeat the selection of the event", s, base.ErrNotFound)
 	}
 	f.track(w, all[0])
 	return a.commit(ctx, f)

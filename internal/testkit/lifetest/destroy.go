@@ -35,6 +35,9 @@ func (d destruction) args(more ...string) []string {
 }
 
 func (l *life) anyDestruction() destruction {
+	if l.Seed >= SeedsForAll && l.oneIn(4) && l.live.model.Any(isReadablePlain) {
+		return l.live.destructionOf(l.live.anyReadable(isPlain))
+	}
 	return pick(l, expiry, disposal, disposal, erasure(pick(l, people...), l.oneIn(2)))
 }
 
@@ -91,7 +94,7 @@ func (s *site) destroy(d destruction) {
 	filesBefore, readable := s.blockFiles(), s.model.In(model.Readable)
 	s.ageIndexes()
 	action := s.try(d.args()...).exits(d.codes...)
-	if d.name == disposal.name {
+	if strings.HasPrefix(d.name, disposal.name) && action.code == 0 {
 		s.compareSpace(s.planOf(action), filesBefore)
 	}
 	went := s.observe(d, !s.clockWrong)
@@ -106,7 +109,7 @@ func (s *site) destroy(d destruction) {
 	for _, b := range preview.Disposed {
 		s.counts["moved survivor"] += b.Moved
 	}
-	if action.code == exitRefused {
+	if action.code == exitRefused && !strings.HasPrefix(d.name, disposal.name) {
 		s.counts["refused erasure"]++
 	}
 }
@@ -123,8 +126,10 @@ func (s *site) observe(d destruction, thorough bool) map[string]model.Count {
 				went = append(went, was)
 			}
 		}
-		if d.name == disposal.name {
+		if strings.HasPrefix(d.name, disposal.name) {
 			c.observeListing(before)
+		}
+		if d.name == disposal.name {
 			c.observeExpirations(before, thorough)
 		}
 	})

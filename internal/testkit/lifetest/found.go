@@ -123,6 +123,15 @@ func (s *site) setClass(name string, c model.Class, flags ...string) {
 	if c.Closed {
 		flags = append(flags, "--close")
 	}
+	if c.FromEvent {
+		flags = append(flags, "--from-event")
+	}
+	if c.FromOwnDate {
+		flags = append(flags, "--from-own-date")
+	}
+	if c.FreeExpired {
+		flags = append(flags, "--free-expired")
+	}
 	s.run(append([]string{"retention", "set", name}, flags...)...)
 	s.model.Classes[name] = c
 }

@@ -82,10 +82,14 @@ var incidents = []step{
 	{"clock behind", (*life).jumpBack},
 	{"lifecycle rule", (*life).expireObjects},
 	{"mirror", (*life).syncMirror},
+	{"single destructions", (*life).destroyVersions},
+	{"reopened account", (*life).reopenAccount},
+	{"migration", (*life).migrate},
+	{"second vault", (*life).openBranch},
 }
 
 // SeedsForAll is how many seeds, from 0, have every incident.
-const SeedsForAll = 6
+const SeedsForAll = 8
 
 // Run lives one life. If it fails, it logs the steps.
 func Run(t *testing.T, o Options) Counts {
@@ -132,7 +136,10 @@ func tempDir(t *testing.T, parent string) string {
 func (l *life) script() (steps []step) {
 	write, destroy := step{"write", (*life).writeAndProtect}, step{"destroy", (*life).waitAndDestroy}
 	if l.Serve != nil {
-		return []step{write, {"killed servers", (*life).killServers}, {"practice restore", (*life).practise}, {"closed class", (*life).closeBooks}}
+		return []step{
+			write, {"killed servers", (*life).killServers}, {"practice restore", (*life).practise}, {"closed class", (*life).closeBooks},
+			{"single destructions", (*life).destroyVersions},
+		}
 	}
 	for _, incident := range l.incidents() {
 		steps = append(steps, write, destroy, incident)
@@ -160,6 +167,7 @@ func (c Counts) Absent() (absent []string) {
 		"file stored again", "failed check", "failed drill", "erased in a restore", "moved survivor", "expired object",
 		"erased compressed batch", "freed space", "absent index", "stale index",
 		"absent catalogue", "stale catalogue", "absent memo", "stale memo",
+		"destroyed version", "refused destruction", "file handed over by its own date",
 	}
 	for _, incident := range incidents {
 		expected = append(expected, incident.name)

@@ -38,7 +38,11 @@ func (s *site) matters() []string { return slices.Sorted(maps.Keys(s.model.Holds
 
 func (s *site) hold(scope model.Scope) {
 	matter := s.unique("matter")
-	s.run("hold", "place", matter, "--"+scope.By, scope.Value, "--reason", "subpoena")
+	args := []string{"hold", "place", matter, "--" + scope.By, scope.Value, "--reason", "subpoena"}
+	if !scope.Before.IsZero() {
+		args = append(args, "--since", scope.Since.Format(time.RFC3339), "--until", scope.Before.Add(-time.Second).Format(time.RFC3339))
+	}
+	s.run(args...)
 	s.model.Holds[matter] = scope
 	s.counts["hold"]++
 }

@@ -57,7 +57,7 @@ func (s *site) draft(p place) *model.Version {
 func (s *site) add(v *model.Version) *model.Version {
 	s.changed = s.now()
 	v.Written, v.Touched, v.State = s.changed, s.changed, model.Readable
-	s.model.Versions = append(s.model.Versions, v)
+	s.model.Add(v)
 	s.logf("%s: write %v %.12q about %q", s.store, v, v.Text, v.Person)
 	return v
 }

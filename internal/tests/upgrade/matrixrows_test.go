@@ -212,6 +212,26 @@ var matrix = map[string]matrixRow{
 	"package/3":         {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "records", "RECORDS")}},
 	"appliance/1":       unread,
 
+	"retention/2": { // each of its facts, and a package that selects by own dates
+		cells: ruleOfReplay, leftOut: "destroyed versions", record: "retention/destroy/", keys: "secret kept",
+		script: `
+			retention set accounts --keep 1y --from-event
+			retention event --prefix account/ --reason closed
+			retention event --prefix account/ --reopen --reason back
+			retention event --prefix account/ --reason 'closed again'
+			retention set migrated --keep 20y --from-own-date
+			put old two --class migrated --type 'text/plain; graven-date=20160301T120000Z'
+			put kept token
+			repeat 100 small
+			put secret small
+			dispose --version secret@1 --reason leaked
+			export dated --audit-package --until 2016-12-31 --own-dates`,
+		files: "dated",
+		forgeries: []forgery{
+			breach("00", "retention/destroy/"), breach("00", "retention/reopen/"), breach("00", "retention/version-2"),
+			falseErasure("kept", "secret"), editedEvidence("dated", "second value", "SECOND VALUE"),
+		},
+	},
 	"derived-files/2": {
 		cells: "- - - - - - - - - n n", leftOut: "derived", isOutsideTheLog: true,
 		// rescue.sh would take minutes for the values of a whole run. TestReadersOfLives has short runs, and so a term index.

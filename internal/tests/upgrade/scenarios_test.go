@@ -277,6 +277,10 @@ var scenarios = map[string]scenario{
 		needs: "retention/1", store: "export file --audit-package --hold matter", use: verifyFile,
 	},
 
+	"retention/2": {
+		prepare: "policy set --moves", needs: "prune/2",
+		store: "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
+	},
 	"package/4": {
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
 		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,

@@ -10,6 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/files/filetree"
 	"graven/cmd/graven/internal/target"
+	"graven/record/retention"
 )
 
 // plan refuses flags that no file could be stored with, and fills in the options that depend on classes.
@@ -23,8 +24,7 @@ func (t *treeVault) plan(o *filetree.ImportOptions) error {
 	o.Filed = target.FilingCheck(t.ctx, t.v, t.filing, t.rules, t.WriteOnce)
 	o.ClassOf = func(key []byte) string { return t.rules.Binding(key).Class }
 	predicted := sync.OnceValue(func() outlook { return outlookOf(t.v, t.rules, t.filing) })
-	o.Encrypts = func(key []byte) bool { return t.rules.Class(predicted().of(key).class).Encrypt }
-	o.CountsOwnDate = func(key []byte) bool { return t.rules.Class(predicted().of(key).class).FromOwnDate }
+	o.RulesOf = func(key []byte) retention.Class { return t.rules.Class(predicted().of(key).class) }
 	o.NoMetadata = func(key []byte) string {
 		switch b := t.rules.Binding(key); {
 		case b.SubjectSegment != 0 && b.SubjectIn(key) == "":

@@ -178,10 +178,13 @@ func (t treeVault) Commit(ctx context.Context, changes []filetree.Change) error 
 
 func (t treeVault) Committed(seq uint64) bool { return t.records[seq] }
 
-// IsPresent accepts a server's claim, as Keeps does.
-func (t treeVault) IsPresent(e graven.Entry) bool {
+// StateOf accepts a server's claim, as Keeps does.
+func (t treeVault) StateOf(e graven.Entry) retention.State {
 	where, err := t.v.View().Locate(e)
-	return err == nil && (where.State == retention.Readable || where.State == retention.Evicted)
+	if err != nil {
+		return ""
+	}
+	return where.State
 }
 
 // Admits gives every change a condition that can never be true. Grants and the policy are checked

@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 
+	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/errreason"
 	"graven/record/retention"
@@ -48,8 +50,8 @@ func destroy(ctx context.Context, a *cli.App, disposer retention.Disposer, r ret
 		return errors.Join(err, a.Print(report, func(w io.Writer) { printDestruction(w, r.Versions, report) }))
 	case errors.Is(err, errreason.NeedsApproval):
 		return askApprover(a, err)
-	case errors.Is(err, errreason.NeedsOverride):
-		return cli.WithHint(err, "Nothing was destroyed. If you may override the period, add --override.")
+	case errors.Is(err, graven.ErrDenied):
+		return cli.WithHint(err, "Nothing was destroyed.")
 	}
 	return notFound(err, "Nothing was destroyed. List the versions with: graven history KEY")
 }
@@ -62,5 +64,10 @@ func printDestruction(w io.Writer, versions []retention.KeyVersion, r *retention
 	for _, v := range versions {
 		field(w, label, "version %d of %s", v.N, cli.FormatKey(v.Key))
 	}
-	printDisposal(w, r, "remains")
+	shown := *r
+	shown.Disposed = slices.Clone(r.Disposed)
+	for i := range shown.Disposed {
+		shown.Disposed[i].Due = shown.Disposed[i].Values // so that no line calls the versions expired
+	}
+	printDisposal(w, &shown, "remains")
 }

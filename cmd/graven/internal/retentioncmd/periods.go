@@ -2,7 +2,6 @@ package retentioncmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/format/duration"
 	"graven/internal/format/errreason"
+	"graven/internal/service/errkind"
 	"graven/record/retention"
 )
 
@@ -215,8 +215,8 @@ func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason stri
 		effect := forecastEvent(ctx, m, s)
 		seq, err := m.Event(ctx, s, by)
 		defer effect.say(a, err)
-		if errors.Is(err, errreason.PeriodFixed) {
-			err = cli.WithHint(err, "Nothing was written. If the account has opened again since, first repeat this command with --reopen.")
+		if errkind.Has(err, errreason.PeriodFixed) {
+			err = fmt.Errorf("%w; if the account has opened again since, first repeat this command with --reopen", err)
 		}
 		if err == nil {
 			a.Talk("The periods that waited for an event have started for %s.\n%s", cli.OneLine(s.String()), clockNote(clockOf(ctx, m)))

@@ -41,10 +41,16 @@ const (
 type Class struct {
 	Keep, Prune     time.Duration
 	Encrypt, Closed bool
+
+	FromEvent, FromOwnDate, FreeExpired bool
 }
 
 // Scope selects versions. By is "key", "prefix", "table", "class" or "data-subject".
-type Scope struct{ By, Value string }
+type Scope struct {
+	By, Value string
+	// Since and Before narrow a hold to the versions that were written or are dated then, unless they are zero.
+	Since, Before time.Time
+}
 
 // ID is the record and the op that wrote a version.
 type ID struct {
@@ -62,6 +68,11 @@ type Version struct {
 	Class   string
 	Person  string // whom it is about; only an encrypted version has that person as its data subject
 	Written time.Time
+
+	// Start is when its period starts, if not with its write. Waits is set while it waits for an event instead.
+	Start time.Time
+	Waits bool
+	Late  bool // it was written after its account was closed, and that has not reopened
 
 	Compressed  bool // it is a batch whose Text is stored as gzip
 	EncodedSize int  // of a row or a batch, as a reader gets it
@@ -94,18 +105,19 @@ type Vault struct {
 	Expirations map[string]time.Duration // S3's lifecycle rules, by prefix
 	Versions    []*Version               // from the oldest to the newest
 	Closed      bool
+	Left        map[string]bool // the people whose accounts are closed
 }
 
 // New returns an empty vault.
 func New() *Vault {
-	return &Vault{Classes: map[string]Class{}, Holds: map[string]Scope{}, Extensions: map[Scope]time.Time{}}
+	return &Vault{Classes: map[string]Class{}, Holds: map[string]Scope{}, Extensions: map[Scope]time.Time{}, Left: map[string]bool{}}
 }
 
 // Clone returns an independent copy, as a backup is one.
 func (m *Vault) Clone() *Vault {
 	c := &Vault{
 		Classes: maps.Clone(m.Classes), Holds: maps.Clone(m.Holds), Extensions: maps.Clone(m.Extensions),
-		Expirations: maps.Clone(m.Expirations), Closed: m.Closed,
+		Expirations: maps.Clone(m.Expirations), Closed: m.Closed, Left: maps.Clone(m.Left),
 	}
 	for _, v := range m.Versions {
 		c.Versions = append(c.Versions, new(*v))

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -12,12 +13,25 @@ const SmallValue = 16 << 10
 // keyWindow is longer than the time within which values of the model's periods share a data key.
 const keyWindow = 20 * time.Hour
 
-func (s Scope) covers(v *Version) bool {
+// The two spellings of the one accented letter that lives use.
+const (
+	Composed   = "\u00e4"
+	Decomposed = "a\u0308"
+)
+
+func asItLooks(name string) string { return strings.ReplaceAll(name, Decomposed, Composed) }
+
+// Covers reports whether a hold or an extension with this scope keeps a version.
+func (s Scope) Covers(v *Version) bool {
+	within := func(t time.Time) bool { return !t.Before(s.Since) && t.Before(s.Before) }
+	if !s.Before.IsZero() && !within(v.Written) && !within(v.Modified) {
+		return false
+	}
 	switch s.By {
 	case "key":
-		return v.Kind != Row && v.Name == s.Value
+		return v.Kind != Row && asItLooks(v.Name) == asItLooks(s.Value)
 	case "prefix":
-		return v.Kind != Row && strings.HasPrefix(v.Name, s.Value)
+		return v.Kind != Row && strings.HasPrefix(asItLooks(v.Name), asItLooks(s.Value))
 	case "table":
 		return v.Kind == Row && v.Place == s.Value
 	case "class":
@@ -35,18 +49,26 @@ type Moment struct {
 func (m Moment) passed(d time.Duration, since time.Time) bool { return !m.Now.Before(since.Add(d)) }
 
 // Kept reports whether a hold, an extension, a lock or a period forbids destroying a version.
-func (m Moment) Kept(v *Version) bool {
+func (m Moment) Kept(v *Version) bool { return m.held(v) || m.inPeriod(v) }
+
+func (v *Version) periodStart() time.Time { return cmp.Or(v.Start, v.Written) }
+
+func (m Moment) inPeriod(v *Version) bool {
+	return v.Waits || !m.passed(m.Classes[v.Class].Keep, v.periodStart())
+}
+
+func (m Moment) held(v *Version) bool {
 	for _, s := range m.Holds {
-		if s.covers(v) {
+		if s.Covers(v) {
 			return true
 		}
 	}
 	for s, until := range m.Extensions {
-		if s.covers(v) && m.Now.Before(until) {
+		if s.Covers(v) && m.Now.Before(until) {
 			return true
 		}
 	}
-	return m.Now.Before(v.LockedUntil) || !m.passed(m.Classes[v.Class].Keep, v.Written)
+	return m.Now.Before(v.LockedUntil)
 }
 
 // Expired reports whether a version has outlived a period, and nothing else keeps it.
@@ -67,7 +89,7 @@ func (m Moment) Prunable(v *Version) bool {
 // Due reports whether a disposal may destroy a version.
 func (m Moment) Due(v *Version) bool {
 	c := m.Classes[v.Class]
-	expires := c.Encrypt || c.Closed
+	expires := c.Encrypt || c.Closed || c.FreeExpired
 	return m.Prunable(v) || expires && m.Expired(v)
 }
 
@@ -111,6 +133,9 @@ func (m Moment) ByExpiry(v *Version) Fate {
 	shares := m.Any(func(o *Version) bool {
 		near := v.Written.After(o.Written.Add(-keyWindow)) && v.Written.Before(o.Touched.Add(keyWindow))
 		near = near || o.Kind == File // its date may have been recorded at any time
+		if m.Classes[v.Class].FromOwnDate && v.Kind == File {
+			return o.Class == v.Class && m.Kept(o) && o.periodStart().Sub(v.periodStart()).Abs() < keyWindow
+		}
 		return near && o.Class == v.Class && o.Person == v.Person && m.keepsKey(o)
 	})
 	return fate(m.Classes[v.Class].Encrypt && m.Expired(v), shares)
@@ -119,12 +144,20 @@ func (m Moment) ByExpiry(v *Version) Fate {
 // ByDisposal is the fate of a version in a disposal.
 func (m Moment) ByDisposal(v *Version) Fate {
 	c := m.Classes[v.Class]
-	free := m.Prunable(v) || c.Closed && m.Expired(v)
+	free := m.Prunable(v) || (c.Closed || c.FreeExpired) && m.Expired(v)
 	needed := m.Any(func(o *Version) bool {
 		counts := o.State == Readable || m.Kept(o) // a later hold also covers the bytes of an erased version
 		return o.Text == v.Text && o.Class == v.Class && counts && !m.Due(o)
 	})
 	return max(m.ByExpiry(v), fate(free, needed || len(v.Text) <= SmallValue))
+}
+
+// ByDestruction is the fate of a version when a request names it. The request overrides a period, unless its class is in
+// compliance mode.
+func (m Moment) ByDestruction(v *Version, compliance bool) Fate {
+	// Which of them share their bytes depends on the blocks, and an erased one counts while it is kept.
+	repeated := m.Any(func(o *Version) bool { return o.ID != v.ID && o.Text == v.Text && !m.Classes[v.Class].Encrypt })
+	return fate(!m.held(v) && !(compliance && m.inPeriod(v)), repeated || v.Text == "")
 }
 
 // ByLifecycle says whether a disposal gives a current object a delete marker, which destroys nothing. S3 rounds the time

@@ -74,7 +74,7 @@ func (im *importer) unchanged(old *version, in *os.File, size int64) (bool, erro
 // import has found that.
 func (im *importer) decryptsTo(old *version, plain record.ID) bool {
 	e := valueEquality(old.value, plain)
-	if !im.memory.earlier[e] || !im.vault.IsPresent(old.entry()) {
+	if !im.memory.earlier[e] || !im.isPresent(old.entry()) {
 		if id, ok := im.plainID(old); !ok || id != plain {
 			return false
 		}

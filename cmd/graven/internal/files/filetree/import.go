@@ -16,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/files/steady"
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // ImportOptions say what an import does. The functions may be nil.
@@ -41,8 +42,8 @@ type ImportOptions struct {
 	Filed func(key string, seq uint64) bool
 	// ClassOf returns the class to which a key is bound. A transaction has keys of only one.
 	ClassOf func(key []byte) string
-	// Encrypts and CountsOwnDate report whether the class that a key will get is encrypted, or counts from a file's own date.
-	Encrypts, CountsOwnDate func(key []byte) bool
+	// RulesOf returns the rules of the class that a key will get, or the zero value if they are unknown.
+	RulesOf func(key []byte) retention.Class
 	// NoMetadata says why the vault cannot have metadata under a key, or returns "".
 	NoMetadata func(key []byte) string
 
@@ -101,9 +102,9 @@ type importer struct {
 	repeats    map[string]bool // the reasons for storing files again that were reported
 	deletions  deletionTally
 
-	undated, undatedMail examples
-	memory               *memory
-	encrypted            map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
+	undated, undatedMail, expired examples
+	memory                        *memory
+	encrypted                     map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
 }
 
 // Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the
@@ -194,6 +195,12 @@ func (im *importer) file(n *node, path string) error {
 	}
 	key := im.o.Prefix + path
 	old := im.lookup(key)
+	if im.wasDestroyedAsExpired(n, old) {
+		n.held = true
+		im.result.Skipped++
+		im.expired.add(path)
+		return nil
+	}
 	same, err := im.unchanged(old, in, n.size)
 	switch {
 	case im.ctx.Err() != nil:
@@ -230,7 +237,7 @@ func (im *importer) file(n *node, path string) error {
 		refused: func(err error) { im.fail(n, path, err) },
 		done: func() error {
 			n.stored = true
-			if im.o.Encrypts != nil && im.o.Encrypts(change.Key) {
+			if im.rulesOf(key).Encrypt {
 				im.encrypted[key] = change.Value.ID()
 			}
 			if old != nil {

@@ -15,6 +15,7 @@ import (
 
 	"graven"
 	"graven/record"
+	"graven/record/retention"
 )
 
 // memoryVault is a vault in memory with hooks for faults.
@@ -70,7 +71,7 @@ func (v *memoryVault) Stage(_ context.Context, _ []byte, r io.Reader, progress f
 	return memoryContent(append(first, rest...)), errors.Join(err, err2)
 }
 
-func (*memoryVault) IsPresent(graven.Entry) bool { return true }
+func (*memoryVault) StateOf(graven.Entry) retention.State { return retention.Readable }
 
 func (*memoryVault) Committed(uint64) bool { return false }
 

@@ -14,9 +14,11 @@ import (
 	"path/filepath"
 	"slices"
 
+	"graven"
 	"graven/internal/util/replace"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 const memoryHeader = "graven-import-memory 1\n"
@@ -90,6 +92,12 @@ func (im *importer) metadataEquality(l *listing) equality {
 	return equality(h.Sum(nil))
 }
 
+// isPresent reports whether a version can be read, from the vault's disk or from its archive.
+func (im *importer) isPresent(e graven.Entry) bool {
+	state := im.vault.StateOf(e)
+	return state == retention.Readable || state == retention.Evicted
+}
+
 // knowsMetadata reports whether the last import has left the metadata as this one would.
 func (im *importer) knowsMetadata() bool {
 	e := im.metadataEquality(im.known)
@@ -98,7 +106,7 @@ func (im *importer) knowsMetadata() bool {
 	}
 	for _, parts := range im.known.parts {
 		for _, part := range parts {
-			if !im.vault.IsPresent(part) {
+			if !im.isPresent(part) {
 				return false
 			}
 		}

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"graven/internal/format/retain"
+	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 // maxMailHeader bounds the bytes that are read for the header of a mail.
@@ -79,7 +81,7 @@ func (im *importer) typeOf(n *node, name string) string {
 	if bare == "" {
 		bare = mediaType(name)
 	}
-	if im.o.CountsOwnDate == nil || !im.o.CountsOwnDate([]byte(im.o.Prefix+name)) {
+	if !im.rulesOf(im.o.Prefix + name).FromOwnDate {
 		return bare
 	}
 	dated := retain.WithDate(bare, n.Time)
@@ -88,6 +90,25 @@ func (im *importer) typeOf(n *node, name string) string {
 		return bare
 	}
 	return dated
+}
+
+func (im *importer) rulesOf(key string) retention.Class {
+	if im.o.RulesOf == nil {
+		return retention.Class{}
+	}
+	return im.o.RulesOf([]byte(key))
+}
+
+// wasDestroyedAsExpired reports whether a file has expired by its own date, and its erased version had that date and size.
+// If it were stored again, each night would import it and each disposal destroy it.
+func (im *importer) wasDestroyedAsExpired(n *node, old *version) bool {
+	if old == nil || old.mediaType != retain.WithDate(old.mediaType, n.Time) || !im.isPlausible(n.Time) {
+		return false
+	}
+	c := im.rulesOf(old.key)
+	sameSize := old.size == uint64(n.size) || old.size == uint64(n.size)+encryption.Overhead
+	expired := c.FromOwnDate && c.Expires() && c.Keep.End(n.Time).Before(im.o.Now)
+	return sameSize && expired && im.vault.StateOf(old.entry()) == retention.Erased
 }
 
 // examples counts files, and names the first.
@@ -105,6 +126,10 @@ func (e *examples) add(name string) {
 func (im *importer) warnOfDates() {
 	if e := im.undatedMail; e.count > 0 {
 		im.warn(fmt.Sprintf("mail files without a usable Date header keep their modification time; there are %d, and the first is %q", e.count, e.first))
+	}
+	if e := im.expired; e.count > 0 {
+		im.warn(fmt.Sprintf("files that have expired and were destroyed in the vault are still in the folder, and are not stored again; "+
+			"there are %d, and the first is %q; delete them, or store one that a hold needs with graven put", e.count, e.first))
 	}
 	why := "they have no plausible date"
 	if !im.o.Metadata {

@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/files/treemeta"
 	"graven/record"
 	"graven/record/encryption"
+	"graven/record/retention"
 )
 
 // Reader reads a vault, local or remote. Its methods are those of [graven.View].
@@ -36,8 +37,8 @@ type Vault interface {
 	Reader
 	// Keeps reports whether a version is neither erased nor deleted through S3. A missing value is an error.
 	Keeps(e graven.Entry) (bool, error)
-	// IsPresent reports whether a version can be read, from the vault's disk or from its archive. It reads no value.
-	IsPresent(e graven.Entry) bool
+	// StateOf says where a version is, or returns "" if that is unknown. It reads no value.
+	StateOf(e graven.Entry) retention.State
 	// Committed reports whether Commit has written a record.
 	Committed(seq uint64) bool
 	// Stage reads a value for a later commit. It may call progress with each number of bytes read.
