@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/fsx/machine"
+	host "graven/internal/fsx/machine"
 	"graven/internal/testkit/retentiontest"
 )
 
@@ -36,7 +36,7 @@ func (m *migration) must(err error) {
 
 func (m *migration) graven(args ...string) (code int, out, talk string) {
 	var stdout, stderr strings.Builder
-	ctx := machine.With(m.t.Context(), &machine.Machine{Now: m.clock.Now, Uptime: m.clock.Uptime})
+	ctx := host.With(m.t.Context(), &host.Machine{Now: m.clock.Now, Uptime: m.clock.Uptime})
 	env := cli.Env{"XDG_STATE_HOME": filepath.Join(m.dir, "state"), "GRAVEN_STORE": filepath.Join(m.dir, "store")}
 	code = runApp(ctx, &cli.App{In: strings.NewReader(""), Out: &stdout, Err: &stderr, Conf: cli.Config{Env: env}}, args)
 	return code, stdout.String(), stderr.String()

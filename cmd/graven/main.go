@@ -32,7 +32,6 @@ import (
 	"runtime"
 	"slices"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -67,7 +66,7 @@ func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer
 
 // runApp is like run, with the streams and the environment of a.
 func runApp(ctx context.Context, a *cli.App, args []string) int {
-	a.Now = time.Now()
+	a.Now = cli.Now(ctx)
 	root := rootCommand(a)
 	load := root.PersistentPreRunE
 	root.PersistentPreRunE = func(cmd *cobra.Command, argv []string) error {

@@ -1,0 +1,16 @@
+package cli
+
+import (
+	"context"
+	"time"
+
+	"graven/internal/fsx/machine"
+)
+
+// Now returns the time by the clock that the stores of a context have.
+func Now(ctx context.Context) time.Time {
+	if m := machine.Of(ctx); m != nil && m.Now != nil {
+		return m.Now()
+	}
+	return time.Now()
+}
