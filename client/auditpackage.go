@@ -93,6 +93,9 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	if r.DataSubject != "" && r.Pseudonym == "" || !r.Dates.IsZero() && report.Version == 1 {
 		return nil, lie(errors.New("the package ignores the data subject or the dates; a server of release 0.2.0 cannot select by them"))
 	}
+	if r.OwnDates && !report.Selection.OwnDates {
+		return nil, fmt.Errorf("%w: the server has not selected by own dates, which requires release 0.5.0; upgrade the server", errors.ErrUnsupported)
+	}
 	got, _ := report.Selection.MarshalJSON() // it never fails
 	if want, _ := r.Selection.MarshalJSON(); !bytes.Equal(got, want) || report.Position != at {
 		return nil, lie(fmt.Errorf("the package has the selection %s at record %d, but %s at record %d was asked for", got, report.Position, want, at))

@@ -148,7 +148,7 @@ func TestMigrationRecipe(t *testing.T) {
 	}
 
 	m.play("Set the rules first")
-	if said := m.play("Migrate"); !strings.Contains(said, "has expired already") {
+	if said := m.play("Migrate"); !strings.Contains(said, "have expired by their own dates, so the next disposal destroys them unless a hold keeps them (24)") {
 		t.Errorf("the migration does not warn of expired files:\n%s", said)
 	}
 	m.compare("the migration")

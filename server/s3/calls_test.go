@@ -142,7 +142,9 @@ func TestLifecycleRulesPrune(t *testing.T) {
 		t.Errorf("the warning is %q", warning)
 	}
 	c.equal("the rules", c.want("200", "GET /main?lifecycle", "").texts("ID", "Filter/Prefix", "Rule/Prefix", "Status"), "[logs logs/ Enabled off off/ Disabled]")
-	c.Clock.Pass(25 * time.Hour)
+	c.Clock.Pass(35 * time.Hour) // the clock starts at noon
+	c.equal("freed bytes before midnight", c.dispose().Freed, 0)
+	c.Clock.Pass(time.Hour)
 	c.equal("freed bytes", c.dispose().Freed, 600_000)
 	c.want("404 NoSuchVersion", "GET /main/logs/a?versionId="+old["logs/a"], "")
 	c.want("200", "GET /main/off/a?versionId="+old["off/a"], "")
@@ -152,7 +154,7 @@ func TestLifecycleRulesPrune(t *testing.T) {
 	c.has("logs/a", strings.Repeat("logs/a", 100_000))
 	c.put("logs/a", "newer")
 	c.want("204", "DELETE /main?lifecycle", "")
-	c.Clock.Pass(25 * time.Hour)
+	c.Clock.Pass(49 * time.Hour)
 	c.equal("freed bytes without rules", c.dispose().Freed, 0)
 	c.check()
 }

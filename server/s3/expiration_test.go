@@ -33,7 +33,9 @@ func TestLifecycleExpiresByDays(t *testing.T) {
 	c.equal("the marker", c.want("404 NoSuchKey", "GET /main/logs/a", "").header("X-Amz-Delete-Marker"), "true")
 	c.equal("the header of an old version", c.want("200", version, "").header(header), "")
 
-	c.Clock.Pass(24 * time.Hour)
+	c.Clock.Pass(47 * time.Hour)
+	c.equal("pruned versions before the next midnight", c.dispose().Expired, 0)
+	c.Clock.Pass(time.Hour)
 	c.equal("pruned versions", c.dispose().Expired, 1)
 	c.want("404 NoSuchVersion", version, "")
 	c.Clock.Pass(48 * time.Hour)

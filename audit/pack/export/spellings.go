@@ -4,9 +4,13 @@ import (
 	"fmt"
 	"slices"
 
+	"graven/audit/pack/internal/layout"
 	"graven/internal/format/spelling"
 	"graven/record/retention"
 )
+
+// OwnDatesNote is among the notes of a package that selects by own dates, or has a file only because of one.
+const OwnDatesNote = layout.OwnDatesNote
 
 // RespelledNote is among the notes of a matter's package that has a held key in another Unicode spelling.
 const RespelledNote = "The package also has keys that look like those of a hold, but have another Unicode spelling. " +

@@ -33,6 +33,12 @@ func WithoutDate(mediaType string) string {
 	return bare
 }
 
+// DateIn returns the date that a media type claims.
+func DateIn(mediaType string) (date time.Time, ok bool) {
+	_, date, ok = cutDate(mediaType)
+	return date, ok
+}
+
 func cutDate(mediaType string) (bare string, date time.Time, ok bool) {
 	bare, text, found := strings.Cut(mediaType, dateParameter)
 	if !found {
@@ -50,8 +56,7 @@ func ClaimedDate(op *record.Op) (date time.Time, ok bool) {
 	if op.Kind != record.OpPut || KindOf(op) != KeyVersion {
 		return date, false
 	}
-	_, date, ok = cutDate(op.Type)
-	return date, ok
+	return DateIn(op.Type)
 }
 
 // ownStart returns the start of a value's period, if its own date gives that.

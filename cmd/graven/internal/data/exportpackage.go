@@ -39,7 +39,7 @@ func (p *packageFlags) register(cmd *cobra.Command) {
 	f.BoolVar(&p.enabled, "audit-package", false, "write an audit package: files, audit trail, proofs and a signed report")
 	f.StringVar(&p.hold, "hold", "", "with --audit-package: only what the legal holds of this matter cover")
 	f.StringVar(&p.subject, "data-subject", "", "only the values of this person, with all their versions")
-	f.BoolVar(&p.allVaults, "all-vaults", false, "with --data-subject: export from every vault that has the subject, each to a folder of its name")
+	f.BoolVar(&p.allVaults, "all-vaults", false, "with --data-subject or --hold: export from every vault that has the subject or the matter, each to a folder of its name")
 	cli.DatesFlags(cmd)
 	f.BoolVar(&p.ownDates, "own-dates", false, "with --audit-package or --data-subject: also select files whose own date is within --since and --until")
 	f.StringArrayVar(&p.tables, "table", nil, "with --audit-package: select this SQL table; repeatable")
@@ -54,8 +54,8 @@ func (p *packageFlags) check(cmd *cobra.Command) error {
 			return cli.Usage("--%s requires --audit-package", name)
 		}
 	}
-	if p.allVaults && (p.subject == "" || len(p.tables) > 0 || cmd.Flags().Changed("at")) {
-		return cli.Usage("--all-vaults requires --data-subject, and cannot be used with --table or --at")
+	if p.allVaults && (p.subject == "" && p.hold == "" || len(p.tables) > 0 || cmd.Flags().Changed("at")) {
+		return cli.Usage("--all-vaults requires --data-subject or --hold, and cannot be used with --table or --at")
 	}
 	mode := "audit-package"
 	if cmd.Flags().Changed("data-subject") {
@@ -123,6 +123,9 @@ func exportPackage(ctx context.Context, a *cli.App, dir, prefix, at string, p *p
 	}
 	if p.subject != "" {
 		warnOfUnattributed(ctx, a, p.subject)
+	}
+	if p.hold != "" && !p.allVaults && target.HoldsPerson(ctx, a, p.hold) {
+		target.WarnOfOtherHolds(ctx, a, p.hold)
 	}
 	warnOfKeptOmissions(ctx, a, report)
 	return printPackage(a, dir, report, !r.options.Unsigned, p.enabled)

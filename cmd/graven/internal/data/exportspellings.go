@@ -26,10 +26,10 @@ func warnOfSpellings(a *cli.App, w target.View, prefix string, selected ...strin
 }
 
 // warnOfKeptOmissions names what a package leaves out, although its prefix was probably meant to cover it. A server before
-// release 0.5.0 also leaves out what a hold keeps in another spelling.
+// release 0.5.0 also leaves out what a hold keeps in another spelling, or by a file's own date.
 func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
 	prefix, matter := string(r.Selection.Prefix), r.Selection.Hold
-	if a.Conf.Server == "" || slices.Contains(r.Notes, export.RespelledNote) {
+	if a.Conf.Server == "" || slices.Contains(r.Notes, export.RespelledNote) || slices.Contains(r.Notes, export.OwnDatesNote) {
 		matter = ""
 	}
 	if matter == "" && spelling.Usual(prefix) == "" {
@@ -41,10 +41,16 @@ func warnOfKeptOmissions(ctx context.Context, a *cli.App, r *pack.Report) {
 		}
 		holds, err := v.Retention().Holds(ctx, r.Position)
 		var names []string
+		hasDates := false
 		for _, h := range slices.DeleteFunc(holds, func(h retention.Hold) bool { return h.Matter != matter }) {
-			if s, dates := h.Scope.Dates(); dates.IsZero() && (s.Kind == retention.OfPrefix || s.Kind == retention.OfKey) {
+			if s, dates := h.Scope.Dates(); !dates.IsZero() {
+				hasDates = true
+			} else if s.Kind == retention.OfPrefix || s.Kind == retention.OfKey {
 				names = append(names, s.Value)
 			}
+		}
+		if hasDates {
+			a.Talk("note: no file is in the package because of its own date; if you expect some, check that the server has release 0.5.0 or later")
 		}
 		for _, name := range names {
 			warnOfSpellings(a, v.View(), name, names...)

@@ -170,6 +170,9 @@ func importTree(ctx context.Context, a *cli.App, v target.Ledger, dir string, o 
 	}
 	if noRules != nil {
 		a.Talk("protection: the vault's classes and bindings apply, but this command could not read them")
+		if o.Metadata {
+			a.Talk("note: so a class that counts from own dates counts these files from this import; a grant for the entire vault avoids that")
+		}
 	} else if err := vault.announce(tree, dir, o); err != nil {
 		return err
 	}

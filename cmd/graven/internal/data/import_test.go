@@ -67,7 +67,7 @@ func TestImportRaces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r, err := scanned.Import(t.Context(), treeVault{a: a, v: target.Stored{Vault: v, App: a}, ctx: t.Context()})
+	r, err := scanned.Import(t.Context(), treeVault{a: a, v: target.Stored{Vault: v, App: a}, ctx: t.Context(), records: map[uint64]bool{}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -74,9 +74,12 @@ func setCommand(a *cli.App) *cobra.Command {
 			"  graven retention set accounts --keep 5y --from-event --officer carol\n" +
 			"  graven retention set accounts --keep 3y --override --reason 'new schedule' --actor carol",
 		Args: cli.Args(cobra.ExactArgs(1)),
-		RunE: func(cmd *cobra.Command, argv []string) error {
+		RunE: func(cmd *cobra.Command, argv []string) (err error) {
 			if err := retention.CheckClassName(argv[0]); err != nil {
 				return cli.Usage("%w", err)
+			}
+			if o.fromOwnDate || o.freeExpired {
+				defer func() { err = ifOldServer(a, err) }()
 			}
 			if o.override && strings.TrimSpace(o.reason) == "" {
 				return cli.Usage("--override requires --reason TEXT")
@@ -184,6 +187,9 @@ func setClass(ctx context.Context, a *cli.App, v target.Ledger, name string, by 
 		return 0, err
 	}
 	a.Talk("Class %s: %s.", name, describeClass(c))
+	if i < 0 && len(o.Classes) > 0 && name != defaultClass(v) {
+		a.Talk("This is a new class.")
+	}
 	if c.Expires() {
 		a.Talk("%s", clockNote(o.Clock))
 	}

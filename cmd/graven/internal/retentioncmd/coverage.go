@@ -120,7 +120,7 @@ func sayRecords(a *cli.App, w target.View, d retention.Dates) {
 		}
 	}
 	if ends[0] >= ends[1] {
-		a.Talk("warning: no record was written in this range so far; the dates are those of the writes, not dates within the values")
+		a.Talk("warning: no record was written in this range so far, so the hold keeps only files with such a date; graven export --audit-package --hold shows them")
 	} else {
 		a.Talk("The dates narrow the hold to what records %d to %d wrote, so far.", ends[0], ends[1]-1)
 	}

@@ -226,13 +226,13 @@ func recordEvent(ctx context.Context, a *cli.App, s retention.Scope, reason stri
 }
 
 func recordReopening(ctx context.Context, a *cli.App, s retention.Scope, reason string) error {
-	return changeScope(ctx, a, reason, &s, missesRespelled, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
-		seq, err := m.(retention.Reopener).Reopen(ctx, s, by)
+	return change(ctx, a, reason, &s, func(ctx context.Context, m retention.Manager, by retention.Change) (uint64, error) {
+		seq, err := m.(retention.Reopener).Reopen(namingOtherVaults(ctx, a, &s), s, by)
 		if err == nil {
 			a.Talk("For %s, what was written since the last event now waits for the next one, and so do later values.\n"+
 				"The periods of earlier values keep running. To keep those too, place a hold or extend them.", cli.OneLine(s.String()))
 		}
-		return seq, err
+		return seq, notFound(ifOldServer(a, err), "Nothing was written. Find the event with: graven log")
 	})
 }
 

@@ -30,6 +30,7 @@ func releaseCommand(a *cli.App) *cobra.Command {
 	scope := addScopeFlags(cmd)
 	cli.DatesFlags(cmd)
 	cmd.Flags().Lookup("all").Usage = "select the hold that was placed with --all"
+	cmd.Flags().Lookup(allVaultsName).Usage = "without a selection, or with --data-subject: do the same in every vault"
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the holds and what their release makes due, and write nothing")
 	reasonFlag(cmd, &reason)
 	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
@@ -42,12 +43,19 @@ func releaseCommand(a *cli.App) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return inChosenVaults(cmd, a, func(a *cli.App) error {
+		release := func(a *cli.App) error {
 			if dryRun {
 				return previewRelease(cmd.Context(), a, argv[0], s)
 			}
 			return withScope(cmd.Context(), a, s, func(v target.Ledger) error { return releaseHold(cmd.Context(), a, v, argv[0], reason, s) })
-		})
+		}
+		if s == nil && coversAllVaults(cmd) {
+			return target.InEachVault(cmd.Context(), a, release)
+		}
+		if s == nil && target.HoldsPerson(cmd.Context(), a, argv[0]) {
+			target.WarnOfOtherHolds(cmd.Context(), a, argv[0])
+		}
+		return inChosenVaults(cmd, a, release)
 	}
 	return cmd
 }

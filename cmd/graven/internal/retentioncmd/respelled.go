@@ -35,11 +35,3 @@ func (applies respelled) say(ctx context.Context, a *cli.App, v target.Ledger, s
 	}
 	return found
 }
-
-// unlessOldServer qualifies a promise that only the program which writes the vault can keep.
-func unlessOldServer(a *cli.App) string {
-	if a.Conf.Server == "" {
-		return ""
-	}
-	return " That requires a server of 0.5.0 or later."
-}

@@ -12,7 +12,7 @@ import (
 	"graven/reads"
 )
 
-// InEachVault runs a command about a data subject in every vault of the store or the server, except read ledgers. A vault
+// InEachVault runs a command about a data subject or a matter in every vault of the store or the server, except read ledgers. A vault
 // in which it ends with [graven.ErrNotFound] does not know the subject. Another failure does not stop the others, and is
 // returned at the end.
 func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) error {
@@ -48,7 +48,7 @@ func InEachVault(ctx context.Context, a *cli.App, run func(in *cli.App) error) e
 		return fmt.Errorf("the command cannot cover all vaults: %w", err)
 	}
 	if done == 0 {
-		return cli.WithHint(fmt.Errorf("%w in any vault", graven.ErrNotFound), "Check the spelling of the data subject.")
+		return cli.WithHint(fmt.Errorf("%w in any vault", graven.ErrNotFound), "Check the spelling of the data subject or the matter. To release a hold with dates, give only its matter.")
 	}
 	return nil
 }

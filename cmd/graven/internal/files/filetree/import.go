@@ -102,9 +102,9 @@ type importer struct {
 	repeats    map[string]bool // the reasons for storing files again that were reported
 	deletions  deletionTally
 
-	undated, undatedMail, expired examples
-	memory                        *memory
-	encrypted                     map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
+	dates     dateTally
+	memory    *memory
+	encrypted map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
 }
 
 // Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the
@@ -119,6 +119,7 @@ func (t *Tree) Import(ctx context.Context, v Vault) (ImportResult, error) {
 		memory: loadMemory(t.o.Memory), encrypted: map[string]record.ID{},
 	}
 	err := im.run()
+	im.warnOfDates()
 	if !t.o.DryRun && t.o.Memory != "" {
 		im.remember(err == nil)
 	}
@@ -167,7 +168,6 @@ func (im *importer) run() (err error) {
 		err = im.batch.flush(im.ctx)
 	}
 	im.warn(im.deletions.warnings(im.Tree)...)
-	im.warnOfDates()
 	if err == nil && im.known != nil && !im.knowsMetadata() {
 		err = im.recordMetadata()
 	}
@@ -198,10 +198,14 @@ func (im *importer) file(n *node, path string) error {
 	if im.wasDestroyedAsExpired(n, old) {
 		n.held = true
 		im.result.Skipped++
-		im.expired.add(path)
+		im.dates.destroyed.add(path)
 		return nil
 	}
 	same, err := im.unchanged(old, in, n.size)
+	if same && im.isDatedLater(n, old) {
+		same = false
+		im.warnOfRepeat("their own dates are later than those from which their stored versions count", key, nil)
+	}
 	switch {
 	case im.ctx.Err() != nil:
 		return im.ctx.Err()

@@ -126,6 +126,9 @@ func (im *importer) findChanges(u *folderUpdate) {
 			im.fail(n, u.base+n.Name, fmt.Errorf("%w: its type changed, but the vault policy makes the key %q write-once", graven.ErrDenied, key))
 			continue
 		}
+		if n.Kind == treemeta.File && !n.stored && !u.entries[n.Name].Time.Equal(e.Time) {
+			im.noteChangedDate(n, u.base+n.Name)
+		}
 		u.change(e)
 		if !n.stored && n.Kind != treemeta.Dir {
 			u.actions = append(u.actions, Action{"record", u.stem + n.Name})

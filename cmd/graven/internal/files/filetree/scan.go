@@ -34,8 +34,9 @@ type node struct {
 	children []node // sorted by name
 	// held means that the path exists but is not imported: it is excluded, unreadable or refused.
 	// What the vault has at and below the path stays as it is.
-	held   bool
-	stored bool // this import wrote the file's value
+	held    bool
+	stored  bool // this import wrote the file's value
+	undated bool // it is a mail whose header has no usable date
 }
 
 // Scan lists the tree in dir, which may be named by a link. Links below dir are not followed.
