@@ -45,8 +45,8 @@ type Request struct {
 	// Empty says that the backup has no files, and Disputed that it has marks of another history. They matter only while
 	// the owner is unknown.
 	Empty, Disputed bool
-	// Served says that a server asks. Watching adds that it has been the sole owner until just now, so no guest has replaced it.
-	Served, Watching bool
+	// Watching says that a server asks which has been the sole owner until just now, so no guest has replaced it.
+	Watching bool
 }
 
 // Rights say what a copy may do to a backup, besides adding files.
@@ -120,7 +120,7 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		rights.succeeded = former
 		return rights, nil
 	}
-	return o.admitGuest(me, note, q)
+	return o.admitGuest(me, note)
 }
 
 // isGoneFor reports whether a copy can see that the owner's folder is gone, or has taken its place, and has no rival.
@@ -189,15 +189,13 @@ func (o *Owner) dismissOthers(me Writer) {
 }
 
 // admitGuest admits a copy that may be the owner's successor. Nothing tells that from a test copy, so it destroys nothing.
-func (o *Owner) admitGuest(me History, note Copy, q Request) (Rights, error) {
+func (o *Owner) admitGuest(me History, note Copy) (Rights, error) {
 	if !o.hasGuest(me) {
 		guest := Guest{me.Writer, o.sharedWith(me)}
 		if o.Line == "" && !note.Foreign && note.Shredded > 0 { // the backup has those shreds already
 			guest.Shared = max(guest.Shared, note.Shredded+1)
 		}
-		// A command can fail in front of its user. A server must go on saving new keys.
-		wouldDestroy := !q.Served && me.LastShred != 0 && me.LastShred >= guest.Shared
-		if wouldDestroy || len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
+		if len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
 			return Rights{}, o.refusal()
 		}
 		o.Guests = append(o.Guests, guest)

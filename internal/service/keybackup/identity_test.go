@@ -72,7 +72,8 @@ func TestOnlyTheOriginalFolderRemovesKeys(t *testing.T) {
 				if c.original {
 					b.saveFrom(other, nil)
 				} else {
-					b.refuses(other)
+					b.saveFrom(other, graven.ErrConflict)
+					b.expectMarks(1)
 					b.saveFrom(b.fixture, nil)
 					b.takeOver(other)
 				}

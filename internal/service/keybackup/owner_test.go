@@ -82,6 +82,17 @@ func (b shared) refuses(f *fixture) {
 	}
 }
 
+// onlyAdds is for a copy with a shred of its own, which may be the vault in service after a move.
+func (b shared) onlyAdds(f *fixture) {
+	b.T.Helper()
+	marks := strings.Count(b.text(), " shredded ")
+	f.Reopen() // so that the next key is in a new file
+	f.add("newcomer")
+	b.saveFrom(f, graven.ErrConflict)
+	b.expectMarks(marks)
+	shared{f, b.plain}.restored().expect("newcomer", nil)
+}
+
 func (b shared) expectMarks(want int) {
 	b.T.Helper()
 	if got := strings.Count(b.text(), " shredded "); got != want {
@@ -145,7 +156,7 @@ func TestAPracticeCopyRemovesNoKey(t *testing.T) {
 		if pending := rash.shred("ann"); !strings.Contains(pending, "another copy") || strings.Contains(pending, "destroy it") {
 			t.Errorf("the copy's report advises: %s", pending)
 		}
-		b.refuses(rash)
+		b.onlyAdds(rash)
 		guest.add("test")
 		b.saveFrom(guest, nil)
 		guest.shred("ann")
@@ -232,9 +243,11 @@ func TestABackupWithoutAnOwner(t *testing.T) {
 		b.swapOwner("")
 		practice := b.adopted()
 		practice.shred("ann")
-		b.refuses(practice)
+		b.saveFrom(practice, graven.ErrConflict)
+		b.expectMarks(0)
 		b.shred("bob")
-		b.saveFrom(b.fixture, nil)
+		b.saveFrom(b.fixture, graven.ErrConflict)
+		b.takeOver(b.fixture)
 		b.expectMarks(1)
 
 		b.swapOwner("")
