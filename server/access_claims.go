@@ -41,6 +41,9 @@ func (p *person) emailCredential() string {
 	verified, stated := p.claims["email_verified"]
 	if !stated {
 		verified = p.claims["xms_edov"] // Entra ID's optional claim that the domain's owner vouches for the address
+		if verified == "1" {            // as some of its tokens have it
+			verified = true
+		}
 	}
 	if address == "" || !claimEquals(verified, "true") {
 		return ""

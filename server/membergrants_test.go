@@ -127,6 +127,8 @@ func TestOwnGrantPrecedesGroups(t *testing.T) {
 		{"", "", nil},
 		{"s", "kim", tokenClaims{"email_verified": "true"}},
 		{"s", "kim", tokenClaims{"xms_edov": true}},
+		{"s", "kim", tokenClaims{"xms_edov": "1"}},
+		{"s", member, tokenClaims{"xms_edov": "0"}},
 		{"s", member, tokenClaims{"name": "kim", "preferred_username": "kim"}},
 		{"s", member, tokenClaims{"email_verified": false, "xms_edov": true}},
 		{"s", member, tokenClaims{"email_verified": true, "email": "\u212aim@example.com"}},

@@ -51,7 +51,7 @@ export async function finishSignIn(query) {
 export function identityOf(token) {
   const payload = atob(token.split('.')[1].replaceAll('-', '+').replaceAll('_', '/'));
   const claims = JSON.parse(new TextDecoder().decode(Uint8Array.from(payload, (c) => c.charCodeAt(0))));
-  const verified = String(claims.email_verified ?? claims.xms_edov) === 'true';
+  const verified = String(claims.email_verified ?? (claims.xms_edov === '1' || claims.xms_edov)) === 'true';
   const omitted = claims._claim_names?.groups || claims.hasgroups;
   const notes = [
     claims.email && `the address ${claims.email} is ${verified ? 'verified' : 'not verified'}`,
