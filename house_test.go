@@ -26,7 +26,7 @@ var layers = []struct {
 	name    string
 	folders []string
 }{
-	{"utility", []string{"internal/util", "internal/cache", "internal/fence", "internal/fsx/private", "textfile"}},
+	{"utility", []string{"internal/util", "internal/cache", "internal/fence", "internal/fsx/owner", "internal/fsx/private", "textfile"}},
 	{"verifier", []string{"merkle", "record", "state", "proof", "rescue", "internal/format"}},
 	{"storage", []string{"internal/fsx", "internal/wal", "internal/keeper", "internal/storage"}},
 	{"engine", []string{"internal/engine"}},
@@ -78,7 +78,7 @@ var hosts = []string{
 	"graven/cosign", "graven/cosign/anchors", "graven/cosign/timestamps",
 	"graven/internal/envelope", "graven/internal/envelope/guestbuild", "graven/internal/envelope/image",
 	"graven/internal/envelope/sandbox", "graven/internal/envelope/web",
-	"graven/internal/fsx/osfs", "graven/internal/fsx/private", "graven/internal/fsx/syncbatch",
+	"graven/internal/fsx/osfs", "graven/internal/fsx/owner", "graven/internal/fsx/private", "graven/internal/fsx/syncbatch",
 	"graven/internal/keeper",
 	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket", "graven/internal/service/ingest", "graven/internal/service/ingest/immudb",
 	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire", "graven/internal/service/errkind", "graven/internal/service/signedwire",

@@ -29,12 +29,13 @@ import (
 	"graven"
 	"graven/internal/fsx/machine"
 	"graven/internal/fsx/osfs"
+	"graven/internal/fsx/owner"
 )
 
 // Create makes a store in dir, which is created if it is missing and must be
 // empty, and opens it. Close it after use.
 func Create(ctx context.Context, dir string, c graven.CreateOptions, o graven.Options) (*graven.Store, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	h, err := host(dir)
@@ -82,7 +83,7 @@ func open(ctx context.Context, dir string, names Names, archive func(string, []b
 // OpenForSync opens the store in dir to sync mirrors into it, or makes one without
 // vaults; dir is created if it is missing, and must hold a store or nothing.
 func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Store, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	h, err := host(dir)
@@ -96,7 +97,7 @@ func OpenForSync(ctx context.Context, dir string, o graven.Options) (*graven.Sto
 // Host lends package graven/cluster what it needs of this machine, for a store in dir, which is
 // created if it is missing. Close it if nothing was opened with it.
 func Host(dir string) (graven.Host, error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return graven.Host{}, fmt.Errorf("%s: %w", dir, err)
 	}
 	return host(dir)

@@ -49,21 +49,27 @@ func (h Health) obstacles(writes bool) []string {
 }
 
 // health says how the server is now.
-func (s *Server) health() (h Health) {
-	if c := s.opts.Cluster; c != nil {
-		var err error
-		if h, err = c.Health(); err != nil {
-			h.Problems = []string{err.Error()}
-		}
-	} else {
-		if s.opts.Machine != nil {
-			h = s.opts.Machine()
-		}
+func (s *Server) health() Health {
+	h := s.machineHealth()
+	if s.opts.Cluster == nil {
 		vaults := s.vaultHealth()
 		h.Problems, h.Warnings = slices.Concat(h.Problems, vaults.Problems), slices.Concat(h.Warnings, vaults.Warnings)
 	}
 	if s.drained.Err() != nil {
 		h.Problems = []string{errEnding.Error()}
+	}
+	return h
+}
+
+// machineHealth says how the node is, or the disk and the signer of a standalone server.
+func (s *Server) machineHealth() (h Health) {
+	if c := s.opts.Cluster; c != nil {
+		var err error
+		if h, err = c.Health(); err != nil {
+			h.Problems = []string{err.Error()}
+		}
+	} else if s.opts.Machine != nil {
+		h = s.opts.Machine()
 	}
 	return h
 }

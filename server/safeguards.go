@@ -30,6 +30,7 @@ const (
 type assessor struct {
 	s       *Server
 	started time.Time
+	machine healthChecker                                         // shares one result between the vaults
 	backups atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
 }
 
@@ -49,6 +50,12 @@ func (a *assessor) situation(ctx context.Context, v *graven.Vault, st graven.Sta
 	s := a.s
 	at := safeguards.Situation{
 		Now: s.now(), Started: a.started, Writable: st.Writable, Remote: true, Served: true, Cluster: s.opts.Cluster != nil, Follows: a.follows(v),
+	}
+	at.Faults = a.machine.recent().obstacles(true)
+	if s.opts.Certificates != nil {
+		for _, c := range s.opts.Certificates() {
+			at.Certificates = append(at.Certificates, safeguards.Certificate(c))
+		}
 	}
 	if status, err := s.stampStatus(ctx, v); err == nil { // the status has these errors among its warnings
 		at.Stamps = status

@@ -49,10 +49,10 @@ func (s *scrapes) watch(g *guarded, d time.Duration) {
 func (s *scrapes) expect(g *guarded, failing, stale []string) {
 	g.T.Helper()
 	alerts, checks := []map[string]any{}, g.status(unattendedToken).Safeguards.Checks
-	if len(checks) != 6 {
+	if len(checks) != 9 {
 		g.T.Fatalf("the safeguards are %v", checks)
 	}
-	for _, c := range checks {
+	for _, c := range slices.DeleteFunc(checks, func(c *ledgerpb.Safeguard) bool { return c.Kind == "anchor" && c.State == "off" }) {
 		fails, late := slices.Contains(failing, c.Kind), slices.Contains(stale, c.Kind)
 		fine := !fails && !late
 		if (c.State == "failing") != fails || c.Stale != late || (c.State == "ok") != fine || (c.Failure == "") != fine {
@@ -127,6 +127,8 @@ func TestEachSafeguardBreaksAndRecovers(t *testing.T) {
 			{g.fail, "timestamp", "timestamp schedules", "timestamp", 24}, // a shred needs a new stamp
 			{g.fail, "schedules", "schedules", "", 24},
 			{g.fail, "scrub", "scrub", "", 24},
+			{g.fail, "writes", "writes", "", 24},
+			{g.fail, "certificates", "certificates", "", 24},
 			{g.hang, "backup witness", "witness", "backup witness", 24},
 			{g.hang, "key_backup timestamp scrub schedules", "timestamp", "key_backup timestamp scrub schedules", 88},
 		} {
@@ -148,6 +150,8 @@ func TestEachSafeguardBreaksAndRecovers(t *testing.T) {
 			}
 			s.watch(g, scrapeEvery)
 			s.expect(g, nil, nil)
+			delete(repairs, "writes") // these two have no rounds
+			delete(repairs, "certificates")
 			for kind := range repairs {
 				if got := checkOf(g.status(unattendedToken).Safeguards, kind); !got.LastSuccess.AsTime().After(broken) {
 					t.Errorf("after the repair, the status has %v", got)

@@ -35,7 +35,7 @@ import (
 	"graven/witness"
 )
 
-// guarded is a server with all six safeguards, any of which can be broken. Use it in a bubble of package synctest.
+// guarded is a server with all safeguards but anchors, any of which can be broken. Use it in a bubble of package synctest.
 type guarded struct {
 	retentiontest.Fixture
 	server  *server.Server
@@ -116,6 +116,15 @@ func (g *guarded) start() {
 	var err error
 	g.server, err = server.New(g.Store, server.Options{
 		Token: unattendedToken, PublicLogs: true, Cosigning: collector, Timestamps: schedule, Schedules: server.Schedules{Shred: guardEvery},
+		Machine: func() (h server.Health) {
+			if g.reach(g.T.Context(), "writes") != nil {
+				h.Warnings = []string{"the disk is full"}
+			}
+			return h
+		},
+		Certificates: func() []server.Certificate {
+			return []server.Certificate{{Name: "it", Expires: time.Now().AddDate(0, 0, 31), Err: g.reach(g.T.Context(), "certificates")}}
+		},
 		Shred: func(ctx context.Context, v *graven.Vault, r retention.ShredRequest) (*retention.Report, error) {
 			if err := g.reach(ctx, "schedules"); err != nil {
 				return nil, err

@@ -87,6 +87,9 @@ type Options struct {
 	// Machine says how the disk and the signer of a standalone server are. It must not wait for them. Nil: they
 	// are not watched.
 	Machine func() Health
+	// Certificates returns those that the server depends on, for its status and metrics. It is called concurrently, and may
+	// be nil. See [TLS.Certificates].
+	Certificates func() []Certificate
 	// Cosigning asks the witnesses of vaults; nil: nobody does. It stays the caller's, who closes
 	// it behind the server and before the store.
 	Cosigning *cosign.Collector
@@ -232,7 +235,7 @@ func New(store Store, o Options) (*Server, error) {
 	s.intake = newEventIntake(s)
 	s.AddMetrics(arrivalMetrics{s})
 	s.contradictions.Interval = time.Minute
-	s.assessor = &assessor{s: s, started: s.now()}
+	s.assessor = &assessor{s: s, started: s.now(), machine: healthChecker{health: s.machineHealth}}
 	s.s3 = newS3Gate(s)
 	s.downloads, s.downloadWait = newDownloads(o.Memory), downloadWait
 	s.offerRoutes()

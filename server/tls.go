@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"os"
 	"sync"
@@ -37,31 +38,77 @@ func (f TLSFiles) Config() (*tls.Config, error) {
 // Reloadable is like [TLSFiles.Config]. The function that it returns reads the files at once, even if their times and sizes
 // are unchanged. If that fails, the old ones stay in use. It is safe for concurrent use.
 func (f TLSFiles) Reloadable() (c *tls.Config, reload func() error, err error) {
-	r := &reloader{files: f}
-	if r.now, err = r.load(); err != nil {
+	r, err := f.Load()
+	if err != nil {
 		return nil, nil, err
 	}
-	c = r.now.Clone()
-	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return r.current(), nil }
-	return c, func() error {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return r.replace()
-	}, nil
+	return r.Config(), r.Reload, nil
 }
 
-// reloader holds what the files said when they were last read.
-type reloader struct {
+// Load reads the files for the first time.
+func (f TLSFiles) Load() (r *TLS, err error) {
+	r = &TLS{files: f}
+	if r.now, r.clientsUntil, err = r.load(); err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// TLS holds what [TLSFiles] said when they were last read. It is safe for concurrent use.
+type TLS struct {
 	files TLSFiles
 
-	mu     sync.Mutex
-	now    *tls.Config
-	looked time.Time
-	stamp  string // of the files that were read last
-	told   string // why they are not taken
+	mu           sync.Mutex
+	now          *tls.Config
+	clientsUntil time.Time // when the last of the client CAs expires
+	renewed      bool      // the certificate has replaced one that expired earlier
+	failure      error     // of the last reload
+	looked       time.Time
+	stamp        string // of the files that were read last
+	told         string // why they are not taken
 }
 
-func (r *reloader) current() *tls.Config {
+// Config returns a configuration that follows the files.
+func (r *TLS) Config() *tls.Config {
+	c := r.current().Clone()
+	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return r.current(), nil }
+	return c
+}
+
+// Reload reads the files at once. If that fails, the old ones stay in use.
+func (r *TLS) Reload() error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.replace()
+}
+
+// Certificate describes one that a server depends on.
+type Certificate struct {
+	Name    string // such as "the TLS certificate"
+	Expires time.Time
+	Notice  time.Duration // how early its end is reported: at most 30 days, which 0 means too
+	Err     error         // why its changed files are not in use
+}
+
+// Certificates describes those in use, for [Options.Certificates]. Once the server's has been renewed, its end is reported
+// only in the last quarter of its life, so that short-lived ones raise no constant alarm.
+func (r *TLS) Certificates() (all []Certificate) {
+	r.current()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if leaf := r.now.Certificates[0].Leaf; leaf != nil {
+		all = append(all, Certificate{Name: "the TLS certificate", Expires: leaf.NotAfter, Err: r.failure})
+		if r.renewed {
+			all[0].Notice = leaf.NotAfter.Sub(leaf.NotBefore) / 4
+		}
+	}
+	if !r.clientsUntil.IsZero() {
+		all = append(all, Certificate{Name: "the certificate of the clients' CA", Expires: r.clientsUntil})
+	}
+	return all
+}
+
+func (r *TLS) current() *tls.Config {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if time.Since(r.looked) < lookAgain {
@@ -82,16 +129,19 @@ func (r *reloader) current() *tls.Config {
 }
 
 // replace takes the files if they are usable. The caller holds r.mu.
-func (r *reloader) replace() error {
-	c, err := r.load()
+func (r *TLS) replace() error {
+	c, clientsUntil, err := r.load()
 	if err == nil && !validNow(c) && validNow(r.now) {
 		err = fmt.Errorf("TLS certificate %s has expired or is not valid yet", r.files.Cert)
 	}
-	if err != nil {
+	if r.failure = err; err != nil {
 		r.stamp = "" // they may become usable without a change
 		return err
 	}
-	r.now, r.told = c, ""
+	if was, is := r.now.Certificates[0].Leaf, c.Certificates[0].Leaf; was != nil && is != nil && is.NotAfter.After(was.NotAfter) {
+		r.renewed = true
+	}
+	r.now, r.clientsUntil, r.told = c, clientsUntil, ""
 	return nil
 }
 
@@ -101,7 +151,7 @@ func validNow(c *tls.Config) bool {
 }
 
 // stamps tells two states of the files apart.
-func (r *reloader) stamps() (stamp string) {
+func (r *TLS) stamps() (stamp string) {
 	for _, name := range []string{r.files.Cert, r.files.Key, r.files.ClientCAs} {
 		if info, err := os.Stat(name); err == nil {
 			stamp += fmt.Sprint(info.ModTime().UnixNano(), info.Size(), ";")
@@ -110,11 +160,11 @@ func (r *reloader) stamps() (stamp string) {
 	return stamp
 }
 
-func (r *reloader) load() (*tls.Config, error) {
+func (r *TLS) load() (_ *tls.Config, clientsUntil time.Time, _ error) {
 	r.stamp = r.stamps() // before the look: what changes meanwhile is read again
 	pair, err := loadKeyPair(r.files.Cert, r.files.Key)
 	if err != nil {
-		return nil, fmt.Errorf("TLS certificate %s with key %s: %w", r.files.Cert, r.files.Key, err)
+		return nil, clientsUntil, fmt.Errorf("TLS certificate %s with key %s: %w", r.files.Cert, r.files.Key, err)
 	}
 	c := &tls.Config{Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS13, NextProtos: []string{"h2", "http/1.1"}}
 	if r.files.AllowTLS12 {
@@ -125,17 +175,26 @@ func (r *reloader) load() (*tls.Config, error) {
 		}
 	}
 	if r.files.ClientCAs == "" {
-		return c, nil
+		return c, clientsUntil, nil
 	}
-	pem, err := readPEM(r.files.ClientCAs)
+	authorities, err := readPEM(r.files.ClientCAs)
 	if err != nil {
-		return nil, err
+		return nil, clientsUntil, err
 	}
 	c.ClientCAs, c.ClientAuth = x509.NewCertPool(), tls.VerifyClientCertIfGiven
-	if !c.ClientCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("client CA file %s contains no certificate", r.files.ClientCAs)
+	if !c.ClientCAs.AppendCertsFromPEM(authorities) {
+		return nil, clientsUntil, fmt.Errorf("client CA file %s contains no certificate", r.files.ClientCAs)
 	}
-	return c, nil
+	return c, lastExpiry(authorities), nil
+}
+
+func lastExpiry(certificates []byte) (last time.Time) {
+	for block, rest := pem.Decode(certificates); block != nil; block, rest = pem.Decode(rest) {
+		if c, err := x509.ParseCertificate(block.Bytes); err == nil && c.NotAfter.After(last) {
+			last = c.NotAfter
+		}
+	}
+	return last
 }
 
 // maxPEM bounds a PEM file, in bytes. A bundle of all public authorities has about 250 KiB.

@@ -412,3 +412,28 @@ func TestIDTokens(t *testing.T) {
 		return a.StatusCode == 404
 	})
 }
+
+func TestCertificatesInUse(t *testing.T) {
+	ca, dir := newAuthority(t, "ca"), t.TempDir()
+	files := server.TLSFiles{Cert: filepath.Join(dir, "crt"), Key: filepath.Join(dir, "key"), ClientCAs: filepath.Join(dir, "ca")}
+	first, second := ca.server(t, "first"), ca.sign(t, &x509.Certificate{NotAfter: time.Now().Add(90 * time.Minute)})
+	writePair(t, files, first)
+	write(t, files.ClientCAs, append(pemOf("CERTIFICATE", second.Certificate[0]), pemOf("CERTIFICATE", first.Certificate[0])...))
+	loaded, err := files.Load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	expect := func(when string, inUse tls.Certificate, notice time.Duration, fails bool) {
+		t.Helper()
+		failed := loaded.Reload() != nil
+		all := loaded.Certificates()
+		if c := all[0]; !c.Expires.Equal(inUse.Leaf.NotAfter) || c.Notice != notice || (c.Err != nil) != fails || failed != fails || !all[1].Expires.Equal(second.Leaf.NotAfter) {
+			t.Errorf("%s: %+v", when, all)
+		}
+	}
+	expect("at the start", first, 0, false)
+	write(t, files.Key, []byte("half a key"))
+	expect("after a failed renewal", first, 0, true)
+	writePair(t, files, second)
+	expect("after a renewal", second, 30*time.Minute, false)
+}

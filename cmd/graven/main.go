@@ -50,6 +50,7 @@ import (
 	"graven/cmd/graven/internal/sqlcmd"
 	"graven/cmd/graven/internal/timestampcmd"
 	"graven/cmd/graven/internal/trust"
+	"graven/internal/fsx/owner"
 )
 
 func main() {
@@ -103,6 +104,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 			if err := a.Conf.Load(cmd); err != nil {
 				return err
 			}
+			owner.Keep(a.Conf.Store)
 			return a.Conf.CheckServer(cmd)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

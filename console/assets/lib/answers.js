@@ -109,7 +109,7 @@ function vouchedFor(published, status) {
   return section('Who else vouches for it?',
     verified.length > 0 && h('p', { class: 'good' }, '✓ Verified in this browser: ', foreign(verified.join(', ')), ` cosigned the first ${records(published.size)}.`),
     disputed && claim(false, 'A witness reports a different history.'),
-    status?.safeguards && verified.length === 0 && !disputed && claim(count > 0 && !lacks(status, 'attestation') && broken(status, 'witness', 'timestamp').length === 0, said),
+    status?.safeguards && verified.length === 0 && !disputed && claim(count > 0 && !lacks(status, 'attestation') && broken(status, 'witness', 'timestamp', 'anchor').length === 0, said),
     list([...attesters.map(reported), ...unlisted.map((name) => ['The checkpoint has a signature in the name of ', foreign(name), ', which this browser has not checked.'])]),
     unchecked.length > 0 && h('p', { class: 'quiet' }, 'To verify a witness\'s cosignature here, enter its verifier key on the ', link('trust', {}, 'Trust'), ' page.'),
     status ? !status.safeguards && unreported() : hidden('the server\'s report on witnesses, time stamps and anchors'));
@@ -120,7 +120,8 @@ const problems = new Map([
   ['disputes', ' reports a different history of this log. Ask its operator for the checkpoint that it has.'],
 ]);
 
-const safeguardNames = new Map([['backup', 'Backup'], ['key_backup', 'Key backup'], ['witness', 'Witness'], ['timestamp', 'Time stamp'], ['scrub', 'Scrub'], ['schedules', 'Schedules']]);
+const safeguardNames = new Map([['backup', 'Backup'], ['key_backup', 'Key backup'], ['witness', 'Witness'], ['timestamp', 'Time stamp'], ['scrub', 'Scrub'], ['schedules', 'Schedules'],
+  ['anchor', 'Anchor'], ['writes', 'Writes'], ['certificates', 'Certificates']]);
 
 /** @param {Check} check */
 const safeguardName = ({ kind }) => safeguardNames.get(kind) ?? foreign(kind);

@@ -30,12 +30,21 @@ type Progress struct {
 	Leaf string `json:"leaf"` // tells the record from that of another history, after a restore
 }
 
-func readJSON[T any](dir fsx.Dir, name string) (value T) {
-	text, err := dir.ReadFile(name, 1<<20)
-	if err != nil || json.Unmarshal(text, &value) != nil {
-		return *new(T)
-	}
+func readJSON[T any](dir fsx.Dir, name string) T {
+	value, _ := readNote[T](dir, name)
 	return value
+}
+
+// readNote is readJSON with an error for a note that this user may not read.
+func readNote[T any](dir fsx.Dir, name string) (value T, denied error) {
+	text, err := dir.ReadFile(name, 1<<20)
+	if errors.Is(err, fs.ErrPermission) {
+		return value, err
+	}
+	if err != nil || json.Unmarshal(text, &value) != nil {
+		return *new(T), nil
+	}
+	return value, nil
 }
 
 func writeJSON(dir fsx.Dir, name string, value any) error {

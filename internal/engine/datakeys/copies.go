@@ -2,7 +2,9 @@ package datakeys
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 	"time"
@@ -36,11 +38,16 @@ type Copy struct {
 	// Seen is the owner's root at the last restore from the backup, and Refused is [Source.Refused] of that restore.
 	Seen    string `json:"seen,omitempty"`
 	Refused string `json:"refused,omitempty"`
+	// Unreadable is the error of a note that exists and cannot be read. The copy then stands for the backups in that note.
+	Unreadable string `json:"unreadable,omitempty"`
 }
 
 // Warnings returns what an operator must do about a backup.
 func (c Copy) Warnings() (warnings []string) {
 	backup := "the keyring backup " + c.Name
+	if c.Unreadable != "" {
+		warnings = append(warnings, "a note of keyring backups cannot be read: "+c.Unreadable+unreadableAdvice)
+	}
 	if c.Ahead {
 		warnings = append(warnings, backup+` marks keys as shredded that this keyring still has; run "graven keyring restore" with it to erase them here too`)
 	}
@@ -73,11 +80,21 @@ func (c Copy) file() string {
 	return keyBackupNotes + "/" + record.IDOf([]byte(c.Name)).Hex()[:32] + ".json"
 }
 
+const unreadableAdvice = "; if root has written it, give it to the store's owner with chown"
+
 func readCopies(dir fsx.Dir) []Copy {
-	copies := readJSON[[]Copy](dir, backupsFile)
-	files, _ := dir.ReadDir(keyBackupNotes) // like any note, it may be missing
+	copies, err := readNote[[]Copy](dir, backupsFile)
+	noteFailure := func(name string, err error) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			copies = append(copies, Copy{KeyringBackup: retention.KeyringBackup{Name: "noted in " + name}, Unreadable: err.Error()})
+		}
+	}
+	noteFailure(backupsFile, err)
+	files, err := dir.ReadDir(keyBackupNotes)
+	noteFailure(keyBackupNotes, err)
 	for _, f := range files {
-		if c := readJSON[Copy](dir, keyBackupNotes+"/"+f.Name); c.ID != "" {
+		c, err := readNote[Copy](dir, keyBackupNotes+"/"+f.Name)
+		if noteFailure(keyBackupNotes+"/"+f.Name, err); c.ID != "" {
 			copies = append(copies, c)
 		}
 	}
@@ -150,16 +167,25 @@ func (r *Ring) noteCopy(name string, change func(*Copy)) error {
 	return r.dropCopy(r.Copy(name + "#" + now.ID))
 }
 
-// othersThan returns the notes in backupsFile, except for that of one backup.
-func (r *Ring) othersThan(c Copy) []Copy {
-	return slices.DeleteFunc(readJSON[[]Copy](r.Dir, backupsFile), func(other Copy) bool { return other.Name == c.Name })
+// changeCopies rewrites backupsFile. It never replaces notes that it cannot read.
+func (r *Ring) changeCopies(change func([]Copy) []Copy) error {
+	copies, err := readNote[[]Copy](r.Dir, backupsFile)
+	if err != nil {
+		return fmt.Errorf("%w%s", err, unreadableAdvice)
+	}
+	return writeJSON(r.Dir, backupsFile, change(copies))
+}
+
+// othersIn returns the copies with another name.
+func (c Copy) othersIn(copies []Copy) []Copy {
+	return slices.DeleteFunc(copies, func(other Copy) bool { return other.Name == c.Name })
 }
 
 func (r *Ring) storeCopy(c Copy) error {
 	if c.Continuous = false; c.ID != "" {
 		return writeJSON(r.Dir, c.file(), c)
 	}
-	return writeJSON(r.Dir, backupsFile, append(r.othersThan(c), c))
+	return r.changeCopies(func(copies []Copy) []Copy { return append(c.othersIn(copies), c) })
 }
 
 func (r *Ring) dropCopy(c Copy) error {
@@ -169,16 +195,17 @@ func (r *Ring) dropCopy(c Copy) error {
 	case c.ID != "":
 		return r.Dir.Discard(c.file())
 	}
-	return writeJSON(r.Dir, backupsFile, r.othersThan(c))
+	return r.changeCopies(c.othersIn)
 }
 
 // outdateCopies follows a change of the master key or its protection, on which key backups do not depend.
 func (r *Ring) outdateCopies() error {
-	backups := readJSON[[]Copy](r.Dir, backupsFile)
-	for i := range backups {
-		backups[i].Files = 0
-	}
-	return writeJSON(r.Dir, backupsFile, backups)
+	return r.changeCopies(func(copies []Copy) []Copy {
+		for i := range copies {
+			copies[i].Files = 0
+		}
+		return copies
+	})
 }
 
 // PendingCopies describes the backups that a shred record has not reached. node names the machine that knows of them,
@@ -189,6 +216,10 @@ func PendingCopies(copies []Copy, seq uint64, node string) (pending []string) {
 		where, there = fmt.Sprintf(" on node %q", node), " there"
 	}
 	for _, c := range copies {
+		if c.Unreadable != "" {
+			pending = append(pending, fmt.Sprintf("unknown keyring backups may have the keys, because their note%s cannot be read: %s%s", where, c.Unreadable, unreadableAdvice))
+			continue
+		}
 		orDestroy := `, or destroy it and run "graven keyring forget"`
 		advice := "back up to it again" + orDestroy
 		switch {

@@ -17,6 +17,7 @@ import (
 	"syscall"
 
 	"graven/internal/fsx"
+	"graven/internal/fsx/owner"
 	"graven/internal/fsx/private"
 	"graven/internal/fsx/syncbatch"
 	"graven/internal/util/durable"
@@ -68,7 +69,7 @@ func OpenThrough(folder string, names Names) (*Disk, error) {
 		return nil, failure(err)
 	}
 	if names == nil {
-		names = root
+		names = owner.In(root)
 	}
 	return &Disk{root: root, names: names, syncs: newBatcher(), machine: machineID()}, nil
 }
@@ -341,11 +342,11 @@ func (d *Disk) lock(name string, flag int, how filelock.Kind) (*os.File, error) 
 			return nil, named("lock", name, err)
 		}
 		if err := filelock.Try(f, how); err != nil {
-			owner := make([]byte, maxOwner)
-			n, _ := f.ReadAt(owner, 0)
+			holder := make([]byte, maxOwner)
+			n, _ := f.ReadAt(holder, 0)
 			f.Close()
 			if errors.Is(err, filelock.ErrHeld) {
-				return nil, &fsx.LockedError{Name: name, Owner: strings.TrimSpace(string(owner[:n]))}
+				return nil, &fsx.LockedError{Name: name, Owner: strings.TrimSpace(string(holder[:n]))}
 			}
 			return nil, named("lock", name, err)
 		}

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+
+	"graven/internal/fsx/owner"
 )
 
 func exposed(_ string, info fs.FileInfo) fs.FileMode {
@@ -27,6 +29,6 @@ func createTemp(dir, pattern string) (*os.File, error) { return os.CreateTemp(di
 
 func mkdir(dir Dir, name string) error { return dir.Mkdir(name, 0o700) }
 
-func mkdirAll(path string) error { return os.MkdirAll(path, 0o700) }
+func mkdirAll(path string) error { return owner.MkdirAll(path, 0o700) }
 
 func copyAccessList(*os.File, string) error { return errors.ErrUnsupported }

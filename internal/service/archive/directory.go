@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/fsx/osfs"
+	"graven/internal/fsx/owner"
 	"graven/internal/service/backupset"
 	"graven/internal/util/platform"
 	"graven/record/retention"
@@ -129,7 +130,7 @@ func IsVacant(dir string) bool {
 
 // makeFolder creates a folder durably, unless it exists.
 func makeFolder(dir string) error {
-	if err := os.Mkdir(dir, 0o700); errors.Is(err, fs.ErrExist) {
+	if err := owner.Mkdir(dir, 0o700); errors.Is(err, fs.ErrExist) {
 		return nil
 	} else if err != nil {
 		return err

@@ -208,15 +208,15 @@ func (m *Monitor) Short() bool { return m.overflowed.Load() || m.looks.Load() < 
 
 func (m *Monitor) testSigner() { m.signerAway.Store(m.signer.Ready() != nil) }
 
-// leastFree is how many bytes a disk must have free. A full disk needs twice as many to recover.
-const leastFree = 4 << 20
+// LeastFree is how many bytes a disk must have free. A full disk needs twice as many to recover.
+const LeastFree = 4 << 20
 
 // testDisk tries to reserve space in a new file.
 func (m *Monitor) testDisk() {
 	overflowed, wasFull := m.overflowed.Load(), m.Faults()&Full != 0
-	need := leastFree + m.reserve.missing()
+	need := LeastFree + m.reserve.missing()
 	if wasFull {
-		need += leastFree
+		need += LeastFree
 	}
 	m.headroom.mu.Lock()
 	need += m.headroom.size.Load() - m.headroom.held

@@ -57,9 +57,9 @@ func TestSpace(t *testing.T) {
 		free = 1 << 20
 		_ = f.Reserve(0, 2<<20)
 		look(Full, true)
-		free = leastFree
+		free = LeastFree
 		look(Full, true)
-		free = 2 * leastFree
+		free = 2 * LeastFree
 		look(0, false)
 		if left, err := mem.ReadDir("vaults"); err != nil || len(left) > 0 {
 			t.Errorf("the tests left %v, %v", left, err)

@@ -120,3 +120,32 @@ func (a *assessment) checkStamps() check {
 	}
 	return c
 }
+
+func (a *assessment) checkAnchors() check {
+	st := a.Anchors
+	if st == nil {
+		return check{failure: "the anchors cannot be read"}
+	}
+	c := check{state: pending}
+	if st.Newest != nil {
+		c.state, c.lastSuccess = working, st.Newest.Recorded
+	}
+	switch {
+	case a.mirror:
+		return check{state: off, lastSuccess: c.lastSuccess, detail: fromSource}
+	case st.Settings == nil:
+		return check{state: off, lastSuccess: c.lastSuccess, detail: "no log is set"}
+	case a.Follows:
+		return check{state: unknown, lastSuccess: c.lastSuccess, detail: askLeader}
+	}
+	c.detail = "every " + st.Settings.Every().String()
+	if a.late(st.Waiting, st.Settings.Every(), roundWithin) {
+		c.overdue = "records since " + timeText(st.Waiting) + " are not anchored"
+	} else if a.Served && !a.Remote && !st.Waiting.IsZero() {
+		c.state, c.detail = unknown, askServer
+	}
+	if st.Error != "" && !st.Waiting.IsZero() { // an idle vault asks nobody, so its failure would never clear
+		c.failure, c.cause = "the last attempt failed", st.Error
+	}
+	return c
+}

@@ -55,6 +55,7 @@ func (a *assessment) checks() []*ledgerpb.Safeguard {
 	return []*ledgerpb.Safeguard{
 		a.checkBackup().message(backup), a.checkKeyBackup().message(keyBackup), witnessed,
 		a.checkStamps().message(timestamp), a.checkScrub().message(scrub), a.checkSchedules().message(schedules),
+		a.checkAnchors().message(anchor), a.checkWrites().message(Writes), a.checkCertificates().message(Certificates),
 	}
 }
 
@@ -91,13 +92,19 @@ func HideCauses(report *ledgerpb.Safeguards) {
 	}
 }
 
-// OfOlderServer returns the checks for the status of a server up to release 0.3.0, which has none. Such a status shows
-// some failures and successes, but never that a safeguard works now.
-func OfOlderServer(status *ledgerpb.GetStatusResponse) (checks []*ledgerpb.Safeguard) {
-	byKind := map[string]*ledgerpb.Safeguard{}
-	for _, kind := range []string{backup, keyBackup, witness, timestamp, scrub, schedules} {
-		byKind[kind] = check{state: unknown, detail: "the server is too old to say more"}.message(kind)
-		checks = append(checks, byKind[kind])
+// ChecksOf returns the checks in a server's status, and reports as unknown the kinds that an older server lacks. The status
+// of a release up to 0.3.0 has none. It shows some failures and successes, but never that a safeguard works now.
+func ChecksOf(status *ledgerpb.GetStatusResponse) []*ledgerpb.Safeguard {
+	sent := status.GetSafeguards().GetChecks()
+	checks, byKind := slices.Clone(sent), map[string]*ledgerpb.Safeguard{}
+	for _, kind := range []string{backup, keyBackup, witness, timestamp, scrub, schedules, anchor, Writes, Certificates} {
+		if !slices.ContainsFunc(sent, func(c *ledgerpb.Safeguard) bool { return c.Kind == kind }) {
+			byKind[kind] = check{state: unknown, detail: "the server is too old to say more"}.message(kind)
+			checks = append(checks, byKind[kind])
+		}
+	}
+	if len(sent) > 0 {
+		return checks
 	}
 	byKind[backup].LastSuccess, byKind[scrub].LastSuccess = status.GetSafeguards().GetBackup().GetTime(), status.ScrubFinished
 	if len(status.Damage) > 0 {

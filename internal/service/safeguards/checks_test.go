@@ -2,6 +2,8 @@ package safeguards
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -12,13 +14,15 @@ import (
 	"graven/cosign"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/testkit/retentiontest"
+	"graven/record/anchoring"
 	"graven/record/stamping"
 	"graven/server/ledgerpb"
 )
 
+// statesOf covers the safeguards that justStarted has.
 func statesOf(report *ledgerpb.Safeguards) string {
 	var states []string
-	for _, c := range report.Checks {
+	for _, c := range report.Checks[:6] {
 		states = append(states, c.State)
 	}
 	return strings.Join(states, " ")
@@ -106,4 +110,49 @@ func TestAFollowerAsksTheLeader(t *testing.T) {
 	AskLeader(t.Context(), peers, report)
 	expect(t, "with the leader", statesOf(report), "stale stale stale stale off stale")
 	expect(t, "the source", report.Checks[0].Node, "leader")
+}
+
+func TestAnchorsWritesAndCertificates(t *testing.T) {
+	f := retentiontest.New(t, graven.Options{})
+	now, day := f.Clock.Now(), 24*time.Hour
+	set, ends := &anchoring.Settings{EverySeconds: 60}, func(d time.Duration) []Certificate { return []Certificate{{Expires: now.Add(d)}} }
+	for i, c := range []struct {
+		kind, want string
+		s          Situation
+	}{
+		{anchor, failing, Situation{}},
+		{anchor, off, Situation{Anchors: &anchoring.Status{}}},
+		{anchor, pending, Situation{Anchors: &anchoring.Status{Settings: set, Waiting: now}}},
+		{anchor, failing, Situation{Anchors: &anchoring.Status{Settings: set, Waiting: now, Error: "down"}}},
+		{anchor, working, Situation{Anchors: &anchoring.Status{Settings: set, Newest: &anchoring.Anchor{}, Error: "down"}}},
+		{anchor, stale, Situation{Anchors: &anchoring.Status{Settings: set, Waiting: now.Add(-time.Hour)}}},
+		{anchor, unknown, Situation{Anchors: &anchoring.Status{Settings: set}, Follows: true}},
+		{Writes, working, Situation{Writable: true}},
+		{Writes, failing, Situation{}},
+		{Writes, unknown, Situation{Writable: true, Served: true}},
+		{Writes, failing, Situation{Writable: true, Served: true, Faults: []string{"the disk is full"}}},
+		{Certificates, off, Situation{}},
+		{Certificates, unknown, Situation{Served: true}},
+		{Certificates, working, Situation{Certificates: ends(31 * day)}},
+		{Certificates, stale, Situation{Certificates: ends(30 * day)}},
+		{Certificates, stale, Situation{Certificates: ends(-day)}},
+		{Certificates, working, Situation{Certificates: []Certificate{{Expires: now.Add(2 * day), Notice: day}}}},
+		{Certificates, working, Situation{Certificates: []Certificate{{Expires: now.Add(31 * day), Notice: 90 * day}}}},
+	} {
+		c.s.Now = now
+		checks := Assess(f.Vault, c.s).Checks
+		expect(t, fmt.Sprint(i, " ", c.kind), checks[slices.IndexFunc(checks, func(one *ledgerpb.Safeguard) bool { return one.Kind == c.kind })].State, c.want)
+	}
+}
+
+// An older server's status must not pass for that of a healthy one.
+func TestEveryKindIsUnknownOfAnOlderServer(t *testing.T) {
+	all := Assess(retentiontest.New(t, graven.Options{}).Vault, Situation{}).Checks
+	for _, sent := range []int{0, 6} {
+		got := ChecksOf(&ledgerpb.GetStatusResponse{Safeguards: &ledgerpb.Safeguards{Checks: all[:sent]}})
+		sameKinds := slices.EqualFunc(got, all, func(x, y *ledgerpb.Safeguard) bool { return x.Kind == y.Kind })
+		if !sameKinds || slices.IndexFunc(got, IsUnknown) != sent {
+			t.Errorf("of %d checks: %v", sent, got)
+		}
+	}
 }

@@ -11,12 +11,13 @@ import (
 // Peer returns another node's report on a vault, or nil unless that node answers as the vault's leader.
 type Peer func(context.Context) *ledgerpb.Safeguards
 
-func isUnknown(c *ledgerpb.Safeguard) bool { return c.State == unknown }
+// IsUnknown reports whether only another process knows the state of a safeguard.
+func IsUnknown(c *ledgerpb.Safeguard) bool { return c.State == unknown }
 
 // AskLeader completes a follower's report from one answer of the vault's leader, which is among the peers. Safeguards
 // stay unknown if the leader is too old, or does not answer before ctx ends.
 func AskLeader(ctx context.Context, peers map[string]Peer, report *ledgerpb.Safeguards) {
-	if !slices.ContainsFunc(report.Checks, isUnknown) {
+	if !slices.ContainsFunc(report.Checks, IsUnknown) {
 		return
 	}
 	ctx, cancel := context.WithCancel(ctx)
@@ -36,7 +37,7 @@ func AskLeader(ctx context.Context, peers map[string]Peer, report *ledgerpb.Safe
 
 func complete(report, leaders *ledgerpb.Safeguards, node string) {
 	for _, c := range leaders.Checks {
-		i := slices.IndexFunc(report.Checks, func(own *ledgerpb.Safeguard) bool { return own.Kind == c.Kind && isUnknown(own) })
+		i := slices.IndexFunc(report.Checks, func(own *ledgerpb.Safeguard) bool { return own.Kind == c.Kind && IsUnknown(own) })
 		if i >= 0 {
 			report.Checks[i], c.Node = c, node
 		}

@@ -26,7 +26,7 @@ func Metrics() []*prometheus.Desc {
 func Collect(to chan<- prometheus.Metric, vault string, report *ledgerpb.Safeguards) {
 	one := map[bool]float64{true: 1}
 	for _, c := range report.Checks {
-		if isUnknown(c) {
+		if IsUnknown(c) {
 			continue
 		}
 		send := func(d *prometheus.Desc, value float64) {

@@ -6,9 +6,9 @@
 // A vault should have three things: a backup of its ledger, a backup of its keys, and an outside party that vouches for
 // its log. [Assess] finds the first two in this machine's notes, and the third in the ledger and among the cosignatures.
 //
-// The report also has one check for each safeguard: backup, key backup, witness, time stamp, scrub and schedules. A
-// safeguard is failing if its worker has recorded a failure, and stale if its work has waited too long, as it does when
-// the worker hangs.
+// The report also has one check for each safeguard: backup, key backup, witness, time stamp, scrub, schedules, anchor,
+// writes and certificates. A safeguard is failing if its worker has recorded a failure, and stale if its work has waited too
+// long, as it does when the worker hangs.
 //
 // # Invariants
 //
@@ -57,12 +57,16 @@ type Situation struct {
 	Served, Cluster bool
 	// Flags are added to the advised commands that work on the store, such as "--store DIR". They are quoted for a shell.
 	Flags string
+	// Faults say why the machine or the node takes no writes, in words that anyone may read.
+	Faults []string
 
 	// Only a server sets the remaining fields.
 	Started time.Time // of the process
 	Follows bool      // another node leads the vault
 	Backups recovery.Progress
 	Tasks   []Task
+
+	Certificates []Certificate
 }
 
 // Assess reports on a vault. It contacts nobody, and its cost does not grow with the log.

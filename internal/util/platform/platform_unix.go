@@ -3,6 +3,8 @@
 package platform
 
 import (
+	"cmp"
+	"errors"
 	"io/fs"
 	"os"
 	"syscall"
@@ -75,3 +77,13 @@ func Umask(mask int) int { return syscall.Umask(mask) }
 
 // EnableEscapes makes a terminal interpret ANSI escape sequences, and reports whether it does.
 func EnableEscapes(*os.File) bool { return true }
+
+// FreeBytes returns the space that users other than root can still fill on the file system of a path. It fails on one that
+// states no size.
+func FreeBytes(path string) (uint64, error) {
+	var st unix.Statfs_t
+	if err := unix.Statfs(path, &st); err != nil || st.Blocks == 0 {
+		return 0, cmp.Or(err, errors.ErrUnsupported)
+	}
+	return uint64(max(st.Bavail, 0)) * uint64(st.Bsize), nil //nolint:unconvert // the types differ between systems
+}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/fsx/owner"
 	s3archive "graven/internal/service/archive"
 	"graven/internal/service/backupset"
 	"graven/reads"
@@ -121,6 +121,9 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 		defer func() { a.Out = out }()
 	} else {
 		undo := cli.Undoing(target)
+		if !remote {
+			a.PrepareCopy(a.Conf.Store, target)
+		}
 		err = b.toFolder(ctx, target)
 		undo(errors.Join(err, b.err("backup")))
 	}
@@ -136,7 +139,7 @@ func backup(ctx context.Context, a *cli.App, target string, b *backupRun) (err e
 
 // toFolder backs up to a directory. It returns only errors that end the command.
 func (b *backupRun) toFolder(ctx context.Context, target string) (err error) {
-	if err := os.MkdirAll(target, 0o755); err != nil {
+	if err := owner.MkdirAll(target, 0o755); err != nil {
 		return fmt.Errorf("%s: %w", target, err)
 	}
 	folder, err := backupset.Open(target)

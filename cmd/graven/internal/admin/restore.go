@@ -143,6 +143,9 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 	if err := refuseNode(a, nodeRestoreAdvice); err != nil {
 		return err
 	}
+	if inSource != "" {
+		a.PrepareCopy(inSource, a.Conf.Store)
+	}
 	err = r.run(ctx, archived, r.finish)
 	return cli.IfInterrupted(err, r.restoredSoFar())
 }

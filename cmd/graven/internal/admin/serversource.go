@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 
 	"graven"
@@ -13,6 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/osfs"
+	"graven/internal/fsx/owner"
 	"graven/internal/service/backupset"
 	"graven/internal/service/inspect"
 	"graven/reads"
@@ -116,7 +116,7 @@ func (s *serverSource) backup(ctx context.Context, name, dir string, o graven.Ba
 	if err != nil {
 		return &graven.BackupReport{}, err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	disk, err := osfs.Open(dir)

@@ -16,8 +16,9 @@ import (
 )
 
 func statusCommand(a *cli.App) *cobra.Command {
-	return &cobra.Command{
-		Use:   "status",
+	var check bool
+	cmd := &cobra.Command{
+		Use:   "status [--check]",
 		Short: "Show a vault's size, roots and health",
 		Long: "Show a vault's size, the time of its newest record, the roots of its log and state, and the findings\n" +
 			"of the scrub (the background integrity check). If derived files are missing or the vault cannot be\n" +
@@ -28,7 +29,8 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"release created, only -o json has it.\n\n" +
 			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
 			"Each line \"safeguard\" gives the state, the last success and the present failure of one of these:\n" +
-			"backup, key backup, witness, time stamp, scrub and schedules. Use --server if a server is running.\n\n" +
+			"backup, key backup, witness, time stamp, scrub, schedules, anchor, writes and certificates. Use\n" +
+			"--server if a server is running. Without --vault, each line \"problem\" is about another vault.\n\n" +
 			"The last lines say what a vault in production still lacks: a backup, a key backup, or an outside\n" +
 			"witness, time stamp or anchor. Each comes with the commands that supply it; replace the words in\n" +
 			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",
@@ -38,10 +40,16 @@ func statusCommand(a *cli.App) *cobra.Command {
 			return target.WithReport(cmd.Context(), a, writable, func(r *target.Report) error {
 				s := &vaultStatus{r, a.ForPerson()}
 				noteOtherDamage(a)
-				return a.Print(s.json(), s.print)
+				a.NoteOpenStore()
+				if err := a.Print(s.json(), s.print); err != nil || !check {
+					return err
+				}
+				return verdictOn(r.Problems)
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&check, "check", false, "exit with 1 if a vault is damaged, and with 5 if anything else needs attention or is unknown")
+	return cmd
 }
 
 // vaultStatus renders a report as text and as JSON.
@@ -58,6 +66,9 @@ func (s *vaultStatus) json() map[string]any {
 		"log_bytes": s.LogBytes, "block_bytes": s.BlockBytes, "time": cli.FormatTime(s.Time),
 	}
 	out["safeguards"] = safeguardsJSON(s.Safeguards)
+	if len(s.Problems) > 0 {
+		out["problems"] = s.Problems
+	}
 	if s.Node != "" {
 		out["node"] = s.Node
 	}
@@ -110,6 +121,7 @@ func (s *vaultStatus) print(w io.Writer) {
 		fmt.Fprintf(w, "node       %s\n", cli.OneLine(s.Node))
 	}
 	printSafeguards(w, s.Safeguards)
+	printOtherProblems(w, s.Name, s.Problems)
 	printLacks(w, s.Lacks)
 }
 

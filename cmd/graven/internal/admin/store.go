@@ -55,6 +55,7 @@ func initCommand(a *cli.App) *cobra.Command {
 				a.Talk("note: --vkey has no effect on a new vault, which has a new key")
 			}
 			noteKeyFiles(a, s, v.Name(), origin)
+			a.NoteOpenFolder()
 			return welcome(a, a.Conf.Store, target.Made{Vault: v.Name(), ID: v.ID().String(), Origin: v.Origin(), Keys: v.VKeys()})
 		},
 	}

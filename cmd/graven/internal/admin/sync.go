@@ -16,6 +16,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
+	"graven/internal/fsx/owner"
 	"graven/local"
 	"graven/proof"
 	"graven/transport"
@@ -213,6 +214,9 @@ func syncVaults(ctx context.Context, a *cli.App, from, to *syncEnd, names []stri
 	if to.dir != "" {
 		undo := cli.Undoing(to.dir)
 		defer func() { undo(err) }()
+		if owner.Keep(to.dir); from.dir != "" {
+			a.PrepareCopy(from.dir, to.dir)
+		}
 		if to.store, err = local.OpenForSync(ctx, to.dir, target.WithMemory(ctx, a, graven.Options{LockWait: a.Conf.LockWait, Raised: a.NoteRaise})); errors.Is(err, graven.ErrLocked) {
 			return adviseSync(err)
 		} else if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"graven/internal/format/formatgate"
+	"graven/internal/fsx/owner"
 	"graven/internal/service/creator"
 )
 
@@ -19,7 +20,15 @@ const createdText = string(formatgate.Current) + "\n"
 // MarkNewStore records that this release has created a store with its first vault. The file is not synced, because
 // losing it only brings back the notes about older releases.
 func MarkNewStore(store, vault string) {
-	_ = os.WriteFile(filepath.Join(store, "vaults", vault, createdFile), []byte(createdText), 0o644) // as harmless as losing it
+	root, err := os.OpenRoot(store)
+	if err != nil {
+		return
+	}
+	defer root.Close()
+	if f, err := owner.In(root).OpenFile(filepath.Join("vaults", vault, createdFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644); err == nil {
+		_, _ = f.WriteString(createdText) // a failure is as harmless as losing it
+		_ = f.Close()
+	}
 }
 
 // StoreCreator returns the release that created a store. The result is empty if the store does not say, and wherever an

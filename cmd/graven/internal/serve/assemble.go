@@ -170,7 +170,7 @@ func openServed(ctx context.Context, a *cli.App, o *serveOptions, options *serve
 		if err != nil {
 			return nil, err
 		}
-		options.Cluster = n
+		options.Cluster, options.Certificates = n, n.withCertificates(options.Certificates)
 		return n, nil
 	}
 	if err := target.OfNoCluster(a.Conf.Store); err != nil {

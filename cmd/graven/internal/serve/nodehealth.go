@@ -48,6 +48,21 @@ func (n *node) Health() (h server.Health, err error) {
 	return h, nil
 }
 
+// withCertificates adds those of the node's ticket. others may be nil.
+func (n *node) withCertificates(others func() []server.Certificate) func() []server.Certificate {
+	return func() (all []server.Certificate) {
+		if others != nil {
+			all = others()
+		}
+		e := n.mesh.Expiry()
+		all = append(all, server.Certificate{Name: "the node's certificate", Expires: e.Node})
+		if !e.Authority.IsZero() {
+			all = append(all, server.Certificate{Name: "the node's copy of the authority's certificate", Expires: e.Authority})
+		}
+		return all
+	}
+}
+
 // clusterHealth is the answer to who asks how the cluster is.
 type clusterHealth struct {
 	cluster.Status

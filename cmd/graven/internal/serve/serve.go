@@ -366,6 +366,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 	}
 	if o.tls.Cert != "" {
 		o.tls.AllowTLS12 = o.tlsMinimum == "1.2"
+		options.Certificates = o.hangups.certificates
 		secure, err = o.hangups.loadTLS(a, o.tls)
 	}
 	return options, secure, err

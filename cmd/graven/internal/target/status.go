@@ -13,8 +13,10 @@ import (
 	"graven/cosign"
 	"graven/cosign/anchors"
 	"graven/internal/service/backupset"
+	"graven/internal/service/health"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/safeguards"
+	"graven/internal/util/platform"
 	"graven/record"
 	"graven/record/stamping"
 	"graven/server/ledgerpb"
@@ -41,14 +43,20 @@ type Report struct {
 	Safeguards   []*ledgerpb.Safeguard
 	Lacks        []Lack                // nil if a server is too old to tell
 	Oldest       *graven.OldestRelease // nil if a server does not tell this caller
+	Problems     []Problem             // of this vault, and of all others unless the user has chosen one
 	NewStore     bool                  // Oldest is no later than the release that created the store
 }
 
 // WithReport calls fn with the report on the chosen vault. writable says whether a local vault with a status would accept
 // writes.
 func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bool, fn func(*Report) error) error {
-	finish := func(v Ledger, r *Report) (err error) {
+	finish := func(v Ledger, r *Report, others func() []Problem) (err error) {
 		a.Unverified("this status")
+		if a.Conf.VaultGiven {
+			r.judge(nil)
+		} else {
+			r.judge(others())
+		}
 		r.Closed = Closing(ctx, v)
 		if r.Predecessors, err = Predecessors(ctx, v, r.Status); err != nil {
 			return err
@@ -64,7 +72,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 		if err != nil {
 			return err
 		}
-		return finish(remote, r)
+		return finish(remote, r, func() []Problem { return remote.otherProblems(ctx) })
 	}
 	return withVaultAndStore(ctx, a, true, func(s *graven.Store, v *graven.Vault) error {
 		stored := Stored{v, a}
@@ -72,7 +80,7 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 		if err != nil {
 			return err
 		}
-		return finish(stored, r)
+		return finish(stored, r, func() []Problem { return stored.otherProblems(ctx, s, writable) })
 	})
 }
 
@@ -109,14 +117,13 @@ func (r *Remote) report(ctx context.Context) (*Report, error) {
 	report := &Report{
 		Node: m.Node, Warnings: m.Warnings, Point: recovery.FromMessage(m.RecoveryPoint), Stamp: safeguards.StampOf(m.NewestStamp),
 		Evicted:    graven.Eviction{Blocks: int(e.GetBlocks()), Bytes: int64(e.GetBytes()), LocalBytes: int64(e.GetLocalBytes()), Archives: e.GetArchives()},
-		Safeguards: m.GetSafeguards().GetChecks(), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
+		Safeguards: safeguards.ChecksOf(m), Lacks: lacksOf(m.Safeguards, "--server "+cli.Quote(r.App.Conf.Server)),
 	}
 	report.NewStore = answer.Header().Get(safeguards.NewStoreHeader) == "true"
 	if o := m.OldestRelease; o != nil {
 		report.Oldest = &graven.OldestRelease{Release: o.Release, Because: o.Because, Unchecked: o.Unchecked}
 	}
-	if len(report.Safeguards) == 0 {
-		report.Safeguards = safeguards.OfOlderServer(m)
+	if len(m.GetSafeguards().GetChecks()) == 0 {
 		r.askOlderServer(ctx, report)
 	}
 	report.Status, err = statusOf(m)
@@ -154,6 +161,9 @@ func (v Stored) situation(ctx context.Context, writable bool) safeguards.Situati
 	store := v.App.Conf.Store
 	s := safeguards.Situation{Now: v.App.Now, Witnesses: cosign.StatusOf(v.Vault), Writable: writable, Cluster: OfNoCluster(store) != nil}
 	s.Served = s.Cluster || backupset.HasWriter(store)
+	if free, err := platform.FreeBytes(store); err == nil && free < health.LeastFree {
+		s.Faults = health.Full.Reasons()
+	}
 	if filepath.Clean(store) != cli.DefaultStore {
 		s.Flags = "--store " + cli.Quote(store)
 	}

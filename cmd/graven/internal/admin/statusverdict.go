@@ -1,0 +1,50 @@
+package admin
+
+// graven status names the problems of the other vaults, and with --check turns all of them into an exit code.
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+)
+
+func describeProblem(p target.Problem) string {
+	if p.Vault == "" {
+		return cli.OneLine("the list of vaults: " + p.Text)
+	}
+	return cli.OneLine(fmt.Sprintf("vault %s, %s: %s", p.Vault, p.Kind, p.Text))
+}
+
+// printOtherProblems leaves out what only another process knows, because the chosen vault's lines say that.
+func printOtherProblems(w io.Writer, chosen string, problems []target.Problem) {
+	const most = 20
+	problems = slices.DeleteFunc(slices.Clone(problems), func(p target.Problem) bool { return p.Vault == chosen || p.Unknown && p.Kind != "vault" })
+	for _, p := range problems[:min(most, len(problems))] {
+		fmt.Fprintf(w, "problem    %s\n", describeProblem(p))
+	}
+	if len(problems) > most {
+		fmt.Fprintf(w, "problem    %d more; -o json lists all\n", len(problems)-most)
+	}
+}
+
+// verdictOn names the worst of the problems. What could not be checked is not taken for healthy.
+func verdictOn(problems []target.Problem) error {
+	for _, v := range []struct {
+		applies func(target.Problem) bool
+		kind    error
+		text    string
+	}{
+		{func(p target.Problem) bool { return p.Damage }, cli.ErrDamage, "the store is damaged"},
+		{func(p target.Problem) bool { return !p.Unknown }, graven.ErrBusy, "the store needs attention"},
+		{func(p target.Problem) bool { return p.Unknown }, graven.ErrBusy, "not everything could be checked"},
+	} {
+		if i := slices.IndexFunc(problems, v.applies); i >= 0 {
+			return cli.WithHint(&target.AnsweredError{Text: v.text + ": " + describeProblem(problems[i]), Kind: v.kind}, "")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package target
+
+// The verdict on a store comes from the reports on its vaults.
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sync/errgroup"
+
+	"graven"
+	"graven/internal/service/safeguards"
+	"graven/server/ledgerpb"
+)
+
+// Problem is something about a vault that needs an operator.
+type Problem struct {
+	Vault string `json:"vault"`
+	// Kind is that of a safeguard, or "warning", or "vault" if there is no report.
+	Kind string `json:"kind"`
+	Text string `json:"text"`
+	// Unknown says that it could not be checked, and Damage that the vault is damaged.
+	Unknown bool `json:"unknown,omitempty"`
+	Damage  bool `json:"damage,omitempty"`
+}
+
+func problemsOf(vault string, checks []*ledgerpb.Safeguard, warnings []string, damaged bool) (problems []Problem) {
+	for _, c := range checks {
+		p := Problem{Vault: vault, Kind: c.Kind, Text: strings.TrimSuffix(c.Failure+": "+c.Cause, ": "), Damage: damaged}
+		if c.Failure == "" && safeguards.IsUnknown(c) {
+			p.Text, p.Unknown, p.Damage = c.Detail, true, false
+		}
+		if p.Text != "" {
+			problems = append(problems, p)
+		}
+	}
+	for _, text := range warnings {
+		problems = append(problems, Problem{Vault: vault, Kind: "warning", Text: text})
+	}
+	return problems
+}
+
+// withoutReport returns nothing for a mirror in the making, or a vault that has just been removed.
+func withoutReport(vault string, err error) []Problem {
+	if errors.Is(err, graven.ErrUnfinished) || errors.Is(err, graven.ErrNoVault) {
+		return nil
+	}
+	unknown := errors.Is(err, graven.ErrDenied) || errors.Is(err, graven.ErrBusy)
+	return []Problem{{Vault: vault, Kind: "vault", Text: err.Error(), Unknown: unknown, Damage: errors.Is(err, graven.ErrDamaged)}}
+}
+
+// judge adds the problems of the chosen vault, and then those of the others that are not the same fault of their machine.
+func (r *Report) judge(others []Problem) {
+	r.Problems = problemsOf(r.Name, r.Safeguards, r.Warnings, len(r.Damage) > 0)
+	own := slices.Clone(r.Problems)
+	for _, p := range others {
+		shared := p.Kind == safeguards.Writes || p.Kind == safeguards.Certificates
+		if !shared || !slices.ContainsFunc(own, func(q Problem) bool { return q.Kind == p.Kind && q.Text == p.Text }) {
+			r.Problems = append(r.Problems, p)
+		}
+	}
+}
+
+func (v Stored) otherProblems(ctx context.Context, s *graven.Store, writable func(graven.Status) bool) (problems []Problem) {
+	names, err := s.Vaults(ctx)
+	if err != nil {
+		return withoutReport("", err)
+	}
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name == v.Name() }) {
+		vault, err := s.Vault(ctx, name)
+		if err != nil {
+			problems = append(problems, withoutReport(name, err)...)
+			continue
+		}
+		other, st := Stored{vault, v.App}, vault.Status()
+		warnings, err := other.Warnings()
+		if err != nil {
+			warnings = []string{err.Error()}
+		}
+		checks := safeguards.Assess(vault, other.situation(ctx, writable(st))).Checks
+		problems = append(problems, problemsOf(name, checks, warnings, len(st.Damage) > 0)...)
+	}
+	return problems
+}
+
+// otherProblems covers the vaults that the caller may see. It does not wait for a node that is behind.
+func (r *Remote) otherProblems(ctx context.Context) []Problem {
+	const atOnce = 4
+	o, err := Options(r.App)
+	if err != nil {
+		return withoutReport("", err)
+	}
+	said, err := askNames(acceptingStale(ctx), o)
+	if err != nil {
+		return withoutReport("", err)
+	}
+	names := slices.DeleteFunc(said.names, func(name string) bool { return name == r.Name() })
+	found := make([][]Problem, len(names))
+	var asking errgroup.Group
+	asking.SetLimit(atOnce)
+	for i, name := range names {
+		asking.Go(func() error {
+			answer, err := r.api.GetStatus(acceptingStale(ctx), connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: name}))
+			if err != nil {
+				found[i] = withoutReport(name, Answered(err))
+			} else {
+				found[i] = problemsOf(name, safeguards.ChecksOf(answer.Msg), answer.Msg.Warnings, len(answer.Msg.Damage) > 0)
+			}
+			return nil
+		})
+	}
+	_ = asking.Wait() // a failure is a problem of its vault
+	if said.partial {
+		found = append(found, []Problem{{Kind: "vault", Text: nodeIsBehind, Unknown: true}})
+	}
+	return slices.Concat(found...)
+}

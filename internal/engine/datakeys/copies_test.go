@@ -1,0 +1,45 @@
+package datakeys
+
+import (
+	"errors"
+	"io/fs"
+	"path"
+	"strings"
+	"testing"
+
+	"graven/internal/fsx"
+	"graven/record/retention"
+)
+
+// rootsFiles is a disk on which the notes belong to another user.
+type rootsFiles struct{ fsx.Disk }
+
+func (d rootsFiles) Open(name string, mode fsx.Mode) (fsx.File, error) {
+	if _, err := d.Stat(name); err == nil && path.Ext(name) == ".json" {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission}
+	}
+	return d.Disk.Open(name, mode)
+}
+
+func TestAnUnreadableNoteIsNotTakenForAbsent(t *testing.T) {
+	for _, id := range []string{"", "a-key-backup"} {
+		disk := fsx.NewMem()
+		if err := disk.Mkdir(keyBackupNotes, false); err != nil {
+			t.Fatal(err)
+		}
+		rules := fsx.Rules{{Pattern: "**", Verbs: fsx.Replace}}
+		readable, denied := &Ring{Config: Config{Dir: fsx.NewDir(disk, rules)}}, &Ring{Config: Config{Dir: fsx.NewDir(rootsFiles{disk}, rules)}}
+		if pending := PendingCopies(denied.Copies(), 1, ""); len(pending) != 0 {
+			t.Errorf("without notes: %q", pending)
+		}
+		if err := readable.storeCopy(Copy{KeyringBackup: retention.KeyringBackup{Name: "nightly"}, ID: id}); err != nil {
+			t.Fatal(err)
+		}
+		if pending := PendingCopies(denied.Copies(), 1, ""); len(pending) != 1 || !strings.Contains(pending[0], "permission denied") {
+			t.Errorf("id %q: %q", id, pending)
+		}
+		if err := denied.outdateCopies(); errors.Is(err, fs.ErrPermission) != (id == "") || readable.Copy("nightly").Name == "" {
+			t.Errorf("id %q: %v, and the notes are %v", id, err, readable.Copies())
+		}
+	}
+}
