@@ -26,15 +26,26 @@ type Mesh struct {
 	known map[groups.NodeID]bool // guarded by mu: the peers that were named to net
 }
 
-// Connect begins to receive peers. Of the options it sets Receive, Handler, Stranger and
-// CheckRenewals itself. Nodes are where they are known to be until the directory says something
-// else. Close it after the node.
+// Connect begins to receive peers. Of the options it sets Receive, Handler, Stranger, Introduction,
+// Introduced and CheckRenewals itself. Nodes are where they are known to be until the directory says
+// something else. Close it after the node.
 func Connect(o mesh.Options, nodes []Member) (*Mesh, error) {
 	m := &Mesh{opts: o, known: map[groups.NodeID]bool{}}
 	o.CheckRenewals = true
 	o.Stranger = func(id mesh.NodeID, name string) {
 		if n := m.node.Load(); n != nil {
 			n.marks.stranger.Store(&Member{ID: groups.NodeID(id), Name: name})
+		}
+	}
+	o.Introduction = func() []byte {
+		if n := m.node.Load(); n != nil && n.loop.running.Load() {
+			return n.introduction()
+		}
+		return nil
+	}
+	o.Introduced = func(text []byte) {
+		if n := m.node.Load(); n != nil && n.loop.running.Load() {
+			n.hearOf(text)
 		}
 	}
 	o.Receive = func(from mesh.NodeID, frame []byte) {

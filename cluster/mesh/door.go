@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"encoding/base64"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -23,6 +24,10 @@ const (
 	nodeHeader      = "Graven-Node"
 	protocolsHeader = "Graven-Protocols"
 	protocolHeader  = "Graven-Protocol"
+
+	introductionHeader = "Graven-Introduction"
+	// maxIntroduction keeps that header, in base64, within what a peer accepts.
+	maxIntroduction = 32 << 10
 )
 
 const (
@@ -98,6 +103,9 @@ func (m *Mesh) admit(r *http.Request) (o origin, name string, err error) {
 	if p == nil {
 		if m.o.Stranger != nil && id != 0 && boundID(r.TLS.PeerCertificates[0]) == NodeID(id) {
 			m.o.Stranger(NodeID(id), name)
+		}
+		if text, err := base64.StdEncoding.DecodeString(r.Header.Get(introductionHeader)); err == nil && len(text) > 0 && m.o.Introduced != nil {
+			m.o.Introduced(text)
 		}
 		return o, name, fmt.Errorf("node %s claims to be node %d, but this node has no peer %d: it must join the cluster first", name, id, id)
 	}

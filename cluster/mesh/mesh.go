@@ -40,6 +40,11 @@ type Options struct {
 	// Stranger, if it is set, is told of a caller whose certificate is bound to an id that is no
 	// peer's. It must not wait.
 	Stranger func(id NodeID, name string)
+	// Introduction, if it is set, returns what this node shows when it connects, in case the peer does not know it yet.
+	// Introduced gets that from a caller who has a certificate of the cluster and is no peer. The caller is refused all the
+	// same, and tries again. Neither may wait.
+	Introduction func() []byte
+	Introduced   func(introduction []byte)
 	// CheckRenewals ignores changed certificates that the peers would refuse: those of another node
 	// or authority, and those that are not valid now.
 	CheckRenewals bool
