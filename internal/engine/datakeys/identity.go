@@ -32,8 +32,9 @@ type Epoch struct {
 type History struct {
 	Writer
 	Position
-	Epochs     []Epoch   // by number
-	ShreddedAt time.Time // the time of the newest shred
+	Epochs     []Epoch // by number
+	LastShred  uint64
+	ShreddedAt time.Time // the time of that record
 	// Complete says that no other process or node can have continued the log.
 	Complete   bool
 	CopiedNode bool // see [backupwire.NodeFolderFile]

@@ -45,8 +45,8 @@ type Request struct {
 	// Empty says that the backup has no files, and Disputed that it has marks of another history. They matter only while
 	// the owner is unknown.
 	Empty, Disputed bool
-	// Watching says that a server asks which has been the sole owner until just now, so no guest has replaced it.
-	Watching bool
+	// Served says that a server asks. Watching adds that it has been the sole owner until just now, so no guest has replaced it.
+	Served, Watching bool
 }
 
 // Rights say what a copy may do to a backup, besides adding files.
@@ -120,7 +120,7 @@ func (r *Ring) Admit(o *Owner, q Request) (Rights, error) {
 		rights.succeeded = former
 		return rights, nil
 	}
-	return o.admitGuest(me, note)
+	return o.admitGuest(me, note, q)
 }
 
 // isGoneFor reports whether a copy can see that the owner's folder is gone, or has taken its place, and has no rival.
@@ -134,6 +134,11 @@ func (o *Owner) isGoneFor(me History) bool {
 	// The folder may only have been renamed. But an adoption under the same origin declares that its log has ended.
 	continuesLog := me.Line != o.Line && me.Origin == o.Origin
 	return continuesLog && me.sees(o.Seat, fsx.Nothing)
+}
+
+// isBesideRestore reports whether a copy was restored and adopted, and can see that the owner's folder is still there.
+func (o *Owner) isBesideRestore(me History) bool {
+	return me.Line != o.Line && me.Seat != o.Seat && (me.sees(o.Seat, fsx.Something) || me.sees(o.Seat, fsx.Twin))
 }
 
 func (o *Owner) hasGuest(me History) bool {
@@ -189,13 +194,16 @@ func (o *Owner) dismissOthers(me Writer) {
 }
 
 // admitGuest admits a copy that may be the owner's successor. Nothing tells that from a test copy, so it destroys nothing.
-func (o *Owner) admitGuest(me History, note Copy) (Rights, error) {
+func (o *Owner) admitGuest(me History, note Copy, q Request) (Rights, error) {
 	if !o.hasGuest(me) {
 		guest := Guest{me.Writer, o.sharedWith(me)}
 		if o.Line == "" && !note.Foreign && note.Shredded > 0 { // the backup has those shreds already
 			guest.Shared = max(guest.Shared, note.Shredded+1)
 		}
-		if len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
+		// A guest keeps the owner's shreds from the backup, so a command refuses what looks like a rehearsal of an erasure.
+		// A store that may have moved, and any server, must go on saving new keys.
+		rehearses := !q.Served && me.LastShred != 0 && me.LastShred >= guest.Shared && o.isBesideRestore(me)
+		if rehearses || len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
 			return Rights{}, o.refusal()
 		}
 		o.Guests = append(o.Guests, guest)

@@ -50,7 +50,7 @@ func (k *DataKeys) History() (datakeys.History, error) {
 	h := datakeys.History{
 		Writer:   datakeys.Writer{Line: epochs[w.epoch].Line, Passive: j.isPassive()},
 		Position: datakeys.Position{Origin: head.Origin, Epoch: w.epoch, Size: w.Size(), Root: head.Root.String()},
-		Epochs:   epochs, Complete: !j.mayContinue(), Has: w.hasPosition, SizeAt: w.sizeAt,
+		Epochs:   epochs, LastShred: shred.Seq, Complete: !j.mayContinue(), Has: w.hasPosition, SizeAt: w.sizeAt,
 	}
 	if shred.Seq != 0 {
 		h.ShreddedAt, _ = w.TimeOf(shred.Seq) // damage must not keep the keys from their backup

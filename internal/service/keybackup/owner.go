@@ -27,7 +27,7 @@ func putOwner(f *file, o datakeys.Owner) error {
 // admit settles what this round may do, before anything else is written.
 func (s *saver) admit(ctx context.Context) error {
 	now := s.v.Ledger().Host.Now().Round(0) // the wall clock also counts the time in which the machine was suspended
-	q := datakeys.Request{Name: s.place.String(), Watching: now.Before(s.watchedUntil)}
+	q := datakeys.Request{Name: s.place.String(), Served: s.continuous, Watching: now.Before(s.watchedUntil)}
 	s.watchedUntil = time.Time{}
 	if err := s.place.Check(ctx); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (s *saver) followOwner(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	rights, err := s.keys.Admit(new(ownerOf(f)), datakeys.Request{Name: noted.Name})
+	rights, err := s.keys.Admit(new(ownerOf(f)), datakeys.Request{Name: noted.Name, Served: true})
 	if err != nil {
 		return err
 	}

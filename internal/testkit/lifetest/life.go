@@ -137,7 +137,10 @@ func (l *life) script() (steps []step) {
 	write, destroy := step{"write", (*life).writeAndProtect}, step{"destroy", (*life).waitAndDestroy}
 	if l.Serve != nil {
 		return []step{
-			write, {"killed servers", (*life).killServers}, {"practice restore", (*life).practise}, {"closed class", (*life).closeBooks},
+			write,
+			{"killed servers", (*life).killServers},
+			{"practice restore", (*life).practise},
+			{"closed class", (*life).closeBooks},
 			{"single destructions", (*life).destroyVersions},
 		}
 	}
