@@ -127,10 +127,10 @@ func TestEachSafeguardBreaksAndRecovers(t *testing.T) {
 			{g.fail, "timestamp", "timestamp schedules", "timestamp", 24}, // a shred needs a new stamp
 			{g.fail, "schedules", "schedules", "", 24},
 			{g.fail, "scrub", "scrub", "", 24},
-			{g.fail, "writes", "writes", "", 24},
-			{g.fail, "certificates", "certificates", "", 24},
 			{g.hang, "backup witness", "witness", "backup witness", 24},
 			{g.hang, "key_backup timestamp scrub schedules", "timestamp", "key_backup timestamp scrub schedules", 88},
+			{g.fail, "writes", "writes", "", 24},
+			{g.fail, "certificates", "certificates", "", 24},
 		} {
 			repairs := map[string]func(){}
 			for kind := range strings.FieldsSeq(c.kinds) {

@@ -11,6 +11,7 @@ import (
 	"syscall"
 
 	"graven/internal/fsx"
+	"graven/internal/fsx/owner"
 )
 
 var (
@@ -46,7 +47,10 @@ func (d *Disk) CopyOnWrite(folder string) (copies bool, free int64, err error) {
 }
 
 // direct reports whether this process changes names itself, not through a keeper.
-func (d *Disk) direct() bool { return d.names == Names(d.root) }
+func (d *Disk) direct() bool {
+	_, own := d.names.(owner.Folder)
+	return own
+}
 
 // MayDispose implements [fsx.Guarded].
 func (d *Disk) MayDispose() error {

@@ -102,9 +102,10 @@ type importer struct {
 	repeats    map[string]bool // the reasons for storing files again that were reported
 	deletions  deletionTally
 
-	dates     dateTally
-	memory    *memory
-	encrypted map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
+	dates         dateTally
+	memory        *memory
+	lacksMetadata bool                 // that of a folder could not be stored, which the next import must report again
+	encrypted     map[string]record.ID // the ids of the files that were stored in an encrypted class, by their keys
 }
 
 // Import writes the tree to a vault, in transactions of limited size. If ctx ends, Import commits the

@@ -135,7 +135,7 @@ func (im *importer) rememberWrites() {
 			im.memory.kept[valueEquality(v.value, plain)] = true
 		}
 	}
-	if after != nil && im.result.Failed == 0 && !im.othersWrote(after) {
+	if after != nil && im.result.Failed == 0 && !im.lacksMetadata && !im.othersWrote(after) {
 		im.memory.kept[im.metadataEquality(after)] = true
 	}
 }

@@ -229,6 +229,7 @@ func (im *importer) writeParts(u *folderUpdate) error {
 	if im.o.NoMetadata != nil {
 		if why := im.o.NoMetadata([]byte(treemeta.Key(u.stem, last+1))); why != "" {
 			im.result.Skipped++
+			im.lacksMetadata = true
 			im.say(u.base, "its modes, times and links are not recorded: "+why)
 			return nil
 		}
