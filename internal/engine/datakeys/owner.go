@@ -136,11 +136,6 @@ func (o *Owner) isGoneFor(me History) bool {
 	return continuesLog && me.sees(o.Seat, fsx.Nothing)
 }
 
-// isBesideRestore reports whether a copy was restored and adopted, and can see that the owner's folder is still there.
-func (o *Owner) isBesideRestore(me History) bool {
-	return me.Line != o.Line && me.Seat != o.Seat && (me.sees(o.Seat, fsx.Something) || me.sees(o.Seat, fsx.Twin))
-}
-
 func (o *Owner) hasGuest(me History) bool {
 	return slices.ContainsFunc(o.Guests, func(g Guest) bool { return me.Is(g.Writer) })
 }
@@ -200,9 +195,10 @@ func (o *Owner) admitGuest(me History, note Copy, q Request) (Rights, error) {
 		if o.Line == "" && !note.Foreign && note.Shredded > 0 { // the backup has those shreds already
 			guest.Shared = max(guest.Shared, note.Shredded+1)
 		}
-		// A guest keeps the owner's shreds from the backup, so a command refuses what looks like a rehearsal of an erasure.
-		// A store that may have moved, and any server, must go on saving new keys.
-		rehearses := !q.Served && me.LastShred != 0 && me.LastShred >= guest.Shared && o.isBesideRestore(me)
+		// A guest keeps the owner's shreds from the backup, so a command refuses a restore that may be rehearsing an erasure.
+		// A server, and a folder that may have moved, must go on saving new keys.
+		moved := o.Line == me.Line || o.Line == "" && me.wasCopied(note)
+		rehearses := !q.Served && !moved && me.LastShred != 0 && me.LastShred >= guest.Shared
 		if rehearses || len(o.Guests) >= maxWriters || !o.mayBeSucceededBy(me, note) {
 			return Rights{}, o.refusal()
 		}

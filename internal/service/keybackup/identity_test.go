@@ -72,8 +72,7 @@ func TestOnlyTheOriginalFolderRemovesKeys(t *testing.T) {
 				if c.original {
 					b.saveFrom(other, nil)
 				} else {
-					b.saveFrom(other, graven.ErrConflict)
-					b.expectMarks(1)
+					b.onlyAdds(other)
 					b.saveFrom(b.fixture, nil)
 					b.takeOver(other)
 				}

@@ -156,7 +156,7 @@ func TestAPracticeCopyRemovesNoKey(t *testing.T) {
 		if pending := rash.shred("ann"); !strings.Contains(pending, "another copy") || strings.Contains(pending, "destroy it") {
 			t.Errorf("the copy's report advises: %s", pending)
 		}
-		b.onlyAdds(rash)
+		b.refuses(rash)
 		guest.add("test")
 		b.saveFrom(guest, nil)
 		guest.shred("ann")
@@ -243,11 +243,9 @@ func TestABackupWithoutAnOwner(t *testing.T) {
 		b.swapOwner("")
 		practice := b.adopted()
 		practice.shred("ann")
-		b.saveFrom(practice, graven.ErrConflict)
-		b.expectMarks(0)
+		b.refuses(practice)
 		b.shred("bob")
-		b.saveFrom(b.fixture, graven.ErrConflict)
-		b.takeOver(b.fixture)
+		b.saveFrom(b.fixture, nil)
 		b.expectMarks(1)
 
 		b.swapOwner("")
