@@ -72,7 +72,11 @@ func TestOnlyTheOriginalFolderRemovesKeys(t *testing.T) {
 				if c.original {
 					b.saveFrom(other, nil)
 				} else {
-					b.onlyAdds(other)
+					if c.others == fsx.Twin { // a snapshot is no move
+						b.refuses(other)
+					} else {
+						b.onlyAdds(other)
+					}
 					b.saveFrom(b.fixture, nil)
 					b.takeOver(other)
 				}
