@@ -1,3 +1,5 @@
+//go:build unix || windows
+
 // Package owner keeps root from locking a user out of their own store.
 //
 // After [Keep], whatever root creates in a folder of the store's owner belongs to that user. That covers the store and

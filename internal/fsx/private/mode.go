@@ -6,8 +6,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-
-	"graven/internal/fsx/owner"
 )
 
 func exposed(_ string, info fs.FileInfo) fs.FileMode {
@@ -28,7 +26,5 @@ func create(dir Dir, name string) (*os.File, error) {
 func createTemp(dir, pattern string) (*os.File, error) { return os.CreateTemp(dir, pattern) }
 
 func mkdir(dir Dir, name string) error { return dir.Mkdir(name, 0o700) }
-
-func mkdirAll(path string) error { return owner.MkdirAll(path, 0o700) }
 
 func copyAccessList(*os.File, string) error { return errors.ErrUnsupported }
