@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/service/storesocket"
 	"graven/reads"
 	"graven/server/internal/access"
 )
@@ -40,7 +41,9 @@ var Roles = slices.Clone(access.Roles)
 // caller is who sends a request, by what he showed.
 type caller struct {
 	credential string // empty: nothing, or the server's own token
-	root       bool   // the server's own token
+	root       bool   // the server's own token, or the store's owner
+	owner      bool   // see access_owner.go
+	claim      string // the name that the owner gives
 	// address tells anonymous callers apart. It is zero for all others.
 	address netip.Addr
 }
@@ -51,6 +54,9 @@ var errNobody = errors.New(`the credential is unknown, revoked, expired or missi
 // identify returns the caller of a request, and the lease that ends when its credential expires. It
 // does not check permissions, but returns errNobody for a caller that has none at all.
 func (s *Server) identify(r *http.Request) (caller, *lease, error) {
+	if claim, isOwner := storesocket.Caller(r.Context()); isOwner {
+		return caller{root: true, owner: true, claim: claim}, nil, nil
+	}
 	if s.opts.Gateway != "" {
 		if credential := r.Header.Get(s.opts.Gateway); credential != "" {
 			return s.known(r.Context(), decodeIdentity(credential))
@@ -249,6 +255,9 @@ func (s *Server) desk(ctx context.Context, name string) (*desk, error) {
 	if err := s.reach(ctx, v); err != nil {
 		return nil, err
 	}
+	if err := d.who.checkClaim(v); err != nil {
+		return nil, err
+	}
 	s.position(ctx, v.View().Size())
 	rights := d.grant.rights(d.now)
 	rights.Root, rights.Public = d.who.root, s.opts.PublicLogs
@@ -271,6 +280,14 @@ func (d *desk) vault(a action, prefix []byte) (*graven.Vault, error) {
 
 // actor is the caller's name in the records that he writes.
 func (d *desk) actor() string {
+	if d.who.root {
+		return d.who.actor()
+	}
+	return d.grant.Actor
+}
+
+// reader is the caller's name in the record of its reads.
+func (d *desk) reader() string {
 	if d.who.root {
 		return admin
 	}

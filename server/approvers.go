@@ -112,7 +112,7 @@ func (s *Server) keepsApprovers(ctx context.Context, v *graven.Vault, p *proof.P
 	if p.Kind != record.KindPolicy {
 		return refusedForApprovals("a change of the authority requires enough signatures without the server's")
 	}
-	by := Grant{Actor: admin}
+	by := Grant{Actor: callerOf(ctx).actor()}
 	if !callerOf(ctx).root {
 		if by, err = s.grantOf(v, identityOf(ctx)); err != nil {
 			return err

@@ -160,11 +160,11 @@ func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *read
 	if how, _ := d.About().Reads(); how == "bounded" {
 		write = (*reads.Ledger).RecordAhead
 	}
-	r, err := write(l, ctx, d.actor(), &e)
+	r, err := write(l, ctx, d.reader(), &e)
 	if errors.Is(err, graven.ErrRemoved) || errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
 		s.ledgers.CompareAndDelete(l.Name(), l)
 		if l, err = s.readLedger(ctx, d.About().Name()); err == nil {
-			r, err = write(l, ctx, d.actor(), &e)
+			r, err = write(l, ctx, d.reader(), &e)
 		}
 	}
 	if err == nil {

@@ -163,7 +163,7 @@ func (m *meteredRead) finish(failed error) error {
 		m.release()
 	}
 	if m.err != nil && m.begun && m.bytes > 0 {
-		m.body.s.opts.Logger.Error("the read ledger lacks the end of a download", "vault", m.desk.About().Name(), "actor", m.desk.actor(), "bytes", m.bytes, "error", m.err)
+		m.body.s.opts.Logger.Error("the read ledger lacks the end of a download", "vault", m.desk.About().Name(), "actor", m.desk.reader(), "bytes", m.bytes, "error", m.err)
 	}
 	m.desk = nil
 	if failed != nil {

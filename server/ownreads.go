@@ -56,7 +56,7 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 	if _, err := d.vault(look, nil); err != nil {
 		return nil, err
 	}
-	if d.actor() == "" { // he may only look since everybody may
+	if d.reader() == "" { // he may only look since everybody may
 		return nil, errreason.NeedsGrant.Errorf("%w: you have no grant in vault %q", graven.ErrDenied, d.About().Name())
 	}
 	own, err := s.find(r.Context(), d.About().Name()+reads.Suffix)
@@ -78,7 +78,7 @@ func (s *Server) ownReads(r *http.Request) (list []ownRead, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for x, err := range reads.By(reads.View(earlier), d.actor()) {
+	for x, err := range reads.By(reads.View(earlier), d.reader()) {
 		if err != nil {
 			return nil, err
 		}

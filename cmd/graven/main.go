@@ -125,6 +125,7 @@ func rootCommand(a *cli.App) *cobra.Command {
 	}
 	retentioncmd.AddVaultCommands(a, subcommand(root, "vault"))
 	root.AddCommand(versionCommand(a), manCommand(a), manualCommand(a))
+	chooseTargets(a, root)
 	parseValues(a, root)
 	addFlagAliases(root)
 	addCompletions(a, root)

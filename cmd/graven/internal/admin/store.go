@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,16 +107,16 @@ func vaultCommand(a *cli.App) *cobra.Command {
 			if argv[0] == "" {
 				return cli.Usage("a vault needs a name")
 			}
-			if a.Conf.Server != "" {
+			if err := compareAnyVault(cmd.Context(), a); err != nil {
+				return err
+			}
+			if target.Served(a) {
 				v, err := target.CreateRemote(cmd.Context(), a, argv[0], origin)
 				if err != nil {
 					return err
 				}
 				a.Unverified("the new vault's key")
-				return welcome(a, a.Conf.Server, v)
-			}
-			if err := compareAnyVault(cmd.Context(), a); err != nil {
-				return err
+				return welcome(a, cmp.Or(a.Conf.Server, a.Conf.Store), v)
 			}
 			return target.WithStore(cmd.Context(), a, false, func(s *graven.Store) error {
 				if _, is := reads.Of(argv[0]); is {

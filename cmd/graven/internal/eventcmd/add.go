@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
 )
 
@@ -65,7 +66,7 @@ func addCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--follow requires a regular file; %s is read to its end without it", files[0])
 			}
 			ctx := cmd.Context()
-			s := &sink{app: a, patient: follow || pipes && a.Conf.Server != "", live: follow}
+			s := &sink{app: a, patient: follow || pipes && target.Served(a), live: follow}
 			return s.with(ctx, name, func() (err error) {
 				if follow {
 					return followFile(ctx, s, logNames{files[0], rotatedDir}, cursor)

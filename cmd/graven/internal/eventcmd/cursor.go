@@ -78,8 +78,8 @@ func (c *cursor) valid() bool {
 
 // recordHash returns the hash of a record of a local store, or nothing. A client of a server notices a changed history itself.
 func recordHash(v target.Ledger, seq uint64) string {
-	if _, local := v.(target.Stored); local {
-		if line, err := v.View().Record(seq); err == nil {
+	if !target.RemembersLog(v) {
+		if line, err := target.OneRecord(v.View(), seq); err == nil {
 			return hashOf(line)
 		}
 	}

@@ -61,7 +61,7 @@ func (s *sink) with(ctx context.Context, stream string, fn func() error) error {
 			}
 			return fn()
 		})
-		if err == nil || s.stream != nil || s.app.Conf.Server == "" {
+		if err == nil || s.stream != nil || !target.Served(s.app) {
 			return err
 		}
 		if err := s.await(ctx, err, &pause); err != nil {
@@ -116,7 +116,7 @@ func (s *sink) isTemporary(err error) bool {
 		return true
 	}
 	// Only a server's vault can be repaired or opened again while this command runs.
-	return s.app.Conf.Server != "" && (errors.Is(err, graven.ErrUnknown) || errors.Is(err, graven.ErrPoisoned) || errors.Is(err, graven.ErrReadOnly) ||
+	return target.Served(s.app) && (errors.Is(err, graven.ErrUnknown) || errors.Is(err, graven.ErrPoisoned) || errors.Is(err, graven.ErrReadOnly) ||
 		errors.Is(err, retention.ErrClock) || errors.Is(err, graven.ErrNoKey))
 }
 

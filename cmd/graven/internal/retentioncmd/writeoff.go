@@ -38,7 +38,7 @@ func writeOffCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("a write-off requires --reason TEXT; to see what is lost, use --dry-run")
 			}
 			return (&keyrings{a: a}).each(cmd.Context(), func(name string) error {
-				if _, isLedger := reads.Of(name); isLedger && a.Conf.Server != "" && !a.Conf.VaultGiven {
+				if _, isLedger := reads.Of(name); isLedger && target.Served(a) && !a.Conf.VaultGiven {
 					return nil // a server refuses the request for a read ledger
 				}
 				return writeOff(cmd.Context(), a.InAnyVault(name), r)
@@ -67,7 +67,7 @@ func writeOff(ctx context.Context, a *cli.App, r retention.WriteOffRequest) (err
 		})
 	}
 	var known *target.Remote
-	if a.Conf.Server == "" {
+	if !target.Served(a) {
 		err = run(true)
 	} else if known, err = target.DialIfKnown(ctx, a, a.Conf.Vault); err == nil && known != nil {
 		err = run(r.DryRun)

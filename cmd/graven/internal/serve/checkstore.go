@@ -20,7 +20,6 @@ import (
 	"graven/cmd/graven/internal/target"
 	"graven/cosign/anchors"
 	"graven/cosign/timestamps"
-	"graven/internal/fsx/osfs"
 	"graven/merkle"
 	"graven/record/stamping"
 	"graven/tlog"
@@ -31,26 +30,6 @@ type unlockedDisk struct{ graven.Disk }
 
 func (unlockedDisk) LockShared(name string) (io.Closer, error) {
 	return nil, &graven.LockedError{Name: name}
-}
-
-// storeLock is the file that the writer of a store locks.
-const storeLock = "lock"
-
-// isLocked reports whether a process is writing to a store.
-func isLocked(store string) bool {
-	disk, err := osfs.Open(store)
-	if err != nil {
-		return false
-	}
-	defer disk.Close()
-	if _, err := disk.Stat(storeLock); err != nil {
-		return false
-	}
-	lock, err := disk.LockShared(storeLock)
-	if err == nil {
-		err = lock.Close()
-	}
-	return errors.Is(err, graven.ErrLocked)
 }
 
 // vaultCheck tries the keys of vaults, and the destinations that their ledgers name.
@@ -64,7 +43,7 @@ type vaultCheck struct {
 
 func (p *preflight) tryStore(ctx context.Context) {
 	site := &machine{store: p.app.Conf.Store}
-	p.running = isLocked(site.store)
+	p.running = target.IsLocked(site.store)
 	outgoing := transportOf(site)
 	defer outgoing.CloseIdleConnections()
 	c := &vaultCheck{preflight: p, client: target.WithoutRedirects(outgoing), asked: map[string]bool{}}

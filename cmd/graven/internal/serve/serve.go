@@ -82,8 +82,8 @@ func serveCommand(a *cli.App) *cobra.Command {
 		Short: "Serve the store over HTTP",
 		Long: "Serve every vault in the store over HTTP until the process receives SIGINT or SIGTERM. The server\n" +
 			"provides a typed API (gRPC, gRPC-Web and JSON), uploads and downloads of values of any size, and\n" +
-			"each log as C2SP tlog-tiles. While it runs, other processes can read the store but cannot write to\n" +
-			"it. See \"graven manual server\".\n\n" +
+			"each log as C2SP tlog-tiles. While it runs, other processes can read the store, and the commands of\n" +
+			"the store's owner write through the server. See \"graven manual server\".\n\n" +
 			"The server's own token allows everything. Without --token-file, a token is generated and printed\n" +
 			"once at startup. Access for everyone else is stored in the vaults; see graven grant. Listening on a\n" +
 			"non-loopback address requires TLS. See \"graven manual access\".",
@@ -309,6 +309,7 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 	if address != "" {
 		said["relp"] = address
 	}
+	defer s.offerSocket(a.Conf.Store)()
 	if err := sayServed(a, said); err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -97,7 +97,7 @@ func (tenancy) Check(ctx context.Context, p *preflight) {
 	o := p.options
 	entries, err := os.ReadDir(o.tenants)
 	p.judge("tenants "+o.tenants, "it can be listed", err)
-	p.running = slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.IsDir() && isLocked(filepath.Join(o.tenants, e.Name())) })
+	p.running = slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.IsDir() && target.IsLocked(filepath.Join(o.tenants, e.Name())) })
 	settings, err := tenantSettings(p.app, o)
 	if err == nil {
 		_, err = openTenantBackups(ctx, o, settings)

@@ -44,10 +44,13 @@ const (
 
 // withSQL opens a session. parameters are for the session on a server, and a reason among them also for that here.
 func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string]string, do func(ctx context.Context, s *sqlSession) error) (err error) {
+	if want != onlyReads {
+		defer target.Choose(ctx, a)()
+	}
 	s := &sqlSession{}
 	var users func(context.Context) ([]sql.User, error)
 	on := func(l sql.Ledger) (err error) {
-		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, Users: users, ReadOnly: a.Conf.Server != "" && want != loads})
+		db, err := sql.Open(l, sql.Options{Rand: rand.Reader, Now: time.Now, Name: a.Conf.Vault, Users: users, ReadOnly: s.remote != nil && want != loads})
 		if err != nil {
 			return err
 		}
@@ -67,7 +70,7 @@ func withSQL(ctx context.Context, a *cli.App, want intent, parameters map[string
 		s.Notify = notifier(a)
 		return do(ctx, s)
 	}
-	if a.Conf.Server == "" {
+	if !target.Served(a) {
 		return target.WithVault(ctx, a, want == onlyReads, func(v *graven.Vault) error {
 			if _, isReadLedger := reads.Of(v.Name()); !isReadLedger { // its grants are in another vault
 				users = func(context.Context) ([]sql.User, error) { return target.SQLUsers(server.SQLUsers(v, v, time.Now())) }

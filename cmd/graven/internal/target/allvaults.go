@@ -48,7 +48,7 @@ func (l VaultList) Tell(a *cli.App) {
 
 // Vaults lists the vaults of the store or the server. A node of a cluster catches up first.
 func Vaults(ctx context.Context, a *cli.App) (list VaultList, err error) {
-	if a.Conf.Server != "" {
+	if Served(a) {
 		return listServed(ctx, a, askNames, "")
 	}
 	err = WithStore(ctx, a, true, func(s *graven.Store) (err error) {

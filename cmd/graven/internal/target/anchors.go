@@ -40,7 +40,7 @@ func AnchorOptions(a *cli.App) anchors.Options {
 // Anchors returns the administration of the chosen vault's anchors, with the errors of a local store. A store is open only
 // for the moments in which it is read or written. timeout is for the other log of a local store; 0 is the default.
 func Anchors(ctx context.Context, a *cli.App, readOnly bool, timeout time.Duration) (anchoring.Manager, error) {
-	if a.Conf.Server != "" {
+	if Served(a) {
 		r, err := Dial(ctx, a)
 		if err != nil {
 			return nil, err

@@ -11,7 +11,7 @@ import (
 
 // knowsKey reports whether [Dial] has a verifier key for the chosen vault of the server, or may take the server's.
 func knowsKey(a *cli.App) bool {
-	if a.Conf.LogKey != "" || a.Conf.TrustFirstKey {
+	if a.Conf.LogKey != "" || a.Conf.TrustFirstKey || overSocket(a) {
 		return true
 	}
 	dir, err := stateDir(a)
@@ -40,13 +40,31 @@ func dialAnyKey(ctx context.Context, a *cli.App) (*Remote, error) {
 	if err != nil {
 		return nil, err
 	}
+	return trustReported(ctx, a, o)
+}
+
+// trustReported returns a vault under the key that its server reports. It has no checkpoint yet.
+func trustReported(ctx context.Context, a *cli.App, o client.Options) (r *Remote, err error) {
 	if o.VKey, err = reportedKey(ctx, a, o); err != nil {
 		return nil, err
 	}
-	r := &Remote{App: a, ctx: ctx}
+	r = &Remote{App: a, ctx: ctx}
+	o.HTTP = r.signing(o)
 	if r.api, r.desk, err = client.Raw(o); err != nil {
 		return nil, cli.Usage("%w", err)
 	}
 	r.Client, err = client.New(o)
 	return r, err
+}
+
+// dialOwn is [Dial] for the store's own server.
+func dialOwn(ctx context.Context, a *cli.App) (*Remote, error) {
+	if err := CompareStore(ctx, a); err != nil {
+		return nil, err
+	}
+	r, err := trustReported(ctx, a, socketOptions(a))
+	if err != nil {
+		return nil, err
+	}
+	return r, r.Refresh(ctx)
 }

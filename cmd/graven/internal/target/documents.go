@@ -53,14 +53,14 @@ func WithDocumentsOfAnyKey(ctx context.Context, a *cli.App, readOnly bool, fn fu
 // WithDocumentsToEnact is [WithDocuments] for applying a proposal. A read ledger accepts a change of its authority, so
 // that its keys can move to a device. Through a server, readOnly only skips the refusal of read ledgers.
 func WithDocumentsToEnact(ctx context.Context, a *cli.App, p *proof.Proposal, fn func(Documents) error) error {
-	if a.Conf.Server == "" && p.Kind == record.KindAuthority && refuseReadLedger(a) != nil {
+	if !Served(a) && p.Kind == record.KindAuthority && refuseReadLedger(a) != nil {
 		return WithStore(ctx, a, false, inVault(ctx, a, false, func(v *graven.Vault) error { return fn(storedDocuments{v}) }))
 	}
-	return withDocuments(ctx, a, a.Conf.Server != "" && p.Kind == record.KindAuthority, Dial, fn)
+	return withDocuments(ctx, a, Served(a) && p.Kind == record.KindAuthority, Dial, fn)
 }
 
 func withDocuments(ctx context.Context, a *cli.App, readOnly bool, dial func(context.Context, *cli.App) (*Remote, error), fn func(Documents) error) error {
-	if a.Conf.Server == "" {
+	if !Served(a) {
 		return WithVault(ctx, a, readOnly, func(v *graven.Vault) error { return fn(storedDocuments{v}) })
 	}
 	if err := refuseReadLedger(a); err != nil && !readOnly {

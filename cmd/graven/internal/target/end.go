@@ -41,7 +41,7 @@ func Closing(ctx context.Context, v Ledger) *record.Policy {
 
 // End says whether the chosen vault is closed. removed says that only its tombstone is left.
 func End(ctx context.Context, a *cli.App) (end *retention.End, removed bool, err error) {
-	if a.Conf.Server == "" {
+	if !Served(a) {
 		err = WithStore(ctx, a, true, func(s *graven.Store) (err error) {
 			if end, err = s.Tombstone(a.Conf.Vault); end != nil || err != nil {
 				removed = true
@@ -77,7 +77,7 @@ func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, pre
 		}
 		return err
 	}
-	if a.Conf.Server == "" {
+	if !Served(a) {
 		err = WithStore(ctx, a, q.DryRun, func(s *graven.Store) error {
 			err := inVault(ctx, a, q.DryRun, func(v *graven.Vault) error { return begin(Stored{v, a}) })(s)
 			if err == nil || errors.Is(err, graven.ErrRemoved) {

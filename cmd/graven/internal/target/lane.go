@@ -29,7 +29,7 @@ func limitToOwnLog(a *cli.App, v *graven.Vault, readOnly bool) error {
 
 // WithKeyValues is [WithLedger] for commands that read and write keys. In a lane they see home and the lane's writes.
 func WithKeyValues(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledger) error) error {
-	if a.Conf.Server != "" {
+	if Served(a) {
 		return WithLedger(ctx, a, readOnly, fn)
 	}
 	return WithLaneOrVault(ctx, a, readOnly, func(l *lanes.Lane) error {

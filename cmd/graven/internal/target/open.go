@@ -133,7 +133,10 @@ func inVault(ctx context.Context, a *cli.App, readOnly bool, fn func(*graven.Vau
 
 // WithLedger runs fn with the chosen vault, be it of the store or of a server.
 func WithLedger(ctx context.Context, a *cli.App, readOnly bool, fn func(Ledger) error) error {
-	if a.Conf.Server != "" {
+	if Served(a) {
+		if err := refuseReadLedger(a); err != nil && overSocket(a) {
+			return err
+		}
 		r, err := Dial(ctx, a)
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -47,6 +48,9 @@ const patience = 3 * time.Second
 
 // Options are how the server is reached.
 func Options(a *cli.App) (o client.Options, err error) {
+	if overSocket(a) {
+		return socketOptions(a), nil
+	}
 	// A variable that was filled from a file may have kept its byte order mark or carriage return.
 	o = client.Options{URL: a.Conf.Server, Vault: a.Conf.Vault, Token: strings.TrimSpace(strings.TrimPrefix(a.Conf.Env.Get("GRAVEN_TOKEN"), "\ufeff")), Patience: patience}
 	if a.Conf.TokenFile != "" {
@@ -81,7 +85,7 @@ func Options(a *cli.App) (o client.Options, err error) {
 // writeOptions is [Options] for a write without a verifying client. The server compares its log with the saved checkpoint.
 func writeOptions(a *cli.App) (client.Options, error) {
 	o, err := Options(a)
-	if dir, homeless := stateDir(a); homeless == nil {
+	if dir, homeless := stateDir(a); homeless == nil && !overSocket(a) {
 		o.State = filepath.Join(dir, keptCheckpoint)
 	}
 	return o, err
@@ -127,6 +131,9 @@ func StateHome(a *cli.App) (string, error) {
 
 // Dial reaches the vault of the server.
 func Dial(ctx context.Context, a *cli.App) (*Remote, error) {
+	if overSocket(a) {
+		return dialOwn(ctx, a)
+	}
 	o, err := Options(a)
 	if err != nil {
 		return nil, err
@@ -242,7 +249,7 @@ func reportedKey(ctx context.Context, a *cli.App, o client.Options) (string, err
 			return "", Answered(err)
 		}
 	}
-	return "", fmt.Errorf("vault %q: %w: %s does not list it yet; try again", a.Conf.Vault, graven.ErrBusy, a.Conf.Server)
+	return "", fmt.Errorf("vault %q: %w: %s does not list it yet; try again", a.Conf.Vault, graven.ErrBusy, cmp.Or(a.Conf.Server, "the server"))
 }
 
 // CreateRemote makes a vault on the server. Its key is what the server says.
@@ -362,7 +369,7 @@ func proxyAnswered(page *proxy.Error) error {
 
 // AskNode asks the node of --server about its cluster.
 func AskNode(ctx context.Context, a *cli.App, method, path string, body []byte, answer any) error {
-	if a.Conf.Server == "" {
+	if !Served(a) {
 		return cli.Usage("--server is required: give the URL of a running cluster node, such as http://localhost:7410")
 	}
 	o, err := writeOptions(a)

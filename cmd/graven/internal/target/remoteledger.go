@@ -85,7 +85,7 @@ func (t *remoteTx) RequireUnchanged(from, to []byte, since uint64) {
 
 // Begin implements [Ledger].
 func (r *Remote) Begin(id string, f Filing) (Transaction, error) {
-	if r.App.Conf.Actor != "" && r.App.Conf.Sign == "" {
+	if r.App.Conf.Actor != "" && r.App.Conf.Sign == "" && !overSocket(r.App) {
 		return nil, cli.Usage("with --server, --actor and --sign work only together; give both, or omit them to record the actor that the token or certificate was granted to")
 	}
 	if _, _, err := r.signer(); err != nil {

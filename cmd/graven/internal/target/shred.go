@@ -10,7 +10,7 @@ import (
 
 // WithOtherVaults is [WithLedger] for a shred. others is nil with a server, which searches its vaults by itself.
 func WithOtherVaults(ctx context.Context, a *cli.App, readOnly bool, fn func(v Ledger, others *othervaults.Search) error) error {
-	if a.Conf.Server != "" {
+	if Served(a) {
 		return WithLedger(ctx, a, readOnly, func(v Ledger) error { return fn(v, nil) })
 	}
 	return withVaultAndStore(ctx, a, readOnly, func(s *graven.Store, v *graven.Vault) error {

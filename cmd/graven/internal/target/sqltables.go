@@ -47,7 +47,11 @@ func (r *Remote) SQLTables(ctx context.Context) (*ingest.DB, error) {
 
 // SQLOptions is [Options] for SQL that writes. The server builds those transactions, so the caller cannot sign them.
 func SQLOptions(a *cli.App) (client.Options, error) {
-	if a.Conf.Actor != "" || a.Conf.Sign != "" {
+	if overSocket(a) && a.Conf.Sign != "" {
+		return client.Options{}, cli.WithHint(fmt.Errorf("store %s: %w: its server cannot sign SQL with --sign", a.Conf.Store, graven.ErrLocked),
+			"Stop the server, and run the command again.")
+	}
+	if !overSocket(a) && (a.Conf.Actor != "" || a.Conf.Sign != "") {
 		return client.Options{}, cli.Usage("for SQL, --actor and --sign work only with --store; omit them with --server, which records the actor that the token or certificate was granted to")
 	}
 	return writeOptions(a)

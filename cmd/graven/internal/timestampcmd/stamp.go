@@ -30,7 +30,7 @@ func nowCommand(a *cli.App) *cobra.Command {
 				return cli.Usage("--timeout %v: expected more than 0", timeout)
 			}
 			stamp := target.StampStore
-			if a.Conf.Server != "" {
+			if target.Served(a) {
 				stamp = stampServer
 			}
 			report, err := stamp(cmd.Context(), a, timeout)
@@ -115,7 +115,7 @@ const longRenewal = 2 * time.Second
 
 func renew(ctx context.Context, a *cli.App, request stamping.RenewRequest) error {
 	return target.WithLedger(ctx, a, false, func(v target.Ledger) error {
-		bar, start, told := a.NewProgress(""), time.Now(), a.Conf.Server != ""
+		bar, start, told := a.NewProgress(""), time.Now(), target.Served(a)
 		report, err := v.Timestamps().Renew(ctx, request, func(p stamping.Progress) {
 			if !told && time.Since(start) > longRenewal {
 				told = true

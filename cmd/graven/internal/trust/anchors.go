@@ -119,7 +119,7 @@ func (s *anchorFlags) run(ctx context.Context, a *cli.App) error {
 	if err := setAnchoring(ctx, a, m, &settings, s.reason); err != nil {
 		return err
 	}
-	if a.Conf.Server == "" {
+	if !target.Served(a) {
 		a.Talk("graven serve anchors new records every %v. Without a server, run: graven anchor now", settings.Every())
 	}
 	return nil

@@ -101,9 +101,12 @@ func setWitnesses(ctx context.Context, a *cli.App, change cosign.Change, propose
 			return proposed(ctx, a, p, propose)
 		})
 	}
-	if a.Conf.Server != "" {
+	if target.Served(a) {
 		body, err := json.Marshal(change)
 		if err != nil {
+			return err
+		}
+		if err := target.CompareStore(ctx, a); err != nil {
 			return err
 		}
 		return adviseOnRefusal(askWitnesses(ctx, a, http.MethodPut, body))

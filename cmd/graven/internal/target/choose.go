@@ -1,0 +1,105 @@
+package target
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"time"
+
+	"graven"
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/fsx/osfs"
+	"graven/internal/service/storesocket"
+)
+
+const (
+	// storeLock is the file that a writer of the store has locked.
+	storeLock = "lock"
+	// While another process has the store, a command looks for the socket at this interval, and for this long.
+	lookEvery, lookFor = 20 * time.Millisecond, time.Second
+)
+
+// Served reports whether the command works through a server: that of --server, or the store's own after [Choose].
+func Served(a *cli.App) bool { return a.Conf.Server != "" || a.Conf.Socket != nil }
+
+// overSocket reports whether that server is the store's own.
+func overSocket(a *cli.App) bool { return a.Conf.Server == "" && a.Conf.Socket != nil }
+
+// RemembersLog reports whether v compares the log with a checkpoint that an earlier command has saved.
+func RemembersLog(v Ledger) bool {
+	r, remote := v.(*Remote)
+	return remote && !overSocket(r.App)
+}
+
+// Choose decides how a command that is going to write reaches the store: through its server if one runs, and otherwise
+// through its files. Commands that only read need no choice, because they can always use the files.
+//
+// The caller must call end when the command is done. The next command then finds what this one has written.
+func Choose(ctx context.Context, a *cli.App) (end func()) {
+	if Served(a) {
+		return func() {}
+	}
+	socket := awaitSocket(ctx, a)
+	if socket == nil {
+		return func() {}
+	}
+	a.Conf.Socket = socket
+	return func() {
+		defer socket.Close()
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		if err := socket.Publish(last); err != nil && IsLocked(a.Conf.Store) { // a server that has ended has published
+			a.Talk("note: commands that read the store may not see the newest writes yet: %s", cli.OneLine(err.Error()))
+		}
+	}
+}
+
+// awaitSocket returns nil unless a server has the store. It waits a moment, because the holder of the lock may be a
+// server that is starting.
+func awaitSocket(ctx context.Context, a *cli.App) *storesocket.Client {
+	actor := a.Conf.Actor
+	if a.Conf.Sign != "" { // each request names the signer
+		actor = ""
+	}
+	for left := min(a.Conf.LockWait, lookFor); IsLocked(a.Conf.Store); left -= lookEvery {
+		if socket, err := storesocket.Find(ctx, a.Conf.Store, actor); err == nil {
+			return socket
+		}
+		if left <= 0 {
+			break
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(lookEvery):
+		}
+	}
+	return nil
+}
+
+// IsLocked reports whether another process has the store open for writing.
+func IsLocked(store string) bool {
+	disk, err := osfs.Open(store)
+	if err != nil {
+		return false
+	}
+	defer disk.Close()
+	if _, err := disk.Stat(storeLock); err != nil {
+		return false
+	}
+	lock, err := disk.LockShared(storeLock)
+	if err == nil {
+		err = lock.Close()
+	}
+	return errors.Is(err, graven.ErrLocked)
+}
+
+// socketOptions are [Options] for the store's own server. The owner trusts it as far as the store's files, so no key and
+// no checkpoint is saved.
+func socketOptions(a *cli.App) client.Options {
+	return client.Options{
+		URL: storesocket.URL, Vault: a.Conf.Vault, Patience: patience, TrustErasures: true,
+		HTTP: &http.Client{Transport: roundTripper{a.Conf.Socket, a}},
+	}
+}

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
+)
+
+// writers are the commands that write to a vault, and can do so through a server. The command sql decides by its
+// statements. TestThreeWays fails for a command that is missing here.
+const writers = "put, append, delete, apply, capture, import, ingest, load, fetch, events add, events set, " +
+	"retention set, retention bind, retention unbind, retention approvers, retention approve, retention extend, " +
+	"retention event, retention confirm-clock, hold place, hold release, hold confirm, shred, dispose, keyring write-off, " +
+	"timestamp set, timestamp off, timestamp now, timestamp renew, anchor set, anchor off, anchor now, " +
+	"grant, grant revoke, snapshot make, snapshot drop, key rotate, policy set, authority propose, authority apply, " +
+	"witnesses set, witnesses clear, vault create, vault close, vault remove"
+
+// chooseTargets lets each writer go through the store's server, if one runs.
+func chooseTargets(a *cli.App, cmd *cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		chooseTargets(a, sub)
+	}
+	if !slices.Contains(strings.Split(writers, ", "), commandName(cmd)) {
+		return
+	}
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, argv []string) error {
+		if !onlyLooks(cmd) {
+			defer target.Choose(cmd.Context(), a)()
+		}
+		return run(cmd, argv)
+	}
+}
+
+// onlyLooks reports whether the flags of a writer make it read the store's files and no more.
+func onlyLooks(cmd *cobra.Command) bool {
+	isSet := func(name string) bool {
+		f := cmd.Flags().Lookup(name)
+		return f != nil && f.Value.String() != f.DefValue
+	}
+	switch commandName(cmd) {
+	case "authority propose":
+		return !isSet("new-keys")
+	case "vault close": // it opens the vault for writing in any case
+		return false
+	}
+	return isSet("dry-run") || isSet("propose") || isSet("compare")
+}
