@@ -22,7 +22,10 @@ import (
 )
 
 // lacking are the answers of a kernel that does not have what an attack is about.
-var lacking = map[syscall.Errno]bool{syscall.ENOSYS: true, syscall.EAFNOSUPPORT: true, syscall.EPROTONOSUPPORT: true, syscall.EOPNOTSUPP: true}
+var lacking = map[syscall.Errno]bool{
+	syscall.ENOSYS: true, syscall.EAFNOSUPPORT: true, syscall.EPROTONOSUPPORT: true, syscall.EOPNOTSUPP: true,
+	syscall.ENOPROTOOPT: true, // with net.mptcp.enabled=0
+}
 
 // refused are the answers that mean: you may not.
 var refused = map[syscall.Errno]bool{syscall.EPERM: true, syscall.EACCES: true, syscall.EXDEV: true}
