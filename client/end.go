@@ -49,6 +49,9 @@ func (c *Client) RemoveVault(ctx context.Context, q retention.RemoveRequest) (*r
 	if err := c.callJSON(ctx, http.MethodPut, "/retention/"+c.vault+"/removal", body, report); err != nil {
 		return nil, err
 	}
+	if q.SourceLost && report.Mirror && report.Closed == 0 { // there is no record to prove
+		return report, nil
+	}
 	if err := c.verifyEnd(&report.End); err != nil {
 		return nil, err
 	}

@@ -30,8 +30,8 @@ func (l *retentionService) endRoute() routes.Route {
 
 func (l *retentionService) removalRoute() routes.Route {
 	return routes.Route{
-		Pattern: "PUT /retention/{vault}/removal", Handler: answerJSON(l.putRemoval), Does: "Removes a closed vault that no period, lock or hold covers. The body is {reason, dryRun}. Returns the fields of GET /retention/{vault}/end, and {dryRun, earlier, remains, warnings}. The request is safe to repeat. Requires the server's own token, and an approval if shreds do.",
-		Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"reason", "dryrun"}, Status: "200", Gives: anyJSON,
+		Pattern: "PUT /retention/{vault}/removal", Handler: answerJSON(l.putRemoval), Does: "Removes a closed vault that no period, lock or hold covers. The body is {reason, dryRun, sourceLost}; sourceLost allows a mirror that is not closed. Returns the fields of GET /retention/{vault}/end, and {dryRun, earlier, remains, warnings}. The request is safe to repeat. Requires the server's own token, and an approval if shreds do.",
+		Body: anyJSON, Use: routes.SmallJSON, Fields: []string{"reason", "dryrun", "sourcelost"}, Status: "200", Gives: anyJSON,
 	}
 }
 

@@ -92,6 +92,7 @@ var unseenFlags = map[string]string{
 	"keyring backup take-over":     "needs the backup of another copy",
 	"keyring write-off actor":      "needs a lost key",
 	"keyring write-off sign":       "needs a lost key",
+	"vault remove source-lost":     "needs a mirror",
 	"vault remove actor":           "is in a log that is deleted",
 	"vault remove tsa-credentials": "needs a vault with an authority",
 	"dispose actor":                "needs a block that can be freed",

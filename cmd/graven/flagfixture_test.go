@@ -136,11 +136,8 @@ func copyPrivately(to, from string) {
 // varying matches what differs between two runs: times, ports, hashes, keys and ids.
 var varying = regexp.MustCompile(`\d{4}-\d\d-\d\d[T ][\d:.]+Z?|127\.0\.0\.1(:|%3A)\d+|[A-Za-z0-9+/_=-]{22,}|[0-9a-f]{8,}|"size":\d+|[\d.]+ ?(KiB|[µm]?s)\b`)
 
-// outcome runs a command on a copy of the fixture, and describes all that it did.
-func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...string) string {
-	dir, err := os.MkdirTemp("", "flags") // short enough for a socket
-	cli.Must(err)
-	defer os.RemoveAll(dir)
+// prepare copies into dir what a command needs of the fixture, and completes its sample.
+func (f flagFixture) prepare(t *testing.T, dir, name, mode, sample string, flags []string) string {
 	for _, needed := range regexp.MustCompile(`\$D/([\w.]+)`).FindAllStringSubmatch("$D/store $D/log.vkey "+sample+" "+strings.Join(flags, " "), -1) {
 		if _, err := os.Stat(filepath.Join(string(f), needed[1])); err == nil {
 			copyPrivately(filepath.Join(dir, needed[1]), filepath.Join(string(f), needed[1]))
@@ -180,6 +177,15 @@ func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...s
 		copyPrivately(filepath.Join(dir, "store"), filepath.Join(string(f), "merged"))
 		sample = strings.Replace(sample, "$CONFLICT", string(readFile(t, filepath.Join(string(f), "conflict"))), 1)
 	}
+	return sample
+}
+
+// outcome runs a command on a copy of the fixture, and describes all that it did.
+func (f flagFixture) outcome(t *testing.T, name, mode, sample string, flags ...string) string {
+	dir, err := os.MkdirTemp("", "flags") // short enough for a socket
+	cli.Must(err)
+	defer os.RemoveAll(dir)
+	sample = f.prepare(t, dir, name, mode, sample, flags)
 	setEnv(t, "GRAVEN_STORE", filepath.Join(dir, "store"))
 	setEnv(t, "XDG_STATE_HOME", filepath.Join(dir, "state"))
 	setEnv(t, "GRAVEN_TOKEN", fixtureToken)

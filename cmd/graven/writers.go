@@ -45,8 +45,8 @@ func onlyLooks(cmd *cobra.Command) bool {
 	switch commandName(cmd) {
 	case "authority propose":
 		return !isSet("new-keys")
-	case "vault close": // it opens the vault for writing in any case
-		return false
+	case "witnesses set", "witnesses clear":
+		return isSet("propose")
 	}
-	return isSet("dry-run") || isSet("propose") || isSet("compare")
+	return isSet("dry-run") || isSet("compare")
 }

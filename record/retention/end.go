@@ -6,7 +6,8 @@ import "context"
 type End struct {
 	Vault string `json:"vault"`
 	ID    string `json:"id"`
-	// Closed is the record that closed the vault, or 0 if the vault is open. All later fields are then empty.
+	// Closed is the record that closed the vault, or 0 if the vault is open. All later fields are then empty, except for
+	// Mirror and Checkpoint after a removal with [RemoveRequest.SourceLost].
 	Closed uint64 `json:"closed"`
 	// Successor is the verifier key of the log that continues the vault, or empty.
 	Successor string `json:"successor,omitempty"`
@@ -30,6 +31,9 @@ type RemoveRequest struct {
 	Change
 	// DryRun only finds out whether the vault could be removed now.
 	DryRun bool `json:"dryRun,omitempty"`
+	// SourceLost allows the removal of a mirror that is not closed, because its source can no longer close it. Periods,
+	// locks, holds and approvals apply as always. A cluster refuses it.
+	SourceLost bool `json:"sourceLost,omitempty"`
 	// Archive brings the vault's archive up to date, so that the bucket learns of released holds while it still can. done
 	// is false if this process does not archive the vault. It may be nil.
 	Archive func(ctx context.Context, vault string) (done bool, err error) `json:"-"`

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"graven/internal/format/errreason"
+	"graven/internal/fsx/owner"
 	"graven/internal/fsx/private"
 	"graven/internal/util/durable"
 )
@@ -61,7 +62,11 @@ func fileError(err error) error {
 func createKey(dir string) ([]byte, error) {
 	key := make([]byte, keyBytes)
 	rand.Read(key)
-	if err := durable.WriteFiles(dir, map[string][]byte{FileName: fmt.Appendf(nil, "%s%x\n", filePrefix, key)}, nil); err != nil {
+	toOwner := func(f *os.File, _ string) error {
+		owner.Give(f)
+		return nil
+	}
+	if err := durable.WriteFiles(dir, map[string][]byte{FileName: fmt.Appendf(nil, "%s%x\n", filePrefix, key)}, toOwner); err != nil {
 		_ = os.Remove(filepath.Join(dir, FileName)) // it may not be durable, so nobody must use it
 		return nil, fileError(err)
 	}

@@ -69,13 +69,18 @@ func (v *Vault) Removal(by retention.Change) (*Tx, error) {
 	if end.Closed == 0 {
 		return nil, errreason.VaultOpen.Errorf("vault %q: %w: only a closed vault can be removed", v.ledger.Name, base.ErrDenied)
 	}
+	return v.RemovalAfter(end.Closed, by)
+}
+
+// RemovalAfter is [Vault.Removal] as if record closed had closed the vault. Unless it has, the result can only be judged.
+func (v *Vault) RemovalAfter(closed uint64, by retention.Change) (*Tx, error) {
 	note, err := retain.Note{Reason: by.Reason}.Encode()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", base.ErrInvalid, err)
 	}
-	tx := &Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign, retention: w.Policy().Retains()}
+	tx := &Tx{Actor: by.Actor, ID: by.ID, Sign: by.Sign, retention: v.View().Policy().Retains()}
 	tx.In(record.SpaceSystem)
-	tx.Put([]byte(ending.RemovedKey(end.Closed)), Bytes(note), PutOptions{Type: "application/json"})
+	tx.Put([]byte(ending.RemovedKey(closed)), Bytes(note), PutOptions{Type: "application/json"})
 	return tx, nil
 }
 

@@ -64,6 +64,16 @@ func (f Folder) OpenFile(name string, flag int, perm fs.FileMode) (*os.File, err
 	return file, err
 }
 
+// Give does for a file what [Folder.OpenFile] does. The caller must have created it, under the name that it has.
+func Give(file *os.File) {
+	if root, err := os.OpenRoot(filepath.Dir(file.Name())); err == nil {
+		defer root.Close()
+		if f := In(root); f.uid != 0 {
+			_ = file.Chown(f.uid, f.gid)
+		}
+	}
+}
+
 // Mkdir is [os.Root.Mkdir].
 func (f Folder) Mkdir(name string, perm fs.FileMode) error {
 	if err := f.Root.Mkdir(name, perm); err != nil || f.uid == 0 {

@@ -79,7 +79,7 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 		report.Warnings = append(report.Warnings, retentionadmin.HoldWarnings(v.View())...)
 	}
 	if markers.Removed == 0 {
-		tx, err := v.Removal(r.Change)
+		tx, err := removalOf(s, v, markers.Closed, r)
 		if err == nil {
 			err = checkHoldsKnown(v)
 		}
@@ -112,7 +112,24 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 	}
 	report.End = *end
 	report.Mirror = v.Mirror() != ""
+	if end.Closed == 0 {
+		report.Checkpoint = string(v.View().Note())
+		report.Warnings = append(report.Warnings, "the source was never closed; if it is lost, this mirror may be the last copy of its records")
+	}
 	return report, nil
+}
+
+// removalOf returns the transaction to commit or to judge. closed is the record of the closing, or 0.
+func removalOf(s *store.Store, v *vault.Vault, closed uint64, r retention.RemoveRequest) (*vault.Tx, error) {
+	switch name := v.Ledger().Name; {
+	case r.SourceLost && v.Mirror() == "":
+		return nil, fmt.Errorf("vault %q: %w: it is no mirror, so it has no source that could be lost", name, base.ErrInvalid)
+	case !r.SourceLost || closed != 0:
+		return v.Removal(r.Change)
+	case s.InCluster(): // each node judges its own copy, and would keep an open one
+		return nil, fmt.Errorf("vault %q: %w: a cluster removes a mirror only after its source was closed", name, base.ErrUnsupported)
+	}
+	return v.RemovalAfter(v.View().Size(), r.Change)
 }
 
 // hostObjects returns a warning if the host would refuse the removal, as a tenant's keeper does without its operator.

@@ -10,6 +10,9 @@ import (
 
 // ClosingText describes the closing of a vault.
 func ClosingText(seq uint64, successor string) string {
+	if seq == 0 {
+		return "never closed"
+	}
 	if successor == "" {
 		return fmt.Sprintf("closed at record %d, no successor", seq)
 	}
@@ -24,7 +27,7 @@ func endHint(err error, vault string) (hint string, is bool) {
 	case deniedFor(err, errreason.VaultClosed):
 		return "Nothing was written. To see which vault continues this one, run: graven policy --vault " + vault, true
 	case deniedFor(err, errreason.VaultOpen) && errors.Is(err, errreason.Mirror):
-		return `Nothing was changed. Run "graven vault close" at the source, and then "graven sync".`, true
+		return `Nothing was changed. Run "graven vault close" at the source, and then "graven sync". If the source is lost, add --source-lost.`, true
 	case deniedFor(err, errreason.VaultOpen):
 		return "Nothing was changed. Closing cannot be undone, and a successor cannot be named later. To close it, run: graven vault close " + vault +
 			" --successor @FILE, or leave out --successor if no vault continues it.", true

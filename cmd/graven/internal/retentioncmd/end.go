@@ -70,6 +70,8 @@ func closeVault(ctx context.Context, a *cli.App, o closeOptions) (err error) {
 	switch {
 	case err != nil:
 		return err
+	case removed && end.Closed == 0:
+		return fmt.Errorf("vault %q: %w", end.Vault, graven.ErrRemoved)
 	case end.Closed == 0:
 		if err := enactClosing(ctx, a, o); err != nil || o.propose != "" {
 			return err
@@ -125,14 +127,15 @@ func closingText(end *retention.End) string { return cli.ClosingText(end.Closed,
 func removeCommand(a *cli.App) *cobra.Command {
 	var r retention.RemoveRequest
 	cmd := &cobra.Command{
-		Use:   "remove NAME [--dry-run] [--reason TEXT]",
+		Use:   "remove NAME [--dry-run] [--source-lost] [--reason TEXT]",
 		Short: "Delete a closed vault with its keys",
 		Long: "Delete a closed vault: its log, its values, its data keys and its signing keys. This cannot be undone.\n" +
 			"A tombstone stays in removed/NAME in the store, with the last checkpoint and the proofs of the closing\n" +
 			"and the removal. The name cannot be used again.\n\n" +
 			"If a retention period, an object lock or a legal hold covers anything, nothing is deleted and the exit\n" +
 			"code is 4. If shreds require an approval, so does a removal. With --server it requires the server's\n" +
-			"own token. A mirror can be removed if its own records show that the vault is closed and not covered.\n\n" +
+			"own token. A mirror can be removed if its own records show that the vault is closed and not covered.\n" +
+			"--source-lost removes the mirror of a lost device, which can no longer close it.\n\n" +
 			"Backups, archives, key backups, mirrors and the read ledger are not deleted; the report lists them. If\n" +
 			"the command is interrupted, run it again.",
 		Example: "  graven vault remove books-2021 --dry-run\n  graven vault remove books-2021 --reason 'ten years have passed'",
@@ -150,6 +153,7 @@ func removeCommand(a *cli.App) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&r.DryRun, "dry-run", false, "find out whether the vault could be removed now, and change nothing")
+	cmd.Flags().BoolVar(&r.SourceLost, "source-lost", false, "remove a mirror that is not closed; periods, locks and holds still keep it")
 	reasonFlag(cmd, &r.Reason)
 	return cmd
 }

@@ -87,15 +87,19 @@ func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, pre
 		})
 		return report, err
 	}
-	r, err := Dial(ctx, a)
-	if err == nil {
-		err = begin(r)
-	}
-	if err == nil {
-		report, err = answeredResult(r.Client.RemoveVault(ctx, q))
-	}
-	if !saysRemoved(err) {
-		return report, err
+	if !q.SourceLost { // otherwise there is nothing to sign or to prove
+		r, err := Dial(ctx, a)
+		if err == nil {
+			err = begin(r)
+		}
+		if err == nil {
+			report, err = answeredResult(r.Client.RemoveVault(ctx, q))
+		}
+		if !saysRemoved(err) {
+			return report, err
+		}
+	} else if err := CompareStore(ctx, a); err != nil {
+		return nil, err
 	}
 	body, err := json.Marshal(q)
 	if err != nil {
