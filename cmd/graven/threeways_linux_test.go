@@ -228,6 +228,7 @@ func newest(log string) string { return log[:min(len(log), 1200)] }
 func newOwnedStore(t *testing.T) ownedFolder {
 	f := ownedFolder{t, folderForAll(t), programForAll(t)}
 	cli.Must(os.WriteFile(filepath.Join(f.dir, "value"), []byte("one\n"), 0o644))
+	cli.Must(os.WriteFile(filepath.Join(f.dir, "secret"), []byte(fixtureToken), 0o600))
 	f.giveToOwner()
 	f.ok("init")
 	return f
@@ -298,6 +299,12 @@ func TestSocketKeepsTheServersRules(t *testing.T) {
 	f.ok("sql", "CREATE TABLE t (id int PRIMARY KEY); SELECT * FROM t", "--actor", "bob")
 	if reads := f.ok("reads"); !strings.Contains(reads, "admin") || strings.Contains(reads, "bob") {
 		t.Errorf("reads through the socket are not recorded as those of the server's own token:\n%s", reads)
+	}
+
+	for _, line := range []string{"vault create new --passphrase-file secret", "key rotate --passphrase-file secret", "retention set c --encrypt --master-key-file secret"} {
+		if code, _, stderr := f.run(ownerUser, strings.Fields(line)...); code != cli.ExitUnavailable || !strings.Contains(stderr, "was not given a") {
+			t.Errorf("%s makes unprotected keys: exit code %d: %s", line, code, stderr)
+		}
 	}
 
 	server.Kill() // its note stays

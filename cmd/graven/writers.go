@@ -32,21 +32,33 @@ func chooseTargets(a *cli.App, cmd *cobra.Command) {
 		if !onlyLooks(cmd) {
 			defer target.Choose(cmd.Context(), a)()
 		}
+		if makesKeys(cmd) {
+			if err := target.CheckProtections(a); err != nil {
+				return err
+			}
+		}
 		return run(cmd, argv)
 	}
 }
 
+func isSet(cmd *cobra.Command, flag string) bool {
+	f := cmd.Flags().Lookup(flag)
+	return f != nil && f.Value.String() != f.DefValue
+}
+
+// makesKeys reports whether a writer may create signing keys or a keyring.
+func makesKeys(cmd *cobra.Command) bool {
+	name := commandName(cmd)
+	return name == "vault create" || name == "key rotate" || isSet(cmd, "new-keys") || isSet(cmd, "encrypt")
+}
+
 // onlyLooks reports whether the flags of a writer make it read the store's files and no more.
 func onlyLooks(cmd *cobra.Command) bool {
-	isSet := func(name string) bool {
-		f := cmd.Flags().Lookup(name)
-		return f != nil && f.Value.String() != f.DefValue
-	}
 	switch commandName(cmd) {
 	case "authority propose":
-		return !isSet("new-keys")
+		return !isSet(cmd, "new-keys")
 	case "witnesses set", "witnesses clear":
-		return isSet("propose")
+		return isSet(cmd, "propose")
 	}
-	return isSet("dry-run") || isSet("compare")
+	return isSet(cmd, "dry-run") || isSet(cmd, "compare")
 }

@@ -66,6 +66,15 @@ func (c *Client) RoundTrip(r *http.Request) (*http.Response, error) {
 	return c.transport.RoundTrip(r)
 }
 
+// Protections returns the names of what the server protects new keys with, such as a passphrase.
+func (c *Client) Protections() ([]string, error) {
+	n, _, err := readNote(c.store)
+	if err != nil {
+		return nil, unreachable(err)
+	}
+	return n.Protections, nil
+}
+
 // Publish waits until commands that read the store's files see all that the server has acknowledged. Otherwise they
 // do so up to a second later.
 func (c *Client) Publish(ctx context.Context) error {

@@ -29,14 +29,14 @@ type Listener struct {
 	noteFile string
 }
 
-// Listen opens the socket of a store, whose lock the caller must hold until it has closed the listener. The error is
-// [errors.ErrUnsupported] on a system that cannot tell who connects.
-func Listen(store string) (*Listener, error) {
+// Listen opens the socket of a store, whose lock the caller must hold until it has closed the listener. protections are
+// for [Client.Protections]. The error is [errors.ErrUnsupported] on a system that cannot tell who connects.
+func Listen(store string, protections []string) (*Listener, error) {
 	f, err := folderAt(store)
 	if err != nil {
 		return nil, err
 	}
-	n := note{V: 1, Address: newAddress(), Token: rand.Text(), Folder: f.id}
+	n := note{V: 1, Address: newAddress(), Token: rand.Text(), Folder: f.id, Protections: protections}
 	l, err := net.Listen("unix", n.Address)
 	if err != nil {
 		return nil, err

@@ -22,6 +22,8 @@ type note struct {
 	Address string `json:"address"`
 	Token   string `json:"token"`
 	Folder  string `json:"folder"` // see folder.id
+	// Protections name what the server protects new keys with.
+	Protections []string `json:"protections,omitempty"`
 }
 
 // folder is a store's folder, as the kernel knows it.

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"graven/internal/service/storesocket"
 	"graven/internal/util/platform"
 	"graven/proof"
 )
@@ -29,6 +30,7 @@ type App struct {
 	Now      time.Time            // when it began: an age that is given twice means one moment
 	bar      *ProgressBar         // what shows on the terminal now, if anything
 	Signer   *proof.MessageSigner // that was read for --sign; nil: none yet
+	Socket   *storesocket.Client  // of the store's own server, if the run has chosen to go through it
 	exposed  sync.Once            // says that a token is sent without TLS
 	warnings warnings
 	raises   raises

@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"graven/internal/fsx/private"
-	"graven/internal/service/storesocket"
 )
 
 // Config are the settings that every command has. Each can be a flag, a
@@ -67,8 +66,6 @@ type Config struct {
 	VaultFlag bool `koanf:"-"`
 	// VaultSetting names the variable or the settings file that sets a vault, if one does.
 	VaultSetting string `koanf:"-"`
-	// Socket leads to the store's own server, if the command has chosen to write through it.
-	Socket *storesocket.Client `koanf:"-"`
 	// Env is where the variables are read from.
 	Env Env `koanf:"-"`
 	// File is the settings file that was read, if any.

@@ -5,7 +5,7 @@ import "errors"
 // With returns a copy of a whose settings change has adjusted. The copy belongs to the same run: it has the same streams,
 // and shares the progress bar and the notes that are printed only once.
 func (a *App) With(change func(*Config)) *App {
-	derived := &App{In: a.In, Out: a.Out, Err: a.Err, Conf: a.Conf, Now: a.Now, Signer: a.Signer, parent: a}
+	derived := &App{In: a.In, Out: a.Out, Err: a.Err, Conf: a.Conf, Now: a.Now, Signer: a.Signer, Socket: a.Socket, parent: a}
 	change(&derived.Conf)
 	return derived
 }

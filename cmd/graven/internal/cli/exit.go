@@ -222,7 +222,7 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrNoVault):
 		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
 	case errors.Is(err, graven.ErrLocked):
-		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, stop it for commands that work on files, such as repair. Other commands write through it if the store's owner or root runs them, or with --server URL."
+		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL, or run the command as the store's owner; stop it for commands that work on files, such as repair."
 	case errors.Is(err, graven.ErrFull):
 		return "Free some disk space and try again. No part of the refused transaction was written."
 	case oserr.Is(err, syscall.ENOSPC):

@@ -309,7 +309,7 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 	if address != "" {
 		said["relp"] = address
 	}
-	defer s.offerSocket(a.Conf.Store)()
+	defer s.offerSocket(a)()
 	if err := sayServed(a, said); err != nil {
 		return errors.Join(err, l.Close())
 	}

@@ -7,13 +7,15 @@ import (
 	"time"
 
 	"graven"
+	"graven/cmd/graven/internal/cli"
+	"graven/cmd/graven/internal/target"
 	"graven/internal/service/storesocket"
 )
 
 // offerSocket lets the local commands of the store's owner write through the server, until stop is called. The server
 // runs without the socket if it cannot be opened.
-func (s *service) offerSocket(store string) (stop func()) {
-	l, err := storesocket.Listen(store)
+func (s *service) offerSocket(a *cli.App) (stop func()) {
+	l, err := storesocket.Listen(a.Conf.Store, target.Protections(a))
 	if err != nil {
 		if !errors.Is(err, errors.ErrUnsupported) {
 			s.log.Warn("the socket for local commands cannot be opened, so they need --server to write", "err", err)

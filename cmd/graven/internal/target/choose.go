@@ -3,7 +3,9 @@ package target
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"graven"
@@ -21,10 +23,10 @@ const (
 )
 
 // Served reports whether the command works through a server: that of --server, or the store's own after [Choose].
-func Served(a *cli.App) bool { return a.Conf.Server != "" || a.Conf.Socket != nil }
+func Served(a *cli.App) bool { return a.Conf.Server != "" || a.Socket != nil }
 
 // overSocket reports whether that server is the store's own.
-func overSocket(a *cli.App) bool { return a.Conf.Server == "" && a.Conf.Socket != nil }
+func overSocket(a *cli.App) bool { return a.Conf.Server == "" && a.Socket != nil }
 
 // RemembersLog reports whether v compares the log with a checkpoint that an earlier command has saved.
 func RemembersLog(v Ledger) bool {
@@ -44,7 +46,7 @@ func Choose(ctx context.Context, a *cli.App) (end func()) {
 	if socket == nil {
 		return func() {}
 	}
-	a.Conf.Socket = socket
+	a.Socket = socket
 	return func() {
 		defer socket.Close()
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
@@ -95,11 +97,44 @@ func IsLocked(store string) bool {
 	return errors.Is(err, graven.ErrLocked)
 }
 
+// Protections names what the settings protect new keys with.
+func Protections(a *cli.App) (names []string) {
+	if a.Conf.Passphrase().Given() {
+		names = append(names, "passphrase")
+	}
+	if a.Conf.MasterKey().Given() {
+		names = append(names, "master key")
+	}
+	if a.Conf.SignerSocket != "" {
+		names = append(names, "signer")
+	}
+	return names
+}
+
+// CheckProtections is for a command that makes keys. It refuses if the store's server would make them without a
+// protection that the command's settings ask for.
+func CheckProtections(a *cli.App) error {
+	if !overSocket(a) {
+		return nil
+	}
+	has, err := a.Socket.Protections()
+	if err != nil {
+		return Answered(err)
+	}
+	for _, name := range Protections(a) {
+		if !slices.Contains(has, name) {
+			return cli.WithHint(fmt.Errorf("store %s: %w: its server would make the new keys, and was not given a %s", a.Conf.Store, graven.ErrLocked, name),
+				"Nothing was written. Stop the server and run the command again, or restart the server with that setting.")
+		}
+	}
+	return nil
+}
+
 // socketOptions are [Options] for the store's own server. The owner trusts it as far as the store's files, so no key and
 // no checkpoint is saved.
 func socketOptions(a *cli.App) client.Options {
 	return client.Options{
 		URL: storesocket.URL, Vault: a.Conf.Vault, Patience: patience, TrustErasures: true,
-		HTTP: &http.Client{Transport: roundTripper{a.Conf.Socket, a}},
+		HTTP: &http.Client{Transport: roundTripper{a.Socket, a}},
 	}
 }
