@@ -39,7 +39,7 @@ var moreSamples = map[string][]string{
 
 // differences are the parts of the output that may rightly differ.
 var differences = map[string]*regexp.Regexp{
-	"status":            regexp.MustCompile(`(?m)^(safeguard|scrub) .*\n`),
+	"status":            regexp.MustCompile(`(?m)^(safeguard|scrub) .*\n|--(store|server) .*`),
 	"authority propose": regexp.MustCompile(`(?m)^(authority\+log|cosigner) .*\n`), // new keys come in any order
 }
 
@@ -276,6 +276,9 @@ func TestSocketKeepsTheServersRules(t *testing.T) {
 	f.ok("policy", "set", "--reads", "strict")
 	token := strings.TrimSpace(f.ok("grant", "carol", "--role", "admin"))
 	server, s := f.serve()
+	if status := f.ok("status", "--check"); strings.Contains(status, "only the server knows") {
+		t.Errorf("status has not asked the server:\n%s", status)
+	}
 	f.ok("put", "a", "value", "--actor", "bob")
 	f.ok("hold", "place", "case", "--key", "a", "--reason", "r")
 	f.ok("retention", "approvers", "carol")

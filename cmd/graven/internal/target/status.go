@@ -80,7 +80,10 @@ func WithReport(ctx context.Context, a *cli.App, writable func(graven.Status) bo
 		if err != nil {
 			return err
 		}
-		return finish(stored, r, func() []Problem { return stored.otherProblems(ctx, s, writable) })
+		server := askOwnServer(ctx, a)
+		defer server.close()
+		r.Safeguards = server.of(ctx, v.Name(), r.Safeguards)
+		return finish(stored, r, func() []Problem { return stored.otherProblems(ctx, s, server, writable) })
 	})
 }
 

@@ -64,7 +64,7 @@ func (r *Report) judge(others []Problem) {
 	}
 }
 
-func (v Stored) otherProblems(ctx context.Context, s *graven.Store, writable func(graven.Status) bool) (problems []Problem) {
+func (v Stored) otherProblems(ctx context.Context, s *graven.Store, server *ownChecks, writable func(graven.Status) bool) (problems []Problem) {
 	names, err := s.Vaults(ctx)
 	if err != nil {
 		return withoutReport("", err)
@@ -80,7 +80,7 @@ func (v Stored) otherProblems(ctx context.Context, s *graven.Store, writable fun
 		if err != nil {
 			warnings = []string{err.Error()}
 		}
-		checks := safeguards.Assess(vault, other.situation(ctx, writable(st))).Checks
+		checks := server.of(ctx, name, safeguards.Assess(vault, other.situation(ctx, writable(st))).Checks)
 		problems = append(problems, problemsOf(name, checks, warnings, len(st.Damage) > 0)...)
 	}
 	return problems

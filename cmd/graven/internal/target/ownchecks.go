@@ -1,0 +1,57 @@
+package target
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"graven/client"
+	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/storesocket"
+	"graven/server/ledgerpb"
+	"graven/server/ledgerpb/ledgerpbconnect"
+)
+
+// ownServerAnswersWithin bounds the wait of a local status for the store's server.
+const ownServerAnswersWithin = 5 * time.Second
+
+// ownChecks gets the safeguards of a local store from its server, which alone knows how its jobs are doing.
+type ownChecks struct {
+	socket *storesocket.Client
+	api    ledgerpbconnect.LedgerServiceClient // nil if no server answers
+}
+
+// askOwnServer never fails, because a status must work when nothing else does.
+func askOwnServer(ctx context.Context, a *cli.App) *ownChecks {
+	socket, err := storesocket.Find(ctx, a.Conf.Store, "")
+	if err != nil {
+		return &ownChecks{}
+	}
+	api, _, _ := client.Raw(client.Options{URL: storesocket.URL, Vault: a.Conf.Vault, Patience: time.Nanosecond, HTTP: &http.Client{Transport: roundTripper{socket, a}}})
+	return &ownChecks{socket, api}
+}
+
+// of returns the server's checks of a vault. Otherwise it returns those from the files, which say what they cannot know.
+func (o *ownChecks) of(ctx context.Context, vault string, fromFiles []*ledgerpb.Safeguard) []*ledgerpb.Safeguard {
+	if o.api == nil {
+		return fromFiles
+	}
+	ctx, cancel := context.WithTimeout(acceptingStale(ctx), ownServerAnswersWithin)
+	defer cancel()
+	answer, err := o.api.GetStatus(ctx, connect.NewRequest(&ledgerpb.GetStatusRequest{Vault: vault}))
+	if ctx.Err() != nil {
+		o.api = nil // the wait must not repeat for each vault
+	}
+	if err != nil || len(answer.Msg.GetSafeguards().GetChecks()) == 0 {
+		return fromFiles
+	}
+	return answer.Msg.Safeguards.Checks
+}
+
+func (o *ownChecks) close() {
+	if o.socket != nil {
+		o.socket.Close()
+	}
+}
