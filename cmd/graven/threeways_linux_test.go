@@ -319,3 +319,21 @@ func TestSocketKeepsTheServersRules(t *testing.T) {
 		t.Error("the note outlives its server")
 	}
 }
+
+func TestSocketOfEachNode(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	m := newMachines(t, "a", "b", "c")
+	for name := range m.nodes {
+		node := scratchStore{t, m.path("store-" + name)}
+		node.ok(name, "put", "by-"+name, "--actor", "ann")
+		if got := node.ok("", "get", "by-"+name); got != name {
+			t.Errorf("node %s reads %q after its own write", name, got)
+		}
+		if got := m.ask("a", "history", "by-"+name, "--vkey", m.vkey); !strings.Contains(got, "ann") {
+			t.Errorf("the write at node %s has lost its actor:\n%s", name, got)
+		}
+		node.ok("", "sql", "CREATE TABLE "+name+" (id int PRIMARY KEY)")
+		node.ok("", "sql", "SELECT * FROM "+name)
+	}
+}
