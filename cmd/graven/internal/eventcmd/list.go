@@ -26,7 +26,7 @@ func listCommand(a *cli.App) *cobra.Command {
 				Titled("STREAM", "TIME FIELD", "SUBJECT FIELD", "CLASS", "LAST ARRIVAL (UTC)", "RULES")
 			return out.End(target.WithLedger(cmd.Context(), a, true, func(v target.Ledger) error {
 				streams, err := target.Streams(cmd.Context(), v)
-				if err == nil && a.Conf.Server != "" {
+				if err == nil {
 					a.Unverified("the list of streams")
 				}
 				for i := 0; err == nil && i < len(streams); i++ {

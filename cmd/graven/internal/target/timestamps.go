@@ -2,6 +2,8 @@ package target
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -49,9 +51,28 @@ func (v Stored) Warnings() ([]string, error) {
 	return append(others, status.Warnings...), nil
 }
 
-// StampStore stamps the chosen vault of the store, which the caller must not have open. Other processes can write
-// while an authority is asked. A timeout of 0 is the default for each authority. The report may be nil with an error.
-func StampStore(ctx context.Context, a *cli.App, timeout time.Duration) (*stamping.Report, error) {
+func stampServer(ctx context.Context, a *cli.App, timeout time.Duration) (report *stamping.Report, err error) {
+	err = WithLedger(ctx, a, false, func(v Ledger) error {
+		ctx := ctx
+		if timeout > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
+		if report, err = v.Timestamps().Stamp(ctx); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return fmt.Errorf("%w: the server did not answer within %v", stamping.ErrUnavailable, timeout)
+		}
+		return err
+	})
+	return report, err
+}
+
+// Stamp stamps the chosen vault, which the caller must not have open. Other processes can write while an authority is
+// asked. timeout is for each authority, or for the server; 0 is the default. The report may be nil with an error.
+func Stamp(ctx context.Context, a *cli.App, timeout time.Duration) (*stamping.Report, error) {
+	if Served(a) {
+		return stampServer(ctx, a, timeout)
+	}
 	o, err := StampOptions(a)
 	if err != nil {
 		return nil, err

@@ -29,32 +29,12 @@ func nowCommand(a *cli.App) *cobra.Command {
 			if cmd.Flags().Changed("timeout") && timeout <= 0 {
 				return cli.Usage("--timeout %v: expected more than 0", timeout)
 			}
-			stamp := target.StampStore
-			if target.Served(a) {
-				stamp = stampServer
-			}
-			report, err := stamp(cmd.Context(), a, timeout)
+			report, err := target.Stamp(cmd.Context(), a, timeout)
 			return printReport(a, report, err)
 		},
 	}
 	cmd.Flags().DurationVar(&timeout, "timeout", 0, "how long each authority has to answer (default 10s); with --server, how long the server has")
 	return cmd
-}
-
-func stampServer(ctx context.Context, a *cli.App, timeout time.Duration) (report *stamping.Report, err error) {
-	err = target.WithLedger(ctx, a, false, func(v target.Ledger) error {
-		ctx := ctx
-		if timeout > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, timeout)
-			defer cancel()
-		}
-		if report, err = v.Timestamps().Stamp(ctx); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			return fmt.Errorf("%w: the server did not answer within %v", stamping.ErrUnavailable, timeout)
-		}
-		return err
-	})
-	return report, err
 }
 
 // printReport prints what a call has written, also if it then failed with err. report may be nil.

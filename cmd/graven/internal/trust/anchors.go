@@ -179,6 +179,9 @@ func anchorNowCommand(a *cli.App) *cobra.Command {
 			if cmd.Flags().Changed("timeout") && (timeout <= 0 || a.Conf.Server != "") {
 				return cli.Usage("--timeout %v: expected more than 0, and a local store; a server waits one minute", timeout)
 			}
+			if timeout > 0 && target.Served(a) {
+				a.Talk("note: --timeout has no effect while the store's server runs; it waits one minute")
+			}
 			m, err := target.Anchors(cmd.Context(), a, false, timeout)
 			if err != nil {
 				return err

@@ -3,22 +3,16 @@ package trust
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/cosign"
-	"graven/internal/format/errreason"
 	"graven/proof"
 	"graven/record"
 )
@@ -34,10 +28,11 @@ func witnessesCommand(a *cli.App) *cobra.Command {
 		Annotations: cli.CSVAnnotation(),
 		Args:        cli.Args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if a.Conf.Server != "" {
-				return askWitnesses(cmd.Context(), a, http.MethodGet, nil)
+			st, err := target.Witnesses(cmd.Context(), a)
+			if err != nil {
+				return err
 			}
-			return target.WithVault(cmd.Context(), a, true, func(v *graven.Vault) error { return showWitnesses(a, cosign.StatusOf(v)) })
+			return showWitnesses(a, st)
 		},
 	}
 	var change cosign.Change
@@ -101,47 +96,8 @@ func setWitnesses(ctx context.Context, a *cli.App, change cosign.Change, propose
 			return proposed(ctx, a, p, propose)
 		})
 	}
-	if target.Served(a) {
-		body, err := json.Marshal(change)
-		if err != nil {
-			return err
-		}
-		if err := target.CompareStore(ctx, a); err != nil {
-			return err
-		}
-		return adviseOnRefusal(askWitnesses(ctx, a, http.MethodPut, body))
-	}
-	return target.WithVault(ctx, a, false, func(v *graven.Vault) error {
-		p, err := change.Propose(v)
-		if err != nil {
-			return err
-		}
-		if _, err := v.Enact(context.WithoutCancel(ctx), p); err != nil {
-			return cli.SignedBy(err)
-		}
-		if v.View().Witnesses().Any() {
-			a.Talk("Witnesses are contacted only while graven serve runs. Commands that write directly to the store neither contact them nor wait for them.")
-		}
-		return showWitnesses(a, cosign.StatusOf(v))
-	})
-}
-
-// adviseOnRefusal replaces the usual advice about grants: no grant allows a change of witnesses.
-func adviseOnRefusal(err error) error {
-	switch {
-	case !errors.Is(err, graven.ErrDenied):
-		return err
-	case errors.Is(err, errreason.NeedsSignatures):
-		return cli.SignedBy(err)
-	}
-	return cli.WithHint(err, "Only the server's own token can change witnesses. Pass it in --token-file FILE or GRAVEN_TOKEN.")
-}
-
-func witnessesPath(a *cli.App) string { return "/witnesses/" + url.PathEscape(a.Conf.Vault) }
-
-func askWitnesses(ctx context.Context, a *cli.App, method string, body []byte) error {
-	var st cosign.Status
-	if err := target.AskNode(ctx, a, method, witnessesPath(a), body, &st); err != nil {
+	st, err := target.SetWitnesses(ctx, a, change)
+	if err != nil {
 		return err
 	}
 	return showWitnesses(a, st)
