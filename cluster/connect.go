@@ -37,15 +37,15 @@ func Connect(o mesh.Options, nodes []Member) (*Mesh, error) {
 			n.marks.stranger.Store(&Member{ID: groups.NodeID(id), Name: name})
 		}
 	}
-	o.Introduction = func() []byte {
+	o.Introduction = func(peerCalls bool) []byte {
 		if n := m.node.Load(); n != nil && n.loop.running.Load() {
-			return n.introduction()
+			return n.introduction(peerCalls)
 		}
 		return nil
 	}
-	o.Introduced = func(text []byte) {
+	o.Introduced = func(from mesh.NodeID, text []byte) {
 		if n := m.node.Load(); n != nil && n.loop.running.Load() {
-			n.hearOf(text)
+			n.hearOf(groups.NodeID(from), text)
 		}
 	}
 	o.Receive = func(from mesh.NodeID, frame []byte) {

@@ -1,94 +1,162 @@
 package cluster
 
 import (
-	"context"
-	"crypto/ed25519"
-	"crypto/x509"
 	"encoding/json"
-	"encoding/pem"
-	"sync"
+	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"graven"
-	"graven/internal/fsx"
+	"graven/cluster/mesh"
 )
 
-// Node 3 is down while node 4 replaces node 1. Then node 2 fails, and only a stranger can tell node 3 of the change.
+// withAndWithoutSignatures runs a test in both kinds of cluster.
+func withAndWithoutSignatures(t *testing.T, nodes int, test func(t *testing.T, op *operator)) {
+	for _, signs := range []bool{true, false} {
+		t.Run(fmt.Sprint("signed=", signs), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, newOperator(t, 1, nodes, signs)) })
+		})
+	}
+}
+
+// addOne returns a new node that votes.
+func (op *operator) addOne() *machine {
+	op.lab.must(op.add())
+	all := op.lab.all()
+	return all[len(all)-1]
+}
+
+// Node 3 is down while a new node replaces node 1. Then node 2 fails, and only a stranger can tell node 3 of the change.
+// Without signatures that takes an entry in its ticket.
 func TestAMajorityWithANodeThatMissedAChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-		defer cancel()
-		check := func(err error) {
-			t.Helper()
-			if err != nil {
-				t.Fatal(err)
-			}
+	withAndWithoutSignatures(t, 3, func(t *testing.T, op *operator) {
+		l, m := op.lab, op.lab.all()
+		time.Sleep(2 * time.Second) // node 3 has saved the first signed membership
+		op.crash(m[2])
+		late := op.addOne()
+		l.must(op.takeOut(m[0]))
+		op.crash(m[0])
+		op.crash(m[1])
+		op.boot(m[2])
+		time.Sleep(10 * time.Second)
+		if _, err := m[2].now().node.Load().member(late.member.Name); (err == nil) != op.signs {
+			t.Errorf("node 3 looks for the new node in its directory: %v", err)
 		}
-		s, nodes, ends := newStreet(t, 3), make([]*Node, 4), make([]func(), 4)
-		start := func(i int, m Member, known []Member) {
-			n, end, err := s.open(ctx, m, known)
-			if err != nil {
-				t.Error(err)
-				return
-			}
-			nodes[i], ends[i] = n, sync.OnceFunc(end)
-			t.Cleanup(ends[i])
-		}
-		var opening sync.WaitGroup
-		for i, m := range s.members {
-			opening.Go(func() { start(i, m, nil) })
-		}
-		opening.Wait()
-		block, _ := pem.Decode(s.key)
-		parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-		check(err)
-		key := parsed.(ed25519.PrivateKey)
-		id, _ := nodes[1].opts.Network.(authority).Authority()
-		next := &Membership{Cluster: id, Serial: 1, Nodes: append([]Member{}, s.members...)}
-		change := func() {
-			t.Helper()
-			signed, err := next.Sign(key)
-			check(err)
-			check(nodes[1].ChangeMembership(ctx, signed))
-			next, err = signed.Next(id, key.Public().(ed25519.PublicKey))
-			check(err)
-		}
-		check(nodes[1].CreateVault(ctx, graven.CreateOptions{Vault: "main"}))
-		change()
+		l.must(op.resume([]*machine{m[2], late}))
+	})
+}
+
+// Node 5 is down while nodes 3, 4 and 5 move. Then those three are the majority, and node 5 knows no address of a peer.
+func TestAMajorityWithNodesThatMissedAMove(t *testing.T) {
+	withAndWithoutSignatures(t, 5, func(_ *testing.T, op *operator) {
+		l, m := op.lab, op.lab.all()
+		op.crash(m[3])
+		op.crash(m[4])
+		l.must(op.setAddress(m[3]))
+		l.must(op.setAddress(m[4]))
+		op.boot(m[3])
 		time.Sleep(5 * time.Second)
+		op.crash(m[2])
+		l.must(op.setAddress(m[2]))
+		op.crash(m[0])
+		op.crash(m[1])
+		l.start(m[2:]...)
+		l.must(op.resume(m[2:]))
+	})
+}
 
-		ends[2]()
-		joins := Member{ID: 4, Name: "n4", Address: "n4.invalid:1"}
-		next.Set(joins)
-		change()
-		s.disks[joins.ID] = fsx.NewMem()
-		start(3, joins, s.members)
-		time.Sleep(30 * time.Second) // it becomes a voter
-		next.Remove(s.members[0])
-		change()
-		ends[0]()
-		ends[1]()
+// The leader dies as soon as it has committed a move. The only other node with that entry does not know it to be committed.
+func TestAMajorityAfterAMoveThatOnlyTheLeaderApplied(t *testing.T) {
+	withAndWithoutSignatures(t, 3, func(t *testing.T, op *operator) {
+		l, m := op.lab, op.lab.all()
+		l.leadAll()
+		op.crash(m[2])
+		time.Sleep(3 * time.Second)
+		moved := m[2].member
+		moved.Address = "moved:1"
+		c := directoryCommand{Node: &moved}
+		if op.signs {
+			next, err := l.node(0).Membership().Next(op.cluster(), op.public())
+			l.must(err)
+			next.Set(moved)
+			c.Node = nil
+			c.Signed, err = next.Sign(op.signer)
+			l.must(err)
+		}
+		l.must(l.node(0).tell(t.Context(), c))
+		op.crash(m[0])
+		op.listens.Store(moved.ID, moved.Address)
+		time.Sleep(time.Second)
+		if now, _ := l.node(1).member(moved.Name); now.Address == moved.Address {
+			t.Fatal("node 2 has applied the move, so this test shows nothing")
+		}
+		op.boot(m[2])
+		l.must(op.resume(m[1:]))
+	})
+}
 
-		ends[3]()
-		start(2, s.members[2], nil)
-		forged, err := next.Sign(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))
-		check(err)
-		for _, signed := range []*SignedMembership{forged, nodes[2].Membership()} {
-			text, err := json.Marshal(signed)
-			check(err)
-			if nodes[2].hearOf(text); nodes[2].toldOf.Load() != nil {
-				t.Errorf("node 3 believes %s", text)
+// A node without a leader is called by nodes that have certificates of the cluster, and say that they are members.
+func TestIntroductionsAdmitNoStranger(t *testing.T) {
+	withAndWithoutSignatures(t, 4, func(t *testing.T, op *operator) {
+		l, m := op.lab, op.lab.all()
+		away, removed := m[2], m[3]
+		withRemoved := l.node(0).Membership()
+		l.must(op.takeOut(removed))
+		op.crash(removed)
+		time.Sleep(2 * time.Second)
+		op.crash(away)
+		passing := op.addOne() // the node that is away hears neither of its coming nor of its going
+		withPassing := passing.now().node.Load().Membership()
+		l.must(op.takeOut(passing))
+		op.crash(passing)
+		newest := l.node(0).Membership()
+		op.crash(m[0])
+		op.crash(m[1])
+		op.boot(away)
+
+		stranger := Member{ID: 77, Name: "stranger", Address: "stranger:1"}
+		// admits reports whether the node takes a caller for a peer.
+		admits := func(caller Member, signed *SignedMembership) bool {
+			text, err := json.Marshal(roster{Term: 1 << 40, Index: 1 << 40, Nodes: []Member{away.member, caller, stranger}, Signed: signed})
+			l.must(err)
+			o := op.options(caller)
+			o.Receive, o.Introduction = func(mesh.NodeID, []byte) {}, func(bool) []byte { return text }
+			network, err := mesh.Listen(o)
+			l.must(err)
+			defer network.Close()
+			network.Set(away.member.peer())
+			time.Sleep(10 * time.Second)
+			status := network.Peers()[0]
+			if !status.Connected && !strings.Contains(status.Problem, "has no peer") {
+				t.Errorf("node %s fails for another reason: %s", caller.Name, status.Problem)
+			}
+			return status.Connected
+		}
+		claim := &Membership{Cluster: op.cluster(), Serial: 99, Nodes: []Member{away.member, stranger}}
+		forged := signedBy(t, otherAuthority, claim)
+		claim.Cluster = labCluster
+		for _, c := range []struct {
+			what   string
+			caller Member
+			signed *SignedMembership
+		}{
+			{"a stranger without a signature", stranger, nil},
+			{"a stranger with another key's signature", stranger, forged},
+			{"a stranger with a signature for another cluster", stranger, signedBy(t, op.signer, claim)},
+			{"a stranger with a list that does not have it", stranger, newest},
+			{"a removed node", removed.member, withRemoved},
+			{"a removed node, after a list without it was shown", passing.member, withPassing},
+		} {
+			if admits(c.caller, c.signed) {
+				t.Errorf("%s is admitted", c.what)
 			}
 		}
-		start(3, joins, s.members)
-		time.Sleep(30 * time.Second)
-		v, err := nodes[2].Barrier(ctx, "main")
-		check(err)
-		tx := &graven.Tx{}
-		tx.Put([]byte("k"), graven.Bytes([]byte("v")), graven.PutOptions{})
-		_, err = v.Commit(ctx, tx)
-		check(err)
+		if !admits(m[0].member, nil) {
+			t.Error("a member is refused")
+		}
+		if op.signs && admits(stranger, nil) {
+			t.Error("a stranger is admitted on a member's word alone")
+		}
 	})
 }

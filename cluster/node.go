@@ -115,6 +115,8 @@ type Node struct {
 	lent      map[record.VaultID]*replica // guarded by mu: see lend
 	moves     map[record.VaultID]uint64   // guarded by mu: how often vaults have moved, as far as a shard of this node knows
 
+	introductions introductions
+
 	dead chan struct{}   // closed when its log has failed
 	ctx  context.Context // ends with Close
 	stop context.CancelFunc

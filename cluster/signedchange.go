@@ -157,25 +157,3 @@ func (n *Node) nodesKnownTo(ctx context.Context, peer groups.NodeID) (nodes []Me
 	}
 	return theirs.Nodes, nil
 }
-
-// introduction returns the signed membership, for a peer that was away while this node was added.
-func (n *Node) introduction() []byte {
-	signed := n.Membership()
-	if signed == nil {
-		return nil
-	}
-	text, _ := json.Marshal(signed) // it has only strings and bytes
-	return text
-}
-
-// hearOf lets this node talk to the members in a stranger's introduction. Only the authority's signature on a newer
-// membership counts, so the stranger is not trusted. The members themselves still change only through the directory.
-func (n *Node) hearOf(introduction []byte) {
-	var signed SignedMembership
-	if json.Unmarshal(introduction, &signed) != nil {
-		return
-	}
-	if theirs, err := n.guard.verify(&signed); err == nil && theirs.Serial > n.Membership().serial() {
-		n.toldOf.Store(&theirs.Nodes)
-	}
-}

@@ -42,8 +42,12 @@ const scrubPeriod = 10 * time.Second
 // that failed once may need some runs to fail again.
 func TestSimulation(t *testing.T) {
 	tally.FromCI(t)
+	simulate(t, tally.RareCases(3, 8, 100, 5000), (*simulation).run)
+}
+
+// simulate runs n seeds, or those that the environment names, and judges each.
+func simulate(t *testing.T, n int, run func(*simulation, *testing.T)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	n := tally.RareCases(3, 8, 100, 5000)
 	first := 1 + tally.FirstSeed(uint64(n))
 	if text := os.Getenv("GRAVEN_SEED"); text != "" {
 		var err error
@@ -62,7 +66,7 @@ func TestSimulation(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			cryptotest.SetGlobalRandom(t, seed)
 			s := &simulation{seed: seed, counts: total}
-			synctest.Test(t, s.run)
+			synctest.Test(t, func(t *testing.T) { run(s, t) })
 			err := s.err
 			if err == nil && !t.Failed() {
 				err = s.diary.judge(s.vaults)
@@ -164,6 +168,12 @@ func (s *simulation) run(t *testing.T) {
 			l.fail("%w", err)
 		}
 	}
+	s.end()
+}
+
+// end keeps the history and the verdict, and stops the nodes.
+func (s *simulation) end() {
+	l := s.lab
 	s.history = l.tail(120)
 	if l.wrong() != nil {
 		for _, vault := range s.vaults {

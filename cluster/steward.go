@@ -20,6 +20,7 @@ import (
 // fail.
 func (n *Node) tend() {
 	p, applied, _ := n.directory.snapshot()
+	n.updateRoster(&p, applied)
 	n.opts.Network.Know(append(n.known(&p), n.stillCounted(&p)...))
 	n.askAround(&p)
 	if n.removed(&p) {
@@ -63,17 +64,19 @@ func (n *Node) tend() {
 
 // known are the nodes that this one listens to. Its directory may be so old that it does not name
 // this node, nor others who joined since, and one of them may lead: then those count too that it
-// was told to ask, or that its peers have told it of.
+// was told to ask, or that its peers have told it of. Where changes are not signed, the ticket always
+// counts, so that an operator can name a member there that nobody else can vouch for.
 func (n *Node) known(p *plan) []Member {
 	if _, signed := n.guard.current(); signed != nil && signed.Serial > p.Signed.serial() {
 		p = &plan{Nodes: signed.Nodes, Gone: signed.Gone}
 	}
 	nodes := slices.Clip(p.Nodes)
-	var others []Member
+	newest := n.newestRoster()
+	others := slices.Clip(newest)
 	if told := n.toldOf.Load(); told != nil {
-		others = slices.Clip(*told)
+		others = append(others, *told...)
 	}
-	if !hasMember(p.Nodes, n.opts.Self.ID) {
+	if !hasMember(p.Nodes, n.opts.Self.ID) || !n.guard.Enforced() {
 		others = append(others, n.opts.Known...)
 	}
 	for _, m := range others {
@@ -81,7 +84,7 @@ func (n *Node) known(p *plan) []Member {
 			nodes = append(nodes, m)
 		}
 	}
-	return nodes
+	return relocate(nodes, newest)
 }
 
 // askAround asks the peers that this node knows for those that it does not, while it hears of nobody

@@ -43,7 +43,7 @@
 // decimal number) and Graven-Protocols, the lowest and the highest number that the sender
 // speaks, as in 1-2. Both sides take the highest that both know, and /hello answers with it in
 // Graven-Protocol. To change the protocol, a release speaks the old one and the new one; when
-// all nodes run it, the next may drop the old one. The first request of a connection may also have
+// all nodes run it, the next may drop the old one. A request for /hello may also have
 // Graven-Introduction, with [Options.Introduction] in base64.
 //
 // # Certificates

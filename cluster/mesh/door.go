@@ -104,9 +104,7 @@ func (m *Mesh) admit(r *http.Request) (o origin, name string, err error) {
 		if m.o.Stranger != nil && id != 0 && boundID(r.TLS.PeerCertificates[0]) == NodeID(id) {
 			m.o.Stranger(NodeID(id), name)
 		}
-		if text, err := base64.StdEncoding.DecodeString(r.Header.Get(introductionHeader)); err == nil && len(text) > 0 && m.o.Introduced != nil {
-			m.o.Introduced(text)
-		}
+		m.takeIntroduction(0, r.Header)
 		return o, name, fmt.Errorf("node %s claims to be node %d, but this node has no peer %d: it must join the cluster first", name, id, id)
 	}
 	if p.name != name {
@@ -121,6 +119,26 @@ func (m *Mesh) admit(r *http.Request) (o origin, name string, err error) {
 	}
 	protocol, err := m.speaks.choose(theirs)
 	return origin{m.o.Cluster, p.id, protocol}, name, err
+}
+
+// introduce adds this node's introduction to a request for a peer.
+func (m *Mesh) introduce(to NodeID, h http.Header) {
+	if m.o.Introduction == nil {
+		return
+	}
+	m.mu.Lock()
+	peerCalls := m.streams[to] != nil
+	m.mu.Unlock()
+	if text := m.o.Introduction(peerCalls); len(text) > 0 && len(text) <= maxIntroduction {
+		h.Set(introductionHeader, base64.StdEncoding.EncodeToString(text))
+	}
+}
+
+// takeIntroduction hands on the introduction in a request, if there is one.
+func (m *Mesh) takeIntroduction(from NodeID, h http.Header) {
+	if text, err := base64.StdEncoding.DecodeString(h.Get(introductionHeader)); err == nil && len(text) > 0 && m.o.Introduced != nil {
+		m.o.Introduced(from, text)
+	}
 }
 
 type peerKey struct{}
@@ -151,6 +169,7 @@ func (m *Mesh) receive(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case r.URL.Path == helloPath:
+		m.takeIntroduction(from.node, r.Header)
 		w.Header().Set(protocolHeader, strconv.Itoa(int(from.protocol)))
 		w.WriteHeader(http.StatusNoContent)
 	case r.URL.Path == framesPath:

@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -146,10 +145,8 @@ func (l *link) ask(ctx context.Context, method, path string, body io.Reader) (*h
 		return nil, err
 	}
 	l.peer.mesh.sign(req.Header)
-	if introduction := l.peer.mesh.o.Introduction; l.since.IsZero() && introduction != nil { // the first request
-		if text := introduction(); len(text) > 0 && len(text) <= maxIntroduction {
-			req.Header.Set(introductionHeader, base64.StdEncoding.EncodeToString(text))
-		}
+	if path == helloPath {
+		l.peer.mesh.introduce(l.peer.id, req.Header)
 	}
 	answer, err := l.conn.RoundTrip(req)
 	if err != nil {

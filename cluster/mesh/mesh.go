@@ -40,11 +40,12 @@ type Options struct {
 	// Stranger, if it is set, is told of a caller whose certificate is bound to an id that is no
 	// peer's. It must not wait.
 	Stranger func(id NodeID, name string)
-	// Introduction, if it is set, returns what this node shows when it connects, in case the peer does not know it yet.
-	// Introduced gets that from a caller who has a certificate of the cluster and is no peer. The caller is refused all the
-	// same, and tries again. Neither may wait.
-	Introduction func() []byte
-	Introduced   func(introduction []byte)
+	// Introduction, if it is set, returns what this node shows when it connects to a peer or asks whether it is there.
+	// peerCalls says whether that peer's frames have a way to this node. Nil, or more than 32 KiB, shows nothing.
+	Introduction func(peerCalls bool) []byte
+	// Introduced gets the introductions of others. from is 0 for a caller that has a certificate of the cluster and is no
+	// peer. That caller is refused all the same, and tries again. Neither function may wait.
+	Introduced func(from NodeID, introduction []byte)
 	// CheckRenewals ignores changed certificates that the peers would refuse: those of another node
 	// or authority, and those that are not valid now.
 	CheckRenewals bool
