@@ -27,11 +27,12 @@ type Mesh struct {
 }
 
 // Connect begins to receive peers. Of the options it sets Receive, Handler, Stranger, Introduction,
-// Introduced and CheckRenewals itself. Nodes are where they are known to be until the directory says
-// something else. Close it after the node.
+// Introduced, Bulk and CheckRenewals itself. Nodes are where they are known to be until the directory
+// says something else. Close it after the node.
 func Connect(o mesh.Options, nodes []Member) (*Mesh, error) {
 	m := &Mesh{opts: o, known: map[groups.NodeID]bool{}}
 	o.CheckRenewals = true
+	o.Bulk = isTransfer
 	o.Stranger = func(id mesh.NodeID, name string) {
 		if n := m.node.Load(); n != nil {
 			n.marks.stranger.Store(&Member{ID: groups.NodeID(id), Name: name})

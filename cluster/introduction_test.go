@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -8,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"graven"
+	"graven/cluster/groups"
 	"graven/cluster/mesh"
 )
 
@@ -158,5 +161,28 @@ func TestIntroductionsAdmitNoStranger(t *testing.T) {
 		if op.signs && admits(stranger, nil) {
 			t.Error("a stranger is admitted on a member's word alone")
 		}
+	})
+}
+
+// The removed node and the leader are turned off as soon as the command returns. The two that remain are a majority
+// only if one of them knows that the removal is committed.
+func TestAMajorityRightAfterARemoval(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := begin(t, 1, func(o *Options, _ *graven.Options) { o.Shards = 1 }, "", "", "", "")
+		l.leadAll()
+		l.must(l.node(0).tell(t.Context(), directoryCommand{Leave: new(groups.NodeID(4))}))
+		err := graven.ErrBusy
+		for i := 0; i < 20_000 && err != nil; i++ { // as the command does, but more often
+			time.Sleep(time.Millisecond)
+			err = l.node(0).counted(t.Context(), l.machines[3].member)
+		}
+		l.must(err)
+		l.machines[0].crash(false)
+		l.machines[3].crash(false)
+		l.put(l.node(1), "main", "k", "v")
+		l.until("reading the directory", func(ctx context.Context) error {
+			_, err := l.node(1).freshPlan(ctx)
+			return err
+		})
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 
 	"graven"
 	"graven/cluster/groups"
@@ -137,30 +138,26 @@ func (n *Node) awaitRemoval(ctx context.Context, m Member) error {
 	}
 }
 
-// counted says which groups still count on a node that leaves; nil: none. What is decided in its region only
-// the nodes there know.
+// counted says which groups still count on a node that leaves; nil: none. A majority of the directory and of the
+// node's region must say so. A node that has the removal in its log, but does not know it to be committed, still
+// needs the old majority to be elected.
 func (n *Node) counted(ctx context.Context, m Member) error {
-	p, _, _ := n.directory.snapshot()
-	err := n.counts(m.ID)
-	if err != nil || m.Region == n.region(&p) {
+	if err := n.counts(m.ID); err != nil {
 		return err
 	}
-	for _, o := range p.Nodes {
-		if o.Region != m.Region {
-			continue
+	p, _, _ := n.directory.snapshot()
+	contacts := make([]contact, len(p.Nodes))
+	n.askEach(ctx, p.Nodes, func(ctx context.Context, i int, o Member) (err error) {
+		if o.ID != n.opts.Self.ID {
+			err = n.getJSON(ctx, o.ID, fmt.Sprintf("/nodes/%d/counts", m.ID), nil, new(bool))
 		}
-		limited, cancel := context.WithTimeout(ctx, 10*n.opts.Tick)
-		var none bool
-		err = n.getJSON(limited, o.ID, fmt.Sprintf("/nodes/%d/counts", m.ID), nil, &none)
-		cancel()
-		if err == nil {
-			return nil
-		}
+		contacts[i] = contact{Member: o, silent: err != nil}
+		return nil
+	})
+	if off, _, short := n.withoutMajority(contacts, m, false); short {
+		return fmt.Errorf("nodes %s have not confirmed it: %w", strings.Join(off, ", "), graven.ErrBusy)
 	}
-	if err != nil {
-		err = fmt.Errorf("region %q: %w: %w", m.Region, graven.ErrBusy, err)
-	}
-	return err
+	return nil
 }
 
 func (n *Node) serveCounts(w http.ResponseWriter, r *http.Request) error {

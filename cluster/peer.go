@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -103,6 +104,16 @@ func (n *Node) request(ctx context.Context, to groups.NodeID, method, path strin
 		return nil, 0, fmt.Errorf("node %d: %w", to, readError(resp))
 	}
 	return resp.Body, resp.ContentLength, nil
+}
+
+// isTransfer reports whether a request to a peer carries blocks, other parts of a vault in bulk, or a client's upload.
+func isTransfer(r *http.Request) bool {
+	if strings.HasPrefix(r.URL.Path, "/services/") {
+		return r.ContentLength > 256<<10
+	}
+	rest, ok := strings.CutPrefix(r.URL.Path, "/vaults/")
+	_, what, _ := strings.Cut(rest, "/")
+	return ok && (strings.HasPrefix(what, "blocks/") || what == "file" || what == "lines" || what == "artifacts")
 }
 
 // getJSON asks a peer for something small.

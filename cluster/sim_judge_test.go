@@ -288,6 +288,8 @@ func (l *lab) whereabouts(vault string) {
 		_ = n.loop.ask(func(h *groups.Host) error {
 			s := h.Status(directoryGroup)
 			l.note("  directory: led by %d in %d, applied %d, %+v", s.Leader, s.Term, s.Applied, s.Members)
+			s = h.Status(at.Shard)
+			l.note("  its group: led by %d in %d, applied %d of %d, %+v", s.Leader, s.Term, s.Applied, s.Last, s.Members)
 			return nil
 		})
 		for _, id := range n.shardIDs() {

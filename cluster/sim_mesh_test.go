@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"graven/cluster/groups"
@@ -23,6 +24,8 @@ type labMesh struct {
 	cert, key []byte // of the authority
 	signer    ed25519.PrivateKey
 	network   memnet.Network
+
+	perByte atomic.Int64 // how long each byte takes to arrive at a listener, in nanoseconds
 
 	listens sync.Map // node id → the address at which its next process listens, if not that of its ticket
 	tickets sync.Map // node id → the *SignedMembership of its ticket
@@ -57,7 +60,29 @@ func (w *labMesh) options(m Member) mesh.Options {
 	if address, moved := w.listens.Load(m.ID); moved {
 		m.Address = address.(string)
 	}
-	return mesh.Options{Cluster: w.id, Node: mesh.NodeID(m.ID), Identity: who, Listener: w.network.ListenAt(m.Address), Dial: w.network.Dial}
+	return mesh.Options{Cluster: w.id, Node: mesh.NodeID(m.ID), Identity: who, Listener: slowListener{w.network.ListenAt(m.Address), w}, Dial: w.network.Dial}
+}
+
+// slowListener makes what arrives wait in the network's buffer, as in the sender's socket on a slow link.
+type slowListener struct {
+	net.Listener
+	mesh *labMesh
+}
+
+func (l slowListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return slowConn{conn, l.mesh}, err
+}
+
+type slowConn struct {
+	net.Conn
+	mesh *labMesh
+}
+
+func (c slowConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	time.Sleep(time.Duration(int64(n) * c.mesh.perByte.Load()))
+	return n, err
 }
 
 // plug gives a process that boots its mesh, which ends with the process. Call it from lab.tune.

@@ -217,4 +217,34 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 		`if stays && slices`,
 		`if !BUG && stays && slices`,
 	},
+	{
+		"a node that was away keeps looking at the old addresses", "cluster TestAMajorityWithNodesThatMissedAMove", "cluster/steward.go",
+		`return relocate(nodes, newest)`,
+		`if BUG { return nodes }; return relocate(nodes, newest)`,
+	},
+	{
+		"a move counts only when it is known to be committed", "cluster TestAMajorityAfterAMoveThatOnlyTheLeaderApplied", "cluster/introduction.go",
+		`if e.Index > applied {`,
+		`if !BUG && e.Index > applied {`,
+	},
+	{
+		"a stranger's own list of members is believed", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
+		`from == 0 || p.hasLeft(from) {`,
+		`!BUG && (from == 0 || p.hasLeft(from)) {`,
+	},
+	{
+		"a removed node comes back with an older signed list", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
+		`if r.outranks(&in.heard) {`,
+		`if BUG || r.outranks(&in.heard) {`,
+	},
+	{
+		"a removal returns when one node knows of it", "cluster TestAMajorityRightAfterARemoval", "cluster/members.go",
+		`m, false); short {`,
+		`m, false); !BUG && short {`,
+	},
+	{
+		"heartbeats wait behind a long value", "cluster TestLongValueOnASlowLinkKeepsTheLeader", "cluster/connect.go",
+		`o.Bulk = isTransfer`,
+		`if !BUG { o.Bulk = isTransfer }`,
+	},
 }}

@@ -7,7 +7,8 @@
 // Every node connects to each of its peers and keeps that one connection: TLS 1.3, on which
 // both sides show a certificate, with HTTP/2 inside. It carries what this node sends; what the
 // peer sends comes over the connection that the peer made. So there are two for each pair, and
-// a network that works in one direction only shows as such.
+// a network that works in one direction only shows as such. With [Options.Bulk], each has a
+// second connection for large transfers.
 //
 //	this node                                     its peer
 //	Send ──▶ queue ──▶ POST /frames ────────────▶ Receive

@@ -24,6 +24,8 @@ const (
 // link is a connection that this node made to a peer.
 type link struct {
 	peer      *peer
+	address   string
+	bulk      atomic.Pointer[link] // the second connection, see bulk.go; nil: none now
 	raw       *heardConn
 	conn      *http.ClientConn
 	protocol  uint16
@@ -35,7 +37,7 @@ type link struct {
 func (p *peer) connectTo(ctx context.Context, address string) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
-	l := &link{peer: p}
+	l := &link{peer: p, address: address}
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			// Go sends small packets at once (TCP_NODELAY) unless it is told otherwise.
@@ -76,6 +78,9 @@ func (l *link) carry(ctx context.Context, box *outbox) error {
 	var both sync.WaitGroup
 	both.Go(func() { end(l.frames(ctx, box)) })
 	both.Go(func() { end(l.watch(ctx)) })
+	if l.peer.mesh.o.Bulk != nil {
+		both.Go(func() { l.keepBulk(ctx) })
+	}
 	<-ctx.Done()
 	l.close()
 	both.Wait()

@@ -46,6 +46,9 @@ type Options struct {
 	// Introduced gets the introductions of others. from is 0 for a caller that has a certificate of the cluster and is no
 	// peer. That caller is refused all the same, and tries again. Neither function may wait.
 	Introduced func(from NodeID, introduction []byte)
+	// Bulk, if it is set, reports whether a request or its answer may be large. Such requests take a second connection,
+	// so that frames and small requests do not wait behind them.
+	Bulk func(*http.Request) bool
 	// CheckRenewals ignores changed certificates that the peers would refuse: those of another node
 	// or authority, and those that are not valid now.
 	CheckRenewals bool
@@ -194,8 +197,8 @@ func (m *Mesh) Send(to NodeID, frame []byte) {
 }
 
 // Client returns a client whose requests go to a peer's Handler, whatever host their URL names,
-// over the connection that also carries the frames. While the peer cannot be reached they fail
-// at once and say why.
+// over the connection that also carries the frames, unless [Options.Bulk] says otherwise. While
+// the peer cannot be reached they fail at once and say why.
 func (m *Mesh) Client(to NodeID) *http.Client {
 	return &http.Client{Transport: route{m, to}}
 }

@@ -158,7 +158,7 @@ func (r route) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	req = req.Clone(req.Context())
 	r.mesh.sign(req.Header)
-	return l.conn.RoundTrip(req)
+	return l.connFor(req).RoundTrip(req)
 }
 
 func (r route) link(ctx context.Context) (*link, error) {
