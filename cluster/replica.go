@@ -55,6 +55,8 @@ type replica struct {
 	term   atomic.Uint64         // in which the shard lets it lead
 	newest atomic.Uint64         // first record of the newest group that was decided; 0: none since the vault was opened
 
+	arriving arrivals
+
 	tenure atomic.Pointer[tenure] // the latest; stored by the shard's goroutine
 
 	renewing   atomic.Bool   // it is being reopened or rebuilt
@@ -301,6 +303,11 @@ func (r *replica) Spread(b record.Block, open func() (fsx.File, error)) error {
 // proposed, so it is asked for until it comes.
 func (r *replica) Fetch(b record.Block) (fsx.File, error) {
 	n := r.shard.node
+	if v := r.vault.Load(); v != nil && r.arriving.await(n, b.ID) {
+		if f, err := engine(v).OpenBlock(b); err == nil { // otherwise the transfer has failed
+			return f, nil
+		}
+	}
 	for {
 		f, err := r.shard.fetchBlock(n.ctx, r, b)
 		if err == nil {

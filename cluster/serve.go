@@ -259,5 +259,7 @@ func (n *Node) serveBrought(w http.ResponseWriter, r *http.Request) error {
 	if err = errors.Join(append(errs, err)...); err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
-	return rep.shard.brought.take(v, b, term, &stream{body: r.Body, size: int64(b.Size)})
+	body, end := rep.arriving.watch(b.ID, r.Body)
+	defer end()
+	return rep.shard.brought.take(v, b, term, &stream{body: body, size: int64(b.Size)})
 }

@@ -8,7 +8,6 @@ import (
 	"net"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"graven/cluster/groups"
@@ -25,8 +24,7 @@ type labMesh struct {
 	signer    ed25519.PrivateKey
 	network   memnet.Network
 
-	perByte atomic.Int64 // how long each byte takes to arrive at a listener, in nanoseconds
-
+	perByte sync.Map // node id → the time.Duration that each byte takes to arrive at its listener
 	listens sync.Map // node id → the address at which its next process listens, if not that of its ticket
 	tickets sync.Map // node id → the *SignedMembership of its ticket
 }
@@ -60,28 +58,31 @@ func (w *labMesh) options(m Member) mesh.Options {
 	if address, moved := w.listens.Load(m.ID); moved {
 		m.Address = address.(string)
 	}
-	return mesh.Options{Cluster: w.id, Node: mesh.NodeID(m.ID), Identity: who, Listener: slowListener{w.network.ListenAt(m.Address), w}, Dial: w.network.Dial}
+	return mesh.Options{Cluster: w.id, Node: mesh.NodeID(m.ID), Identity: who, Listener: slowListener{w.network.ListenAt(m.Address), w, m.ID}, Dial: w.network.Dial}
 }
 
 // slowListener makes what arrives wait in the network's buffer, as in the sender's socket on a slow link.
 type slowListener struct {
 	net.Listener
 	mesh *labMesh
+	node groups.NodeID
 }
 
 func (l slowListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	return slowConn{conn, l.mesh}, err
+	return slowConn{conn, l}, err
 }
 
 type slowConn struct {
 	net.Conn
-	mesh *labMesh
+	at slowListener
 }
 
 func (c slowConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	time.Sleep(time.Duration(int64(n) * c.mesh.perByte.Load()))
+	if perByte, slow := c.at.mesh.perByte.Load(c.at.node); slow {
+		time.Sleep(time.Duration(n) * perByte.(time.Duration))
+	}
 	return n, err
 }
 

@@ -4,12 +4,30 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"net/http"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"graven"
 	"graven/cluster/groups"
 )
+
+// writeSlowly writes a long value at node 1, which leads, while some nodes receive 40 kB a second. The value fits the
+// network's buffer, because a writer that waits for it would stop the clock.
+func writeSlowly(op *operator, slow ...groups.NodeID) (value string, err error) {
+	random := make([]byte, 140<<10)
+	rand.Read(random)
+	for _, id := range slow {
+		op.perByte.Store(id, 25*time.Microsecond)
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	value = hex.EncodeToString(random)
+	return value, write(ctx, op.lab.node(0), "main", value)
+}
 
 // A long value takes many election timeouts to reach the followers. Their leader's heartbeats must not wait behind it.
 func TestLongValueOnASlowLinkKeepsTheLeader(t *testing.T) {
@@ -17,19 +35,52 @@ func TestLongValueOnASlowLinkKeepsTheLeader(t *testing.T) {
 		op := newOperator(t, 1, 3, false)
 		l := op.lab
 		l.leadAll()
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // all connections are made
 		term := func() (term uint64) {
 			l.must(l.node(1).loop.ask(func(h *groups.Host) error { term = h.Status(1).Term; return nil }))
 			return term
 		}
-		before, value := term(), make([]byte, 140<<10) // in hexadecimal, it still fits the buffer: a writer that waits would stop the clock
-		rand.Read(value)
-		op.perByte.Store(int64(25 * time.Microsecond))
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-		defer cancel()
-		err := write(ctx, l.node(0), "main", hex.EncodeToString(value))
-		if op.perByte.Store(0); err != nil || term() != before {
+		before := term()
+		if _, err := writeSlowly(op, 2, 3); err != nil || term() != before {
 			t.Errorf("term %d after term %d, and the write says: %v", term(), before, err)
+		}
+	})
+}
+
+// fetchCounter counts the blocks that a node asks its peers for.
+type fetchCounter struct {
+	*Mesh
+	fetches *atomic.Int64
+}
+
+func (c fetchCounter) Client(to groups.NodeID) *http.Client {
+	return &http.Client{Transport: roundTrip(func(r *http.Request) (*http.Response, error) {
+		if r.Method == http.MethodGet && strings.Contains(r.URL.Path, "/blocks/") {
+			c.fetches.Add(1)
+		}
+		return c.Mesh.Client(to).Transport.RoundTrip(r)
+	})}
+}
+
+// Node 3 hears that a group is decided while its block is still on the way.
+func TestLongValueReachesASlowFollowerOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		op := newOperator(t, 1, 3, false)
+		l, tune := op.lab, op.lab.tune
+		var fetches atomic.Int64
+		l.tune = func(o *Options, v *graven.Options) {
+			tune(o, v)
+			o.Network = fetchCounter{o.Network.(*Mesh), &fetches}
+		}
+		slow := l.machines[2]
+		slow.crash(false)
+		l.start(slow)
+		l.leadAll()
+		time.Sleep(5 * time.Second) // all connections are made
+		value, err := writeSlowly(op, slow.member.ID)
+		l.must(err)
+		if l.shows(slow, value[:1], value); fetches.Load() > 0 {
+			t.Error("node 3 has fetched the block that the leader was bringing")
 		}
 	})
 }

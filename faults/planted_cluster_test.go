@@ -243,6 +243,11 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 		`m, false); !BUG && short {`,
 	},
 	{
+		"a follower fetches a block that is being brought to it", "cluster TestLongValueReachesASlowFollowerOnce", "cluster/replica.go",
+		`v != nil && r.arriving.await(n, b.ID) {`,
+		`!BUG && v != nil && r.arriving.await(n, b.ID) {`,
+	},
+	{
 		"heartbeats wait behind a long value", "cluster TestLongValueOnASlowLinkKeepsTheLeader", "cluster/connect.go",
 		`o.Bulk = isTransfer`,
 		`if !BUG { o.Bulk = isTransfer }`,
