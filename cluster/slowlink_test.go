@@ -36,13 +36,23 @@ func TestLongValueOnASlowLinkKeepsTheLeader(t *testing.T) {
 		l := op.lab
 		l.leadAll()
 		time.Sleep(5 * time.Second) // all connections are made
-		term := func() (term uint64) {
-			l.must(l.node(1).loop.ask(func(h *groups.Host) error { term = h.Status(1).Term; return nil }))
-			return term
+		written := make(chan error, 1)
+		go func() {
+			_, err := writeSlowly(op, 2, 3)
+			written <- err
+		}()
+		for len(written) == 0 && !t.Failed() {
+			time.Sleep(50 * time.Millisecond)
+			l.must(l.node(0).loop.ask(func(h *groups.Host) error {
+				if !h.Status(1).Leading {
+					t.Error("node 1 has lost the leadership")
+				}
+				return nil
+			}))
 		}
-		before := term()
-		if _, err := writeSlowly(op, 2, 3); err != nil || term() != before {
-			t.Errorf("term %d after term %d, and the write says: %v", term(), before, err)
+		op.perByte.Clear()
+		if err := <-written; err != nil {
+			t.Error(err)
 		}
 	})
 }
