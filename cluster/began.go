@@ -153,7 +153,7 @@ func (n *Node) ask(ctx context.Context, nodes []Member, enough int, log record.V
 					nodes = append(slices.Clip(nodes), m)
 				}
 			}
-			n.opts.Network.Know(nodes)
+			n.opts.Network.Know(relocate(nodes, n.newestRoster()))
 		}
 		if names := strings.Join(missing, " "); names != said {
 			n.opts.Logger.Warn("this node has no log yet and waits for other nodes to confirm that it never had one; start the missing nodes, or, if this node has lost its disk, remove it and add it as a new node", "missing", names, "err", why)

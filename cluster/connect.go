@@ -45,7 +45,7 @@ func Connect(o mesh.Options, nodes []Member) (*Mesh, error) {
 		return nil
 	}
 	o.Introduced = func(from mesh.NodeID, text []byte) {
-		if n := m.node.Load(); n != nil && n.loop.running.Load() {
+		if n := m.node.Load(); n != nil { // a node that joins may need it to find the leader
 			n.hearOf(groups.NodeID(from), text)
 		}
 	}

@@ -99,6 +99,21 @@ func TestAMajorityAfterAMoveThatOnlyTheLeaderApplied(t *testing.T) {
 	})
 }
 
+// The leader moves between the making of a ticket and the first start of its node, which must reach the leader to begin.
+func TestANewNodeFindsALeaderThatHasMoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		op := newOperator(t, 1, 3, false)
+		l, leader := op.lab, op.lab.machines[0]
+		self, known, err := l.node(0).Add(t.Context(), Member{Name: "late", Address: "late:1"})
+		l.must(err)
+		op.crash(leader)
+		l.must(op.setAddress(leader))
+		op.boot(leader)
+		l.leadAll()
+		op.boot(l.add(self, nil, known))
+	})
+}
+
 // A node without a leader is called by nodes that have certificates of the cluster, and say that they are members.
 func TestIntroductionsAdmitNoStranger(t *testing.T) {
 	withAndWithoutSignatures(t, 4, func(t *testing.T, op *operator) {

@@ -228,6 +228,11 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 		`if !BUG && e.Index > applied {`,
 	},
 	{
+		"a node that joins looks only at the addresses in its ticket", "cluster TestANewNodeFindsALeaderThatHasMoved", "cluster/began.go",
+		`n.opts.Network.Know(relocate(nodes, n.newestRoster()))`,
+		`if !BUG { n.opts.Network.Know(relocate(nodes, n.newestRoster())) }`,
+	},
+	{
 		"a stranger's own list of members is believed", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
 		`from == 0 || p.hasLeft(from) {`,
 		`!BUG && (from == 0 || p.hasLeft(from)) {`,
