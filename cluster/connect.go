@@ -27,25 +27,26 @@ type Mesh struct {
 }
 
 // Connect begins to receive peers. Of the options it sets Receive, Handler, Stranger, Introduction,
-// Introduced and CheckRenewals itself. Nodes are where they are known to be until the directory says
-// something else. Close it after the node.
+// Introduced, Bulk and CheckRenewals itself. Nodes are where they are known to be until the directory
+// says something else. Close it after the node.
 func Connect(o mesh.Options, nodes []Member) (*Mesh, error) {
 	m := &Mesh{opts: o, known: map[groups.NodeID]bool{}}
 	o.CheckRenewals = true
+	o.Bulk = isTransfer
 	o.Stranger = func(id mesh.NodeID, name string) {
 		if n := m.node.Load(); n != nil {
 			n.marks.stranger.Store(&Member{ID: groups.NodeID(id), Name: name})
 		}
 	}
-	o.Introduction = func() []byte {
+	o.Introduction = func(peerCalls bool) []byte {
 		if n := m.node.Load(); n != nil && n.loop.running.Load() {
-			return n.introduction()
+			return n.introduction(peerCalls)
 		}
 		return nil
 	}
-	o.Introduced = func(text []byte) {
-		if n := m.node.Load(); n != nil && n.loop.running.Load() {
-			n.hearOf(text)
+	o.Introduced = func(from mesh.NodeID, text []byte) {
+		if n := m.node.Load(); n != nil { // a node that joins may need it to find the leader
+			n.hearOf(groups.NodeID(from), text)
 		}
 	}
 	o.Receive = func(from mesh.NodeID, frame []byte) {

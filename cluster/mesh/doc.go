@@ -7,7 +7,8 @@
 // Every node connects to each of its peers and keeps that one connection: TLS 1.3, on which
 // both sides show a certificate, with HTTP/2 inside. It carries what this node sends; what the
 // peer sends comes over the connection that the peer made. So there are two for each pair, and
-// a network that works in one direction only shows as such.
+// a network that works in one direction only shows as such. With [Options.Bulk], each has a
+// second connection for large transfers.
 //
 //	this node                                     its peer
 //	Send ──▶ queue ──▶ POST /frames ────────────▶ Receive
@@ -43,7 +44,7 @@
 // decimal number) and Graven-Protocols, the lowest and the highest number that the sender
 // speaks, as in 1-2. Both sides take the highest that both know, and /hello answers with it in
 // Graven-Protocol. To change the protocol, a release speaks the old one and the new one; when
-// all nodes run it, the next may drop the old one. The first request of a connection may also have
+// all nodes run it, the next may drop the old one. A request for /hello may also have
 // Graven-Introduction, with [Options.Introduction] in base64.
 //
 // # Certificates

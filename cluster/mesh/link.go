@@ -2,7 +2,6 @@ package mesh
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +24,8 @@ const (
 // link is a connection that this node made to a peer.
 type link struct {
 	peer      *peer
+	address   string
+	bulk      atomic.Pointer[link] // the second connection, see bulk.go; nil: none now
 	raw       *heardConn
 	conn      *http.ClientConn
 	protocol  uint16
@@ -36,7 +37,7 @@ type link struct {
 func (p *peer) connectTo(ctx context.Context, address string) (*link, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectWithin)
 	defer cancel()
-	l := &link{peer: p}
+	l := &link{peer: p, address: address}
 	t := &http.Transport{
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			// Go sends small packets at once (TCP_NODELAY) unless it is told otherwise.
@@ -77,6 +78,9 @@ func (l *link) carry(ctx context.Context, box *outbox) error {
 	var both sync.WaitGroup
 	both.Go(func() { end(l.frames(ctx, box)) })
 	both.Go(func() { end(l.watch(ctx)) })
+	if l.peer.mesh.o.Bulk != nil {
+		both.Go(func() { l.keepBulk(ctx) })
+	}
 	<-ctx.Done()
 	l.close()
 	both.Wait()
@@ -146,10 +150,8 @@ func (l *link) ask(ctx context.Context, method, path string, body io.Reader) (*h
 		return nil, err
 	}
 	l.peer.mesh.sign(req.Header)
-	if introduction := l.peer.mesh.o.Introduction; l.since.IsZero() && introduction != nil { // the first request
-		if text := introduction(); len(text) > 0 && len(text) <= maxIntroduction {
-			req.Header.Set(introductionHeader, base64.StdEncoding.EncodeToString(text))
-		}
+	if path == helloPath {
+		l.peer.mesh.introduce(l.peer.id, req.Header)
 	}
 	answer, err := l.conn.RoundTrip(req)
 	if err != nil {
