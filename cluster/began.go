@@ -158,6 +158,9 @@ func (n *Node) ask(ctx context.Context, nodes []Member, enough int, log record.V
 		if names := strings.Join(missing, " "); names != said {
 			n.opts.Logger.Warn("this node has no log yet and waits for other nodes to confirm that it never had one; start the missing nodes, or, if this node has lost its disk, remove it and add it as a new node", "missing", names, "err", why)
 			said = names
+			if n.opts.Waiting != nil {
+				n.opts.Waiting(missing)
+			}
 		}
 		if err := n.pause(ctx, 2*n.opts.Tick); err != nil {
 			return fmt.Errorf("this node did not start: %w; it was still unable to reach %s: %w", err, strings.Join(missing, ", "), why)

@@ -82,6 +82,9 @@ type Options struct {
 	// Evicts says that the caller evicts blocks from this node's replicas. A replica that is copied from a peer then takes
 	// the stubs of the blocks that the peer has evicted, and reads them through [graven.Host.Archive].
 	Evicts bool
+	// Waiting is called during [Open] if this node's first start must wait for other nodes, and again when their names
+	// change. It may be nil.
+	Waiting func(missing []string)
 }
 
 // Node is this machine's part of a cluster. It is safe for concurrent use.

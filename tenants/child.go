@@ -4,6 +4,7 @@ package tenants
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,6 +39,10 @@ type child struct {
 	versions atomic.Pointer[map[Setting]string] // of the entries with which a worker was started
 	planned  atomic.Bool                        // its next exit was asked for
 
+	settled      chan struct{} // closed when the first process serves or has exited
+	settling     sync.Once
+	firstFailure error // why it has exited; read it after settled is closed
+
 	mu     sync.Mutex
 	now    *os.Process // nil: none
 	over   bool        // it is not to be started again
@@ -56,11 +61,13 @@ const (
 func (c *child) launch() {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.gone, c.cancel = make(chan struct{}), cancel
+	c.settled = make(chan struct{})
 	go func() {
 		defer close(c.gone)
 		for pause := firstPause; ; pause = min(2*pause, longPause) {
 			began := time.Now()
 			err := c.once(ctx)
+			c.settle(cmp.Or(err, errors.New("the process has exited")))
 			if time.Since(began) > longPause {
 				pause = firstPause
 			}

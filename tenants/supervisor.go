@@ -34,6 +34,11 @@ type Supervisor struct {
 	Logger *slog.Logger
 	// Changed hears how a tenant's worker is, each time that it begins. Several goroutines call it.
 	Changed func(tenant string, l Level)
+	// Started is called once, when the gateway has called [Part.ReportServing] and the worker of each tenant without a
+	// ticket serves or has failed. If the gateway exits first, Started gets that error. It may be nil.
+	Started func(failure error)
+	// Reloaded gets what the gateway passes to [Part.ReportReload]. It may be nil.
+	Reloaded func(failure error)
 
 	// Settings has a directory for each setting that is used. The entry NAME in it belongs to tenant NAME.
 	Settings map[Setting]string
@@ -118,7 +123,7 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(s.run)) }()
 	var first sync.Once
 	ready := make(chan struct{})
-	keeper := s.child("keeper", owner{}, func(l line) error {
+	keeper := s.child("keeper", owner{}, func(_ *child, l line) error {
 		if err := l.send(Part{Role: Keeper, Heartbeat: s.timeout() / beats}); err != nil {
 			return err
 		}
@@ -145,12 +150,19 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 		s.Logger.Warn("there are no tenants yet: create one with graven --store FOLDER/NAME init", "folder", s.Folder)
 	}
 	digest := sha256.Sum256([]byte(s.Token))
-	gateway := s.child("gateway", s.gate, func(l line) error {
+	var reports sync.WaitGroup
+	defer reports.Wait()
+	gateway := s.child("gateway", s.gate, func(c *child, l line) error {
+		reports.Go(func() { s.hearGateway(c, l) })
 		return l.send(Part{Role: Gate, Heartbeat: s.timeout() / beats, Sockets: s.in("sockets"), Digest: digest[:], Token: TokenOf(s.Token, ""), HasS3: s.S3 != nil, ClientSecret: s.ClientSecret}, given(s.Listen, s.SQL, s.S3)...)
 	})
 	s.gateway.Store(gateway)
 	defer gateway.end()
 	defer s.drainWorkers()
+	if s.Started != nil {
+		workers := s.standaloneWorkers()
+		reports.Go(func() { s.reportStart(ctx, gateway, workers) })
+	}
 	for {
 		select {
 		case <-ctx.Done():
@@ -163,8 +175,9 @@ func (s *Supervisor) Serve(ctx context.Context) (err error) {
 	}
 }
 
-func (s *Supervisor) child(name string, user owner, greet func(line) error) *child {
-	c := &child{name: name, user: user, args: s.Args, env: s.Env, greet: greet, logger: s.Logger, timeout: s.timeout()}
+func (s *Supervisor) child(name string, user owner, greet func(*child, line) error) *child {
+	c := &child{name: name, user: user, args: s.Args, env: s.Env, logger: s.Logger, timeout: s.timeout()}
+	c.greet = func(l line) error { return greet(c, l) }
 	c.launch()
 	return c
 }
@@ -325,6 +338,7 @@ func (s *Supervisor) work(name string) (*child, error) {
 		if s.Changed != nil {
 			s.Changed(name, level)
 		}
+		defer w.settle(nil)
 		return l.send(nil, sockets...)
 	}
 	w.launch()
