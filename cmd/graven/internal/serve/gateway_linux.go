@@ -22,6 +22,7 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 	if err := p.Reach(); err != nil {
 		return err
 	}
+	o.hangups.forwardTo(func(failure error) { _ = p.ReportReload(failure) }) // it fails only if the supervisor has exited
 	o.tokenFile = "" // the supervisor has it
 	// In a cgo build the C resolver would load libraries that a confined gateway cannot open.
 	net.DefaultResolver.PreferGo = true
@@ -79,6 +80,9 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 	endpoints := []endpoint{{netutil.LimitListener(p.Listen, maxConnections()), h}}
 	if p.S3 != nil {
 		endpoints = append(endpoints, s3Endpoint(p.S3, g.S3()))
+	}
+	if err := p.ReportServing(); err != nil {
+		return err
 	}
 	return serveUntil(ctx, endpoints, secure, o.drain, drain)
 }

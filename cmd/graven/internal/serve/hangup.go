@@ -18,11 +18,15 @@ import (
 type hangups struct {
 	reload atomic.Pointer[func()] // nil: the process has no certificates
 	loaded atomic.Pointer[server.TLS]
+
+	systemd systemd
+	// forward, in a gateway of tenants, passes the result of a reload to the supervisor.
+	forward atomic.Pointer[func(failure error)]
 }
 
 // catchHangups handles SIGHUP until stop is called. Once a day it warns of certificates that expire soon.
 func catchHangups(a *cli.App) (h *hangups, stop func()) {
-	h = &hangups{}
+	h = &hangups{systemd: takeSystemd(a)}
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	var running sync.WaitGroup
@@ -40,6 +44,7 @@ func catchHangups(a *cli.App) (h *hangups, stop func()) {
 					(*reload)()
 				} else {
 					a.Talk("SIGHUP: there is no --tls-cert to reload; changed settings require a restart")
+					h.report(nil)
 				}
 			}
 			h.warnOfExpiry(a)
@@ -54,6 +59,16 @@ func catchHangups(a *cli.App) (h *hangups, stop func()) {
 
 func (h *hangups) handleWith(reload func()) { h.reload.Store(&reload) }
 
+func (h *hangups) forwardTo(supervisor func(failure error)) { h.forward.Store(&supervisor) }
+
+// report passes on the result of a reload.
+func (h *hangups) report(failure error) {
+	if forward := h.forward.Load(); forward != nil {
+		(*forward)(failure)
+	}
+	h.systemd.reloaded(failure)
+}
+
 // loadTLS returns the configuration that all listeners of a process share.
 func (h *hangups) loadTLS(a *cli.App, files server.TLSFiles) (*tls.Config, error) {
 	files.Report = func(err error) { a.Talk("%v", err) }
@@ -64,11 +79,13 @@ func (h *hangups) loadTLS(a *cli.App, files server.TLSFiles) (*tls.Config, error
 	h.loaded.Store(loaded)
 	h.warnOfExpiry(a)
 	h.handleWith(func() {
-		if err := loaded.Reload(); err != nil {
+		err := loaded.Reload()
+		if err != nil {
 			a.Talk("SIGHUP: the TLS files cannot be loaded, so the old ones stay in use: %v", err)
 		} else {
 			a.Talk("SIGHUP: reloaded the TLS files; changed settings require a restart")
 		}
+		h.report(err)
 	})
 	return loaded.Config(), nil
 }

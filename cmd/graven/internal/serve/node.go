@@ -63,7 +63,7 @@ func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	}
 	n, err := cluster.Open(ctx, host, o.store, cluster.Options{
 		Self: *t.Self, Founders: t.Founders, Known: t.Known, Shards: t.Shards, Membership: t.Membership,
-		Network: way, Bind: way.Bind, Logger: log, Evicts: o.evict.above.Given,
+		Network: way, Bind: way.Bind, Logger: log, Evicts: o.evict.above.Given, Waiting: o.hangups.systemd.waitsForNodes,
 	})
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", a.Conf.Store, err), way.Close(), host.Close())

@@ -48,7 +48,7 @@ func signerCommand(a *cli.App) *cobra.Command {
 			if socket == "" {
 				return cli.Usage("--socket FILE is missing: the signer needs a Unix socket to listen on")
 			}
-			_, stop := catchHangups(a)
+			hangups, stop := catchHangups(a)
 			defer stop()
 			return withSigner(cmd.Context(), a, dir, func(s *signer.Signer) error {
 				l, err := listenSocket(socket, group)
@@ -60,6 +60,7 @@ func signerCommand(a *cli.App) *cobra.Command {
 				}); err != nil {
 					return errors.Join(err, l.Close())
 				}
+				hangups.systemd.ready()
 				return s.Serve(cmd.Context(), l, logger(a))
 			})
 		},

@@ -3,8 +3,11 @@ package serve
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -89,7 +92,31 @@ func (tenancy) Serve(ctx context.Context, a *cli.App, o *serveOptions) error {
 		},
 	}
 	o.hangups.handleWith(s.HangUpGateway)
-	return s.Serve(ctx)
+	return supervise(ctx, s, o.hangups.systemd)
+}
+
+// supervise runs s, and reports for it to the service manager. If that waits for a start, and the gateway exits before
+// it serves, this process exits with the same code. Otherwise a wrong TLS file would make "systemctl start" hang.
+func supervise(ctx context.Context, s *tenants.Supervisor, manager systemd) error {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	var failure error // Serve waits for Started
+	s.Reloaded = manager.reloaded
+	s.Started = func(err error) {
+		if err == nil {
+			manager.ready()
+		} else if manager.awaitsStart() && ctx.Err() == nil {
+			failure = err
+			stop()
+		}
+	}
+	if err := s.Serve(ctx); err != nil || failure == nil {
+		return err
+	}
+	if exit := (*exec.ExitError)(nil); errors.As(failure, &exit) && exit.ExitCode() > 0 {
+		return cli.ExitError(exit.ExitCode()) // the gateway has logged the reason
+	}
+	return fmt.Errorf("the gateway did not start: %w", failure)
 }
 
 // Check tries what the supervisor uses. It reads no tenant's vaults, because only a confined worker may.

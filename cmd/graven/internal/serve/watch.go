@@ -181,6 +181,7 @@ func serveWatch(ctx context.Context, a *cli.App, o *watchOptions, handler http.H
 	}); err != nil {
 		return errors.Join(err, l.Close())
 	}
+	o.hangups.systemd.ready()
 	return serveUntil(ctx, []endpoint{{netutil.LimitListener(l, maxConnections()), handler}}, secure, 0, func(context.Context) {})
 }
 
