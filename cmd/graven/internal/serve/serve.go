@@ -312,6 +312,7 @@ func serve(ctx context.Context, a *cli.App, o serveOptions) (err error) {
 	if err := sayServed(a, said); err != nil {
 		return errors.Join(err, l.Close())
 	}
+	o.hangups.systemd.ready()
 	return s.run(ctx, endpoints, secure, o.drain)
 }
 
