@@ -65,6 +65,13 @@ func unitOf(t *testing.T, file, name string) (values []string) {
 	return values
 }
 
+// unitCommand returns the command of a unit, which is on the line that continues ExecStart.
+func unitCommand(t *testing.T, file string) string {
+	t.Helper()
+	_, rest, _ := strings.Cut(deployed(t, file), "\nExecStart=")
+	return strings.TrimSpace(strings.Split(rest, "\n")[1])
+}
+
 // dockerfile finds the arguments of an instruction, and decodes those of CMD.
 func dockerfile(t *testing.T, instruction string) (lines []string) {
 	t.Helper()
@@ -86,7 +93,7 @@ func TestDeployedCommands(t *testing.T) {
 	if err := json.Unmarshal([]byte(dockerfile(t, "CMD")[0]), &image); err != nil {
 		t.Fatal(err)
 	}
-	service := strings.Fields(unit(t, "ExecStart")[0])
+	service := strings.Fields(unitCommand(t, "graven.service"))
 	for name, args := range map[string][]string{"graven.service": service[1:], "Dockerfile": image} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -201,7 +208,7 @@ func TestUnit(t *testing.T) {
 	}
 	for _, name := range []string{"graven.service", "graven-witness.service", "graven-mirror.service"} {
 		file := filepath.Join(t.TempDir(), name)
-		text := strings.ReplaceAll(deployed(t, name), strings.Fields(unitOf(t, name, "ExecStart")[0])[0], program)
+		text := strings.ReplaceAll(deployed(t, name), strings.Fields(unitCommand(t, name))[0], program)
 		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -100,9 +100,9 @@ func (m *packagedMachine) set(line string) {
 	m.write("/etc/graven/graven.toml", old.ReplaceAllLiteralString(text, m.moved.Replace(line)))
 }
 
-// start runs the last ExecStart of a unit or a drop-in as the service's user.
+// start runs graven as in the last ExecStart of a unit or a drop-in, as the service's user.
 func (m *packagedMachine) start(file string) (server *proctest.Process, url string) {
-	lines := regexp.MustCompile(`(?m)^ExecStart=(.+)$`).FindAllStringSubmatch(m.read(file), -1)
+	lines := regexp.MustCompile(`(?m)^(?:ExecStart=|  )(\S+/graven .+)$`).FindAllStringSubmatch(m.read(file), -1)
 	server = proctest.Start(m.t, m.shell(fmt.Sprintf("cd /; umask 077; CREDENTIALS_DIRECTORY=%s/run/credentials\nexec setpriv --reuid %s --regid %s --clear-groups %s",
 		m.root, m.user.Uid, m.user.Gid, lines[len(lines)-1][1])))
 	return server, server.Fields(m.t, "url")["url"]
@@ -154,7 +154,6 @@ func TestDocsProduction(t *testing.T) {
 		t.Error("the unit's sandbox does not allow the page's folders")
 	}
 
-	m.run(fmt.Sprintf("MAINPID=%d %s", server.Process.Pid, unit(t, "ExecReload")[0]))
 	m.must(os.WriteFile(m.root+"/root/alice", []byte(token), 0o600))
 	remote("alice", "put note ledger.vkey")
 	remote("/etc/graven/token", "timestamp now")
@@ -191,4 +190,32 @@ func TestPackageUpgrade(t *testing.T) {
 	}
 	_, url := m.start(dropIn)
 	m.run("graven --server " + url + " --server-ca /etc/graven/tls.crt --vkey @ledger.vkey --token-file token put note ledger.vkey")
+}
+
+// TestPackageRollback turns settings into flags for 0.3.0. make test-systemd starts that release with them.
+func TestPackageRollback(t *testing.T) {
+	m := newPackagedMachine(t)
+	const dropIn = "/etc/systemd/system/graven.service.d/00-rollback.conf"
+	for settings, expected := range map[string]string{
+		"a = '5% $x' # c\n[serve]\nb = [\"1\", '2',]\nc = true\n[mirror]\nd = 1": `"--a=5%% $$x" "--b=1" "--b=2" "--c=true"`,
+		"archive = 's3://b/p'\narchive-every = '1s'\nmax-grant-age = '1m'":       `"--archive=s3://b/p" "--archive-every=1s"`,
+		"archive = 'folder'\narchive-every = '1s'\nrate = 1":                     `"--rate=1"`,
+		"archive = 'f'\nb = [\n'1']":                                             "",
+		`archive = "\t"`:                                                         "",
+		"archive = 'f'\nserve.rate = 1":                                          "",
+		"archive = 'f'\npassphrase-command = ['a', 'b']":                         "",
+	} {
+		m.write("/etc/graven/graven.toml", settings)
+		m.write("/usr/lib/systemd/system/graven.service", "[Service]\nLoadCredential=token:/etc/graven/token\n")
+		printed := m.run("exec 2>&1; set -- upgrade\n" + docsPage(t, "packaging/nfpm/postremove"))
+		text, _ := os.ReadFile(m.root + dropIn) // there is none if the settings could be misread
+		_, flags, _ := strings.Cut(strings.ReplaceAll(string(text), " \\\n ", ""), "graven serve ")
+		if strings.TrimSpace(flags) != expected || expected == "" && !strings.Contains(printed, "NO BACKUP") {
+			t.Errorf("%q gives the flags %q, expected %q; the script printed: %s", settings, flags, expected, printed)
+		}
+		m.install()
+		if left := m.run("find /etc/ -name '*.conf'"); left != "" {
+			t.Fatalf("%q: after the next upgrade, %s hides graven.toml", settings, left)
+		}
+	}
 }

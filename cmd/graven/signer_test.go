@@ -50,7 +50,7 @@ func TestDeployedSigner(t *testing.T) {
 		t.Skipf("this user's group has no name: %v", err)
 	}
 	args := strings.Fields(strings.NewReplacer("/var/lib/graven-signer", keys, "/run/graven-signer/socket", socket, "--group graven", "--group "+group.Name).
-		Replace(unitOf(t, "graven-signer.service", "ExecStart")[0]))
+		Replace(unitCommand(t, "graven-signer.service")))
 	startSignerAs(t, args[1:]...)
 	if info, err := os.Stat(socket); err != nil || info.Mode().Perm() != 0o660 {
 		t.Errorf("the socket: %v, %v", info, err)

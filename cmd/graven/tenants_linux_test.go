@@ -378,15 +378,12 @@ func TestDeployedTenants(t *testing.T) {
 		t.Skip("wanted root, and setpriv")
 	}
 	set := "-all"
-	var args []string
+	args := strings.Fields(unitCommand(t, "graven-tenants.service"))
 	for line := range strings.Lines(deployed(t, "graven-tenants.service")) {
 		if rights, ok := strings.CutPrefix(line, "CapabilityBoundingSet="); ok {
 			for _, right := range strings.Fields(rights) {
 				set += ",+" + strings.ToLower(strings.TrimPrefix(right, "CAP_"))
 			}
-		}
-		if command, ok := strings.CutPrefix(line, "ExecStart="); ok {
-			args = strings.Fields(command)
 		}
 	}
 	if i := slices.Index(args, "--apart"); i < 0 || args[i+1] != "W2" || !slices.Contains(args, "--tenants") {

@@ -367,7 +367,7 @@ func deployedWatcher(t *testing.T, verb, name, ports string) {
 		t.Fatal(err)
 	}
 	args := strings.Fields(strings.NewReplacer("${CREDENTIALS_DIRECTORY}", dir, "/var/lib/graven-"+verb, filepath.Join(dir, "state"), ports+"0", "127.0.0.1:0", ports+"1", ":0").
-		Replace(unitOf(t, "graven-"+verb+".service", "ExecStart")[0]))
+		Replace(unitCommand(t, "graven-"+verb+".service")))
 	_, url, keys := startWatcher(t, args[1], args[2:]...)
 	if keys[0].Name() != name {
 		t.Errorf("its name is %q", keys[0].Name())
