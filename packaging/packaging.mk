@@ -31,6 +31,10 @@ dist: ## write tarballs, a zip for Windows, .deb, .rpm, wheel and npm packages, 
 test-packages: ## install and package for this machine in temporary directories, and run each result
 	GO='$(GO)' sh packaging/check
 
+.PHONY: test-systemd
+test-systemd: ## the .deb of make dist under a real systemd; needs root, .ci/install-systemd and the Git history
+	$(TEST) $(TESTFLAGS) -tags systemd -parallel 2 -timeout 60m ./internal/tests/systemd
+
 .PHONY: test-chart
 test-chart: ## render the Helm chart, and run its commands as local processes; needs helm (.ci/install-helm)
 	cd packaging/helm/test && $(GO) vet ./...

@@ -35,6 +35,42 @@ func BuildRelease(dir, version string) (string, error) {
 	return cachedRelease(name, func() (string, error) { return buildRelease(dir, version) })
 }
 
+// BuildDeb runs make dist for this machine, and returns the path of the .deb. An empty version means the current source.
+// The package of a released version is cached as in [BuildRelease].
+func BuildDeb(dir, version string) (string, error) {
+	if version == "" {
+		root, err := goCommand("", "list", "-m", "-f", "{{.Dir}}", "graven")
+		if err != nil {
+			return "", err
+		}
+		return makeDeb(root, filepath.Join(dir, "dist"))
+	}
+	commit, err := commitOf(version)
+	if err != nil {
+		return "", err
+	}
+	return cachedRelease(fmt.Sprintf("graven-%s-%s.deb", commit, runtime.GOARCH), func() (string, error) {
+		source, err := unpackRelease(dir, version)
+		if err != nil {
+			return "", err
+		}
+		defer os.RemoveAll(source)
+		return makeDeb(source, filepath.Join(dir, "dist-"+version))
+	})
+}
+
+func makeDeb(source, dist string) (string, error) {
+	cmd := exec.Command("make", "-C", source, "dist", "TARGETS=linux/"+runtime.GOARCH, "DIST="+dist, "GRAVEN_CLIENTS=")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("make dist: %w: %s", err, out)
+	}
+	found, err := filepath.Glob(filepath.Join(dist, "*.deb"))
+	if len(found) != 1 {
+		return "", errors.Join(err, fmt.Errorf("make dist wrote the packages %q, expected one", found))
+	}
+	return found[0], nil
+}
+
 // BuildTool compiles the command in a subfolder of one of the repository's folders, and returns its path in dir. If version
 // is not empty, it copies the folder into the source of that release, so that the command uses the release's packages.
 func BuildTool(dir, version, folder, command string) (string, error) {

@@ -38,7 +38,7 @@ func newCheckout(t *testing.T) checkout {
 		c.must(err)
 		c.write("source/.ci/"+name, string(text))
 	}
-	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-sel4 install-qemu install-kubernetes install-bench install-interop install-spreadsheet lint-test") {
+	for name := range strings.FieldsSeq("install install-linters install-s3-clients install-helm install-wine install-zfs install-systemd install-sel4 install-qemu install-kubernetes install-bench install-interop install-spreadsheet lint-test") {
 		c.write("source/.ci/"+name, recorder)
 	}
 	c.write("source/.ci/round", "1\n")
