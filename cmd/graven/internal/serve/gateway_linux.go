@@ -22,7 +22,9 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 	if err := p.Reach(); err != nil {
 		return err
 	}
-	o.hangups.forwardTo(func(failure error) { _ = p.ReportReload(failure) }) // it fails only if the supervisor has exited
+	o.hangups.forwardTo(func(failure error) {
+		_ = p.ReportReload(failure) // it fails only if the supervisor has exited
+	})
 	o.tokenFile = "" // the supervisor has it
 	// In a cgo build the C resolver would load libraries that a confined gateway cannot open.
 	net.DefaultResolver.PreferGo = true
