@@ -31,8 +31,7 @@ func TestProduction(t *testing.T) {
 
 	m.set(`listen = ":443"`)
 	m.fails("systemctl start graven", "Job for graven.service failed")
-	m.dropIn("graven", m.blockWith("service.md", "CAP_NET_BIND_SERVICE"))
-	m.run("systemctl restart graven\n" + probe("443"))
+	m.run(m.blockWith("service.md", "CAP_NET_BIND_SERVICE") + "\n" + probe("443"))
 }
 
 // crash ends the main process of a unit as a panic does, and waits until systemd has started it again.

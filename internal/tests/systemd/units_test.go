@@ -93,16 +93,11 @@ func connects(port string) string { return "curl -sS --cacert ca.crt https://127
 // listenOn443 moves a unit that has its port in ExecStart, with the lines of the manual.
 func (m *machine) listenOn443(unit, port string) {
 	m.t.Helper()
-	lines := m.blockWith("service.md", "CAP_NET_BIND_SERVICE")
-	if unit == "graven-tenants" {
-		lines = "[Service]\nCapabilityBoundingSet=CAP_NET_BIND_SERVICE"
-	}
 	copied := "/etc/systemd/system/" + unit + ".service"
 	m.run("sed 's/--listen :" + port + "/--listen :443/' /usr/lib/systemd/system/" + unit + ".service >" + copied)
-	remove := m.dropIn(unit, lines)
-	m.run("systemctl reset-failed; systemctl restart " + unit + "\n" + connects("443"))
-	m.run("rm " + copied)
-	remove()
+	m.run("systemctl reset-failed")
+	m.run(strings.ReplaceAll(m.blockWith("service.md", "CAP_NET_BIND_SERVICE"), "graven", unit) + "\n" + connects("443"))
+	m.run("rm -r " + copied + " " + copied + ".d; systemctl daemon-reload")
 }
 
 // TestSlowStart holds a start in the command for the passphrase, behind a wrapper that stays the main process.
