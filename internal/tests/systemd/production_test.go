@@ -13,6 +13,10 @@ func TestProduction(t *testing.T) {
 	m.followProductionPage(current)
 	m.run(strings.Replace(remote, "/etc/graven/token", "alice", 1) + "put note <<<kept")
 	m.run(remote + "timestamp now")
+	const local = "graven --config /etc/graven/graven.toml "
+	m.run(local + "put by-root <<<one; runuser -u graven -- " + local + "put by-owner <<<two")
+	m.expect(local+"get by-owner", "two")
+	m.await(local + "status --check")
 
 	m.reboot()
 	m.expect(remote+"get note", "kept")
