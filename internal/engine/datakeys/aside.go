@@ -103,5 +103,9 @@ func (r *Ring) inheritNotes(from fsx.Dir) error {
 			return err
 		}
 	}
-	return r.mergeFormer(readJSON[FormerNodes](from, formerFile))
+	former, err := readNote[FormerNodes](from, formerFile)
+	if err != nil {
+		return err
+	}
+	return r.mergeFormer(former)
 }

@@ -35,10 +35,10 @@ func readJSON[T any](dir fsx.Dir, name string) T {
 	return value
 }
 
-// readNote is readJSON with an error for a note that this user may not read.
-func readNote[T any](dir fsx.Dir, name string) (value T, denied error) {
+// readNote is readJSON with an error for a note that may exist, but cannot be read.
+func readNote[T any](dir fsx.Dir, name string) (value T, unreadable error) {
 	text, err := dir.ReadFile(name, 1<<20)
-	if errors.Is(err, fs.ErrPermission) {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fsx.ErrTooLarge) {
 		return value, err
 	}
 	if err != nil || json.Unmarshal(text, &value) != nil {

@@ -43,3 +43,25 @@ func TestAnUnreadableNoteIsNotTakenForAbsent(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUnreadableNoteOfFormerNodes(t *testing.T) {
+	for _, cause := range []error{fs.ErrPermission, fsx.ErrIO} {
+		disk, rules := fsx.NewMem(), fsx.Rules{{Pattern: "**", Verbs: fsx.Replace}}
+		failing := fsx.Fault(disk, func(c fsx.Call) error {
+			if c.Op == "open" && c.Name == formerFile {
+				return cause
+			}
+			return nil
+		})
+		readable, unreadable := &Ring{Config: Config{Dir: fsx.NewDir(disk, rules)}}, &Ring{Config: Config{Dir: fsx.NewDir(failing, rules)}}
+		if err := readable.NoteFormer(FormerNodes{"a": false}); err != nil {
+			t.Fatal(err)
+		}
+		if pending := unreadable.PendingElsewhere(t.Context(), 1); len(pending) != 1 || !strings.Contains(pending[0], cause.Error()) {
+			t.Errorf("%v: the report has %q", cause, pending)
+		}
+		if err := unreadable.NoteFormer(FormerNodes{"b": false}); !errors.Is(err, cause) {
+			t.Errorf("%v: the note was replaced by %v: %v", cause, readable.Former(), err)
+		}
+	}
+}

@@ -30,7 +30,10 @@ func (r *Ring) PendingElsewhere(ctx context.Context, seq uint64) (pending []stri
 	if peers := r.peers.Load(); peers != nil {
 		pending = (*peers).PendingShreds(ctx, seq)
 	}
-	former := r.Former()
+	former, err := r.ReadFormer()
+	if err != nil {
+		pending = append(pending, fmt.Sprintf("nodes that have left the cluster may have the keys, because their note cannot be read: %v%s", err, unreadableAdvice))
+	}
 	for _, name := range slices.Sorted(maps.Keys(former)) {
 		if !former[name] {
 			pending = append(pending, fmt.Sprintf(`%s has left the cluster, and its disk may have the keys; destroy the folder %s of this vault there, `+
@@ -47,6 +50,9 @@ type FormerNodes map[string]bool
 // Former returns the former nodes that this keyring knows of.
 func (r *Ring) Former() FormerNodes { return readJSON[FormerNodes](r.Dir, formerFile) }
 
+// ReadFormer is [Ring.Former] with the error of a note that cannot be read.
+func (r *Ring) ReadFormer() (FormerNodes, error) { return readNote[FormerNodes](r.Dir, formerFile) }
+
 // NoteFormer adds to them. A node whose keyring was destroyed stays so.
 func (r *Ring) NoteFormer(nodes FormerNodes) error {
 	r.files.Lock()
@@ -58,7 +64,14 @@ func (r *Ring) NoteFormer(nodes FormerNodes) error {
 }
 
 func (r *Ring) mergeFormer(nodes FormerNodes) error {
-	known, all := r.Former(), FormerNodes{}
+	if len(nodes) == 0 {
+		return nil
+	}
+	known, err := r.ReadFormer()
+	if err != nil {
+		return fmt.Errorf("%w%s", err, unreadableAdvice)
+	}
+	all := FormerNodes{}
 	maps.Copy(all, known)
 	for name, destroyed := range nodes {
 		all[name] = all[name] || destroyed

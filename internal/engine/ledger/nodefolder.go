@@ -5,6 +5,8 @@ package ledger
 
 import (
 	"encoding/json"
+	"errors"
+	"io/fs"
 
 	"graven/internal/engine/datakeys"
 	"graven/internal/engine/vaultdir"
@@ -12,22 +14,30 @@ import (
 	"graven/internal/fsx"
 )
 
-// nodeFolders returns the vault's present folder and the noted one. Each is zero if it is unknown.
-func (l *Ledger) nodeFolders() (present, noted datakeys.Writer) {
+// nodeFolders returns the vault's present folder and the noted one. Each is zero if it is unknown. The error
+// is that of a note which may exist, but cannot be read.
+func (l *Ledger) nodeFolders() (present, noted datakeys.Writer, err error) {
 	disk, can := fsx.As[fsx.Identifier](l.Host.Disk)
 	if !can {
-		return present, noted
+		return present, noted, nil
 	}
 	var h datakeys.History
 	h.Identify(disk, vaultdir.VaultsName+"/"+l.Name)
-	text, _ := l.Dir.ReadFile(backupwire.NodeFolderFile, 4<<10)
-	_ = json.Unmarshal(text, &noted) // a note that cannot be read is written again
-	return h.Writer, noted
+	text, err := l.Dir.ReadFile(backupwire.NodeFolderFile, 4<<10)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fsx.ErrTooLarge) {
+		return h.Writer, noted, err
+	}
+	_ = json.Unmarshal(text, &noted) // a garbled note is written again
+	return h.Writer, noted, nil
 }
 
 // NoteNodeFolder notes the folder of a node's vault, unless one is noted.
 func (l *Ledger) NoteNodeFolder() {
-	present, noted := l.nodeFolders()
+	present, noted, err := l.nodeFolders()
+	if err != nil {
+		l.Options.Logger.Warn("the note of the node's folder cannot be read, so this node counts as a copy; make the file readable", "vault", l.Name, "err", err)
+		return
+	}
 	if noted.Path != "" || present.Path == "" {
 		return
 	}
@@ -38,6 +48,6 @@ func (l *Ledger) NoteNodeFolder() {
 }
 
 func (l *Ledger) isCopiedNode() bool {
-	present, noted := l.nodeFolders()
-	return !present.IsAt(noted) // a snapshot keeps the inode
+	present, noted, err := l.nodeFolders()
+	return err != nil || !present.IsAt(noted) // a snapshot keeps the inode
 }

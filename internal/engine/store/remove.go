@@ -51,6 +51,12 @@ func (s *Store) CheckFree(name string) error {
 	if s.IsRemoved(name) {
 		return errreason.NameRetired.Errorf("%w: a vault named %q was removed from this store, and its name cannot be used again", base.ErrVaultExists, name)
 	}
+	if !base.VaultName.MatchString(name) { // the caller refuses it
+		return nil
+	}
+	if _, err := s.host.Disk.Stat(tombstoneFolder(name)); errors.Is(err, fs.ErrPermission) || errors.Is(err, fsx.ErrIO) {
+		return fmt.Errorf("it is unknown whether a vault named %q was removed from this store: %w", name, err)
+	}
 	return nil
 }
 
@@ -193,7 +199,10 @@ func deleteTree(disk fsx.Disk, name string) error {
 
 // finishRemovals completes those that a crash has interrupted. A failure must not keep the other vaults from opening.
 func (s *Store) finishRemovals(ctx context.Context) {
-	entries, _ := s.dir.ReadDir(removingName) // most stores have no such folder
+	entries, err := s.dir.ReadDir(removingName)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // most stores have no such folder
+		s.opts.Logger.Warn("interrupted removals cannot be listed, so their files may remain; will retry at the next startup", "err", err)
+	}
 	for _, e := range entries {
 		if err := s.finishRemoval(ctx, e.Name); err != nil {
 			s.opts.Logger.Warn("an interrupted removal could not be completed; will retry at the next startup", "vault", e.Name, "err", err)

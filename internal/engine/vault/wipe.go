@@ -2,6 +2,7 @@ package vault
 
 import (
 	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -63,7 +64,11 @@ func (v *Vault) OwnRemains() (warnings []string) {
 		warnings = append(warnings, "disposed values that are not encrypted can stay in each node's Raft log until its files are reused, and in "+
 			"copies that a node has set aside; use an encrypted class for what must be erased at once")
 	}
-	saved, _ := v.ledger.Dir.ReadDir(vaultdir.CutFolder) // most vaults have no such folder
+	saved, err := v.ledger.Dir.ReadDir(vaultdir.CutFolder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // most vaults have no such folder
+		warnings = append(warnings, "bytes that were set aside after a crash or a repair may be in "+vaultdir.CutFolder+
+			", and can include disposed values that are not encrypted; the folder cannot be listed: "+err.Error())
+	}
 	if slices.ContainsFunc(saved, func(e fsx.Entry) bool {
 		return strings.HasPrefix(e.Name, "wal-") || strings.HasPrefix(e.Name, "block-") || strings.Contains(e.Name, ".blk-")
 	}) {

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -193,10 +194,15 @@ func remains(s *store.Store, name string) []string {
 		"mirrors, which can be removed only if they were synced after the closing",
 		"lanes, exports and audit packages",
 	}
-	if names, _ := s.Vaults(context.Background()); slices.Contains(names, name+delta.ReadsSuffix) {
+	if names, err := s.Vaults(context.Background()); err != nil {
+		list = append(list, fmt.Sprintf("the read ledger %q, if there is one; the vaults cannot be listed: %v", name+delta.ReadsSuffix, err))
+	} else if slices.Contains(names, name+delta.ReadsSuffix) {
 		list = append(list, fmt.Sprintf("the read ledger %q, which names the keys that were read", name+delta.ReadsSuffix))
 	}
-	retired, _ := s.Dir().ReadDir(vaultdir.AsideName) // most stores have no such folder
+	retired, err := s.Dir().ReadDir(vaultdir.AsideName)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // most stores have no such folder
+		list = append(list, fmt.Sprintf("any retired copies in %s/, with their keys; the folder cannot be listed: %v", vaultdir.AsideName, err))
+	}
 	for _, e := range retired {
 		if i := strings.LastIndex(e.Name, "-"); i >= 0 && e.Name[:i] == name {
 			list = append(list, fmt.Sprintf("the retired copy %s/%s, with its keys", vaultdir.AsideName, e.Name))

@@ -54,7 +54,9 @@ func (f *Folder) load() error {
 	}
 	var found []string
 	for _, e := range entries {
-		if _, err := f.disk.Stat(Others + "/" + e.Name + "/backup.txt"); err == nil && graven.CheckName(e.Name) == nil {
+		_, err := f.disk.Stat(Others + "/" + e.Name + "/backup.txt")
+		absent := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fsx.ErrNotFolder) || err != nil && !e.Dir
+		if !absent && graven.CheckName(e.Name) == nil {
 			found = append(found, e.Name)
 		}
 	}

@@ -173,3 +173,18 @@ func TestABackupWithoutAnOwnerMovesWithItsStore(t *testing.T) {
 	must(moved.Vault.Keyring().Backup(b.ctx, b.plain, "/new-keys"))
 	b.expectMarks(2)
 }
+
+func TestACopiedNodeWithAnUnreadableNoteRemovesNoKey(t *testing.T) {
+	b := shared{fixture: newFixture(t)}
+	other, note := b.copied(fsx.Identity{Inode: 2, Path: "/test"}, fsx.Something), "vaults/main/"+backupwire.NodeFolderFile
+	for _, f := range []*fixture{b.fixture, other} {
+		b.Must(f.Disk.Mkdir("cluster", true))
+	}
+	b.Must(other.Disk.Remove(note))
+	b.Must(other.Disk.Mkdir(note, false)) // which cannot be read
+	b.Clock.Pass(time.Hour)
+	b.saveFrom(b.fixture, nil)
+	other.shred("ann")
+	b.saveFrom(other, graven.ErrConflict)
+	b.expectMarks(1)
+}

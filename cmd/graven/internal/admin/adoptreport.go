@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -17,7 +18,7 @@ import (
 func adviseAdoptCommands(a *cli.App, intro string, names []string) {
 	var behind, others []string
 	for _, name := range names {
-		if _, err := os.Stat(vaultFile(a, name, "meta/host/newest")); err == nil {
+		if _, err := os.Stat(vaultFile(a, name, "meta/host/newest")); !errors.Is(err, fs.ErrNotExist) {
 			behind = append(behind, name)
 		} else {
 			others = append(others, name)

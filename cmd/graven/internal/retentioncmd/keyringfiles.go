@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -307,6 +308,8 @@ func (k *keyrings) forget(ctx context.Context, dir string) error {
 		folder := filepath.Join(dir, v.ID().String())
 		if _, err := os.Stat(folder); err == nil {
 			k.a.Talk("warning: %s still exists, and erasure reports will no longer name it; destroy it", cli.OneLine(folder))
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			k.a.Talk("warning: %s may still exist, and erasure reports will no longer name it: %s", cli.OneLine(folder), cli.OneLine(err.Error()))
 		}
 		return k.a.Print(map[string]any{"vault": v.Name(), "forgotten": dir}, func(w io.Writer) {
 			fmt.Fprintf(w, "ok: vault %s has forgotten the backup in %s\n", v.Name(), cli.OneLine(dir))
