@@ -50,7 +50,7 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 	if err := w.searchCopies(ctx, r.Exists); err != nil {
 		return nil, err
 	}
-	if _, foreign, err := a.countUnrecorded(); err != nil {
+	if _, foreign, err := a.countUnrecorded(true); err != nil {
 		return nil, err
 	} else if foreign > 0 {
 		w.warn(`%d of the data keys were shredded without this ledger's authority, and no backup was searched for them; `+
@@ -145,7 +145,10 @@ func (w *writeOff) searchCopies(ctx context.Context, exists func(path string) bo
 	if searched != (datakeys.BatchID{}) && len(ring.Backups) == 0 && served == "" { // their list is lost with the keyring
 		w.warn(`no keyring backup was searched, because this keyring knows of none; if you have one, run "graven keyring restore" with it`)
 	}
-	former := w.ring.Former()
+	former, unreadable := w.ring.ReadFormer()
+	if unreadable != nil {
+		w.warn("nodes that have left the cluster may have the keys, because their note cannot be read: %v", unreadable)
+	}
 	for _, name := range slices.Sorted(maps.Keys(former)) {
 		if !former[name] {
 			w.warn("%s has left the cluster, and its disk may have the keys", name)
