@@ -43,6 +43,8 @@ type Collector struct {
 }
 
 // New makes a collector. It asks nobody yet.
+//
+//safeguard:witness
 func New(o Options) *Collector {
 	o.Timeout = cmp.Or(max(0, o.Timeout), 5*time.Second)
 	o.Every = cmp.Or(max(0, o.Every), time.Second)
@@ -71,6 +73,7 @@ func (c *Collector) Timeout() time.Duration { return c.opts.Timeout }
 // One that cannot be written, as a mirror, is passed over.
 func (c *Collector) Follow(v *graven.Vault) { c.follow(v) }
 
+//safeguard:witness
 func (c *Collector) follow(v *graven.Vault) *followed {
 	if !v.View().Witnesses().Any() {
 		return nil

@@ -90,6 +90,8 @@ func (f *followed) want(size uint64) (*graven.View, <-chan struct{}) {
 }
 
 // run collects until the collector or the vault is closed.
+//
+//safeguard:witness
 func (f *followed) run() {
 	defer close(f.gone)
 	ctx, end := context.WithCancel(f.c.ctx)

@@ -61,7 +61,7 @@ groups:
           summary: "{{ $value | humanizePercentage }} of requests are failing"
           description: The method and code labels of graven_requests_total show which requests fail, and with which error.
 
-      # These two cover backup, key_backup, witness, timestamp, scrub and schedules, as graven status judges them.
+      # These two cover every safeguard, as graven status judges them. docs/operate/monitoring.md lists them.
       - alert: GravenSafeguardFailing
         expr: graven_safeguard_failing == 1
         for: 15m
@@ -76,7 +76,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Safeguard {{ $labels.safeguard }} of vault {{ $labels.vault }} is overdue
-          description: It fails, hangs or no longer runs. `graven status --server URL --vault {{ $labels.vault }}` shows its last success.
+          description: It fails, hangs, no longer runs, or is about to expire. `graven status --server URL --vault {{ $labels.vault }}` shows its last success.
 
       - alert: GravenRecoveryPointOld
         expr: graven_recovery_point_age_seconds > 2 * graven_recovery_point_interval_seconds + 300 and graven_key_backup_failing

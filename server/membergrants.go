@@ -29,10 +29,12 @@ func identityOf(ctx context.Context) identity {
 func (s *Server) grantOf(v *graven.Vault, id identity) (Grant, error) {
 	g, err := s.grantTo(v, id.credential)
 	if id.person == nil || !errors.Is(err, graven.ErrNotFound) {
+		s.noteUse(v, g)
 		return g, err
 	}
 	if email := id.person.emailCredential(); checkCredential(email) == nil {
 		if g, err := GrantTo(v, email); !errors.Is(err, graven.ErrNotFound) {
+			s.noteUse(v, g)
 			return g, err
 		}
 	}
@@ -43,6 +45,7 @@ func (s *Server) grantOf(v *graven.Vault, id identity) (Grant, error) {
 	if len(grants) == 0 {
 		return Grant{}, graven.ErrNotFound
 	}
+	s.noteUse(v, grants...)
 	g = joinGrants(grants, s.now())
 	if err := refuseSecondName(v, id, &g); err != nil {
 		return Grant{}, err

@@ -64,6 +64,9 @@ func StartOIDCWith(ctx context.Context, o idtoken.Options) (*OIDC, error) {
 // a public client.
 func (o *OIDC) SignIn(secret string) *idtoken.SignIn { return o.verifier.SignIn(secret) }
 
+// LastFetch is [idtoken.Verifier.LastFetch].
+func (o *OIDC) LastFetch() (succeeded time.Time, err error) { return o.verifier.LastFetch() }
+
 // Verify returns the credential of whoever shows an ID token. The error is [graven.ErrBusy] if the
 // provider's keys are wanted for that, and cannot be had.
 func (o *OIDC) Verify(ctx context.Context, token string) (credential string, err error) {

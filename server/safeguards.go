@@ -32,6 +32,14 @@ type assessor struct {
 	started time.Time
 	machine healthChecker                                         // shares one result between the vaults
 	backups atomic.Pointer[func(*graven.Vault) recovery.Progress] // peers may ask before it is set
+	observe atomic.Pointer[func(*graven.Vault, *safeguards.Situation)]
+	grants  expiringGrants
+}
+
+// SetObserver lets the server's owner add the state of its own work to what the status and the metrics are made from.
+// observe is called concurrently, and must not wait.
+func (s *Server) SetObserver(observe func(*graven.Vault, *safeguards.Situation)) {
+	s.assessor.observe.Store(&observe)
 }
 
 // SetBackups tells the server where to learn the progress of its continuous backups, for the status and the metrics.
@@ -76,6 +84,14 @@ func (a *assessor) situation(ctx context.Context, v *graven.Vault, st graven.Sta
 		if ours || at.Follows {
 			at.Tasks = append(at.Tasks, safeguards.Task{Name: t.label, Every: t.every, JobStatus: status})
 		}
+	}
+	at.Grants = a.grants.inUse(v, at.Now)
+	if s.opts.OIDC != nil {
+		fetched, err := s.opts.OIDC.LastFetch()
+		at.Provider = &safeguards.Attempts{Succeeded: fetched, Err: err}
+	}
+	if observe := a.observe.Load(); observe != nil {
+		(*observe)(v, &at)
 	}
 	return at
 }

@@ -14,12 +14,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"graven"
 	"graven/internal/service/safeguards"
 	"graven/internal/testkit/tally"
+	"graven/server"
 	"graven/server/ledgerpb"
 )
 
 const scrapeEvery = 4 * time.Minute
+
+// notGuarded are the safeguards that a [guarded] server does not use. The tests of cmd/graven break them.
+var notGuarded = []string{"anchor", "drill", "eviction", "sign_in", "peers"}
 
 // scrapes are a server's metrics over time, with the alerts that they should cause.
 type scrapes struct {
@@ -49,10 +54,10 @@ func (s *scrapes) watch(g *guarded, d time.Duration) {
 func (s *scrapes) expect(g *guarded, failing, stale []string) {
 	g.T.Helper()
 	alerts, checks := []map[string]any{}, g.status(unattendedToken).Safeguards.Checks
-	if len(checks) != 9 {
+	if len(checks) != len(safeguards.Kinds()) {
 		g.T.Fatalf("the safeguards are %v", checks)
 	}
-	for _, c := range slices.DeleteFunc(checks, func(c *ledgerpb.Safeguard) bool { return c.Kind == "anchor" && c.State == "off" }) {
+	for _, c := range slices.DeleteFunc(checks, func(c *ledgerpb.Safeguard) bool { return slices.Contains(notGuarded, c.Kind) && c.State == "off" }) {
 		fails, late := slices.Contains(failing, c.Kind), slices.Contains(stale, c.Kind)
 		fine := !fails && !late
 		if (c.State == "failing") != fails || c.Stale != late || (c.State == "ok") != fine || (c.Failure == "") != fine {
@@ -215,6 +220,35 @@ func TestWhatEachRoleLearnsOfSafeguards(t *testing.T) {
 			if want := []bool{true, rank > 0, rank > 1, rank > 2}; !slices.Equal(learns, want) {
 				t.Errorf("caller %d learns the failure, the stamp, the cause and the release: %v, expected %v", rank, learns, want)
 			}
+		}
+	})
+}
+
+func TestAServerFinishesComparingItsKeyring(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		g := newGuarded(t)
+		for i := range 8 { // each run of the process begins a new file of keys
+			g.Put(fmt.Sprint(i), []byte("v"), "brief", fmt.Sprint("subject ", i))
+			g.stop()
+			g.start()
+		}
+		g.stop()
+		g.use(graven.Open(t.Context(), g.host(), graven.Options{})) // without the schedules, which compare it too
+		var err error
+		g.server, err = server.New(g.Store, server.Options{Token: unattendedToken})
+		g.Must(err)
+		stopWatching := g.server.WatchDamage()
+		g.stop = func() {
+			stopWatching()
+			g.server.Close()
+			g.Must(g.Store.Close())
+		}
+		for _, comparing := range []bool{true, false} {
+			if c := checkOf(g.status(unattendedToken).Safeguards, "scrub"); strings.Contains(c.Detail, "still being compared") != comparing {
+				t.Errorf("expected that the comparison is going on: %t, but the status has %v", comparing, c)
+			}
+			time.Sleep(time.Minute)
 		}
 	})
 }

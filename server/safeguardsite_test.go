@@ -35,7 +35,7 @@ import (
 	"graven/witness"
 )
 
-// guarded is a server with all safeguards but anchors, any of which can be broken. Use it in a bubble of package synctest.
+// guarded is a server with all safeguards but [notGuarded], any of which can be broken. Use it in a bubble of package synctest.
 type guarded struct {
 	retentiontest.Fixture
 	server  *server.Server

@@ -39,10 +39,14 @@ type Client struct {
 var _ graven.Signer = (*Client)(nil)
 
 // NewClient asks the signer that listens on a unix socket. Nothing is asked yet.
+//
+//safeguard:writes
 func NewClient(socket string) *Client { return NewClientThrough(socket, new(net.Dialer).DialContext) }
 
 // NewClientThrough is [NewClient] for a process that gets its connections from connect, because it
 // cannot create sockets itself.
+//
+//safeguard:writes
 func NewClientThrough(socket string, connect func(ctx context.Context, network, address string) (net.Conn, error)) *Client {
 	protocols := &http.Protocols{}
 	protocols.SetUnencryptedHTTP2(true)

@@ -93,7 +93,7 @@ func scriptSame(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // workerLines are the lines of a status about work of which only the server knows whether it runs.
-var workerLines = regexp.MustCompile(`(?m)^(safeguard  (scrub|schedules|writes|certificates)) .*`)
+var workerLines = regexp.MustCompile(`(?m)^(safeguard  (scrub|schedules|writes|certificates|grants|eviction|sign-in)) .*`)
 
 func (r ran) withoutWorkers() ran {
 	return ran{r.code, workerLines.ReplaceAllString(r.out, "$1"), r.talked}

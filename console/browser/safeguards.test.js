@@ -61,7 +61,7 @@ story('each broken safeguard shows everywhere, until it is repaired', async ({ t
     assert.equal(matches(graven('status'), /^safeguard {2}(.*?) {2,}failing/gm), names[kind] ?? '');
     await visit('overview');
     const rows = await page.locator('.safeguards tbody tr').allInnerTexts();
-    assert.equal(rows.length, 9);
+    assert.equal(rows.length, graven('status').match(/^safeguard /gm).length);
     assert.equal(matches(rows.join('\n').toLowerCase(), /^(.*)\s+failing\s/gm), names[kind] ?? '');
   };
   const put = () => fetch(`${server.url}/values/main/k`, { method: 'PUT', body: 'v', headers: { Authorization: `Bearer ${token}` } });

@@ -73,6 +73,8 @@ func New(v *graven.Vault, o Options) *Anchorer {
 
 // Unlocked returns an anchorer that keeps the vault closed while it waits for the other log, so that other processes can
 // write to the store.
+//
+//safeguard:anchor
 func Unlocked(open Opener, o Options) *Anchorer {
 	if o.Client == nil {
 		o.Client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

@@ -98,6 +98,8 @@ type task struct {
 }
 
 // NewSchedule starts a schedule. The caller must close it.
+//
+//safeguard:timestamp,anchor,schedules
 func NewSchedule(o ScheduleOptions) *Schedule {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

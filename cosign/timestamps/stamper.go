@@ -45,6 +45,8 @@ type Stamper struct {
 var _ stamping.Manager = (*Stamper)(nil)
 
 // New returns the stamper of a vault.
+//
+//safeguard:timestamp
 func New(v *graven.Vault, o Options) *Stamper {
 	if o.Client == nil {
 		o.Client = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}

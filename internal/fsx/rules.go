@@ -90,6 +90,7 @@ func VaultRules() Rules {
 		{"meta/host/recovery-point", Replace},
 		{"meta/host/saved-keys", Replace},
 		{"meta/host/last-backup", Replace},
+		{"meta/host/last-drill", Replace},
 		{"meta/host/folder", Replace},
 		{"meta/host/scrub", Replace},
 		{"meta/host/prefixes", Replace},

@@ -70,6 +70,19 @@ func (c *keyCache) current(ctx context.Context) (*keySet, error) {
 	return c.replace(ctx, keys)
 }
 
+func (c *keyCache) lastFetch() (succeeded time.Time, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.keys != nil {
+		succeeded = c.keys.received
+	}
+	isDue := c.keys == nil || c.err != nil || time.Since(succeeded) > c.keys.lifetime
+	if isDue && c.ended == c.started {
+		c.start()
+	}
+	return succeeded, c.err
+}
+
 // newerThan is for a token that old does not verify. It returns old itself if too many such tokens
 // have caused fetches lately.
 func (c *keyCache) newerThan(ctx context.Context, old *keySet) (*keySet, error) {

@@ -47,6 +47,7 @@ type keySet struct {
 	lifetime   time.Duration // from received
 }
 
+//safeguard:sign_in
 func newProvider(ctx context.Context, issuer string) *provider {
 	client, ok := ctx.Value(oauth2.HTTPClient).(*http.Client)
 	if !ok {

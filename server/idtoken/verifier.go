@@ -85,6 +85,11 @@ func (v *Verifier) Prefetch(ctx context.Context) error {
 	return err
 }
 
+// LastFetch returns when the provider's keys were last fetched, or the zero time, and the error of the last attempt. It does
+// not wait. If that attempt has failed or the keys have expired, it starts a fetch for the next call, so that a monitor
+// also learns of a failure and of its end while no tokens arrive.
+func (v *Verifier) LastFetch() (succeeded time.Time, err error) { return v.cache.lastFetch() }
+
 // Verify checks a token's signature, issuer, audience, authorized party and period of validity, and refuses logout
 // tokens. It waits a few seconds at most for the provider, and then returns an error that wraps [ErrUnavailable].
 func (v *Verifier) Verify(ctx context.Context, token string) (Claims, error) {

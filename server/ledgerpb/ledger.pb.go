@@ -7665,7 +7665,7 @@ func (x *Lack) GetCommands() []string {
 // Safeguard is the state of one kind of protection.
 type Safeguard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                  // "backup", "key_backup", "witness", "timestamp", "scrub", "schedules", "anchor", "writes" or "certificates"
+	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`                                  // such as "backup" or "witness"; the manual's page on monitoring lists them
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`                                // "ok", "pending" (no result yet), "failing", "stale", "off" or "unknown"
 	LastSuccess   *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=last_success,json=lastSuccess,proto3" json:"last_success,omitempty"` // absent if none is known
 	Failure       string                 `protobuf:"bytes,4,opt,name=failure,proto3" json:"failure,omitempty"`                            // what is wrong, if it is failing or stale

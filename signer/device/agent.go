@@ -13,6 +13,8 @@ import (
 )
 
 // withAgent connects anew for every request. That is cheap, and finds an agent that was restarted.
+//
+//safeguard:writes because a signer without its device is not ready
 func (r Reference) withAgent(ctx context.Context, request func(agent.Agent) error) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "unix", r.Agent)
 	if err != nil {

@@ -32,6 +32,7 @@ type transit struct {
 	client *http.Client
 }
 
+//safeguard:writes because a signer without its device is not ready
 func newTransit(r Reference) (*transit, error) {
 	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, IdleConnTimeout: time.Minute, TLSHandshakeTimeout: timeLimit}
 	if r.CAFile != "" {

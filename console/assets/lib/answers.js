@@ -121,7 +121,8 @@ const problems = new Map([
 ]);
 
 const safeguardNames = new Map([['backup', 'Backup'], ['key_backup', 'Key backup'], ['witness', 'Witness'], ['timestamp', 'Time stamp'], ['scrub', 'Scrub'], ['schedules', 'Schedules'],
-  ['anchor', 'Anchor'], ['writes', 'Writes'], ['certificates', 'Certificates']]);
+  ['anchor', 'Anchor'], ['writes', 'Writes'], ['certificates', 'Certificates'], ['drill', 'Drill'], ['grants', 'Grants'], ['eviction', 'Eviction'],
+  ['sign_in', 'Sign-in'], ['peers', 'Peers']]);
 
 /** @param {Check} check */
 const safeguardName = ({ kind }) => safeguardNames.get(kind) ?? foreign(kind);

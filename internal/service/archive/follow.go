@@ -101,6 +101,7 @@ func (a *Archive) Follow(store Store, o FollowOptions) *Follower {
 	return f.start(toBucket{f})
 }
 
+//safeguard:backup,eviction
 func (f *Follower) start(to destination) *Follower {
 	ctx, stop := context.WithCancel(context.Background())
 	f.to, f.stop, f.done, f.flushes, f.vaults = to, stop, make(chan struct{}), make(chan flush), map[string]*followed{}

@@ -82,6 +82,8 @@ type request struct {
 }
 
 // Follow starts saving. Close the Follower after the archive's, and before the store.
+//
+//safeguard:key_backup
 func Follow(store archive.Store, o FollowOptions) *Follower {
 	ctx, stop := context.WithCancel(context.Background())
 	f := &Follower{

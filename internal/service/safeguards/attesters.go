@@ -11,6 +11,14 @@ import (
 const quorumWithin = 5 * time.Minute
 
 func (a *assessment) checkWitnesses() check {
+	c := a.checkQuorum()
+	if a.Follows {
+		c.node = a.Witnesses.Node
+	}
+	return c
+}
+
+func (a *assessment) checkQuorum() check {
 	st := a.Witnesses
 	switch {
 	case a.mirror:
@@ -103,6 +111,8 @@ func (a *assessment) checkStamps() check {
 		c.overdue = "records since " + timeText(st.Waiting) + " are not stamped"
 	case a.late(st.Expires, 0, 0):
 		c.overdue = "the evidence was not renewed by " + timeText(st.Expires)
+	case !st.Expires.IsZero() && st.Expires.Sub(a.Now) <= Notice:
+		c.overdue = "the evidence must be renewed by " + timeText(st.Expires)
 	case a.Served && !a.Remote && !st.Waiting.IsZero():
 		c.state, c.detail = unknown, askServer
 	}

@@ -31,6 +31,8 @@ func (a *assessment) checkBackup() check {
 	running := a.Served && p.Ledger.Failure != ""
 	replaced := !a.Remote && !running && byCommand
 	switch {
+	case a.unread.Backup != nil:
+		return unreadable(a.unread.Backup)
 	case p.Archive != "" && p.Follows:
 		return check{state: unknown, detail: askLeader}
 	case p.Archive != "" && !replaced:
@@ -83,6 +85,9 @@ func (a *assessment) checkArchive(p recovery.Progress) check {
 }
 
 func (a *assessment) checkKeyBackup() check {
+	if a.unread.KeyBackup != nil {
+		return unreadable(a.unread.KeyBackup)
+	}
 	p, c := a.progress(), a.checkSavedKeys()
 	if p.KeyBackup == "" {
 		return c
@@ -142,8 +147,24 @@ func (a *assessment) checkSavedKeys() check {
 		c.overdue = "the signing keys in force are not saved"
 	case a.report.DataKeys == unsaved:
 		c.overdue = "the newest data keys are not saved"
+	case a.report.SigningKeys == elsewhere && a.unread.SigningKeys != nil:
+		c.state, c.detail = unknown, "the signing keys cannot be read, so they were not compared with their backup"
 	case a.report.SigningKeys == elsewhere:
 		c.detail = "the signing keys are kept outside the store, and need their own backup"
 	}
 	return c
+}
+
+// checkDrill is never stale, because the store does not know how often drills are meant to run.
+func (a *assessment) checkDrill() check {
+	d, err := recovery.LastDrill(a.vault)
+	switch {
+	case err != nil:
+		return unreadable(err)
+	case d.Time.IsZero():
+		return check{state: off, detail: "none is recorded"}
+	case d.Failure != "":
+		return check{lastSuccess: d.Passed, failure: "the drill at " + timeText(d.Time) + " failed", cause: d.Failure}
+	}
+	return check{lastSuccess: d.Passed}
 }

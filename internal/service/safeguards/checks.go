@@ -8,9 +8,6 @@ import (
 	"graven/server/ledgerpb"
 )
 
-// The kinds of a [ledgerpb.Safeguard], besides witness and timestamp.
-const backup, keyBackup, scrub, schedules = "backup", "key_backup", "scrub", "schedules"
-
 // The states of a [ledgerpb.Safeguard], besides failing and off.
 const working, pending, stale, unknown = "ok", "pending", "stale", "unknown"
 
@@ -29,10 +26,11 @@ type check struct {
 	failure     string // without a path, an address or an error text
 	cause       string // with them
 	overdue     string
+	node        string // that has found this, unless it is this one
 }
 
 func (c check) message(kind string) *ledgerpb.Safeguard {
-	m := &ledgerpb.Safeguard{Kind: kind, State: c.state, LastSuccess: timeOf(c.lastSuccess), Detail: c.detail, Stale: c.overdue != ""}
+	m := &ledgerpb.Safeguard{Kind: kind, State: c.state, LastSuccess: timeOf(c.lastSuccess), Detail: c.detail, Stale: c.overdue != "", Node: c.node}
 	m.Cause = strings.ToValidUTF8(c.cause, "\uFFFD") // it may quote another party, and the message must stay encodable
 	switch {
 	case c.failure != "" && m.Stale:
@@ -47,16 +45,16 @@ func (c check) message(kind string) *ledgerpb.Safeguard {
 	return m
 }
 
-func (a *assessment) checks() []*ledgerpb.Safeguard {
-	witnessed := a.checkWitnesses().message(witness)
-	if a.Follows {
-		witnessed.Node = a.Witnesses.Node
+func (a *assessment) checks() (all []*ledgerpb.Safeguard) {
+	for _, k := range table {
+		all = append(all, k.judge(a).message(k.Name))
 	}
-	return []*ledgerpb.Safeguard{
-		a.checkBackup().message(backup), a.checkKeyBackup().message(keyBackup), witnessed,
-		a.checkStamps().message(timestamp), a.checkScrub().message(scrub), a.checkSchedules().message(schedules),
-		a.checkAnchors().message(anchor), a.checkWrites().message(Writes), a.checkCertificates().message(Certificates),
-	}
+	return all
+}
+
+// unreadable is the result of a check whose notes are there, or may be, but cannot be read.
+func unreadable(err error) check {
+	return check{failure: "its notes cannot be read", cause: err.Error()}
 }
 
 // waitingSince returns the time of the first record after those that are covered, or the zero time if there is none.
@@ -97,7 +95,8 @@ func HideCauses(report *ledgerpb.Safeguards) {
 func ChecksOf(status *ledgerpb.GetStatusResponse) []*ledgerpb.Safeguard {
 	sent := status.GetSafeguards().GetChecks()
 	checks, byKind := slices.Clone(sent), map[string]*ledgerpb.Safeguard{}
-	for _, kind := range []string{backup, keyBackup, witness, timestamp, scrub, schedules, anchor, Writes, Certificates} {
+	for _, k := range table {
+		kind := k.Name
 		if !slices.ContainsFunc(sent, func(c *ledgerpb.Safeguard) bool { return c.Kind == kind }) {
 			byKind[kind] = check{state: unknown, detail: "the server is too old to say more"}.message(kind)
 			checks = append(checks, byKind[kind])

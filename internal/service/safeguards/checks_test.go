@@ -114,7 +114,7 @@ func TestAFollowerAsksTheLeader(t *testing.T) {
 
 func TestAnchorsWritesAndCertificates(t *testing.T) {
 	f := retentiontest.New(t, graven.Options{})
-	now, day := f.Clock.Now(), 24*time.Hour
+	now := f.Clock.Now()
 	set, ends := &anchoring.Settings{EverySeconds: 60}, func(d time.Duration) []Certificate { return []Certificate{{Expires: now.Add(d)}} }
 	for i, c := range []struct {
 		kind, want string
@@ -127,21 +127,20 @@ func TestAnchorsWritesAndCertificates(t *testing.T) {
 		{anchor, working, Situation{Anchors: &anchoring.Status{Settings: set, Newest: &anchoring.Anchor{}, Error: "down"}}},
 		{anchor, stale, Situation{Anchors: &anchoring.Status{Settings: set, Waiting: now.Add(-time.Hour)}}},
 		{anchor, unknown, Situation{Anchors: &anchoring.Status{Settings: set}, Follows: true}},
-		{Writes, working, Situation{Writable: true}},
-		{Writes, failing, Situation{}},
-		{Writes, unknown, Situation{Writable: true, Served: true}},
-		{Writes, failing, Situation{Writable: true, Served: true, Faults: []string{"the disk is full"}}},
-		{Certificates, off, Situation{}},
-		{Certificates, unknown, Situation{Served: true}},
-		{Certificates, working, Situation{Certificates: ends(31 * day)}},
-		{Certificates, stale, Situation{Certificates: ends(30 * day)}},
-		{Certificates, stale, Situation{Certificates: ends(-day)}},
-		{Certificates, working, Situation{Certificates: []Certificate{{Expires: now.Add(2 * day), Notice: day}}}},
-		{Certificates, working, Situation{Certificates: []Certificate{{Expires: now.Add(31 * day), Notice: 90 * day}}}},
+		{writes, working, Situation{Writable: true}},
+		{writes, failing, Situation{}},
+		{writes, unknown, Situation{Writable: true, Served: true}},
+		{writes, failing, Situation{Writable: true, Served: true, Faults: []string{"the disk is full"}}},
+		{certificates, off, Situation{}},
+		{certificates, unknown, Situation{Served: true}},
+		{certificates, working, Situation{Certificates: ends(31 * day)}},
+		{certificates, stale, Situation{Certificates: ends(30 * day)}},
+		{certificates, stale, Situation{Certificates: ends(-day)}},
+		{certificates, working, Situation{Certificates: []Certificate{{Expires: now.Add(2 * day), Notice: day}}}},
+		{certificates, working, Situation{Certificates: []Certificate{{Expires: now.Add(31 * day), Notice: 90 * day}}}},
 	} {
 		c.s.Now = now
-		checks := Assess(f.Vault, c.s).Checks
-		expect(t, fmt.Sprint(i, " ", c.kind), checks[slices.IndexFunc(checks, func(one *ledgerpb.Safeguard) bool { return one.Kind == c.kind })].State, c.want)
+		expect(t, fmt.Sprint(i, " ", c.kind), checkIn(Assess(f.Vault, c.s), c.kind).State, c.want)
 	}
 }
 

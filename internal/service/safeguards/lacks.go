@@ -45,6 +45,9 @@ func (a *assessment) vaultCommand(words string) string {
 }
 
 func (a *assessment) backup() *ledgerpb.Lack {
+	if a.unread.Backup != nil { // its check fails
+		return nil
+	}
 	if a.Cluster && a.point.Archive != "" && a.point.KeyBackup == "" { // nodes learn of the archive through the key backup
 		return nil
 	}
@@ -73,7 +76,7 @@ func (a *assessment) keyBackup() *ledgerpb.Lack {
 	if a.report.DataKeys == unsaved {
 		risks = append(risks, "without the newest data keys, encrypted values cannot be read")
 	}
-	if len(risks) == 0 {
+	if len(risks) == 0 || a.unread.KeyBackup != nil { // without the notes, the advice could replace a recovery key
 		return nil
 	}
 	lack := &ledgerpb.Lack{Kind: "key_backup", Text: "a key backup: " + strings.Join(risks, ", and ")}

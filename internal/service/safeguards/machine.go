@@ -8,14 +8,8 @@ import (
 	"time"
 )
 
-// The kinds of these checks.
-const (
-	Writes       = "writes"
-	Certificates = "certificates"
-)
-
-// usualNotice is how long before its end a certificate is reported.
-const usualNotice = 30 * 24 * time.Hour
+// Notice is how long before its end anything that expires is reported.
+const Notice = 30 * 24 * time.Hour
 
 // Certificate is one that a server depends on.
 type Certificate struct {
@@ -30,7 +24,7 @@ func (c Certificate) Warning(now time.Time) string {
 	switch left := c.Expires.Sub(now); {
 	case left < 0:
 		return c.Name + " expired at " + timeText(c.Expires)
-	case left <= min(usualNotice, cmp.Or(c.Notice, usualNotice)):
+	case left <= min(Notice, cmp.Or(c.Notice, Notice)):
 		return c.Name + " expires at " + timeText(c.Expires)
 	}
 	return ""
@@ -41,7 +35,7 @@ func (a *assessment) checkCertificates() check {
 	case a.Served && !a.Remote:
 		return check{state: unknown, detail: askServer}
 	case len(a.Certificates) == 0:
-		return check{state: off, detail: "this process has none; that of a gateway or a proxy is not checked"}
+		return check{state: off, detail: "this process has none; that of a proxy is not checked"}
 	}
 	var c check
 	var overdue, valid []string

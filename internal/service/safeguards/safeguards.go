@@ -6,14 +6,25 @@
 // A vault should have three things: a backup of its ledger, a backup of its keys, and an outside party that vouches for
 // its log. [Assess] finds the first two in this machine's notes, and the third in the ledger and among the cosignatures.
 //
-// The report also has one check for each safeguard: backup, key backup, witness, time stamp, scrub, schedules, anchor,
-// writes and certificates. A safeguard is failing if its worker has recorded a failure, and stale if its work has waited too
-// long, as it does when the worker hangs.
+// The report also has one check for each of the [Kinds]. A safeguard is failing if its worker has recorded a failure, and
+// stale if its work has waited too long, as it does when the worker hangs, or if something is about to expire.
+//
+// # Coverage
+//
+// A function that runs one of a server's background jobs, or sets up the way to an outside service, names the checks that
+// cover it, in its comment or above the statement. If none does, it says why none is needed:
+//
+//	//safeguard:backup,key_backup
+//	//safeguard:none it runs only at startup, which fails without it
+//
+// The tests of cmd/graven find those functions in the goroutines of a running server and in the source, and fail for one
+// that names nothing.
 //
 // # Invariants
 //
 //   - A backup is reported only if a note says that it was completed. Copies by other tools are not known.
 //   - Nothing is said to be lacking that another process may supply without this one's knowledge.
+//   - A note that cannot be read fails its check. It is never taken for absent.
 //   - If the vault would refuse an advised command now, the advice says what has to come first.
 //   - What only another process knows is reported as unknown. An idle vault alone makes nothing stale.
 //   - After [HideCauses], the report has no path, address or error text, and anyone who may read the log can have it.
@@ -67,6 +78,10 @@ type Situation struct {
 	Tasks   []Task
 
 	Certificates []Certificate
+	Grants       []Grant
+	Eviction     *Attempts // nil if the server does not evict
+	Provider     *Attempts // the fetches of the OIDC provider's keys; nil without a provider
+	Peers        *Peers    // nil without a cluster
 }
 
 // Assess reports on a vault. It contacts nobody, and its cost does not grow with the log.
@@ -75,6 +90,7 @@ func Assess(v *graven.Vault, s Situation) *ledgerpb.Safeguards {
 	a := &assessment{Situation: s, vault: v, status: v.Status(), point: recovery.ProgressOf(v), lastBackup: recovery.LastBackup(v)}
 	a.mirror = a.status.Mirror != ""
 	a.ring, a.ringErr = v.Keyring().Describe()
+	a.unread = recovery.UnreadableNotes(v)
 	a.report = &ledgerpb.Safeguards{Closed: policy.Closed()}
 	if b := a.lastBackup; b != nil {
 		a.report.Backup = &ledgerpb.KnownBackup{Kind: b.Kind, Size: b.Size, Time: timeOf(b.Time)}
@@ -94,6 +110,7 @@ type assessment struct {
 	lastBackup *recovery.Backup
 	ring       retention.Keyring
 	ringErr    error
+	unread     recovery.Unreadable
 	report     *ledgerpb.Safeguards
 }
 

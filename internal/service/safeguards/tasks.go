@@ -8,6 +8,7 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
+	"graven/internal/service/keybackup/recovery"
 )
 
 const (
@@ -41,8 +42,13 @@ func (a *assessment) checkScrub() check {
 	case st.Finished.IsZero():
 		c.state = pending
 	}
+	if recovery.IsComparingKeyring(a.vault) {
+		c.state, c.detail = pending, "the keyring is still being compared with the ledger"
+	}
 	if len(a.status.Damage) > 0 {
 		c.failure, c.detail = knownDamage, "repair it with graven repair --from BACKUP"
+	} else if a.unread.Damage != nil {
+		return unreadable(a.unread.Damage)
 	} else if i := slices.IndexFunc(st.Findings, func(f graven.Finding) bool { return !f.Mended }); i >= 0 {
 		c.failure, c.cause = "the last pass met a problem that it cannot repair", st.Findings[i].String()
 	}

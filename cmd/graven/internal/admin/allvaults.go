@@ -149,7 +149,8 @@ type outcomes struct {
 	lines   []string         // the text of each vault
 	failed  []string
 	errs    []error
-	missed  error // why the command may have missed a vault
+	errsOf  map[string]error // those of each failed vault
+	missed  error            // why the command may have missed a vault
 
 	distrusted bool // the user's key does not vouch for a vault that is intact
 }
@@ -165,6 +166,10 @@ func (o *outcomes) fail(name string, err error) {
 		o.failed = append(o.failed, name)
 	}
 	o.errs = append(o.errs, err)
+	if o.errsOf == nil {
+		o.errsOf = map[string]error{}
+	}
+	o.errsOf[name] = errors.Join(o.errsOf[name], err)
 	if !o.several {
 		return
 	}

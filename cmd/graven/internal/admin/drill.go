@@ -29,6 +29,7 @@ func (r *restoreRun) runDrill(ctx context.Context, f *restoreFlags, archived *ar
 	}
 	defer func() { err = errors.Join(err, remove()) }()
 	r.Drill.Store = store
+	original := r.a
 	r.a = r.a.With(func(c *cli.Config) { c.Store = store })
 	began := time.Now()
 	err = r.run(ctx, archived, r.finishDrill)
@@ -38,7 +39,9 @@ func (r *restoreRun) runDrill(ctx context.Context, f *restoreFlags, archived *ar
 	if err != nil {
 		r.errs = append(r.errs, err)
 	}
-	return r.reportDrill(time.Since(began))
+	took := time.Since(began)
+	r.noteDrill(ctx, original, f.storeGiven)
+	return r.reportDrill(took)
 }
 
 // prepareDrill reads --key, and checks --drill-dir.

@@ -21,7 +21,7 @@ type restoreFlags struct {
 	partial                           restorePartial
 	vkey, before, keyBackup, drillDir string
 	recoveryKeys, keys, upTo          []string
-	drill                             bool
+	drill, storeGiven                 bool
 }
 
 func (f *restoreFlags) usesKeys() bool { return f.drill || f.keyBackup != "" }
@@ -36,8 +36,6 @@ func (f *restoreFlags) check(a *cli.App, cmd *cobra.Command) error {
 		return cli.Usage("--drill-dir requires --drill")
 	case !f.drill && len(f.keys) > 0:
 		return cli.Usage("--key requires --drill; after a real restore, pass the key to graven adopt")
-	case f.drill && cmd.Flags().Changed("store"):
-		a.Talk("note: --store has no effect with --drill; --drill-dir chooses the place of the temporary folder")
 	}
 	for _, name := range []string{"passphrase-file", "passphrase-command", "signer-socket", "master-key-file", "master-key-command"} {
 		if flag := cmd.Flag(name); flag.Changed && flag.Value.String() != "" && !f.usesKeys() {
@@ -70,9 +68,10 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			"A backup of the ledger has no data keys. --key-backup restores the keyrings too, and with\n" +
 			"--recovery-key also the signing keys. The passphrase or master key that you give protects them in\n" +
 			"the new store. The command says which encrypted values are readable, erased or without a key.\n\n" +
-			"--drill tests the backups and changes nothing. It restores into a temporary folder, decrypts every\n" +
-			"value, checks that the saved signing keys fit, prints a report and removes the folder. It fails if a\n" +
-			"real restore would lose anything that the backups should hold.\n\n" +
+			"--drill only tests the backups. It restores into a temporary folder, decrypts every value, checks\n" +
+			"that the saved signing keys fit, prints a report and removes the folder. It fails if a real restore\n" +
+			"would lose anything that the backups should hold. If --store is the store that was backed up, the\n" +
+			"drill leaves a note of its result there, for graven status.\n\n" +
 			"Objects in a bucket are read by version id, so it does not matter if they were overwritten or hidden\n" +
 			"by delete markers. SOURCE can also be a directory to which such an archive was downloaded; see\n" +
 			"\"graven manual archive\". An interrupted restore from a bucket keeps its downloads for the next run.\n" +
@@ -85,6 +84,7 @@ func restoreCommand(a *cli.App) *cobra.Command {
 			if err := f.check(a, cmd); err != nil {
 				return err
 			}
+			f.storeGiven = cmd.Flags().Changed("store")
 			archived, err := findArchive(argv[0], f.before)
 			if err != nil {
 				return err

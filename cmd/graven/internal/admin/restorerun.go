@@ -38,6 +38,8 @@ type restoreRun struct {
 	keyless  []string
 	audited  []string // restored vaults that have had a read ledger
 
+	ids map[string]string // of the vaults whose manifests were read, by name
+
 	uncovered []string // restored vaults that the key does not vouch for
 }
 
@@ -195,6 +197,7 @@ func (r *restoreRun) vault(restore restoreFunc, o graven.RestoreOptions) error {
 	o.Progress, o.Inspect = r.progress.Progress, func(w *graven.View) { audited = reads.Known(w) }
 	r.partial.apply(&o)
 	r.applyKey(&o)
+	r.collectID(&o)
 	v, err := restore(o)
 	r.progress.End()
 	if err != nil {

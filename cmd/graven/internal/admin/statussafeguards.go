@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
 
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/safeguards"
 	"graven/server/ledgerpb"
 )
 
@@ -35,7 +35,6 @@ func safeguardsJSON(checks []*ledgerpb.Safeguard) (list []safeguard) {
 }
 
 func printSafeguards(w io.Writer, checks []*ledgerpb.Safeguard) {
-	names := map[string]string{"key_backup": "key backup", "timestamp": "time stamp"}
 	for _, s := range safeguardsJSON(checks) {
 		var success, node string
 		if s.LastSuccess != "" {
@@ -47,11 +46,23 @@ func printSafeguards(w io.Writer, checks []*ledgerpb.Safeguard) {
 			node = "reported by node " + s.Node
 		}
 		text := joinPresent("; ", s.State, success, joinPresent(": ", s.Failure, s.Cause), s.Detail, node)
-		fmt.Fprintf(w, "safeguard  %-10s  %s\n", cli.OneLine(cmp.Or(names[s.Kind], s.Kind)), cli.OneLine(text))
+		fmt.Fprintf(w, "safeguard  %-10s  %s\n", cli.OneLine(safeguards.KindOf(s.Kind).Title), cli.OneLine(text))
 	}
 }
 
 // joinPresent joins the parts that are not empty.
 func joinPresent(separator string, parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), separator)
+}
+
+// safeguardTitles lists the checks for the help text, in lines of seven.
+func safeguardTitles() string {
+	var titles, lines []string
+	for _, k := range safeguards.Kinds() {
+		titles = append(titles, k.Title)
+	}
+	for some := range slices.Chunk(titles, 7) {
+		lines = append(lines, strings.Join(some, ", "))
+	}
+	return strings.Join(lines, ",\n")
 }

@@ -62,6 +62,8 @@ func (c SecretCommand) Run(ctx context.Context, env ...string) ([]byte, error) {
 }
 
 // runOnce gives the program no standard input, which belongs to Graven's own command.
+//
+//safeguard:none a server runs it only at startup, which fails without it
 func (c SecretCommand) runOnce(ctx context.Context, env []string) ([]byte, error) {
 	words, err := c.words()
 	if err != nil {

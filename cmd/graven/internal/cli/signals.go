@@ -41,6 +41,8 @@ const echoWithin = time.Second
 // ends: a transaction under way is then finished and nothing new begun. The
 // second ends the process at once, for the first may have to wait for a disk.
 // Signals that somebody has diverted count as neither.
+//
+//safeguard:none it only waits for a signal to end the process
 func UntilSignal(parent context.Context) context.Context {
 	in := &interrupts{}
 	ctx, cancel := context.WithCancelCause(context.WithValue(parent, interruptsKey{}, in))

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"sync/atomic"
 	"time"
 
 	"graven"
@@ -34,6 +35,8 @@ type site interface {
 }
 
 // transportOf returns the transport for a site's requests to witnesses, time-stamp authorities and other logs.
+//
+//safeguard:witness,timestamp,anchor
 func transportOf(s site) *http.Transport {
 	return &http.Transport{
 		DialContext: s.DialContext, Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: 10 * time.Second,
@@ -77,6 +80,9 @@ type service struct {
 	handler *server.Server
 	tables  *databases
 	stops   []func() // of the background work, in the order in which it was started
+
+	evictions evictionRounds
+	gateway   atomic.Pointer[gatewayReport] // in a tenant's worker, what the gateway has said last
 }
 
 // assemble opens the store at o.site and starts its background work. A single machine, a node and a
@@ -85,11 +91,13 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 	if err := o.archive.checkFolder(a.Conf.Store); err != nil {
 		return nil, err
 	}
+	//safeguard:writes for the signer
 	if o.store, err = target.WithKeysThrough(ctx, a, o.store, o.site.DialContext); err != nil {
 		return nil, err
 	}
 	s := &service{log: logger(a)}
 	o.store.Logger, o.cosign.Logger, options.Logger = s.log, s.log, s.log
+	//safeguard:witness,timestamp,anchor
 	outgoing := transportOf(o.site)
 	o.cosign.Transport = outgoing
 	anchoring := target.AnchorOptions(a)
@@ -131,7 +139,8 @@ func assemble(ctx context.Context, a *cli.App, o *serveOptions, options server.O
 	if s.handler, s.tables, err = newHandler(ctx, s.store, options, o); err != nil {
 		return nil, err
 	}
-	o.archive.after = o.evict.afterArchiving(s.log)
+	s.observe(o)
+	o.archive.after = o.evict.afterArchiving(s.log, &s.evictions)
 	s.startArchiving(&o.archive, a.Conf.Store)
 	s.stops = append(s.stops, s.handler.Close, s.handler.WatchDamage())
 	return s, nil

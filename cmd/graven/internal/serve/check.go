@@ -221,6 +221,8 @@ func (p *preflight) tryCluster(ctx context.Context) (listen string) {
 }
 
 // tryPeer only warns, because one node must start first, and a ticket may name a node that has left.
+//
+//safeguard:none serve --check serves nothing
 func (p *preflight) tryPeer(ctx context.Context, name, address string) {
 	conn, err := (&net.Dialer{Timeout: tryWithin}).DialContext(ctx, "tcp", address)
 	if err != nil {

@@ -62,6 +62,7 @@ type vaultCheck struct {
 	asked     map[string]bool // time-stamp authorities, which may charge for each token
 }
 
+//safeguard:none serve --check serves nothing
 func (p *preflight) tryStore(ctx context.Context) {
 	site := &machine{store: p.app.Conf.Store}
 	p.running = isLocked(site.store)

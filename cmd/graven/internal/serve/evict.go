@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -15,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/archive"
+	"graven/internal/service/safeguards"
 	"graven/internal/storage/block"
 )
 
@@ -22,6 +25,25 @@ import (
 type evictOptions struct {
 	above    cli.Size
 	unlocked bool
+}
+
+// evictionRounds has the outcome of each vault's eviction, for the status.
+type evictionRounds struct {
+	byVault sync.Map // name → safeguards.Attempts; only the archive's goroutine writes
+}
+
+func (r *evictionRounds) of(vault string) safeguards.Attempts {
+	last, _ := r.byVault.Load(vault)
+	attempts, _ := last.(safeguards.Attempts) // zero before the first round
+	return attempts
+}
+
+func (r *evictionRounds) record(vault string, err error) {
+	attempts := r.of(vault)
+	if attempts.Err = err; err == nil {
+		attempts.Succeeded = time.Now()
+	}
+	r.byVault.Store(vault, attempts)
 }
 
 func (o *evictOptions) addFlags(f *pflag.FlagSet) {
@@ -64,7 +86,7 @@ type evicting struct {
 }
 
 // afterArchiving returns [archive.FollowOptions.After], or nil if the server does not evict.
-func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *graven.Vault, archive.Locator) error {
+func (o *evictOptions) afterArchiving(log *slog.Logger, rounds *evictionRounds) func(context.Context, *graven.Vault, archive.Locator) error {
 	if !o.above.Given {
 		return nil
 	}
@@ -77,7 +99,9 @@ func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *g
 		if e == nil || e.vault != v { // it was opened again
 			e = &evicting{vault: v}
 			vaults[v.Name()] = e
-			e.evictor, err = v.Evictor()
+			if e.evictor, err = v.Evictor(); err != nil {
+				rounds.record(v.Name(), err)
+			}
 		}
 		if e.evictor == nil {
 			return err
@@ -85,6 +109,9 @@ func (o *evictOptions) afterArchiving(log *slog.Logger) func(context.Context, *g
 		r, err := e.evictor.Run(ctx, graven.EvictOptions{Above: o.above.Bytes, AllowUnlocked: o.unlocked, Locate: target.Locator(archived)})
 		if errors.Is(err, graven.ErrClosed) || errors.Is(err, block.ErrClosed) { // a replica is being rebuilt or moved
 			return nil
+		}
+		if ctx.Err() == nil {
+			rounds.record(v.Name(), err)
 		}
 		if r.Evicted > 0 {
 			log.Info("evicted blocks", "vault", v.Name(), "blocks", r.Evicted, "freed", r.Freed, "local", r.Local)

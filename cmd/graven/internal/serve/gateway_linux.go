@@ -56,7 +56,7 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 		}
 		a.Talk("metrics of a tenant: http://%v%sNAME/metrics", debug.Addr(), tenants.Prefix)
 		mux := profiles()
-		mux.HandleFunc("GET "+tenants.Prefix+"{tenant}/metrics", g.Metrics)
+		mux.Handle("GET "+tenants.Prefix+"{tenant}/metrics", withGatewayReport(http.HandlerFunc(g.Metrics), options))
 		go func() { _ = http.Serve(debug, mux) }() // until it is closed
 		defer debug.Close()
 	}
@@ -76,7 +76,7 @@ func gate(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) err
 		a.Talk("RELP for %s: %s", o.relp.stream, address)
 	}
 	h, drain := withGatewayHealth(g)
-	endpoints := []endpoint{{netutil.LimitListener(p.Listen, maxConnections()), h}}
+	endpoints := []endpoint{{netutil.LimitListener(p.Listen, maxConnections()), withGatewayReport(h, options)}}
 	if p.S3 != nil {
 		endpoints = append(endpoints, s3Endpoint(p.S3, g.S3()))
 	}

@@ -24,6 +24,8 @@ type node struct {
 }
 
 // openNode makes the store a node of the cluster whose ticket is in a folder.
+//
+//safeguard:peers,certificates
 func openNode(ctx context.Context, a *cli.App, o *serveOptions) (*node, error) {
 	t, err := readTicket(o.cluster)
 	if err != nil {
@@ -101,6 +103,8 @@ func (n *node) leave(ctx context.Context) {
 
 // endsWith calls end when the node takes part in nothing any more: whoever watches over this process
 // can start it again, and that helps. failed says afterwards whether it was so.
+//
+//safeguard:none it ends the process when the node has failed
 func (n *node) endsWith(ctx context.Context, end func()) (failed func() error) {
 	go func() {
 		select {

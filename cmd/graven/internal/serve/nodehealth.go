@@ -113,6 +113,8 @@ func (n *node) tooOld(ctx context.Context, st cluster.Status) map[string]string 
 }
 
 // openWatched opens a standalone store, and lets the server report on its disk and its signer.
+//
+//safeguard:writes
 func openWatched(ctx context.Context, dir string, o *serveOptions, options *server.Options) (*graven.Store, error) {
 	open := graven.OpenForSync // a centre needs no vault of its own
 	if o.edges == "" {

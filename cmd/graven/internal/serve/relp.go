@@ -52,6 +52,8 @@ func (o *serveOptions) checkRELP() error {
 }
 
 // start listens if the flags say so, and returns the address. stop closes all connections, and waits for their requests.
+//
+//safeguard:writes,certificates the listener itself outlasts all errors
 func (r *relpOptions) start(ctx context.Context, h http.Handler, secure *tls.Config, log *slog.Logger) (address string, stop func(), err error) {
 	if r.listen == "" {
 		return "", func() {}, nil

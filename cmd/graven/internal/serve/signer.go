@@ -143,6 +143,8 @@ func withSigner(ctx context.Context, a *cli.App, dir string, fn func(*signer.Sig
 
 // listenSocket listens on a unix socket that only its owner can use, or a group too. One that a
 // killed process left is replaced.
+//
+//safeguard:none it runs only at the signer's startup
 func listenSocket(name, group string) (net.Listener, error) {
 	gid := -1
 	if group != "" {

@@ -279,6 +279,7 @@ func answerSQL(ctx context.Context, l net.Listener, o wire.Options) (end func())
 	return answerWith(ctx, l, wire.New(o))
 }
 
+//safeguard:certificates the listener itself outlasts all errors
 func answerWith(ctx context.Context, l net.Listener, w *wire.Server) (end func()) {
 	l = netutil.LimitListener(l, maxConnections()/2) // requests have as many again, and more
 	go func() { _ = w.Serve(ctx, l) }()              // until the listener is closed

@@ -74,7 +74,7 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	if p.SQL != nil {
 		defer s.tables.serve(ctx, p.SQL, p.Token, nil, true)()
 	}
-	h := tenants.WithS3(tenants.WithMetrics(s.handler, s.handler.Metrics()), s.handler.S3())
+	h := tenants.WithS3(s.takingGatewayReports(tenants.WithMetrics(s.handler, s.handler.Metrics())), s.handler.S3())
 	return s.run(ctx, []endpoint{{p.Listen, h}}, nil, 0)
 }
 

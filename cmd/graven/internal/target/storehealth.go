@@ -57,8 +57,7 @@ func (r *Report) judge(others []Problem) {
 	r.Problems = problemsOf(r.Name, r.Safeguards, r.Warnings, len(r.Damage) > 0)
 	own := slices.Clone(r.Problems)
 	for _, p := range others {
-		shared := p.Kind == safeguards.Writes || p.Kind == safeguards.Certificates
-		if !shared || !slices.ContainsFunc(own, func(q Problem) bool { return q.Kind == p.Kind && q.Text == p.Text }) {
+		if !safeguards.KindOf(p.Kind).Shared || !slices.ContainsFunc(own, func(q Problem) bool { return q.Kind == p.Kind && q.Text == p.Text }) {
 			r.Problems = append(r.Problems, p)
 		}
 	}

@@ -90,6 +90,7 @@ func newClient(getenv func(string) string, profile string) (*Client, error) {
 	return &Client{api: s3.New(o)}, nil
 }
 
+//safeguard:backup,key_backup,eviction
 func httpClient(bundle string) (*http.Client, error) {
 	dialer := &net.Dialer{Timeout: 10 * time.Second}
 	t := &http.Transport{

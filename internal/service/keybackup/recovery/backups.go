@@ -35,12 +35,17 @@ func NoteCopy(s *graven.Store, name string, size uint64, now time.Time) error {
 	return noteBackup((*store.Store)(s).VaultDir(name), Backup{Copied, size, now.UTC()})
 }
 
-// noteBackup leaves a vault alone that is itself a backup or a plain copy.
-func noteBackup(dir fsx.Dir, b Backup) error {
-	if _, err := dir.Stat("meta/host"); err != nil {
-		return err
+// keepsNotes is false for a vault that is itself a backup or a plain copy.
+func keepsNotes(dir fsx.Dir) (bool, error) {
+	if _, err := dir.Stat(hostFolder); err != nil {
+		return false, err
 	}
-	if is, err := dir.Exists("backup.txt"); is || err != nil {
+	isBackup, err := dir.Exists("backup.txt")
+	return !isBackup && err == nil, err
+}
+
+func noteBackup(dir fsx.Dir, b Backup) error {
+	if keeps, err := keepsNotes(dir); !keeps {
 		return err
 	}
 	// An archive reports in every round, and an idle vault's disk should stay idle.

@@ -31,8 +31,16 @@ type Progress struct {
 // ProgressOf returns what a server has last stored for a vault.
 func ProgressOf(v *graven.Vault) Progress { return read[Progress](dirOf(v), pointFile) }
 
-// Store keeps the progress in the vault's folder, where other processes and the next run find it.
-func (p Progress) Store(v *graven.Vault) error { return write(dirOf(v), pointFile, p) }
+// Store keeps the progress in the vault's folder, where other processes and the next run find it. It does not replace a
+// note that cannot be read, which may be all that tells an unmounted disk from a new one.
+func (p Progress) Store(v *graven.Vault) error {
+	stored, err := load[Progress](dirOf(v), pointFile)
+	if err := exceptGarbled(err); err != nil {
+		return err
+	}
+	p.Filled = p.Filled || stored.Filled && stored.Archive == p.Archive // it may have been unreadable at startup
+	return write(dirOf(v), pointFile, p)
+}
 
 // Differs reports whether more than the times differ. New times alone are not stored, so that an idle disk stays idle.
 func (p Progress) Differs(other Progress) bool {

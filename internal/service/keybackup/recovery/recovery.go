@@ -1,12 +1,14 @@
 // Package recovery keeps a machine's notes on what would survive the loss of a vault: the last backup, the recovery
-// point, and whether the signing keys in force were saved. The notes hold no secrets. Losing one only hides a backup or
-// repeats a warning.
+// point, the last restore drill, and whether the signing keys in force were saved. The notes hold no secrets. Losing one
+// only hides a backup or a drill, or repeats a warning.
 package recovery
 
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -52,10 +54,25 @@ type Point struct {
 
 func dirOf(v *graven.Vault) fsx.Dir { return (*vault.Vault)(v).Ledger().Dir }
 
-func read[T any](dir fsx.Dir, name string) (value T) {
-	if text, err := dir.ReadFile(name, 1<<20); err != nil || json.Unmarshal(text, &value) != nil {
-		return *new(T)
+var errGarbled = errors.New("the note is garbled")
+
+// load returns the zero value for a note that is absent, and with every error.
+func load[T any](dir fsx.Dir, name string) (value T, err error) {
+	text, err := dir.ReadFile(name, 1<<20)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return value, nil
+	case err != nil && !errors.Is(err, fsx.ErrTooLarge):
+		return value, err
+	case err != nil || json.Unmarshal(text, &value) != nil:
+		return *new(T), fmt.Errorf("%s: %w", name, errGarbled)
 	}
+	return value, nil
+}
+
+// read is load for callers that lose only a record of success if it fails. [UnreadableNotes] reports the failure.
+func read[T any](dir fsx.Dir, name string) T {
+	value, _ := load[T](dir, name)
 	return value
 }
 
@@ -67,10 +84,10 @@ func write[T comparable](dir fsx.Dir, name string, value T) error {
 	return dir.Replace(name, append(text, '\n'))
 }
 
-// Filled returns [Note.Filled] for a vault and an archive.
+// Filled returns [Note.Filled] for a vault and an archive. It is true if the note cannot be read.
 func Filled(v *graven.Vault, archive string) bool {
-	n := read[Note](dirOf(v), pointFile)
-	return n.Filled && n.Archive == archive
+	n, err := load[Note](dirOf(v), pointFile)
+	return exceptGarbled(err) != nil || n.Filled && n.Archive == archive
 }
 
 // PointOf returns the recovery point of a vault, or nil if no server has backed it up.
@@ -213,7 +230,11 @@ func outdated(v *graven.Vault) []string {
 		return nil
 	}
 	now := (*vault.Vault)(v).View().Authority()
-	changed := read[savedKeys](dirOf(v), keysFile) != savedKeys{}
+	note, err := load[savedKeys](dirOf(v), keysFile)
+	if exceptGarbled(err) != nil { // the check of the key backup reports it
+		return nil
+	}
+	changed := note != savedKeys{}
 	for a := now.Before; a != nil; a = a.Before {
 		changed = changed || !slices.Equal(a.Vkeys, now.Vkeys)
 	}
