@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"graven"
-	"graven/internal/service/keybackup/recovery"
 	"graven/reads"
 	"graven/server/ledgerpb"
 )
@@ -15,12 +14,10 @@ import (
 const damageEvery = 2 * time.Second
 
 // WatchDamage makes the vaults log the damage that other processes record, even if nobody asks for their status. Call
-// stop before the store is closed. Meanwhile a status only begins to compare a large keyring with the ledger, and the rest
-// is done here.
+// stop before the store is closed.
 //
 //safeguard:scrub
 func (s *Server) WatchDamage() (stop func()) {
-	s.ready.watched.Store(true)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -30,23 +27,12 @@ func (s *Server) WatchDamage() (stop func()) {
 				return
 			case <-time.After(damageEvery):
 				s.surveyDamage(ctx)
-				s.compareKeyrings(ctx)
 			}
 		}
 	})
 	return func() {
 		cancel()
 		running.Wait()
-	}
-}
-
-// compareKeyrings takes the next step of each comparison that a status has begun.
-func (s *Server) compareKeyrings(ctx context.Context) {
-	names, _ := s.store.Vaults(ctx) // readiness reports a failure
-	for _, name := range names {
-		if v, err := s.vault(ctx, name, false); err == nil && recovery.IsComparingKeyring(v) {
-			v.Warnings()
-		}
 	}
 }
 

@@ -38,7 +38,6 @@ type readiness struct {
 
 	listing health.Task                         // of damage
 	damage  atomic.Pointer[map[string][]string] // what the last listing found
-	watched atomic.Bool                         // by [Server.WatchDamage]
 }
 
 // obstacles returns why requests should not come here; with writes, why writes should not.

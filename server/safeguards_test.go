@@ -14,10 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"graven"
 	"graven/internal/service/safeguards"
 	"graven/internal/testkit/tally"
-	"graven/server"
 	"graven/server/ledgerpb"
 )
 
@@ -220,35 +218,6 @@ func TestWhatEachRoleLearnsOfSafeguards(t *testing.T) {
 			if want := []bool{true, rank > 0, rank > 1, rank > 2}; !slices.Equal(learns, want) {
 				t.Errorf("caller %d learns the failure, the stamp, the cause and the release: %v, expected %v", rank, learns, want)
 			}
-		}
-	})
-}
-
-func TestAServerFinishesComparingItsKeyring(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		g := newGuarded(t)
-		for i := range 8 { // each run of the process begins a new file of keys
-			g.Put(fmt.Sprint(i), []byte("v"), "brief", fmt.Sprint("subject ", i))
-			g.stop()
-			g.start()
-		}
-		g.stop()
-		g.use(graven.Open(t.Context(), g.host(), graven.Options{})) // without the schedules, which compare it too
-		var err error
-		g.server, err = server.New(g.Store, server.Options{Token: unattendedToken})
-		g.Must(err)
-		stopWatching := g.server.WatchDamage()
-		g.stop = func() {
-			stopWatching()
-			g.server.Close()
-			g.Must(g.Store.Close())
-		}
-		for _, comparing := range []bool{true, false} {
-			if c := checkOf(g.status(unattendedToken).Safeguards, "scrub"); strings.Contains(c.Detail, "still being compared") != comparing {
-				t.Errorf("expected that the comparison is going on: %t, but the status has %v", comparing, c)
-			}
-			time.Sleep(time.Minute)
 		}
 	})
 }

@@ -23,9 +23,6 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 	if err != nil {
 		return nil, err
 	}
-	if l.s.ready.watched.Load() {
-		recovery.CompareKeyringInSteps(v)
-	}
 	st := v.Status()
 	at := l.s.assessor.situation(ctx, v, st)
 	out := &ledgerpb.GetStatusResponse{

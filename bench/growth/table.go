@@ -53,7 +53,7 @@ var officeJobs = []job{
 	// The vault and its proofs.
 	do(both, "checkpoint"),
 	do(both, "key"),
-	do(both, "status").grows(listsTables, tables),
+	do(both, "status").grows(listsTables, tables).readsMore(everyDataKey),
 	do(both, "vault list"),
 	do(both, "policy show"),
 	do(both, "authority show"),

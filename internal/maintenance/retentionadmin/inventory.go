@@ -259,15 +259,14 @@ func (a *Admin) countErasedLater() (int, error) {
 	if err != nil || !lostRecords {
 		return 0, err
 	}
-	later, _, err := a.countUnrecorded(false)
+	later, _, err := a.countUnrecorded()
 	return later, err
 }
 
 // countUnrecorded counts the shred marks without a record: those whose record may be lost, and those that are damage.
-// Unless complete is set, a server may have compared only a part of the keyring so far.
-func (a *Admin) countUnrecorded(complete bool) (later, missing int, err error) {
+func (a *Admin) countUnrecorded() (later, missing int, err error) {
 	keys := a.vault.Ledger().DataKeys
-	all, err := keys.CountMarked(complete, func(id encryption.KeyID) (int, error) {
+	all, err := keys.CountMarked(func(id encryption.KeyID) (int, error) {
 		losses := keys.Losses()
 		if unrecorded, err := losses.Unrecorded(id); err != nil || !unrecorded {
 			return 0, err

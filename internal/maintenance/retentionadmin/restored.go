@@ -45,7 +45,7 @@ func (a *Admin) restoreWarnings(w *ledger.View, facts *ledger.Retention) (warnin
 	} else if n > 0 {
 		warnings = append(warnings, fmt.Sprintf(`the keyring lacks %d of the data keys that the ledger uses, so their values cannot be read; see "graven keyring status"`, n))
 	}
-	if _, n, _ := a.countUnrecorded(false); n > 0 { // other warnings report a keyring that fails
+	if _, n, _ := a.countUnrecorded(); n > 0 { // other warnings report a keyring that fails
 		warnings = append(warnings, fmt.Sprintf(`%d of the data keys that this ledger keeps were shredded without its record, so their values are missing; see "graven keyring status"`, n))
 	}
 	if n, err := a.countErasedLater(); err != nil {

@@ -50,7 +50,7 @@ func (a *Admin) WriteOff(ctx context.Context, r retention.WriteOffRequest) (_ *r
 	if err := w.searchCopies(ctx, r.Exists); err != nil {
 		return nil, err
 	}
-	if _, foreign, err := a.countUnrecorded(true); err != nil {
+	if _, foreign, err := a.countUnrecorded(); err != nil {
 		return nil, err
 	} else if foreign > 0 {
 		w.warn(`%d of the data keys were shredded without this ledger's authority, and no backup was searched for them; `+

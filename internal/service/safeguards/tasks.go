@@ -8,7 +8,6 @@ import (
 
 	"graven"
 	"graven/cosign/timestamps"
-	"graven/internal/service/keybackup/recovery"
 )
 
 const (
@@ -41,9 +40,6 @@ func (a *assessment) checkScrub() check {
 		c.overdue = "the next full pass is overdue"
 	case st.Finished.IsZero():
 		c.state = pending
-	}
-	if recovery.IsComparingKeyring(a.vault) {
-		c.state, c.detail = pending, "the keyring is still being compared with the ledger"
 	}
 	if len(a.status.Damage) > 0 {
 		c.failure, c.detail = knownDamage, "repair it with graven repair --from BACKUP"

@@ -104,45 +104,6 @@ func TestErasureReportsNameWhatCannotBeListed(t *testing.T) {
 	}
 }
 
-func TestAKeyringIsComparedInSteps(t *testing.T) {
-	f := retentiontest.New(t, graven.Options{})
-	f.Class("people", "1y", retention.Governance, true)
-	var files []string
-	for i := 0; len(files) < 8; i++ { // each run of the process begins a new file
-		f.Put(fmt.Sprint(i), []byte("v"), "people", fmt.Sprint("subject ", i))
-		f.Reopen()
-		files = nil
-		for name := range retentiontest.Files(t, f.Disk) {
-			if strings.HasSuffix(name, ".keys") {
-				files = append(files, name)
-			}
-		}
-	}
-	f.Must(f.Store.Close())
-	slices.Sort(files)
-	f.Must(errors.Join(f.Disk.Remove(files[len(files)-1]), f.Disk.Remove(files[len(files)-2]))) // one may have only the key for pseudonyms
-	var opened atomic.Int64
-	f.Disk = fsx.Fault(f.Disk, func(c fsx.Call) error {
-		if c.Op == "open" && strings.HasSuffix(c.Name, ".keys") {
-			opened.Add(1)
-		}
-		return nil
-	})
-	f.Reopen()
-	recovery.CompareKeyringInSteps(f.Vault)
-	opened.Store(0)
-	f.Vault.Warnings()
-	if c := checkIn(Assess(f.Vault, Situation{}), scrub); opened.Load() > 4 || c.State != pending {
-		t.Errorf("one step has opened %d of %d files, and the scrub is %v", opened.Load(), len(files), c)
-	}
-	for range files {
-		f.Vault.Warnings()
-	}
-	if got := fmt.Sprint(f.Vault.Warnings()); recovery.IsComparingKeyring(f.Vault) || !strings.Contains(got, "the keyring lacks") {
-		t.Errorf("after all steps the warnings are %s", got)
-	}
-}
-
 func TestAnUnreadableTombstoneKeepsItsName(t *testing.T) {
 	f, deny := withDenials(t)
 	deny("removed/old", fs.ErrPermission)

@@ -30,7 +30,7 @@ func statusCommand(a *cli.App) *cobra.Command {
 			"If a server backs the vault up, the recovery point says how many records would survive a total loss.\n\n" +
 			"Each line \"safeguard\" gives the state, the last success and the present failure of one of these:\n" +
 			safeguardTitles() + ".\n" +
-			"Use --server if a server is running. Without --vault, each line \"problem\" is about another vault.\n\n" +
+			"A running server is asked for them. Without --vault, each line \"problem\" is about another vault.\n\n" +
 			"The last lines say what a vault in production still lacks: a backup, a key backup, or an outside\n" +
 			"witness, time stamp or anchor. Each comes with the commands that supply it; replace the words in\n" +
 			"capitals. Copies that other tools made are not known. The exit code is 0 whatever is lacking.",

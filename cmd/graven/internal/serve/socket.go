@@ -14,6 +14,8 @@ import (
 
 // offerSocket lets the local commands of the store's owner write through the server, until stop is called. The server
 // runs without the socket if it cannot be opened.
+//
+//safeguard:none without it, local writes are refused, and a local status says what it cannot know
 func (s *service) offerSocket(a *cli.App) (stop func()) {
 	l, err := storesocket.Listen(a.Conf.Store, target.Protections(a))
 	if err != nil {
