@@ -77,7 +77,7 @@ func (b *body) enter(who caller, term *lease, want demand) (context.Context, err
 
 // limiter is a caller's pace; nil: he may do as he likes.
 func (s *Server) limiter(who caller) *rate.Limiter {
-	if s.opts.Rate <= 0 {
+	if s.opts.Rate <= 0 || who.owner {
 		return nil
 	}
 	return s.callers.limiter(who, s.opts.Rate)

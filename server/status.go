@@ -9,6 +9,7 @@ import (
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/optional"
 	"graven/internal/service/safeguards"
+	"graven/internal/service/storesocket"
 	"graven/server/internal/access"
 	"graven/server/ledgerpb"
 )
@@ -18,6 +19,9 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 	d, err := l.s.desk(ctx, r.Msg.Vault)
 	if err != nil {
 		return nil, err
+	}
+	if d.who.owner && r.Header().Get(storesocket.OnlyChecksHeader) != "" {
+		return l.onlyChecks(ctx, d)
 	}
 	v, err := d.vault(readLog, nil)
 	if err != nil {
@@ -58,6 +62,17 @@ func (l *ledger) GetStatus(ctx context.Context, r *connect.Request[ledgerpb.GetS
 		answer.Header().Set(safeguards.NewStoreHeader, "true")
 	}
 	return answer, nil
+}
+
+// onlyChecks completes the status that the store's owner has read from the files. It is no recorded read, because it shows
+// no keys or values. Otherwise each run of a local monitor would stay in the read ledger.
+func (l *ledger) onlyChecks(ctx context.Context, d *desk) (*connect.Response[ledgerpb.GetStatusResponse], error) {
+	v, err := d.May(readLog, nil)
+	if err != nil {
+		return nil, err
+	}
+	report := l.s.assessor.withLeader(ctx, v, l.s.assessor.situation(ctx, v, v.Status()))
+	return connect.NewResponse(&ledgerpb.GetStatusResponse{Safeguards: report}), nil
 }
 
 // oldestReleaseOf returns nil if the store cannot tell. The rest of a status does not depend on the other vaults.

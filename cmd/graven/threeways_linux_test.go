@@ -2,11 +2,14 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
 	"io"
 	"io/fs"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +24,7 @@ import (
 	"graven/internal/testkit/proctest"
 	"graven/internal/testkit/tally"
 	"graven/internal/util/platform"
+	"graven/proof"
 )
 
 const rootUser, ownerUser, otherUser = 0, 61001, 61002
@@ -40,6 +44,8 @@ var moreSamples = map[string][]string{
 // differences are the parts of the output that may rightly differ.
 var differences = map[string]*regexp.Regexp{
 	"status":            regexp.MustCompile(`(?m)^(safeguard|scrub) .*\n|--(store|server) .*`),
+	"timestamp set":     regexp.MustCompile(`size=\d+`),
+	"anchor set":        regexp.MustCompile(`size=\d+`),
 	"authority propose": regexp.MustCompile(`(?m)^(authority\+log|cosigner) .*\n`), // new keys come in any order
 }
 
@@ -110,9 +116,9 @@ func (f ownedFolder) ok(words ...string) string {
 	return stdout
 }
 
-func (f ownedFolder) serve() (*proctest.Process, serving) {
+func (f ownedFolder) serve(flags ...string) (*proctest.Process, serving) {
 	var s serving
-	p := proctest.Start(f.t, f.command(ownerUser, "serve", "--listen", "127.0.0.1:0", "--drain", "0s", "-o", "json"))
+	p := proctest.Start(f.t, f.command(ownerUser, append([]string{"serve", "--listen", "127.0.0.1:0", "--drain", "0s", "-o", "json"}, flags...)...))
 	p.Decode(f.t, &s)
 	return p, s
 }
@@ -207,6 +213,7 @@ func compareWays(t *testing.T, name, sample string, try func(user uint32, served
 	if !slices.Contains(strings.Split(stopsTheServer, ", "), name) {
 		others["beside a server"] = try(ownerUser, true)
 	}
+	wakesTheServer := name == "timestamp set" || name == "anchor set" // which may add a record at once
 	for way, r := range others {
 		if advice := refusals[name]; advice != "" && way != "as root" && r.code == cli.ExitDenied && strings.Contains(r.why, advice) {
 			continue
@@ -217,7 +224,7 @@ func compareWays(t *testing.T, name, sample string, try func(user uint32, served
 		}
 		if r.code != want.code || r.stdout != want.stdout {
 			t.Errorf("%s\nalone: exit code %d\n%s%s\n%s: exit code %d\n%s%s", sample, want.code, want.stdout, want.why, way, r.code, r.stdout, r.why)
-		} else if r.ops != want.ops {
+		} else if r.ops != want.ops && !(wakesTheServer && strings.HasSuffix(r.ops, want.ops)) {
 			t.Errorf("%s: the log ends differently\nalone: %s\n%s: %s", sample, newest(want.ops), way, newest(r.ops))
 		}
 	}
@@ -273,11 +280,14 @@ func TestSocketServesOnlyTheOwner(t *testing.T) {
 func TestSocketKeepsTheServersRules(t *testing.T) {
 	t.Parallel()
 	f := newOwnedStore(t)
-	f.ok("policy", "set", "--reads", "strict")
+	f.ok("policy", "set", "--reads", "strict", "--purpose", "wanted")
 	token := strings.TrimSpace(f.ok("grant", "carol", "--role", "admin"))
 	server, s := f.serve()
 	if status := f.ok("status", "--check"); strings.Contains(status, "only the server knows") {
 		t.Errorf("status has not asked the server:\n%s", status)
+	}
+	if vaults := f.ok("vault", "list"); strings.Contains(vaults, "main.reads") {
+		t.Error("a local status was recorded as a read")
 	}
 	f.ok("put", "a", "value", "--actor", "bob")
 	f.ok("hold", "place", "case", "--key", "a", "--reason", "r")
@@ -292,13 +302,18 @@ func TestSocketKeepsTheServersRules(t *testing.T) {
 			t.Errorf("%s: exit code %d: %s", line, code, stderr)
 		}
 	}
-	approve := f.command(ownerUser, "retention", "approve", "release", "hold/case", "--server", s.URL, "--trust-first-key")
+	approve := f.command(ownerUser, "retention", "approve", "release", "hold/case", "--server", s.URL, "--trust-first-key", "--read-for", "an approval")
 	approve.Env = append(approve.Env, "GRAVEN_TOKEN="+token)
 	if out, err := approve.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	f.ok("hold", "release", "case", "--reason", "r", "--actor", "bob")
 
+	f.ok("export", "tree")
+	f.ok("import", "tree", "--prefix", "tree/")
+	if _, _, said := f.run(ownerUser, "import", "tree", "--prefix", "tree/"); !strings.Contains(said, "imported 0 files, 1 unchanged") {
+		t.Errorf("the second import says: %s", said)
+	}
 	f.ok("sql", "CREATE TABLE t (id int PRIMARY KEY); SELECT * FROM t", "--actor", "bob")
 	if reads := f.ok("reads"); !strings.Contains(reads, "admin") || strings.Contains(reads, "bob") {
 		t.Errorf("reads through the socket are not recorded as those of the server's own token:\n%s", reads)
@@ -311,10 +326,15 @@ func TestSocketKeepsTheServersRules(t *testing.T) {
 	}
 
 	server.Kill() // its note stays
+	if code, stdout, _ := f.run(ownerUser, "status", "--check"); code != cli.ExitUnavailable || !strings.Contains(stdout, "has crashed") {
+		t.Errorf("after a crash, status exits with %d:\n%s", code, stdout)
+	}
 	f.ok("put", "after-crash", "value")
-	server, _ = f.serve()
+	server, _ = f.serve("--rate", "0.01") // it does not limit the owner
 	f.ok("put", "after-restart", "value")
-	cli.Must(server.Stop())
+	stop := fmt.Sprintf("kill %d; while [ -e store/%s ]; do sleep 0.05; done", server.Process.Pid, storesocket.NoteFile)
+	f.ok("capture", "run", "--lock-wait", "1m", "--", "sh", "-c", stop) // it begins through the server, and ends without
+	cli.Must(server.Wait())
 	if _, err := os.Stat(filepath.Join(f.dir, "store", storesocket.NoteFile)); err == nil {
 		t.Error("the note outlives its server")
 	}
@@ -336,4 +356,42 @@ func TestSocketOfEachNode(t *testing.T) {
 		node.ok("", "sql", "CREATE TABLE "+name+" (id int PRIMARY KEY)")
 		node.ok("", "sql", "SELECT * FROM "+name)
 	}
+}
+
+func TestCaptureLeavesNoClearCopyOfAnUnconfirmedWrite(t *testing.T) {
+	t.Parallel()
+	f := newOwnedStore(t)
+	down := httptest.NewServer(http.NotFoundHandler())
+	defer down.Close()
+	witness, err := proof.GenerateKeys("witness.test", rand.Reader)
+	cli.Must(err)
+	policy := fmt.Sprintf("witness w %s %s\nquorum w\n", witness.Cosigner.VKey, down.URL)
+	cli.Must(os.WriteFile(filepath.Join(f.dir, "policy"), []byte(policy), 0o644))
+	f.ok("retention", "set", "people", "--encrypt")
+	f.ok("witnesses", "set", "policy", "--wait=1ms")
+	f.serve()
+	cmd := f.command(ownerUser, "capture", "run", "--class", "people", "--data-subject", "ann", "--", "cat", "value")
+	cmd.Env = append(cmd.Env, "TMPDIR="+f.dir)
+	if said, _ := cmd.CombinedOutput(); !bytes.Contains(said, []byte("may not be recorded")) {
+		t.Errorf("capture says: %s", said)
+	}
+	kept, _ := filepath.Glob(filepath.Join(f.dir, "graven-capture-*", "stdout*"))
+	if len(kept) != 1 || bytes.Equal(readFile(t, kept[0]), []byte("one\n")) {
+		t.Errorf("expected one encrypted copy of the output, found %q", kept)
+	}
+}
+
+func TestStatusShowsABrokenListOfEdges(t *testing.T) {
+	t.Parallel()
+	f := newOwnedStore(t)
+	edges := filepath.Join(f.dir, "edges")
+	cli.Must(os.WriteFile(edges, nil, 0o644))
+	f.serve("--edges", edges)
+	f.ok("status", "--check")
+	cli.Must(os.WriteFile(edges, []byte("garbage\n"), 0o644))
+	if code, stdout, _ := f.run(ownerUser, "status", "--check"); code != cli.ExitUnavailable || !strings.Contains(stdout, "all edges are refused") {
+		t.Errorf("status exits with %d:\n%s", code, stdout)
+	}
+	cli.Must(os.WriteFile(edges, nil, 0o644))
+	f.ok("status", "--check")
 }

@@ -37,7 +37,17 @@ func chooseTargets(a *cli.App, cmd *cobra.Command) {
 				return err
 			}
 		}
+		noteServersOwn(a, cmd)
 		return run(cmd, argv)
+	}
+}
+
+// noteServersOwn names the flags for keys and credentials that have no effect, because the store's server has its own.
+func noteServersOwn(a *cli.App, cmd *cobra.Command) {
+	for _, flag := range strings.Fields(keyFlags + " tsa-credentials anchor-token-file") {
+		if a.Socket != nil && cmd.Flags().Changed(flag) {
+			a.Talk("note: the store's server does the writing, with its own settings in place of --%s", flag)
+		}
 	}
 }
 

@@ -184,7 +184,7 @@ func (r *Run) AbsentVaults(ctx context.Context, store *graven.Store, failed []st
 		if v.Name != "" {
 			which += " (" + v.Name + ")"
 		}
-		shortfalls = append(shortfalls, fmt.Sprintf("the key backup has keys of %s, which was not restored from %s", which, r.Source))
+		shortfalls = append(shortfalls, fmt.Sprintf("the key backup has keys of %s, which was not restored from %s; if that vault was removed, delete its folder %s in the key backup", which, r.Source, v.ID))
 	}
 	return shortfalls
 }

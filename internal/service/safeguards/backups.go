@@ -1,6 +1,8 @@
 package safeguards
 
 import (
+	"errors"
+	"io/fs"
 	"strings"
 	"time"
 
@@ -145,6 +147,8 @@ func (a *assessment) checkSavedKeys() check {
 		c.state, c.detail = off, "none is recorded"
 	case a.report.SigningKeys == unsaved:
 		c.overdue = "the signing keys in force are not saved"
+	case errors.Is(a.ringErr, fs.ErrPermission) && !a.Remote:
+		c.state, c.detail = unknown, "this user cannot read the keyring, so it was not compared with its backup"
 	case a.report.DataKeys == unsaved:
 		c.overdue = "the newest data keys are not saved"
 	case a.report.SigningKeys == elsewhere && a.unread.SigningKeys != nil:

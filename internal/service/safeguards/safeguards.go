@@ -81,6 +81,7 @@ type Situation struct {
 	Grants       []Grant
 	Eviction     *Attempts // nil if the server does not evict
 	Provider     *Attempts // the fetches of the OIDC provider's keys; nil without a provider
+	Edges        error     // why the list of the devices that may push cannot be loaded
 	Peers        *Peers    // nil without a cluster
 }
 

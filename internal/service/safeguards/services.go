@@ -53,6 +53,8 @@ func (a *assessment) checkSignIn() check {
 	switch c, elsewhere := a.needsServer(); {
 	case elsewhere:
 		return c
+	case a.Edges != nil:
+		return check{failure: "the list of edges cannot be loaded, so all edges are refused", cause: a.Edges.Error()}
 	case a.Provider == nil:
 		return check{state: off, detail: "no OIDC provider is set"}
 	}

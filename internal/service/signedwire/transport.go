@@ -131,7 +131,7 @@ func (e Expected) digest(actor string, draft io.ReadCloser) (record.ID, error) {
 			return record.ID{}, refusal(connect.CodeUnknown, "the server's draft is malformed, and was not signed: %v", err)
 		}
 		if op.Enc != "" {
-			return record.ID{}, refusal(connect.CodeInvalidArgument, "a value that the server encrypts cannot be signed by a client; write it with --store")
+			return record.ID{}, refusal(connect.CodeInvalidArgument, "a value that the server encrypts cannot be signed by a client; write it with --store while no server runs")
 		}
 		ops = append(ops, op)
 		digest.Op(line)

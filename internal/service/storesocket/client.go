@@ -22,6 +22,8 @@ type Client struct {
 }
 
 // Find returns a client if a server of the store answers, and otherwise an error. actor is the name for the client's writes.
+//
+//safeguard:none only commands use it
 func Find(ctx context.Context, store, actor string) (*Client, error) {
 	c := &Client{store: store, actor: actor}
 	probe, err := c.dial(ctx, "", "")
@@ -32,6 +34,7 @@ func Find(ctx context.Context, store, actor string) (*Client, error) {
 	return c, probe.Close()
 }
 
+//safeguard:none only commands use it
 func (c *Client) dial(ctx context.Context, _, _ string) (net.Conn, error) {
 	n, f, err := readNote(c.store)
 	if err != nil {

@@ -16,5 +16,5 @@
 //   - A request also needs the token. So a process of the same user that cannot read the store, such as a tenant's
 //     worker, gets nothing.
 //   - The note names the device and inode of its folder. So a command on a copy never reaches the original's server.
-//   - A note that a crash has left is harmless, because nobody answers at its address.
+//   - A note that a crash has left leads nowhere, because nobody answers at its address. It only tells of the crash.
 package storesocket

@@ -13,6 +13,9 @@ import (
 	"path/filepath"
 )
 
+// OnlyChecksHeader makes a status have only the vault's safeguards. It counts only on the socket.
+const OnlyChecksHeader = "Graven-Socket-Only-Checks"
+
 const (
 	tokenHeader = "Graven-Socket-Token"
 	// actorHeader has the name that the caller gives itself, escaped as in a query.

@@ -41,6 +41,13 @@ func (f folder) checkPeer(c net.Conn) error {
 	return err
 }
 
+// HasNote reports whether a server has begun to serve this folder, and has not stopped in order. It has crashed unless it
+// still has the store's lock.
+func HasNote(store string) bool {
+	_, _, err := readNote(store)
+	return err == nil
+}
+
 var errForeignNote = errors.New("the note is not that of a server of this folder")
 
 // readNote returns the note that a server has written for this very folder.

@@ -61,20 +61,21 @@ func (r *restoreRun) storeDrillNotes(ctx context.Context, a *cli.App) error {
 	var errs []error
 	for _, name := range names {
 		isOther := r.ids[name] != "" && r.ids[name] != ids[name]
-		if failure, covered := r.drillResult(name); covered && !isOther {
+		if failure, covered := r.drillResult(name, names); covered && !isOther {
 			errs = append(errs, recovery.NoteDrill(s, name, failure, time.Now()))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// drillResult returns why the drill has failed for a vault, or "" if it has passed. A failure that names no vault
-// counts for all that the drill was to cover.
-func (r *restoreRun) drillResult(name string) (failure string, covered bool) {
+// drillResult returns why the drill has failed for a vault, or "" if it has passed. A failure that names none of the
+// store's vaults counts for all that the drill was to cover.
+func (r *restoreRun) drillResult(name string, inStore []string) (failure string, covered bool) {
 	restored := slices.Contains(r.restored, name)
 	chosen := len(r.restored) == 0 && (!r.a.Conf.VaultGiven || r.a.Conf.Vault == name)
 	err := r.errsOf[name]
-	if len(r.failed) == 0 && (restored || chosen) {
+	isNoted := slices.ContainsFunc(r.failed, func(failed string) bool { return slices.Contains(inStore, failed) })
+	if !isNoted && (restored || chosen) {
 		err = errors.Join(r.errs...)
 	}
 	if err != nil {

@@ -120,6 +120,10 @@ func restore(ctx context.Context, a *cli.App, source string, f *restoreFlags, ar
 	}
 	if f.keyBackup != "" {
 		if r.Keys, err = openKeySource(ctx, f.keyBackup, f.recoveryKeys); err != nil {
+			if f.drill && !endsCommand(ctx, err) && !errors.As(err, new(*cli.UsageError)) { // such as a key that no longer fits
+				r.errs = append(r.errs, err)
+				r.noteDrill(ctx, a, f.storeGiven)
+			}
 			return err
 		}
 	}

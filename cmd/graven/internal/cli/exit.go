@@ -23,6 +23,7 @@ import (
 	"graven/internal/service/restoring"
 	"graven/internal/util/filename"
 	"graven/internal/util/oserr"
+	"graven/internal/util/platform"
 	"graven/proof"
 	"graven/proof/evidence"
 	"graven/proof/tsa"
@@ -222,7 +223,8 @@ func (a *App) Hint(err error) string {
 	case errors.Is(err, graven.ErrNoVault):
 		return "Choose a vault with --vault NAME, or create one with: graven vault create NAME"
 	case errors.Is(err, graven.ErrLocked):
-		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL, or run the command as the store's owner; stop it for commands that work on files, such as repair."
+		return "Wait for that process to end (--lock-wait sets how long), or stop it. Read-only commands still work. If the process is graven serve, write through it with --server URL" +
+			orAsOwner(a.Conf.Store) + "; stop it for commands that work on files, such as repair."
 	case errors.Is(err, graven.ErrFull):
 		return "Free some disk space and try again. No part of the refused transaction was written."
 	case oserr.Is(err, syscall.ENOSPC):
@@ -275,6 +277,16 @@ func (a *App) Hint(err error) string {
 		return "Close the program that has the file open, and try again."
 	case errors.Is(err, fs.ErrPermission):
 		return "Check the owner and permissions of the file or directory, or run the command as another user."
+	}
+	return ""
+}
+
+// orAsOwner completes the advice for a user whom the socket of the store's server does not admit.
+func orAsOwner(store string) string {
+	if info, err := os.Stat(store); err == nil {
+		if uid, _, ok := platform.Owner(info); ok && os.Geteuid() != 0 && os.Geteuid() != uid {
+			return ", or run the command as the store's owner"
+		}
 	}
 	return ""
 }

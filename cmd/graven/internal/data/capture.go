@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"graven"
+	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/record"
@@ -139,13 +140,18 @@ func (c *capture) run(ctx context.Context) (err error) {
 	if err != nil {
 		return errors.Join(err, files.remove())
 	}
+	defer target.Choose(context.WithoutCancel(ctx), c.a)() // the store's server may have started or stopped meanwhile
 	if err := c.commit(context.WithoutCancel(ctx), files, run); err != nil {
-		if c.bound {
+		outcome, unknown := "was not recorded", errors.Is(err, graven.ErrUnknown) || errors.As(err, new(*client.UnconfirmedError))
+		if unknown {
+			outcome = "may not be recorded"
+		}
+		if c.bound || c.encrypted && unknown { // a clear copy of a recorded value would outlast its erasure
 			err = errors.Join(err, files.keepEncrypted(c.a))
 		} else {
 			err = errors.Join(err, files.keep())
 		}
-		return fmt.Errorf("the command exited with code %d, but the result was not recorded; its output is in %s: %w", code, files.dir, err)
+		return fmt.Errorf("the command exited with code %d, but the result %s; its output is in %s: %w", code, outcome, files.dir, err)
 	}
 	if err := files.remove(); err != nil {
 		return err

@@ -254,6 +254,9 @@ func askApprover(a *cli.App, err error) error {
 	if !errors.Is(err, graven.ErrDenied) || !errors.Is(err, errreason.NeedsApproval) {
 		return err
 	}
+	if errors.Is(err, errreason.Mirror) {
+		return cli.WithHint(err, "Nothing was written. A mirror takes no approval; that command must be run at its source.")
+	}
 	place, identity := "--server "+cli.Quote(a.Conf.Server), "token or certificate"
 	if a.Conf.Server == "" {
 		place, identity = "--store "+cli.Quote(a.Conf.Store), "--actor and --sign"

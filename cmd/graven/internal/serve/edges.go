@@ -22,6 +22,7 @@ type edgeList struct {
 	mu    sync.Mutex  // guards what follows
 	seen  fs.FileInfo // when it was read; nil: it was not there
 	edges []server.Edge
+	err   error // of the last reading
 }
 
 // load reads the file, unless it is as it was. Of one that is gone or has a mistake no line
@@ -39,10 +40,21 @@ func (l *edgeList) load() error {
 	if l.edges = nil; err == nil {
 		l.edges, err = server.ParseEdges(string(text))
 	}
-	if err != nil {
-		return fmt.Errorf("--edges %s: %w", l.name, err)
+	if l.err = nil; err != nil {
+		l.err = fmt.Errorf("--edges %s: %w", l.name, err)
 	}
-	return nil
+	return l.err
+}
+
+// failure says why no edge is admitted, or returns nil. l may be nil.
+func (l *edgeList) failure() error {
+	if l == nil {
+		return nil
+	}
+	l.now()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
 }
 
 // now is for [server.Options.Edges].

@@ -13,7 +13,7 @@ import (
 	"graven/internal/service/safeguards"
 )
 
-// observe adds the eviction, a node's peers and a tenant's gateway to the checks.
+// observe adds the eviction, the list of edges, a node's peers and a tenant's gateway to the checks.
 func (s *service) observe(o *serveOptions) {
 	var peers atomic.Pointer[safeguards.Peers]
 	if n, ok := s.store.(*node); ok {
@@ -21,7 +21,7 @@ func (s *service) observe(o *serveOptions) {
 	}
 	evicts := o.evict.above.Given
 	s.handler.SetObserver(func(v *graven.Vault, at *safeguards.Situation) {
-		at.Peers = peers.Load()
+		at.Peers, at.Edges = peers.Load(), o.edgeList.failure()
 		if evicts {
 			at.Eviction = new(s.evictions.of(v.Name()))
 		}

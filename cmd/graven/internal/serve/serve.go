@@ -72,7 +72,8 @@ type serveOptions struct {
 	checkOnly     bool
 	intervals     scheduleOptions
 	hangups       *hangups
-	site          site // where the store is opened
+	edgeList      *edgeList // nil without edges
+	site          site      // where the store is opened
 }
 
 func serveCommand(a *cli.App) *cobra.Command {
@@ -356,7 +357,7 @@ func servedBy(ctx context.Context, a *cli.App, o *serveOptions) (options server.
 		if err := list.load(); err != nil {
 			return options, nil, err
 		}
-		options.Edges = list.now
+		options.Edges, o.edgeList = list.now, list
 	}
 	if o.issuer != "" {
 		// The tenant gateway gives up its access to files before the provider may first answer.

@@ -54,6 +54,7 @@ func (s systemd) started(status string) {
 	}
 }
 
+//safeguard:none systemctl start does not return if this fails
 func (s systemd) notify(state string) error {
 	if s.socket == "" {
 		return nil

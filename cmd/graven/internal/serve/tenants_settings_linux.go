@@ -136,11 +136,11 @@ func (o *workerOptions) destinations(a *cli.App) (func() []tenants.Destination, 
 }
 
 // tenantEdges returns [server.Options.Edges] for a worker. A mistake in the file does not stop the tenant.
-func tenantEdges(a *cli.App, name string) func() []server.Edge {
-	if name == "" {
+func (o *serveOptions) tenantEdges(a *cli.App) func() []server.Edge {
+	if o.edges == "" {
 		return nil
 	}
-	list := &edgeList{name: name, talk: a.Talk, confined: true}
-	list.now() // a mistake is reported at startup
-	return list.now
+	o.edgeList = &edgeList{name: o.edges, talk: a.Talk, confined: true}
+	o.edgeList.now() // a mistake is reported at startup
+	return o.edgeList.now
 }

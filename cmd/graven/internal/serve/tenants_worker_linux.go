@@ -48,7 +48,7 @@ func work(ctx context.Context, a *cli.App, o *serveOptions, p *tenants.Part) (er
 	o.site = box
 	s, err := assemble(ctx, a, o, server.Options{
 		Token: p.Token, Gateway: tenants.CredentialHeader, PublicLogs: o.publicLogs, Rate: o.rate, Origins: o.origins,
-		Edges: tenantEdges(a, o.edges), S3Domains: o.s3Domains,
+		Edges: o.tenantEdges(a), S3Domains: o.s3Domains,
 	})
 	if errors.Is(err, fs.ErrPermission) {
 		return cli.WithHint(err, fmt.Sprintf("The worker runs as user %d, the owner of %s. That user must be able to read the tenant's store, secrets and ticket. "+

@@ -61,7 +61,8 @@ func dialSession(ctx context.Context, a *cli.App, parameters map[string]string) 
 	}
 	s.stream, s.in = stream, pgproto3.NewFrontend(stream, nil)
 	s.in.SetMaxBodyLen(1 << 30)
-	all := map[string]string{"user": "graven", "graven.purpose": a.Conf.ReadFor, "graven.case": a.Conf.ReadCase}
+	purpose, reference := target.ReadReasons(a)
+	all := map[string]string{"user": "graven", "graven.purpose": purpose, "graven.case": reference}
 	maps.Copy(all, parameters)
 	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
 	if _, err := s.exchange(ctx, request{}, &pgproto3.StartupMessage{ProtocolVersion: pgproto3.ProtocolVersion30, Parameters: all}); err != nil {

@@ -39,19 +39,19 @@ func RemembersLog(v Ledger) bool {
 //
 // The caller must call end when the command is done. The next command then finds what this one has written.
 func Choose(ctx context.Context, a *cli.App) (end func()) {
-	if Served(a) {
+	if a.Conf.Server != "" {
 		return func() {}
 	}
 	socket := awaitSocket(ctx, a)
-	if socket == nil {
+	if a.Socket = socket; socket == nil {
 		return func() {}
 	}
-	a.Socket = socket
 	return func() {
 		defer socket.Close()
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
-		if err := socket.Publish(last); err != nil && IsLocked(a.Conf.Store) { // a server that has ended has published
+		defer context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })() // a signal leaves less time
+		if err := socket.Publish(last); err != nil && IsLocked(a.Conf.Store) {         // a server that has ended has published
 			a.Talk("note: commands that read the store may not see the newest writes yet: %s", cli.OneLine(err.Error()))
 		}
 	}
@@ -128,6 +128,17 @@ func CheckProtections(a *cli.App) error {
 		}
 	}
 	return nil
+}
+
+// socketPurpose is recorded for what a writing command reads, so that a policy which wants a purpose does not refuse it.
+const socketPurpose = "a local command that writes"
+
+// ReadReasons returns the purpose and the case of the command's reads through a server. Their flags are only for --server.
+func ReadReasons(a *cli.App) (purpose, reference string) {
+	if overSocket(a) {
+		return socketPurpose, ""
+	}
+	return a.Conf.ReadFor, a.Conf.ReadCase
 }
 
 // socketOptions are [Options] for the store's own server. The owner trusts it as far as the store's files, so no key and

@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
+	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/retention"
 )
@@ -66,10 +69,32 @@ func End(ctx context.Context, a *cli.App) (end *retention.End, removed bool, err
 	return end, true, err
 }
 
+// checkLaneCopy refuses to take its copy of home from a lane, and warns of what home's mirror of a lane is needed for.
+func checkLaneCopy(ctx context.Context, a *cli.App) error {
+	name := a.Conf.Vault
+	if !lanes.IsCopy(name) {
+		return nil
+	}
+	list, err := Vaults(ctx, a)
+	if slices.ContainsFunc(list.Names, func(lane string) bool { return lanes.HomeName(lane) == name }) {
+		return cli.WithHint(fmt.Errorf("vault %q: %w: it is a lane's copy of home, without which the lane cannot be read", name, graven.ErrDenied),
+			"Nothing was changed. To give the lane up, merge it and then delete its store.")
+	}
+	if strings.HasPrefix(name, "lane-") {
+		a.Warn(fmt.Sprintf("without vault %q, this store can never merge that lane again, even if its device is found", name))
+	}
+	return err
+}
+
 // RemoveVault removes the chosen vault. prepare is called before a removal that is no dry run.
 func RemoveVault(ctx context.Context, a *cli.App, q retention.RemoveRequest, prepare func(Ledger)) (report *retention.RemovalReport, err error) {
 	if err := refuseReadLedger(a); err != nil {
 		return nil, err
+	}
+	if q.SourceLost {
+		if err := checkLaneCopy(ctx, a); err != nil {
+			return nil, err
+		}
 	}
 	begin := func(v Ledger) (err error) {
 		if q.Change, err = Author(a, v, q.Reason); err == nil && !q.DryRun {

@@ -314,6 +314,8 @@ func withLocalKind(err error) error {
 		return cli.WithHint(stranger, "Use a host name that is listed in the server's certificate.")
 	case errors.As(err, &stranger):
 		return cli.WithHint(stranger, "Pass the CA that signed the server's certificate with --server-ca FILE.")
+	case errors.As(err, &unreachable) && unreachable.Net == "unix":
+		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "The store's server has stopped. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case errors.As(err, &unreachable):
 		return cli.WithHint(&AnsweredError{unreachable.Error(), graven.ErrBusy}, "Check that graven serve is running at that address. A write that was in flight may have been committed; it is safe to repeat only with the same --id.")
 	case errors.As(err, &said):

@@ -23,8 +23,8 @@ type roundTripper struct {
 
 func (t roundTripper) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	c := t.a.Conf
-	for name, value := range map[string]string{consistencyHeader: c.Consistency, "Graven-Purpose": c.ReadFor, "Graven-Case": c.ReadCase} {
+	purpose, reference := ReadReasons(t.a)
+	for name, value := range map[string]string{consistencyHeader: t.a.Conf.Consistency, "Graven-Purpose": purpose, "Graven-Case": reference} {
 		if value != "" {
 			r.Header.Set(name, value)
 		}

@@ -16,6 +16,7 @@ import (
 	"graven/internal/service/health"
 	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/safeguards"
+	"graven/internal/service/storesocket"
 	"graven/internal/util/platform"
 	"graven/record"
 	"graven/record/stamping"
@@ -166,6 +167,9 @@ func (v Stored) situation(ctx context.Context, writable bool) safeguards.Situati
 	s.Served = s.Cluster || backupset.HasWriter(store)
 	if free, err := platform.FreeBytes(store); err == nil && free < health.LeastFree {
 		s.Faults = health.Full.Reasons()
+	}
+	if !IsLocked(store) && storesocket.HasNote(store) {
+		s.Faults = append(s.Faults, "the store's server has crashed or was killed; start it again, or remove "+storesocket.NoteFile+" from the store if none is meant to run")
 	}
 	if filepath.Clean(store) != cli.DefaultStore {
 		s.Flags = "--store " + cli.Quote(store)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"graven"
+	"graven/internal/service/keybackup/recovery"
 	"graven/internal/service/safeguards"
 	"graven/server/ledgerpb"
 )
@@ -38,7 +39,9 @@ func problemsOf(vault string, checks []*ledgerpb.Safeguard, warnings []string, d
 		}
 	}
 	for _, text := range warnings {
-		problems = append(problems, Problem{Vault: vault, Kind: "warning", Text: text})
+		if text != recovery.MirrorKeysWarning {
+			problems = append(problems, Problem{Vault: vault, Kind: "warning", Text: text})
+		}
 	}
 	return problems
 }

@@ -195,6 +195,9 @@ const SameDiskWarning = "the key backup is on the same file system as the store,
 // ArchiveSameDiskWarning is the warning for [Note.ArchiveSameDisk].
 const ArchiveSameDiskWarning = "the archive is on the same file system as the store, so it does not survive the loss of that disk; mount its disk, or choose another folder"
 
+// MirrorKeysWarning is a reminder that nothing at the mirror can end.
+const MirrorKeysWarning = "this mirror has no data keys, so its recovery point cannot make encrypted values readable; back up the keys at its source"
+
 // Warnings says why a vault's keys or its archive may not survive the loss of its disk.
 func Warnings(v *graven.Vault) []string {
 	warnings, note := outdated(v), read[Note](dirOf(v), pointFile)
@@ -205,7 +208,7 @@ func Warnings(v *graven.Vault) []string {
 		warnings = append(warnings, SameDiskWarning)
 	}
 	if lacksDataKeys(v) && PointOf(v) != nil {
-		warnings = append(warnings, "this mirror has no data keys, so its recovery point cannot make encrypted values readable; back up the keys at its source")
+		warnings = append(warnings, MirrorKeysWarning)
 	}
 	return warnings
 }
