@@ -87,6 +87,16 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 		`key := IdemKey{tx.Actor, tx.ID}`,
 		`key := IdemKey{tx.Actor, tx.ID}; if BUG && !l.owner.Standalone() { key.Id = "" }`,
 	},
+	{
+		"a stranger's own list of members is believed", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
+		`from == 0 || p.hasLeft(from) {`,
+		`!BUG && (from == 0 || p.hasLeft(from)) {`,
+	},
+	{
+		"a removed node comes back with an older signed list", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
+		`if r.outranks(&in.heard) {`,
+		`if BUG || r.outranks(&in.heard) {`,
+	},
 }, fromRelease: []row{
 	{
 		"a follower keeps signing with the old key", "cluster TestRotationOutlivesItsLeader", "internal/engine/vault/documents.go",
@@ -231,16 +241,6 @@ var clusterBugs = subsystem{name: "cluster", fromCI: []row{
 		"a node that joins looks only at the addresses in its ticket", "cluster TestANewNodeFindsALeaderThatHasMoved", "cluster/began.go",
 		`n.opts.Network.Know(relocate(nodes, n.newestRoster()))`,
 		`if !BUG { n.opts.Network.Know(relocate(nodes, n.newestRoster())) }`,
-	},
-	{
-		"a stranger's own list of members is believed", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
-		`from == 0 || p.hasLeft(from) {`,
-		`!BUG && (from == 0 || p.hasLeft(from)) {`,
-	},
-	{
-		"a removed node comes back with an older signed list", "cluster TestIntroductionsAdmitNoStranger", "cluster/introduction.go",
-		`if r.outranks(&in.heard) {`,
-		`if BUG || r.outranks(&in.heard) {`,
 	},
 	{
 		"a removal returns when one node knows of it", "cluster TestAMajorityRightAfterARemoval", "cluster/members.go",
