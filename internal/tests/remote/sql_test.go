@@ -75,7 +75,7 @@ func sameAsLocally(remote user) {
 		}
 	}
 	remote.flags = nil
-	remote.want(5, "--server", "DELETE FROM t", "sql", "--lock-wait=0s")
+	remote.want(0, "DELETE 52", "DELETE FROM t", "sql", "--lock-wait=0s") // through the server's socket
 }
 
 func grantsApply(admin user) {
