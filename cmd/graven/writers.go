@@ -11,7 +11,7 @@ import (
 )
 
 // writers are the commands that write to a vault, and can do so through a server. The command sql decides by its
-// statements. TestThreeWays fails for a command that is missing here.
+// statements.
 const writers = "put, append, delete, apply, capture, import, ingest, load, fetch, events add, events set, " +
 	"retention set, retention bind, retention unbind, retention approvers, retention approve, retention extend, " +
 	"retention event, retention confirm-clock, hold place, hold release, hold confirm, shred, dispose, keyring write-off, " +

@@ -115,7 +115,8 @@ func Record(ctx context.Context, s *store.Store, v *vault.Vault, r retention.Rem
 	report.Mirror = v.Mirror() != ""
 	if end.Closed == 0 {
 		report.Checkpoint = string(v.View().Note())
-		report.Warnings = append(report.Warnings, "the source was never closed; if it is lost, this mirror may be the last copy of its records")
+		report.Warnings = append(report.Warnings, "the source was never closed; if it is lost, this mirror may be the last copy of its records",
+			"no record proves this removal, so a client that has read this mirror will report that the server has lost records; tell its users")
 	}
 	return report, nil
 }
