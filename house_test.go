@@ -83,7 +83,7 @@ var hosts = []string{
 	"graven/internal/service/archive", "graven/internal/service/archive/s3bucket", "graven/internal/service/ingest", "graven/internal/service/ingest/immudb",
 	"graven/internal/service/ingest/postgres", "graven/internal/service/retentionwire", "graven/internal/service/errkind", "graven/internal/service/signedwire",
 	"graven/internal/service/storesocket",
-	"graven/internal/service/keybackup", "graven/internal/service/eventlog", "graven/internal/service/restoring",
+	"graven/internal/service/keybackup", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/internal/service/restoring",
 	"graven/local",
 	"graven/mirror",
 	"graven/proof/tsa",
@@ -299,7 +299,7 @@ func TestFilesStaySmall(t *testing.T) {
 // TestDiskIsPlain: only what travels is compressed, the archives of the command and what nodes
 // of a cluster read from each other. So nothing else needs a library for that.
 func TestDiskIsPlain(t *testing.T) {
-	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog"} // the last also writes gzip, for streams that ask
+	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/record/events"} // event streams may ask for gzip
 	for _, r := range rooms(t) {
 		for _, i := range r.Imports {
 			if strings.HasPrefix(i, "github.com/klauspost/") && !slices.Contains(travels, r.ImportPath) {

@@ -134,12 +134,12 @@ var eventBugs = subsystem{name: "events", fromCI: []row{
 		`if own := e.Subject(b.SubjectField); !BUG && own != "" &&`,
 	},
 	{
-		"a search overlooks a deleted batch", "internal/service/eventlog TestASearchRefusesAStreamThatBreaksTheRules", "internal/service/eventlog/search.go",
+		"a search overlooks a deleted batch", "internal/service/eventlog TestASearchRefusesAStreamThatBreaksTheRules", "internal/service/eventlog/eventsearch/search.go",
 		`if err == nil && len(page.Deleted) > 0 {`,
 		`if !BUG && err == nil && len(page.Deleted) > 0 {`,
 	},
 	{
-		"a search ends after its first page", "internal/service/eventlog TestASearchReadsEveryPageInOrder", "internal/service/eventlog/search.go",
+		"a search ends after its first page", "internal/service/eventlog TestASearchReadsEveryPageInOrder", "internal/service/eventlog/eventsearch/search.go",
 		`if !page.More {`,
 		`if BUG || !page.More {`,
 	},

@@ -15,7 +15,7 @@ import (
 	"graven"
 	"graven/internal/format/errreason"
 	"graven/internal/format/retain"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record"
 	"graven/server/internal/filing"
 	"graven/server/internal/routes"
@@ -127,7 +127,7 @@ type builder struct {
 	sent   []*uploads.Upload
 	copies map[string]graven.Content // of uploads on other nodes, by id
 
-	batches map[string][]eventlog.Batch // the puts under the prefix of each stream
+	batches map[string][]eventfiling.Batch // the puts under the prefix of each stream
 
 	// These are set only in a vault with retention. The last two say which kinds of values there are, companions aside.
 	retains, encrypted, clear bool

@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/server/ledgerpb"
 )
@@ -20,9 +21,9 @@ func (b *builder) noteBatch(key []byte, put *ledgerpb.Put) {
 		return
 	}
 	if b.batches == nil {
-		b.batches = map[string][]eventlog.Batch{}
+		b.batches = map[string][]eventfiling.Batch{}
 	}
-	b.batches[name] = append(b.batches[name], eventlog.Batch{Key: key, Type: put.Type, Value: put.GetBytes()})
+	b.batches[name] = append(b.batches[name], eventfiling.Batch{Key: key, Type: put.Type, Value: put.GetBytes()})
 }
 
 // reportBatches counts and logs the warnings about the batches of record seq. It is durable, so a failure is only logged.
@@ -42,7 +43,7 @@ func (b *builder) reportStream(ctx context.Context, seq uint64, name string) err
 	if err != nil {
 		return err
 	}
-	var total eventlog.Counts
+	var total eventfiling.Counts
 	for _, batch := range b.batches[name] {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -52,7 +53,7 @@ func (b *builder) reportStream(ctx context.Context, seq uint64, name string) err
 				return err
 			}
 		}
-		counts, err := eventlog.Recount(*stream, batch)
+		counts, err := eventfiling.Recount(*stream, batch)
 		if err != nil {
 			return err
 		}

@@ -14,6 +14,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/server/internal/routes"
 	"graven/server/otlp"
@@ -32,7 +33,7 @@ const (
 
 // eventReceipt is the answer to a request with events.
 type eventReceipt struct {
-	eventlog.Counts
+	eventfiling.Counts
 	Seq      uint64         `json:"seq,omitempty"` // of the last transaction
 	Replayed bool           `json:"replayed"`
 	Warnings []string       `json:"warnings,omitempty"`
@@ -42,12 +43,12 @@ type eventReceipt struct {
 // eventInput is the events of a request that was found well formed.
 type eventInput struct {
 	size int // of all events, in bytes
-	each func(by *eventlog.Splitter, add func(line []byte) error) error
+	each func(by *eventfiling.Splitter, add func(line []byte) error) error
 	// separate says that each line is a message of its own, which takes no time from the line before it.
 	separate bool
 }
 
-// postEvents takes what an [eventlog.Splitter] reads.
+// postEvents takes what an [eventfiling.Splitter] reads.
 func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 	onlyLines, decode := false, eventlog.Decode
 	switch mediaTypeOf(r) {
@@ -65,13 +66,13 @@ func (s *Server) postEvents(w http.ResponseWriter, r *http.Request) {
 		if err != nil {
 			return eventInput{}, err
 		}
-		split := (*eventlog.Splitter).Text
+		split := (*eventfiling.Splitter).Text
 		if onlyLines {
-			split = (*eventlog.Splitter).Lines
-		} else if eventlog.MaySpanLines(text) {
+			split = (*eventfiling.Splitter).Lines
+		} else if eventfiling.MaySpanLines(text) {
 			err = memory.take(len(text))
 		}
-		each := func(by *eventlog.Splitter, add func([]byte) error) error { return split(by, text, add) }
+		each := func(by *eventfiling.Splitter, add func([]byte) error) error { return split(by, text, add) }
 		_, parameters, _ := mime.ParseMediaType(r.Header.Get("Content-Type")) // a malformed one is like none
 		return eventInput{size: len(text), each: each, separate: parameters["lines"] == "separate"}, err
 	})
@@ -105,7 +106,7 @@ func readLogs(r *http.Request, mediaType string, memory *eventMemory) (eventInpu
 	if err != nil {
 		return eventInput{}, err
 	}
-	return eventInput{size: request.Size, separate: true, each: func(by *eventlog.Splitter, add func([]byte) error) error {
+	return eventInput{size: request.Size, separate: true, each: func(by *eventfiling.Splitter, add func([]byte) error) error {
 		return request.Each(r.Context(), func(line []byte) error { return by.Lines(line, add) })
 	}}, nil
 }
@@ -161,7 +162,7 @@ type intake struct {
 	stream    *events.Stream
 	actor, id string
 	input     eventInput
-	filer     *eventlog.Filer
+	filer     *eventfiling.Filer
 	parts     int // transactions so far
 	receipt   eventReceipt
 	memory    *eventMemory
@@ -174,9 +175,9 @@ func (in *intake) store(ctx context.Context) error {
 	if small := in.asSharer(); small != nil {
 		return in.share(ctx, small)
 	}
-	in.filer = eventlog.NewFiler(in.stream, in.s.now())
+	in.filer = eventfiling.NewFiler(in.stream, in.s.now())
 	in.filer.Expected = in.input.size
-	err := in.input.each(eventlog.SplitterFor(in.stream), func(line []byte) error { return in.add(ctx, line) })
+	err := in.input.each(eventfiling.SplitterFor(in.stream), func(line []byte) error { return in.add(ctx, line) })
 	if err != nil || in.filer.Events == 0 {
 		return err
 	}
@@ -217,7 +218,7 @@ func (in *intake) charge(size int) error {
 	return err
 }
 
-func fileEvent(filer *eventlog.Filer, line []byte, beginsInput bool) {
+func fileEvent(filer *eventfiling.Filer, line []byte, beginsInput bool) {
 	if beginsInput {
 		_ = filer.Continue("") // only a lead can be malformed
 	}
@@ -249,14 +250,14 @@ func (in *intake) commit(ctx context.Context) error {
 }
 
 // stored notes the request's events in a transaction that has committed.
-func (in *intake) stored(receipt *graven.Receipt, counts *eventlog.Counts) {
+func (in *intake) stored(receipt *graven.Receipt, counts *eventfiling.Counts) {
 	in.receipt.Add(*counts)
 	in.receipt.Seq, in.receipt.Replayed, in.receipt.Warnings = receipt.Seq, false, receipt.Warnings
 	in.s.intake.warnings.report(in.s.now(), in.vault.Name(), in.actor, in.stream, counts)
 }
 
 // put commits batches that [Server.write] has admitted.
-func (in *intake) put(ctx context.Context, id string, batches []eventlog.Batch) (*graven.Receipt, error) {
+func (in *intake) put(ctx context.Context, id string, batches []eventfiling.Batch) (*graven.Receipt, error) {
 	tx := &graven.Tx{Actor: in.actor, ID: id}
 	if tx.ID == "" && in.s.Replicated() { // if the leader fails, the next one can say whether the transaction committed
 		key := batches[0].Key
@@ -290,7 +291,7 @@ var errOtherEvents = fmt.Errorf("%w: this %s was used for other events", graven.
 
 // earlier returns the record that already has the filer's events under an idempotency id. The keys of a repeated request
 // differ, so the vault cannot tell.
-func (in *intake) earlier(id string, batches []eventlog.Batch) (seq uint64, found bool, err error) {
+func (in *intake) earlier(id string, batches []eventfiling.Batch) (seq uint64, found bool, err error) {
 	if id == "" {
 		return 0, false, nil
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/testkit/tally"
 	format "graven/record/events"
 	"graven/server"
@@ -19,7 +20,7 @@ func (r *running) eventsOf(t *testing.T, stream string) (lines string) {
 	search, _ := format.NewSearch(format.Query{Stream: stream})
 	from, err := eventlog.Local(r.vault.View())
 	if err == nil {
-		_, err = eventlog.Search(t.Context(), from, search, func(m *eventlog.Match) error {
+		_, err = eventsearch.Search(t.Context(), from, search, func(m *eventsearch.Match) error {
 			lines += string(m.Line) + "\n"
 			return nil
 		})
@@ -95,7 +96,7 @@ func TestALargeRequestIsRepeatedSafely(t *testing.T) {
 	}
 	search, _ := format.NewSearch(format.Query{Stream: "app"})
 	from, _ := eventlog.Local(r.vault.View())
-	if tally, err := eventlog.Search(t.Context(), from, search, func(*eventlog.Match) error { return nil }); tally.Events != 50_001 || err != nil {
+	if tally, err := eventsearch.Search(t.Context(), from, search, func(*eventsearch.Match) error { return nil }); tally.Events != 50_001 || err != nil {
 		t.Errorf("%+v, %v", tally, err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"errors"
 
 	"graven"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/server/internal/combine"
 )
@@ -40,7 +40,7 @@ type sharer struct {
 	separate bool // see [eventInput]
 
 	others  int // requests in its transaction
-	counts  eventlog.Counts
+	counts  eventfiling.Counts
 	receipt *graven.Receipt
 }
 
@@ -52,7 +52,7 @@ func (in *intake) asSharer() *sharer {
 		return nil
 	}
 	request, size := &sharer{separate: in.input.separate}, 0
-	err := in.input.each(eventlog.SplitterFor(in.stream), func(line []byte) error {
+	err := in.input.each(eventfiling.SplitterFor(in.stream), func(line []byte) error {
 		request.lines, size = append(request.lines, bytes.Clone(line)), size+len(line)
 		if size > smallRequest || len(request.lines) > freeBatches {
 			return errNotSmall
@@ -86,12 +86,12 @@ func mayBeOneRequestsFault(err error) bool {
 }
 
 func (in *intake) commitShared(ctx context.Context, requests []*sharer) error {
-	filer := eventlog.NewFiler(in.stream, in.s.now())
+	filer := eventfiling.NewFiler(in.stream, in.s.now())
 	for _, r := range requests {
 		for i, line := range r.lines {
 			fileEvent(filer, line, i == 0 || r.separate)
 		}
-		r.counts, filer.Counts = filer.Counts, eventlog.Counts{}
+		r.counts, filer.Counts = filer.Counts, eventfiling.Counts{}
 	}
 	receipt, err := in.put(ctx, "", filer.Finish())
 	for _, r := range requests {

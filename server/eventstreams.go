@@ -9,6 +9,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/service/signedwire"
 	"graven/record/events"
 	"graven/server/internal/routes"
@@ -76,7 +77,7 @@ func (s *Server) openStream(ctx context.Context, v *graven.Vault, d *desk, r *ht
 	if err != nil {
 		return nil, err
 	}
-	return stream, eventlog.CheckZone(stream.Zone)
+	return stream, eventfiling.CheckZone(stream.Zone)
 }
 
 // readStreamChange reads a body that replaces a stream's settings, and those of its rules that it names.

@@ -8,7 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/time/rate"
 
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 )
 
@@ -36,7 +36,7 @@ func newEventWarnings(logger *slog.Logger, registry prometheus.Registerer) *even
 }
 
 // report counts and logs the warnings about events that were stored.
-func (w *eventWarnings) report(now time.Time, vault, actor string, stream *events.Stream, counts *eventlog.Counts) {
+func (w *eventWarnings) report(now time.Time, vault, actor string, stream *events.Stream, counts *eventfiling.Counts) {
 	for _, warning := range counts.ByReason(stream) {
 		w.counter.WithLabelValues(vault, stream.Name, warning.Reason).Add(float64(warning.Events)) // also 0, so that the first is an increase
 		if warning.Events > 0 && w.isDue(now, warningKey{vault, stream.Name, warning.Reason}) {

@@ -1,6 +1,7 @@
 // A search of an event stream (docs/format.md §54), which this browser makes itself.
 import { ProofError, bytesOf, rawOf } from '../verifier/bytes.js';
-import { MAX_BATCH, linesOf, spellTime } from '../verifier/eventbatch.js';
+import { MAX_BATCH, spellTime } from '../verifier/eventbatch.js';
+import { linesOf } from '../verifier/eventgzip.js';
 import { NOT_PROVEN, Search, describeSearch } from '../verifier/events.js';
 import { leavesOf } from '../verifier/range.js';
 import { ApiError, ask, asciiJSON } from './lib/api.js';

@@ -1,12 +1,11 @@
 // Reads and checks a batch of events (§54.1, §54.5). graven/record/events does the same. Keys, lines and values are raw.
-import { bytesOf, need, rawOf, show } from "./bytes.js";
+import { need, rawOf, show } from "./bytes.js";
 import { EventLine, MAX_SECONDS } from "./eventlines.js";
 import { END_OF_TIME, SECOND, readTime } from "./eventtimes.js";
 
 /** @typedef {{ key: string, type?: string, n: number }} Batch a version of a key */
 
 export const MAX_BATCH = 16 << 20;
-const MAX_RATIO = 32;
 const HOUR = 3600n * SECOND;
 const KEY = /^events\/[^/]+\/(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-/;
 const NOTES = /_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
@@ -42,7 +41,7 @@ function readNotes(key) {
  * Reads the key and the media type of a batch.
  * @param {Batch} batch
  */
-function readBatch({ key, type = "", n }) {
+export function readBatch({ key, type = "", n }) {
   need(n === 1, "proof", `the batch ${show(key)} was replaced or deleted`);
   need(!/^application\/vnd\.graven\.events\.v(?:[3-9]|[1-9]\d+)(?:;|$)/.test(type), "version", "a newer program has written a batch of events");
   const [, version, field = "", rest] = TYPE.exec(rawOf(type)) ?? [];
@@ -53,45 +52,6 @@ function readBatch({ key, type = "", n }) {
   const fitsVersion = version === "2" ? valid && rules !== undefined : rest === "";
   need(fitsVersion && hour >= 0n && arrived >= 0n, "proof", `the key ${show(key)} is in the stream, but is not a batch of events`);
   return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), hour, arrived, ...notes };
-}
-
-/**
- * Returns the content of one gzip member, or null. It stops soon after the size that the trailer announces.
- * @param {string} value
- */
-async function gunzip(value) {
-  if (value.length < 18 || value.length > MAX_BATCH || !value.startsWith("\x1f\x8b\x08\x00")) return null;
-  const size = new DataView(bytesOf(value.slice(-4)).buffer).getUint32(0, true);
-  if (size > Math.min(MAX_BATCH, MAX_RATIO * value.length)) return null;
-  const piece = 4096; // a browser inflates all of a piece at once
-  let [at, lines] = [0, ""];
-  const pieces = new ReadableStream({
-    pull(to) {
-      to.enqueue(bytesOf(value.slice(at, at + piece)));
-      at += piece;
-      if (at >= value.length) to.close();
-    },
-  });
-  const reader = pieces.pipeThrough(new DecompressionStream("gzip")).getReader();
-  while (lines.length <= size) {
-    const next = await reader.read();
-    if (next.done) return lines.length === size ? lines : null;
-    lines += rawOf(next.value);
-  }
-  await reader.cancel();
-  return null;
-}
-
-/**
- * Returns the lines in the value of a batch, which is the value itself unless it is compressed.
- * @param {Batch} batch
- * @param {string | null} value null if it is erased
- */
-export async function linesOf(batch, value) {
-  if (value === null || !readBatch(batch).gzip) return value;
-  const lines = await gunzip(value).catch(() => null);
-  need(lines !== null, "proof", `the batch ${show(batch.key)} is misfiled: its gzip is invalid, or expands too much`);
-  return lines;
 }
 
 /**

@@ -1,6 +1,6 @@
 // Walks the parts, makes every line of the trail again from the proofs, and compares it (§31.5, §31.6, §31.8).
 import { bytesOf, hex, need, orNull, rawOf, textOf } from "../bytes.js";
-import { linesOf as linesOfBatch } from "../eventbatch.js";
+import { linesOf as linesOfBatch } from "../eventgzip.js";
 import { SHA256 } from "../third_party/noble.js";
 import { WIDTHS, csvColumns, csvLine, keyText, linesOf } from "./csv.js";
 import { excerpt, inFile, within, wrong } from "./errors.js";

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/record/events"
 )
 
@@ -28,9 +29,9 @@ func TestASpanComesInTheOrderOfItsRecords(t *testing.T) {
 	f.Must(err)
 	stopped := make(chan struct{})
 	close(stopped)
-	for first, span := range map[int]eventlog.Span{0: {}, 5: {After: before[5]}, 10: {After: before[10], Batches: 2 * each}, records: {Stop: stopped}} {
+	for first, span := range map[int]eventsearch.Span{0: {}, 5: {After: before[5]}, 10: {After: before[10], Batches: 2 * each}, records: {Stop: stopped}} {
 		var found []string
-		_, next, err := eventlog.SearchAfter(t.Context(), from, search, span, func(m *eventlog.Match) error {
+		_, next, err := eventsearch.SearchAfter(t.Context(), from, search, span, func(m *eventsearch.Match) error {
 			found = append(found, string(m.Line))
 			return nil
 		})

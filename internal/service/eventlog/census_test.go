@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"graven"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/events"
 	"graven/record/retention"
@@ -33,7 +34,7 @@ func (e filedEvent) put(f *retentiontest.Fixture, suffix uint32) {
 	case e.zoneless:
 		line = at.Format(`{"time":"2006-01-02T15:04:05"}`)
 	}
-	filer := NewFiler(&events.Stream{Name: "app"}, arrived)
+	filer := eventfiling.NewFiler(&events.Stream{Name: "app"}, arrived)
 	filer.Add([]byte(line))
 	b := filer.Finish()[0]
 	if e.old {

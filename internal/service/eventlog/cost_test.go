@@ -13,6 +13,8 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/testkit/hostile"
 	"graven/record/events"
 )
@@ -32,7 +34,7 @@ func TestShortEventsAreFoundInOrderAndInLittleMemory(t *testing.T) {
 	var tally events.Tally
 	found := 0
 	taken := hostile.Allocated(func() {
-		tally, err = eventlog.Search(t.Context(), from, search, func(m *eventlog.Match) error {
+		tally, err = eventsearch.Search(t.Context(), from, search, func(m *eventsearch.Match) error {
 			if string(m.Line) != lines[found] || m.Seq == 0 {
 				return fmt.Errorf("match %d is %.40q", found, m.Line)
 			}
@@ -76,14 +78,14 @@ func FuzzInput(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		stream := &events.Stream{Name: "app", Settings: events.Settings{SubjectField: "user"}, Rules: events.Rules{Version: events.Version}}
-		filer := eventlog.NewFiler(stream, time.Unix(1e9, 0))
+		filer := eventfiling.NewFiler(stream, time.Unix(1e9, 0))
 		var split, direct, stored []string
-		err := eventlog.SplitterFor(stream).Split(bytes.NewReader(text), func(line []byte) error {
+		err := eventfiling.SplitterFor(stream).Split(bytes.NewReader(text), func(line []byte) error {
 			filer.Add(line)
 			split = append(split, string(line))
 			return nil
 		})
-		_ = eventlog.SplitterFor(stream).Text(text, func(line []byte) error { // it has only the errors of this function
+		_ = eventfiling.SplitterFor(stream).Text(text, func(line []byte) error { // it has only the errors of this function
 			direct = append(direct, string(line))
 			return nil
 		})

@@ -1,7 +1,7 @@
-// Package eventlog writes and searches event streams, whose format is in [graven/record/events].
+// Package eventlog keeps the event streams of a vault, whose format is in [graven/record/events].
 //
-// Every way in takes the same steps. [Decode] and [Split] turn an input into lines, [Open] declares the stream, a [Filer]
-// sorts the lines into batches, and the caller commits those as one transaction. The vault then checks them again.
+// Every way in takes the same steps. [Decode] turns an input into text, [Open] declares the stream, package eventfiling sorts the
+// lines into batches, and the caller commits those as one transaction. The vault then checks them again.
 //
-// [Search] takes the batches of some hours from a [Source], which shows only what a proof shows, and filters them itself.
+// Package eventsearch searches a stream, and [Local] is its source for a vault's files.
 package eventlog

@@ -12,6 +12,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/testkit/retentiontest"
 	"graven/record/events"
 )
@@ -32,12 +33,12 @@ func TestLocalTimesAreFiledAsTheyHappened(t *testing.T) {
 		zone, _ := time.LoadLocation(name)
 		at, _ := time.Parse(time.DateTime, start)
 		stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: name, Compress: name[0] == 'A'}}
-		filer, expected := eventlog.NewFiler(stream, arrived), map[string]time.Time{}
-		var batches []eventlog.Batch
+		filer, expected := eventfiling.NewFiler(stream, arrived), map[string]time.Time{}
+		var batches []eventfiling.Batch
 		add := func(text string, at time.Time) {
 			if random.IntN(5) == 0 {
 				lead := filer.Lead()
-				batches, filer = append(batches, filer.Finish()...), eventlog.NewFiler(stream, arrived)
+				batches, filer = append(batches, filer.Finish()...), eventfiling.NewFiler(stream, arrived)
 				if err := filer.Continue(lead); err != nil {
 					t.Fatal(err)
 				}
@@ -86,7 +87,7 @@ func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
 		rules.Version = events.Version
 		f.setRules(rules)
 		for range 20 {
-			filer := eventlog.NewFiler(f.stream, time.Date(2026, 10, 25, 0, 45, 0, 0, time.UTC))
+			filer := eventfiling.NewFiler(f.stream, time.Date(2026, 10, 25, 0, 45, 0, 0, time.UTC))
 			for range 200 {
 				filer.Add([]byte(lines[random.IntN(len(lines))]))
 			}
@@ -101,7 +102,7 @@ func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
 func TestArrivalDecidesARepeatedTime(t *testing.T) {
 	stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: "Europe/Berlin"}}
 	for arrivalHour, expected := range []string{"/2026-10-25T00/", "/2026-10-25T01/", "/2026-10-25T00/"} {
-		filer := eventlog.NewFiler(stream, time.Date(2026, 10, 25, arrivalHour, 31, 0, 0, time.UTC))
+		filer := eventfiling.NewFiler(stream, time.Date(2026, 10, 25, arrivalHour, 31, 0, 0, time.UTC))
 		filer.Add([]byte("2026-10-25 02:30:00 ready"))
 		if key := string(filer.Finish()[0].Key); !strings.Contains(key, expected) || filer.Repeated != 1 {
 			t.Errorf("the key is %s with %d repeated times, expected %s with 1", key, filer.Repeated, expected)
@@ -111,7 +112,7 @@ func TestArrivalDecidesARepeatedTime(t *testing.T) {
 
 func TestAnotherZoneOfCEFGetsAWarning(t *testing.T) {
 	stream := &events.Stream{Name: "app", Rules: events.Rules{Version: events.Version, Zone: "Europe/Berlin"}}
-	filer := eventlog.NewFiler(stream, time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC))
+	filer := eventfiling.NewFiler(stream, time.Date(2027, 1, 2, 0, 0, 0, 0, time.UTC))
 	for _, end := range []string{"Mar 02 2026 04:14:08 dtz=Asia/Tokyo", "Mar 02 2026 04:14:08 dtz=Europe/Berlin", "1772442845000 dtz=Asia/Tokyo"} {
 		filer.Add([]byte("CEF:0|Acme|Gate|1|7|Denied|5|rt=" + end))
 	}
@@ -124,7 +125,7 @@ func TestAnotherInputContinuesNothing(t *testing.T) {
 	f := newFixture(t)
 	f.open(nil)
 	now := time.Date(2027, 1, 2, 12, 30, 0, 0, time.UTC)
-	filer := eventlog.NewFiler(f.stream, now)
+	filer := eventfiling.NewFiler(f.stream, now)
 	filer.Add([]byte("2027-01-02 12:00:00 first"))
 	f.Must(filer.Continue(""))
 	filer.Add([]byte("second"))

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -31,7 +32,7 @@ func (h *holdCheck) checkZone(prefix string, q *events.Query) {
 	if err != nil || q.Before.Sub(q.From) < 24*time.Hour { // a hold may come before its stream
 		return
 	}
-	zone, _ := loadZone(stream.Zone) // it was checked when it was set
+	zone, _ := eventfiling.LoadZone(stream.Zone) // it was checked when it was set
 	if further := localPrefixes(q, zone); len(further) > 0 {
 		h.warnings = append(h.warnings, fmt.Sprintf("the dates of the prefix %s are in UTC, but stream %q has the zone %s; if you mean its local dates, also hold the prefix %s",
 			prefix, q.Stream, stream.Zone, strings.Join(further, " and the prefix ")))
@@ -40,11 +41,8 @@ func (h *holdCheck) checkZone(prefix string, q *events.Query) {
 
 // localPrefixes returns the prefixes of the hours that the days of q have in a zone, but not in UTC.
 func localPrefixes(q *events.Query, zone *time.Location) (prefixes []string) {
-	local := func(day time.Time) time.Time { // its start, also if the clocks skip midnight
-		offset, _ := (&localClock{zone: zone}).offsetOf(day, time.Time{})
-		return day.Add(-offset)
-	}
-	for _, gap := range [][2]time.Time{{local(q.From), q.From}, {q.Before, local(q.Before)}} {
+	first, end := eventfiling.StartOfDay(q.From, zone), eventfiling.StartOfDay(q.Before, zone)
+	for _, gap := range [][2]time.Time{{first, q.From}, {q.Before, end}} {
 		switch length := gap[1].Sub(gap[0]); {
 		case length > time.Hour:
 			prefixes = append(prefixes, events.KeyPrefix(q.Stream)+gap[0].Format(time.DateOnly))

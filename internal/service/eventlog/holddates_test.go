@@ -3,6 +3,8 @@ package eventlog
 import (
 	"strings"
 	"testing"
+
+	"graven/internal/service/eventlog/eventfiling"
 )
 
 func TestPrefixesOfALocalMonth(t *testing.T) {
@@ -11,7 +13,7 @@ func TestPrefixesOfALocalMonth(t *testing.T) {
 		"": "", "UTC": "", "Europe/London": "", "Europe/Berlin": "events/z/2026-02-28T23",
 		"+05:30": "events/z/2026-02-28", "America/New_York": "events/z/2026-04-01",
 	} {
-		zone, err := loadZone(name)
+		zone, err := eventfiling.LoadZone(name)
 		if got := strings.Join(localPrefixes(&march, zone), " "); got != expected || err != nil {
 			t.Errorf("%s requires %q: %v", name, got, err)
 		}

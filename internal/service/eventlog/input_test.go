@@ -13,8 +13,11 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"graven"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 )
+
+const byteOrderMark = "\xef\xbb\xbf"
 
 func writeLineTo(lines *strings.Builder) func([]byte) error {
 	return func(line []byte) error {
@@ -27,7 +30,7 @@ func eventsIn(from io.Reader) (string, error) {
 	var lines strings.Builder
 	plain, err := Decode(from)
 	if err == nil {
-		err = SplitterFor(streamWithList("")).Split(plain, writeLineTo(&lines))
+		err = eventfiling.SplitterFor(&events.Stream{Name: "app", Rules: events.Rules{Version: 2}}).Split(plain, writeLineTo(&lines))
 	}
 	return lines.String(), err
 }
@@ -110,7 +113,7 @@ func TestALineOfAnOpenPipeComesAtOnce(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return nil, SplitterFor(&events.Stream{}).Split(plain, func([]byte) error { return io.EOF })
+			return nil, eventfiling.SplitterFor(&events.Stream{}).Split(plain, func([]byte) error { return io.EOF })
 		}()
 		if !errors.Is(err, io.EOF) {
 			t.Errorf("%q: %v", first, err)

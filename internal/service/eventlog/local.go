@@ -8,18 +8,20 @@ import (
 	"iter"
 
 	"graven"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/proof"
 	"graven/record"
+	"graven/record/events"
 )
 
-// local is a [Source] that has the vault's files. It trusts their index no more than a client trusts a server.
+// local is a [eventsearch.Source] that has the vault's files. It trusts their index no more than a client trusts a server.
 type local struct {
 	view     *graven.View
 	verifier *proof.Verifier
 }
 
 // Local returns the source for the newest position of a view, which must not come from [graven.View.At].
-func Local(w *graven.View) (Source, error) {
+func Local(w *graven.View) (eventsearch.Source, error) {
 	verifier, err := proof.NewVerifier(w.LogKey())
 	return &local{w, verifier}, err
 }
@@ -98,4 +100,15 @@ func (l *local) entriesOf(list []*proof.Present) ([]graven.Entry, error) {
 		entries = append(entries, e)
 	}
 	return entries, nil
+}
+
+// Classify gives the errors of package events their kinds in package graven.
+func Classify(err error) error {
+	switch {
+	case errors.Is(err, events.ErrMisfiled):
+		return fmt.Errorf("%w: %w", graven.ErrDamaged, err)
+	case errors.Is(err, events.ErrVersion):
+		return fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
+	}
+	return err
 }

@@ -13,6 +13,7 @@ import (
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
 	"graven/internal/format/streamlimit"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/service/lanes"
 	"graven/record"
 	"graven/record/events"
@@ -158,7 +159,7 @@ func declare(ctx context.Context, v *graven.Vault, s *events.Stream, by retentio
 	if policy, _ := v.Policy(); policy.Closed() { // it would still take a system key
 		return errreason.VaultClosed.Errorf("%w: %s, and accepts no new or changed stream; write to another vault", graven.ErrDenied, ending.Refusal)
 	}
-	if err := cmp.Or(s.Validate(s.Settings), CheckZone(s.Zone)); err != nil {
+	if err := cmp.Or(s.Validate(s.Settings), eventfiling.CheckZone(s.Zone)); err != nil {
 		return fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	if s.SubjectField != "" {

@@ -10,6 +10,8 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/internal/testkit/retentiontest"
 	"graven/record"
 	"graven/record/events"
@@ -37,15 +39,15 @@ func (f *fixture) open(settings *events.Settings) {
 	f.Must(err)
 }
 
-func (f *fixture) file(lines ...string) []eventlog.Batch {
-	filer := eventlog.NewFiler(f.stream, time.Now())
+func (f *fixture) file(lines ...string) []eventfiling.Batch {
+	filer := eventfiling.NewFiler(f.stream, time.Now())
 	for _, line := range lines {
 		filer.Add([]byte(line))
 	}
 	return filer.Finish()
 }
 
-func (f *fixture) commit(batches ...eventlog.Batch) error {
+func (f *fixture) commit(batches ...eventfiling.Batch) error {
 	tx := &graven.Tx{}
 	for _, b := range batches {
 		content, err := f.Vault.StageKey(f.T.Context(), bytes.NewReader(b.Value), "", b.Key)
@@ -73,11 +75,11 @@ func (f *fixture) search(q events.Query) (lines []string, tally events.Tally, er
 	f.Must(err)
 	from, err := eventlog.Local(f.Vault.View())
 	f.Must(err)
-	tally, err = eventlog.Search(f.T.Context(), from, search, func(m *eventlog.Match) error {
+	tally, err = eventsearch.Search(f.T.Context(), from, search, func(m *eventsearch.Match) error {
 		lines = append(lines, string(m.Line))
 		return nil
 	})
-	return lines, tally, err
+	return lines, tally, eventlog.Classify(err)
 }
 
 func event(hour int, user string) string {
@@ -93,12 +95,12 @@ func TestAStreamTakesOnlyCorrectBatches(t *testing.T) {
 	large := strings.Replace(event(1, "ann"), "}", `,"pad":"`+strings.Repeat("x", 300<<10)+`"}`, 1)
 	stored := f.file(event(1, "ann"), large)
 	f.Must(f.commit(stored...))
-	for name, change := range map[string]func(*eventlog.Batch){
-		"another hour":    func(b *eventlog.Batch) { b.Value = append(b.Value, event(2, "ann")+"\n"...) },
-		"another subject": func(b *eventlog.Batch) { b.Subject = "bob" },
-		"no subject":      func(b *eventlog.Batch) { b.Subject = "" },
-		"another key":     func(b *eventlog.Batch) { b.Key = []byte("events/app/notes") },
-		"a second time":   func(b *eventlog.Batch) { b.Key = stored[0].Key },
+	for name, change := range map[string]func(*eventfiling.Batch){
+		"another hour":    func(b *eventfiling.Batch) { b.Value = append(b.Value, event(2, "ann")+"\n"...) },
+		"another subject": func(b *eventfiling.Batch) { b.Subject = "bob" },
+		"no subject":      func(b *eventfiling.Batch) { b.Subject = "" },
+		"another key":     func(b *eventfiling.Batch) { b.Key = []byte("events/app/notes") },
+		"a second time":   func(b *eventfiling.Batch) { b.Key = stored[0].Key },
 	} {
 		for _, line := range []string{event(1, "ann"), large} {
 			b := f.file(line)[0]
@@ -140,12 +142,12 @@ func TestOtherDataUnderThePrefixStaysWritable(t *testing.T) {
 
 // Without a declaration the vault checks nothing, like a server that lies.
 func TestASearchRefusesAStreamThatBreaksTheRules(t *testing.T) {
-	for name, breach := range map[string]func(*fixture, eventlog.Batch) error{
-		"misfiled": func(f *fixture, b eventlog.Batch) error {
-			return f.commit(eventlog.Batch{Key: append(b.Key, 'x'), Value: []byte(event(2, "eve") + "\n")})
+	for name, breach := range map[string]func(*fixture, eventfiling.Batch) error{
+		"misfiled": func(f *fixture, b eventfiling.Batch) error {
+			return f.commit(eventfiling.Batch{Key: append(b.Key, 'x'), Value: []byte(event(2, "eve") + "\n")})
 		},
-		"replaced": func(f *fixture, b eventlog.Batch) error { return f.commit(b) },
-		"deleted":  func(f *fixture, b eventlog.Batch) error { return f.delete(b.Key) },
+		"replaced": func(f *fixture, b eventfiling.Batch) error { return f.commit(b) },
+		"deleted":  func(f *fixture, b eventfiling.Batch) error { return f.delete(b.Key) },
 	} {
 		f := newFixture(t)
 		batches := f.file(event(1, "ann"), event(3, "bob"))
@@ -175,7 +177,7 @@ func TestASearchReadsEveryPageInOrder(t *testing.T) {
 	search, _ := events.NewSearch(events.Query{Stream: "app"})
 	from, _ := eventlog.Local(f.Vault.View())
 	var users string
-	_, _, err := eventlog.SearchAfter(t.Context(), from, search, eventlog.Span{After: after, Batches: 2}, func(m *eventlog.Match) error {
+	_, _, err := eventsearch.SearchAfter(t.Context(), from, search, eventsearch.Span{After: after, Batches: 2}, func(m *eventsearch.Match) error {
 		users += m.Subject("user")
 		return nil
 	})

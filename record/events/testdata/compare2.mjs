@@ -1,7 +1,8 @@
 // Each line of standard input is a batch of version 2, with the times that package events has found in it, or null if it is misfiled.
 import { createInterface } from "node:readline";
 import { ProofError } from "../../../console/verifier/bytes.js";
-import { eventsOf, linesOf } from "../../../console/verifier/eventbatch.js";
+import { eventsOf } from "../../../console/verifier/eventbatch.js";
+import { linesOf } from "../../../console/verifier/eventgzip.js";
 
 async function timesOf(batch, value) {
   try {

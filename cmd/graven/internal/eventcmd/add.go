@@ -17,6 +17,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 )
 
 const (
@@ -120,7 +121,7 @@ func addFile(ctx context.Context, s *sink, name string, pipe bool) error {
 	}
 	defer in.Close()
 	lines := make(chan []byte, 256)
-	splitter := eventlog.SplitterFor(s.stream)
+	splitter := eventfiling.SplitterFor(s.stream)
 	var readErr error
 	go func() {
 		defer close(lines)

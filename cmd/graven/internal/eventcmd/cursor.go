@@ -15,7 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/fsx/private"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/filelock"
 )
 
@@ -47,7 +47,7 @@ type knownFile struct {
 	Trail trail `json:"trail,omitempty"`
 	// Packed identifies a compressed file that has exactly what was read.
 	Packed fingerprint `json:"packed,omitzero"`
-	// Lead is [eventlog.Filer.Lead] after the file's last committed transaction.
+	// Lead is [eventfiling.Filer.Lead] after the file's last committed transaction.
 	Lead string `json:"lead,omitempty"`
 
 	compared comparison
@@ -60,7 +60,7 @@ func (k *knownFile) invalid() bool {
 	if k == nil || k.Read.Size <= 0 {
 		return true
 	}
-	if new(eventlog.Filer).Continue(k.Lead) != nil {
+	if new(eventfiling.Filer).Continue(k.Lead) != nil {
 		return true
 	}
 	return len(k.Trail) > 0 && k.Trail.end().Size != k.Read.Size

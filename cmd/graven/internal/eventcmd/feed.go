@@ -13,6 +13,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/local"
 	"graven/record/events"
 )
@@ -68,7 +69,7 @@ func (f *feed) run(ctx context.Context, after uint64) error {
 	if err != nil && ctx.Err() != nil {
 		return errors.Join(context.Cause(ctx), ctx.Err())
 	}
-	return err
+	return eventlog.Classify(err)
 }
 
 // step prints what is new in a view.
@@ -116,7 +117,7 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 	return err
 }
 
-func (f *feed) source(ctx context.Context, w target.View) (eventlog.Source, error) {
+func (f *feed) source(ctx context.Context, w target.View) (eventsearch.Source, error) {
 	from, err := target.EventSource(w)
 	if err != nil {
 		return nil, err
@@ -156,16 +157,16 @@ func (f *feed) judge(ctx context.Context, w target.View, t *events.Tally, after 
 	f.doubts.said = f.doubts.now
 }
 
-func (f *feed) searchView(ctx context.Context, w target.View, from eventlog.Source) (events.Tally, error) {
-	now, err := eventlog.CountBatches(ctx, from, &f.search.Query)
+func (f *feed) searchView(ctx context.Context, w target.View, from eventsearch.Source) (events.Tally, error) {
+	now, err := eventsearch.CountBatches(ctx, from, &f.search.Query)
 	if err != nil {
 		return events.Tally{}, err
 	}
-	before, span := f.batches, eventlog.Span{After: f.reached.record, Stop: ctx.Done()}
+	before, span := f.batches, eventsearch.Span{After: f.reached.record, Stop: ctx.Done()}
 	f.batches = now
 	switch {
 	case !f.started && !f.resumes:
-		tally, err := eventlog.Search(ctx, from, f.search, f.out.print)
+		tally, err := eventsearch.Search(ctx, from, f.search, f.out.print)
 		f.full = errors.Is(err, errEnough)
 		return tally, err
 	case f.started && now == before:
@@ -184,7 +185,7 @@ func (f *feed) searchView(ctx context.Context, w target.View, from eventlog.Sour
 	reading, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()
 	defer context.AfterFunc(ctx, func() { time.AfterFunc(lastRead, abandon) })()
-	tally, next, err := eventlog.SearchAfter(reading, from, f.search, span, func(m *eventlog.Match) error { return f.print(ctx, m) })
+	tally, next, err := eventsearch.SearchAfter(reading, from, f.search, span, func(m *eventsearch.Match) error { return f.print(ctx, m) })
 	if err == nil && next > 0 {
 		f.reached, err = position{next - 1, f.out.matches}, errPaused
 	}
@@ -192,7 +193,7 @@ func (f *feed) searchView(ctx context.Context, w target.View, from eventlog.Sour
 }
 
 // print takes the matches by record. At the limit it waits for one more, which shows whether the last record is complete.
-func (f *feed) print(ctx context.Context, m *eventlog.Match) error {
+func (f *feed) print(ctx context.Context, m *eventsearch.Match) error {
 	if m.Seq-1 > f.reached.record {
 		f.reached = position{m.Seq - 1, f.out.matches}
 		if ctx.Err() != nil {

@@ -10,7 +10,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/proof"
 	"graven/record"
 )
@@ -69,7 +69,7 @@ func (p *patience) warn(failure error) {
 
 // patientSource lets a search outlast an outage. The position stays the same, so no match is printed twice.
 type patientSource struct {
-	from     eventlog.Source
+	from     eventsearch.Source
 	patience *patience
 }
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"graven/cmd/graven/internal/cli"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/record"
 )
 
@@ -66,7 +66,7 @@ func newPrinter(a *cli.App, s shape) *printer {
 }
 
 // watchFields remembers what the fields of the shape cannot show of a match.
-func (p *printer) watchFields(m *eventlog.Match) {
+func (p *printer) watchFields(m *eventsearch.Match) {
 	if p.named && !m.IsJSON() {
 		p.text++
 	}
@@ -87,7 +87,7 @@ func (p *printer) sayUnseen() {
 }
 
 // isRepeat reports whether an earlier match had the same value in the field of --unique.
-func (p *printer) isRepeat(m *eventlog.Match) bool {
+func (p *printer) isRepeat(m *eventsearch.Match) bool {
 	if id := string(m.JSON(p.unique)); id == "" || id == "null" || id == `""` {
 		return false
 	}
@@ -102,7 +102,7 @@ func (p *printer) isRepeat(m *eventlog.Match) bool {
 	return repeat
 }
 
-func (p *printer) print(m *eventlog.Match) (err error) {
+func (p *printer) print(m *eventsearch.Match) (err error) {
 	p.watchFields(m)
 	if p.unique != "" && p.isRepeat(m) {
 		p.repeats++
@@ -174,7 +174,7 @@ func (p *printer) line(text []byte) error {
 }
 
 // printFields prints a CSV row, or an object with the fields that the event has.
-func (p *printer) printFields(m *eventlog.Match) error {
+func (p *printer) printFields(m *eventsearch.Match) error {
 	if p.app.CSV() {
 		cells := make([]any, len(p.fields))
 		for i, field := range p.fields {

@@ -15,6 +15,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/record/events"
 )
 
@@ -139,12 +140,12 @@ type searcher struct {
 const listAdvice = "Run graven events list to see the streams."
 
 // countStream returns how many batches the whole stream has.
-func (r *searcher) countStream(ctx context.Context, from eventlog.Source) (uint64, error) {
-	return eventlog.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream})
+func (r *searcher) countStream(ctx context.Context, from eventsearch.Source) (uint64, error) {
+	return eventsearch.CountBatches(ctx, from, &events.Query{Stream: r.search.Stream})
 }
 
 // requireEvents is [searcher.countStream], but refuses a stream without events, whose name is most likely mistyped.
-func (r *searcher) requireEvents(ctx context.Context, from eventlog.Source) (uint64, error) {
+func (r *searcher) requireEvents(ctx context.Context, from eventsearch.Source) (uint64, error) {
 	n, err := r.countStream(ctx, from)
 	if err == nil && n == 0 {
 		return 0, cli.WithHint(fmt.Errorf("stream %q: %w: it has no events", r.search.Stream, graven.ErrNotFound), listAdvice)
@@ -177,7 +178,7 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 		}
 		var tally events.Tally
 		err = r.app.Buffered(func() (err error) {
-			if tally, err = eventlog.Search(ctx, from, r.search, r.out.print); err == nil || errors.Is(err, errEnough) {
+			if tally, err = eventsearch.Search(ctx, from, r.search, r.out.print); err == nil || errors.Is(err, errEnough) {
 				err = errors.Join(r.out.end(), err)
 			}
 			return err
@@ -190,7 +191,7 @@ func (r *searcher) once(ctx context.Context, prove func(position uint64) error) 
 			r.verdict(ctx, w, &tally)
 			r.sayOtherHours(batches, tally.Batches+tally.Erased)
 		}
-		return err
+		return eventlog.Classify(err)
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
 	"graven/internal/format/errreason"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -39,10 +39,10 @@ type sink struct {
 	patient bool
 	// live makes it warn when something first occurs, because the input may never end.
 	live bool
-	// lead is [eventlog.Filer.Lead] after the last transaction of the present input, and empty at its start.
+	// lead is [eventfiling.Filer.Lead] after the last transaction of the present input, and empty at its start.
 	lead string
 
-	total  eventlog.Counts
+	total  eventfiling.Counts
 	seq    uint64         // of the last transaction
 	warned map[string]int // how many events the last warning of each reason has counted
 }
@@ -122,10 +122,10 @@ func (s *sink) isTemporary(err error) bool {
 
 // try commits once. A named class puts the batches into blocks that expire together.
 func (s *sink) try(ctx context.Context, l *lot, id, class string) error {
-	if err := eventlog.CheckZone(s.stream.Zone); err != nil {
+	if err := eventfiling.CheckZone(s.stream.Zone); err != nil {
 		return err
 	}
-	f := eventlog.NewFiler(s.stream, time.Now())
+	f := eventfiling.NewFiler(s.stream, time.Now())
 	if err := f.Continue(s.lead); err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (s *sink) report(failed error) error {
 		return failed
 	}
 	out := struct {
-		eventlog.Counts
+		eventfiling.Counts
 		Seq uint64 `json:"seq,omitempty"`
 	}{s.total, s.seq}
 	return s.app.Print(out, func(w io.Writer) { fmt.Fprintf(w, "events=%d seq=%d\n", s.total.Events, s.seq) })

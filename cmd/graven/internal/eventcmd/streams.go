@@ -13,7 +13,7 @@ import (
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/cmd/graven/internal/target"
-	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/record/events"
 	"graven/record/retention"
 )
@@ -62,7 +62,7 @@ func setCommand(a *cli.App) *cobra.Command {
 			if err := cmp.Or(checkName(asked.Name), cli.RefuseEmpty(cmd, "class")); err != nil {
 				return err
 			}
-			if err := cmp.Or(asked.Validate(asked.Settings), eventlog.CheckZone(asked.Zone)); err != nil {
+			if err := cmp.Or(asked.Validate(asked.Settings), eventfiling.CheckZone(asked.Zone)); err != nil {
 				return cli.Usage("%w", err)
 			}
 			return target.WithLedger(cmd.Context(), a, false, func(v target.Ledger) error {

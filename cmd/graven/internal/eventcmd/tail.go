@@ -16,6 +16,7 @@ import (
 
 	"graven"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventfiling"
 	"graven/internal/util/platform"
 	"graven/record/events"
 )
@@ -48,7 +49,7 @@ func (f *follower) resend(ctx context.Context, logs []*logFile) error {
 
 func (f *follower) send(ctx context.Context, text []byte) error {
 	var l lot
-	_ = eventlog.SplitterFor(f.stream).Lines(text, func(event []byte) error { // only this function could fail
+	_ = eventfiling.SplitterFor(f.stream).Lines(text, func(event []byte) error { // only this function could fail
 		l.add(event)
 		return nil
 	})

@@ -11,6 +11,7 @@ import (
 	"graven/client"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/eventlog"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
@@ -49,7 +50,7 @@ func OpenStream(ctx context.Context, a *cli.App, v Ledger, name string, set *eve
 }
 
 // EventSource returns a view, which must be the newest one of its ledger, for searching events.
-func EventSource(w View) (eventlog.Source, error) {
+func EventSource(w View) (eventsearch.Source, error) {
 	if r, remote := w.(*remoteView); remote {
 		return &remoteEvents{client: r.Client, at: r.pos}, nil
 	}

@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 // This file reads the XML of Windows, in which an event is an Event element that begins with System. It does not use encoding/xml,
 // because an event must keep its bytes, also those that XML forbids. All other XML stays in the input, and is read as lines.

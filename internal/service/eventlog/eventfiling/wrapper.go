@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 // A wrapper is an object around a list of events, such as {"Records":[…]}. Stored whole, it would let a search pair one event's
 // person with another's action. Of its other members, those that only describe the list are dropped, and the rest are copied into

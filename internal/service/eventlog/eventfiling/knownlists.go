@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 // This file decides which objects are wrappers without a setting, and which only look like one.
 

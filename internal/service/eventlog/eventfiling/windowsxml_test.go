@@ -1,7 +1,8 @@
-package eventlog
+package eventfiling
 
 import (
 	"encoding/xml"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -11,6 +12,19 @@ import (
 )
 
 // windowsEvent has a "|" wherever it may be indented.
+func writeLineTo(lines *strings.Builder) func([]byte) error {
+	return func(line []byte) error {
+		lines.Write(line)
+		return lines.WriteByte('\n')
+	}
+}
+
+func eventsIn(from io.Reader) (string, error) {
+	var lines strings.Builder
+	err := SplitterFor(streamWithList("")).Split(from, writeLineTo(&lines))
+	return lines.String(), err
+}
+
 func windowsEvent(data string) string {
 	return `<Event xmlns='urn:e'>|<System>|<EventID>4</EventID>|<TimeCreated SystemTime='2026-03-02T09:58:00.1234567Z'/>|</System>|` +
 		`<EventData>|<Data Name="a>b">` + data + `</Data>|</EventData>|</Event>`

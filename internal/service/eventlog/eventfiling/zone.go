@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 import (
 	"bytes"
@@ -12,14 +12,15 @@ import (
 
 // CheckZone returns an error unless this program knows the zone of a stream.
 func CheckZone(name string) error {
-	_, err := loadZone(name)
+	_, err := LoadZone(name)
 	return err
 }
 
 // zones has the *time.Location of each name that was found, because loading one reads a file.
 var zones sync.Map
 
-func loadZone(name string) (*time.Location, error) {
+// LoadZone returns the zone of a stream, or UTC and an error.
+func LoadZone(name string) (*time.Location, error) {
 	if zone, known := zones.Load(name); known {
 		return zone.(*time.Location), nil
 	}
@@ -67,4 +68,10 @@ func (c *localClock) offsetOf(wall, arrived time.Time) (offset time.Duration, re
 	}
 	c.last = wall.Add(-offset).Unix()
 	return offset, repeated
+}
+
+// StartOfDay returns when a day, given as its start in UTC, begins in a zone, also if the clocks skip midnight.
+func StartOfDay(day time.Time, zone *time.Location) time.Time {
+	offset, _ := (&localClock{zone: zone}).offsetOf(day, time.Time{})
+	return day.Add(-offset)
 }

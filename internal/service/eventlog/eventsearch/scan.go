@@ -1,4 +1,4 @@
-package eventlog
+package eventsearch
 
 import (
 	"context"
@@ -10,10 +10,10 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"graven"
 	"graven/proof"
 	"graven/record/encryption"
 	"graven/record/events"
+	"graven/record/retention"
 )
 
 const (
@@ -64,7 +64,7 @@ func (j *job) run(ctx context.Context, from Source, s *events.Search) error {
 	for value, err := range from.Read(ctx, j.batches) {
 		p := j.batches[read]
 		switch read++; {
-		case errors.Is(err, graven.ErrErased):
+		case errors.Is(err, retention.ErrErased):
 			if _, err := events.ParseBatch(p.Key, p.Type); err != nil {
 				return err
 			}
@@ -188,5 +188,5 @@ func scan(ctx context.Context, from Source, s *events.Search, list func(context.
 		return nil
 	})
 	err = group.Wait()
-	return total, Classify(err)
+	return total, err
 }

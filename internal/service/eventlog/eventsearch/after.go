@@ -1,4 +1,4 @@
-package eventlog
+package eventsearch
 
 import (
 	"bytes"
@@ -27,7 +27,7 @@ type Span struct {
 func SearchAfter(ctx context.Context, from Source, s *events.Search, span Span, found func(*Match) error) (tally events.Tally, next uint64, err error) {
 	parts, err := span.parts(ctx, from, rangeOf(&s.Query))
 	if err != nil {
-		return tally, 0, Classify(err)
+		return tally, 0, err
 	}
 	tally, err = scan(ctx, from, s, func(ctx context.Context) iter.Seq2[*proof.Present, error] {
 		return func(yield func(*proof.Present, error) bool) {

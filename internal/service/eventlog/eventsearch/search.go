@@ -1,12 +1,9 @@
-package eventlog
+package eventsearch
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"iter"
 
-	"graven"
 	"graven/proof"
 	"graven/record"
 	"graven/record/events"
@@ -16,7 +13,7 @@ import (
 type Source interface {
 	// Prove returns the claim of a list or a count; kind is one of these two words.
 	Prove(ctx context.Context, kind string, s record.RangeSubject) (proof.Claim, error)
-	// Read yields the plaintext of each listed value, in order. Its error matches [graven.ErrErased] if a record has erased it.
+	// Read yields the plaintext of each listed value, in order. Its error matches [graven/record/retention.ErrErased] if a record has erased it.
 	Read(ctx context.Context, list []*proof.Present) iter.Seq2[[]byte, error]
 }
 
@@ -72,20 +69,9 @@ func batches(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[
 }
 
 // Search calls found with every match of the query's hours, by hour and then by arrival. It returns what it has read, also
-// after an error. A stream that breaks the rules gives an error that matches [events.ErrMisfiled] and [graven.ErrDamaged].
+// after an error. A stream that breaks the rules gives an error that matches [events.ErrMisfiled].
 func Search(ctx context.Context, from Source, s *events.Search, found func(*Match) error) (events.Tally, error) {
 	subject := rangeOf(&s.Query)
 	subject.Limit = pageKeys
 	return scan(ctx, from, s, func(ctx context.Context) iter.Seq2[*proof.Present, error] { return batches(ctx, from, subject) }, found)
-}
-
-// Classify gives the errors of package events their kinds in package graven.
-func Classify(err error) error {
-	switch {
-	case errors.Is(err, events.ErrMisfiled):
-		return fmt.Errorf("%w: %w", graven.ErrDamaged, err)
-	case errors.Is(err, events.ErrVersion):
-		return fmt.Errorf("%w: %w", graven.ErrUnsupported, err)
-	}
-	return err
 }

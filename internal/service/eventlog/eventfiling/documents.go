@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 // This file reads the JSON at the start of an input that is not one object a line. Whatever turns out to be malformed stays in the
 // input, and is then read as lines.

@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 // An event of a list keeps the data subject and the time that it has through its wrapper. It gets each as a further member, whose
 // name is the stream's whole field. That works for any field, because a dot may be part of a name.

@@ -1,4 +1,4 @@
-package eventlog
+package eventfiling
 
 import (
 	"bytes"
@@ -64,7 +64,7 @@ func NewFiler(s *events.Stream, arrived time.Time) *Filer {
 	if arrived.Unix() < 0 { // a clock that was never set
 		arrived = time.Unix(0, 0)
 	}
-	zone, _ := loadZone(s.Zone)
+	zone, _ := LoadZone(s.Zone)
 	rules := events.Batch{Stream: s.Name, Arrived: arrived.UTC(), Settings: s.Settings, Rules: s.Rules}
 	return &Filer{stream: s, rules: rules, clock: localClock{zone: zone}, open: map[place]*draft{}}
 }
