@@ -1,4 +1,4 @@
-// Reads and checks a batch of events (§54.1, §54.5). graven/record/events does the same. Keys, lines and values are raw.
+// Reads and checks a batch of events (§54.1, §54.5, §54.7). graven/record/events does the same. Keys, lines and values are raw.
 import { need, rawOf, show } from "./bytes.js";
 import { EventLine, MAX_SECONDS } from "./eventlines.js";
 import { END_OF_TIME, SECOND, readTime } from "./eventtimes.js";
@@ -8,8 +8,8 @@ import { END_OF_TIME, SECOND, readTime } from "./eventtimes.js";
 export const MAX_BATCH = 16 << 20;
 const HOUR = 3600n * SECOND;
 const KEY = /^events\/[^/]+\/(\d{4}-\d\d-\d\dT\d\d)\/(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d\.\d{9}Z)-/;
-const NOTES = /_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
-const TYPE = /^application\/vnd\.graven\.events\.v([12])(?:; time="([^"]+)")?(?:; subject="[^"]+")?(.*)$/s;
+const NOTES = /(?:_d([1-9]\d{0,7}))?_u\d{1,8}y\d{1,8}z\d{1,8}(?:o(-?\d{1,5}))?(r?)(?:c(0|[1-9]\d{0,18})(y?)(z?))?$/;
+const TYPE = /^application\/vnd\.graven\.events\.v([123])(?:; time="([^"]+)")?(?:; subject="[^"]+")?(.*)$/s;
 const RULES = /^(?:; zone="([^"]+)")?(?:; layout="([^"]+)")?(?:; year="((?:19[7-9]|2[01]\d)\d(?:-(?:0[1-9]|1[0-2])(?:-\d\d)?)?)")?(?:; list="[^"]+")?(; gzip=1)?$/;
 
 /** @param {string} time as §2 spells it */
@@ -32,9 +32,9 @@ function timeInKey(time) {
 
 /** @param {string} key */
 function readNotes(key) {
-  const [found, offset = "0", repeated, time, unsure, zoneless] = NOTES.exec(key) ?? [];
+  const [found, doubted = "0", offset = "0", repeated, time, unsure, zoneless] = NOTES.exec(key) ?? [];
   const valid = Boolean(found) && Math.abs(Number(offset)) <= 14 * 3600 && BigInt(time ?? 0) < END_OF_TIME;
-  return { valid, offset: BigInt(offset) * SECOND, repeated: repeated === "r", lead: time ? { time: BigInt(time), unsure: unsure !== "", zoneless: zoneless !== "" } : null };
+  return { valid, doubted: valid ? Number(doubted) : 0, offset: BigInt(offset) * SECOND, repeated: repeated === "r", lead: time ? { time: BigInt(time), unsure: unsure !== "", zoneless: zoneless !== "" } : null };
 }
 
 /**
@@ -43,13 +43,13 @@ function readNotes(key) {
  */
 export function readBatch({ key, type = "", n }) {
   need(n === 1, "proof", `the batch ${show(key)} was replaced or deleted`);
-  need(!/^application\/vnd\.graven\.events\.v(?:[3-9]|[1-9]\d+)(?:;|$)/.test(type), "version", "a newer program has written a batch of events");
+  need(!/^application\/vnd\.graven\.events\.v(?:[4-9]|[1-9]\d+)(?:;|$)/.test(type), "version", "a newer program has written a batch of events");
   const [, version, field = "", rest] = TYPE.exec(rawOf(type)) ?? [];
   const [rules, zone = "", layout = "", year = "", gzip] = RULES.exec(rest ?? "") ?? [];
   const m = KEY.exec(key) ?? [];
   const [hour, arrived] = [timeInKey(`${m[1]}:00:00.000000000Z`), timeInKey(`${m[2]}-${m[3]}-${m[4]}T${m[5]}:${m[6]}:${m[7]}`)];
   const { valid, ...notes } = readNotes(key);
-  const fitsVersion = version === "2" ? valid && rules !== undefined : rest === "";
+  const fitsVersion = version === "2" || version === "3" ? valid && rules !== undefined : rest === "";
   need(fitsVersion && hour >= 0n && arrived >= 0n, "proof", `the key ${show(key)} is in the stream, but is not a batch of events`);
   return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), hour, arrived, ...notes };
 }

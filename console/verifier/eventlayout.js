@@ -1,5 +1,6 @@
-// Matches a layout of a time (§54.6). Texts and layouts are raw.
+// Matches a layout of a time (§54.6, §54.7). Texts and layouts are raw.
 import { MAX_SECONDS, epochTime, scaled } from "./eventlines.js";
+import { EVENING, GAP, LATIN_HALF, LAYOUT_SPACE, MORNING, leavesHalf, offsetAt } from "./eventsuffixes.js";
 
 const MONTHS = "january february march april may june july august september october november december".split(" ");
 /** @type {Record<string, number | undefined>} */
@@ -38,12 +39,17 @@ export class Written {
   epoch = null;
   half = "";
   zoneName = "";
+  /** Whether a zone or a half of the day may have been missed. */
+  doubt = false;
+  #version3;
 
   /**
    * @param {string} text
    * @param {number} at
+   * @param {boolean} version3
    */
-  constructor(text, at) {
+  constructor(text, at, version3) {
+    this.#version3 = version3;
     this.text = text;
     /** The offset after what has been read. */
     this.at = at;
@@ -55,9 +61,36 @@ export class Written {
    */
   match(layout) {
     if (!this.#layout(layout) || this.#take(/(?<=\d)\d/y)) return false;
+    this.#version3 &&= this.epoch === null;
+    const [start, hadZone] = [this.at, this.offset !== null];
+    if (this.#version3) this.#take(/:\d+(?:[.,]\d+)?/y);
+    const clockEnd = this.at;
     if (!this.half) this.#optional(() => this.#halfOfDay());
-    if (this.offset === null) this.#optional(() => this.#zone());
+    const attached = !hadZone && !/[ \t,[(]/.test(this.text.charAt(this.at));
+    if (!hadZone) this.#optional(() => this.#zone());
+    if (this.#version3) this.#leftovers(attached);
+    if (this.at === clockEnd) this.at = start;
     return true;
+  }
+
+  /**
+   * Reads a zone that is further away, and notes what seems to be left over.
+   * @param {boolean} attached whether a zone would have followed the time directly
+   */
+  #leftovers(attached) {
+    let end = this.at;
+    this.#take(/[ \t,[(]{0,4}/y);
+    const far = this.offset === null ? offsetAt(this.text, this.at) : null;
+    this.doubt ||= Boolean(far?.named && far.doubt);
+    if (far?.named && far.read && this.#zone()) {
+      end = this.at;
+      this.#take(/[ \t,[(]{0,4}/y);
+    }
+    if (this.offset === null) this.#take(/[CI]ST[ \t,[(]{0,4}/y);
+    const other = offsetAt(this.text, this.at);
+    this.doubt ||= Boolean(other?.full && other.read && other.minutes * 60 !== this.offset);
+    if (!this.half && !(attached && this.offset !== null)) this.doubt ||= leavesHalf(this.text, end, this.hour);
+    this.at = end;
   }
 
   /** @param {RegExp} pattern a sticky one */
@@ -71,7 +104,7 @@ export class Written {
   /** @param {() => boolean} read */
   #optional(read) {
     const start = this.at;
-    this.#take(/ /y);
+    this.#take(this.#version3 ? GAP : / /y);
     if (!read()) this.at = start;
   }
 
@@ -84,6 +117,9 @@ export class Written {
       if (layout[i] === "%" && i + 1 < layout.length) {
         i++;
         if (!this.#directive(layout[i], layout.slice(i + 1))) return false;
+      } else if (layout[i] === " " && this.#version3) {
+        if (layout.endsWith("%Y", i) && layout.startsWith("%T", i + 1)) this.#take(/,| at/y);
+        if (!this.#take(LAYOUT_SPACE) && layout[i - 1] !== " " && !layout.startsWith("%p", i + 1)) return false;
       } else if (layout[i] === " ") {
         if (!this.#take(/[ \t]+/y) && layout[i - 1] !== " ") return false;
       } else if (this.text[this.at++] !== layout[i]) return false;
@@ -158,10 +194,32 @@ export class Written {
 
   #halfOfDay() {
     this.half = endsWord(this.text, this.at + 2) ? this.#take(/[AP]M|[ap]m/y).toLowerCase() : "";
+    return this.half !== "" || (this.#version3 && this.#otherHalfOfDay());
+  }
+
+  #otherHalfOfDay() {
+    const start = this.at;
+    const latin = this.#take(LATIN_HALF);
+    if (latin && (endsWord(this.text, this.at) || offsetAt(this.text, this.at)?.full)) {
+      if (latin[1] === ".") this.#take(/\./y);
+      this.half = `${latin[0].toLowerCase()}m`;
+      return true;
+    }
+    this.at = start;
+    if (this.#take(MORNING)) this.half = "am";
+    else if (this.#take(EVENING)) this.half = "pm";
     return this.half !== "";
   }
 
   #zone() {
+    const found = this.#version3 ? offsetAt(this.text, this.at) : null;
+    this.doubt ||= Boolean(found?.doubt);
+    if (!found?.read) return this.#zoneOfVersion2();
+    [this.at, this.offset, this.zoneName] = [found.end, found.minutes * 60, ""];
+    return true;
+  }
+
+  #zoneOfVersion2() {
     const start = this.at;
     const name = this.#take(/[A-Z]{1,5}/y);
     const sign = ["", "UTC", "GMT"].includes(name) ? this.#take(/[+-](?=\d)/y) : "";

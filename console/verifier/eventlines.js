@@ -106,7 +106,7 @@ function lastMembers(object, wanted) {
  * Reports whether a test holds for a value of a field. It tries the values in their order.
  * @param {Member[]} members
  * @param {string} field
- * @param {(value: string) => boolean} test
+ * @param {(value: string, isString: boolean) => boolean} test
  * @returns {boolean}
  */
 const someIn = (members, field, test) =>
@@ -128,7 +128,7 @@ function isRepeated(members, i) {
  * An array stands for its elements at any depth, so its brackets and commas are skipped like white space.
  * @param {string} value
  * @param {string} rest of a field; it is empty or begins with a dot
- * @param {(value: string) => boolean} test
+ * @param {(value: string, isString: boolean) => boolean} test
  * @returns {boolean}
  */
 function someAt(value, rest, test) {
@@ -137,7 +137,7 @@ function someAt(value, rest, test) {
     const end = endOfValue(value, at, 0);
     const element = value.slice(at, end);
     if (rest === "") {
-      if (test(contentOf(element))) return true;
+      if (test(contentOf(element), element[0] === '"')) return true;
     } else if (element[0] === "{") {
       const members = lastMembers(element, (name) => leadsTo(name, field));
       if (someIn(members, field, test)) return true;
@@ -199,7 +199,7 @@ export class EventLine {
   /**
    * Reports whether a test holds for a value of a field.
    * @param {string} field
-   * @param {(value: string) => boolean} test
+   * @param {(value: string, isString: boolean) => boolean} test
    */
   some(field, test) {
     return someIn(this.#membersFor([field]), field, test);
@@ -229,7 +229,7 @@ export class EventLine {
   /**
    * Returns the first of some fields that has a value for which a test holds.
    * @param {string[]} fields
-   * @param {(value: string) => boolean} test
+   * @param {(value: string, isString: boolean) => boolean} test
    */
   firstField(fields, test) {
     const members = this.#membersFor(fields);

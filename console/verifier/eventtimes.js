@@ -1,11 +1,10 @@
-// Finds the time of an event (§54.3, §54.6). All strings are raw.
+// Finds the time of an event (§54.3, §54.6, §54.7). All strings are raw.
 import { Written, endsWord, isWord } from "./eventlayout.js";
-import { MAX_SECONDS, TIME_FIELDS, calendarTime, epochTime } from "./eventlines.js";
+import { EventLine, MAX_SECONDS, TIME_FIELDS, calendarTime, epochTime } from "./eventlines.js";
 
-/** @import { EventLine } from "./eventlines.js" */
 /** @typedef {{ time: bigint, unsure: boolean, zoneless: boolean }} Moment its time is in nanoseconds since 1970 */
 /** @typedef {Moment & { epoch?: boolean }} Offer */
-/** @typedef {{ version: number, field: string, zone: string, layout: string, year: string, arrived: bigint, offset: bigint, repeated: boolean }} Rules of a batch */
+/** @typedef {{ version: number, field: string, zone: string, layout: string, year: string, arrived: bigint, offset: bigint, repeated: boolean, doubted?: number }} Rules of a batch */
 
 export const SECOND = 1_000_000_000n;
 export const END_OF_TIME = BigInt(MAX_SECONDS) * SECOND;
@@ -19,6 +18,9 @@ const LATER_FIELDS = `CreationTime CreationDate TimeCreated.value TimeCreated Ti
   unixTime timeStamp TimeStamp TIMESTAMP dateTime DateTime Datetime Date _time occurred_at date_create When t`;
 const ALL_FIELDS = [...TIME_FIELDS, ...LATER_FIELDS.split(/\s+/)];
 const UTC_FIELDS = ["CreationTime", "UtcTime"];
+const RANKED_FIELDS = [...new Set(["@timestamp", "@t", ...ALL_FIELDS])];
+const PLAIN_FIELDS = RANKED_FIELDS.slice(0, 9);
+const START_FIELDS = ["requestReceivedTimestamp", "start_time", "StartUTC", "EdgeStartTimestamp"];
 
 const HOMONYMS = new Map([["Asia/Manila", "PST"], ["America/Havana", "CDT"], ["Cuba", "CDT"]]);
 const AMERICAN = "%m/%d/%Y %T %p";
@@ -29,6 +31,7 @@ const NUMBER_LAYOUTS = [
   "%Y%m%dT%H%M%S", "%Y%m%d %T", "%Y%m%d-%T", "%d %b %T",
 ];
 const NAME_LAYOUTS = ["%b %d %Y %T", "%b %d, %Y %T", "%b %d %T %Y", "%b %d %T %z %Y", "%b %d %T"];
+const NAME_LAYOUTS_3 = ["%b %d %T %p %Y", "%b %d %T %p %z %Y", ...NAME_LAYOUTS];
 const START_LAYOUTS = ["%s", "[%s]", "/Date(%s", "%y%m%d %T", "%y%m%d %H%M%S", "%m-%d %T.%f", "I%m%d %T", "W%m%d %T", "E%m%d %T", "F%m%d %T"];
 const VALUE_LAYOUTS = ["%s", "%F time=%T", "%a %b %d %T %Y"];
 const TIME_NAMES = 'audit( SystemTime= time= ts= timestamp= @timestamp= t= eventtime= datetime= date= "timestamp": "time": "ts":'.split(" ");
@@ -78,6 +81,17 @@ function plainTime(text) {
   return time === null ? null : { time, unsure: false, zoneless: false, epoch: true };
 }
 
+/**
+ * Reports whether another time is sure, and cannot be the same moment.
+ * @param {Moment} one
+ * @param {Moment | null} other
+ */
+function contradicts(one, other) {
+  if (!other || other.unsure) return false;
+  const allowed = BigInt(300 + (one.zoneless || other.zoneless ? 14 * 3600 : 0)) * SECOND;
+  return one.time - other.time > allowed || other.time - one.time > allowed;
+}
+
 /** Collects the time of one event. */
 class Reading {
   /** @type {Moment | null} */
@@ -106,12 +120,63 @@ class Reading {
   /** @param {EventLine} event */
   object(event) {
     this.#named = this.rules.field !== "";
-    const field = event.firstField(this.#named ? [this.rules.field] : ALL_FIELDS, (value) => {
+    if (this.#named) this.#firstField(event, [this.rules.field]);
+    else if (this.rules.version === 2) this.#firstField(event, ALL_FIELDS);
+    else this.#ranked(event);
+    if (this.rules.version === 2 || !["", "time"].includes(this.rules.field)) return;
+    const sources = event.values("@borrowed");
+    const observed = sources.includes("observedTime");
+    if (observed && this.#inRecord(event)) return;
+    if (this.found && (observed || (!this.#named && sources.includes("@wrapper")))) this.found.unsure = true;
+  }
+
+  /**
+   * Offers some fields, and returns the one that has a plausible time.
+   * @param {EventLine} event
+   * @param {string[]} fields
+   */
+  #firstField(event, fields) {
+    const field = event.firstField(fields, (value) => {
       if (this.#byLayout(value)) return true;
       const plain = plainTime(value);
       return plain ? this.#offer(plain) : this.#header(value) > 0;
     });
     if (this.found && UTC_FIELDS.includes(field ?? "") && !this.#named) this.found.zoneless = false;
+    return field;
+  }
+
+  /**
+   * Offers the known fields, compares the first plausible time with later ones, and returns its field.
+   * @param {EventLine} event
+   */
+  #ranked(event) {
+    const chosen = this.#firstField(event, RANKED_FIELDS);
+    for (let field = chosen; this.found && field && field !== "@t"; ) {
+      const rival = new Reading(this.rules);
+      field = rival.#firstField(event, RANKED_FIELDS.slice(RANKED_FIELDS.indexOf(field) + 1));
+      if (field && !START_FIELDS.includes(field) && contradicts(this.found, rival.found)) this.found.unsure = true;
+    }
+    return chosen;
+  }
+
+  /**
+   * Replaces the observed time of a record of OpenTelemetry by a plausible one from its body or its attributes.
+   * @param {EventLine} event
+   */
+  #inRecord(event) {
+    const [body, attributes] = [new Reading(this.rules), new Reading(this.rules)];
+    const inBody = event.some("body", (value, isString) => {
+      const content = new EventLine(value);
+      return content.isJSON ? Boolean(body.#ranked(content)) : isString && body.#unnamedText(value.slice(0, TEXT_BYTES));
+    });
+    let field = "";
+    event.some("attributes", (value, isString) => {
+      field = isString ? "" : (attributes.#ranked(new EventLine(value)) ?? "");
+      return field !== "";
+    });
+    const [own, other] = inBody ? [body.found, field ? attributes.found : null] : [field ? attributes.found : null, PLAIN_FIELDS.includes(field) ? null : this.found];
+    if (own) this.found = { ...own, unsure: own.unsure || contradicts(own, other) };
+    return own !== null;
   }
 
   /** @param {string} line */
@@ -125,10 +190,15 @@ class Reading {
     this.#named = this.rules.field !== "";
     if (this.#named && this.#byNames(line, [`${this.rules.field}=`])) return;
     this.#named = false;
-    if (this.#byLayout(line)) return;
+    this.#unnamedText(line);
+  }
+
+  /** @param {string} line */
+  #unnamedText(line) {
+    if (this.#byLayout(line)) return true;
     const end = this.#header(line);
-    if (isCEF(line.slice(end)) && this.#byNames(line, CEF_NAMES)) return;
-    if (end === 0) this.#byNames(line, TIME_NAMES);
+    if (isCEF(line.slice(end)) && this.#byNames(line, CEF_NAMES)) return true;
+    return end > 0 || this.#byNames(line, TIME_NAMES);
   }
 
   /**
@@ -169,13 +239,13 @@ class Reading {
    * @returns {Offer & { written: Written } | null}
    */
   #timeAt(layout, text, at) {
-    const written = new Written(text, at);
+    const written = new Written(text, at, this.rules.version === 3);
     if (!written.match(layout)) return null;
     if (written.epoch !== null) return { written, time: written.epoch, unsure: false, zoneless: false, epoch: true };
     if (HOMONYMS.get(this.rules.zone) === written.zoneName) written.offset = null;
     const seconds = this.#secondsOf(written);
     if (seconds === null) return null;
-    return { written, time: BigInt(seconds) * SECOND + written.nanos, unsure: written.year === null && !this.rules.year, zoneless: written.offset === null };
+    return { written, time: BigInt(seconds) * SECOND + written.nanos, unsure: written.doubt || (written.year === null && !this.rules.year), zoneless: written.offset === null };
   }
 
   /**
@@ -203,7 +273,7 @@ class Reading {
    */
   #calendarAt(text, at) {
     if (/\d/.test(text.charAt(at))) return this.#firstOf(NUMBER_LAYOUTS, text, at);
-    return /[JFMASOND]/.test(text.charAt(at)) ? this.#firstOf(NAME_LAYOUTS, text, at) : null;
+    return /[JFMASOND]/.test(text.charAt(at)) ? this.#firstOf(this.rules.version === 3 ? NAME_LAYOUTS_3 : NAME_LAYOUTS, text, at) : null;
   }
 
   /** @param {string} whole */
@@ -258,6 +328,16 @@ class Reading {
  * @returns {Moment & { untimed: boolean, continued: boolean, lead: Moment | null }}
  */
 export function readTime(event, rules, lead) {
+  const read = readByVersion(event, rules, lead);
+  if (!rules.doubted || rules.version === 3 || read.untimed) return read;
+  const newer = readByVersion(event, { ...rules, version: 3 }, rules.version === 1 ? null : lead);
+  if (!newer.unsure && newer.time === read.time) return read;
+  const ownLead = read.lead && !read.continued && !isIndented(event.line);
+  return { ...read, unsure: true, lead: ownLead ? { time: read.time, unsure: true, zoneless: read.zoneless } : read.lead };
+}
+
+/** @type {typeof readTime} */
+function readByVersion(event, rules, lead) {
   const [reading, indented, head] = [new Reading(rules), isIndented(event.line), event.line.slice(0, TEXT_BYTES)];
   if (rules.version === 1) reading.version1(event);
   else if (event.isJSON) reading.object(event);

@@ -29,6 +29,9 @@ type Batch struct {
 	Offset   time.Duration // how far the stream's zone was ahead of UTC for these events
 	Repeated bool          // the zone has their local times twice, so Offset is a guess
 	Lead     Lead          // of the first line
+	// Doubted is how many of Guesses.Unsure only version 3 doubts, in a batch of an earlier version. Unless it is 0, they are
+	// read as unsure.
+	Doubted uint64
 }
 
 // Key returns the key of the batch. suffix tells it from others that arrived at the same time.
@@ -51,7 +54,7 @@ func ParseBatch(key []byte, mediaType string) (b Batch, err error) {
 		return b, fmt.Errorf("key %.200q: %w: expected the form events/STREAM/2027-03-01T14/20270301T142233.000000000Z-SUFFIX", key, ErrMisfiled)
 	}
 	b.parseNotes(suffix)
-	if b.Version == Version && !b.Counted {
+	if b.Version >= Version && !b.Counted {
 		return b, fmt.Errorf("key %.200q: %w: expected notes such as %s at its end", key, ErrMisfiled, noGuesses)
 	}
 	return b, nil

@@ -29,6 +29,9 @@ type Event struct {
 	// Continued is set if the event is text that has the time of the line before it.
 	Continued bool
 
+	revised bool     // see [Event.Revised]
+	rivals  [2]uint8 // see [Event.Rivals]
+
 	parsed, object bool
 	// members are those of the object, so that a field is found without reading the line again. If wide is set, the object has
 	// more than maxIndexed, and members is incomplete.
@@ -46,7 +49,14 @@ const (
 	YearOfStream
 	MonthFirst // its day and month could be swapped
 	OneOfTwo   // it has a time, and could also continue the line before it
+	UnreadZone // something like an offset follows its time, and was not read with certainty
+	UnreadHalf // something like AM or PM follows its time, and was not read
+	TwoFields  // two known fields have times that are far apart
+	Borrowed   // its time is that of a collector or a wrapper
+	Outdated   // its batch has an earlier version, and version 3 would give it another time
 )
+
+func (a Assumption) unsure() bool { return a != 0 && a != YearOfStream }
 
 // maxIndexed bounds the members that an event keeps, so that its memory does not depend on its line.
 const maxIndexed = 512
@@ -73,7 +83,7 @@ func (e *Event) SameInVersion1(timeField string) bool {
 
 // Clone returns an event that stays valid when e is set again. It shares the line.
 func (e *Event) Clone() Event {
-	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued}
+	return Event{Line: e.Line, Time: e.Time, Untimed: e.Untimed, Zoneless: e.Zoneless, Local: e.Local, Unsure: e.Unsure, Assumed: e.Assumed, Continued: e.Continued, revised: e.revised, rivals: e.rivals}
 }
 
 // IsJSON reports whether the line is a JSON object.

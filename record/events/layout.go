@@ -18,6 +18,7 @@ type written struct {
 	hasYear, hasZone     bool
 	epoch                bool
 	half                 byte // 'a' for AM, 'p' for PM, or 0
+	doubt                Assumption
 }
 
 // checkLayout refuses a layout that can never give a time. dated says that the stream supplies a day.
@@ -43,24 +44,39 @@ type matcher struct {
 	written
 	text []byte
 	at   int
+	// version3 allows the rules of that version. revised is set once one of them has applied, also after a failure.
+	version3, revised bool
 }
 
 // matchLayout reads a layout at an offset, and then AM, PM or a zone if they follow.
-func matchLayout(layout string, text []byte, at int) (w written, end int, ok bool) {
-	m := matcher{text: text, at: at}
-	if !m.layout(layout) {
+func (r *reading) matchLayout(layout string, text []byte, at int) (w written, end int, ok bool) {
+	m := matcher{text: text, at: at, version3: r.version3}
+	ok = m.match(layout)
+	if r.revised = r.revised || m.revised; !ok {
 		return written{}, 0, false
+	}
+	return m.written, m.at, true
+}
+
+func (m *matcher) match(layout string) bool {
+	if !m.layout(layout) {
+		return false
 	}
 	if isDigit(m.peek(-1)) && isDigit(m.peek(0)) {
-		return written{}, 0, false
+		return false
 	}
+	if m.version3 && !m.epoch {
+		m.suffixes()
+		return true
+	}
+	m.version3 = false
 	if m.half == 0 {
 		m.optional(m.halfOfDay)
 	}
 	if !m.hasZone {
 		m.optional(m.zone)
 	}
-	return m.written, m.at, true
+	return true
 }
 
 func (m *matcher) layout(layout string) bool {
@@ -70,6 +86,8 @@ func (m *matcher) layout(layout string) bool {
 		case c == '%' && i+1 < len(layout):
 			i++
 			ok = m.directive(layout[i], layout[i+1:])
+		case c == ' ' && m.version3:
+			ok = m.layoutSpace(layout[:i], layout[i+1:])
 		case c == ' ':
 			ok = isBlank(m.peek(0)) || strings.HasSuffix(layout[:i], " ")
 			m.skip(isBlank, len(m.text))
@@ -146,7 +164,7 @@ func (m *matcher) skip(class func(byte) bool, most int) []byte {
 // optional reads something that may follow, also after one space. read must change nothing if it fails.
 func (m *matcher) optional(read func() bool) {
 	start := m.at
-	m.literal(' ')
+	m.gap()
 	if !read() {
 		m.at = start
 	}
@@ -190,7 +208,7 @@ func (m *matcher) halfOfDay() bool {
 	word := string(m.text[m.at:min(m.at+2, len(m.text))])
 	known := word == "AM" || word == "PM" || word == "am" || word == "pm"
 	if !known || !endsWord(m.text, m.at+2) {
-		return false
+		return m.version3 && m.otherHalfOfDay()
 	}
 	m.half, m.at = m.peek(0)|0x20, m.at+2
 	return true
@@ -208,7 +226,7 @@ var zoneMinutes = map[string]int{
 // homonyms are the zones that mean something else by one of those abbreviations.
 var homonyms = map[string]string{"Asia/Manila": "PST", "America/Havana": "CDT", "Cuba": "CDT"}
 
-func (m *matcher) zone() bool {
+func (m *matcher) zoneOfVersion2() bool {
 	start := m.at
 	name := m.skip(isUpper, 5)
 	minutes, ok := zoneMinutes[string(name)]

@@ -75,11 +75,16 @@ const noGuesses = "_u0y0z0"
 
 var notesSyntax = regexp.MustCompile(`^_u(\d{1,8})y(\d{1,8})z(\d{1,8})(?:o(-?\d{1,5}))?(r?)(c.*)?$`)
 
+var doubtsSyntax = regexp.MustCompile(`_d([1-9]\d{0,7})$`)
+
 // Notes returns what the suffix of the batch's key must end with.
 func (b *Batch) Notes() string {
 	text := noGuesses
 	if g := b.Guesses; g != (Guesses{}) {
-		text = fmt.Sprintf("_u%dy%dz%d", g.Untimed, g.Unsure, g.Zoneless)
+		text = fmt.Sprintf("_u%dy%dz%d", g.Untimed, g.Unsure-b.Doubted, g.Zoneless)
+	}
+	if b.Doubted > 0 {
+		text = fmt.Sprintf("_d%d%s", b.Doubted, text)
 	}
 	if b.Offset != 0 {
 		text += fmt.Sprintf("o%d", int64(b.Offset/time.Second))
@@ -92,7 +97,17 @@ func (b *Batch) Notes() string {
 
 // parseNotes sets Counted, and the fields that the notes have, if a suffix ends with valid notes.
 func (b *Batch) parseNotes(suffix string) {
-	notes := suffix[max(0, strings.LastIndexByte(suffix, '_')):]
+	at := max(0, strings.LastIndexByte(suffix, '_'))
+	b.parseCounts(suffix[at:])
+	if free := suffix[:at]; b.Counted && strings.Contains(free, "_d") {
+		if m := doubtsSyntax.FindStringSubmatch(free); m != nil {
+			b.Doubted, _ = strconv.ParseUint(m[1], 10, 64) // it has few digits
+			b.Guesses.Unsure += b.Doubted
+		}
+	}
+}
+
+func (b *Batch) parseCounts(notes string) {
 	if notes == noGuesses {
 		b.Counted = true
 		return

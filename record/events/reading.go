@@ -41,6 +41,9 @@ type reading struct {
 	found bool
 	// named is set while the stream's settings say where the time is. An implausible number counts only then.
 	named bool
+	// version3 allows the rules of that version, and revised is set once one of them has applied.
+	version3, revised bool
+	rivals            [2]uint8
 }
 
 // offer reports whether a time is plausible, which ends the search.
@@ -86,6 +89,9 @@ func (r *reading) resolve(w written) (m moment, ok bool) {
 	if !w.hasYear {
 		seconds, ok = w.latestUntil(r.batch.Arrived.Add(48 * time.Hour))
 		m.assumed = YearOfArrival
+	}
+	if w.doubt != 0 && !m.assumed.unsure() {
+		m.assumed = w.doubt
 	}
 	return moment{seconds*1e9 + w.nanos, !w.hasZone, m.assumed}, ok
 }
@@ -146,14 +152,26 @@ func (r *reading) value(text []byte) (plausible bool) {
 // Read makes e the event of a line of the batch, and returns the lead of the next line. lead is what the call for the previous
 // line returned, or the batch's own for its first line. e keeps the line.
 func (b *Batch) Read(e *Event, line []byte, lead Lead) (next Lead) {
-	if b.Version != Version {
+	if b.Version < Version {
 		e.Set(line, b.TimeField, b.Arrived)
-		return Lead{}
+	} else {
+		*e = Event{Line: line, members: e.members[:0]}
+		next = b.read(e, b.Version == BatchVersion, lead)
 	}
-	*e = Event{Line: line, members: e.members[:0]}
-	r, indented := reading{batch: b}, isIndented(line)
+	if b.Doubted > 0 && b.Version != BatchVersion && !e.Untimed {
+		return b.addDoubt(e, lead, next)
+	}
+	return next
+}
+
+// read dates an event that has only its line, by the rules of version 2 or 3.
+func (b *Batch) read(e *Event, version3 bool, lead Lead) (next Lead) {
+	line := e.Line
+	r, indented := reading{batch: b, version3: version3}, isIndented(line)
 	head := line[:min(len(line), textBytes)]
 	switch {
+	case e.IsJSON() && version3:
+		r.objectOfVersion3(e)
 	case e.IsJSON():
 		r.object(e)
 	case indented && lead.set:
@@ -162,6 +180,7 @@ func (b *Batch) Read(e *Event, line []byte, lead Lead) (next Lead) {
 	default:
 		r.text(head)
 	}
+	e.revised, e.rivals = r.revised, r.rivals
 	if !r.found && lead.set && !e.IsJSON() && canContinue(head) {
 		e.Time, e.Unsure, e.Zoneless, e.Continued = time.Unix(0, lead.nanos).UTC(), lead.unsure, lead.zoneless, true
 		if hasClock(head) {
@@ -191,5 +210,5 @@ func (r *reading) date(e *Event) {
 		return
 	}
 	e.Time, e.Zoneless, e.Local = time.Unix(0, m.nanos).UTC(), m.zoneless, local
-	e.Assumed, e.Unsure = m.assumed, m.assumed != 0 && m.assumed != YearOfStream
+	e.Assumed, e.Unsure = m.assumed, m.assumed.unsure()
 }

@@ -2,6 +2,7 @@ package events
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,6 +17,8 @@ import (
 type timeVector struct {
 	Type, Notes  string
 	Lines, Times []string
+	Version      int // 0 stands for that of the file
+	Doubts       bool
 }
 
 type batchVector struct {
@@ -25,8 +28,14 @@ type batchVector struct {
 }
 
 func (v timeVector) batch(t testing.TB) Batch {
-	b, err := ParseBatch([]byte("events/app/2026-03-02T09/20270102T120000.000000000Z-A"+noGuesses+v.Notes), mediaType2+v.Type)
-	if err = errors.Join(err, b.Validate(b.Settings)); err != nil {
+	key := "events/app/2026-03-02T09/20270102T120000.000000000Z-A"
+	if v.Doubts {
+		key += "_d1"
+	}
+	b, err := ParseBatch([]byte(key+noGuesses+v.Notes), fmt.Sprint(typePrefix, cmp.Or(v.Version, Version), v.Type))
+	declared := b.Rules
+	declared.Version = min(declared.Version, Version)
+	if err = errors.Join(err, declared.Validate(b.Settings)); err != nil {
 		t.Fatal(err)
 	}
 	return b
@@ -62,9 +71,20 @@ func (v batchVector) times(t *testing.T) (times []string) {
 	return times
 }
 
-func TestVectorsOfVersion2(t *testing.T) {
+func timeVectors(t testing.TB, version int) []timeVector {
+	list := vectorsOf[timeVector](t, fmt.Sprint("times", version))
+	for i := range list {
+		list[i].Version = cmp.Or(list[i].Version, version)
+	}
+	return list
+}
+
+func TestVectorsOfVersion2(t *testing.T) { checkVectors(t, Version) }
+func TestVectorsOfVersion3(t *testing.T) { checkVectors(t, BatchVersion) }
+
+func checkVectors(t *testing.T, version int) {
 	var e Event
-	for _, v := range vectorsOf[timeVector](t, "times2") {
+	for _, v := range timeVectors(t, version) {
 		b := v.batch(t)
 		for i, line := range v.Lines {
 			b.Lead = b.Read(&e, []byte(line), b.Lead)
@@ -73,7 +93,7 @@ func TestVectorsOfVersion2(t *testing.T) {
 			}
 		}
 	}
-	for _, v := range vectorsOf[batchVector](t, "batches2") {
+	for _, v := range vectorsOf[batchVector](t, fmt.Sprint("batches", version)) {
 		if correct := v.times(t) != nil; correct != v.Correct {
 			t.Errorf("%s: correct is %v", v.Name, correct)
 		}
@@ -109,6 +129,10 @@ func TestJavaScriptAgreesOnVersion2(t *testing.T) {
 			}
 		}
 	}
+	compareWithJavaScript(t, batches)
+}
+
+func compareWithJavaScript(t *testing.T, batches []batchVector) {
 	var input bytes.Buffer
 	for _, v := range batches {
 		if err := json.NewEncoder(&input).Encode([]any{v.Key, v.Type, v.Value, v.times(t)}); err != nil {
@@ -119,17 +143,20 @@ func TestJavaScriptAgreesOnVersion2(t *testing.T) {
 }
 
 func FuzzTimes(f *testing.F) {
-	for _, v := range vectorsOf[timeVector](f, "times2") {
+	for _, v := range append(timeVectors(f, Version), timeVectors(f, BatchVersion)...) {
 		f.Add(v.Lines[0], v.batch(f).Layout)
 	}
 	f.Fuzz(func(t *testing.T, line, layout string) {
 		if line == "" || strings.Contains(line, "\n") || strings.Contains(layout, `"`) {
 			return
 		}
-		b := timeVector{}.batch(t)
-		b.Layout = layout
-		if v := batchOf(&b, line); v.times(t) == nil {
-			t.Fatalf("%q is misfiled under %s", line, v.Key)
+		for _, version := range []int{Version, BatchVersion} {
+			b := timeVector{Version: version}.batch(t)
+			b.Layout = layout
+			checkRevised(t, b, line)
+			if v := batchOf(&b, line); v.times(t) == nil {
+				t.Fatalf("%q is misfiled under %s", line, v.Key)
+			}
 		}
 	})
 }

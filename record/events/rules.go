@@ -8,12 +8,15 @@ import (
 	"time"
 )
 
-// Version is the newest version of the format.
+// Version is the newest version of a stream's declaration.
 const Version = 2
+
+// BatchVersion is the newest version of a batch. A stream of version 2 takes such batches too; see [Stream.Takes].
+const BatchVersion = 3
 
 // Rules are what version 2 of the format adds to a stream's [Settings]. The zero value means version 1.
 type Rules struct {
-	// Version is 0 or [Version]. The other fields require the latter.
+	// Version is 0 or [Version], or in a batch also [BatchVersion]. The other fields require that it is not 0.
 	Version int `json:"version,omitempty"`
 	// Zone is that of times without one, such as Europe/Berlin or +05:30. If it is empty, they are read as UTC.
 	Zone string `json:"zone,omitempty"`
@@ -74,8 +77,11 @@ func parameters(s *Settings, r *Rules) [6]parameter {
 // MediaType returns the media type of a declaration or a batch.
 func (r Rules) MediaType(s Settings) string {
 	text := MediaType
-	if r.Version == Version {
+	switch r.Version {
+	case Version:
 		text = mediaType2
+	case BatchVersion:
+		text = mediaType3
 	}
 	for _, p := range parameters(&s, &r) {
 		if *p.value != "" {
@@ -98,6 +104,10 @@ func ParseRules(mediaType string) (s Settings, r Rules, err error) {
 		rest, known = strings.CutPrefix(mediaType, mediaType2)
 		r.Version = Version
 	}
+	if !known {
+		rest, known = strings.CutPrefix(mediaType, mediaType3)
+		r.Version = BatchVersion
+	}
 	for _, p := range parameters(&s, &r) {
 		inside, opened := strings.CutPrefix(rest, p.opening)
 		if value, after, closed := strings.Cut(inside, `"`); opened && closed && value != "" {
@@ -105,7 +115,7 @@ func ParseRules(mediaType string) (s Settings, r Rules, err error) {
 		}
 	}
 	rest, r.Compress = strings.CutPrefix(rest, gzipParameter)
-	fitsVersion := r.Version == Version || r == Rules{}
+	fitsVersion := r.Version >= Version || r == Rules{}
 	validYear := r.Year == "" || yearSyntax.MatchString(r.Year)
 	switch {
 	case known && rest == "" && fitsVersion && validYear:

@@ -19,6 +19,7 @@ const MediaType = typePrefix + "1"
 const (
 	typePrefix = "application/vnd.graven.events.v"
 	mediaType2 = typePrefix + "2"
+	mediaType3 = typePrefix + "3"
 )
 
 var (
@@ -30,7 +31,7 @@ var (
 
 var (
 	streamName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
-	laterType  = regexp.MustCompile(`^` + regexp.QuoteMeta(typePrefix) + `(?:[3-9]|[1-9][0-9]+)(?:;|$)`)
+	laterType  = regexp.MustCompile(`^` + regexp.QuoteMeta(typePrefix) + `(?:[4-9]|[1-9][0-9]+)(?:;|$)`)
 )
 
 // CheckName returns an error unless a stream may have this name.
@@ -95,4 +96,7 @@ type Stream struct {
 	Class string `json:"class,omitempty"`
 	// Unattributed is the data subject of events that name none. It is empty unless the binding requires a subject.
 	Unattributed string `json:"unattributed,omitempty"`
+	// Takes is the newest version of batches that the vault takes for the stream, if that is later than the stream's Version. It
+	// is 0 for a stream of version 1, from a server of 0.4.0, and in a cluster with such a member.
+	Takes int `json:"takes,omitempty"`
 }

@@ -23,6 +23,8 @@ var (
 		"%Y%m%dT%H%M%S", "%Y%m%d %T", "%Y%m%d-%T", "%d %b %T",
 	}
 	nameLayouts = []string{"%b %d %Y %T", "%b %d, %Y %T", "%b %d %T %Y", "%b %d %T %z %Y", "%b %d %T"}
+	// halfLayouts are what date(1) prints with a 12-hour clock. Version 3 tries them before nameLayouts.
+	halfLayouts = []string{"%b %d %T %p %Y", "%b %d %T %p %z %Y"}
 	// startLayouts could be other numbers anywhere else.
 	startLayouts = []string{
 		"%s", "[%s]", "/Date(%s", "%y%m%d %T", "%y%m%d %H%M%S", "%m-%d %T.%f", "I%m%d %T", "W%m%d %T", "E%m%d %T", "F%m%d %T",
@@ -57,16 +59,19 @@ func (r *reading) text(line []byte) {
 		}
 		r.named = false
 	}
+	r.unnamedText(line)
+}
+
+// unnamedText offers the times of a text without regard to the stream's time field.
+func (r *reading) unnamedText(line []byte) (plausible bool) {
 	if r.byLayout(line) {
-		return
+		return true
 	}
 	end, plausible := r.header(line)
 	if isCEF(line[end:]) && r.byNames(line, cefNames) { // its header has the time at which it was forwarded
-		return
+		return true
 	}
-	if !plausible {
-		r.byNames(line, timeNames)
-	}
+	return plausible || r.byNames(line, timeNames)
 }
 
 func isCEF(text []byte) bool { return bytes.Contains(text, []byte("EF:")) && cefStart.Match(text) }
@@ -88,7 +93,7 @@ func (r *reading) byLayout(text []byte) (plausible bool) {
 }
 
 func (r *reading) ownLayoutAt(text []byte, at int) (plausible bool) {
-	w, _, ok := matchLayout(r.batch.Layout, text, at)
+	w, _, ok := r.matchLayout(r.batch.Layout, text, at)
 	if !ok {
 		return false
 	}
@@ -183,6 +188,12 @@ func (r *reading) calendarAt(text []byte, at int) (candidate, bool) {
 	case isDigit(c):
 		return r.firstOf(numberLayouts, text, at)
 	case isOneOf(c, "JFMASOND"):
+		if r.version3 {
+			if c, ok := r.firstOf(halfLayouts, text, at); ok {
+				r.revised = true
+				return c, true
+			}
+		}
 		return r.firstOf(nameLayouts, text, at)
 	}
 	return candidate{}, false
@@ -191,7 +202,7 @@ func (r *reading) calendarAt(text []byte, at int) (candidate, bool) {
 // firstOf returns the valid time that the first of some known layouts finds at an offset.
 func (r *reading) firstOf(layouts []string, text []byte, at int) (candidate, bool) {
 	for _, layout := range layouts {
-		w, end, ok := matchLayout(layout, text, at)
+		w, end, ok := r.matchLayout(layout, text, at)
 		if !ok {
 			continue
 		}

@@ -1,4 +1,4 @@
-// Each line of standard input is a batch of version 2, with the times that package events has found in it, or null if it is misfiled.
+// Each line of standard input is a batch, with the times that package events has found in it, or null if it is misfiled.
 import { createInterface } from "node:readline";
 import { ProofError } from "../../../console/verifier/bytes.js";
 import { eventsOf } from "../../../console/verifier/eventbatch.js";
