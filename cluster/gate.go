@@ -26,6 +26,13 @@ func (r *replica) Admit(features ...*formatgate.Feature) error {
 	return n.admit(n.ctx, n.regionMembers(), features...)
 }
 
+// Have implements [formatgate.Peers].
+func (r *replica) Have(f *formatgate.Feature) bool {
+	n := r.shard.node
+	known := n.releases.known()
+	return !slices.ContainsFunc(n.regionMembers(), func(m Member) bool { return known[m.ID].Before(f.Since) })
+}
+
 // regionMembers returns the members that hold the vaults of this node, or are about to.
 func (n *Node) regionMembers() []Member {
 	p, _, _ := n.directory.snapshot()

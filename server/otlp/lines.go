@@ -7,6 +7,8 @@ import (
 	"cmp"
 	"math"
 	"strconv"
+
+	"graven/record/events"
 )
 
 // lineWriter writes the lines of a well-formed request in protobuf. Its output is a stack: the members of the current resource,
@@ -80,6 +82,9 @@ func (w *lineWriter) record(r []byte) {
 	}
 	w.time("time", cmp.Or(last[recordTime].number, last[recordObserved].number))
 	w.time("observedTime", last[recordObserved].number)
+	if last[recordTime].number == 0 && last[recordObserved].number != 0 {
+		w.string(events.BorrowedMember, []byte(events.FromObserver))
+	}
 	w.string("severityText", last[recordSeverityText].bytes)
 	w.number("severityNumber", int64(int32(last[recordSeverity].number)))
 	w.string("eventName", last[recordEventName].bytes)

@@ -5,6 +5,9 @@
 //
 //	{"time":"2027-03-01T14:22:33.5Z","body":"login","attributes":{"user.id":"u-17"},"resource":{"service.name":"shop"}}
 //
+// A record with only an observed time has that as its time too, and the member "@borrowed", by which package events prefers
+// a time in its body or its attributes.
+//
 // No message is built. A request is read in place, once to measure its lines and once to write them, and each pass encodes a
 // resource or a scope once. So the memory is that of the longest line, and for JSON that of a copy of the request.
 //

@@ -26,7 +26,7 @@ const (
 	trace  = "5b8efff798038103d269b633813fc60c"
 	lines  = `{"time":"2027-03-01T14:22:33.5Z","severityText":"INFO","severityNumber":9,"body":"line\u000aBODY","attributes":{"KEY":9007199254740993,` +
 		`"list":[true,0.5,"NaN","AQI=",null],"user":{"id":"u-17"}},"traceId":"` + trace + `",` + origin +
-		`{"time":"2027-03-01T14:22:33Z","observedTime":"2027-03-01T14:22:33Z","body":null,` + origin
+		`{"time":"2027-03-01T14:22:33Z","observedTime":"2027-03-01T14:22:33Z","@borrowed":"observedTime","body":null,` + origin
 )
 
 func convert(request []byte, isJSON bool, limit int) (string, error) {

@@ -187,6 +187,9 @@ func (w *plainWriter) record(r *logs.LogRecord, origin []byte) {
 	w.text = append(w.text, '{')
 	w.time("time", cmp.Or(r.GetTimeUnixNano(), r.GetObservedTimeUnixNano()))
 	w.time("observedTime", r.GetObservedTimeUnixNano())
+	if r.GetTimeUnixNano() == 0 && r.GetObservedTimeUnixNano() != 0 {
+		w.string("@borrowed", "observedTime")
+	}
 	w.string("severityText", r.GetSeverityText())
 	w.number("severityNumber", int64(r.GetSeverityNumber()))
 	w.string("eventName", r.GetEventName())

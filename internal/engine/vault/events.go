@@ -11,6 +11,7 @@ import (
 	"io"
 
 	"graven/internal/engine/base"
+	"graven/internal/format/formatgate"
 	"graven/internal/format/subjects"
 	"graven/record"
 	"graven/record/events"
@@ -87,21 +88,19 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	case c.Size() > events.MaxBatch:
 		return &base.LimitError{Field: "batch of events", Value: c.Size(), Limit: events.MaxBatch}
 	}
+	if b.Version == events.BatchVersion && !v.TakesNewestBatches() {
+		if err := v.replica.peers.Admit(formatgate.EventBatches3); err != nil { // another node may have known more
+			return fmt.Errorf("%w: file the events again: %v", base.ErrConflict, err)
+		}
+	}
 	value, err := v.plaintext(c)
 	if err != nil {
 		return err
 	}
 	subject := cmp.Or(cmp.Or(c.secret, &secret{}).subject, tx.DataSubject)
-	var guesses events.Guesses
-	err = b.Each(value, func(e *events.Event) error {
-		guesses.Count(e)
-		if own := e.Subject(b.SubjectField); own != "" && !subjects.Same(own, subject) {
-			return fmt.Errorf("%w: an event is about another data subject than its batch", events.ErrMisfiled)
-		}
-		return nil
-	})
-	if err == nil && b.Counted && guesses != b.Guesses {
-		err = fmt.Errorf("%w: the counts at the end of the key are not those of its events", events.ErrMisfiled)
+	err = checkBatchEvents(&b, value, subject)
+	if err == nil && b.Doubted > 0 { // older programs must find their own counts too
+		err = checkBatchEvents(new(b.WithoutDoubts()), value, subject)
 	}
 	if err != nil {
 		return fmt.Errorf("%w: key %s: %w", base.ErrDenied, base.KeyText(op.Key), err)
@@ -109,18 +108,40 @@ func (v *Vault) checkBatch(tx *Tx, i int, declared string) error {
 	return nil
 }
 
+// TakesNewestBatches reports whether every replica is known to read batches of [events.BatchVersion].
+func (v *Vault) TakesNewestBatches() bool {
+	return v.replica.peers == nil || v.replica.peers.Have(formatgate.EventBatches3)
+}
+
+func checkBatchEvents(b *events.Batch, value []byte, subject string) error {
+	var guesses events.Guesses
+	err := b.Each(value, func(e *events.Event) error {
+		guesses.Count(e)
+		if own := e.Subject(b.SubjectField); own != "" && !subjects.Same(own, subject) {
+			return fmt.Errorf("%w: an event is about another data subject than its batch", events.ErrMisfiled)
+		}
+		return nil
+	})
+	if err == nil && b.Counted && guesses != b.Guesses {
+		return fmt.Errorf("%w: the counts at the end of the key are not those of its events", events.ErrMisfiled)
+	}
+	return err
+}
+
 // fitsStream reports whether a stream with a declared media type takes a batch. Compression is up to the writer. So is version 1,
-// which the programs of 0.3.0 write, unless the stream says how to read its times.
+// which the programs of 0.3.0 write, unless the stream says how to read its times. A stream of version 2 also takes
+// version 3.
 func fitsStream(b *events.Batch, declared string) bool {
 	settings, rules, err := events.ParseRules(declared)
 	if err != nil || settings != b.Settings {
 		return false
 	}
-	if b.Version != events.Version {
+	if b.Version < events.Version {
 		return rules.Automatic()
 	}
-	rules.Compress = b.Compress
-	return rules == b.Rules
+	own := b.Rules
+	own.Version, own.Compress = events.Version, rules.Compress
+	return own == rules
 }
 
 // needsNewerWriter reports whether a stream has a rule that a program of 0.3.0 would ignore, and so file events wrongly.

@@ -90,6 +90,8 @@ type Feature struct {
 type Peers interface {
 	// Admit returns an error unless every replica can apply the features. It names the nodes that cannot.
 	Admit(features ...*Feature) error
+	// Have reports whether every replica is known to have a feature. It asks none of them, so it suits every request.
+	Have(f *Feature) bool
 }
 
 // Needs returns the oldest release that can use all the features, and those of them that this release introduced.

@@ -18,6 +18,10 @@ var (
 	Archive1       = &Feature{Name: "archive/1", Since: V020, Effect: Outside}
 	Archive2       = &Feature{Name: "archive/2", Since: V030, Effect: Outside, What: "holds that stand in for longer locks"}
 	Archive4       = &Feature{Name: "archive/4", Since: V030, Effect: Outside, What: "an index with layers, or with missing or renamed files"}
+
+	// EventBatches3 has the mark of a stream that takes such batches, because finding one would take a list of all batches.
+	EventBatches3 = marked("events/3", V050, Limits, "batches of events of version 3",
+		&Mark{Space: record.SpaceSystem, Prefix: "events/", Type: "application/vnd.graven.events.v2", Unsure: true})
 )
 
 // LaterSQL is any version of SQL tables that this program does not know.
@@ -103,6 +107,8 @@ var Table = []*Feature{
 	{Name: "appliance/1", Since: V040, Effect: Outside},
 
 	inPolicy("retention/2", V050, "destroyed versions, reopenings, own dates and the freeing of clear text"),
+	EventBatches3,
+	{Name: "event-doubts/1", Since: V050, Effect: Ignored},
 	{Name: "package/4", Since: V050, Effect: Outside},
 	{Name: "derived-files/2", Since: V050, Effect: Ignored},
 }

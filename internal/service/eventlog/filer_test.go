@@ -81,14 +81,23 @@ func TestEveryOrderOfLinesIsFiledCorrectly(t *testing.T) {
 	lines := []string{
 		"2026-10-25 02:30:00 a", "2026-10-25T00:10:00Z b", "Oct 25 03:10:00 c", "3/2/2026 9:14:05 AM d", "25;10;2026 02:40:00 e", "more", "7 alone",
 		"\tmore", "\t25;10;2026 02:20:00", "\t2026-10-25 02:05:00", "\t01;01;1970 00:10:00", "{}", `{"time":"2026-10-25 02:15:00"}`,
+		"2026-10-25 08:20:00 GMT+8 f", "2026-10-25 00:20:00 GMT+25 g", "2026-10-25T00:20:00 +15:00 h", "Oct 25, 2026, 2:20:00 a.m. i", "2026-10-25 02:20:00\u202fUTC j",
+		`{"time":"2026-10-25T00:15:00Z","date":"2026-01-01T00:00:00Z"}`, `{"Time":"2026-10-25T00:15:00Z","@t":"2026-10-25T00:16:00Z"}`,
 	}
 	f, random := newFixture(t), rand.New(rand.NewPCG(82, 3))
 	for _, rules := range []events.Rules{{}, {Zone: "Europe/Berlin", Layout: "%d;%m;%Y %T"}} {
 		rules.Version = events.Version
 		f.setRules(rules)
-		for range 20 {
-			filer := eventfiling.NewFiler(f.stream, time.Date(2026, 10, 25, 0, 45, 0, 0, time.UTC))
-			for range 200 {
+		for round := range 200 {
+			stream := *f.stream
+			if round%3 == 1 {
+				stream.Takes = 0 // as a server of 0.4.0 describes it
+			}
+			if round%6 == 2 && rules.Automatic() {
+				stream.Version, stream.Takes = 0, 0
+			}
+			filer := eventfiling.NewFiler(&stream, time.Date(2026, 10, 25, 0, 45, 0, 0, time.UTC))
+			for range 20 {
 				filer.Add([]byte(lines[random.IntN(len(lines))]))
 			}
 			f.Must(f.commit(filer.Finish()...)) // the vault checks the hours and the counts

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"graven"
+	"graven/internal/engine/vault"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
 	"graven/internal/format/streamlimit"
@@ -44,6 +45,12 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	s := &events.Stream{Name: name}
 	if s.Settings, s.Rules, err = events.ParseRules(e.Type); err != nil {
 		return nil, fmt.Errorf("stream %q: %w: %w", name, graven.ErrUnsupported, err)
+	}
+	if s.Version > events.Version {
+		return nil, fmt.Errorf("stream %q: %w: a newer program has declared it", name, graven.ErrUnsupported)
+	}
+	if s.Version == events.Version && (*vault.Vault)(v).TakesNewestBatches() {
+		s.Takes = events.BatchVersion
 	}
 	if s.SubjectField != "" && checkFiling(v, name, "") != nil {
 		s.Unattributed = events.KeyPrefix(name)

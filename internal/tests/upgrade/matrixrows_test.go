@@ -212,6 +212,11 @@ var matrix = map[string]matrixRow{
 	"package/3":         {cells: packages, isOutsideTheLog: true, files: "file", forgeries: []forgery{editedEvidence("file", "records", "RECORDS")}},
 	"appliance/1":       unread,
 
+	"events/3": {
+		cells: everyReader, script: "events search app --prove search", record: "events.v3", files: "search",
+		forgeries: []forgery{editedEvidence("search", "GMT+8", "GMT+9")},
+	},
+	"event-doubts/1": {cells: everyReader, record: "_d1_u0y0z0", files: "search", forgeries: []forgery{editedEvidence("search", "eventTime", "eventName")}},
 	"retention/2": { // each of its facts, and a package that selects by own dates
 		cells: ruleOfReplay, leftOut: "destroyed versions", record: "retention/destroy/", keys: "secret kept",
 		script: `

@@ -281,6 +281,14 @@ var scenarios = map[string]scenario{
 		prepare: "policy set --moves", needs: "prune/2",
 		store: "retention set notes --keep 1y --free-expired", use: "put a one\nretention list prints='expired clear text is freed'",
 	},
+	"events/3": {
+		prepare: "events set app", needs: "events/2", store: "events add app short-offset", use: "events search app prints=GMT+8",
+	},
+	"event-doubts/1": {
+		prepare: "events set app", needs: "events/2", trace: "_d1_u0y0z0",
+		store: "events add app two-times prints='5 minutes apart'\nevents search app --prove search prints='was guessed: 1'",
+		use:   "events search app prints=eventTime\nverify search --vkey @vkey\nevents add app two-times",
+	},
 	"package/4": {
 		prepare: "put mail/Müller.eml one\nsql 'CREATE TABLE t (id int PRIMARY KEY, total numeric); INSERT INTO t VALUES (1, -4.00)'",
 		store:   "export file --audit-package prints='Graven 0.5.0 or later'", use: verifyFile,

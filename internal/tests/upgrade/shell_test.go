@@ -49,6 +49,8 @@ func newShell(t *testing.T, vault string, env ...string) shell {
 	s := shell{t: t, release: current, dir: t.TempDir(), vault: vault, env: env}
 	s.write("token", token)
 	s.write("one", "first value")
+	s.write("short-offset", "2026-03-02 17:14:05 GMT+8 ready")
+	s.write("two-times", `{"time":"2026-03-02T09:14:05Z","eventTime":"2026-02-01T00:00:00Z"}`)
 	s.write("two", "second value")
 	s.write("large", largeValue(0))
 	s.write("tree/file", "first value")

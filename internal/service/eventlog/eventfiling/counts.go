@@ -3,6 +3,7 @@ package eventfiling
 import (
 	"cmp"
 	"fmt"
+	"strings"
 
 	"graven/record/events"
 )
@@ -30,10 +31,25 @@ type Counts struct {
 	Lists     int    `json:"lists,omitempty"`
 	ListField string `json:"list_field,omitempty"`
 	Wrappers  int    `json:"wrappers,omitempty"` // events with the members of a wrapper that some of its events lack
+
+	UnreadZone int `json:"unread_zone,omitempty"` // events with something like an offset that was not read with certainty
+	UnreadHalf int `json:"unread_half,omitempty"` // events with something like AM or PM that was not read
+	TwoFields  int `json:"two_fields,omitempty"`  // events with two known fields whose times are far apart
+	Borrowed   int `json:"borrowed,omitempty"`    // events that have the time of their collector or their wrapper
+	Outdated   int `json:"outdated,omitempty"`    // events to which the newest rules would have given another time
+
+	rivals     [2]string  // the fields of the first of TwoFields, the chosen one first
+	candidates candidates // the fields that have a time in every event; empty unless all are untimed
 }
 
 // Add adds other counts.
 func (c *Counts) Add(o Counts) {
+	switch {
+	case c.Events == 0:
+		c.candidates = o.candidates
+	case o.Events > 0:
+		c.candidates = c.candidates.common(o.candidates)
+	}
 	c.Events += o.Events
 	c.Text += o.Text
 	c.Untimed += o.Untimed
@@ -53,6 +69,12 @@ func (c *Counts) Add(o Counts) {
 	c.Yearless += o.Yearless
 	c.Continued += o.Continued
 	c.Repeated += o.Repeated
+	c.UnreadZone += o.UnreadZone
+	c.UnreadHalf += o.UnreadHalf
+	c.TwoFields += o.TwoFields
+	c.rivals = cmp.Or(c.rivals, o.rivals)
+	c.Borrowed += o.Borrowed
+	c.Outdated += o.Outdated
 }
 
 // Warnings says in sentences where events were not filed as their writer may expect.
@@ -89,6 +111,15 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	add("year_set", c.YearSet, "are dated by the stream's --year "+s.Year+", which is wrong for lines after that period; before live events, run "+set("--year ''"))
 	add("month_first", c.MonthFirst, "have a date that was read with the month first; confirm or correct that with "+set("--time-layout '%m/%d/%Y %T'")+", or %d/%m")
 	add("two_times", c.TwoTimes, "seem to continue an earlier line, but have a time too, so their date is a guess; if that time is their own, describe it with "+set("--time-layout LAYOUT"))
+	add("unread_zone", c.UnreadZone, "have something like an offset from UTC after their time that could not be read with certainty, so their hour is a guess; "+
+		"write it out in a layout and name the true zone, as in "+set("--time-layout '%F %T UTC+5.5' --zone +05:30"))
+	add("unread_half", c.UnreadHalf, "have something like AM or PM after their time that could not be read, so they may be 12 hours off; "+
+		"write out what follows the time in a layout, with %p for AM or PM, as in "+set("--time-layout '%F %T?%p'")+", or log with a 24-hour clock")
+	add("two_fields", c.TwoFields, fmt.Sprintf("have two times that are more than 5 minutes apart, as in the fields %q and %q, so their date is a guess; confirm the first with %s, or name the other",
+		c.rivals[0], c.rivals[1], set("--time-field "+shellWord(c.rivals[0]))))
+	add("borrowed", c.Borrowed, "have no certain time of their own, only that of their collector or their wrapper, so their date is a guess; name the field with their time with "+
+		set("--time-field FIELD")+", which for live records of OTLP is observedTime")
+	add("outdated", c.Outdated, "were dated by older rules, and the newest ones would give them another time; "+whyOutdated(s))
 	add("other_zone", c.OtherZone, "name another zone in dtz, but were read in "+s.Zone+", so their hour may be wrong; give each zone a stream of its own")
 	add("repeated", c.Repeated, fmt.Sprintf("have a time that %s has twice, because its clocks went back; their order and their arrival decided", s.Zone))
 	add("continued", c.Continued, "take the time of the line before them")
@@ -103,11 +134,27 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	return list
 }
 
+func whyOutdated(s *events.Stream) string {
+	switch {
+	case s.Version != events.Version:
+		return `this stream has the rules of 0.3.0, and "graven events set ` + s.Name + `" gives it newer ones`
+	case s.Takes < events.BatchVersion:
+		return "upgrade the server, and every node of its cluster, to 0.5.0"
+	}
+	return "upgrade the program that adds them to 0.5.0"
+}
+
 // whyUntimed names the cause, and the setting that helps later events.
 func (c *Counts) whyUntimed(s *events.Stream) string {
 	set := `"graven events set ` + s.Name
 	layout := "describe its form with " + set + ` --time-layout LAYOUT"`
-	switch {
+	switch fields := c.candidates.names(); {
+	case len(fields) > 0:
+		text := fmt.Sprintf(`where the stream looks for one, but each has one in the field %q; for later events, run %s --time-field %s"`, fields[0], set, shellWord(fields[0]))
+		if len(fields) > 1 {
+			text += "; other fields with a time in each: " + strings.Join(fields[1:], ", ")
+		}
+		return text
 	case s.Version != events.Version:
 		return "in the form of RFC 3339 or in epoch units; this stream has the rules of 0.3.0, and " + set + `" gives it newer ones`
 	case s.Layout != "":

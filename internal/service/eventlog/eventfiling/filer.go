@@ -57,6 +57,8 @@ type draft struct {
 	first, next events.Lead // of its first line, and of the line after its last
 	// needsRules is set if version 1 would read the batch differently. Otherwise it gets that version, which 0.3.0 can search.
 	needsRules bool
+	// revised is set if a rule of version 3 took part. The batch is then read again to find its version.
+	revised bool
 }
 
 // NewFiler returns an empty filer for events that arrive at a time. The stream must have passed [CheckZone].
@@ -65,7 +67,8 @@ func NewFiler(s *events.Stream, arrived time.Time) *Filer {
 		arrived = time.Unix(0, 0)
 	}
 	zone, _ := LoadZone(s.Zone)
-	rules := events.Batch{Stream: s.Name, Arrived: arrived.UTC(), Settings: s.Settings, Rules: s.Rules}
+	rules := readingRules(s)
+	rules.Arrived = arrived.UTC()
 	return &Filer{stream: s, rules: rules, clock: localClock{zone: zone}, open: map[place]*draft{}}
 }
 
@@ -102,6 +105,10 @@ func (f *Filer) Add(line []byte) {
 	f.read(line)
 	at := place{e.Time.Unix() / 3600, e.Subject(f.stream.SubjectField), f.rules.Offset, f.rules.Repeated}
 	list := doubtfulList(f.stream, e)
+	var rivals [2]string
+	if e.Assumed == events.TwoFields {
+		rivals[0], rivals[1] = e.Rivals()
+	}
 	f.Counts.Add(Counts{
 		Events: 1, Text: one(!e.IsJSON()), Untimed: one(e.Untimed), Zoneless: one(e.Zoneless && f.stream.Zone == ""),
 		Continued: one(e.Continued), Repeated: one(e.Zoneless && f.stream.Zone != ""),
@@ -111,8 +118,11 @@ func (f *Filer) Add(line []byte) {
 		Shared:       one(at.subject != "" && namesOthers(e, f.stream.SubjectField, at.subject)),
 		NotUTF8:      one(!utf8.Valid(line)), Cut: one(len(line) == events.MaxEvent),
 		Lists: one(list != ""), ListField: list, Wrappers: one(isRemainder(line)),
-		Replaced:  one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
-		OtherZone: one(e.Local && namesOtherZone(line, f.stream.Zone)),
+		Replaced:   one(bytes.Contains(line, []byte(string(utf8.RuneError)))),
+		OtherZone:  one(e.Local && namesOtherZone(line, f.stream.Zone)),
+		UnreadZone: one(e.Assumed == events.UnreadZone), UnreadHalf: one(e.Assumed == events.UnreadHalf),
+		TwoFields: one(e.Assumed == events.TwoFields), rivals: rivals, Borrowed: one(e.Assumed == events.Borrowed),
+		Outdated: one(e.Assumed == events.Outdated), candidates: f.timeFields(),
 	})
 	d := f.open[at]
 	if d == nil || !f.fits(d, lead) {
@@ -128,6 +138,7 @@ func (f *Filer) Add(line []byte) {
 	d.lines = slices.Grow(d.lines, len(line)+1)
 	d.lines, f.Size = append(append(d.lines, line...), '\n'), f.Size+len(line)+1
 	d.next, d.needsRules = f.lead, d.needsRules || !e.SameInVersion1(f.rules.TimeField)
+	d.revised = d.revised || e.Revised()
 	d.guesses.Count(e)
 }
 
@@ -165,10 +176,8 @@ func (f *Filer) Finish() []Batch {
 	batches, random := make([]Batch, len(f.drafts)), rand.Text()[:10]
 	for i, d := range f.drafts {
 		b, value := f.rules, d.lines
-		b.Hour, b.Guesses, b.Offset, b.Repeated, b.Lead = time.Unix(d.hour*3600, 0), d.guesses, d.offset, d.repeated, d.first
-		if !d.needsRules {
-			b.Rules = events.Rules{}
-		}
+		b.Hour, b.Offset, b.Repeated, b.Lead = time.Unix(d.hour*3600, 0), d.offset, d.repeated, d.first
+		d.label(&b)
 		if b.Compress {
 			value, b.Compress = compress(d.lines)
 		}

@@ -13,6 +13,9 @@ import (
 // maxInherited is how many times longer than an event each such member may be. It bounds the growth of an input.
 const maxInherited = 16
 
+// borrowedMark makes an inherited time unsure: a wrapper's may be that of an export, and the event's own in an unknown field.
+var borrowedMark = asMember(events.BorrowedMember, []byte(`"`+events.FromWrapper+`"`))
+
 // asMember returns a member with a comma before it, or nil without a value. The name must need no escapes.
 func asMember(name string, value []byte) []byte {
 	if value == nil {
@@ -91,6 +94,9 @@ func (w *wrapper) inherit(event []byte, size int) (_ []byte, ok bool) {
 	}
 	if w.time != nil && takes(w.time) && !hasTime(w.stream, event) && !hides(w.time, event) {
 		event = withMembers(event, w.time)
+		if w.stream.TimeField == "" && !isRemainder(event) && !hides(borrowedMark, event) {
+			event = withMembers(event, borrowedMark)
+		}
 	}
 	return event, true
 }

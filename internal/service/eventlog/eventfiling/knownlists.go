@@ -125,7 +125,7 @@ func (s *Splitter) listsEvents(list []byte, certain bool) bool {
 func hasTime(stream *events.Stream, object []byte) bool {
 	var e events.Event
 	rules := events.Batch{Settings: stream.Settings, Rules: stream.Rules, Arrived: time.Unix(0, 0)} // so the answer depends on no clock
-	rules.Version = events.Version
+	rules.Version = max(events.Version, readingRules(stream).Version)
 	rules.Read(&e, object, events.Lead{})
 	return !e.Untimed
 }

@@ -17,7 +17,8 @@ func Recount(stream events.Stream, batch Batch) (Counts, error) {
 		return Counts{}, err
 	}
 	b.List = stream.List // a batch of version 1 does not repeat it
-	stream.Settings, stream.Rules = b.Settings, b.Rules
+	stream.Settings, stream.Rules, stream.Takes = b.Settings, b.Rules, b.Version
+	stream.Version = min(b.Version, events.Version)
 	f := NewFiler(&stream, b.Arrived)
 	f.lead, f.Expected = b.Lead, len(lines)
 	for line := range bytes.Lines(lines) {

@@ -1,0 +1,69 @@
+package eventfiling
+
+// A batch gets the lowest version that gives its events their times, so that older programs can search as many as possible.
+
+import (
+	"bytes"
+
+	"graven/record/events"
+)
+
+// readingRules returns how a filer reads the events of a stream. If the vault takes no batches of the newest version, the events
+// get the times of the stream's own version, and are unsure where the newest one differs.
+func readingRules(s *events.Stream) events.Batch {
+	b := events.Batch{Stream: s.Name, Settings: s.Settings, Rules: s.Rules}
+	if s.Version == events.Version && s.Takes >= events.BatchVersion {
+		b.Version = events.BatchVersion
+	} else {
+		b.Doubted = 1
+	}
+	return b
+}
+
+// label gives a batch that has the filer's rules its version and its counts.
+func (d *draft) label(b *events.Batch) {
+	needsRules := d.needsRules
+	b.Guesses, b.Doubted = d.guesses, 0
+	if d.revised {
+		older := *b
+		older.Version = min(b.Version, events.Version)
+		if b.Version == events.BatchVersion && !sameTimes(b, &older, d.lines) {
+			return
+		}
+		needsRules = older.Compress || !older.Automatic()
+		b.Guesses = countGuesses(&older, d.lines, func(e *events.Event) { needsRules = needsRules || !e.SameInVersion1(b.TimeField) })
+		older.Doubted = 1
+		plain := b.Guesses
+		b.Guesses = countGuesses(&older, d.lines, func(*events.Event) {})
+		b.Doubted = b.Guesses.Unsure - plain.Unsure
+	}
+	b.Version = min(b.Version, events.Version)
+	if !needsRules {
+		b.Rules = events.Rules{}
+	}
+}
+
+func sameTimes(a, b *events.Batch, lines []byte) bool {
+	var inA, inB events.Event
+	leadA, leadB := a.Lead, b.Lead
+	for line := range bytes.Lines(lines) {
+		line = line[:len(line)-1]
+		leadA, leadB = a.Read(&inA, line, leadA), b.Read(&inB, line, leadB)
+		if !inA.Time.Equal(inB.Time) || inA.Untimed != inB.Untimed {
+			return false
+		}
+	}
+	return true
+}
+
+// countGuesses reads lines as a verifier of the batch does, and calls each with their events.
+func countGuesses(b *events.Batch, lines []byte, each func(*events.Event)) (guesses events.Guesses) {
+	var e events.Event
+	lead := b.Lead
+	for line := range bytes.Lines(lines) {
+		lead = b.Read(&e, line[:len(line)-1], lead)
+		guesses.Count(&e)
+		each(&e)
+	}
+	return guesses
+}
