@@ -299,7 +299,7 @@ func TestFilesStaySmall(t *testing.T) {
 // TestDiskIsPlain: only what travels is compressed, the archives of the command and what nodes
 // of a cluster read from each other. So nothing else needs a library for that.
 func TestDiskIsPlain(t *testing.T) {
-	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/record/events"} // event streams may ask for gzip
+	travels := []string{"graven/cluster", "graven/cmd/graven/internal/admin", "graven/internal/service/eventlog", "graven/internal/service/eventlog/eventfiling", "graven/internal/service/eventlog/eventsearch"} // event streams may ask for gzip
 	for _, r := range rooms(t) {
 		for _, i := range r.Imports {
 			if strings.HasPrefix(i, "github.com/klauspost/") && !slices.Contains(travels, r.ImportPath) {

@@ -78,7 +78,7 @@ func parsePackageQuery(q url.Values) (s pack.Selection, o export.Options, err er
 	if q.Has("events") {
 		in := json.NewDecoder(strings.NewReader(q.Get("events")))
 		if in.DisallowUnknownFields(); in.Decode(&s.Events) != nil || s.Events == nil || in.More() {
-			return s, o, invalid("query parameter events is %.80q; expected a JSON object {stream, from, before, where, text}", q.Get("events"))
+			return s, o, invalid("query parameter events is %.80q; expected a JSON object {stream, from, before, where, text, any, anyText, aliases}", q.Get("events"))
 		}
 	}
 	if err := flagsOf(q, map[string]*bool{"log": &s.WithLog, "own-dates": &s.OwnDates, "unsigned": &o.Unsigned}); err != nil {

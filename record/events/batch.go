@@ -64,19 +64,32 @@ func (b *Batch) Each(value []byte, fn func(*Event) error) error {
 	if err != nil {
 		return err
 	}
+	return b.eachLine(lines, func(_ int, e *Event) error { return fn(e) })
+}
+
+// eachLine is [Batch.Each] for the result of [Batch.Lines]. The first line has the number 1.
+func (b *Batch) eachLine(lines []byte, fn func(number int, e *Event) error) error {
 	var e Event
-	number, hour, lead := 0, b.Hour.Unix(), b.Lead
+	number, lead := 0, b.Lead
 	for line := range bytes.Lines(lines) {
-		if number++; len(line) == 1 {
-			return fmt.Errorf("%w: line %d is empty", ErrMisfiled, number)
-		}
+		number++
 		lead = b.Read(&e, line[:len(line)-1], lead)
-		if at := e.Time.Unix(); at < hour || at >= hour+3600 {
-			return fmt.Errorf("%w: line %d belongs to the hour %s", ErrMisfiled, number, e.Time.Format(hourLayout))
-		}
-		if err := fn(&e); err != nil {
+		if err := b.checkFiled(number, &e); err != nil {
 			return err
 		}
+		if err := fn(number, &e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (b *Batch) checkFiled(number int, e *Event) error {
+	if len(e.Line) == 0 {
+		return fmt.Errorf("%w: line %d is empty", ErrMisfiled, number)
+	}
+	if at, hour := e.Time.Unix(), b.Hour.Unix(); at < hour || at >= hour+3600 {
+		return fmt.Errorf("%w: line %d belongs to the hour %s", ErrMisfiled, number, e.Time.Format(hourLayout))
 	}
 	return nil
 }

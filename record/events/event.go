@@ -126,6 +126,9 @@ func (e *Event) ValuesSeq(field string) iter.Seq[[]byte] {
 	}
 }
 
+// Has reports whether a field has a value.
+func (e *Event) Has(field string) bool { return e.visit(field, func([]byte) bool { return true }) }
+
 // JSON returns the value of a field as it is written, an array if it has several, or nil if it has none.
 func (e *Event) JSON(field string) []byte {
 	var last []byte

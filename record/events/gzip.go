@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 )
 
@@ -18,14 +19,34 @@ const (
 	gzipFrame = 18                 // bytes of the header and the trailer
 )
 
+// GzipReader is the Reader of compress/gzip, or one that behaves like it.
+type GzipReader interface {
+	io.Reader
+	Reset(from io.Reader) error
+	Multistream(ok bool)
+}
+
 var gzipReaders = sync.Pool{New: func() any { return new(gzip.Reader) }}
+
+// unpacker decompresses batches into one buffer.
+type unpacker struct {
+	reader GzipReader
+	buffer []byte
+}
 
 // Lines returns the lines in the batch's value, which is the value itself unless it is compressed. They have at most [MaxBatch]
 // bytes. The error matches [ErrMisfiled].
 func (b *Batch) Lines(value []byte) (lines []byte, err error) {
+	r := gzipReaders.Get().(*gzip.Reader)
+	defer gzipReaders.Put(r)
+	return (&unpacker{reader: r}).lines(b, value)
+}
+
+// lines is [Batch.Lines]. Its next call overwrites the result.
+func (u *unpacker) lines(b *Batch, value []byte) (lines []byte, err error) {
 	lines = value
 	if b.Compress {
-		lines, err = gunzip(value)
+		lines, err = u.gunzip(value)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: its gzip is invalid: %v", ErrMisfiled, err)
@@ -37,7 +58,7 @@ func (b *Batch) Lines(value []byte) (lines []byte, err error) {
 }
 
 // gunzip reads one member of RFC 1952, and no more bytes than its trailer announces.
-func gunzip(value []byte) ([]byte, error) {
+func (u *unpacker) gunzip(value []byte) ([]byte, error) {
 	if len(value) < gzipFrame || !bytes.HasPrefix(value, []byte(gzipStart)) {
 		return nil, errors.New("expected a header without optional fields")
 	}
@@ -45,13 +66,13 @@ func gunzip(value []byte) ([]byte, error) {
 	if most := min(MaxBatch, MaxRatio*int64(len(value))); size > most {
 		return nil, fmt.Errorf("it announces %d bytes, and may have %d", size, most)
 	}
-	from, r := bytes.NewReader(value), gzipReaders.Get().(*gzip.Reader)
-	defer gzipReaders.Put(r)
+	from, r := bytes.NewReader(value), u.reader
 	if err := r.Reset(from); err != nil {
 		return nil, err
 	}
 	r.Multistream(false)
-	lines := make([]byte, size+1)
+	u.buffer = slices.Grow(u.buffer[:0], int(size)+1)
+	lines := u.buffer[:size+1]
 	if _, err := io.ReadFull(r, lines[:size]); err != nil {
 		return nil, err
 	}

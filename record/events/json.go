@@ -6,6 +6,7 @@ package events
 import (
 	"bytes"
 	"strconv"
+	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -52,7 +53,7 @@ func endOfString(b []byte, i int) (end int, escaped bool) {
 			return -1, false
 		case b[i+1] == 'u' && codeUnit(b[i:]) >= 0:
 			i += 6
-		case bytes.IndexByte([]byte(`"\/bfnrt`), b[i+1]) >= 0:
+		case isOneOf(b[i+1], shortEscapes):
 			i += 2
 		default:
 			return -1, false
@@ -180,16 +181,27 @@ func unescape(b []byte) []byte {
 	if bytes.IndexByte(b, '\\') < 0 {
 		return b
 	}
-	out := make([]byte, 0, len(b))
+	return appendUnescaped(make([]byte, 0, len(b)), b)
+}
+
+// The letters of the escapes other than \u, and the bytes that they stand for.
+const shortEscapes, shortEscaped = `"\/bfnrt`, "\"\\/\b\f\n\r\t"
+
+// appendUnescaped is [unescape] for any bytes. A backslash that begins no escape stays.
+func appendUnescaped(out, b []byte) []byte {
 	for {
 		at := bytes.IndexByte(b, '\\')
 		if at < 0 {
 			return append(out, b...)
 		}
 		out, b = append(out, b[:at]...), b[at:]
+		if short := strings.IndexByte(shortEscapes, byteAt(b, 1)); short >= 0 {
+			out, b = append(out, shortEscaped[short]), b[2:]
+			continue
+		}
 		r := codeUnit(b)
 		if r < 0 {
-			out, b = append(out, "\"\\/\b\f\n\r\t"[bytes.IndexByte([]byte(`"\/bfnrt`), b[1])]), b[2:]
+			out, b = append(out, '\\'), b[1:]
 			continue
 		}
 		b = b[6:]

@@ -20,6 +20,8 @@ type Tally struct {
 	Zoneless  uint64 `json:"zoneless,omitempty"`  // events whose time was read as UTC for lack of a zone
 	Continued uint64 `json:"continued,omitempty"` // lines that take the time of an earlier line
 	Text      uint64 `json:"text,omitempty"`      // events that are not JSON objects; 0 unless the query asks for a field
+	// Undated are the events that a [Scanner] has ruled out by their bytes. Continued does not include them.
+	Undated uint64 `json:"undated,omitempty"`
 }
 
 // Count adds an event, and what is doubtful about its time.
@@ -50,6 +52,7 @@ func (t *Tally) Add(o Tally) {
 	t.Zoneless += o.Zoneless
 	t.Continued += o.Continued
 	t.Text += o.Text
+	t.Undated += o.Undated
 }
 
 // Verdict says in sentences what a complete search up to a record proves, and what it does not. Prefer [Search.Verdict], which
@@ -57,13 +60,20 @@ func (t *Tally) Add(o Tally) {
 func (t *Tally) Verdict(position uint64) []string { return t.verdict(position, t.doubts()) }
 
 func (t *Tally) verdict(position uint64, doubts []string) []string {
-	says := sentences{fmt.Sprintf("%d of the %d events that are filed under these hours up to record %d match, and no match is left out. "+
-		"Each batch has the hash that the log names, and holds only events of its hour.", t.Matches, t.Events, position)}
-	says.count("ERASED batches of these hours, which may have had matches: %d. The log records each erasure.", t.Erased)
-	says = append(says, doubts...)
-	return append(says, "NOT PROVEN: that every event was sent, that its content and its time are true, that it was filed under its hour on arrival, "+
-		"or that no event of these hours arrives later.")
+	checked := "Each batch has the hash that the log names, and holds only events of its hour."
+	if t.Undated > 0 {
+		checked = "Each batch has the hash that the log names. The search has no dates, so it has checked the hour only of events that may match."
+	}
+	says := sentences{fmt.Sprintf("%d of the %d events that are filed under these hours up to record %d match, and no match is left out. %s", t.Matches, t.Events, position, checked)}
+	says.count(erasedBatches, t.Erased)
+	return append(append(says, doubts...), notProven)
 }
+
+const (
+	erasedBatches = "ERASED batches of these hours, which may have had matches: %d. The log records each erasure."
+	notProven     = "NOT PROVEN: that every event was sent, that its content and its time are true, that it was filed under its hour on arrival, " +
+		"or that no event of these hours arrives later."
+)
 
 func (t *Tally) doubts() (says sentences) {
 	says.count("Events without a time of their own, which count at the time of their arrival: %d.", t.Untimed)
@@ -78,6 +88,15 @@ func (t *Tally) doubts() (says sentences) {
 // t is all that the search has scanned. elsewhere is nil if the vault gave no count.
 func (s *Search) Verdict(t *Tally, position uint64, elsewhere *Elsewhere) []string {
 	return t.verdict(position, s.Doubts(t, elsewhere))
+}
+
+// VerdictOfNewest is [Search.Verdict] for a search by descending time that has stopped after so many matches.
+func (s *Search) VerdictOfNewest(t *Tally, matches, position uint64) []string {
+	says := sentences{fmt.Sprintf("These are the newest %d matches up to record %d, by the hours under which events are filed, and no newer match is left out. "+
+		"Each batch has the hash that the log names.", matches, position)}
+	says.count(erasedBatches, t.Erased)
+	says = append(says, s.Doubts(t, &Elsewhere{})...)
+	return append(says, "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.", notProven)
 }
 
 // Doubts returns the sentences of [Search.Verdict] that say why an event may be wrongly in the result, or missing from it.

@@ -29,8 +29,8 @@ type attacher struct {
 // attach returns those ops, and adds their records to the package.
 func (w *writer) attach() (named layout.Named, err error) {
 	named = layout.Named{}
-	if w.report.Selection.OwnDates && !w.options.allowsVersion4() {
-		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, layout.ErrOwnDates)
+	if err := layout.NeedsVersion4(w.report.Selection); err != nil && !w.options.allowsVersion4() {
+		return nil, fmt.Errorf("%w: %w", graven.ErrInvalid, err)
 	}
 	if !w.attaches() {
 		return named, nil

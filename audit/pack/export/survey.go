@@ -73,7 +73,7 @@ func (w *writer) survey() (err error) {
 		return err
 	}
 	switch {
-	case s.misspelled, w.report.Selection.OwnDates:
+	case s.misspelled, layout.NeedsVersion4(w.report.Selection) != nil:
 		w.report.Version = 4
 	case s.moved:
 		w.report.Version = 3

@@ -227,8 +227,8 @@ func (c *checker) readBasis() error {
 	if err == nil {
 		c.plan, err = layout.NewPlan(c.report.Version, c.report.Selection, basis)
 	}
-	if err == nil && c.report.Selection.OwnDates && c.report.Version < 4 {
-		err = layout.ErrOwnDates
+	if err == nil && c.report.Version < 4 {
+		err = layout.NeedsVersion4(c.report.Selection)
 	}
 	if err != nil {
 		return wrong(layout.BasisFile, "%v", err)

@@ -54,7 +54,7 @@ func (p *Plan) Search(ctx context.Context, e *Entry, value []byte, matches io.Wr
 
 // addSearch selects the batches of a search's hours, with the locks and holds on their versions.
 func (p *Plan) addSearch(q *events.Query) (err error) {
-	if p.search, err = events.NewSearch(*q); err != nil {
+	if p.search, err = events.NewVerbatimSearch(*q); err != nil {
 		return err
 	}
 	from, to := q.Keys()

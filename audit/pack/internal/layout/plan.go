@@ -103,8 +103,16 @@ type Plan struct {
 // ErrVersion1 means that version 1 of the format cannot express a selection.
 var ErrVersion1 = errors.New("dates, a data subject, events and holds on tables require version 2 of the format")
 
-// ErrOwnDates is the same for a selection by own dates.
-var ErrOwnDates = errors.New("selecting by own dates requires version 4 of the format")
+// NeedsVersion4 returns why earlier versions of the format cannot express a selection, or nil if they can.
+func NeedsVersion4(s pack.Selection) error {
+	switch {
+	case s.OwnDates:
+		return errors.New("selecting by own dates requires version 4 of the format")
+	case s.Events != nil && s.Events.Extended():
+		return errors.New("a search with alternatives or aliases requires version 4 of the format")
+	}
+	return nil
+}
 
 var wholeVault = retention.Scope{Kind: retention.OfPrefix}
 

@@ -87,6 +87,9 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 			"The position belongs to another vault, or this copy lacks records.")
 	}
 	from, err := f.source(ctx, w)
+	if err == nil && !f.started {
+		err = f.respell(ctx, w, from, false)
+	}
 	if err != nil {
 		return err
 	}

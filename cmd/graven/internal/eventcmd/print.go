@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"iter"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/eventlog/eventsearch"
 	"graven/record"
+	"graven/record/events"
 )
 
 // errEnough ends a search that has reached its limit.
@@ -30,6 +30,10 @@ type shape struct {
 	limit           uint64
 }
 
+func (s *shape) namedFields() []string {
+	return slices.DeleteFunc(append([]string{s.countBy, s.unique}, s.fields...), func(field string) bool { return field == "" })
+}
+
 // printer prints the matches of a search.
 type printer struct {
 	shape
@@ -37,9 +41,9 @@ type printer struct {
 	listing *cli.Listing
 
 	matches, repeats uint64
-	counts           map[string]*valueCount
-	without          uint64 // matches that lack the field of countBy
+	counts           *eventsearch.Counts // see counter
 	seen             map[[16]byte]bool
+	names            events.Query // has the aliases of the shape's fields
 
 	named bool     // the shape names a field
 	unmet []string // its fields that no match has had
@@ -56,13 +60,38 @@ func newPrinter(a *cli.App, s shape) *printer {
 	case len(s.fields) > 0:
 		columns = s.fields
 	}
-	p := &printer{shape: s, app: a, listing: a.Listing(columns...), counts: map[string]*valueCount{}, seen: map[[16]byte]bool{}}
+	p := &printer{shape: s, app: a, listing: a.Listing(columns...), seen: map[[16]byte]bool{}}
 	if s.countBy != "" {
 		p.listing.Titled("COUNT", s.countBy)
 	}
-	p.unmet = slices.DeleteFunc(append([]string{s.countBy, s.unique}, s.fields...), func(field string) bool { return field == "" })
+	p.unmet = s.namedFields()
 	p.named = len(p.unmet) > 0
 	return p
+}
+
+// spelling returns the name under which a match has a field of the shape.
+func (p *printer) spelling(m *eventsearch.Match, field string) string {
+	if other := p.names.Alias(field); other != "" && !m.Has(field) {
+		return other
+	}
+	return field
+}
+
+// counter returns the counts of --count and --count-by. The aliases must be known by then.
+func (p *printer) counter() *eventsearch.Counts {
+	if p.counts == nil {
+		p.counts = eventsearch.NewCounts(&p.names, p.countBy)
+	}
+	return p.counts
+}
+
+// counted takes the place of print for the matches that were added to the counter directly.
+func (p *printer) counted() {
+	c := p.counter()
+	p.matches, p.text = c.Matches, c.Text
+	if c.Without < c.Matches {
+		p.unmet = nil
+	}
 }
 
 // watchFields remembers what the fields of the shape cannot show of a match.
@@ -70,7 +99,7 @@ func (p *printer) watchFields(m *eventsearch.Match) {
 	if p.named && !m.IsJSON() {
 		p.text++
 	}
-	p.unmet = slices.DeleteFunc(p.unmet, func(field string) bool { return m.JSON(field) != nil })
+	p.unmet = slices.DeleteFunc(p.unmet, func(field string) bool { return m.Has(p.spelling(m, field)) })
 }
 
 // sayUnseen names what the fields of the shape could not show.
@@ -88,11 +117,12 @@ func (p *printer) sayUnseen() {
 
 // isRepeat reports whether an earlier match had the same value in the field of --unique.
 func (p *printer) isRepeat(m *eventsearch.Match) bool {
-	if id := string(m.JSON(p.unique)); id == "" || id == "null" || id == `""` {
+	field := p.spelling(m, p.unique)
+	if id := string(m.JSON(field)); id == "" || id == "null" || id == `""` {
 		return false
 	}
 	hash, length := sha256.New(), make([]byte, 0, binary.MaxVarintLen64)
-	for value := range m.ValuesSeq(p.unique) {
+	for value := range m.ValuesSeq(field) {
 		hash.Write(binary.AppendUvarint(length, uint64(len(value))))
 		hash.Write(value)
 	}
@@ -111,7 +141,7 @@ func (p *printer) print(m *eventsearch.Match) (err error) {
 	switch p.matches++; {
 	case p.count:
 	case p.countBy != "":
-		p.tally(m.ValuesSeq(p.countBy))
+		p.counter().Add(&m.Event)
 	case len(p.fields) > 0:
 		err = p.printFields(m)
 	case p.app.CSV():
@@ -125,27 +155,6 @@ func (p *printer) print(m *eventsearch.Match) (err error) {
 		return errEnough
 	}
 	return err
-}
-
-// valueCount counts the matches with a value. last is the number of the latest, which counts once however often it has the value.
-type valueCount struct{ matches, last uint64 }
-
-func (p *printer) tally(values iter.Seq[[]byte]) {
-	none := true
-	for value := range values {
-		none = false
-		c := p.counts[string(value)]
-		if c == nil {
-			c = &valueCount{}
-			p.counts[string(value)] = c
-		}
-		if c.last != p.matches {
-			c.matches, c.last = c.matches+1, p.matches
-		}
-	}
-	if none {
-		p.without++
-	}
 }
 
 func joinValues(values iter.Seq[[]byte]) string {
@@ -178,13 +187,13 @@ func (p *printer) printFields(m *eventsearch.Match) error {
 	if p.app.CSV() {
 		cells := make([]any, len(p.fields))
 		for i, field := range p.fields {
-			cells[i] = joinValues(m.ValuesSeq(field))
+			cells[i] = joinValues(m.ValuesSeq(p.spelling(m, field)))
 		}
 		return p.listing.Row(cells...)
 	}
 	var members [][]byte
 	for _, field := range p.fields {
-		if value := m.JSON(field); value != nil {
+		if value := m.JSON(p.spelling(m, field)); value != nil {
 			members = append(members, slices.Concat(appendString(nil, []byte(field)), []byte(":"), value))
 		}
 	}
@@ -204,15 +213,13 @@ func (p *printer) end() error {
 	if p.count {
 		return p.listing.Print(map[string]uint64{"count": p.matches}, func(w io.Writer) { fmt.Fprintln(w, p.matches) }, p.matches)
 	}
-	for _, value := range slices.SortedFunc(maps.Keys(p.counts), func(a, b string) int {
-		return cmp.Or(cmp.Compare(p.counts[b].matches, p.counts[a].matches), cmp.Compare(a, b))
-	}) {
-		if err := row(p.counts[value].matches, &value); err != nil {
+	for value, n := range p.counter().Largest() {
+		if err := row(n, &value); err != nil {
 			return err
 		}
 	}
-	if p.without > 0 {
-		return p.listing.End(row(p.without, nil))
+	if without := p.counter().Without; without > 0 {
+		return p.listing.End(row(without, nil))
 	}
 	return p.listing.End(nil)
 }

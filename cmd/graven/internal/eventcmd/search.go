@@ -24,28 +24,33 @@ type searchFlags struct {
 	events.Query
 	since, until, prove string
 	follow, unsigned    bool
+	newest              bool
 	after               uint64
+	terms               terms
 	shape
 }
 
 func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 	var o searchFlags
 	cmd := &cobra.Command{
-		Use:   "search STREAM [--since T] [--until T] [--where FIELD=VALUE]... [--text TEXT]... [--prove DIR]",
+		Use:   "search STREAM [--since T] [--until T] [--where FIELD=VALUE]... [--text TEXT]... [--newest] [--prove DIR]",
 		Short: "Search a stream by time, fields and text",
 		Long: "Print the matching events as they were stored, by hour and then by batch. The command verifies the list of\n" +
 			"the batches of those hours, hashes each batch and filters it itself, also with --server. So no match can be\n" +
 			"left out. The verdict goes to standard error, and names what the search could not see: events whose time is\n" +
 			"missing or guessed, lines that are not JSON, and fields that no event has.\n\n" +
-			"All conditions must hold. A dot in FIELD leads into an object, or is part of a name, and an array matches if\n" +
-			"one of its elements does. VALUE is compared with a string, or with a number, true, false or null as it is\n" +
-			"written. FIELD!=VALUE also selects events without the field. Case counts.\n\n" +
+			"All conditions must hold, and --or adds an alternative to the one before it. A dot in FIELD leads into an\n" +
+			"object, or is part of a name, and an array matches if one of its elements does. VALUE is compared with a\n" +
+			"string, or with a number, true, false or null as it is written. FIELD!=VALUE also selects events without the\n" +
+			"field. Case counts.\n\n" +
+			"--newest prints by descending time. With --limit it reads only the last hours.\n\n" +
 			"--follow waits while the server restarts. To feed another system, begin with --after 0. A line on standard\n" +
 			"error, \"position: record=R events=N\", says that the first N printed events are all matches up to record R.\n" +
 			"--after R resumes there.\n\n" +
 			"--prove writes a folder that graven verify and a browser check offline. It contains ALL events of those\n" +
 			"hours in clear text. With --server it requires the role audit.",
 		Example: "  graven events search app --since 2h --where user.id=u-17 --text denied\n" +
+			"  graven events search app --where user=ann --or user=bob --newest --limit 20\n" +
 			"  graven events search app --since 2027-03-01 --until 2027-03-31 --count-by action\n" +
 			"  graven events search app --since 2027-03-01 --fields user,action -o csv\n" +
 			"  graven events search app --since 2027-03-01 --until 2027-03-31 --where user=u-17 --prove march/",
@@ -57,24 +62,24 @@ func searchCommand(a *cli.App, prove Prover) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape)}
+			r := &searcher{app: a, search: search, out: newPrinter(a, o.shape), newest: o.newest}
 			if resumes := cmd.Flags().Changed("after"); resumes || o.follow {
 				f := &feed{searcher: r, follows: o.follow, resumes: resumes}
 				return f.run(cmd.Context(), o.after)
 			}
+			if o.prove == "" {
+				return r.once(cmd.Context(), nil)
+			}
 			return r.once(cmd.Context(), func(position uint64) error {
-				if o.prove == "" {
-					return nil
-				}
-				return prove(cmd.Context(), a, o.prove, pack.Selection{Events: &search.Query}, position, o.unsigned)
+				return prove(cmd.Context(), a, o.prove, pack.Selection{Events: &r.search.Query}, position, o.unsigned)
 			})
 		},
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.since, "since", "", "only events from this point on: a time, a date (its start in UTC) or an age (2h)")
 	f.StringVar(&o.until, "until", "", "only events up to this point: a time, a date (its end in UTC) or an age (2h)")
-	f.StringArrayVar(&o.Where, "where", nil, "only events with FIELD=VALUE, or with FIELD!=VALUE; repeatable")
-	f.StringArrayVar(&o.Text, "text", nil, "only events that contain this text; repeatable")
+	o.terms.define(f)
+	f.BoolVar(&o.newest, "newest", false, "print the newest events first")
 	f.BoolVar(&o.follow, "follow", false, "then print matching events as they arrive")
 	f.Uint64Var(&o.after, "after", 0, "only events that were stored after this record, in the order of their records")
 	f.BoolVar(&o.count, "count", false, "print the number of matches")
@@ -103,6 +108,10 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 		{"fields", "count"},
 		{"fields", "count-by"},
 		{"unique", "prove"},
+		{"newest", "follow"},
+		{"newest", "after"},
+		{"newest", "count"},
+		{"newest", "count-by"},
 	} {
 		if cmd.Flags().Changed(pair[0]) && cmd.Flags().Changed(pair[1]) {
 			return nil, cli.Usage("--%s cannot be used with --%s", pair[0], pair[1])
@@ -123,6 +132,7 @@ func (o *searchFlags) check(a *cli.App, cmd *cobra.Command) (*events.Search, err
 			o.Before = time.Time{}
 		}
 	}
+	o.terms.addTo(&o.Query)
 	search, err := events.NewSearch(o.Query)
 	if err != nil {
 		return nil, cli.Usage("%w", err)
@@ -135,6 +145,7 @@ type searcher struct {
 	app    *cli.App
 	search *events.Search
 	out    *printer
+	newest bool
 }
 
 const listAdvice = "Run graven events list to see the streams."
@@ -161,38 +172,58 @@ func (r *searcher) sayOtherHours(all, searched uint64) {
 	}
 }
 
-// once searches the newest position. prove is called with that position before anything is printed.
+// once searches the newest position. Unless prove is nil, it is called with that position before anything is printed.
 func (r *searcher) once(ctx context.Context, prove func(position uint64) error) error {
-	return target.WithLedger(ctx, r.app, true, func(v target.Ledger) error {
+	return eventlog.Classify(target.WithLedger(ctx, r.app, true, func(v target.Ledger) error {
 		w := v.View()
 		from, err := target.EventSource(w)
 		if err != nil {
 			return err
 		}
 		batches, err := r.requireEvents(ctx, from)
-		if err != nil {
-			return err
+		if err == nil {
+			err = r.respell(ctx, w, from, prove != nil)
 		}
-		if err := prove(w.Seq()); err != nil {
+		if err == nil && prove != nil {
+			err = prove(w.Seq())
+		}
+		if err != nil {
 			return err
 		}
 		var tally events.Tally
 		err = r.app.Buffered(func() (err error) {
-			if tally, err = eventsearch.Search(ctx, from, r.search, r.out.print); err == nil || errors.Is(err, errEnough) {
+			if tally, err = r.printMatches(ctx, from); err == nil || errors.Is(err, errEnough) {
 				err = errors.Join(r.out.end(), err)
 			}
 			return err
 		})
-		if errors.Is(err, errEnough) {
+		switch {
+		case errors.Is(err, errEnough) && r.newest:
+			r.say(r.search.VerdictOfNewest(&tally, r.out.matches, w.Seq()), &tally)
+		case errors.Is(err, errEnough):
 			r.app.Talk("note: stopped at the limit. These events are verified, but more may match.")
-			return nil
-		}
-		if err == nil {
+		case err != nil:
+			return err
+		default:
 			r.verdict(ctx, w, &tally)
 			r.sayOtherHours(batches, tally.Batches+tally.Erased)
 		}
-		return eventlog.Classify(err)
-	})
+		return nil
+	}))
+}
+
+func (r *searcher) printMatches(ctx context.Context, from eventsearch.Source) (events.Tally, error) {
+	switch out := r.out; {
+	case r.newest && out.unique == "":
+		return eventsearch.Newest(ctx, from, r.search, out.limit, out.print)
+	case r.newest: // repeats do not count for the limit
+		return eventsearch.Newest(ctx, from, r.search, 0, out.print)
+	case out.unique == "" && (out.count || out.countBy != ""):
+		tally, err := eventsearch.Count(ctx, from, r.search, out.counter())
+		out.counted()
+		return tally, err
+	}
+	return eventsearch.Search(ctx, from, r.search, r.out.print)
 }
 
 func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) {
@@ -200,7 +231,12 @@ func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) 
 	if err != nil { // the result is verified all the same
 		r.app.Talk("warning: the events of other hours could not be counted: %s", cli.OneLine(err.Error()))
 	}
-	for i, text := range r.search.Verdict(t, w.Seq(), elsewhere) {
+	r.say(r.search.Verdict(t, w.Seq(), elsewhere), t)
+}
+
+// say prints a verdict, and what may explain an unexpected result.
+func (r *searcher) say(verdict []string, t *events.Tally) {
+	for i, text := range verdict {
 		if i == 0 {
 			text = "verified: " + text
 		}
@@ -209,7 +245,7 @@ func (r *searcher) verdict(ctx context.Context, w target.View, t *events.Tally) 
 	const syntax = "--where takes one FIELD=VALUE or FIELD!=VALUE, without spaces, wildcards or other operators"
 	if unknown := r.search.UnknownFields(); t.Events > 0 && len(unknown) > 0 {
 		r.app.Talk("note: no event of these hours has the field %q; %s", unknown[0], syntax)
-	} else if t.Matches == 0 && slices.ContainsFunc(r.search.Where, func(c string) bool { return strings.Count(c, "=") > 1 || strings.Contains(c, "*") }) {
+	} else if t.Matches == 0 && slices.ContainsFunc(slices.Concat(r.search.Where, slices.Concat(r.search.Any...)), func(c string) bool { return strings.Count(c, "=") > 1 || strings.Contains(c, "*") }) {
 		r.app.Talk("note: %s", syntax)
 	}
 	r.out.sayUnseen()

@@ -43,7 +43,7 @@ func SearchAfter(ctx context.Context, from Source, s *events.Search, span Span, 
 				last = p.Seq
 			}
 		}
-	}, found)
+	}, matchesFor(s, found))
 	return tally, next, err
 }
 

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"runtime"
 
+	"github.com/klauspost/compress/gzip"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
@@ -19,11 +20,20 @@ import (
 const (
 	// A job takes batches until it has so many, or so many bytes. One answer of a server has room for them.
 	jobBatches, jobBytes = 256, 1 << 20
-	// A search reads so many jobs, and so many bytes, ahead of the one whose matches it delivers.
-	aheadJobs, aheadBytes = 8, 2 * events.MaxBatch
-	// A job keeps so many matches. A match takes far more memory than the shortest event.
-	jobMatches = 16 << 10
+	// A search reads at least so many jobs, and at most so many bytes, ahead of the one whose result it delivers.
+	aheadJobs, aheadBytes = 8, 4 * events.MaxBatch
 )
+
+// lister yields the batches of a search in the order of their results.
+type lister func(context.Context) iter.Seq2[*proof.Present, error]
+
+// result is what a job makes of its batches.
+type result interface {
+	// take scans a batch. It runs concurrently with other jobs.
+	take(ctx context.Context, by *events.Scanner, p *proof.Present, value []byte, t *events.Tally) error
+	// deliver runs after the last batch, and after that of each earlier job.
+	deliver(ctx context.Context) error
+}
 
 // job is some neighbouring batches on their way through a search. Its results may be read once done is closed.
 type job struct {
@@ -32,15 +42,8 @@ type job struct {
 	most    uint64 // the greatest size that their lines can have
 	done    chan struct{}
 	tally   events.Tally
-	matches []Match
-	crowded []crowdedBatch // their matches follow those in matches
+	result  result
 	err     error
-}
-
-// crowdedBatch is a checked batch whose matches its job had no room for. They are found again when they are delivered.
-type crowdedBatch struct {
-	*proof.Present
-	value []byte
 }
 
 func (j *job) weight() int64 { return int64(min(j.most, aheadBytes)) }
@@ -54,7 +57,7 @@ func (j *job) add(p *proof.Present) {
 	j.batches, j.size, j.most = append(j.batches, p), j.size+size, j.most+most
 }
 
-func (j *job) run(ctx context.Context, from Source, s *events.Search) error {
+func (j *job) run(ctx context.Context, from Source, by *events.Scanner) error {
 	for _, p := range j.batches {
 		if p.Size > events.MaxBatch+encryption.Overhead {
 			return fmt.Errorf("key %q: %w: a batch cannot have %d bytes", p.Key, events.ErrMisfiled, p.Size)
@@ -73,7 +76,7 @@ func (j *job) run(ctx context.Context, from Source, s *events.Search) error {
 		case err != nil:
 			return fmt.Errorf("key %q: %w", p.Key, err)
 		}
-		if err := j.filter(ctx, s, p, value); err != nil {
+		if err := j.result.take(ctx, by, p, value, &j.tally); err != nil {
 			return err
 		}
 	}
@@ -83,39 +86,7 @@ func (j *job) run(ctx context.Context, from Source, s *events.Search) error {
 	return nil
 }
 
-func (j *job) filter(ctx context.Context, s *events.Search, p *proof.Present, value []byte) error {
-	before, crowded := len(j.matches), len(j.crowded) > 0
-	err := s.ScanContext(ctx, p.Key, p.Type, value, &j.tally, func(e *events.Event) error {
-		crowded = crowded || len(j.matches) == jobMatches
-		if !crowded {
-			j.matches = append(j.matches, Match{e.Clone(), p.Seq})
-		}
-		return nil
-	})
-	if crowded {
-		j.matches, j.crowded = j.matches[:before], append(j.crowded, crowdedBatch{p, value})
-	}
-	return err
-}
-
-func (j *job) deliver(ctx context.Context, s *events.Search, found func(*Match) error) error {
-	var m Match // a copy, so that the job does not keep what found makes the event remember
-	for _, m = range j.matches {
-		if err := found(&m); err != nil {
-			return err
-		}
-	}
-	for _, b := range j.crowded {
-		err := s.ScanContext(ctx, b.Key, b.Type, b.value, &events.Tally{}, func(e *events.Event) error {
-			m = Match{*e, b.Seq}
-			return found(&m)
-		})
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
+func newScanner(s *events.Search) *events.Scanner { return s.NewScanner(new(gzip.Reader)) }
 
 // jobsOf gathers batches into jobs.
 func jobsOf(list iter.Seq2[*proof.Present, error]) iter.Seq2[*job, error] {
@@ -141,17 +112,20 @@ func jobsOf(list iter.Seq2[*proof.Present, error]) iter.Seq2[*job, error] {
 	}
 }
 
-// scan reads and filters batches concurrently, and delivers their matches in order.
-func scan(ctx context.Context, from Source, s *events.Search, list func(context.Context) iter.Seq2[*proof.Present, error], found func(*Match) error) (total events.Tally, err error) {
+// scan reads and filters batches concurrently, and delivers their results in order.
+func scan(ctx context.Context, from Source, s *events.Search, list lister, newResult func() result) (total events.Tally, err error) {
 	group, ctx := errgroup.WithContext(ctx)
-	ordered, work := make(chan *job, aheadJobs), make(chan *job, aheadJobs+2)
+	workers := runtime.GOMAXPROCS(0) + 1 // one may be waiting for a disk or a server
+	ahead := max(aheadJobs, 2*workers)
+	ordered, work := make(chan *job, ahead), make(chan *job, ahead+2)
 	memory := semaphore.NewWeighted(aheadBytes)
 	group.Go(func() error {
 		defer close(ordered)
 		defer close(work)
 		for j, err := range jobsOf(list(ctx)) {
 			if err == nil {
-				j.done, err = make(chan struct{}), memory.Acquire(ctx, j.weight())
+				j.done, j.result = make(chan struct{}), newResult()
+				err = memory.Acquire(ctx, j.weight())
 			}
 			if err != nil {
 				return err
@@ -165,10 +139,11 @@ func scan(ctx context.Context, from Source, s *events.Search, list func(context.
 		}
 		return nil
 	})
-	for range min(runtime.GOMAXPROCS(0)+1, aheadJobs) {
+	for range workers {
 		group.Go(func() error {
+			by := newScanner(s)
 			for j := range work {
-				j.err = j.run(ctx, from, s)
+				j.err = j.run(ctx, from, by)
 				close(j.done)
 			}
 			return nil
@@ -180,7 +155,7 @@ func scan(ctx context.Context, from Source, s *events.Search, list func(context.
 				return j.err
 			}
 			total.Add(j.tally)
-			if err := j.deliver(ctx, s, found); err != nil {
+			if err := j.result.deliver(ctx); err != nil {
 				return err
 			}
 			memory.Release(j.weight())

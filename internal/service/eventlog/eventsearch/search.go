@@ -1,6 +1,7 @@
 package eventsearch
 
 import (
+	"bytes"
 	"context"
 	"iter"
 
@@ -20,7 +21,23 @@ type Source interface {
 // Match is an event that a search has found. It is valid only during the call that delivers it.
 type Match struct {
 	events.Event
-	Seq uint64 // the record that wrote its batch
+	Seq    uint64 // the record that wrote its batch
+	Key    []byte // of its batch
+	Number int    // of its line in the batch, from 1
+
+	batch *proof.Present
+}
+
+func newMatch(e *events.Event, p *proof.Present, number int) Match {
+	return Match{Event: *e, Seq: p.Seq, Key: p.Key, Number: number, batch: p}
+}
+
+// clone returns a match that shares no memory with its batch's value.
+func (m *Match) clone() Match {
+	c := *m
+	c.Event = m.Clone()
+	c.Line = bytes.Clone(m.Line)
+	return c
 }
 
 const pageKeys = 1000
@@ -71,7 +88,11 @@ func batches(ctx context.Context, from Source, s record.RangeSubject) iter.Seq2[
 // Search calls found with every match of the query's hours, by hour and then by arrival. It returns what it has read, also
 // after an error. A stream that breaks the rules gives an error that matches [events.ErrMisfiled].
 func Search(ctx context.Context, from Source, s *events.Search, found func(*Match) error) (events.Tally, error) {
-	subject := rangeOf(&s.Query)
-	subject.Limit = pageKeys
-	return scan(ctx, from, s, func(ctx context.Context) iter.Seq2[*proof.Present, error] { return batches(ctx, from, subject) }, found)
+	return scan(ctx, from, s, allBatches(from, s), matchesFor(s, found))
+}
+
+func allBatches(from Source, s *events.Search) lister {
+	keys := rangeOf(&s.Query)
+	keys.Limit = pageKeys
+	return func(ctx context.Context) iter.Seq2[*proof.Present, error] { return batches(ctx, from, keys) }
 }

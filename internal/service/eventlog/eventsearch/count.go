@@ -1,0 +1,111 @@
+package eventsearch
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"slices"
+	"strings"
+
+	"graven/proof"
+	"graven/record/events"
+)
+
+// Counts says how many matches have each value of a field. A match counts once for a value, however often it has that.
+type Counts struct {
+	Matches uint64
+	Without uint64 // matches that lack the field
+	Text    uint64 // those among them that are not JSON objects
+
+	field, alias string
+	values       map[string]*valueCount
+}
+
+// valueCount counts the matches with a value.
+type valueCount struct {
+	matches uint64
+	last    uint64 // the number of the latest
+}
+
+// NewCounts returns empty counts for a field, which may have an alias in the query. Without a field they count only the matches.
+func NewCounts(q *events.Query, field string) *Counts {
+	return &Counts{values: map[string]*valueCount{}, field: field, alias: q.Alias(field)}
+}
+
+// Add counts a match.
+func (c *Counts) Add(e *events.Event) {
+	c.Matches++
+	if c.field == "" || c.addValues(e, c.field) || c.alias != "" && c.addValues(e, c.alias) {
+		return
+	}
+	c.Without++
+	if !e.IsJSON() {
+		c.Text++
+	}
+}
+
+func (c *Counts) addValues(e *events.Event, field string) (has bool) {
+	for value := range e.ValuesSeq(field) {
+		has = true
+		count := c.values[string(value)]
+		if count == nil {
+			count = &valueCount{}
+			c.values[string(value)] = count
+		}
+		if count.last != c.Matches {
+			count.matches, count.last = count.matches+1, c.Matches
+		}
+	}
+	return has
+}
+
+// Largest yields the values with their counts, by descending count and then by value.
+func (c *Counts) Largest() iter.Seq2[string, uint64] {
+	type row struct {
+		value   string
+		matches uint64
+	}
+	return func(yield func(string, uint64) bool) {
+		rows := make([]row, 0, len(c.values))
+		for value, count := range c.values {
+			rows = append(rows, row{value, count.matches})
+		}
+		slices.SortFunc(rows, func(a, b row) int {
+			return cmp.Or(cmp.Compare(b.matches, a.matches), strings.Compare(a.value, b.value))
+		})
+		for _, r := range rows {
+			if !yield(r.value, r.matches) {
+				return
+			}
+		}
+	}
+}
+
+// Count is [Search] with [Counts.Add] for each match. It counts on all cores, and keeps no event.
+func Count(ctx context.Context, from Source, s *events.Search, total *Counts) (events.Tally, error) {
+	return scan(ctx, from, s, allBatches(from, s), func() result { return &countPart{NewCounts(&s.Query, total.field), total} })
+}
+
+// countPart is the [result] of [Count].
+type countPart struct{ own, total *Counts }
+
+func (c *countPart) take(ctx context.Context, by *events.Scanner, p *proof.Present, value []byte, t *events.Tally) error {
+	return by.Scan(ctx, p.Key, p.Type, value, t, func(_ int, e *events.Event) error {
+		c.own.Add(e)
+		return nil
+	})
+}
+
+func (c *countPart) deliver(context.Context) error {
+	c.total.Matches += c.own.Matches
+	c.total.Without += c.own.Without
+	c.total.Text += c.own.Text
+	for value, count := range c.own.values {
+		if sum := c.total.values[value]; sum != nil {
+			sum.matches += count.matches
+		} else {
+			c.total.values[value] = count
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+package events
+
+import (
+	"bytes"
+	"context"
+	"errors"
+)
+
+// Scanner finds the same events as [Search.Scan], in less time. It is for one goroutine.
+//
+// A search with dates relies on the hour of every line, and so checks each. A search without dates reads all batches anyway. For
+// such a search, a scanner parses and dates only the lines that have the bytes of the query's terms. It counts the others as
+// [Tally.Undated], and takes the numbers of guessed times from the batch's key.
+type Scanner struct {
+	search   *Search
+	unpacker unpacker
+	scratch  []byte
+	event    Event
+}
+
+// NewScanner returns a scanner that decompresses with r, which it keeps.
+func (s *Search) NewScanner(r GzipReader) *Scanner {
+	return &Scanner{search: s, unpacker: unpacker{reader: r}}
+}
+
+// Scan is like [Search.ScanContext]. match also gets the number of the line in its batch, from 1. It must keep neither the event
+// nor its line.
+func (c *Scanner) Scan(ctx context.Context, key []byte, mediaType string, value []byte, t *Tally, match func(number int, e *Event) error) error {
+	b, err := ParseBatch(key, mediaType)
+	if err != nil {
+		return err
+	}
+	t.Batches++
+	lines, err := c.unpacker.lines(&b, value)
+	if err != nil {
+		return withKey(key, err)
+	}
+	s := c.search
+	if s.Dated() || len(s.sieve.groups) == 0 || !b.Counted {
+		return withKey(key, s.scanLines(ctx, &b, lines, t, match))
+	}
+	skimmed, err := c.skim(ctx, &b, lines, match)
+	if !errors.Is(err, errNeedsLead) {
+		t.Add(skimmed)
+		return withKey(key, err)
+	}
+	return withKey(key, s.scanLines(ctx, &b, lines, t, func(number int, e *Event) error {
+		if uint64(number) <= skimmed.Events { // it was delivered
+			return nil
+		}
+		return match(number, e)
+	}))
+}
+
+// errNeedsLead means that a batch with a possible match has text. The time of a text can depend on any line before it.
+var errNeedsLead = errors.New("the batch needs the plain scan")
+
+// skim delivers the matches among the lines that pass the sieve. After an error, the tally is that of the earlier lines.
+func (c *Scanner) skim(ctx context.Context, b *Batch, lines []byte, match func(int, *Event) error) (t Tally, _ error) {
+	s, e := c.search, &c.event
+	t.Untimed, t.Unsure, t.Zoneless = b.Guesses.Untimed, b.Guesses.Unsure, b.Guesses.Zoneless
+	mayMatch := s.sieve.passes(lines, &c.scratch)
+	for line := range bytes.Lines(lines) {
+		line = line[:len(line)-1]
+		isText := !hasBraces(line)
+		switch {
+		case len(line) == 0, isText && mayMatch:
+			return t, errNeedsLead
+		case mayMatch && s.sieve.passes(line, &c.scratch):
+			if err := c.examine(ctx, b, line, &t, match); err != nil {
+				return t, err
+			}
+		case isText && len(s.watched) > 0:
+			t.Text++
+			fallthrough
+		default:
+			t.Undated++
+		}
+		t.Events++
+	}
+	for _, f := range s.watched {
+		if !f.met.Load() {
+			c.lookFor(ctx, f, lines, e)
+		}
+	}
+	return t, ctx.Err()
+}
+
+// examine takes the line after those of the tally.
+func (c *Scanner) examine(ctx context.Context, b *Batch, line []byte, t *Tally, match func(int, *Event) error) error {
+	e, number := &c.event, int(t.Events)+1
+	b.Read(e, line, Lead{}) // the time of an object does not depend on other lines
+	if !e.IsJSON() {
+		return errNeedsLead
+	}
+	if err := b.checkFiled(number, e); err != nil {
+		return err
+	}
+	selected := c.search.matches(ctx, e)
+	if err := ctx.Err(); err != nil || !selected {
+		return err
+	}
+	t.Matches++
+	return match(number, e)
+}
+
+// lookFor notes whether some line has a field, so that the verdict names the same unknown fields as after a plain scan.
+func (c *Scanner) lookFor(ctx context.Context, f *watchedField, lines []byte, e *Event) {
+	named := sieveOf(f)
+	if !named.passes(lines, &c.scratch) {
+		return
+	}
+	for line := range bytes.Lines(lines) {
+		if f.met.Load() || ctx.Err() != nil {
+			return
+		}
+		if named.passes(line, &c.scratch) {
+			*e = Event{Line: line[:len(line)-1], members: e.members[:0]}
+			f.watch(e)
+		}
+	}
+}
+
+// hasBraces reports whether a line begins and ends like a JSON object with a member, or is the empty object.
+func hasBraces(line []byte) bool {
+	start := skipSpace(line, 0)
+	end := len(line) - 1
+	for end > start && isOneOf(line[end], " \t\r") {
+		end--
+	}
+	if end <= start || line[start] != '{' || line[end] != '}' {
+		return false
+	}
+	first := line[skipSpace(line, start+1)]
+	return first == '"' || first == '}'
+}
