@@ -20,7 +20,7 @@ func TestDocsRecipes(t *testing.T) {
 		least int // commands
 		then  func(t *testing.T, s *docsSession, page string)
 	}{
-		"audit-log.md":      {least: 19},
+		"audit-log.md":      {least: 20},
 		"build-evidence.md": {least: 22, then: docsRunCIJob},
 		"decisions.md":      {least: 25},
 		"documents.md":      {least: 21},
