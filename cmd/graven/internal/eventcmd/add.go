@@ -39,7 +39,8 @@ func addCommand(a *cli.App) *cobra.Command {
 			"Events from an open pipe are committed within a second. With --server, a pipe waits while the server is down.\n\n" +
 			"With --follow, keep reading FILE, also after it is renamed or truncated by a rotation. The position is saved\n" +
 			"with each transaction, so the same command resumes after a crash, and reads the rotated files that it has\n" +
-			"missed. Without --follow, a file that is added twice is stored twice.",
+			"missed. If FILE is a link to a file with a date in its path, those include the files of the dates between.\n" +
+			"Without --follow, a file that is added twice is stored twice.",
 		Example: "  graven events add app events.jsonl\n  journalctl -f --all -o json | graven events add system -\n" +
 			"  graven events add web /var/log/nginx/access.json --follow --server https://ledger.example.com",
 		Args: cli.Args(cobra.MinimumNArgs(1)),
@@ -70,7 +71,7 @@ func addCommand(a *cli.App) *cobra.Command {
 			s := &sink{app: a, patient: follow || pipes && target.Served(a), live: follow}
 			return s.with(ctx, name, func() (err error) {
 				if follow {
-					return followFile(ctx, s, logNames{files[0], rotatedDir}, cursor)
+					return followFile(ctx, s, logNames{path: files[0], rotatedDir: rotatedDir}, cursor)
 				}
 				for i := 0; err == nil && i < len(files); i++ {
 					if err = addFile(ctx, s, files[i], pipes); err != nil && files[i] != "-" {

@@ -32,6 +32,8 @@ type cursor struct {
 	Start int64  `json:"start,omitempty"`
 	// Since is when the log was last written before a rotation. An unknown rotated file that is older is not read.
 	Since time.Time `json:"since"`
+	// Target is where the log's name led, if it is a link. The files of earlier dates have been read.
+	Target string `json:"target,omitempty"`
 	// Seq is the record of the last committed transaction, and Record its hash if the store is local.
 	Seq    uint64 `json:"seq"`
 	Record string `json:"record,omitempty"`

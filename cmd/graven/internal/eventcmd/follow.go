@@ -3,6 +3,7 @@ package eventcmd
 // This file decides which files of a followed log are read, and in which order.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -44,8 +45,11 @@ func followFile(ctx context.Context, s *sink, names logNames, cursorName string)
 	defer c.close()
 	s.seq = c.Seq
 	f := &follower{sink: s, logNames: names, cursor: c, skipped: map[int64]bool{}}
+	f.target = cmp.Or(linkTarget(f.path), c.Target)
 	if c.Since.IsZero() {
 		err = f.begin(ctx)
+	} else {
+		err = f.warnOfUnseenDates()
 	}
 	for err == nil {
 		if err = f.round(ctx); err == nil || errors.Is(err, errMoved) {
@@ -70,6 +74,7 @@ func pause(ctx context.Context) error {
 // begin notes the rotated files that are older than the command, so that they are not added when they are compressed later.
 func (f *follower) begin(ctx context.Context) error {
 	c := f.cursor
+	c.Target = f.target
 	c.Since = time.Now().Add(-20 * time.Millisecond) // the clock of a file system may be a tick behind
 	files, err := f.rotated()
 	if err != nil {
@@ -97,6 +102,7 @@ func (f *follower) begin(ctx context.Context) error {
 // round reads what is new in the rotated files, and then the log itself until something is rotated again.
 func (f *follower) round(ctx context.Context) (err error) {
 	c := f.cursor
+	f.target = cmp.Or(linkTarget(f.path), f.target)
 	if f.listed, err = f.rotated(); err != nil {
 		return err
 	}
@@ -124,6 +130,9 @@ func (f *follower) round(ctx context.Context) (err error) {
 		}
 	}
 	f.reportLost(files)
+	if c.Target != f.target {
+		c.Target, f.unsaved = f.target, true
+	}
 	c.Files = c.Files[max(0, len(c.Files)-maxKnown):]
 	if files.live == nil {
 		return f.settle(ctx)
@@ -140,8 +149,10 @@ func (f *follower) openRotated() (logs []*logFile, err error) {
 			oldest = k.Modified
 		}
 	}
+	last := f.lastDate()
 	for _, r := range f.listed {
-		if r.info.ModTime().Before(oldest.Add(-timeRounding)) {
+		due := last != "" && r.date >= last
+		if !due && r.info.ModTime().Before(oldest.Add(-timeRounding)) {
 			continue
 		}
 		l, err := openLog(r.name)
@@ -151,7 +162,8 @@ func (f *follower) openRotated() (logs []*logFile, err error) {
 		if err != nil {
 			return logs, err
 		}
-		l.ambiguous, logs = r.ambiguous, append(logs, l)
+		l.ambiguous, l.missed = r.ambiguous, due && r.date > last
+		logs = append(logs, l)
 	}
 	if now, err := f.rotated(); err != nil || !slices.EqualFunc(now, f.listed, func(a, b rotated) bool { return a.name == b.name && os.SameFile(a.info, b.info) }) {
 		return logs, errMoved

@@ -182,7 +182,7 @@ func (f *follower) adoptShortCopy(l *logFile, files *fileSet) error {
 func (f *follower) isEarlier(l *logFile, files *fileSet) bool {
 	written := l.info.ModTime()
 	if l.known == nil {
-		return written.Before(f.cursor.Since)
+		return !l.missed && written.Before(f.cursor.Since)
 	}
 	if written.Nanosecond() == 0 {
 		written = written.Add(timeRounding)

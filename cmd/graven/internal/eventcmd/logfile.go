@@ -68,6 +68,7 @@ type logFile struct {
 	known      *knownFile          // nil if nothing of it was read before
 	resembles  *knownFile          // it has the edges of this one, but other bytes between them
 	ambiguous  bool                // see [rotated]
+	missed     bool                // its date is after that of the link's last target
 	packed     fingerprint         // of the compressed bytes
 	starts     map[int64]fileStart // by their sizes
 }

@@ -1,0 +1,82 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"graven/internal/testkit/tally"
+)
+
+// day writes the file of a day, and points the log's link at it.
+func (f *followedLog) day(name string) {
+	f.must(os.MkdirAll(filepath.Dir(f.path(name)), 0o700))
+	f.write(name, "")
+	f.must(os.Symlink(name, f.path("link")))
+	f.must(os.Rename(f.path("link"), f.path("app.log")))
+	f.log(logRows(name, 10, 5))
+}
+
+func newLinkedLog(t *testing.T) *followedLog {
+	if runtime.GOOS == "windows" {
+		t.Skip("links require a privilege")
+	}
+	return &followedLog{eventStore: newEventStore(t)}
+}
+
+func TestFollowerCatchesUpBehindALink(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	for _, pattern := range []string{"shop-2025-03-0#.log", "app-2025030#.log", "shop.log.2025-03-0#", "days/2025/03/0#/shop.log", "shop_2025_03_01T0#z.json", "access.174000000#"} {
+		t.Run(pattern, func(t *testing.T) {
+			t.Parallel()
+			f := newLinkedLog(t)
+			name := func(day string) string { return strings.Replace(pattern, "#", day, 1) }
+			f.day(name("1"))
+			f.must(os.Chtimes(f.path(name("1")), time.Time{}, time.Now().Add(-time.Hour)))
+			f.all = "" // the first run reads no older file
+			f.day(name("2"))
+			f.start()
+			f.Kill()
+
+			f.log(logRows("unread", 10, 1))
+			for _, day := range []string{"3", "4", "5"} {
+				f.day(name(day))
+			}
+			f.must(os.Chtimes(f.path(name("4")), time.Time{}, time.Now().Add(-time.Hour))) // the dates decide, not these times
+			for _, other := range []string{name("3") + ".bak", filepath.Join(filepath.Dir(name("3")), "other-"+filepath.Base(name("3")))} {
+				f.write(other, logRows(other, 10, 1))
+			}
+			f.start()
+			f.day(name("6")) // while it runs
+			f.await(f.Process, f.all)
+			f.Kill()
+			said := f.Logged()
+
+			f.log(logRows("last", 10, 1))
+			f.start()
+			if said += f.Logged(); regexp.MustCompile("MISSING|edited|twice").MatchString(said) {
+				t.Error(said)
+			}
+		})
+	}
+}
+
+func TestFollowerNamesWhatMayBeMissingBehindALink(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	f := newLinkedLog(t)
+	f.day("w1-2025-03-01.log")
+	f.start()
+	f.Kill()
+	f.write("w2-2025-03-02.log", logRows("another worker", 10, 1))
+	f.write("w1-2025-03-09.log", logRows("not yet linked", 10, 1))
+	f.day("w1-2025-03-03.log")
+	f.start()
+	awaitText(t, f.Process, f.Logged, "no file has the date 20250302")
+	awaitText(t, f.Process, f.Logged, "w2-2025-03-02.log, whose name differs")
+}
