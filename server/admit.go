@@ -150,6 +150,8 @@ type body struct {
 	owes     *desk // what the caller reads there must be recorded before he has it; nil: there is nothing
 	// streamed is all that a stream will show, if one event records it.
 	streamed *reads.Items
+	// feed is set if the answer may be recorded as part of a feed.
+	feed *feedAnswer
 
 	// checking guards what a check of the caller's grant changes: owes and the response header. A SQL statement
 	// makes such checks from several goroutines, all of which end before the response begins.

@@ -145,6 +145,17 @@ func (b *body) addReasons(e *reads.Event) {
 
 // record makes a read durable, or lets its record follow where the policy allows that: then there is no receipt.
 func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *reads.Items) (*graven.Receipt, error) {
+	write := (*reads.Ledger).Record
+	if how, _ := d.About().Reads(); how == "bounded" {
+		write = (*reads.Ledger).RecordAhead
+	}
+	return s.recordWith(ctx, d, e, items, write)
+}
+
+// readWriter is a method of [reads.Ledger] that records an event.
+type readWriter func(*reads.Ledger, context.Context, string, *reads.Event) (*graven.Receipt, error)
+
+func (s *Server) recordWith(ctx context.Context, d *desk, e reads.Event, items *reads.Items, write readWriter) (*graven.Receipt, error) {
 	l, err := s.readLedger(ctx, d.About().Name())
 	if err != nil {
 		return nil, err
@@ -156,10 +167,6 @@ func (s *Server) record(ctx context.Context, d *desk, e reads.Event, items *read
 		e.Auth, _, _ = strings.Cut(d.who.credential, ":")
 	}
 	e.Show(items)
-	write := (*reads.Ledger).Record
-	if how, _ := d.About().Reads(); how == "bounded" {
-		write = (*reads.Ledger).RecordAhead
-	}
 	r, err := write(l, ctx, d.reader(), &e)
 	if errors.Is(err, graven.ErrRemoved) || errors.Is(err, graven.ErrClosed) && s.opts.Cluster == nil { // the store may have opened the vault again
 		s.ledgers.CompareAndDelete(l.Name(), l)
@@ -231,6 +238,8 @@ func (b *body) told(ask, answer any, failed error) error {
 	}
 	if failed != nil {
 		e.Outcome = codeOf(failed).String()
+	} else if b.feed != nil {
+		return b.recordFeed(e, &items)
 	}
 	return b.record(e, &items)
 }

@@ -55,7 +55,7 @@ func TestEventRequests(t *testing.T) {
 		{"app", one, []string{"Content-Type", "application/x-www-form-urlencoded", "Idempotency-Key", "k"}, 200, `"replayed":false`},
 		{"app", one + "\r\n", []string{"Idempotency-Key", "k"}, 200, `"replayed":true`},
 		{"app", one + "\n" + one, []string{"Idempotency-Key", "k"}, 412, "other events"},
-		{"app", "", nil, 200, `"stream":{"name":"app","version":2}`},
+		{"app", "", nil, 200, `"stream":{"name":"app","version":2,"takes":3}`},
 		{"text", "not json\n\xff", nil, 200, "2 of 2 events are not JSON"},
 		{"aws", "{\"Records\": [\n" + one + "," + one + "]}", nil, 200, `"events":2`},
 		{"aws", "SQLite format 3\x00", nil, 400, "sqlite3 -json"},

@@ -386,6 +386,9 @@ func (l *ledger) Prove(ctx context.Context, r *connect.Request[ledgerpb.ProveReq
 	if err == nil && retentionwire.WantsNotes(r.Header()) {
 		out.Notes, err = notesOf(w, r.Msg.Subject, len(out.Versions))
 	}
+	if b, _ := ctx.Value(bodyKey{}).(*body); b != nil && b.owes != nil && err == nil {
+		b.feed = asFeed(r.Header(), w, r.Msg.Subject, r.Msg.Values)
+	}
 	return connect.NewResponse(out), err
 }
 

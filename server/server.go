@@ -181,6 +181,7 @@ type Server struct {
 	downloads    *budget.Pool[caller] // memory of responses
 	downloadWait time.Duration
 
+	feeds    feedReads
 	sessions sync.Map // id → its *sqlSession
 	ledgers  sync.Map // name of a vault → its *reads.Ledger
 	founding sync.Map // name of a vault → chan struct{}, with one place for who takes its ledger up
@@ -386,6 +387,7 @@ func (s *Server) Close() {
 	s.s3.handler.Close()
 	ctx, end := context.WithTimeout(context.Background(), lastWords)
 	defer end()
+	s.closeFeeds(ctx)
 	s.ledgers.Range(func(_, l any) bool {
 		_ = l.(*reads.Ledger).Anchor(ctx) // else it hears of it when the vault is read again
 		return true

@@ -300,3 +300,22 @@ func TestContinuationLinesStayWithinTheirFile(t *testing.T) {
 		}
 	}
 }
+
+func TestALiveSearchIsRecordedAsOneFeed(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	s := newEventStore(t)
+	mustRun(t, s.store, "policy", "set", "--reads", "strict")
+	mustRun(t, s.store, "events", "add", "app", s.write("rows", logRows("first", 10, 1)))
+	remote := s.serve()
+	p := proctest.Start(t, command(t, s.store, append([]string{"events", "search", "app", "--follow"}, remote...)...))
+	awaitText(t, p, p.Logged, "events=1\n")
+	before := strings.Count(mustRun(t, s.store, "reads"), "events/app/")
+	for i := range 5 {
+		mustRun(t, s.store, append([]string{"events", "add", "app", s.write("rows", logRows(fmt.Sprint(i), 10, 1))}, remote...)...)
+		awaitText(t, p, p.Logged, fmt.Sprintf("events=%d\n", i+2))
+	}
+	if report := mustRun(t, s.store, "reads"); strings.Count(report, "events/app/") != before+1 || !strings.Contains(report, "Feed events/app/") {
+		t.Errorf("expected one feed after %d reads:\n%s", before, report)
+	}
+}

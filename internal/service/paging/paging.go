@@ -12,6 +12,9 @@ const (
 	BeforeHeader = "Graven-Before"
 	// ValuesHeader, set to "true", makes a limited Follow of a read ledger send the values of its records.
 	ValuesHeader = "Graven-Values"
+	// FeedHeader says that Prove is part of a live search of a stream, which has seen its events up to this record. The read
+	// ledger then counts such answers together.
+	FeedHeader = "Graven-Feed"
 )
 
 // MaxVersions is the most versions in a page of a history.

@@ -94,6 +94,9 @@ func (f *feed) step(ctx context.Context, w target.View) error {
 		return err
 	}
 	after := f.reached.record
+	if f.started {
+		ctx = target.Following(ctx, after)
+	}
 	var tally events.Tally
 	unwritten := f.app.Buffered(func() error {
 		if tally, err = f.searchView(ctx, w, from); err != nil {

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 
 	"graven"
 	"graven/cmd/graven/internal/cli"
 	"graven/internal/service/errkind"
+	"graven/internal/service/paging"
 )
 
 const (
@@ -26,6 +28,11 @@ func wantingComplete(ctx context.Context) context.Context {
 // acceptingStale makes a node answer with what it has, whatever the settings say.
 func acceptingStale(ctx context.Context) context.Context {
 	return context.WithValue(ctx, headerKey{}, http.Header{consistencyHeader: {eventual}})
+}
+
+// Following says that reads are those of a feed, which has seen all events up to a record. A server then records them together.
+func Following(ctx context.Context, after uint64) context.Context {
+	return context.WithValue(ctx, headerKey{}, http.Header{paging.FeedHeader: {strconv.FormatUint(after, 10)}})
 }
 
 // demandsFreshness reports whether the user has stated a consistency that a node may fail to reach.
