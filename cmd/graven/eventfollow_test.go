@@ -312,7 +312,7 @@ func TestALiveSearchIsRecordedAsOneFeed(t *testing.T) {
 	awaitText(t, p, p.Logged, "events=1\n")
 	before := strings.Count(mustRun(t, s.store, "reads"), "events/app/")
 	for i := range 5 {
-		mustRun(t, s.store, append([]string{"events", "add", "app", s.write("rows", logRows(fmt.Sprint(i), 10, 1))}, remote...)...)
+		mustRun(t, s.store, append([]string{"events", "add", "app", s.write(fmt.Sprint(i), logRows(fmt.Sprint(i), 10, 1))}, remote...)...)
 		awaitText(t, p, p.Logged, fmt.Sprintf("events=%d\n", i+2))
 	}
 	if report := mustRun(t, s.store, "reads"); strings.Count(report, "events/app/") != before+1 || !strings.Contains(report, "Feed events/app/") {
