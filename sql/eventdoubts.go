@@ -53,27 +53,6 @@ func beginEventScan(s *Session, q *events.Query) *eventScan {
 	return scan
 }
 
-// count adds an event, and returns its row. A line of text counts only if the statement reads its fields.
-func (scan *eventScan) count(e *events.Event, row []cell) []cell {
-	if scan == nil {
-		return row
-	}
-	scan.tally.Count(e)
-	if e.IsJSON() {
-		return row
-	}
-	const eventColumn = 2
-	read, counted := row[eventColumn], false
-	row[eventColumn] = func() (any, error) {
-		if !counted {
-			scan.tally.Text++
-			counted = true
-		}
-		return read()
-	}
-	return row
-}
-
 func (scans eventScans) tell(s *Session) {
 	for _, stream := range slices.Sorted(maps.Keys(scans)) {
 		scan := scans[stream]

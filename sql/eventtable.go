@@ -1,23 +1,27 @@
 package sql
 
 import (
-	"cmp"
+	"database/sql/driver"
+	"encoding/json"
 	"errors"
 	"hash/maphash"
 	"iter"
+	"slices"
+	"strings"
 	"time"
 
-	"graven"
 	"graven/internal/service/eventlog"
-	"graven/record"
+	"graven/internal/service/eventlog/eventsearch"
 	"graven/record/events"
 	"graven/sql/engine"
+	"graven/sql/internal/bind"
+	"graven/sql/internal/fastpath"
 	"graven/sql/internal/tables"
 	"graven/sql/types"
 )
 
 // eventTable is graven.events. It reads only the stream and the hours that a query names.
-var eventTable = &ledgerTable{need: ToRead, groups: eventRows, id: -1, columns: []Column{
+var eventTable = &ledgerTable{need: ToRead, columns: []Column{
 	{Name: "time", Type: types.Of(types.TimestampTZ)},
 	{Name: "stream", Type: types.Of(types.Text)},
 	{Name: "event", Type: types.Of(types.JSONB)},
@@ -31,26 +35,72 @@ var eventTable = &ledgerTable{need: ToRead, groups: eventRows, id: -1, columns: 
 // eventsTable stands for graven.events among the names of tables, none of which has a zero byte.
 const eventsTable = "\x00events"
 
-// eventRows yields the events of one stream, or of all if stream is nil, in the hours between two times.
-func eventRows(s *Session, r *tables.Reader, stream, from, to any) iter.Seq2[[]cell, error] {
-	q := events.Query{From: eventBound(from, 0), Before: eventBound(to, time.Microsecond)}
-	w := r.View.In(record.SpaceUser)
-	return func(yield func([]cell, error) bool) {
-		if _, named := stream.(string); !named && r.Watched {
-			r.Users = append(r.Users, tables.Span{From: []byte(events.Prefix), To: []byte("events0")})
-		}
-		for name, err := range streamNames(w, stream) {
-			if q.Stream = name; err == nil {
-				err = streamRows(s, r, w, &q, yield)
-			}
-			if err != nil {
-				if !errors.Is(err, errNoMoreRows) {
-					yield(nil, tables.LedgerError(eventlog.Classify(err)))
-				}
-				return
-			}
+// The places of its columns. Only the engine has the last one, see [bind.EventTable].
+const (
+	eventTime = iota
+	eventStream
+	eventObject
+	eventLine
+	eventSeq
+	eventBatch
+	eventNumber
+	eventBytes
+	eventNeedles
+)
+
+const needlesName = "needles"
+
+// describeEvents marks a relation as graven.events.
+func describeEvents(r *bind.Relation) *bind.EventTable {
+	relation, _, _ := strings.Cut(r.Columns[eventTime].Text, ".")
+	r.Events = &bind.EventTable{Event: r.Columns[eventObject], Line: r.Columns[eventLine], Needles: relation + "." + needlesName}
+	return r.Events
+}
+
+// eventPlan returns the words of a plan that only graven.events knows.
+func (s *ledgerSource) eventPlan(c *engine.Choice, q engine.Question) (plan []string) {
+	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == eventNeedles }); i >= 0 {
+		plan, c.Uses, c.Rows = append(plan, "needles"), append(c.Uses, i), max(c.Rows/2, 1)
+	}
+	newestFirst := slices.Equal(q.Order, []engine.Order{{Column: eventTime, Desc: true}})
+	if newestFirst && s.events.Limited && s.session.db.fast.Take(fastpath.EventsNewestFirst) {
+		plan, c.Ordered = append(plan, "back"), true
+	}
+	return plan
+}
+
+// eventLimits has the engine's values for a plan. Those that the plan lacks are nil.
+type eventLimits struct {
+	stream, from, to, needles any
+	newestFirst               bool
+}
+
+var errNoMoreRows = errors.New("the reader takes no more rows")
+
+// scanEvents returns the events of the hours between two times, and may leave out those without the needles.
+func (s *ledgerSource) scanEvents(r *tables.Reader, l eventLimits) (engine.Cursor, error) {
+	hours := events.Query{From: eventBound(l.from, 0), Before: eventBound(l.to, time.Microsecond)}
+	filter := events.Filter{Caseless: s.events.Caseless, Dated: hours.Dated()}
+	if text, is := l.needles.(string); is {
+		if err := json.Unmarshal([]byte(text), &filter.Needles); err != nil {
+			return nil, err
 		}
 	}
+	filter.ByFields = s.events.ByFields && filter.Needles != nil
+	reader := &eventReader{session: s.session, reader: r, stream: l.stream, hours: hours, filter: filter}
+	c := &eventCursor{reader: reader, members: s.events.Members}
+	c.next, c.stop = iter.Pull2(func(yield func(*eventsearch.Match, error) bool) {
+		err := reader.each(l.newestFirst, func(m *eventsearch.Match) error {
+			if !yield(m, nil) {
+				return errNoMoreRows
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errNoMoreRows) {
+			yield(nil, tables.LedgerError(eventlog.Classify(err)))
+		}
+	})
+	return c, nil
 }
 
 // eventBound returns the time of an engine's value, moved into the years that events can have.
@@ -63,143 +113,67 @@ func eventBound(value any, later time.Duration) time.Time {
 	return time.UnixMicro(min(max(micros, first), last) - first).Add(later)
 }
 
-// streamNames yields the stream that a query names, or each name under the prefix of events.
-func streamNames(w tables.View, stream any) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) {
-		if name, named := stream.(string); named {
-			if events.CheckName(name) == nil {
-				yield(name, nil)
-			}
-			return
-		}
-		for from := []byte(events.Prefix); from != nil; {
-			q := graven.Query{Prefix: []byte(events.Prefix), From: from, Limit: 1}
-			from = nil
-			for e, err := range w.List(q) {
-				if err != nil {
-					yield("", err)
-					return
-				}
-				name := events.StreamOf(e.Key)
-				if from, _ = record.KeyBehind(e.Key); events.CheckName(name) != nil {
-					continue
-				}
-				if _, from = (&events.Query{Stream: name}).Keys(); !yield(name, nil) {
-					return
-				}
-			}
-		}
-	}
+type eventCursor struct {
+	reader  *eventReader
+	members []string
+	next    func() (*eventsearch.Match, error, bool)
+	stop    func()
+
+	row      *eventsearch.Match
+	document any // of the row, once hasDocument is set
+	// hasDocument saves building it for each of the query's expressions.
+	hasDocument bool
 }
 
-var errNoMoreRows = errors.New("the reader takes no more rows")
-
-func streamRows(s *Session, r *tables.Reader, w tables.View, q *events.Query, yield func([]cell, error) bool) error {
-	from, to := q.Keys()
-	if r.Watched {
-		r.Users = append(r.Users, tables.Span{From: from, To: to})
+// Next implements [engine.Cursor].
+func (c *eventCursor) Next() (there bool, err error) {
+	c.document, c.hasDocument = nil, false
+	if c.row, err, there = c.next(); err != nil || !there {
+		return false, err
 	}
-	if string(from) >= string(to) {
-		return nil
-	}
-	scan := beginEventScan(s, q)
-	for e, err := range w.List(graven.Query{From: from, To: to, Deleted: true}) {
-		if err != nil {
-			return err
-		}
-		b, err := events.ParseBatch(e.Key, e.Type)
-		if errors.Is(err, events.ErrMisfiled) {
-			if isStream, err := hasBatches(w, e.Key); err != nil || !isStream { // other data may use the prefix
-				return err
-			}
-		}
-		if err = cmp.Or(events.CheckVersion(e.Key, e.N, e.Live), err); err != nil {
-			return err
-		}
-		if err := yieldBatch(s, w, e, &b, scan, yield); err != nil {
-			return err
-		}
-	}
-	return nil
+	return true, c.reader.session.tick()
 }
 
-// batchMemory bounds the memory of a value and its lines.
-func batchMemory(b *events.Batch, size int64) int64 {
-	if b.Compress {
-		return size + min(events.MaxRatio*size, events.MaxBatch)
+// Column implements [engine.Cursor].
+func (c *eventCursor) Column(i int) (driver.Value, error) {
+	switch m := c.row; i {
+	case eventTime:
+		return types.Moment(m.Time.Truncate(time.Microsecond)), nil
+	case eventStream:
+		return events.StreamOf(m.Key), nil
+	case eventObject:
+		return c.object()
+	case eventLine:
+		return eventText(m.Line), nil
+	case eventSeq:
+		return int64(m.Seq), nil
+	case eventBatch:
+		return string(m.Key), nil
+	case eventNumber:
+		return int64(m.Number), nil
+	case eventBytes:
+		return slices.Clone(m.Line), nil
 	}
-	return size
+	return []byte{0}, nil // the engine puts bytes after all texts
 }
 
-// takeMemory counts n bytes against the memory of all statements, until release is called.
-func takeMemory(room *engine.Room, n int64) (release func(), err error) {
-	if n < engine.CountedBy {
-		return func() {}, nil
+func (c *eventCursor) object() (_ driver.Value, err error) {
+	if c.hasDocument {
+		return c.document, nil
 	}
-	if !room.Change(0, n) {
-		return nil, engineError(engine.ErrMemory, "")
+	if c.row.IsJSON() {
+		c.document, err = eventDocument(c.reader.session, onlyMembers(&c.row.Event, c.members))
+	} else {
+		c.reader.countText(c.row)
 	}
-	return func() { room.Change(n, 0) }, nil
+	c.hasDocument = err == nil
+	return c.document, err
 }
 
-func yieldBatch(s *Session, w tables.View, e graven.Entry, b *events.Batch, scan *eventScan, yield func([]cell, error) bool) error {
-	room := &s.db.engine.Memory
-	release, err := takeMemory(room, batchMemory(b, int64(e.Size)))
-	if err != nil {
-		return err
-	}
-	defer release()
-	value, err := w.Bytes(e)
-	if by := tables.Erasure(err); by != nil {
-		s.noteErased(eventsTable, e.Key, by)
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	stream, seq, key, number := is(b.Stream), is(int64(e.Seq)), is(string(e.Key)), int64(0)
-	return b.Each(value, func(event *events.Event) error {
-		number++
-		if !yield(scan.count(event, eventRow(s, event, stream, seq, key, number)), nil) {
-			return errNoMoreRows
-		}
-		return nil
-	})
+// ID implements [engine.Cursor].
+func (c *eventCursor) ID() (int64, error) {
+	return int64(maphash.Comparable(ids, [2]uint64{maphash.Bytes(ids, c.row.Key), uint64(c.row.Number)})), nil
 }
 
-// hasBatches reports whether the prefix of a key that is not a batch belongs to a stream: whether it once was a batch, or the first
-// or the last key there is one.
-func hasBatches(w tables.View, key []byte) (bool, error) {
-	prefix := []byte(events.KeyPrefix(events.StreamOf(key)))
-	for _, versions := range []iter.Seq2[graven.Entry, error]{
-		w.History(key), w.List(graven.Query{Prefix: prefix, Limit: 1}), w.List(graven.Query{Prefix: prefix, Limit: 1, Reverse: true}),
-	} {
-		for e, err := range versions {
-			if _, notBatch := events.ParseBatch(e.Key, e.Type); err != nil || notBatch == nil {
-				return err == nil, err
-			}
-		}
-	}
-	return false, nil
-}
-
-func eventRow(s *Session, e *events.Event, stream, seq, key cell, number int64) []cell {
-	line, isJSON := e.Line, e.IsJSON()
-	return []cell{
-		is(types.Moment(e.Time.Truncate(time.Microsecond))), stream,
-		func() (any, error) {
-			if !isJSON {
-				return nil, nil
-			}
-			return eventDocument(s, line)
-		},
-		func() (any, error) { return eventText(line), nil }, seq, key, is(number), is(line),
-	}
-}
-
-// eventID tells the rows of the table apart, by their batches and their numbers in them.
-func eventID(row []cell) int64 {
-	batch, _ := row[5]() // neither can fail
-	number, _ := row[6]()
-	return int64(maphash.Comparable(ids, [2]any{batch, number}))
-}
+// Close implements [engine.Cursor].
+func (c *eventCursor) Close() { c.stop() }

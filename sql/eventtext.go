@@ -11,6 +11,8 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"graven/record"
+	"graven/record/events"
 	"graven/sql/sqlstate"
 	"graven/sql/types"
 )
@@ -38,6 +40,26 @@ func eventText(line []byte) string {
 		}
 		return r
 	}, string(line))
+}
+
+// onlyMembers returns an object that has only some members of an event. It returns the whole line if members is nil, or if the
+// rest of the line could change how [eventDocument] reads them.
+func onlyMembers(e *events.Event, members []string) []byte {
+	if members == nil || len(e.Line) > maxDigits { // jsonb can hold every shorter line
+		return e.Line
+	}
+	object := make([]byte, 1, 64)
+	for _, name := range members {
+		if value := e.Member(name); value != nil {
+			object = append(append(append(record.AppendString(object, name), ':'), value...), ',')
+		}
+	}
+	object[0] = '{'
+	object = append(bytes.TrimSuffix(object, []byte(",")), '}')
+	if text := string(object); quoteHugeNumbers(text) != text {
+		return e.Line
+	}
+	return object
 }
 
 // eventDocument returns a JSON object as a jsonb. The session gets a notice if more than single characters had to change.
@@ -99,7 +121,6 @@ func escapedUnit(text []byte) rune {
 // quoteHugeNumbers returns valid JSON in which the numbers far beyond the range or the precision of a double are strings.
 func quoteHugeNumbers(text string) string {
 	var out strings.Builder
-	out.Grow(len(text))
 	copied, inString := 0, false
 	for i := 0; i < len(text); i++ {
 		switch c := text[i]; {
@@ -117,12 +138,16 @@ func quoteHugeNumbers(text string) string {
 			i = end - 1
 		}
 	}
+	if copied == 0 {
+		return text
+	}
 	out.WriteString(text[copied:])
 	return out.String()
 }
 
+const maxDigits, maxExponent = 16_000, 330 // together within the scale of the type numeric
+
 func isHuge(number string) bool {
-	const maxDigits, maxExponent = 16_000, 330 // together within the scale of the type numeric
 	exponent := 0
 	if at := strings.IndexAny(number, "eE"); at >= 0 {
 		exponent, _ = strconv.Atoi(number[at+1:]) // out of range, it is the nearest int

@@ -25,11 +25,9 @@ type ledgerTable struct {
 	need    Need
 	// rows yields the rows whose first column lies between two values, in the order of that column; nil: no bound.
 	rows func(r *tables.Reader, from, to any, reverse bool) iter.Seq2[[]cell, error]
-	// groups replaces rows in a table whose second column can be looked up too. It may yield more rows, in any order.
-	groups func(s *Session, r *tables.Reader, second, from, to any) iter.Seq2[[]cell, error]
 	// timed: the first column is a record's seq, and the second its time, so that a time gives a bound on the first.
 	timed bool
-	id    int // the place of a column in which no two rows are the same; -1 for events, which have none
+	id    int // the place of a column in which no two rows are the same; events have none
 }
 
 // cell is a value of such a row, which is read when somebody asks for it.
@@ -107,14 +105,15 @@ type ledgerSource struct {
 	session *Session
 	table   *ledgerTable
 	slot    int
+	events  *bind.EventTable // nil for other tables
 }
 
-// Choose implements [engine.Table]. The plan is made of the words group, from, to, below, one and back, and of
+// Choose implements [engine.Table]. The plan is made of the words group, needles, from, to, below, one and back, and of
 // limits such as time>=.
 func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 	c := engine.Choice{Rows: guess}
 	var plan []string
-	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == 1 && l.Op == "=" }); i >= 0 && s.table.groups != nil {
+	if i := slices.IndexFunc(q.Limits, func(l engine.Limit) bool { return l.Column == 1 && l.Op == "=" }); i >= 0 && s.events != nil {
 		plan, c.Uses, c.Rows = append(plan, "group"), append(c.Uses, i), c.Rows/4
 	}
 	for _, x := range []struct {
@@ -125,12 +124,12 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 		if i < 0 {
 			continue
 		}
-		if q.Limits[i].Op == "<" && s.table.groups != nil { // the start of an hour must not cost that hour
+		if q.Limits[i].Op == "<" && s.events != nil { // the start of an hour must not cost that hour
 			x.word = "below"
 		}
 		plan, c.Uses, c.Rows = append(plan, x.word), append(c.Uses, i), c.Rows/16
 		if x.word == "one" {
-			if s.table.groups == nil {
+			if s.events == nil {
 				c.Rows = 1
 			}
 			break
@@ -146,6 +145,9 @@ func (s *ledgerSource) Choose(q engine.Question) engine.Choice {
 			plan = append(plan, "back")
 		}
 	}
+	if s.events != nil {
+		plan = append(plan, s.eventPlan(&c, q)...)
+	}
 	if plan != nil && !s.session.db.fast.Take(fastpath.LedgerSearch) {
 		plan, c = nil, engine.Choice{Rows: guess}
 	}
@@ -158,7 +160,7 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 	if err := s.session.allowed(s.table.need); err != nil {
 		return nil, err
 	}
-	var group, actor, from, to any
+	var group, needles, actor, from, to any
 	var times []positionBound
 	reverse := false
 	for _, word := range strings.Fields(plan) {
@@ -177,6 +179,8 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 		switch word {
 		case "group":
 			group = v
+		case "needles":
+			needles = v
 		case "actor":
 			actor = v
 		case "from":
@@ -197,13 +201,13 @@ func (s *ledgerSource) Scan(plan string, args []driver.Value) (engine.Cursor, er
 			return nil, err
 		}
 	}
+	if s.events != nil {
+		return s.scanEvents(r, eventLimits{stream: group, from: from, to: to, needles: needles, newestFirst: reverse})
+	}
 	c := &ledgerCursor{source: s}
-	switch name, byActor := actor.(string); {
-	case byActor:
+	if name, byActor := actor.(string); byActor {
 		c.next, c.stop = iter.Pull2(logLinesBy(s.session.ctx, r, name, from, to, reverse))
-	case s.table.groups != nil:
-		c.next, c.stop = iter.Pull2(s.table.groups(s.session, r, group, from, to))
-	default:
+	} else {
 		c.next, c.stop = iter.Pull2(s.table.rows(r, from, to, reverse))
 	}
 	return c, nil
@@ -243,9 +247,6 @@ func (c *ledgerCursor) Column(i int) (driver.Value, error) {
 
 // ID implements [engine.Cursor].
 func (c *ledgerCursor) ID() (int64, error) {
-	if c.source.table.id < 0 {
-		return eventID(c.row), nil
-	}
 	v, err := c.row[c.source.table.id]()
 	if key, is := v.([]byte); is {
 		return int64(maphash.Bytes(ids, key)), err
@@ -258,13 +259,17 @@ func (c *ledgerCursor) ID() (int64, error) {
 func (c *ledgerCursor) Close() { c.stop() }
 
 // shownTable is how the engine names a table of the schema graven.
-func (b *planner) shownTable(t *ledgerTable, slot int) (text string, columns []*bind.Attribute, err error) {
+func (b *planner) shownTable(source *ledgerSource) (text string, columns []*bind.Attribute, err error) {
+	t := source.table
 	var names []string
 	var kinds []types.Type
 	for i, c := range t.columns {
 		names, kinds = append(names, "c"+itoa(i+1)), append(kinds, c.Type)
-		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i], NotNull: i == 0 && c.Type.IsInteger()})
+		columns = append(columns, &bind.Attribute{Name: c.Name, Typ: c.Type, Text: names[i], NotNull: i == 0 && c.Type.Kind != types.Text})
 	}
-	text, err = b.readAt(&ledgerSource{b.session, t, slot}, slot, strings.Join(names, ","), kinds)
+	if t == eventTable {
+		names = append(names, needlesName)
+	}
+	text, err = b.readAt(source, source.slot, strings.Join(names, ","), kinds)
 	return text, columns, err
 }

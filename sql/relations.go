@@ -49,11 +49,15 @@ func (b *planner) StoredRef(f *syntax.TableRef, s *bind.Scope) (_ string, err er
 		return b.Named(s, text, columns, alias, f.Columns, f.Name.At)
 	}
 	if t := ledgerTables[f.Name.Name]; t != nil && f.Name.Schema == "graven" {
-		text, columns, err := b.shownTable(t, at.slot)
-		if err != nil {
-			return "", err
+		source := &ledgerSource{session: b.session, table: t, slot: at.slot}
+		text, columns, err := b.shownTable(source)
+		if err == nil {
+			text, err = b.Named(s, text, columns, alias, f.Columns, f.Name.At)
 		}
-		return b.Named(s, text, columns, alias, f.Columns, f.Name.At)
+		if err == nil && t == eventTable {
+			source.events = describeEvents(s.Relations[len(s.Relations)-1])
+		}
+		return text, err
 	}
 	missing := func(n syntax.Name) error {
 		e := b.Wrong(n.At, sqlstate.UndefinedTable, "relation %q does not exist", n)

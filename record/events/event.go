@@ -160,19 +160,24 @@ func (e *Event) Elements(name string) (elements [][]byte, isArray bool) {
 
 // ElementsSeq is [Event.Elements] with an iterator, which is nil unless the member is an array.
 func (e *Event) ElementsSeq(name string) (elements iter.Seq[[]byte], isArray bool) {
+	array := e.Member(name)
+	if array == nil || array[0] != '[' {
+		return nil, false
+	}
+	return func(yield func([]byte) bool) {
+		endOfList(array, 0, 1, func(element member) bool { return yield(element.value) })
+	}, true
+}
+
+// Member returns the value of the last member with a name as it is written, or nil.
+func (e *Event) Member(name string) []byte {
 	named := func(other []byte) bool { return string(other) == name }
 	for _, m := range slices.Backward(e.membersFor(named)) {
-		if !named(m.name) {
-			continue
+		if named(m.name) {
+			return m.value
 		}
-		if m.value[0] != '[' {
-			break
-		}
-		return func(yield func([]byte) bool) {
-			endOfList(m.value, 0, 1, func(element member) bool { return yield(element.value) })
-		}, true
 	}
-	return nil, false
+	return nil
 }
 
 // Subject returns the data subject in a field: its first value that is a string or a number, and can name a subject. It is

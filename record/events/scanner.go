@@ -14,13 +14,40 @@ import (
 type Scanner struct {
 	search   *Search
 	unpacker unpacker
-	scratch  []byte
+	scratch  scratch
 	event    Event
+	filters  bool // the search has only its sieve
 }
 
 // NewScanner returns a scanner that decompresses with r, which it keeps.
 func (s *Search) NewScanner(r GzipReader) *Scanner {
 	return &Scanner{search: s, unpacker: unpacker{reader: r}}
+}
+
+// Filter describes the lines that a caller needs, which then applies conditions of its own.
+type Filter struct {
+	// Needles are like [Query.AnyText]. Other lines may pass too.
+	Needles  [][]string
+	Caseless bool // the capitals of ASCII count as their small letters
+	Dated    bool // the caller reads only some hours
+	ByFields bool // the caller compares fields, so the tally counts the lines that have none
+}
+
+// NewScanner returns a scanner that matches the lines which pass the filter. It decompresses with r, which it keeps.
+func (f Filter) NewScanner(r GzipReader) *Scanner {
+	groups := make([][]term, len(f.Needles))
+	for i, needles := range f.Needles {
+		for _, needle := range needles {
+			value := []byte(needle)
+			if f.Caseless {
+				lowerASCII(value)
+			}
+			groups[i] = append(groups[i], term{value: value})
+		}
+	}
+	s := &Search{sieve: newSieve(groups), countsText: f.ByFields, checksAll: f.Dated}
+	s.sieve.caseless = f.Caseless
+	return &Scanner{search: s, unpacker: unpacker{reader: r}, filters: len(groups) > 0}
 }
 
 // Scan is like [Search.ScanContext]. match also gets the number of the line in its batch, from 1. It must keep neither the event
@@ -35,17 +62,17 @@ func (c *Scanner) Scan(ctx context.Context, key []byte, mediaType string, value 
 	if err != nil {
 		return withKey(key, err)
 	}
-	s := c.search
-	if s.Dated() || len(s.sieve.groups) == 0 || !b.Counted {
-		return withKey(key, s.scanLines(ctx, &b, lines, t, match))
-	}
-	skimmed, err := c.skim(ctx, &b, lines, match)
-	if !errors.Is(err, errNeedsLead) {
-		t.Add(skimmed)
-		return withKey(key, err)
+	s, delivered := c.search, 0
+	if !s.checksAll && len(s.sieve.groups) > 0 && b.Counted {
+		skimmed, err := c.skim(ctx, &b, lines, match)
+		if !errors.Is(err, errNeedsLead) {
+			t.Add(skimmed)
+			return withKey(key, err)
+		}
+		delivered = int(skimmed.Events)
 	}
 	return withKey(key, s.scanLines(ctx, &b, lines, t, func(number int, e *Event) error {
-		if uint64(number) <= skimmed.Events { // it was delivered
+		if number <= delivered || c.filters && !s.sieve.passes(e.Line, &c.scratch) {
 			return nil
 		}
 		return match(number, e)
@@ -70,7 +97,7 @@ func (c *Scanner) skim(ctx context.Context, b *Batch, lines []byte, match func(i
 			if err := c.examine(ctx, b, line, &t, match); err != nil {
 				return t, err
 			}
-		case isText && len(s.watched) > 0:
+		case isText && s.countsText:
 			t.Text++
 			fallthrough
 		default:

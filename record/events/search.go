@@ -14,6 +14,10 @@ type Search struct {
 	groups  [][]term // one term of each must hold
 	watched []*watchedField
 	sieve   sieve
+	// countsText says that the result depends on fields, so the tally must count the lines that have none.
+	countsText bool
+	// checksAll says that only some hours are read, so the result relies on the hour of every line.
+	checksAll bool
 }
 
 // term is a condition, or a text if it has no field.
@@ -73,7 +77,8 @@ func NewVerbatimSearch(q Query) (*Search, error) {
 		}
 		s.groups = append(s.groups, terms)
 	}
-	s.sieve = newSieve(s.groups)
+	s.sieve, s.countsText = newSieve(s.groups), len(s.watched) > 0
+	s.checksAll = q.Dated()
 	return s, q.Check()
 }
 
@@ -136,7 +141,7 @@ func (s *Search) ScanContext(ctx context.Context, key []byte, mediaType string, 
 func (s *Search) scanLines(ctx context.Context, b *Batch, lines []byte, t *Tally, match func(number int, e *Event) error) error {
 	return b.eachLine(lines, func(number int, e *Event) error {
 		t.Count(e)
-		if len(s.watched) > 0 && !e.IsJSON() {
+		if s.countsText && !e.IsJSON() {
 			t.Text++
 		}
 		selected := s.matches(ctx, e)

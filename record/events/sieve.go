@@ -2,16 +2,22 @@ package events
 
 import (
 	"bytes"
+	"encoding/binary"
 	"slices"
 )
 
 // sieve rules out lines by their bytes. A line can match only if it has one needle of each group, as it is written or with its
-// escapes replaced. A search compares bytes, so letter case and the spellings of Unicode need no care here.
+// escapes replaced. Like a search, it compares bytes, and so tells the spellings of Unicode apart.
 type sieve struct {
 	groups [][][]byte
 	// escape begins each escape that can be part of a needle: any, or only \u.
 	escape []byte
+	// caseless says that the needles are in lower case, and that the capitals of ASCII count as their small letters.
+	caseless bool
 }
+
+// scratch is the memory that a sieve overwrites.
+type scratch struct{ lowered, unescaped []byte }
 
 // newSieve takes the groups whose terms all require some bytes.
 func newSieve(groups [][]term) sieve {
@@ -32,22 +38,45 @@ func newSieve(groups [][]term) sieve {
 	return s
 }
 
-// passes reports whether one or more whole lines may have a match. It overwrites scratch.
-func (s *sieve) passes(text []byte, scratch *[]byte) bool {
-	var unescaped []byte
+// passes reports whether one or more whole lines may have a match.
+func (s *sieve) passes(text []byte, in *scratch) bool {
+	written, unescaped := text, []byte(nil)
+	if s.caseless {
+		in.lowered = append(in.lowered[:0], text...)
+		written = lowerASCII(in.lowered)
+	}
 	for _, needles := range s.groups {
-		if hasAny(text, needles) {
+		if hasAny(written, needles) {
 			continue
 		}
 		if unescaped == nil && bytes.Contains(text, s.escape) {
-			*scratch = appendUnescaped((*scratch)[:0], text)
-			unescaped = *scratch
+			in.unescaped = appendUnescaped(in.unescaped[:0], text)
+			if unescaped = in.unescaped; s.caseless {
+				lowerASCII(unescaped)
+			}
 		}
 		if !hasAny(unescaped, needles) {
 			return false
 		}
 	}
 	return true
+}
+
+// lowerASCII replaces capitals in place, eight bytes at a time, and returns the text.
+func lowerASCII(text []byte) []byte {
+	const each, top = 0x0101010101010101, 0x8080808080808080
+	rest := text
+	for ; len(rest) >= 8; rest = rest[8:] {
+		word := binary.LittleEndian.Uint64(rest)
+		fromA, afterZ := word&^top+(0x80-'A')*each, word&^top+(0x7f-'Z')*each // each byte's top bit says so
+		binary.LittleEndian.PutUint64(rest, word|(fromA&^afterZ&^word&top)>>2)
+	}
+	for i, c := range rest {
+		if isUpper(c) {
+			rest[i] = c | 0x20
+		}
+	}
+	return text
 }
 
 func hasAny(text []byte, needles [][]byte) bool {

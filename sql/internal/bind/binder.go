@@ -78,6 +78,7 @@ type Relation struct {
 	present  []*Attribute  // in a view: the columns that a stored relation has now
 	Stored   bool          // it is a table of the ledger, with a [SeekColumn]
 	Indexed  *IndexedTable // nil unless it is a table with a partial or expression index
+	Events   *EventTable   // nil unless it is graven.events
 }
 
 // Attribute is a column of a relation.

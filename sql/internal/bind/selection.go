@@ -43,6 +43,7 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 		return "", nil, err
 	}
 	b.compared(sel.Where, s)
+	b.describeEventUse(s)
 	s.sets = true
 	r := &result{distinct: sel.Distinct}
 	if r.items, err = b.Expand(sel.Items, s); err != nil {
@@ -100,7 +101,7 @@ func (b *Binder) Where(x syntax.Expr, s *Scope) (string, error) {
 	}
 	indexed, err := b.indexConditions(x, s)
 	s.joins.computedIndex = indexed != ""
-	return " WHERE " + b.condition(s.joins, "inner", nil, n) + indexed, err
+	return " WHERE " + b.condition(s.joins, "inner", nil, n) + indexed + b.eventConditions(x, s), err
 }
 
 // outputColumn checks item i of a select list, and appends it to the result.

@@ -89,7 +89,7 @@ func Count(ctx context.Context, from Source, s *events.Search, total *Counts) (e
 // countPart is the [result] of [Count].
 type countPart struct{ own, total *Counts }
 
-func (c *countPart) take(ctx context.Context, by *events.Scanner, p *proof.Present, value []byte, t *events.Tally) error {
+func (c *countPart) take(ctx context.Context, by *Scanner, p *proof.Present, value []byte, t *events.Tally) error {
 	return by.Scan(ctx, p.Key, p.Type, value, t, func(_ int, e *events.Event) error {
 		c.own.Add(e)
 		return nil

@@ -28,7 +28,7 @@ func matchesFor(s *events.Search, found func(*Match) error) func() result {
 	return func() result { return &matchList{search: s, found: found} }
 }
 
-func (l *matchList) take(ctx context.Context, by *events.Scanner, p *proof.Present, value []byte, t *events.Tally) error {
+func (l *matchList) take(ctx context.Context, by *Scanner, p *proof.Present, value []byte, t *events.Tally) error {
 	before, crowded := len(l.matches), len(l.crowded) > 0
 	err := by.Scan(ctx, p.Key, p.Type, value, t, func(number int, e *events.Event) error {
 		crowded = crowded || len(l.matches) == jobMatches
@@ -51,8 +51,10 @@ func (l *matchList) deliver(ctx context.Context) error {
 			return err
 		}
 	}
+	by := NewScanner(l.search)
+	defer by.Close()
 	for _, b := range l.crowded {
-		err := newScanner(l.search).Scan(ctx, b.Key, b.Type, b.value, &events.Tally{}, func(number int, e *events.Event) error {
+		err := by.Scan(ctx, b.Key, b.Type, b.value, &events.Tally{}, func(number int, e *events.Event) error {
 			m = newMatch(e, b.Present, number)
 			return l.found(&m)
 		})

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"runtime"
 
-	"github.com/klauspost/compress/gzip"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
@@ -30,7 +29,7 @@ type lister func(context.Context) iter.Seq2[*proof.Present, error]
 // result is what a job makes of its batches.
 type result interface {
 	// take scans a batch. It runs concurrently with other jobs.
-	take(ctx context.Context, by *events.Scanner, p *proof.Present, value []byte, t *events.Tally) error
+	take(ctx context.Context, by *Scanner, p *proof.Present, value []byte, t *events.Tally) error
 	// deliver runs after the last batch, and after that of each earlier job.
 	deliver(ctx context.Context) error
 }
@@ -57,7 +56,7 @@ func (j *job) add(p *proof.Present) {
 	j.batches, j.size, j.most = append(j.batches, p), j.size+size, j.most+most
 }
 
-func (j *job) run(ctx context.Context, from Source, by *events.Scanner) error {
+func (j *job) run(ctx context.Context, from Source, by *Scanner) error {
 	for _, p := range j.batches {
 		if p.Size > events.MaxBatch+encryption.Overhead {
 			return fmt.Errorf("key %q: %w: a batch cannot have %d bytes", p.Key, events.ErrMisfiled, p.Size)
@@ -85,8 +84,6 @@ func (j *job) run(ctx context.Context, from Source, by *events.Scanner) error {
 	}
 	return nil
 }
-
-func newScanner(s *events.Search) *events.Scanner { return s.NewScanner(new(gzip.Reader)) }
 
 // jobsOf gathers batches into jobs.
 func jobsOf(list iter.Seq2[*proof.Present, error]) iter.Seq2[*job, error] {
@@ -141,7 +138,8 @@ func scan(ctx context.Context, from Source, s *events.Search, list lister, newRe
 	})
 	for range workers {
 		group.Go(func() error {
-			by := newScanner(s)
+			by := NewScanner(s)
+			defer by.Close()
 			for j := range work {
 				j.err = j.run(ctx, from, by)
 				close(j.done)
