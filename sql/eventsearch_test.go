@@ -1,0 +1,139 @@
+package sql
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"graven"
+	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/testkit/eventgen"
+	"graven/record/events"
+	"graven/sql/internal/fastpath"
+	"graven/sql/sqlstate"
+)
+
+var firstEventHour = time.Date(2027, 3, 1, 0, 0, 0, 0, time.UTC)
+
+func (k *kit) fileEvents(stream string, lines ...string) {
+	k.t.Helper()
+	filer := eventfiling.NewFiler(&events.Stream{Name: stream, Rules: events.Rules{Version: events.Version, Compress: true}}, firstEventHour)
+	for _, line := range lines {
+		filer.Add([]byte(line))
+	}
+	tx := &graven.Tx{}
+	for _, b := range filer.Finish() {
+		tx.Put(b.Key, graven.Bytes(b.Value), graven.PutOptions{Type: b.Type})
+	}
+	if _, err := k.vault.Commit(k.t.Context(), tx); err != nil {
+		k.t.Fatal(err)
+	}
+}
+
+func eventCondition(g eventgen.Generator, depth int) string {
+	quote := func(text string) string { return "'" + strings.ReplaceAll(text, "'", "''") + "'" }
+	pattern := func() string {
+		letters := []rune(g.Term())
+		part := strings.NewReplacer(`\`, `\\`, "%", `\%`).Replace(string(letters[g.IntN(len(letters)/2+1):]))
+		return quote(g.Pick("%", "%", "", "_%") + part + g.Pick("%", "%", ""))
+	}
+	document := func() string {
+		text, _ := json.Marshal(g.Term())
+		return g.Pick(string(text), string(text), "12345", "1.5", "1e2")
+	}
+	text := g.Pick("event->>'user'", "event->>'näme'", "event->'req'->>'id'", "event #>> '{req,id}'", "event->>'req'", "event->>'tags'", "event->'tags'->>1", "line")
+	switch kind := g.IntN(7 + 3*depth); kind {
+	case 0:
+		return text + " = " + quote(g.Term())
+	case 1:
+		return text + " IN (" + quote(g.Term()) + ", " + quote(g.Term()) + g.Pick(")", ", NULL)")
+	case 2:
+		return text + " = ANY (ARRAY[" + quote(g.Term()) + ", " + quote(g.Term()) + " || ''])"
+	case 3:
+		return text + " LIKE " + pattern()
+	case 4:
+		return text + " ILIKE " + pattern()
+	case 5:
+		return "event @> " + quote(`{"`+g.Pick("user", "User")+`":`+document()+"}")
+	case 6:
+		return g.Pick("", "", "NOT ") + quote(document()) + " = event->'user'"
+	}
+	return "(" + eventCondition(g, depth-1) + g.Pick(" AND ", " OR ", " OR ") + eventCondition(g, depth-1) + ")"
+}
+
+func TestFastSearchesOfEventsEqualThePlainScan(t *testing.T) {
+	t.Parallel()
+	g, k := eventgen.New(1), newKit(t)
+	for batch := range 40 {
+		var lines []string
+		for range 1 + g.IntN(12) {
+			lines = append(lines, g.Event(firstEventHour.Add(time.Duration(g.IntN(4))*time.Hour), batch%2*8).Line)
+		}
+		k.fileEvents(g.Pick("a", "b"), lines...)
+	}
+	paths := []fastpath.Path{fastpath.EventNeedles, fastpath.EventMembers, fastpath.EventsNewestFirst}
+	switches := &fastpath.Switches{}
+	k.db.fast = switches
+	matched := 0
+	for range 500 {
+		where := " WHERE " + eventCondition(g, 1) + g.Pick("", "", " AND stream = 'a'", " AND stream IN ('a', 'b')", " AND time >= '2027-03-01 01:20Z'")
+		query := g.Pick(
+			"SELECT batch, number, event->'user', event #>> '{tags,0}' FROM graven.events"+where+" ORDER BY 1, 2",
+			"SELECT event->>'user', count(*) FROM graven.events"+where+" GROUP BY 1 ORDER BY 1",
+			"SELECT e FROM graven.events e"+where+" ORDER BY batch, number",
+			"SELECT n, batch, number FROM (VALUES (1), (99)) v (n) LEFT JOIN graven.events ON number = n"+where+" OR batch IS NULL ORDER BY 1, 2, 3",
+			"SELECT batch, number FROM (VALUES (1), (2)) v (n) JOIN graven.events ON number = n"+where+" ORDER BY 1, 2",
+			fmt.Sprintf("SELECT time FROM graven.events%s ORDER BY time DESC LIMIT %d OFFSET %d", g.Pick(where, ""), 1+g.IntN(90), g.IntN(3)))
+		var answers [2][]string
+		for i := range answers {
+			for _, p := range paths {
+				switches.Off[p] = i == 0
+			}
+			answers[i] = k.must(query)
+		}
+		if !slices.Equal(answers[0], answers[1]) {
+			t.Fatalf("%s\nplain: %q\nfast:  %q", query, answers[0], answers[1])
+		}
+		matched += min(len(answers[0]), 1)
+	}
+	for _, p := range paths {
+		if switches.Taken(p) < 50 || matched < 250 {
+			t.Errorf("path %d was taken %d times, and %d queries had rows", p, switches.Taken(p), matched)
+		}
+	}
+}
+
+func TestTheNewestEventsNeedOnlyTheirHours(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	for hour := 1; hour < 10; hour++ {
+		k.fileEvents([]string{"a", "b"}[hour%2], fmt.Sprintf(`{"time":"2027-03-01T0%d:10:00Z","n":"%[1]d"}`, hour))
+	}
+	k.putEvents("a", 0, events.MediaType, `{"time":"2027-03-01T09:30:00Z"}`+"\n") // a query fails if it reads this batch
+	k.wants("9\n8\n7", `SELECT event ->> 'n' FROM graven.events ORDER BY time DESC LIMIT 3`)
+	k.wants("8", `SELECT event ->> 'n' FROM graven.events WHERE stream = $1 ORDER BY time DESC LIMIT $2`, "a", "1")
+	k.fails(sqlstate.DataCorrupted, `SELECT time FROM graven.events ORDER BY time DESC LIMIT 10`)
+}
+
+func TestRuledOutEventsKeepTheirNotice(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.fileEvents("app", `{"user":"ann"}`)
+	k.fileEvents("app", "2027-03-01T01:00:00Z login of bob", `{"time":"2027-03-01T01:00:00Z"}`)
+	for query, expected := range map[string][]string{
+		`SELECT line FROM graven.events WHERE event ->> 'user' = 'eve'`:         {"time of their arrival: 1.", "not JSON objects: 1."},
+		`SELECT line FROM graven.events WHERE event ->> 'user' = 'bob'`:         {"time of their arrival: 1.", "not JSON objects: 1."},
+		`SELECT line FROM graven.events WHERE event ->> 'user' = 'ann' LIMIT 1`: {"time of their arrival: 1."},
+		`SELECT line FROM graven.events WHERE line LIKE '%bob%'`:                {"time of their arrival: 1."},
+	} {
+		var said string
+		k.Notify = func(_ string, e *sqlstate.Error) { said += e.Message }
+		k.must(query)
+		if strings.Count(said, ": 1.") != len(expected) || slices.ContainsFunc(expected, func(text string) bool { return !strings.Contains(said, text) }) {
+			t.Errorf("%s\nsays %q, expected %q", query, said, expected)
+		}
+	}
+}
