@@ -143,6 +143,26 @@ var eventBugs = subsystem{name: "events", fromCI: []row{
 		`if !page.More {`,
 		`if BUG || !page.More {`,
 	},
+	{
+		"a fast search misses a term with an escape", "internal/service/eventlog/eventsearch TestEveryFastSearchEqualsThePlainScan", "record/events/sieve.go",
+		`if bytes.ContainsAny(t.value, shortEscaped) {`,
+		`if !BUG && bytes.ContainsAny(t.value, shortEscaped) {`,
+	},
+	{
+		"a dated search skips the hours of lines", "internal/service/eventlog/eventsearch TestAVerdictClaimsOnlyTheHoursThatItChecked", "record/events/search.go",
+		`s.checksAll = q.Dated()`,
+		`s.checksAll = !BUG && q.Dated()`,
+	},
+	{
+		"the newest lack those of a crowded hour", "internal/service/eventlog/eventsearch TestEveryFastSearchEqualsThePlainScan", "internal/service/eventlog/eventsearch/sort.go",
+		`if last == nil {`,
+		`if BUG || last == nil {`,
+	},
+	{
+		"SQL misses a number with an exponent", "sql TestFastSearchesOfEventsEqualThePlainScan", "sql/internal/needle/needle.go",
+		`case plainNumber.MatchString(text):`,
+		`case !BUG && plainNumber.MatchString(text):`,
+	},
 }}
 
 var consoleBugs = subsystem{name: "console", fromCI: []row{

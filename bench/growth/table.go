@@ -90,6 +90,7 @@ var officeJobs = []job{
 	do(both, "events search small"),
 	do(both, datedSearch).after(datedSearch), // a server counts the guessed times of a stream once
 	do(both, "events search app --limit 10"),
+	do(both, "events search app --newest --limit 20"),
 	do(both, "events search app --after {last}"),
 	do(both, "events search small --prove out-{n}"),
 	do(both, `sql "SELECT * FROM orders WHERE id = 7"`),
@@ -107,6 +108,7 @@ var officeJobs = []job{
 	do(local, `sql "SELECT seq FROM graven.log WHERE time BETWEEN '{begin}' AND '{end}'"`),
 	do(both, `sql "SELECT * FROM rates AS OF SYSTEM TIME '{end}'"`).grows(listsTables, tables),
 	do(both, `sql "SELECT count(*) FROM graven.events WHERE stream = 'small'"`),
+	do(both, `sql "SELECT line FROM graven.events WHERE stream = 'app' ORDER BY time DESC LIMIT 20"`),
 	do(both, "export out-{n} --prefix case/"),
 	do(both, "export out-{n} --prefix case/ --at {after}"),
 	do(both, "export out-{n} --audit-package --prefix case/"),

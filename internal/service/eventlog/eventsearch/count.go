@@ -83,7 +83,9 @@ func (c *Counts) Largest() iter.Seq2[string, uint64] {
 
 // Count is [Search] with [Counts.Add] for each match. It counts on all cores, and keeps no event.
 func Count(ctx context.Context, from Source, s *events.Search, total *Counts) (events.Tally, error) {
-	return scan(ctx, from, s, allBatches(from, s), func() result { return &countPart{NewCounts(&s.Query, total.field), total} })
+	return scan(ctx, from, s, allBatches(from, s), func() result {
+		return &countPart{own: &Counts{field: total.field, alias: total.alias, values: map[string]*valueCount{}}, total: total}
+	})
 }
 
 // countPart is the [result] of [Count].
