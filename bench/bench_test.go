@@ -51,7 +51,7 @@ func TestClaims(t *testing.T) {
 		"postgres":         {"sql", "bulk", "reports"},
 		"graven-sql-node":  {"sql", "bulk", "reports"},
 		"graven-ingest":    {"ingest"},
-		"graven-events":    {"events"},
+		"graven-events":    {"events", "searches"},
 		"postgres-events":  {"events"},
 		"graven-s3":        {"s3"},
 		"minio":            {"s3"},

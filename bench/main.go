@@ -60,7 +60,7 @@ func shortForm() settings {
 		Peers: []string{"graven", "immudb", "tessera", "raw"},
 		Only: slices.DeleteFunc(allWork(), func(name string) bool {
 			return slices.Contains([]string{
-				growthWork, commandsWork, sizeWork, bindingsWork, disposeWork, archiveWork, reportsWork, budgetWork, eventsWork,
+				growthWork, commandsWork, sizeWork, bindingsWork, disposeWork, archiveWork, reportsWork, budgetWork, eventsWork, searchesWork,
 				checkWork, handoverWork, nothingDueWork, proofsWork, subjectsWork, killsWork,
 			}, name)
 		}),

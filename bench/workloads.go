@@ -38,6 +38,7 @@ const (
 	reportsWork  = "reports"  // is for the long form
 	budgetWork   = "budget"   // is for the long form
 	eventsWork   = "events"   // is for the long form
+	searchesWork = "searches" // is for the long form
 	sizeWork     = "size"     // is for the long form
 	checkWork    = "check"    // is for the long form
 
@@ -87,6 +88,7 @@ func workloads() []workload {
 		{name: "ingest", fits: can[*ingestPeer], parts: []part{{measure: ingests}}},
 		{name: "s3", fits: can[*s3Peer], parts: []part{{measure: s3SmallPuts}, {measure: s3LargeObjects}}},
 		{name: eventsWork, fits: can[EventSink], parts: eventParts(), drive: measureEvents},
+		{name: searchesWork, fits: can[*gravenEvents], drive: measureQuestions},
 		{name: "open", fits: durable, parts: []part{
 			{label: "after a close", loaded: true, equal: true, measure: reopen(lastLoaded)},
 			{loaded: true, killed: true, measure: hold},
