@@ -35,6 +35,14 @@ func (g *generator) fillLedger() (puts []Put, postgres string) {
 	return puts, postgres
 }
 
+// eventSources take turns. They are the table, a search of it by a field, and its newest events.
+var eventSources = []string{
+	"graven.events",
+	"(SELECT time, stream, event -> 'k' AS event, number FROM graven.events WHERE event ->> 'k' IN ('1', 'a') OR event ->> 'time' LIKE '%:00:00Z')",
+	"graven.events",
+	"(SELECT * FROM graven.events WHERE time IN (SELECT time FROM graven.events ORDER BY time DESC LIMIT 6))",
+}
+
 // ledgerTable returns a table that SQL did not write.
 func (g *generator) ledgerTable() (*Node, scope) {
 	switch g.IntN(6) {
@@ -51,7 +59,8 @@ func (g *generator) ledgerTable() (*Node, scope) {
 		return seq("(SELECT attnum, attname::text FROM pg_attribute WHERE attrelid = 'a'::regclass AND attnum > 0)"),
 			scope{{name: "attnum", family: "int"}, {name: "attname", family: "text"}}
 	}
-	return seq("graven.events"), scope{
+	g.eventReads++
+	return seq(eventSources[g.eventReads%len(eventSources)]), scope{
 		{name: "time", family: "time", typ: "timestamptz", indexed: true},
 		{name: "stream", family: "text", typ: "text", indexed: true},
 		{name: "event", family: "jsonb"},

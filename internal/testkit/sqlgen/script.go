@@ -39,6 +39,8 @@ type generator struct {
 
 	aliases int // that the statement has used
 	room    int // how many more tables it may read, so that nested loops end soon
+
+	eventReads int // how often a query has had graven.events
 }
 
 // large reports whether the tables reach the sizes at which plans change by themselves.
