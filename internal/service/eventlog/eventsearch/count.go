@@ -18,18 +18,12 @@ type Counts struct {
 	Text    uint64 // those among them that are not JSON objects
 
 	field, alias string
-	values       map[string]*valueCount
-}
-
-// valueCount counts the matches with a value.
-type valueCount struct {
-	matches uint64
-	last    uint64 // the number of the latest
+	values       map[string]uint64
 }
 
 // NewCounts returns empty counts for a field, which may have an alias in the query. Without a field they count only the matches.
 func NewCounts(q *events.Query, field string) *Counts {
-	return &Counts{values: map[string]*valueCount{}, field: field, alias: q.Alias(field)}
+	return &Counts{values: map[string]uint64{}, field: field, alias: q.Alias(field)}
 }
 
 // Add counts a match.
@@ -45,15 +39,19 @@ func (c *Counts) Add(e *events.Event) {
 }
 
 func (c *Counts) addValues(e *events.Event, field string) (has bool) {
+	var first string
+	var others map[string]bool
 	for value := range e.ValuesSeq(field) {
-		has = true
-		count := c.values[string(value)]
-		if count == nil {
-			count = &valueCount{}
-			c.values[string(value)] = count
-		}
-		if count.last != c.Matches {
-			count.matches, count.last = count.matches+1, c.Matches
+		switch {
+		case !has:
+			first, has = string(value), true
+			c.values[first]++
+		case string(value) != first && !others[string(value)]:
+			if others == nil {
+				others = map[string]bool{}
+			}
+			others[string(value)] = true
+			c.values[string(value)]++
 		}
 	}
 	return has
@@ -68,7 +66,7 @@ func (c *Counts) Largest() iter.Seq2[string, uint64] {
 	return func(yield func(string, uint64) bool) {
 		rows := make([]row, 0, len(c.values))
 		for value, count := range c.values {
-			rows = append(rows, row{value, count.matches})
+			rows = append(rows, row{value, count})
 		}
 		slices.SortFunc(rows, func(a, b row) int {
 			return cmp.Or(cmp.Compare(b.matches, a.matches), strings.Compare(a.value, b.value))
@@ -84,7 +82,7 @@ func (c *Counts) Largest() iter.Seq2[string, uint64] {
 // Count is [Search] with [Counts.Add] for each match. It counts on all cores, and keeps no event.
 func Count(ctx context.Context, from Source, s *events.Search, total *Counts) (events.Tally, error) {
 	return scan(ctx, from, s, allBatches(from, s), func() result {
-		return &countPart{own: &Counts{field: total.field, alias: total.alias, values: map[string]*valueCount{}}, total: total}
+		return &countPart{own: &Counts{field: total.field, alias: total.alias, values: map[string]uint64{}}, total: total}
 	})
 }
 
@@ -103,11 +101,7 @@ func (c *countPart) deliver(context.Context) error {
 	c.total.Without += c.own.Without
 	c.total.Text += c.own.Text
 	for value, count := range c.own.values {
-		if sum := c.total.values[value]; sum != nil {
-			sum.matches += count.matches
-		} else {
-			c.total.values[value] = count
-		}
+		c.total.values[value] += count
 	}
 	return nil
 }
