@@ -24,7 +24,7 @@ func TestCensusOfStreams(t *testing.T) {
 		`{"stream":"app","before":"2001-01-01T00:00:00Z"}`:   `"untimed":1,`,
 		`{"stream":"app","from":"2001-01-01T00:00:00Z"}`:     `"untimed":0,`,
 		`{"stream":"empty","before":"2001-01-01T00:00:00Z"}`: "permission_denied",
-		`{"stream":"app/2"}`:                                 "invalid_argument",
+		`{"stream":"app/2"}`: "invalid_argument",
 	} {
 		if _, said := r.do(t, http.MethodGet, "/events/main", nil, "Authorization", reader, "Graven-Census", query); !strings.Contains(said, want) {
 			t.Errorf("%s gives %s, expected %s", query, said, want)

@@ -307,15 +307,19 @@ func TestALiveSearchIsRecordedAsOneFeed(t *testing.T) {
 	s := newEventStore(t)
 	mustRun(t, s.store, "policy", "set", "--reads", "strict")
 	mustRun(t, s.store, "events", "add", "app", s.write("rows", logRows("first", 10, 1)))
-	remote := s.serve()
+	server, at := startServer(t, s.store, "serve", "--listen", "127.0.0.1:0", "--drain", "0s")
+	setEnv(t, "GRAVEN_TOKEN", at.Token)
+	remote := []string{"--server", at.URL, "--log-key", s.vkey}
 	p := proctest.Start(t, command(t, s.store, append([]string{"events", "search", "app", "--follow"}, remote...)...))
 	awaitText(t, p, p.Logged, "events=1\n")
-	before := strings.Count(mustRun(t, s.store, "reads"), "events/app/")
-	for i := range 5 {
+	const arrivals = 10
+	for i := range arrivals {
 		mustRun(t, s.store, append([]string{"events", "add", "app", s.write(fmt.Sprint(i), logRows(fmt.Sprint(i), 10, 1))}, remote...)...)
 		awaitText(t, p, p.Logged, fmt.Sprintf("events=%d\n", i+2))
 	}
-	if report := mustRun(t, s.store, "reads"); strings.Count(report, "events/app/") != before+1 || !strings.Contains(report, "Feed events/app/") {
-		t.Errorf("expected one feed after %d reads:\n%s", before, report)
+	p.Kill()
+	s.must(server.Stop())
+	if report := mustRun(t, s.store, "reads"); strings.Count(report, "events/app/") >= arrivals || strings.Count(report, " Feed ") != 2 {
+		t.Errorf("expected the reads of the first search, a feed and its end:\n%s", report)
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"graven"
-	"graven/internal/engine/vault"
 	"graven/internal/format/ending"
 	"graven/internal/format/errreason"
 	"graven/internal/format/streamlimit"
@@ -49,7 +48,7 @@ func declared(v *graven.Vault, name string) (*events.Stream, error) {
 	if s.Version > events.Version {
 		return nil, fmt.Errorf("stream %q: %w: a newer program has declared it", name, graven.ErrUnsupported)
 	}
-	if s.Version == events.Version && (*vault.Vault)(v).TakesNewestBatches() {
+	if s.Version == events.Version && v.TakesNewestBatches() {
 		s.Takes = events.BatchVersion
 	}
 	if s.SubjectField != "" && checkFiling(v, name, "") != nil {
