@@ -53,6 +53,10 @@ func (m *matcher) gap() bool {
 
 // layoutSpace reads a space of a layout, which is between before and after.
 func (m *matcher) layoutSpace(before, after string) bool {
+	if m.peek(0) == ' ' && isDigit(m.peek(1)) { // as nearly always
+		m.at++
+		return true
+	}
 	beforeClock := strings.HasSuffix(before, "%Y") && strings.HasPrefix(after, "%T")
 	if beforeClock && m.oneOf([]string{",", " at"}) {
 		m.revised = true

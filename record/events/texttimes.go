@@ -188,7 +188,7 @@ func (r *reading) calendarAt(text []byte, at int) (candidate, bool) {
 	case isDigit(c):
 		return r.firstOf(numberLayouts, text, at)
 	case isOneOf(c, "JFMASOND"):
-		if r.version3 {
+		if r.version3 && mayHaveHalf(text[at:]) {
 			if c, ok := r.firstOf(halfLayouts, text, at); ok {
 				r.revised = true
 				return c, true
@@ -197,6 +197,20 @@ func (r *reading) calendarAt(text []byte, at int) (candidate, bool) {
 		return r.firstOf(nameLayouts, text, at)
 	}
 	return candidate{}, false
+}
+
+// mayHaveHalf spares most lines of syslog the halfLayouts. It looks at what follows the first time of day.
+func mayHaveHalf(text []byte) bool {
+	at := bytes.IndexByte(text[:min(len(text), clockBytes)], ':')
+	if at < 0 {
+		return true
+	}
+	for at < clockBytes && (isDigit(byteAt(text, at)) || isOneOf(byteAt(text, at), ":., \t")) {
+		at++
+	}
+	c := byteAt(text, at)
+	isLatin := isOneOf(c, "AaPp") && isOneOf(byteAt(text, at+1), "Mm.")
+	return at == clockBytes || isLatin || c >= 0x80 || isOneOf(c, `\vn`)
 }
 
 // firstOf returns the valid time that the first of some known layouts finds at an offset.
