@@ -105,6 +105,7 @@ type Client struct {
 	api    ledgerpbconnect.LedgerServiceClient
 	memory memory
 	shared *sharing
+	events eventMemory
 
 	trustErasures bool
 	verified      atomic.Bool // [Client.Update] has succeeded

@@ -32,6 +32,8 @@ type Filer struct {
 	Size int // of all lines, in bytes
 	// Expected is how many bytes will be added, if that is known. It saves copying.
 	Expected int
+	// Tag tells the keys from those of other transactions with the same arrival. If it is empty, it is random.
+	Tag string
 
 	stream       *events.Stream
 	rules        events.Batch // what all batches have in common, and the offset of the last local time
@@ -160,9 +162,9 @@ func (f *Filer) fits(d *draft, lead events.Lead) bool {
 
 func usesLead(e *events.Event) bool { return e.Continued || e.Assumed == events.OneOfTwo }
 
-// Finish returns the batches, with new keys in each call.
+// Finish returns the batches. Without a Tag, they have new keys in each call.
 func (f *Filer) Finish() []Batch {
-	batches, random := make([]Batch, len(f.drafts)), rand.Text()[:10]
+	batches, tag := make([]Batch, len(f.drafts)), cmp.Or(f.Tag, rand.Text()[:10])
 	for i, d := range f.drafts {
 		b, value := f.rules, d.lines
 		b.Hour, b.Guesses, b.Offset, b.Repeated, b.Lead = time.Unix(d.hour*3600, 0), d.guesses, d.offset, d.repeated, d.first
@@ -172,7 +174,7 @@ func (f *Filer) Finish() []Batch {
 		if b.Compress {
 			value, b.Compress = compress(d.lines)
 		}
-		key := b.Key(fmt.Sprintf("%s%05d%s", random, i, b.Notes()))
+		key := b.Key(fmt.Sprintf("%s%05d%s", tag, i, b.Notes()))
 		batches[i] = Batch{Key: key, Value: value, Type: b.MediaType(b.Settings), Subject: cmp.Or(d.subject, f.stream.Unattributed)}
 	}
 	return batches

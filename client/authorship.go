@@ -1,0 +1,41 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"connectrpc.com/connect"
+
+	"graven/internal/format/authorship"
+	"graven/record"
+)
+
+// Authorship returns who wrote the transaction in a record, when and why, all verified. Pass the Seq of a version or of an
+// event. It requires a grant for the whole vault, and the role read or audit for the reason. An encrypted reason is decrypted,
+// and one that is proven to be erased is no error. If the record is not a transaction, the error is [ErrNotFound].
+func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship, error) {
+	r, err := c.Record(ctx, seq)
+	if err != nil {
+		return record.Authorship{}, err
+	}
+	tx, is := r.Record.Body.(*record.Tx)
+	if !is {
+		return record.Authorship{}, fmt.Errorf("transaction %d: %w: the record is of another kind", seq, ErrNotFound)
+	}
+	a := record.Authorship{Actor: tx.Actor, Time: r.Record.Time}
+	ops, err := c.Ops(ctx, seq, tx)
+	if err != nil {
+		return record.Authorship{}, err
+	}
+	err = authorship.AddReason(&a, ops, func(number int) ([]byte, error) {
+		value := c.ValueOf(ctx, seq, number, &ops[number])
+		defer value.Close()
+		text, err := io.ReadAll(value)
+		if connect.CodeOf(err) == connect.CodePermissionDenied {
+			return nil, authorship.ErrUnreadable
+		}
+		return text, err
+	})
+	return a, err
+}

@@ -1,0 +1,128 @@
+package eventcalls
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"graven/record"
+	"graven/record/events"
+)
+
+// Kind says whether an event gets a time.
+type Kind uint8
+
+const (
+	// Line is stored as it is.
+	Line Kind = iota
+	// Value is a JSON object that gets a time unless it has one.
+	Value
+	// LogRecord is a JSON object whose time is [Event.At], whatever its attributes are called.
+	LogRecord
+)
+
+// Event is an event before it is filed.
+type Event struct {
+	Text []byte
+	Kind Kind
+	At   time.Time // zero means the moment of the call
+}
+
+// maxStamp bounds what [Event.line] adds: a name of 100 bytes, which JSON may escape, and a time.
+const maxStamp = 256
+
+// Encode returns the event for a line or a value. It shares no memory with it. The error matches [events.ErrInvalid].
+func Encode(event any) (e Event, err error) {
+	switch line := event.(type) {
+	case string:
+		e.Text = []byte(line)
+	case []byte:
+		e.Text = bytes.Clone(line)
+	default:
+		var out bytes.Buffer
+		encoder := json.NewEncoder(&out)
+		encoder.SetEscapeHTML(false)
+		if err := encoder.Encode(event); err != nil {
+			return e, fmt.Errorf("%w: %w", events.ErrInvalid, err)
+		}
+		e.Text, e.Kind = bytes.Clone(bytes.TrimSuffix(out.Bytes(), []byte("\n"))), Value
+	}
+	return e, e.Check()
+}
+
+// Check returns an error that matches [events.ErrInvalid] unless the event can be stored. It does not quote the event.
+func (e *Event) Check() error {
+	most := events.MaxEvent
+	if e.Kind != Line {
+		most -= maxStamp
+	}
+	switch {
+	case len(bytes.Trim(e.Text, " \t\r\n")) == 0:
+		return fmt.Errorf("%w: the line is empty or blank", events.ErrInvalid)
+	case bytes.IndexByte(e.Text, '\n') >= 0:
+		return fmt.Errorf("%w: the line has a line feed; pass each line by itself and without its end, or put the text into a value", events.ErrInvalid)
+	case len(e.Text) > most:
+		return fmt.Errorf("%w: the event has %d bytes, but the limit is %d", events.ErrInvalid, len(e.Text), most)
+	case e.Kind != Line && e.Text[0] != '{':
+		return fmt.Errorf("%w: expected a string, a []byte, or a value that becomes a JSON object", events.ErrInvalid)
+	}
+	return nil
+}
+
+// EncodeAll is [Encode] for the events of one call.
+func EncodeAll(list []any) ([]Event, error) {
+	if len(list) == 0 || len(list) > events.MaxAppendEvents {
+		return nil, fmt.Errorf("%w: a call takes 1 to %d events, but has %d", events.ErrInvalid, events.MaxAppendEvents, len(list))
+	}
+	encoded, size := make([]Event, len(list)), 0
+	for i, event := range list {
+		e, err := Encode(event)
+		if err != nil {
+			return nil, fmt.Errorf("event %d: %w", i, err)
+		}
+		encoded[i] = e
+		if size += len(e.Text) + 1; size > events.MaxAppendBytes {
+			return nil, fmt.Errorf("%w: a call takes %d bytes, but the first %d events have %d; divide them, or use an EventWriter", events.ErrInvalid, events.MaxAppendBytes, i+1, size)
+		}
+	}
+	return encoded, nil
+}
+
+// stampLayout has a fixed width and microseconds, which every library can write.
+const stampLayout = "2006-01-02T15:04:05.000000Z"
+
+// line returns the event as it is stored. A member of the caller is never replaced or repeated.
+func (e *Event) line(rules *events.Batch, scratch *events.Event) []byte {
+	if e.Kind == Line {
+		return e.Text
+	}
+	at, field := cmp.Or(e.At, rules.Arrived), cmp.Or(rules.TimeField, "time")
+	rules.Read(scratch, e.Text, events.Lead{})
+	timed := !scratch.Untimed
+	if e.Kind == LogRecord {
+		timed = timed && scratch.Time.Equal(at)
+		field = cmp.Or(rules.TimeField, "@timestamp") // it precedes all other fields
+	}
+	if timed || scratch.JSON(field) != nil {
+		return e.Text
+	}
+	stamp := fmt.Appendf(record.AppendString([]byte("{"), field), `:"%s"`, at.UTC().Format(stampLayout))
+	if e.Text[1] != '}' {
+		stamp = append(stamp, ',')
+	}
+	return slices.Concat(stamp, e.Text[1:])
+}
+
+// Lines returns events as a stream stores them if they arrive at a time.
+func Lines(s *events.Stream, list []Event, arrived time.Time) [][]byte {
+	rules := events.Batch{Arrived: arrived.UTC(), Settings: s.Settings, Rules: s.Rules}
+	lines := make([][]byte, len(list))
+	var scratch events.Event
+	for i := range list {
+		lines[i] = list[i].line(&rules, &scratch)
+	}
+	return lines
+}
