@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 
 	"graven/internal/format/authorship"
+	"graven/proof"
 	"graven/record"
 )
 
@@ -24,8 +25,14 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 		return record.Authorship{}, fmt.Errorf("transaction %d: %w: the record is of another kind", seq, ErrNotFound)
 	}
 	a := record.Authorship{Actor: tx.Actor, Time: r.Record.Time}
+	if tx.Wide != nil && c.lacksReason(ctx, seq, tx.Wide) {
+		return a, nil
+	}
 	ops, err := c.Ops(ctx, seq, tx)
-	if err != nil {
+	if connect.CodeOf(err) == connect.CodePermissionDenied {
+		a.ReasonMissing = authorship.Unreadable
+		return a, nil
+	} else if err != nil {
 		return record.Authorship{}, err
 	}
 	err = authorship.AddReason(&a, ops, func(number int) ([]byte, error) {
@@ -38,4 +45,15 @@ func (c *Client) Authorship(ctx context.Context, seq uint64) (record.Authorship,
 		return text, err
 	})
 	return a, err
+}
+
+// lacksReason reports whether the proof of a wide transaction's last op shows that it has no reason, which saves downloading
+// all its ops.
+func (c *Client) lacksReason(ctx context.Context, seq uint64, wide *record.Wide) bool {
+	p, err := c.Prove(ctx, fmt.Sprintf(`op:{"seq":%d,"op":%d}`, seq, wide.Count-1), ProveOptions{})
+	if err != nil {
+		return false
+	}
+	last, ok := p.Claim().(proof.OpProven)
+	return ok && authorship.EndsWithoutReason(&last.Op)
 }

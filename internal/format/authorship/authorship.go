@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"graven/internal/format/retain"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -15,6 +16,11 @@ const Unreadable = "unreadable"
 
 // ErrUnreadable is what a reader returns for a value that it may not see.
 var ErrUnreadable = errors.New("the value may not be read")
+
+// EndsWithoutReason reports whether the last op of a transaction shows that it has no reason. Only a lane's receipt follows one.
+func EndsWithoutReason(last *record.Op) bool {
+	return !last.IsReason() && retain.KindOf(last) != retain.LaneOrigin
+}
 
 // AddReason sets the reason from the ops of a transaction. read returns the verified plaintext of one of them.
 func AddReason(a *record.Authorship, ops []record.Op, read func(number int) ([]byte, error)) error {

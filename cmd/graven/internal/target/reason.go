@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"graven/client"
-	"graven/internal/format/retain"
+	"graven/internal/format/authorship"
 	"graven/proof"
 	"graven/record"
 )
@@ -13,7 +13,7 @@ import (
 const maxOpsForReason = 64
 
 // LacksReason reports whether the proof of a wide transaction's last op shows that it has no reason. That saves
-// downloading the ops from a server. Only a lane's receipt follows a reason.
+// downloading the ops from a server.
 func LacksReason(v View, seq uint64, tx *record.Tx) bool {
 	w, remote := v.(*remoteView)
 	if !remote || tx.Wide == nil || tx.Wide.Count <= maxOpsForReason {
@@ -24,5 +24,5 @@ func LacksReason(v View, seq uint64, tx *record.Tx) bool {
 		return false
 	}
 	last, ok := p.Claim().(proof.OpProven)
-	return ok && !last.Op.IsReason() && retain.KindOf(&last.Op) != retain.LaneOrigin
+	return ok && authorship.EndsWithoutReason(&last.Op)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"iter"
+	"slices"
 	"sync"
 
 	"graven/proof"
@@ -45,7 +46,8 @@ func (r *Remote) Prove(ctx context.Context, kind string, s record.RangeSubject) 
 // Read gets the values with one list of their range. One that the answer lacks is requested by itself, which tells why.
 func (r *Remote) Read(ctx context.Context, list []*proof.Present) iter.Seq2[[]byte, error] {
 	return func(yield func([]byte, error) bool) {
-		s := record.RangeSubject{Space: record.SpaceUser, Prefix: []byte(events.KeyPrefix(events.StreamOf(list[0].Key))), From: list[0].Key, Limit: uint64(len(list)), At: r.At}
+		first := slices.MinFunc(list, func(a, b *proof.Present) int { return bytes.Compare(a.Key, b.Key) }).Key // the list may descend
+		s := record.RangeSubject{Space: record.SpaceUser, Prefix: []byte(events.KeyPrefix(events.StreamOf(first))), From: first, Limit: uint64(len(list)), At: r.At}
 		_, values, err := r.Claim(ctx, "list:"+s.Format(), true)
 		if err = r.translated(err); err != nil && !errors.Is(err, retention.ErrErased) {
 			yield(nil, err)

@@ -44,7 +44,11 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 		return nil
 	}
 	r := &events.Result{Position: from.Position}
-	r.Tally, err = eventsearch.Search(ctx, from, s, deliver)
+	if o.NewestFirst {
+		r.Tally, err = eventsearch.Newest(ctx, from, s, o.Limit, deliver)
+	} else {
+		r.Tally, err = eventsearch.Search(ctx, from, s, deliver)
+	}
 	if err != nil && !errors.Is(err, errLimit) {
 		return nil, err
 	}
@@ -52,8 +56,13 @@ func Search(ctx context.Context, from Searched, s *events.Search, o events.Searc
 		r.Elsewhere, _ = from.Elsewhere(ctx, &s.Query) // the result is verified all the same, and its verdict says NOT COUNTED
 	}
 	r.Matches, r.Limited = delivered, o.Limit > 0 && delivered == o.Limit
-	r.Verdict = s.Verdict(&r.Tally, r.Position, r.Elsewhere)
-	if r.Limited {
+	switch {
+	case !r.Limited:
+		r.Verdict = s.Verdict(&r.Tally, r.Position, r.Elsewhere)
+	case o.NewestFirst:
+		r.Verdict = s.VerdictOfNewest(&r.Tally, delivered, r.Position)
+	default:
+		r.Verdict = s.Verdict(&r.Tally, r.Position, r.Elsewhere)
 		r.Verdict[0] = fmt.Sprintf("The search stopped at its limit of %d matches. These events are verified up to record %d, but more may match.", delivered, r.Position)
 	}
 	return r, nil

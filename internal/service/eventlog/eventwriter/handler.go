@@ -19,7 +19,7 @@ func (w *Writer) Handler(o *slog.HandlerOptions) slog.Handler {
 type records struct{ *Writer }
 
 func (r records) Write(line []byte) (int, error) {
-	e := eventcalls.Event{Text: bytes.Clone(bytes.TrimSuffix(line, []byte("\n"))), Kind: eventcalls.Value, At: time.Now()}
+	e := eventcalls.Event{Text: bytes.Clone(bytes.TrimSuffix(line, []byte("\n"))), Kind: eventcalls.Line} // a record without a time gets none
 	if rest, timed := bytes.CutPrefix(line, []byte(`{"`+slog.TimeKey+`":"`)); timed {
 		text, _, _ := bytes.Cut(rest, []byte(`"`))
 		if at, err := time.Parse(time.RFC3339Nano, string(text)); err == nil {
