@@ -150,10 +150,8 @@ func TestAKilledServer(t *testing.T) {
 			}
 			return nil
 		})
-		t.Log(time.Now())
 		server.Kill()
 		server.start(t)
-		t.Log(time.Now())
 	}
 	stop.Store(true)
 	group.Wait()

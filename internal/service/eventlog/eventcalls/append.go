@@ -178,10 +178,13 @@ func (c *Call) isStoredIn(ctx context.Context, v Vault, seq uint64) (bool, error
 	}
 	slices.SortFunc(stored, bytes.Compare)
 	// A batch has the oldest version that reads it alike, which may not be the version that decided about a missing time.
-	matches := func(rules events.Rules) bool {
-		own := Lines(&events.Stream{Settings: first.Settings, Rules: rules}, c.Events, first.Arrived)
+	s := &events.Stream{Settings: first.Settings, Rules: first.Rules}
+	for _, s.Version = range []int{events.BatchVersion, events.Version, 0} {
+		own := Lines(s, c.Events, first.Arrived)
 		slices.SortFunc(own, bytes.Compare)
-		return slices.EqualFunc(own, stored, bytes.Equal)
+		if slices.EqualFunc(own, stored, bytes.Equal) {
+			return true, nil
+		}
 	}
-	return matches(first.Rules) || matches(events.Rules{Version: events.Version}), nil
+	return false, nil
 }

@@ -119,6 +119,9 @@ func (e *Event) line(rules *events.Batch, scratch *events.Event) []byte {
 // Lines returns events as a stream stores them if they arrive at a time.
 func Lines(s *events.Stream, list []Event, arrived time.Time) [][]byte {
 	rules := events.Batch{Arrived: arrived.UTC(), Settings: s.Settings, Rules: s.Rules}
+	if s.Version == events.Version && s.Takes >= events.BatchVersion {
+		rules.Version = events.BatchVersion
+	}
 	lines := make([][]byte, len(list))
 	var scratch events.Event
 	for i := range list {

@@ -95,7 +95,7 @@ func (d *delivery) retry(ctx context.Context, part []eventcalls.Event) *eventcal
 
 // hold notes events that are given up. Their lines have the time at which they were written, so they can be sent again.
 func (d *delivery) hold(part []eventcalls.Event, cause error) {
-	lines := eventcalls.Lines(&events.Stream{Rules: events.Rules{Version: events.Version}}, part, d.call.Time)
+	lines := eventcalls.Lines(&events.Stream{Rules: events.Rules{Version: events.BatchVersion}}, part, d.call.Time)
 	d.held = append(d.held, &events.Undelivered{Stream: d.stream, Lines: lines, Err: cause})
 }
 
