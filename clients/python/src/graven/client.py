@@ -6,18 +6,26 @@ import builtins
 import os
 import re
 import ssl
-from collections.abc import Callable, Generator, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from datetime import datetime
 from io import BufferedReader
 from pathlib import Path
+from time import time_ns
 from typing import IO, TYPE_CHECKING, Literal
 
 from .commit import commit
 from .content import Content
 from .download import Download
 from .entries import Entry, find_entry
-from .errors import ProofError
+from .errors import ProofError, UndeliveredError
+from .events import clocks
+from .events.append import Appended, Appender, Call, new_id
+from .events.batches import check_stream
+from .events.encoding import encode_all
+from .events.query import Query as EventQuery
+from .events.search import EventSearch
+from .events.writer import EventWriter
 from .find import Hit, find
 from .follow import follow
 from .history import history_items
@@ -111,6 +119,7 @@ class Client:
         file = None if state is False else Path(state).absolute()
         policy = witnesses if witnesses is None or isinstance(witnesses, Policy) else read_policy(witnesses)
         self._session = Session(transport, State(file, Verifier(key), transport.handover), policy, trust_erasures)
+        self._appender = Appender(self._session)
 
     def close(self) -> None:
         """Close the idle connections. This is optional, and the client stays usable."""
@@ -227,6 +236,79 @@ class Client:
         if limit is not None:
             check_integer("limit", limit)
         return [Entry.of(self._session, item) for item in history_items(self._session, key_bytes(key), at, limit)]
+
+    def append_events(
+        self, stream: str, events: Iterable[object], *, id: str = "", time: datetime | None = None
+    ) -> Appended:
+        """Store events in one transaction, and return when its receipt is verified. A new stream is created.
+
+        A str or bytes is a line, which is stored as it is. A dict becomes JSON, and gets the member "time", or the
+        stream's time field, unless it has a time. That is the moment of the call, which `time` replaces. For many small
+        calls use `event_writer`, which takes far less disk space.
+
+        After a TransportError or an UnavailableError, repeat the call with the error's `id`. If the id was used for
+        other events, or for events that cannot be compared with these, it raises UsedIdError. They can always be
+        compared if you pass the same `time`, or may read the whole vault. The client remembers the times of its last
+        4,096 calls.
+        """
+        id, encoded = Tx(id=id).id or new_id(), encode_all(events)
+        nanos = time_ns() if time is None else clocks.from_datetime("time", time)
+        if not 0 <= nanos < clocks.END:
+            raise ValueError(f"time={time}: expected a time in the years 1970 to 2261")
+        first = self._appender.first_moment(id, nanos)
+        return self._appender.append(Call(check_stream(stream), encoded, id, first if time is None else nanos))
+
+    def search_events(
+        self,
+        stream: str,
+        *,
+        since: datetime | None = None,
+        before: datetime | None = None,
+        where: str | Iterable[str] = (),
+        text: str | Iterable[str] = (),
+        any_where: Iterable[Iterable[str]] = (),
+        any_text: Iterable[Iterable[str]] = (),
+        newest_first: bool = False,
+        limit: int | None = None,
+    ) -> EventSearch:
+        """Iterate over the events that match, by hour and then by arrival. It is proven that none is left out.
+
+        Each of `where` is FIELD=VALUE or FIELD!=VALUE, and each of `text` must occur in the line. `any_where` and
+        `any_text` have groups of alternatives, one of each must hold. The iterator's `result()` has the verdict. A
+        stream without events raises NoEventsError. The server learns only the hours.
+        """
+        if limit is not None:
+            check_integer("limit", limit, 1)
+        start = None if since is None else clocks.from_datetime("since", since)
+        end = None if before is None else clocks.from_datetime("before", before)
+        query = EventQuery(stream, start, end, where, text, any_where, any_text)
+        return EventSearch(self._session, query, newest_first, limit)
+
+    def event_writer(
+        self,
+        stream: str,
+        *,
+        when_full: Literal["block", "drop"],
+        max_delay: float = 1,
+        batch_bytes: int = 1 << 20,
+        buffer_bytes: int = 16 << 20,
+        on_undelivered: Callable[[UndeliveredError], object] | None = None,
+        on_warning: Callable[[str], object] | None = None,
+    ) -> EventWriter:
+        """Start a writer that batches events. `graven.EventHandler` connects it to `logging`.
+
+        when_full: whether an event waits for space in the buffer, or is reported as undelivered.
+        max_delay: for how many seconds an event waits for others.
+        batch_bytes: the size at which waiting events are sent at once, up to 4 MiB.
+        buffer_bytes: the bound on events that are not yet stored. Each counts 64 bytes more than its line.
+        on_undelivered: gets every event that the writer gives up. By default, standard error gets their number.
+        on_warning: gets each kind of warning once, and failures that are retried. By default, standard error does.
+
+        The writer calls one of these functions at a time, in any thread. They must not use the writer.
+        """
+        return EventWriter(
+            self._appender, stream, when_full, max_delay, batch_bytes, buffer_bytes, on_undelivered, on_warning
+        )
 
     def seq_at(self, time: datetime | str) -> int:
         """Return the number of the record that was the newest at a time, by the log's own clock."""

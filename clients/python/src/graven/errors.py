@@ -77,6 +77,25 @@ class NotFoundError(GravenError, LookupError):
     proof: bytes = b""
 
 
+class NoEventsError(NotFoundError):
+    """It is proven that a stream has no events in any hour. Most likely its name is mistyped."""
+
+
+class MisfiledError(VerificationError):
+    """A stream has a key that is not a correct batch of events, so a search of it could miss events."""
+
+
+class UndeliveredError(GravenError):
+    """A writer has given up events. They are not stored, unless `unknown` says that they may be.
+
+    `lines` has one line for each, which is empty for a value that could not become JSON. The errors of `flush` and
+    `close` only count the earlier reports, and have no lines.
+    """
+
+    lines: tuple[bytes, ...] = ()
+    unknown: bool = False
+
+
 class ErasedError(GravenError):
     """Record `seq` destroyed the value, because it had expired or its data subject was erased.
 
@@ -105,14 +124,15 @@ class TransportError(GravenError):
 class ServerError(GravenError):
     """The server, or a proxy in front of it, refused a request. A refusal is not proven.
 
-    `code` and `reason` are those of docs/reference/http.md, `kind` is the header Graven-Error, and `status` is the
-    HTTP status.
+    `code` and `reason` are those of docs/reference/http.md, `kind` is the header Graven-Error, `refusals` are the words
+    of the header Graven-Refusal, and `status` is the HTTP status.
     """
 
     code: str = "unknown"
     kind: str = ""
     status: int = 0
     reason: str = ""
+    refusals: tuple[str, ...] = ()
     retry_after: float = 0
     erasure: ErasureClaim | None = None
 
@@ -137,6 +157,16 @@ class ConflictError(ServerError):
     op: int = 0
     id: str = ""
     seq: int = 0
+
+
+class UsedIdError(ConflictError):
+    """A call stored no events, because record `seq` has its `id`. `seq` is 0 if the vault no longer knows the id.
+
+    `different` says that it is verified that the record has other events. Otherwise they could not be compared, because
+    they are erased or you may not read them.
+    """
+
+    different: bool = False
 
 
 class ErasureClaim(NamedTuple):

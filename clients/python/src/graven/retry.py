@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable
 from typing import TypeVar
@@ -9,6 +10,17 @@ from typing import TypeVar
 from .errors import AccessError, GravenError, ServerError, TransportError, UnavailableError
 
 T = TypeVar("T")
+
+_thread = threading.local()
+
+
+def repeats() -> int:
+    """Count this thread's repeated requests. The refusal of one does not show that its first attempt had no effect."""
+    return getattr(_thread, "repeats", 0)
+
+
+def note_repeat() -> None:
+    _thread.repeats = repeats() + 1
 
 
 def is_temporary(error: GravenError) -> bool:
@@ -32,6 +44,7 @@ class Attempts:
 
     def wait(self, error: GravenError) -> bool:
         """Wait before the next attempt, or return False at once if there is no time for one."""
+        note_repeat()
         self._failures += 1
         if self._failures <= 0:
             return True

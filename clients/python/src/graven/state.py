@@ -71,6 +71,9 @@ class State:
                 raise
             self._load()
 
+    def after_fork(self) -> None:
+        self._lock = threading.RLock()
+
     def _load(self) -> None:
         self._follow_saved_handover()
         with suppress(_UnknownKey):  # the first call asks the server

@@ -16,7 +16,7 @@ from urllib.parse import quote, urlsplit
 
 from .errors import ServerError, TransportError, UnavailableError, UnverifiedError, VerificationError
 from .messages import Message, parse_refusal, refusal
-from .retry import Attempts
+from .retry import Attempts, note_repeat
 from .verify.prooffile import MAX_FILE
 
 _SERVICE = "/graven.v1.LedgerService/"
@@ -96,6 +96,7 @@ class Response:
             with suppress(VerificationError):
                 error = parse_refusal(Message.parse(body), code)
         error.status, error.kind = self.status, self.header("Graven-Error")
+        error.refusals = tuple(re.findall("[a-z-]+", self.header("Graven-Refusal")))
         if error.kind == "the vault was removed":  # a refusal to serve, and no claim about a key or the log's size
             error.code = "removed"
         if re.fullmatch("[0-9]{1,9}", self.header("Retry-After")):
@@ -135,6 +136,9 @@ class Endpoint:
         with self._lock:
             _close_all(self._idle)
 
+    def after_fork(self) -> None:
+        self._lock = threading.Lock()
+
     def _take_connection(self) -> http.client.HTTPConnection:
         with self._lock:
             if self._process != os.getpid():  # the parent process still uses them
@@ -161,6 +165,7 @@ class Endpoint:
             if not reused:
                 raise
         connection.close()  # the server closed it while it was idle, and every request here can be repeated
+        note_repeat()
         return self._exchange(connection, method, path, body, headers)
 
     @contextmanager
@@ -222,6 +227,10 @@ class Transport:
     def close(self) -> None:
         for endpoint in self._endpoints:
             endpoint.close()
+
+    def after_fork(self) -> None:
+        for endpoint in self._endpoints:
+            endpoint.after_fork()
 
     def attempts(self) -> Attempts:
         return Attempts(self._patience, len(self._endpoints) - 1, callable(self._token))

@@ -41,6 +41,9 @@ class Trust:
         self._comparing = threading.Lock()
         self._changing_key = threading.Lock()
 
+    def after_fork(self) -> None:
+        self._comparing, self._changing_key = threading.Lock(), threading.Lock()
+
     def proven(self, known_size: int, file: bytes | str, consistency: str = "") -> Result:
         """Verify the answer to a request that was sent when the log was known to have `known_size` records."""
         result = self.verify(file, known_size)

@@ -1,0 +1,97 @@
+"""Turns lines and values into events, and gives a value a time unless it has one."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from datetime import date
+from typing import Literal, NamedTuple
+
+from .batches import MAX_BATCH, Batch, Line
+from .clocks import to_datetime
+from .fields import has
+
+MAX_EVENTS, MAX_BYTES = 50_000, 16 << 20  # of one call, with a line feed after each event
+MAX_STAMP = 256  # bytes that a time adds
+
+
+class Event(NamedTuple):
+    """An event before it is filed. A record of a logger has the time `at`, whatever its fields are called."""
+
+    text: bytes
+    kind: Literal["line", "value", "record"] = "line"
+    at: int | None = None  # None means the moment of the call
+
+    def check(self) -> Event:
+        most = MAX_BATCH - 1 - (0 if self.kind == "line" else MAX_STAMP)
+        if not self.text.strip(b" \t\r\n"):
+            raise ValueError("the line is empty or blank")
+        if b"\n" in self.text:
+            raise ValueError("the line has a line feed; pass each line without its end, or put the text into a dict")
+        if len(self.text) > most:
+            raise ValueError(f"the event has {len(self.text)} bytes, but the limit is {most}")
+        return self
+
+    def line(self, batch: Batch) -> Line:
+        """Return the event as a batch with some rules stores it. A member of the caller is never replaced."""
+        line = Line(self.text)
+        if self.kind == "line":
+            return line
+        dated, at = batch.read(line, None)[0], batch.arrived if self.at is None else self.at
+        timed = not dated.untimed and (self.kind == "value" or dated.nanos == at)
+        field = batch.rules.time or (b"time" if self.kind == "value" else b"@timestamp")  # that one precedes all others
+        if timed or has(line.members, field):
+            return line
+        stamp = to_json({field.decode(): spell_time(at)})
+        return Line(stamp if self.text == b"{}" else stamp[:-1] + b"," + self.text[1:])
+
+
+def spell_time(nanos: int) -> str:
+    return to_datetime(nanos).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def _convert(value: object) -> object:
+    if isinstance(value, date):
+        return value.isoformat()
+    if isinstance(value, Mapping):
+        return dict(value)
+    raise TypeError(f"a value of the type {type(value).__name__} cannot become JSON")
+
+
+_encode = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=_convert).encode
+
+
+def to_json(value: object) -> bytes:
+    return _encode(value).encode(errors="backslashreplace")  # half of a surrogate pair becomes an escape of JSON
+
+
+def encode(event: object) -> Event:
+    """Return a line or a value as an event that is not checked yet."""
+    if isinstance(event, str):
+        return Event(event.encode())
+    if isinstance(event, (bytes, bytearray, memoryview)):
+        return Event(bytes(event))
+    if not isinstance(event, Mapping):
+        raise TypeError(f"an event must be a str, bytes or a dict, not {type(event).__name__}")
+    try:
+        return Event(to_json(event), "value")
+    except RecursionError:
+        raise ValueError("the event is nested too deeply") from None
+
+
+def encode_all(events: Iterable[object]) -> list[Event]:
+    if isinstance(events, (str, bytes, bytearray, memoryview, Mapping)):
+        raise TypeError(f"events must be a list of events, not one {type(events).__name__}")
+    encoded: list[Event] = []
+    size = 0
+    for number, event in enumerate(events):
+        try:
+            encoded.append(encode(event).check())
+        except (TypeError, ValueError) as error:
+            raise (TypeError if isinstance(error, TypeError) else ValueError)(f"event {number}: {error}") from None
+        size += len(encoded[-1].text) + 1
+        if size > MAX_BYTES or number == MAX_EVENTS:
+            raise ValueError(f"a call takes {MAX_EVENTS} events and {MAX_BYTES} bytes; divide them, or use a writer")
+    if not encoded:
+        raise ValueError("a call takes at least one event")
+    return encoded

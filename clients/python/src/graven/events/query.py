@@ -1,0 +1,211 @@
+"""Applies a query to batches (§54.4), and says what the search proves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from ..errors import MisfiledError
+from ..verify import canonical
+from ..verify.reader import show
+from .batches import Batch, Dated, Line, check_stream, hour_prefix
+from .fields import content, has, unescape, values
+
+_MAX_TERM = 1024
+_VENDOR_LISTS = b"Records", b"records", b"logEvents"  # writers turn each element into an event
+
+_ERASED = "ERASED batches of these hours, which may have had matches: {}. The log records each erasure."
+_NOT_PROVEN = (
+    "NOT PROVEN: that every event was sent, that its content and its time are true, that it was filed under its hour "
+    "on arrival, or that no event of these hours arrives later."
+)
+_DOUBTS = {
+    "untimed": "Events without a time of their own, which count at the time of their arrival: {}.",
+    "unsure": "Events whose year or date was guessed: {}.",
+    "zoneless": "Events whose time has no known zone and was read as UTC, or occurs twice in its zone: {}.",
+    "continued": "Continuation lines, which take the time of an earlier line and are matched by themselves: {}.",
+    "text": "NOT SEEN: the fields of lines that are not JSON objects: {}. Search these lines by text.",
+}
+_ELSEWHERE = {
+    "untimed": "NOT SEEN: events without a time of their own, which arrived in other hours and may belong to these: "
+    "{}.",
+    "unsure": "NOT SEEN: events with a guessed year or date, which are filed under other hours and may belong to "
+    "these: {}.",
+    "zoneless": "NOT SEEN: events without a known zone, which are filed under nearby hours and may belong to these: "
+    "{}.",
+    "unexamined": "NOT COUNTED: batches of other hours that were not examined for missing or guessed times: {}.",
+}
+_UNCOUNTED = (
+    "NOT COUNTED: events that are filed under other hours because their time was not read. A search without dates "
+    "counts them."
+)
+_OWN_COUNT = (
+    "The count of other hours is the vault's own, and may include erased events. A search without dates reads and "
+    "verifies all hours."
+)
+
+
+@dataclass
+class Tally:
+    """What a search has read. `erased` counts batches, and `text` is 0 unless the query asks for a field."""
+
+    matches: int = 0
+    events: int = 0
+    batches: int = 0
+    erased: int = 0
+    untimed: int = 0
+    unsure: int = 0
+    zoneless: int = 0
+    continued: int = 0
+    text: int = 0
+
+
+class Elsewhere(NamedTuple):
+    """The vault's own count of events that are filed under other hours, and may belong to those of a query."""
+
+    untimed: int = 0
+    unsure: int = 0
+    zoneless: int = 0
+    unexamined: int = 0  # batches that may have more
+
+
+def _counts(sentences: dict[str, str], counts: object) -> list[str]:
+    return [text.format(getattr(counts, name)) for name, text in sentences.items() if getattr(counts, name)]
+
+
+def _terms(terms: str | Iterable[str]) -> list[bytes]:
+    encoded = []
+    for term in [terms] if isinstance(terms, str) else terms:
+        if not isinstance(term, str):
+            raise TypeError(f"a search term must be a str, not {type(term).__name__}")
+        if not 0 < len(term.encode()) <= _MAX_TERM:
+            raise ValueError(f"the search term {term!r:.80} must have 1 to {_MAX_TERM} bytes")
+        encoded.append(term.encode())
+    return encoded
+
+
+def _groups(every: str | Iterable[str], alternatives: Iterable[Iterable[str]]) -> list[list[bytes]]:
+    groups = [[term] for term in _terms(every)]
+    for group in alternatives:
+        if isinstance(group, str):  # each would have to hold, which is the opposite of what the caller means
+            raise TypeError('alternatives are a list of groups, as in [["user=ann", "user=bob"]]')
+        groups.append(_terms(group))
+    if not all(groups):
+        raise ValueError("a group of alternatives is empty")
+    return groups
+
+
+class _Condition:
+    def __init__(self, text: bytes) -> None:
+        name, equals, self._value = text.partition(b"=")
+        self.field, self._negated = name.removesuffix(b"!"), name.endswith(b"!")
+        if not equals or not self.field:
+            raise ValueError(f"the condition {show(text)} must be FIELD=VALUE or FIELD!=VALUE")
+        wrapper, _, rest = self.field.partition(b".")
+        self._alias = rest if wrapper in _VENDOR_LISTS else b""
+
+    def values(self, line: Line) -> Iterator[bytes]:
+        return values(line.members, self._alias if self._alias and not has(line.members, self.field) else self.field)
+
+    def holds(self, line: Line) -> bool:
+        return (self._value in map(content, self.values(line))) != self._negated
+
+
+def _contains(line: Line, text: bytes) -> bool:
+    return text in line.text or line.members is not None and text in unescape(line.text)
+
+
+class Query:
+    """The conditions of one search. `since` and `before` are in nanoseconds since 1970, or None."""
+
+    def __init__(
+        self,
+        stream: str,
+        since: int | None = None,
+        before: int | None = None,
+        where: str | Iterable[str] = (),
+        text: str | Iterable[str] = (),
+        any_where: Iterable[Iterable[str]] = (),
+        any_text: Iterable[Iterable[str]] = (),
+    ) -> None:
+        if since is not None and before is not None and since >= before:
+            raise ValueError("the search ends before it begins")
+        self.stream, self.since, self.before = check_stream(stream), since, before
+        self.dated = since is not None or before is not None
+        self.prefix = f"events/{stream}/".encode()
+        self.start = b"" if since is None else hour_prefix(stream, since) + b"/"
+        self.end = b"" if before is None else hour_prefix(stream, before - 1) + b"0"
+        self._conditions = [list(map(_Condition, group)) for group in _groups(where, any_where)]
+        self._unmet = [condition for group in self._conditions for condition in group]
+        self._texts = _groups(text, any_text)
+
+    def _matches(self, line: Line, nanos: int) -> bool:
+        self._unmet = [condition for condition in self._unmet if not any(condition.values(line))]
+        if self.since is not None and nanos < self.since or self.before is not None and nanos >= self.before:
+            return False
+        holds = all(any(condition.holds(line) for condition in group) for group in self._conditions)
+        return holds and all(any(_contains(line, text) for text in group) for group in self._texts)
+
+    def scan(self, key: bytes, kind: bytes, value: bytes, tally: Tally) -> Iterator[tuple[int, bytes, Dated]]:
+        """Check that the events of a batch are filed correctly, count them, and yield the matches with their numbers."""
+        batch = Batch.parse(key, kind)
+        tally.batches += 1
+        try:
+            for number, (line, dated) in enumerate(batch.events(value)):
+                tally.events += 1
+                tally.untimed += dated.untimed
+                tally.unsure += dated.unsure
+                tally.zoneless += dated.zoneless
+                tally.continued += dated.continued
+                tally.text += bool(self._conditions) and line.members is None
+                if self._matches(line, dated.nanos):
+                    tally.matches += 1
+                    yield number, line.text, dated
+        except MisfiledError as error:
+            raise MisfiledError(f"the batch {show(key)} is misfiled: {error}") from None
+
+    def doubts(self, tally: Tally, elsewhere: Elsewhere | None) -> list[str]:
+        """Say why an event may be wrongly in the result, or missing from it."""
+        says = _counts(_DOUBTS, tally)
+        if tally.events and self._unmet:
+            fields = sorted({condition.field for condition in self._unmet})
+            names = [canonical.encode(field.decode()[:100]) for field in fields[:5]]
+            names += [f"{len(fields) - 5} more"] * (len(fields) > 5)
+            says.append(
+                f"NOT SEEN: no event of these hours has the field {' or '.join(names)}. "
+                "Check the spelling and the case."
+            )
+        if self.dated and elsewhere is None:
+            says.append(_UNCOUNTED)
+        elif self.dated and (counted := _counts(_ELSEWHERE, elsewhere)):
+            says += [*counted, _OWN_COUNT]
+        return says
+
+    def verdict(
+        self, tally: Tally, position: int, elsewhere: Elsewhere | None, limited: bool, newest: bool
+    ) -> list[str]:
+        """Say what a search proves, what it could not see, and what it does not prove."""
+        unsearched = []
+        if limited and newest:
+            first = (
+                f"These are the newest {tally.matches} matches up to record {position}, by the hours under which "
+                "events are filed, and no newer match is left out. Each batch has the hash that the log names."
+            )
+            elsewhere = Elsewhere()
+            unsearched.append(
+                "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer "
+                "than it seems."
+            )
+        elif limited:
+            first = (
+                f"The search stopped at its limit of {tally.matches} matches. These events are verified up to record "
+                f"{position}, but more may match."
+            )
+        else:
+            first = (
+                f"{tally.matches} of the {tally.events} events that are filed under these hours up to record "
+                f"{position} match, and no match is left out. Each batch has the hash that the log names, and holds "
+                "only events of its hour."
+            )
+        return [first, *_counts({"erased": _ERASED}, tally), *self.doubts(tally, elsewhere), *unsearched, _NOT_PROVEN]
