@@ -83,13 +83,15 @@ func (c *Counts) Largest() iter.Seq2[string, uint64] {
 
 // Count is [Search] with [Counts.Add] for each match. It counts on all cores, and keeps no event.
 func Count(ctx context.Context, from Source, s *events.Search, total *Counts) (events.Tally, error) {
-	return scan(ctx, from, s, allBatches(from, s), func() result { return &countPart{NewCounts(&s.Query, total.field), total} })
+	return scan(ctx, from, s, allBatches(from, s), func() result {
+		return &countPart{own: &Counts{field: total.field, alias: total.alias, values: map[string]*valueCount{}}, total: total}
+	})
 }
 
 // countPart is the [result] of [Count].
 type countPart struct{ own, total *Counts }
 
-func (c *countPart) take(ctx context.Context, by *events.Scanner, p *proof.Present, value []byte, t *events.Tally) error {
+func (c *countPart) take(ctx context.Context, by *Scanner, p *proof.Present, value []byte, t *events.Tally) error {
 	return by.Scan(ctx, p.Key, p.Type, value, t, func(_ int, e *events.Event) error {
 		c.own.Add(e)
 		return nil
