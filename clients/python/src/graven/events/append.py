@@ -16,7 +16,7 @@ from ..commit import commit
 from ..download import Download
 from ..errors import AccessError, ConflictError, GravenError, ProofError, ServerError, UsedIdError, VerificationError
 from ..messages import Message
-from ..retry import is_temporary, repeats
+from ..retry import repeats
 from ..session import Session
 from ..transaction import Tx
 from ..verify import Version
@@ -29,6 +29,8 @@ from .times import Rules
 _REMEMBERED_CALLS, _REMEMBERED_STREAMS = 4096, 1024
 _STREAM_SECONDS = 60  # then its settings are asked for again, because a server does not enforce all of them
 _REFILINGS = 3
+# After these, the transaction may be in the log.
+_OPEN_CODES = "unavailable", "deadline_exceeded", "canceled", "internal", "unknown", "data_loss"
 
 
 @dataclass(frozen=True)
@@ -171,9 +173,9 @@ class Appender:
             tx.put(batch.key, batch.value, type=batch.type, data_subject=batch.subject)
         try:
             receipt = commit(self._session, tx)
-        except GravenError as error:
-            unclear = not isinstance(error, ServerError) or error.code in ("internal", "unknown", "data_loss")
-            call.unknown = call.unknown or unclear or is_temporary(error) or repeats() != before
+        except Exception as error:
+            refusal = isinstance(error, ServerError) and error.code not in _OPEN_CODES
+            call.unknown = call.unknown or not refusal or repeats() != before
             raise
         return Appended(receipt.seq, call.id, receipt.replayed, receipt.warnings)
 

@@ -12,7 +12,8 @@ END = 9214646400 * SECOND  # the start of the year 2262
 EPOCH = datetime(1970, 1, 1, tzinfo=timezone.utc)  # noqa: UP017 (UTC requires Python 3.11)
 
 _CALENDAR = re.compile(
-    rb"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?( ?(?:Z|z|UTC|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?))?"
+    rb"(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?"
+    rb"( ?(?:Z|z|UTC|([+-])([01]\d|2[0-3])(?::?([0-5]\d))?))?"
 )
 _NUMBER = re.compile(rb"([1-9]\d*)(?:\.(\d+))?(?:[eE]([+-]?)(\d+))?")
 

@@ -63,7 +63,7 @@ def _after(pattern: re.Pattern[str], text: str, at: int) -> int:
 def _parts(value: bytes) -> Iterator[bytes]:
     """Yield the elements of a valid array, or the names and values of a valid object in turn."""
     text, end = value.decode("latin-1"), 1
-    while text[start := _after(_BETWEEN, text, end)] not in "]}":
+    while text[(start := _after(_BETWEEN, text, end))] not in "]}":
         end = _skip(text, start)[1]
         yield value[start:end]
 

@@ -47,9 +47,9 @@ _MONTHS = b"january february march april may june july august september october 
 _ZONE_MINUTES = {
     name.encode(): int(float(group.split()[0]) * 60)
     for group in (
-        "-10 HST;-9 AKST;-8 PST AKDT;-7 MST PDT;-6 MDT;-5 EST CDT;-4 EDT AST;-3.5 NST;-3 ADT;-2.5 NDT;0 Z UT UTC GMT WET;"
-        "1 WEST BST CET WAT;2 CEST EET SAST CAT;3 EEST MSK EAT IDT;5 PKT;7 WIB;8 HKT SGT AWST WITA;9 JST KST WIT;"
-        "9.5 ACST;10 AEST;10.5 ACDT;11 AEDT;12 NZST;13 NZDT"
+        "-10 HST;-9 AKST;-8 PST AKDT;-7 MST PDT;-6 MDT;-5 EST CDT;-4 EDT AST;-3.5 NST;-3 ADT;-2.5 NDT;"
+        "0 Z UT UTC GMT WET;1 WEST BST CET WAT;2 CEST EET SAST CAT;3 EEST MSK EAT IDT;5 PKT;7 WIB;"
+        "8 HKT SGT AWST WITA;9 JST KST WIT;9.5 ACST;10 AEST;10.5 ACDT;11 AEDT;12 NZST;13 NZDT"
     ).split(";")
     for name in group.split()[1:]
 }

@@ -148,7 +148,7 @@ class Query:
         return holds and all(any(_contains(line, text) for text in group) for group in self._texts)
 
     def scan(self, key: bytes, kind: bytes, value: bytes, tally: Tally) -> Iterator[tuple[int, bytes, Dated]]:
-        """Check that the events of a batch are filed correctly, count them, and yield the matches with their numbers."""
+        """Check that a batch is filed correctly, count its events, and yield the matches with their numbers."""
         batch = Batch.parse(key, kind)
         tally.batches += 1
         try:
@@ -170,7 +170,7 @@ class Query:
         says = _counts(_DOUBTS, tally)
         if tally.events and self._unmet:
             fields = sorted({condition.field for condition in self._unmet})
-            names = [canonical.encode(field.decode()[:100]) for field in fields[:5]]
+            names = [canonical.quote(field.decode()[:100]) for field in fields[:5]]
             names += [f"{len(fields) - 5} more"] * (len(fields) > 5)
             says.append(
                 f"NOT SEEN: no event of these hours has the field {' or '.join(names)}. "

@@ -8,6 +8,7 @@ its events, the vault takes at most one, and the success of a part shows that no
 from __future__ import annotations
 
 import atexit
+import logging  # noqa: F401 (its exit hook then runs after ours, and does not wait a second time)
 import os
 import sys
 import threading
@@ -40,7 +41,7 @@ def _may_end(error: Exception) -> bool:
         waits = error.kind == "read-only" or error.reason in ("clock", "no_key")
         if waits or isinstance(error, ConflictError) or error.code in ("resource_exhausted", "internal", "canceled"):
             return True
-    return isinstance(error, GravenError) and is_temporary(error)
+    return is_temporary(error) if isinstance(error, GravenError) else isinstance(error, OSError)  # of a token function
 
 
 @dataclass
@@ -48,6 +49,8 @@ class _Delivery:
     """The events of a batch that are neither stored nor reported. The first part is the one that is being sent."""
 
     parts: deque[list[Event]]
+    count: int  # of the whole batch
+    weight: int
     # These are given up. Their report waits until it is known whether an attempt with the present id has happened.
     held: list[tuple[list[Event], Exception]] = field(default_factory=list)
     doubt: bool = False
@@ -214,23 +217,24 @@ class EventWriter:
         with self._changed:
             self._closed = True
             self._changed.notify_all()
-            done = self._changed.wait_for(lambda: self._settled == self._accepted, timeout)
+            self._changed.wait_for(lambda: self._settled == self._accepted, timeout)
             # A request cannot be interrupted. The thread ends after it, and finds its events taken away.
             self._abandoned = True
             delivery, self._delivery = self._delivery, None
+            unknown = bool(delivery and (delivery.doubt or delivery.sending))
             queued = [event for event, _ in self._queue]
             self._queue.clear()
             self._changed.notify_all()
         late = TimeoutError("the writer was closed before they were stored")
         if delivery:
             for events, cause in [*delivery.held, *((part, late) for part in delivery.parts)]:
-                self._give_up(events, cause, delivery.doubt or delivery.sending)
+                self._give_up(events, cause, unknown)
         if queued:
             self._give_up(queued, late, False)
         self._reports.flush()
         with self._changed:
             self._changed.wait_for(lambda: not self._reporting or inside.writer)
-            if not done and (delivery or queued):
+            if delivery or queued:
                 self._settled = self._accepted
                 self._changed.notify_all()
             self._raise_losses(self._lost + self._rejected)
@@ -243,18 +247,18 @@ class EventWriter:
 
     def _run(self) -> None:
         inside.writer = True
-        while batch := self._next():
-            self._deliver(batch[0])
+        while delivery := self._next():
+            self._deliver(delivery)
             self._reports.flush()
             with self._changed:
-                if self._delivery is batch[0]:
+                if self._delivery is delivery:
                     self._delivery = None
-                    self._buffered -= batch[2]
-                    self._settled += batch[1]
+                    self._buffered -= delivery.weight
+                    self._settled += delivery.count
                     self._changed.notify_all()
 
-    def _next(self) -> tuple[_Delivery, int, int] | None:
-        """Wait until a batch is due, and return it with its number of events and its weight."""
+    def _next(self) -> _Delivery | None:
+        """Wait until a batch is due. Return None once the writer is closed and empty."""
         with self._changed:
             while self._queue or not self._closed:
                 left = self._queue[0][1] - time.monotonic() if self._queue else None
@@ -264,15 +268,15 @@ class EventWriter:
                 self._changed.wait(left)
         return None
 
-    def _cut(self) -> tuple[_Delivery, int, int]:
+    def _cut(self) -> _Delivery:
         events = [self._queue.popleft()[0]]
         weight = _weight(events[0])
         while self._queue and len(events) < _BATCH_EVENTS and weight + _weight(self._queue[0][0]) <= self._batch_bytes:
             events.append(self._queue.popleft()[0])
             weight += _weight(events[-1])
         self._queued -= weight
-        self._delivery = _Delivery(deque([events]))
-        return self._delivery, len(events), weight
+        self._delivery = _Delivery(deque([events]), len(events), weight)
+        return self._delivery
 
     def _deliver(self, delivery: _Delivery) -> None:
         call = Call(self._stream, [], new_id(), time.time_ns())

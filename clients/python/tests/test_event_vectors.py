@@ -1,0 +1,77 @@
+"""The reader of batches against testdata/format/events."""
+
+import base64
+import json
+import unittest
+
+from support import FORMAT
+
+# isort: split
+from graven import MisfiledError, ProofError
+from graven.events import fields
+from graven.events.batches import Batch, Line
+from graven.events.clocks import parse_calendar
+from graven.events.query import Elsewhere, Query, Tally
+from graven.events.times import time_of_version1
+
+KEY = "events/app/2026-03-02T09/20270102T120000.000000000Z-A"
+TYPE = "application/vnd.graven.events.v"
+
+
+def vectors(name):
+    found = [json.loads(line) for line in (FORMAT / "events" / f"{name}.jsonl").read_bytes().splitlines()]
+    assert found, name
+    return found
+
+
+def nanos(text):
+    return parse_calendar(text.encode())[0] if text else None
+
+
+class VectorTest(unittest.TestCase):
+    def test_fields(self):
+        for v in vectors("fields"):
+            found = fields.values(fields.parse_object(v["line"].encode()), v["field"].encode())
+            self.assertEqual([fields.content(value).decode() for value in found], v["values"] or [], v)
+
+    def test_times_of_version_1(self):
+        for v in vectors("times"):
+            line = Line(v["line"].encode())
+            moment = time_of_version1(line.text, line.members, v.get("timeField", "").encode())
+            self.assertEqual(moment and moment.nanos, nanos(v["time"]), v)
+
+    def test_times_of_later_versions(self):
+        for version, v in [(version, v) for version in (2, 3) for v in vectors(f"times{version}")]:
+            key = f"{KEY}{'_d1' * v.get('doubts', False)}_u0y0z0{v.get('notes', '')}"
+            batch = Batch.parse(key.encode(), f"{TYPE}{v.get('version', version)}{v.get('type', '')}".encode())
+            lead = batch.lead
+            for number, text in enumerate(v["lines"]):
+                dated, lead = batch.read(Line(text.encode()), lead)
+                time, *flags = v["times"][number].split()
+                self.assertEqual(None if dated.untimed else dated.nanos, None if time == "untimed" else nanos(time), v)
+                self.assertEqual([name for name in ("unsure", "zoneless", "continued") if getattr(dated, name)], flags)
+
+    def test_batches(self):
+        for v in vectors("batches2") + vectors("batches3"):
+            try:
+                correct = any(
+                    list(Batch.parse(v["key"].encode(), v["type"].encode()).events(base64.b64decode(v["value"])))
+                )
+            except MisfiledError:
+                correct = False
+            self.assertEqual(correct, v["correct"], v["name"])
+
+    def test_a_later_version_accuses_nobody(self):
+        with self.assertRaises(ProofError) as raised:
+            Batch.parse(KEY.encode(), f"{TYPE}4".encode())
+        self.assertFalse(raised.exception.shows_tampering)
+
+    def test_verdicts(self):
+        for v in vectors("verdicts"):
+            q, tally = v["query"], Tally()
+            terms = (q.get(name, ()) for name in ("where", "text", "any", "anyText"))
+            query = Query(q["stream"], nanos(q.get("from")), nanos(q.get("before")), *terms)
+            if v.get("key"):
+                list(query.scan(v["key"].encode(), v["type"].encode(), v["value"].encode(), tally))
+            elsewhere = Elsewhere(**v["elsewhere"]) if "elsewhere" in v else None
+            self.assertEqual(query.verdict(tally, 9, elsewhere, False, False)[1:-1], v["doubts"], v["name"])

@@ -1,0 +1,224 @@
+package eventlibs
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"graven/clients/conformance"
+	"graven/internal/service/eventlog/eventcalls"
+	"graven/internal/service/eventlog/eventfiling"
+	"graven/internal/testkit/inputs"
+	"graven/internal/testkit/proctest"
+	"graven/internal/testkit/tally"
+	"graven/record/events"
+)
+
+const (
+	repository   = "../../.."
+	pythonClient = repository + "/clients/python"
+)
+
+type timeVector struct {
+	Type, Notes, Line string
+	Lines             []string
+}
+
+func timeVectors(t *testing.T) (list []timeVector) {
+	for _, name := range []string{"times", "times2", "times3", "fields"} {
+		text, err := os.ReadFile(filepath.Join(repository, "testdata/format/events", name+".jsonl"))
+		must(t, err)
+		for line := range bytes.Lines(text) {
+			var v timeVector
+			must(t, json.Unmarshal(line, &v))
+			if v.Line != "" {
+				v.Lines = []string{v.Line}
+			}
+			list = append(list, v)
+		}
+	}
+	return list
+}
+
+var pieces = strings.Split("0~1~8~12~30~60~.~,~:~:120~-~+~/~=~e2~\u2212~\\u2212~Z~T~PM~ PM~ pm~ a.m.~p~ P~ UTC~ GMT~utc~ CST~+05~-8~+05:30~ -0800~ 2026~"+
+	"Sept~\"~'~\\~[~]~{~}~(~ at~ at ~é~\\u00e9~\\ud83d~\\ud83d\\ude00~\u202f~\u00a0~\u200e~\\u202f~ 下午~ em~ fm~?~_~\t~\r~\x00~\xff~ ~  ", "~")
+
+func mutate(random *rand.Rand, line string, edits int) string {
+	for range edits {
+		at := random.IntN(len(line) + 1)
+		if clock := strings.Index(line, ":14:05"); clock >= 0 && random.IntN(2) > 0 {
+			at = min(len(line), clock+len(":14:05")+random.IntN(2)*random.IntN(12))
+		}
+		line = line[:at] + pieces[random.IntN(len(pieces))] + line[min(len(line), at+random.IntN(2)*random.IntN(3)):]
+	}
+	return line
+}
+
+// searchCase is what the plain scan says about a batch.
+func searchCase(t *testing.T, q events.Query, key []byte, mediaType string, value []byte) object {
+	q.Stream = "app"
+	s, err := events.NewSearch(q)
+	must(t, err)
+	var read events.Tally
+	var want []string
+	err = s.Scan(key, mediaType, value, &read, func(e *events.Event) error {
+		want = append(want, fmt.Sprint(read.Events-1, e.Time.UnixNano(), e.Untimed, e.Unsure, e.Zoneless, e.Continued))
+		return nil
+	})
+	if want = append(want, s.Verdict(&read, 9, nil)...); errors.Is(err, events.ErrMisfiled) {
+		want = []string{"misfiled"}
+	} else {
+		must(t, err)
+	}
+	return object{"query": q, "key": string(key), "type": mediaType, "value": value, "want": want}
+}
+
+// notebook is a vault that only notes the batches of a call.
+type notebook struct {
+	eventcalls.Vault
+	stream  *events.Stream
+	batches []eventfiling.Batch
+}
+
+func (n *notebook) Open(context.Context, string, bool) (*events.Stream, error) { return n.stream, nil }
+
+func (n *notebook) Commit(_ context.Context, _, _ string, batches []eventfiling.Batch) (*events.Appended, error) {
+	n.batches = batches
+	return &events.Appended{}, nil
+}
+
+// filingCase is the batches of a call.
+func filingCase(t *testing.T, s *events.Stream, lines []string, at time.Time) object {
+	call := eventcalls.Call{Stream: "app", ID: "é-1", Time: at}
+	for i, line := range lines {
+		e := eventcalls.Event{Text: []byte(line)}
+		if json.Valid(e.Text) && line[0] == '{' && line[1] == '"' {
+			e.Kind = eventcalls.Kind(i % 3)
+		}
+		call.Events = append(call.Events, e)
+	}
+	n := &notebook{stream: s}
+	if _, f := call.Append(t.Context(), n); f != nil {
+		t.Fatal(f.Err)
+	}
+	var want []string
+	for _, b := range n.batches {
+		batch, err := events.ParseBatch(b.Key, b.Type)
+		must(t, err)
+		text, err := batch.Lines(b.Value)
+		must(t, err)
+		want = append(want, fmt.Sprintf("%s %s %s %x", b.Key, b.Type, b.Subject, bytes.ReplaceAll(text, []byte("\n"), nil)))
+	}
+	return object{"stream": s, "events": call.Events, "id": call.ID, "nanos": at.UnixNano(), "want": want}
+}
+
+// fieldCases search lines with escapes, repeated names, arrays and bytes that are not UTF-8.
+func fieldCases(t *testing.T, random *rand.Rand, count int) (cases []object) {
+	lines := []string{
+		`{"a":{"b":"é","b.c":[1,[2.50,"x"]]},"a.b":null}`, `{"\u0061":"\u00e9","Records":[{"a":"x"}],"a":[{"b":true},{"b":"\ud83d\ude00"}]}`,
+		` {"a" : { "b" : { "c" : -1e5 } } , "x":"\ud83d"} `, `{"a":{},"b":"x\/y\n"}`, `{"a":NaN}`, "é x",
+		`{"a":` + strings.Repeat("[", 255) + `"x"` + strings.Repeat("]", 255) + "}", `{"a":` + strings.Repeat("[", 256) + `"x"` + strings.Repeat("]", 256) + "}",
+	}
+	pick := func(list ...string) string { return list[random.IntN(len(list))] }
+	text := func() string {
+		return pick("é", "x", "😀", "\ufffd", "x/y", `\u00e9`, "2.50", "true", "null", "{}", "-1e5")
+	}
+	condition := func() string {
+		return pick("a", "a.b", "a.b.c", "b", "x", "Records.a", "Records.a.b") + pick("=", "=", "!=") + text()
+	}
+	for range count {
+		var value []byte
+		for _, line := range lines {
+			value = append(value, mutate(random, line, random.IntN(2))+"\n"...)
+		}
+		q := []events.Query{
+			{Where: []string{condition()}},
+			{Text: []string{text()}},
+			{Any: [][]string{{condition(), condition()}}, AnyText: [][]string{{text(), text()}}},
+		}[random.IntN(3)]
+		cases = append(cases, searchCase(t, q, []byte("events/app/2027-01-02T12/20270102T120000.000000000Z-A"), events.MediaType, value))
+	}
+	return cases
+}
+
+func TestPythonAgreesWithGo(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	python := conformance.Python(t)
+	inputs.Tree(t, pythonClient)
+	random, rounds := rand.New(rand.NewPCG(tally.Seed(101), 4)), tally.Cases(12, 48, 600)
+	cases := fieldCases(t, random, 20*rounds)
+	for _, v := range timeVectors(t) {
+		b, err := events.ParseBatch([]byte("events/app/2026-03-02T09/20270102T120000.000000000Z-A_u0y0z0"+v.Notes), "application/vnd.graven.events.v2"+v.Type)
+		must(t, err)
+		var all []string
+		for round := range rounds {
+			b := b
+			b.Version, b.Doubted = []int{3, 2, 3, 2, 0, 0}[round%6], uint64(round%6/3)
+			if b.Guesses.Unsure = b.Doubted; b.Version == 0 {
+				b.Rules = events.Rules{}
+			} else if b.Version == 3 {
+				b.Guesses.Unsure, b.Doubted = 0, 0
+			}
+			for _, line := range v.Lines {
+				line = mutate(random, line, min(round/6, 1+round%3))
+				var e events.Event
+				next := b.Read(&e, []byte(line), b.Lead)
+				if all = append(all, line); next != (events.Lead{}) {
+					line += "\nmore" // it shows the next lead
+				}
+				b.Hour = e.Time
+				cases = append(cases, searchCase(t, events.Query{}, b.Key(b.Notes()), b.MediaType(b.Settings), []byte(line+"\n")))
+				b.Lead = next
+			}
+		}
+		s := events.Stream{Name: "app", Settings: b.Settings, Rules: b.Rules, Takes: 3 * random.IntN(2)}
+		s.SubjectField, s.Compress = []string{"", "a"}[random.IntN(2)], random.IntN(3) == 0
+		if s.Automatic() && random.IntN(4) == 0 {
+			s.Rules, s.Takes = events.Rules{}, 0
+		} else if random.IntN(4) == 0 {
+			s.Zone = cmp.Or(s.Zone, "America/New_York")
+		}
+		cases = append(cases, filingCase(t, &s, all[:min(len(all), 60)], b.Arrived))
+	}
+	berlin := &events.Stream{Name: "app", Rules: events.Rules{Version: 2, Zone: "Europe/Berlin", Compress: true}, Takes: 3}
+	changes := []string{"2026-03-29 02:30:00", "2026-03-29 03:00:00", "2026-10-25 02:30:00", "2026-10-25 02:50:00", "2026-10-25 03:00:00", strings.Repeat("x", 200_000), strings.Repeat("y", 100_000)}
+	cases = append(cases, filingCase(t, berlin, changes, time.Date(2026, 10, 25, 1, 30, 0, 0, time.UTC)))
+
+	var in bytes.Buffer
+	for _, c := range cases {
+		must(t, json.NewEncoder(&in).Encode(c))
+	}
+	cmd := exec.CommandContext(t.Context(), python, "-B", pythonClient+"/tests/differential_events.py")
+	cmd.Stdin = &in
+	out, err := cmd.CombinedOutput()
+	t.Logf("%s", out)
+	must(t, err)
+}
+
+func TestPythonWithAServerOfRelease040(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	python := conformance.Python(t)
+	inputs.Tree(t, pythonClient)
+	program, err := proctest.BuildRelease(t.TempDir(), "0.4.0")
+	if errors.Is(err, proctest.ErrNoHistory) {
+		t.Skip(err)
+	}
+	must(t, err)
+	cmd := exec.CommandContext(t.Context(), python, "-B", "-m", "unittest", "test_events")
+	cmd.Dir, cmd.Env = pythonClient+"/tests", append(os.Environ(), "GRAVEN_BINARY="+program, "GRAVEN_DEPLOYMENT=server")
+	if out, err := cmd.CombinedOutput(); err != nil || !bytes.HasSuffix(out, []byte("\nOK\n")) {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
