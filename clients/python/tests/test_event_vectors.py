@@ -41,7 +41,7 @@ class VectorTest(unittest.TestCase):
             self.assertEqual(moment and moment.nanos, nanos(v["time"]), v)
 
     def test_times_of_later_versions(self):
-        for version, v in [(version, v) for version in (2, 3) for v in vectors(f"times{version}")]:
+        for version, v in [(n, vector) for n in (2, 3) for vector in vectors(f"times{n}")]:
             key = f"{KEY}{'_d1' * v.get('doubts', False)}_u0y0z0{v.get('notes', '')}"
             batch = Batch.parse(key.encode(), f"{TYPE}{v.get('version', version)}{v.get('type', '')}".encode())
             lead = batch.lead
