@@ -57,6 +57,16 @@ class WriterTest(EventTest):
         self.proxy = Proxy(self.store, **hooks)
         return self.store.client(self.proxy.url, token=self.grant("append"), patience=0)
 
+    def losing_one_answer(self):
+        once = iter([True])
+        return self.through(after=lambda r, body: None if r.path.endswith("/Commit") and next(once, False) else body)
+
+    def test_a_lost_answer_is_retried(self):
+        with self.writer(self.losing_one_answer()) as writer:
+            writer.write("a")
+            writer.flush(LIMIT)
+        self.assertEqual(self.stored(), ["a"])
+
     def test_batches_by_size_and_delay(self):
         for options in {"max_delay": 0.001}, {"batch_bytes": 100}:
             self.writer(**options).write("x" * 100)
@@ -93,12 +103,7 @@ class WriterTest(EventTest):
 
     def test_a_bad_event_spares_its_neighbours(self):
         self.refuse_2020()
-        lost_answers = iter([True])
-
-        def lose_one(request, body):
-            return None if request.path.endswith("/Commit") and next(lost_answers, False) else body
-
-        writer = self.writer(self.through(after=lose_one))
+        writer = self.writer(self.losing_one_answer())
         for line in BAD, "a", "b", "two\nlines", BAD, "c":
             with contextlib.suppress(UndeliveredError):
                 writer.write(line)

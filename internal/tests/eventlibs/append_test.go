@@ -34,7 +34,11 @@ func TestLinesStayAndValuesGetATime(t *testing.T) {
 	both(t, func(t *testing.T, s *site, start func() calls) {
 		done, err := start().AppendEvents(t.Context(), "app", []any{
 			"2025-01-01T00:00:00Z text\r", []byte("\tat \xff"), `{"Records":[{"a":1}]}`,
-			object{"a": "<\n>"}, struct{}{}, object{"ts": 1700000000}, object{"time": "soon"}, json.RawMessage("{\n \"b\": 1}"),
+			object{"a": "<\n>"},
+			struct{}{},
+			object{"ts": 1700000000},
+			object{"time": "soon"},
+			json.RawMessage("{\n \"b\": 1}"),
 		}, events.AppendOptions{Time: noon})
 		must(t, err)
 		s.expect("2025-01-01T00:00:00Z text\r", "\tat \xff", `{"Records":[{"a":1}]}`,
