@@ -25,7 +25,10 @@ import (
 	"graven/server"
 )
 
-const token = "a-token-for-the-tests-0123456789"
+const (
+	token      = "a-token-for-the-tests-0123456789"
+	repository = "../../.."
+)
 
 type calls interface {
 	AppendEvents(ctx context.Context, stream string, list []any, o events.AppendOptions) (*events.Appended, error)

@@ -1,3 +1,5 @@
+//go:build unix
+
 package eventlibs
 
 import (
@@ -24,10 +26,7 @@ import (
 	"graven/record/events"
 )
 
-const (
-	repository   = "../../.."
-	pythonClient = repository + "/clients/python"
-)
+const pythonClient = repository + "/clients/python"
 
 type timeVector struct {
 	Type, Notes, Line string
