@@ -1,32 +1,34 @@
 // A search of an event stream (docs/format.md §54), which this browser makes itself.
-import { ProofError, bytesOf, rawOf } from '../verifier/bytes.js';
-import { MAX_BATCH, spellTime } from '../verifier/eventbatch.js';
-import { linesOf } from '../verifier/eventgzip.js';
+import { bytesOf } from '../verifier/bytes.js';
+import { spellTime } from '../verifier/eventbatch.js';
+import { partRead, stepsOf, unwrapped, withAliases } from '../verifier/eventpages.js';
 import { NOT_PROVEN, Search, describeSearch } from '../verifier/events.js';
-import { leavesOf } from '../verifier/range.js';
 import { ApiError, ask, asciiJSON } from './lib/api.js';
-import { provenErasure } from './lib/erased.js';
+import { prepareForm, queryOfForm } from './lib/eventform.js';
+import { Counts, Result } from './lib/eventresult.js';
+import { BatchSource } from './lib/eventsource.js';
 import { absentStream, describeDates, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, h, link, number, recordLink, recordTime, table, time, utf8, visible, word } from './lib/show.js';
+import { $, fill, foreign, h, link, number, quiet, recordLink, table, time, visible, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
-/** @import { Elsewhere, Match, Query } from '../verifier/events.js' */
-/** @typedef {Awaited<ReturnType<typeof openVault>> & { name: string }} Vault */
-/** @typedef {{ key: Uint8Array, seq: number, n: number, value: string, size: number, type?: string, enc: string | undefined, op: undefined }} Version */
-/** @typedef {Match & { seq: number }} Found */
+/** @import { Step } from '../verifier/eventpages.js' */
+/** @import { Elsewhere, Query } from '../verifier/events.js' */
+/** @import { Found } from './lib/eventresult.js' */
+/** @import { Vault } from './lib/eventsource.js' */
+/** @import { Span } from './lib/eventspan.js' */
 
-const keptBytes = 100e6; // of matches, in a tab
 const shownLength = 4000; // characters of an event
-const atOnce = 6; // requests
+const rowsAtOnce = 50;
+const drawEvery = 250; // milliseconds, while a search runs
 
 /** @param {string} line raw */
 const textOfLine = (line) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytesOf(line));
 
 /**
  * @param {Vault} vault
- * @returns {Promise<{ name: string, time?: string, subject?: string, class?: string, last_arrival?: string }[]>}
+ * @returns {Promise<{ name: string, time?: string, subject?: string, list?: string, class?: string, last_arrival?: string }[]>}
  */
 async function saidStreams(vault) {
   const answer = await ifAllowed(ask('List of streams', ['--vault', vault.name, 'events', 'list'], `/events/${vault.name}`));
@@ -44,57 +46,6 @@ async function saidElsewhere(vault, { stream, from, before }) {
   const answer = await ask('Count of other hours', null, `/events/${vault.name}`, undefined, { more }).catch((error) => (error instanceof ApiError ? null : Promise.reject(error)));
   const said = (await answer?.json())?.elsewhere;
   return ['untimed', 'unsure', 'zoneless', 'unexamined'].every((name) => Number.isSafeInteger(said?.[name])) ? said : null;
-}
-
-/**
- * Yields the batches of a search, a few at a time.
- * @param {Vault} vault
- * @param {Search} search
- * @param {number} at
- * @returns {AsyncGenerator<Version[]>}
- */
-async function* batches(vault, search, at) {
-  for (let from = utf8(search.keys.from), more = true; more; ) {
-    const page = await vault.list({ ...search.keys, from, limit: 1000, at });
-    if (leavesOf.get(page.entries).length !== page.entries.length) throw new ProofError('proof', 'A batch of events of these hours was deleted.');
-    for (let i = 0; i < page.entries.length; i += atOnce) yield page.entries.slice(i, i + atOnce);
-    if ((more = page.more)) from = Uint8Array.of(...page.entries.at(-1).key, 0);
-  }
-}
-
-/**
- * Reads and filters all batches of a search.
- * @param {Vault} vault
- * @param {Search} search
- * @param {number} at
- */
-async function run(vault, search, at) {
-  /** @type {{ found: Found[], complete: boolean, seconds: Map<number, number>, disposed: boolean }} */
-  const result = { found: [], complete: true, seconds: new Map(), disposed: false };
-  const read = async (/** @type {Version} */ version) => {
-    if (version.size > MAX_BATCH + 72) return ''; // which is no batch
-    return vault.value(version).then(rawOf, async (error) => {
-      if (!error.erased) throw error;
-      if ((await provenErasure(vault, version, error.erased)).disposed) result.disposed = true;
-      return null;
-    });
-  };
-  let kept = 0;
-  for await (const versions of batches(vault, search, at)) {
-    const values = await Promise.all(versions.map(read));
-    for (const [i, version] of versions.entries()) {
-      const batch = { ...version, key: rawOf(version.key) };
-      for (const match of search.scan(batch, await linesOf(batch, values[i]))) {
-        const second = Number(match.time / 1_000_000_000n);
-        result.seconds.set(second, (result.seconds.get(second) ?? 0) + 1);
-        result.complete &&= (kept += match.line.length + 100) <= keptBytes;
-        if (result.complete) result.found.push({ line: rawOf(bytesOf(match.line)), time: match.time, seq: version.seq }); // a slice would keep its batch
-      }
-    }
-    fill($('progress'), `Read ${number(search.tally.events)} events so far.`);
-  }
-  fill($('progress'));
-  return result;
 }
 
 /**
@@ -133,56 +84,143 @@ function downloads(vault, asked, at, found) {
   ];
 }
 
+/** @param {string} raw */
+const eventText = (raw) => h('code', { class: 'event' }, h('bdi', { dir: 'ltr' }, visible(textOfLine(raw.slice(0, shownLength)) + (raw.length > shownLength ? '…' : ''))));
+
 /** @param {Found[]} found */
-function* rowsOf(found) {
-  for (const { line, time: nanos, seq } of found) {
-    const text = textOfLine(line.slice(0, shownLength)) + (line.length > shownLength ? '…' : '');
-    yield [time(spellTime(nanos)), recordLink(seq), h('code', { class: 'event' }, h('bdi', { dir: 'ltr' }, visible(text)))];
+const eventTable = (found) => table('Events', ['Time', 'Record', 'Event'], found.map(({ line, time: nanos, seq }) => [time(spellTime(nanos)), recordLink(seq), eventText(line)]));
+
+/** @param {number} n */
+const matches = (n) => `${number(n)} ${n === 1 ? 'match' : 'matches'}`;
+
+/** @param {Counts} counts */
+async function countsView(counts) {
+  function* rows() {
+    for (const [value, count] of counts.sorted()) yield [number(count), eventText(value)];
   }
+  const list = h('div', {});
+  await growing(list, 'Counts', ['Matches', 'Value'], rows(), 20);
+  return h('section', { id: 'counts' },
+    h('h2', {}, 'Matches by ', foreign(query.count)),
+    !counts.complete && h('p', { class: 'problem' }, `Only the first ${number(counts.values.size)} values fit in this page. Narrow the search, or use graven events search --count-by.`),
+    list,
+    counts.without > 0 && h('p', { id: 'without' }, `Matches without this field: ${number(counts.without)}.`));
 }
 
-/** @returns {Query} what the form asks for */
-function queryOfForm() {
-  const where = [query.where, query.and].filter(Boolean);
-  const asked = { stream: query.stream, where, text: [query.text].filter(Boolean), from: query.from ? recordTime(query.from) : undefined, before: query.before ? recordTime(query.before) : undefined };
-  try {
-    new Search({ ...asked, from: undefined, before: undefined });
-    if (asked.from && asked.before && asked.from >= asked.before) throw new Error('it ends before it begins');
-  } catch (error) { // a mistake in the form is no alarm
-    throw new Error(`The search cannot be made: ${/** @type {Error} */ (error).message}.`, { cause: error });
+/** One search, from its first batch for as far as the viewer wants to go. */
+class Run {
+  /** @type {Step | null} the last one that was read */
+  #step = null;
+  #ended = false;
+  #shown = rowsAtOnce;
+  /** @type {Elsewhere | null} */
+  #elsewhere = null;
+
+  /**
+   * @param {Vault} vault
+   * @param {number} at
+   * @param {Query} chosen
+   * @param {Span} span
+   * @param {string} list the list field of the stream, or ""
+   */
+  constructor(vault, at, chosen, span, list) {
+    this.vault = vault;
+    this.at = at;
+    this.span = span;
+    this.newestFirst = query.order === 'newest';
+    this.asked = this.newestFirst || query.all ? chosen : withDefaultDates(chosen, span);
+    this.byDefault = this.asked !== chosen;
+    this.search = new Search(this.asked);
+    this.source = new BatchSource(vault, at);
+    this.result = new Result(this.newestFirst, query.count ? new Counts(query.count, unwrapped(query.count, list)) : null);
+    /** Counts, and a search of all time, need every hour. */
+    this.mayStop = this.newestFirst && !query.count && !query.all;
+    this.steps = stepsOf(this.search, this.source, { reverse: this.newestFirst, mayStop: this.mayStop });
   }
-  return asked;
+
+  /** The part of the query that was read. */
+  get #read() {
+    return this.#step ? partRead(this.asked, this.#step, true) : this.asked;
+  }
+
+  /** Reads until it has the rows to show, or to the end, and shows them. */
+  async show() {
+    const hasEnough = () => this.mayStop && this.#step?.endsHour && (this.result.found.length >= this.#shown || !this.result.complete);
+    if (!this.#ended && !hasEnough()) {
+      const draw = this.#incompleteView();
+      for (let due = 0; !this.#ended && !hasEnough(); ) {
+        const { value: step } = await this.steps.next();
+        if (step) this.result.take((this.#step = step));
+        this.#ended = !step || step.last;
+        if (performance.now() < due) continue;
+        draw();
+        due = performance.now() + drawEvery;
+      }
+      draw();
+      this.#elsewhere = this.#read.from || this.#read.before ? await saidElsewhere(this.vault, this.#read) : null;
+    }
+    fill($('progress'));
+    await this.#showVerdict();
+  }
+
+  /** Replaces the verdict by a warning, which stays if the search fails. Returns the function that shows what has been found since. */
+  #incompleteView() {
+    const rows = h('div', {});
+    fill($('result'), h('p', { class: 'doubt', id: 'incomplete' }, 'Incomplete: the search has not finished, so matches may be missing.'), rows);
+    let drawn = 0;
+    return () => {
+      const { tally } = this.search;
+      const found = this.result.found.slice(0, this.#shown);
+      fill($('progress'), `Read ${number(tally.events)} events so far, with ${matches(tally.matches)}.`);
+      if (found.length > drawn) fill(rows, eventTable(found));
+      drawn = found.length;
+    };
+  }
+
+  async #showVerdict() {
+    const { vault, at, search, source } = this;
+    const { found, complete, seconds, counts } = this.result;
+    const read = this.#read;
+    const [first, ...more] = search.proven(at, this.#elsewhere, Boolean(read.from || read.before));
+    const unsearched = unsearchedView(new Search(read), this.span, this.byDefault);
+    const hasMore = found.length > this.#shown || (!this.#ended && complete);
+    fill($('result'),
+      h('h2', {}, `${matches(search.tally.matches)} among `, foreign(describeSearch(read))),
+      h('p', { class: more.length > 0 || this.byDefault || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(read, Boolean(unsearched)), ' ', first, more.map((sentence) => ` ${sentence}`),
+        source.disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
+      unsearched,
+      h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
+      seconds.size > 0 && histogram(seconds),
+      counts && await countsView(counts),
+      !complete && h('p', { class: 'problem' }, `Only the ${this.newestFirst ? 'newest' : 'first'} ${number(found.length)} matches fit in this page. Narrow the search, save the proof, or use graven events search.`),
+      downloads(vault, read, at, complete ? found : null),
+      h('div', { id: 'events' }, eventTable(found.slice(0, this.#shown)),
+        hasMore && h('p', {}, button('More', () => this.#showMore()), found.length < this.#shown + rowsAtOnce && !this.#ended && quiet(' This reads earlier hours.'))));
+  }
+
+  async #showMore() {
+    this.#shown += rowsAtOnce;
+    const { scrollY } = window;
+    await this.show();
+    /** @type {HTMLElement | null} */ (document.querySelector('#events > p > button') ?? document.querySelector('#events > .scroll'))?.focus({ preventScroll: true });
+    scrollTo(0, scrollY);
+  }
 }
 
 start(async () => {
-  const vault = /** @type {Vault} */ (await openVault());
+  prepareForm();
+  const vault = await openVault();
   const streams = await saidStreams(vault);
   fill($('streams'), streams.map(({ name }) => h('option', { value: name })));
   if (!query.stream) {
-    const rows = streams.map((s) => [link('events', { stream: s.name }, foreign(s.name)), foreign(s.time ?? 'automatic'), foreign(s.subject ?? ''), foreign(s.class ?? ''), foreign(s.last_arrival?.slice(0, 19).replace('T', ' ') ?? '')]);
+    const rows = streams.map((s) => [link('events', { stream: s.name, order: 'newest' }, foreign(s.name)), foreign(s.time ?? 'automatic'), foreign(s.subject ?? ''), foreign(s.class ?? ''), foreign(s.last_arrival?.slice(0, 19).replace('T', ' ') ?? '')]);
     fill($('result'), h('h2', {}, 'Streams ', word()), table('Streams', ['Stream', 'Time field', 'Data subject', 'Class', 'Last arrival (UTC)'], rows));
     return;
   }
-  const [chosen, at] = [queryOfForm(), vault.size - 1];
+  const [stream, at] = [streams.find(({ name }) => name === query.stream), vault.size - 1];
+  const list = String(stream?.list ?? '');
+  const chosen = withAliases(queryOfForm(), list);
   const span = await spanOf(vault, chosen.stream, at);
-  if (!span) {
-    fill($('result'), absentStream(chosen.stream, streams.some(({ name }) => name === chosen.stream)));
-    return;
-  }
-  const asked = withDefaultDates(chosen, span);
-  const search = new Search(asked);
-  const unsearched = unsearchedView(search, span, asked !== chosen);
-  const { found, complete, seconds, disposed } = await run(vault, search, at);
-  const [first, ...more] = search.proven(at, await saidElsewhere(vault, asked));
-  const rows = h('div', {});
-  await growing(rows, 'Events', ['Time', 'Record', 'Event'], rowsOf(found), 50);
-  fill($('result'),
-    h('h2', {}, `${number(search.tally.matches)} ${search.tally.matches === 1 ? 'match' : 'matches'} among `, foreign(describeSearch(asked))),
-    h('p', { class: more.length > 0 || asked !== chosen ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(asked, Boolean(unsearched)), ' ', first, more.map((sentence) => ` ${sentence}`),
-      disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
-    unsearched,
-    h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
-    seconds.size > 0 && histogram(seconds),
-    !complete && h('p', { class: 'problem' }, `Only the first ${number(found.length)} matches fit in this page. Narrow the search, save the proof, or use graven events search.`),
-    downloads(vault, asked, at, complete ? found : null), rows);
+  if (span) await new Run(vault, at, chosen, span, list).show();
+  else fill($('result'), absentStream(chosen.stream, Boolean(stream)));
 });

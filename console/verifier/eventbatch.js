@@ -51,7 +51,7 @@ export function readBatch({ key, type = "", n }) {
   const { valid, ...notes } = readNotes(key);
   const fitsVersion = version === "2" ? valid && rules !== undefined : rest === "";
   need(fitsVersion && hour >= 0n && arrived >= 0n, "proof", `the key ${show(key)} is in the stream, but is not a batch of events`);
-  return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), hour, arrived, ...notes };
+  return { version: Number(version), field, zone, layout, year, gzip: Boolean(gzip), hour, arrived, counted: valid, ...notes };
 }
 
 /**

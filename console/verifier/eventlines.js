@@ -2,6 +2,7 @@
 import { rawOf } from "./bytes.js";
 
 /** @typedef {[name: string, value: string]} Member the name is decoded, and the value is as it is written */
+/** @typedef {(value: string, written: string) => boolean} Test it gets a string without its quotes and escapes, and also with them */
 
 const MAX_DEPTH = 256;
 /** An event keeps so many members. One with more is read again for each field. */
@@ -11,11 +12,12 @@ export const TIME_FIELDS = [
   "@timestamp", "timestamp", "time", "ts", "Timestamp", "Time", "eventTime", "event_time", "requestReceivedTimestamp",
   "__REALTIME_TIMESTAMP", "timeUnixNano", "timereported", "ISODATE", "published", "created_at", "createdAt", "datetime", "date", "@t",
 ];
-const SPACE = /[ \t\r\n]*/y;
 const BETWEEN = /[[\], \t\r\n]*/y;
-const ORDINARY = /[ !#-[\]-\xff]*/y;
 const ESCAPE = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
 const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const ESCAPES = /\\(?:u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|u[\da-fA-F]{4}|["\\/bfnrt])/g;
+// The loops that read every byte compare character codes, which is several times faster than a pattern for each token.
+const [QUOTE, COMMA, DOT, COLON, BACKSLASH, OPEN_ARRAY, OPEN_OBJECT] = [34, 44, 46, 58, 92, 91, 123];
 
 /**
  * Returns the offset after what a pattern matches at an offset, or -1.
@@ -32,10 +34,25 @@ function after(pattern, raw, at) {
  * @param {string} raw
  * @param {number} at
  */
+export function afterSpace(raw, at) {
+  for (; at >= 0 && at < raw.length; at++) {
+    const c = raw.charCodeAt(at);
+    if (c > 32 || (c !== 32 && c !== 9 && c !== 13 && c !== 10)) break;
+  }
+  return at;
+}
+
+/**
+ * @param {string} raw
+ * @param {number} at
+ */
 function endOfString(raw, at) {
-  for (at = raw[at] === '"' ? at + 1 : -1; at >= 0; at = after(ESCAPE, raw, at)) {
-    at = after(ORDINARY, raw, at);
-    if (raw[at] === '"') return at + 1;
+  if (raw.charCodeAt(at++) !== QUOTE) return -1;
+  while (at >= 0 && at < raw.length) {
+    const c = raw.charCodeAt(at);
+    if (c === QUOTE) return at + 1;
+    if (c < 32) break;
+    at = c === BACKSLASH ? after(ESCAPE, raw, at) : at + 1;
   }
   return -1;
 }
@@ -49,35 +66,36 @@ function endOfString(raw, at) {
  * @returns {number}
  */
 function endOfValue(raw, at, depth, found) {
-  const closing = raw[at] === "{" ? "}" : raw[at] === "[" ? "]" : "";
-  if (!closing) return raw[at] === '"' ? endOfString(raw, at) : after(SCALAR, raw, at);
+  const first = raw.charCodeAt(at);
+  if (first !== OPEN_OBJECT && first !== OPEN_ARRAY) return first === QUOTE ? endOfString(raw, at) : after(SCALAR, raw, at);
   if (depth >= MAX_DEPTH) return -1;
-  at = after(SPACE, raw, at + 1);
-  if (raw[at] === closing) return at + 1;
+  const closing = first + 2; // in ASCII, for both kinds of brackets
+  at = afterSpace(raw, at + 1);
+  if (raw.charCodeAt(at) === closing) return at + 1;
   for (;;) {
     let name = "";
-    if (closing === "}") {
+    if (first === OPEN_OBJECT) {
       const end = endOfString(raw, at);
-      const colon = after(SPACE, raw, end);
-      if (raw[colon] !== ":") return -1;
-      [name, at] = [raw.slice(at + 1, end - 1), after(SPACE, raw, colon + 1)];
+      const colon = afterSpace(raw, end);
+      if (raw.charCodeAt(colon) !== COLON) return -1;
+      if (found) name = raw.slice(at + 1, end - 1);
+      at = afterSpace(raw, colon + 1);
     }
     const end = endOfValue(raw, at, depth + 1);
     if (end < 0) return -1;
     found?.([unescaped(name), raw.slice(at, end)]);
-    at = after(SPACE, raw, end);
-    if (raw[at] !== ",") return raw[at] === closing ? at + 1 : -1;
-    at = after(SPACE, raw, at + 1);
+    at = afterSpace(raw, end);
+    if (raw.charCodeAt(at) !== COMMA) return raw.charCodeAt(at) === closing ? at + 1 : -1;
+    at = afterSpace(raw, at + 1);
   }
 }
 
 /**
- * Replaces the escapes in valid JSON text. Half of a surrogate pair becomes U+FFFD.
+ * Replaces the valid escapes of JSON in a text. Half of a surrogate pair becomes U+FFFD.
  * @param {string} raw
  * @returns {string}
  */
-const unescaped = (raw) =>
-  raw.includes("\\") ? raw.replace(/\\u[dD][89abAB]..\\u[dD][c-fC-F]..|\\u....|\\./g, (escape) => rawOf(JSON.parse(`"${escape}"`).replace(/\p{Cs}/u, "\ufffd"))) : raw;
+export const unescaped = (raw) => (raw.includes("\\") ? raw.replace(ESCAPES, (escape) => rawOf(JSON.parse(`"${escape}"`).replace(/\p{Cs}/u, "\ufffd"))) : raw);
 
 /** @param {string} value */
 const contentOf = (value) => (value[0] === '"' ? unescaped(value.slice(1, -1)) : value);
@@ -86,7 +104,7 @@ const contentOf = (value) => (value[0] === '"' ? unescaped(value.slice(1, -1)) :
  * @param {string} name of a member
  * @param {string} field
  */
-const leadsTo = (name, field) => field.startsWith(name) && [undefined, "."].includes(field[name.length]);
+const leadsTo = (name, field) => (name.length < field.length ? field.charCodeAt(name.length) === DOT && field.startsWith(name) : name === field);
 
 /**
  * Returns the last member of each wanted name, in their order.
@@ -96,7 +114,7 @@ const leadsTo = (name, field) => field.startsWith(name) && [undefined, "."].incl
 function lastMembers(object, wanted) {
   /** @type {Member[]} */
   let found = [];
-  endOfValue(object, after(SPACE, object, 0), 0, (member) => {
+  endOfValue(object, afterSpace(object, 0), 0, (member) => {
     if (wanted(member[0])) found = [...found.filter(([name]) => name !== member[0]), member];
   });
   return found;
@@ -106,11 +124,16 @@ function lastMembers(object, wanted) {
  * Reports whether a test holds for a value of a field. It tries the values in their order.
  * @param {Member[]} members
  * @param {string} field
- * @param {(value: string) => boolean} test
+ * @param {Test} test
  * @returns {boolean}
  */
-const someIn = (members, field, test) =>
-  members.some(([name, value], i) => leadsTo(name, field) && !isRepeated(members, i) && someAt(value, field.slice(name.length), test));
+function someIn(members, field, test) {
+  for (let i = 0; i < members.length; i++) {
+    const name = members[i][0];
+    if (leadsTo(name, field) && !isRepeated(members, i) && someAt(members[i][1], field.slice(name.length), test)) return true;
+  }
+  return false;
+}
 
 /**
  * Reports whether a later member has the same name.
@@ -128,20 +151,17 @@ function isRepeated(members, i) {
  * An array stands for its elements at any depth, so its brackets and commas are skipped like white space.
  * @param {string} value
  * @param {string} rest of a field; it is empty or begins with a dot
- * @param {(value: string) => boolean} test
+ * @param {Test} test
  * @returns {boolean}
  */
 function someAt(value, rest, test) {
   const field = rest.slice(1);
+  /** @param {string} element */
+  const holds = (element) => (rest === "" ? test(contentOf(element), element) : element[0] === "{" && someIn(lastMembers(element, (name) => leadsTo(name, field)), field, test));
+  if (value[0] !== "[") return holds(value);
   for (let at = after(BETWEEN, value, 0); at < value.length; ) {
     const end = endOfValue(value, at, 0);
-    const element = value.slice(at, end);
-    if (rest === "") {
-      if (test(contentOf(element))) return true;
-    } else if (element[0] === "{") {
-      const members = lastMembers(element, (name) => leadsTo(name, field));
-      if (someIn(members, field, test)) return true;
-    }
+    if (holds(value.slice(at, end))) return true;
     at = after(BETWEEN, value, end);
   }
   return false;
@@ -158,10 +178,11 @@ export const scaled = (digits, count) => BigInt(digits.slice(0, count).padEnd(co
 export function calendarTime(text) {
   const m = /^(\d{4})-(\d\d)-(\d\d)[Tt ](\d\d):(\d\d):(\d\d)(?:[.,](\d+))?(?: ?(?:[Zz]|UTC|([+-])(\d\d)(?::?(\d\d))?))?$/.exec(text);
   if (!m) return null;
-  const [year, month, day, hour, minute, second, , , zoneHours, zoneMinutes] = m.slice(1).map((part) => Number(part ?? 0));
-  const date = new Date(Date.UTC(year, month - 1, day));
-  if (year < 1970 || date.getUTCMonth() !== month - 1 || hour > 23 || minute > 59 || second > 60 || zoneHours > 23 || zoneMinutes > 59) return null;
-  const seconds = date.getTime() / 1000 + hour * 3600 + minute * 60 + second - (m[8] === "-" ? -60 : 60) * (zoneHours * 60 + zoneMinutes);
+  const [year, month, hour, minute, second] = [Number(m[1]), Number(m[2]) - 1, Number(m[4]), Number(m[5]), Number(m[6])];
+  const [zoneHours, zoneMinutes, date] = [Number(m[9] ?? 0), Number(m[10] ?? 0), Date.UTC(year, month, Number(m[3]))];
+  const exists = year >= 1970 && month >= 0 && month < 12 && m[3] !== "00" && (m[3] < "29" || date < Date.UTC(year, month + 1));
+  if (!exists || hour > 23 || minute > 59 || second > 60 || zoneHours > 23 || zoneMinutes > 59) return null;
+  const seconds = date / 1000 + hour * 3600 + minute * 60 + second - (m[8] === "-" ? -60 : 60) * (zoneHours * 60 + zoneMinutes);
   return seconds < 0 || seconds >= MAX_SECONDS ? null : BigInt(seconds) * 1_000_000_000n + scaled(m[7] ?? "", 9);
 }
 
@@ -182,12 +203,12 @@ export class EventLine {
   /** @param {string} line */
   constructor(line) {
     this.line = line;
-    const start = after(SPACE, line, 0);
+    const start = afterSpace(line, 0);
     const members = this.#members ?? [];
     const index = (/** @type {Member} */ member) => {
       if (members.length <= MAX_INDEXED) members.push(member);
     };
-    if (line[start] !== "{" || after(SPACE, line, endOfValue(line, start, 0, index)) !== line.length) this.#members = null;
+    if (line[start] !== "{" || afterSpace(line, endOfValue(line, start, 0, index)) !== line.length) this.#members = null;
   }
 
   /** @param {string[]} fields */
@@ -199,7 +220,7 @@ export class EventLine {
   /**
    * Reports whether a test holds for a value of a field.
    * @param {string} field
-   * @param {(value: string) => boolean} test
+   * @param {Test} test
    */
   some(field, test) {
     return someIn(this.#membersFor([field]), field, test);
@@ -229,7 +250,7 @@ export class EventLine {
   /**
    * Returns the first of some fields that has a value for which a test holds.
    * @param {string[]} fields
-   * @param {(value: string) => boolean} test
+   * @param {Test} test
    */
   firstField(fields, test) {
     const members = this.#membersFor(fields);

@@ -5,8 +5,13 @@ import { quote } from "./json.js";
 
 /** @import { Batch } from "./eventbatch.js" */
 /** @import { EventLine } from "./eventlines.js" */
-/** @typedef {{ stream: string, from?: string, before?: string, where?: string[], text?: string[] }} Query its times are as §2 spells them */
-/** @typedef {{ line: string, time: bigint }} Match its time is in nanoseconds since 1970 */
+/**
+ * @typedef {{ stream: string, from?: string, before?: string, where?: string[], text?: string[], any?: string[][], anyText?: string[][], aliases?: string[] }} Query
+ *   its times are as §2 spells them
+ */
+/** @typedef {{ name: string, alias: string, met: boolean }} Field that of a condition; met is set once an event has had it */
+/** @typedef {{ field?: Field, value: string, negated?: boolean }} Term a condition, or a text if it has no field */
+/** @typedef {{ line: string, time: bigint, event: EventLine }} Match its time is in nanoseconds since 1970 */
 /** @typedef {{ untimed: number, unsure: number, zoneless: number, unexamined: number }} Elsewhere the vault's own count of other hours */
 
 /**
@@ -36,27 +41,57 @@ function otherHours(elsewhere) {
   return says;
 }
 
+const always = () => true;
+
+/**
+ * Returns the name under which an event has the values of a field.
+ * @param {EventLine} event
+ * @param {{ name: string, alias: string }} field
+ */
+export const nameIn = (event, { name, alias }) => (alias && !event.some(name, always) ? alias : name);
+
+/**
+ * @param {EventLine} event
+ * @param {Field} field
+ */
+export function watch(event, field) {
+  field.met ||= event.some(nameIn(event, field), always);
+}
+
+/** @param {string} alias */
+const splitAlias = (alias) => /^([^=]+)=(.+)$/s.exec(alias)?.slice(1) ?? [];
+
 /** Applies a query to batches, and counts what it has read. */
 export class Search {
-  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, unsure: 0, zoneless: 0, continued: 0, text: 0 };
+  tally = { matches: 0, events: 0, untimed: 0, batches: 0, erased: 0, unsure: 0, zoneless: 0, continued: 0, text: 0, undated: 0 };
+  /** @type {Field[]} */
+  fields = [];
   /** @type {bigint | null} */
   #from;
   /** @type {bigint | null} */
   #before;
-  #conditions;
-  #texts;
 
   /** @param {Query} query */
-  constructor({ stream, from, before, where = [], text = [] }) {
+  constructor({ stream, from, before, where = [], text = [], any = [], anyText = [], aliases = [] }) {
     need(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(stream), "format", `${show(stream)} is not the name of a stream`);
     [this.#from, this.#before] = [from ? nanosOf(from) : null, before ? nanosOf(before) : null];
     need(!from || !before || from < before, "format", "the search ends before it begins");
-    this.#conditions = where.map((condition) => {
-      const [, field = "", negated, value] = /^([^=]*?)(!?)=(.*)$/s.exec(rawOf(condition)) ?? [];
-      need(field, "format", `the condition ${show(condition)} is not FIELD=VALUE or FIELD!=VALUE`);
-      return { field, value, negated: negated === "!", met: false };
-    });
-    this.#texts = text.map((term) => rawOf(term));
+    this.dated = Boolean(from || before);
+    const others = aliases.map((alias) => splitAlias(rawOf(alias)));
+    need(others.every(([name]) => name), "format", "an alias is not FIELD=OTHER");
+    const readCondition = (/** @type {string} */ condition) => {
+      const [, name = "", negated, value] = /^([^=]*?)(!?)=(.*)$/s.exec(rawOf(condition)) ?? [];
+      need(name, "format", `the condition ${show(condition)} is not FIELD=VALUE or FIELD!=VALUE`);
+      const field = { name, alias: others.find(([aliased]) => aliased === name)?.[1] ?? "", met: false };
+      this.fields.push(field);
+      return { field, value, negated: negated === "!" };
+    };
+    /** @type {Term[][]} One term of each group must hold. */
+    this.groups = [
+      ...[...where.map((term) => [term]), ...any].map((group) => group.map(readCondition)),
+      ...[...text.map((term) => [term]), ...anyText].map((group) => group.map((term) => ({ value: rawOf(term) }))),
+    ];
+    need(this.groups.every((group) => group.length > 0), "format", "a group of alternatives is empty");
     const prefix = `events/${stream}/`;
     /** The range of keys that has every batch of the query's hours. */
     this.keys = {
@@ -81,10 +116,10 @@ export class Search {
       if (unsure) tally.unsure++;
       if (zoneless) tally.zoneless++;
       if (continued) tally.continued++;
-      if (this.#conditions.length > 0 && !event.isJSON) tally.text++;
-      if (!this.#matches(event, time)) continue;
+      if (this.fields.length > 0 && !event.isJSON) tally.text++;
+      if (!this.selects(event, time)) continue;
       tally.matches++;
-      yield { line: event.line, time };
+      yield { line: event.line, time, event };
     }
   }
 
@@ -92,23 +127,25 @@ export class Search {
    * @param {EventLine} event
    * @param {bigint} time
    */
-  #matches(event, time) {
-    for (const condition of this.#conditions) condition.met ||= event.some(condition.field, () => true);
+  selects(event, time) {
+    for (const field of this.fields) watch(event, field);
     if ((this.#from !== null && time < this.#from) || (this.#before !== null && time >= this.#before)) return false;
-    return this.#conditions.every(({ field, value, negated }) => event.some(field, (found) => found === value) !== negated) && this.#texts.every((text) => event.contains(text));
+    const holds = (/** @type {Term} */ { field, value, negated }) => (field ? event.some(nameIn(event, field), (found) => found === value) !== negated : event.contains(value));
+    return this.groups.every((group) => group.some(holds));
   }
 
   /**
    * Says in sentences what a complete search up to a record proves, and what it could not see.
    * @param {number} position
    * @param {Elsewhere | null} [elsewhere] null if the vault gave no count
+   * @param {boolean} [partial] whether other hours were left unread
    */
-  proven(position, elsewhere = null) {
-    const { matches, events, erased, untimed, unsure, zoneless, continued, text } = this.tally;
-    const unknown = this.#conditions.filter(({ met }) => events > 0 && !met).map(({ field }) => field);
+  proven(position, elsewhere = null, partial = this.dated) {
+    const { matches, events, erased, untimed, unsure, zoneless, continued, text, undated } = this.tally;
+    const unknown = this.fields.filter(({ met }) => events > 0 && !met).map(({ name }) => name);
     return [
       `${matches} of the ${events} events that are filed under these hours up to record ${position} match, and no match is left out. ` +
-        "Each batch has the hash that the log names, and holds only events of its hour.",
+        `Each batch has the hash that the log names${undated > 0 ? ". The search has no dates, so it has checked the hour only of events that may match" : ", and holds only events of its hour"}.`,
       counted("ERASED batches of these hours, which may have had matches: #. The log records each erasure.", erased),
       counted("Events without a time of their own, which count at the time of their arrival: #.", untimed),
       counted("Events whose year or date was guessed: #.", unsure),
@@ -116,7 +153,7 @@ export class Search {
       counted("Continuation lines, which take the time of an earlier line and are matched by themselves: #.", continued),
       counted("NOT SEEN: the fields of lines that are not JSON objects: #. Search these lines by text.", text),
       unknown.length > 0 ? `NOT SEEN: no event of these hours has the field ${nameFields(unknown)}. Check the spelling and the case.` : [],
-      this.#from === null && this.#before === null ? [] : otherHours(elsewhere),
+      partial ? otherHours(elsewhere) : [],
     ].flat();
   }
 }
@@ -124,8 +161,13 @@ export class Search {
 export const NOT_PROVEN = "that every event was sent, that its content and its time are true, that it was filed under its hour on arrival, or that no event of these hours arrives later.";
 
 /** @param {Query} query */
-export function describeSearch({ stream, from, before, where = [], text = [] }) {
-  const conditions = [...where.map((condition) => JSON.stringify(condition)), ...text.map((term) => `the text ${JSON.stringify(term)}`)].join(" and ");
+export function describeSearch({ stream, from, before, where = [], text = [], any = [], anyText = [], aliases = [] }) {
+  const quoted = (/** @type {string[]} */ ...terms) => terms.map((term) => JSON.stringify(term)).join(" or ");
+  const conditions = [
+    ...where.map((term) => quoted(term)), ...text.map((term) => `the text ${quoted(term)}`),
+    ...any.map((group) => `(${quoted(...group)})`), ...anyText.map((group) => `(the text ${quoted(...group)})`),
+  ].join(" and ");
+  const others = aliases.map(splitAlias).map(([name, other]) => `, where ${quoted(other)} stands for a missing ${quoted(name)}`);
   const brief = (/** @type {string} */ time) => time.replace(/\.?0*Z$/, "Z");
-  return [`the events of the stream ${JSON.stringify(stream)}`, from && `from ${brief(from)}`, before && `before ${brief(before)}`, conditions && `with ${conditions}`].filter(Boolean).join(" ");
+  return [`the events of the stream ${JSON.stringify(stream)}`, from && `from ${brief(from)}`, before && `before ${brief(before)}`, conditions && `with ${conditions}`].filter(Boolean).join(" ") + others.join("");
 }

@@ -1,6 +1,7 @@
 // Which part of a stream a search covers, and links to the rest.
 import { rawOf } from '../../verifier/bytes.js';
 import { Search } from '../../verifier/events.js';
+import { linkToSame } from './eventform.js';
 import { query } from './page.js';
 import { foreign, h, link, recordTime, utc } from './show.js';
 
@@ -62,13 +63,13 @@ export function describeDates({ from, before }, hasOtherHours) {
  */
 export function unsearchedView({ keys }, span, byDefault) {
   const [earlier, later] = [span.first < keys.from, span.last >= keys.to];
-  const { stream, where, and, text, from, before } = query;
-  const same = { stream, where, and, text, from, before };
   const start = formTime(hourOf(span.first));
+  /** A search without dates is the faster one. */
+  const widened = (/** @type {string | undefined} */ otherBound, /** @type {Record<string, string>} */ dates) => (otherBound ? dates : { from: '', before: '', all: '1' });
   return (earlier || later) && h('p', { class: 'doubt', id: 'unsearched' },
-    byDefault && 'Without dates, a search covers the last 24 hours of the stream. ',
-    earlier && [`Earlier events exist, and were not searched. The first is filed under ${utc(hourOf(span.first))}. `, link('events', { ...same, from: start }, 'Search the earlier events too'), '. '],
-    later && [`Later events exist, and were not searched. The last is filed under ${utc(hourOf(span.last))}. `, link('events', { ...same, from: from || start, before: '' }, 'Search the later events too'), '.']);
+    byDefault && 'Without dates, a search for the oldest first covers the last 24 hours of the stream. ',
+    earlier && [`Earlier events exist, and were not searched. The first is filed under ${utc(hourOf(span.first))}. `, linkToSame(widened(query.before, { from: start }), 'Search the earlier events too'), '. '],
+    later && [`Later events exist, and were not searched. The last is filed under ${utc(hourOf(span.last))}. `, linkToSame(widened(query.from, { before: '' }), 'Search the later events too'), '.']);
 }
 
 /**

@@ -126,7 +126,7 @@ export function start(work) {
   };
   addEventListener('pageshow', (event) => event.persisted && location.reload()); // it may be behind a logout, or an alarm
   action(work)();
-  const odd = Object.values(query).find(hides); // a form would show a harmless question, and the page the answer to another
+  const odd = [...new URLSearchParams(location.search).values()].find(hides); // a form would show a harmless question, and the page the answer to another
   if (odd) $('verdict').after(h('p', { class: 'problem' }, 'The URL asks for ', foreign(odd), ', which contains characters that are invisible in the form.'));
 }
 

@@ -383,6 +383,14 @@ class Vault {
     return this.#values.get(value);
   }
 
+  /**
+   * The values of a range of keys, as many as one answer holds. With `compressed` they are gzip, which the server need not compress
+   * again. A page cannot set Accept-Encoding, but a browser asks for no compression with Range, which a POST otherwise ignores.
+   */
+  saidValues(range, compressed) {
+    return this.#call('Values of a list', null, 'Prove', { subject: subjects.list(range), values: true }, undefined, compressed ? { Range: 'bytes=0-' } : {});
+  }
+
   saidRetention() { return this.#call('State of retention', null, 'GetRetention', {}, 'RetentionService'); }
   /** How the newest versions of a key are kept: so many, of those before a record or of all. */
   async saidKept(key, limit, before = undefined) {

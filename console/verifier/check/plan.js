@@ -88,6 +88,7 @@ export class Plan {
     need(!selection.ownDates || (version > 3 && Boolean(from || before)), "format", "selecting by own dates requires a range of dates, and version 4 of the format");
     need(!(hold && pseudonym), "format", "a package is for a matter or for a data subject, not for both");
     need(!events || (version > 1 && !(prefix || tables.length > 0 || hold || pseudonym || this.dated)), "format", "a package for a search of events cannot select anything else");
+    need(version > 3 || !(events?.any || events?.anyText || events?.aliases), "format", "a search with alternatives or aliases requires version 4 of the format");
     this.search = events && new Search(events);
     for (const scope of pseudonym ? [`pseudonym:${pseudonym}`] : !hold || this.scopes.includes("prefix:") ? ["prefix:"] : this.scopes) push(this.holds, ...splitScope(scope));
     this.#readRules(basis);

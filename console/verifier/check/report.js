@@ -8,9 +8,12 @@ import { showsTampering } from "./errors.js";
 
 /** @type {(keyof Counts)[]} */
 export const COUNTS = ["entries", "keys", "values", "erased", "stamped", "tables", "rows", "roots", "lists", "parts", "omitted", "lost"];
+const terms = array(sized(1, 1024));
 const selection = object({
   "prefix?": key, "tables?": sorted(sized(1, 255)), "hold?": sized(1, 128), "pseudonym?": matching(/^[0-9a-f]{32}$/), "from?": time, "before?": time, "ownDates?": yes,
-  "events?": object({ stream: sized(1, 63), "from?": time, "before?": time, "where?": array(sized(1, 1024)), "text?": array(sized(1, 1024)) }),
+  "events?": object({
+    stream: sized(1, 63), "from?": time, "before?": time, "where?": terms, "text?": terms, "any?": array(terms), "anyText?": array(terms), "aliases?": array(sized(3, 2064)),
+  }),
   "log?": yes,
 });
 

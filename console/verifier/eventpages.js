@@ -1,0 +1,207 @@
+// Reads the batches of a search from a server, in pages. The console and the TypeScript client share it.
+import { bytesOf, need, rawOf, show } from "./bytes.js";
+import { MAX_BATCH } from "./eventbatch.js";
+import { unpack } from "./eventgzip.js";
+import { skim } from "./eventskim.js";
+import { leavesOf } from "./range.js";
+
+/** @import { Match, Query, Search } from "./events.js" */
+/** @typedef {{ key: Uint8Array, seq: number, n: number, value: string, size: number, type?: string, enc?: string }} Entry of a proven list */
+/** @typedef {{ prefix: string, from: Uint8Array, to: Uint8Array, limit: number, reverse: boolean }} Range as subjects.list takes it */
+/**
+ * @typedef {object} Source A vault at one commit. All that it returns is verified.
+ * @property {(range: Range) => Promise<{ entries: Entry[], more: boolean }>} list
+ * @property {(range: Range, entries: Entry[]) => Promise<(Uint8Array | null)[]>} values the plaintext of a range's entries, or null where one is erased
+ */
+/**
+ * @typedef {object} Step One batch.
+ * @property {number} seq the record that wrote it
+ * @property {Iterable<Match>} matches they must be taken before the next step
+ * @property {string} hour as its key has it, such as 2027-03-01T14
+ * @property {boolean} endsHour no further batch has that hour
+ * @property {boolean} last
+ */
+/** @typedef {Omit<Step, "seq" | "matches"> & { entry: Entry }} Listed */
+
+const ENCRYPTION_OVERHEAD = 72;
+const PAGE_KEYS = 1000;
+/** A request asks for values until they have so many bytes. One answer of a server has room for 3 MiB. */
+const PAGE_BYTES = 2 << 20;
+const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
+
+/**
+ * Is rawOf, but many times faster for ASCII.
+ * @param {Uint8Array} bytes
+ * @returns {string}
+ */
+function rawOfLines(bytes) {
+  const text = utf8.decode(bytes);
+  return text.length === bytes.length && !text.includes("\ufffd") ? text : rawOf(bytes);
+}
+
+/** @param {Entry} entry */
+const hourOf = ({ key }) => rawOf(key).split("/")[2];
+
+/**
+ * @param {Search} search
+ * @param {Source} source
+ * @param {boolean} reverse
+ * @returns {AsyncGenerator<Listed>}
+ */
+async function* listed({ keys }, source, reverse) {
+  const range = { prefix: keys.prefix, from: bytesOf(keys.from), to: bytesOf(keys.to), limit: reverse ? 64 : PAGE_KEYS, reverse };
+  let previous;
+  for (let more = true; more; range.limit = PAGE_KEYS) {
+    const page = await source.list({ ...range });
+    need(leavesOf.get(page.entries).length === page.entries.length, "proof", "a batch of events of these hours was deleted");
+    for (const entry of page.entries) {
+      need(entry.size <= MAX_BATCH + ENCRYPTION_OVERHEAD, "proof", `the key ${show(rawOf(entry.key))} is in the stream, but is too long for a batch of events`);
+      const hour = hourOf(entry);
+      if (previous) yield { ...previous, endsHour: hour !== previous.hour, last: false };
+      previous = { entry, hour };
+    }
+    more = page.more;
+    if (previous && reverse) range.to = previous.entry.key;
+    else if (previous) range.from = Uint8Array.of(...previous.entry.key, 0);
+  }
+  if (previous) yield { ...previous, endsHour: true, last: true };
+}
+
+/**
+ * Divides batches into requests. If the reader may stop early, a request goes beyond its first hour only as far as earlier
+ * requests have gone together.
+ * @param {AsyncIterable<Listed>} batches
+ * @param {boolean} mayStop
+ */
+async function* pagesOf(batches, mayStop) {
+  /** @type {Listed[]} */
+  let page = [];
+  let [bytes, before] = [0, 0];
+  for await (const batch of batches) {
+    page.push(batch);
+    bytes += batch.entry.size;
+    const full = bytes >= PAGE_BYTES || page.length === PAGE_KEYS;
+    if (!full && !batch.last && !(mayStop && batch.endsHour && page.length >= before)) continue;
+    yield { page, full };
+    [page, bytes, before] = [[], 0, before + page.length];
+  }
+}
+
+/**
+ * Yields the batches of a search in the order of their keys, or in the reverse order. It keeps the values of at most two requests.
+ * @param {Search} search
+ * @param {Source} source
+ * @param {{ reverse: boolean, mayStop: boolean }} how
+ * @returns {AsyncGenerator<Step, void>}
+ */
+export async function* stepsOf(search, source, { reverse, mayStop }) {
+  const pages = pagesOf(listed(search, source, reverse), mayStop);
+  const fetchNext = async () => {
+    const { value: next } = await pages.next();
+    if (!next) return null;
+    const entries = next.page.map(({ entry }) => entry);
+    const [low, high] = [entries[reverse ? entries.length - 1 : 0], entries[reverse ? 0 : entries.length - 1]];
+    const range = { prefix: search.keys.prefix, from: low.key, to: Uint8Array.of(...high.key, 0), limit: entries.length, reverse: false };
+    return { ...next, values: await source.values(range, entries) };
+  };
+  for (let fetched = await fetchNext(); fetched; ) {
+    const ahead = fetched.full ? fetchNext() : null;
+    ahead?.catch(() => {}); // its failure counts only if the reader comes that far
+    for (const [i, { entry, ...place }] of fetched.page.entries()) {
+      const [batch, value] = [{ ...entry, key: rawOf(entry.key) }, fetched.values[i]];
+      yield { ...place, seq: entry.seq, matches: skim(search, batch, value && rawOfLines(await unpack(batch, value))) };
+    }
+    fetched = await (ahead ?? fetchNext());
+  }
+}
+
+/**
+ * Returns the part of a query that a search has read when a step has ended its hour.
+ * @param {Query} query
+ * @param {Pick<Step, "hour" | "last">} step
+ * @param {boolean} reverse
+ * @returns {Query}
+ */
+export function partRead(query, { hour, last }, reverse) {
+  if (last) return query;
+  const bound = new Date(Date.parse(`${hour}:00:00Z`) + (reverse ? 0 : 3600e3)).toISOString().replace("Z", "000000Z");
+  return reverse ? { ...query, from: bound } : { ...query, before: bound };
+}
+
+/**
+ * Returns a copy of a part of a batch. The part itself would keep the whole batch in memory.
+ * @param {string} raw
+ * @returns {string}
+ */
+export const detached = (raw) => rawOfLines(bytesOf(raw));
+
+/**
+ * Sorts the matches of one hour, whose batches come in reverse order. Of two events with the same time, the later arrival is newer.
+ * @template {{ line: string, time: bigint }} T
+ */
+export class NewestFirst {
+  /** Whether older matches were dropped for lack of room. */
+  cut = false;
+  /** @type {{ match: T, batch: number, number: number }[]} */
+  #kept = [];
+  #added = 0;
+  #weight = 0;
+  #room;
+  #weigh;
+
+  /**
+   * @param {number} room the most that the matches may weigh together. Up to twice as much is kept in between.
+   * @param {(match: T) => number} weigh
+   */
+  constructor(room, weigh) {
+    this.#room = room;
+    this.#weigh = weigh;
+  }
+
+  /**
+   * @param {T} match
+   * @param {number} batch how many batches came before that of the match
+   */
+  add(match, batch) {
+    this.#kept.push({ match, batch, number: this.#added++ });
+    this.#weight += this.#weigh(match);
+    if (this.#weight > 2 * this.#room) this.#trim();
+  }
+
+  #trim() {
+    this.#kept.sort((a, b) => Number(b.match.time - a.match.time) || a.batch - b.batch || b.number - a.number);
+    let fitting = 0;
+    for (this.#weight = 0; fitting < this.#kept.length && this.#weight < this.#room; fitting++) this.#weight += this.#weigh(this.#kept[fitting].match);
+    this.cut ||= fitting < this.#kept.length;
+    this.#kept.length = fitting;
+  }
+
+  /** Returns the newest matches that fill the room. */
+  sorted() {
+    this.#trim();
+    return this.#kept.map(({ match }) => match);
+  }
+}
+
+/**
+ * Returns a query in which a field of a list's elements also matches once each element is an event: eventName for
+ * Records.eventName. It knows the lists of CloudTrail, Azure Monitor and CloudWatch Logs.
+ * @param {Query} query
+ * @param {string} list the list field of the stream, or ""
+ * @returns {Query}
+ */
+export function withAliases(query, list) {
+  const fields = new Set([...(query.where ?? []), ...(query.any ?? []).flat()].map((condition) => condition.replace(/!?=.*/s, "")));
+  const aliases = [...fields].filter((field) => unwrapped(field, list)).map((field) => `${field}=${unwrapped(field, list)}`);
+  return aliases.length > 0 ? { ...query, aliases } : query;
+}
+
+/**
+ * Returns the name of a field without its list, or "".
+ * @param {string} field
+ * @param {string} list
+ */
+export function unwrapped(field, list) {
+  const name = [list, "Records", "records", "logEvents"].find((name) => name && field.startsWith(`${name}.`));
+  return name ? field.slice(name.length + 1) : "";
+}
