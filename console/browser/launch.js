@@ -1,15 +1,5 @@
 // Starts the Chromium that $CHROMIUM names. It reaches only this machine.
 import { chromium } from 'playwright-core';
+import { flags } from './flags.js';
 
-// Chromium reads only the last --disable-features, so this list repeats what Playwright turns off.
-const unwanted = [
-  'WebUIOmniboxPopup', 'WebUIOmniboxAimPopup', // hidden pages of the address bar, which every story's window would load
-  'AimEnabled', 'LensOverlay', 'MediaRouter', 'NetworkTimeServiceQuerying', 'OptimizationHints', 'PreconnectToSearch',
-  'AvoidCorsURLLoaderRestartOnRedirect', 'AvoidUnnecessaryBeforeUnloadCheckSync', 'DestroyProfileOnBrowserClose',
-  'HttpsFirstBalancedModeAutoEnable', 'HttpsUpgrades', 'PaintHolding', 'ThirdPartyStoragePartitioning',
-];
-
-export const launch = () => chromium.launch({
-  executablePath: process.env.CHROMIUM,
-  args: ['--host-resolver-rules=MAP ledger.example 127.0.0.1, MAP localhost 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1', '--no-proxy-server', '--disable-gpu', `--disable-features=${unwanted}`],
-});
+export const launch = () => chromium.launch({ executablePath: process.env.CHROMIUM, args: flags });

@@ -34,7 +34,7 @@ function after(pattern, raw, at) {
  * @param {string} raw
  * @param {number} at
  */
-export function afterSpace(raw, at) {
+function afterSpace(raw, at) {
   for (; at >= 0 && at < raw.length; at++) {
     const c = raw.charCodeAt(at);
     if (c > 32 || (c !== 32 && c !== 9 && c !== 13 && c !== 10)) break;

@@ -24,20 +24,10 @@ import { leavesOf } from "./range.js";
 /** @typedef {Omit<Step, "seq" | "matches"> & { entry: Entry }} Listed */
 
 const ENCRYPTION_OVERHEAD = 72;
+const USUAL_BATCH = 256 << 10;
 const PAGE_KEYS = 1000;
 /** A request asks for values until they have so many bytes. One answer of a server has room for 3 MiB. */
-const PAGE_BYTES = 2 << 20;
-const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
-
-/**
- * Is rawOf, but many times faster for ASCII.
- * @param {Uint8Array} bytes
- * @returns {string}
- */
-function rawOfLines(bytes) {
-  const text = utf8.decode(bytes);
-  return text.length === bytes.length && !text.includes("\ufffd") ? text : rawOf(bytes);
-}
+const PAGE_BYTES = 1 << 20;
 
 /** @param {Entry} entry */
 const hourOf = ({ key }) => rawOf(key).split("/")[2];
@@ -96,6 +86,7 @@ async function* pagesOf(batches, mayStop) {
  */
 export async function* stepsOf(search, source, { reverse, mayStop }) {
   const pages = pagesOf(listed(search, source, reverse), mayStop);
+  const space = new Uint8Array(USUAL_BATCH);
   const fetchNext = async () => {
     const { value: next } = await pages.next();
     if (!next) return null;
@@ -109,7 +100,7 @@ export async function* stepsOf(search, source, { reverse, mayStop }) {
     ahead?.catch(() => {}); // its failure counts only if the reader comes that far
     for (const [i, { entry, ...place }] of fetched.page.entries()) {
       const [batch, value] = [{ ...entry, key: rawOf(entry.key) }, fetched.values[i]];
-      yield { ...place, seq: entry.seq, matches: skim(search, batch, value && rawOfLines(await unpack(batch, value))) };
+      yield { ...place, seq: entry.seq, matches: skim(search, batch, value && (await unpack(batch, value, space))) };
     }
     fetched = await (ahead ?? fetchNext());
   }
@@ -133,7 +124,7 @@ export function partRead(query, { hour, last }, reverse) {
  * @param {string} raw
  * @returns {string}
  */
-export const detached = (raw) => rawOfLines(bytesOf(raw));
+export const detached = (raw) => rawOf(bytesOf(raw));
 
 /**
  * Sorts the matches of one hour, whose batches come in reverse order. Of two events with the same time, the later arrival is newer.

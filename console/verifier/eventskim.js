@@ -1,14 +1,37 @@
-// Finds the same events as Search.scan, in less time. Scanner in graven/record/events does the same. Lines and terms are raw.
+// Finds the same events as Search.scan, in less time. Scanner in graven/record/events does the same.
 //
 // A search with dates relies on the hour of every line, and so checks each. A search without dates parses and dates only the lines
 // that have the bytes of its terms. It counts the others as undated, and takes the numbers of guessed times from the batch's key.
+// The other lines never become strings, which a browser is slow to free.
+import { bytesOf, rawOf } from "./bytes.js";
 import { MAX_BATCH, readBatch } from "./eventbatch.js";
-import { EventLine, afterSpace, unescaped } from "./eventlines.js";
+import { EventLine, unescaped } from "./eventlines.js";
 import { watch } from "./events.js";
 import { SECOND, readTime } from "./eventtimes.js";
 
 /** @import { Batch } from "./eventbatch.js" */
 /** @import { Field, Match, Search, Term } from "./events.js" */
+
+const [LINE_FEED, QUOTE, OPEN, CLOSE] = bytesOf('\n"{}');
+
+/**
+ * Returns a test whether some bytes contain a raw text, by Horspool's algorithm.
+ * @param {string} text
+ */
+function finderOf(text) {
+  const [needle, last] = [bytesOf(text), text.length - 1];
+  const shifts = new Uint32Array(256).fill(text.length);
+  for (let i = 0; i < last; i++) shifts[needle[i]] = last - i;
+  return (/** @type {Uint8Array} */ bytes) => {
+    const first = bytes.indexOf(needle[0]); // which settles it at once for a rare byte, such as a backslash
+    for (let end = first < 0 ? bytes.length : first + last; end < bytes.length; end += shifts[bytes[end]]) {
+      let same = 0;
+      while (same <= last && bytes[end - same] === needle[last - same]) same++;
+      if (same > last) return true;
+    }
+    return false;
+  };
+}
 
 /**
  * Returns a test that rules out lines by their bytes, or null if no group requires any. A line can match only if it has one term
@@ -17,42 +40,49 @@ import { SECOND, readTime } from "./eventtimes.js";
  */
 function sieveOf(all) {
   const groups = all.filter((group) => group.every(({ value, negated }) => value !== "" && !negated)).map((group) => group.map(({ value }) => value));
-  const escape = groups.flat().some((needle) => /["\\/\b\f\n\r\t]/.test(needle)) ? "\\" : "\\u"; // no other escape can be part of a needle
   if (groups.length === 0) return null;
-  return (/** @type {string} */ text) => {
+  const finders = groups.map((needles) => needles.map(finderOf));
+  const hasEscape = finderOf(groups.flat().some((needle) => /["\\/\b\f\n\r\t]/.test(needle)) ? "\\" : "\\u"); // no other can be part of a needle
+  return (/** @type {Uint8Array} */ lines) => {
     let replaced = "";
-    return groups.every((needles) => {
-      if (needles.some((needle) => text.includes(needle))) return true;
-      if (replaced === "" && text.includes(escape)) replaced = unescaped(text);
+    return groups.every((needles, i) => {
+      if (finders[i].some((has) => has(lines))) return true;
+      if (replaced === "" && hasEscape(lines)) replaced = unescaped(rawOf(lines));
       return needles.some((needle) => replaced.includes(needle));
     });
   };
 }
 
+/** @param {number} byte */
+const isSpace = (byte) => byte === 32 || byte === 9 || byte === 13;
+
 /**
  * Reports whether a line begins and ends like a JSON object with a member, or is the empty object.
- * @param {string} line
+ * @param {Uint8Array} lines
+ * @param {number} start of the line
+ * @param {number} end the offset of its line feed
  */
-function hasBraces(line) {
-  const start = afterSpace(line, 0);
-  let end = line.length - 1;
-  while (end > start && line[end] !== "}" && " \t\r".includes(line[end])) end--;
-  if (end <= start || line[start] !== "{" || line[end] !== "}") return false;
-  const first = line[afterSpace(line, start + 1)];
-  return first === '"' || first === "}";
+function hasBraces(lines, start, end) {
+  while (isSpace(lines[start])) start++;
+  do end--;
+  while (end > start && isSpace(lines[end]));
+  if (end <= start || lines[start] !== OPEN || lines[end] !== CLOSE) return false;
+  do start++;
+  while (isSpace(lines[start]));
+  return lines[start] === QUOTE || lines[start] === CLOSE;
 }
 
 /**
  * Notes whether some line has a field, so that the verdict names the same unknown fields as after a plain scan.
  * @param {Field} field
- * @param {string} lines
+ * @param {Uint8Array} lines
  */
 function lookFor(field, lines) {
   const longestPart = (/** @type {string} */ name) => ({ value: name.split(".").reduce((a, b) => (b.length > a.length ? b : a)) });
   const mayHave = sieveOf([[field.name, field.alias].filter(Boolean).map(longestPart)]) ?? (() => true);
   for (let at = mayHave(lines) ? 0 : lines.length; at < lines.length && !field.met; ) {
-    const line = lines.slice(at, lines.indexOf("\n", at));
-    if (mayHave(line)) watch(new EventLine(line), field);
+    const line = lines.subarray(at, lines.indexOf(LINE_FEED, at));
+    if (mayHave(line)) watch(new EventLine(rawOf(line)), field);
     at += line.length + 1;
   }
 }
@@ -62,29 +92,29 @@ function lookFor(field, lines) {
  * on any earlier line, or anything wrong, it leaves the tally alone, and returns how many matches it has yielded.
  * @param {Search} search
  * @param {ReturnType<typeof readBatch>} rules
- * @param {string} lines
- * @param {(text: string) => boolean} passes
+ * @param {Uint8Array} lines
+ * @param {(lines: Uint8Array) => boolean} passes
  * @returns {Generator<Match, number | null>}
  */
 function* skimLines(search, rules, lines, passes) {
   const mayMatch = passes(lines);
   let [events, matches, undated, text] = [0, 0, 0, 0];
   for (let at = 0; at < lines.length; events++) {
-    const line = lines.slice(at, lines.indexOf("\n", at));
-    const isText = !hasBraces(line);
-    at += line.length + 1;
-    if (line === "" || (isText && mayMatch)) return matches;
-    if (!mayMatch || !passes(line)) {
+    const [start, end] = [at, lines.indexOf(LINE_FEED, at)];
+    const isText = !hasBraces(lines, start, end);
+    at = end + 1;
+    if (start === end || (isText && mayMatch)) return matches;
+    if (!mayMatch || !passes(lines.subarray(start, end))) {
       undated++;
       if (isText && search.fields.length > 0) text++;
       continue;
     }
-    const event = new EventLine(line);
+    const event = new EventLine(rawOf(lines.subarray(start, end)));
     const { time } = readTime(event, rules, null); // the time of an object does not depend on other lines
     if (!event.isJSON || time < rules.hour || time >= rules.hour + 3600n * SECOND) return matches;
     if (!search.selects(event, time)) continue;
     matches++;
-    yield { line, time, event };
+    yield { line: event.line, time, event };
   }
   for (const field of search.fields) if (!field.met) lookFor(field, lines);
   const { tally } = search;
@@ -97,16 +127,16 @@ function* skimLines(search, rules, lines, passes) {
 }
 
 /**
- * Is search.scan, but leaves the lines that cannot match undated where a search allows that.
+ * Is search.scan for bytes, but leaves the lines that cannot match undated where a search allows that.
  * @param {Search} search
  * @param {Batch} batch
- * @param {string | null} lines null if the batch is erased
+ * @param {Uint8Array | null} lines null if the batch is erased
  * @returns {Generator<Match>}
  */
 export function* skim(search, batch, lines) {
   const [rules, passes] = [readBatch(batch), search.dated ? null : sieveOf(search.groups)];
   const guesses = rules.counted && /_u(\d+)y(\d+)z(\d+)[^_]*$/.exec(batch.key);
-  if (!passes || !guesses || !lines?.endsWith("\n") || lines.length > MAX_BATCH) return yield* search.scan(batch, lines);
+  if (!passes || !guesses || lines?.at(-1) !== LINE_FEED || lines.length > MAX_BATCH) return yield* search.scan(batch, lines && rawOf(lines));
   let yielded = yield* skimLines(search, rules, lines, passes);
   if (yielded === null) {
     search.tally.untimed += Number(guesses[1]);
@@ -114,5 +144,5 @@ export function* skim(search, batch, lines) {
     search.tally.zoneless += Number(guesses[3]);
     return;
   }
-  for (const match of search.scan(batch, lines)) if (yielded-- <= 0) yield match;
+  for (const match of search.scan(batch, rawOf(lines))) if (yielded-- <= 0) yield match;
 }

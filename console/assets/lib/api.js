@@ -114,12 +114,15 @@ export async function change(method, path, body, headers = { 'Content-Type': 'ap
   throw Object.assign(new ApiError(said?.code, message, undefined, answer.headers.get('Graven-Refusal')), { kind: answer.headers.get('Graven-Error') });
 }
 
-/** Sends a request. `what` says what it is for, `cli` which words of the command ask the same. With `once` it is never repeated. */
-export async function ask(what, cli, path, body, { streamed = false, once = false, more = {} } = {}) {
+/**
+ * Sends a request. `what` says what it is for, `cli` which words of the command ask the same. With `once` it is never repeated.
+ * `binary` is the body as protobuf, which is then sent in its place, and answered in that form.
+ */
+export async function ask(what, cli, path, body, { streamed = false, once = false, more = {}, binary = undefined } = {}) {
   note(what, path, body, cli, streamed, more);
-  const headers = { ...credentials(), ...more, ...(body && { 'Content-Type': typeOf(streamed) }) };
+  const headers = { ...credentials(), ...more, ...(body && { 'Content-Type': binary ? 'application/proto' : typeOf(streamed) }) };
   for (let tries = 1; ; tries++) {
-    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body: streamed ? new Blob([envelope(body), body]) : body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
+    const answer = await fetch(server + path, { method: body ? 'POST' : 'GET', headers, body: streamed ? new Blob([envelope(body), body]) : binary ?? body, cache: 'no-store', redirect: 'error', signal: body && AbortSignal.timeout(60_000) }).catch(() => {
       throw new ApiError('unavailable', 'The server is not responding. This page shows only what was loaded earlier.');
     });
     if (answer.ok) return answer;

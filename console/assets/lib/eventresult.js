@@ -7,7 +7,7 @@ import { nameIn } from '../../verifier/events.js';
 /** @import { Step } from '../../verifier/eventpages.js' */
 /** @typedef {{ line: string, time: bigint, seq: number }} Found its line is raw */
 
-const keptBytes = 50e6; // of matches, and again of counted values
+const keptBytes = 100e6; // of matches, and again of counted values
 const mostBuckets = 100_000; // of the histogram
 const weigh = (/** @type {{ line: string }} */ { line }) => line.length + 100;
 

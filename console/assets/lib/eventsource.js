@@ -1,5 +1,5 @@
 // The batches of a stream, as a search reads them: proven lists, and values that have the listed hashes.
-import { bytesOf, hex, idOf, rawOf } from '../../verifier/bytes.js';
+import { hex, idOf, rawOf } from '../../verifier/bytes.js';
 import { encrypt, hasWebCrypto } from '../../verifier/encrypted.js';
 import { provenErasure } from './erased.js';
 
@@ -8,22 +8,18 @@ import { provenErasure } from './erased.js';
 
 const atOnce = 6; // requests for single values
 
-/** @type {(text: string) => Uint8Array<ArrayBuffer>} */
-const fromBase64 = Reflect.get(Uint8Array, 'fromBase64') ?? ((text) => bytesOf(atob(text)));
-
 /** @param {Uint8Array<ArrayBuffer>} bytes */
 const fastIdOf = async (bytes) => (hasWebCrypto() ? `sha256:${hex(rawOf(new Uint8Array(await crypto.subtle.digest('SHA-256', bytes))))}` : idOf(bytes));
 
 /**
  * Returns the plaintexts in an answer by the id, the size and the encryption of their stored form.
- * @param {{ values?: string[], decrypted?: { value?: string, valueKey: string }[] }} answer
+ * @param {{ values?: Uint8Array<ArrayBuffer>[], decrypted?: { value: Uint8Array, valueKey: string }[] }} answer
  */
 async function byStoredForm({ values = [], decrypted = [] }) {
   /** @type {Map<string, Uint8Array>} */
   const found = new Map();
-  for (const bytes of values.map((text) => fromBase64(text))) found.set(`${await fastIdOf(bytes)} ${bytes.length} `, bytes);
-  for (const { value = '', valueKey } of hasWebCrypto() ? decrypted : []) {
-    const plaintext = fromBase64(value);
+  for (const bytes of values) found.set(`${await fastIdOf(bytes)} ${bytes.length} `, bytes);
+  for (const { value: plaintext, valueKey } of hasWebCrypto() ? decrypted : []) {
     const stored = await encrypt(plaintext, valueKey);
     found.set(`${await fastIdOf(stored)} ${stored.length} ctr1.${hex(rawOf(stored.subarray(8, 24)))}`, plaintext);
   }

@@ -6,6 +6,7 @@ import { ProofError, Tree, idOf, openCheckpoint, parseRecord, subjects, verify, 
 import { claimedLoss, describeLoss, newOrigins } from '../../verifier/origin.js';
 import { ApiError, asciiJSON, ask, call, listVaults } from './api.js';
 import { Unverified } from './page.js';
+import { encode, valuesOf } from './protobuf.js';
 import { $, fill, foreign, formatKey, fromBase64, hex, link, textOf, toBase64 } from './show.js';
 import { firstMessages } from './stream.js';
 import { evidence, given, memory, names, origins, witnesses } from './trusted.js';
@@ -387,8 +388,12 @@ class Vault {
    * The values of a range of keys, as many as one answer holds. With `compressed` they are gzip, which the server need not compress
    * again. A page cannot set Accept-Encoding, but a browser asks for no compression with Range, which a POST otherwise ignores.
    */
-  saidValues(range, compressed) {
-    return this.#call('Values of a list', null, 'Prove', { subject: subjects.list(range), values: true }, undefined, compressed ? { Range: 'bytes=0-' } : {});
+  async saidValues(range, compressed) {
+    const subject = subjects.list(range);
+    const options = { more: compressed ? { Range: 'bytes=0-' } : {}, binary: encode({ 1: this.name, 2: subject, 5: true }) };
+    const answer = await bytesOf(await ask('Values of a list', null, '/graven.v1.LedgerService/Prove', asciiJSON({ vault: this.name, subject, values: true }), options));
+    const decrypted = valuesOf(answer, 4).map((it) => ({ value: valuesOf(it, 1).at(-1) ?? new Uint8Array(), valueKey: textOf(valuesOf(it, 2).at(-1)) ?? '' }));
+    return { values: valuesOf(answer, 3), decrypted };
   }
 
   saidRetention() { return this.#call('State of retention', null, 'GetRetention', {}, 'RetentionService'); }
