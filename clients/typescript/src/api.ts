@@ -9,14 +9,22 @@ export {
   ForkError,
   GravenError,
   LostError,
+  NoEventsError,
   NotFoundError,
   QuorumError,
   ServerError,
   StateError,
   UnavailableError,
+  UndeliveredError,
   UnsupportedError,
+  UsedIdError,
   VerificationError,
 } from "./errors.js";
+export type { AppendEventsOptions } from "./eventappend.js";
+export type { Undelivered } from "./eventdelivery.js";
+export type { AuditEvent } from "./eventinput.js";
+export type { EventMatch, EventSearch, SearchEventsOptions, SearchResult } from "./eventsearch.js";
+export type { EventWriter, EventWriterOptions } from "./eventwriter.js";
 export type { Hit } from "./find.js";
 export type { Moment } from "./input.js";
 export { type Trusted, type VerifyCheckpointOptions, type VerifyProofOptions, verifyCheckpoint, verifyProof, verifyValue } from "./offline.js";
@@ -25,5 +33,5 @@ export type { Entry, Found } from "./read.js";
 export type { LogEntry } from "./session.js";
 export { MemoryStore, type Store } from "./store.js";
 export { type AppendOptions, type Condition, type DeleteOptions, type PutOptions, Transaction, type TransactionOptions } from "./transaction.js";
-export { type Bytes, type Checkpoint, type LogRecord, type Op, type Result, type Signature, idOf, subjects } from "./verifier.js";
+export { type Bytes, type Checkpoint, type Elsewhere, type LogRecord, type Op, type Result, type Signature, type Tally, idOf, subjects } from "./verifier.js";
 export type { Deletion, Version } from "./version.js";

@@ -3,6 +3,10 @@ import type { Value } from "./content.js";
 import { type Details, detailsOf } from "./details.js";
 import { Download } from "./download.js";
 import { ErasedError, checked } from "./errors.js";
+import { type AppendEventsOptions, Appender } from "./eventappend.js";
+import type { AuditEvent } from "./eventinput.js";
+import { EventSearch, type SearchEventsOptions } from "./eventsearch.js";
+import { EventWriter, type EventWriterOptions } from "./eventwriter.js";
 import { type Hit, find } from "./find.js";
 import { follow } from "./follow.js";
 import { history } from "./history.js";
@@ -94,6 +98,7 @@ const signalOf = (options: CallOptions) => checkOptions(options, "signal").signa
 /** What the Client of Node and that of browsers have in common. Calls may overlap. */
 export class BaseClient {
   readonly #session: Session;
+  readonly #appender: Appender;
 
   protected constructor(url: URLs, options: ClientOptions, platform: Platform) {
     const { logKey, state, trustErasures } = checkOptions(options, "logKey", "token", "vault", "state", "patience", "timeout", "headers", "fetch", "purpose", "case", "trustErasures");
@@ -101,6 +106,7 @@ export class BaseClient {
     if (state === "") throw new TypeError("state is empty; give a name, or null to keep the checkpoint in memory only");
     const store = typeof state === "object" ? (state ?? new MemoryStore()) : platform.store(state, transport.urls[0], transport.vault);
     this.#session = new Session(transport, new Trust(transport, reporting(store), logKey), platform, trustErasures === true);
+    this.#appender = new Appender(this.#session);
   }
 
   /** The log's verifier key as of the last call: the given one, or the one that has taken its place. */
@@ -124,6 +130,24 @@ export class BaseClient {
   async commit(transaction: Transaction, options: CallOptions = {}): Promise<Receipt> {
     if (!(transaction instanceof Transaction)) throw new TypeError("commit expects a Transaction");
     return commit(this.#session, transaction, signalOf(options));
+  }
+
+  /**
+   * Stores events in one transaction, and resolves when it is proven to be in the log. It creates a new stream, and requires only the
+   * role append for the stream's prefix. An object without a time gets the member "time", or the stream's time field.
+   */
+  async appendEvents(stream: string, events: Iterable<AuditEvent>, options: AppendEventsOptions = {}): Promise<Receipt> {
+    return this.#appender.append(stream, events, checkOptions(options, "id", "time", "signal"));
+  }
+
+  /** Returns a writer that buffers events, and appends them in batches. They take far less disk space than single ones. */
+  eventWriter(stream: string, options: EventWriterOptions): EventWriter {
+    return new EventWriter(this.#appender, stream, options ?? {});
+  }
+
+  /** Returns the events of a stream that match, to be iterated. It is proven that none is left out. */
+  searchEvents(stream: string, options: SearchEventsOptions = {}): EventSearch {
+    return new EventSearch(this.#session, stream, checkOptions(options, "from", "before", "where", "text", "any", "anyText", "newestFirst", "limit", "signal"));
   }
 
   /** Returns the value of a key, now or in the past. A NotFoundError is proven too. */

@@ -2,7 +2,7 @@
 import { isId, toBase64 } from "./bytes.js";
 import { type Content, Source, contentParts } from "./content.js";
 import { Digest, encOf } from "./digest.js";
-import { ConflictError, GravenError, UnsupportedError, VerificationError, checked, hasCode } from "./errors.js";
+import { ConflictError, GravenError, ServerError, UnsupportedError, VerificationError, checked, hasCode } from "./errors.js";
 import type { Message } from "./message.js";
 import { isRequestOf } from "./request.js";
 import type { Proven, Session } from "./session.js";
@@ -44,13 +44,22 @@ interface Prepared extends Step {
 
 const refused = (message: string) => new VerificationError("proof", message);
 
+/** Reports whether a failed request is known to have written nothing: the server has refused it, or Node could not connect. */
+function wroteNothing(error: unknown): boolean {
+  if (!(error instanceof ServerError)) return false;
+  const refusedConnection = (error.cause as { cause?: { code?: string } } | undefined)?.cause?.code === "ECONNREFUSED";
+  return refusedConnection || !["unavailable", "canceled", "internal", "unknown"].includes(error.code);
+}
+
 class Commit {
   readonly #session: Session;
   readonly #tx: Transaction;
   readonly #signal: Signal;
   readonly #steps: Prepared[];
+  readonly #doubt: () => void;
 
-  constructor(session: Session, tx: Transaction, signal: Signal) {
+  constructor(session: Session, tx: Transaction, signal: Signal, doubt: () => void) {
+    this.#doubt = doubt;
     this.#session = session;
     this.#tx = tx;
     this.#signal = signal;
@@ -107,8 +116,13 @@ class Commit {
     const ops = this.#steps.map(({ kind, fields, inline, upload }) => ({ [kind]: { ...fields, bytes: inline, upload: upload?.name } }));
     const body = transport.encode({ id, ops, class: valueClass, dataSubject, prove: true, knownSize: String(knownSize) });
     const headers = trust.newest ? { Prefer: `graven-known="${transport.vault} ${trust.newest.size} ${trust.newest.root}"` } : undefined;
+    const failed = (error: unknown) => wroteNothing(error) || hasStatus(error, 413) || this.#doubt();
+    const unverified = (answer: Message) => {
+      this.#doubt();
+      return answer;
+    };
     try {
-      return await transport.post("Commit", { headers, body, signal });
+      return unverified(await transport.post("Commit", { headers, body, signal, failed }));
     } catch (error) {
       if (!hasStatus(error, 413)) throw error;
     }
@@ -116,7 +130,7 @@ class Commit {
     const upload = new Upload(this.#session, await new Source(body).open(platform.spool, signal), { "Graven-Upload": "request" });
     try {
       await upload.send(signal);
-      return await transport.post("Commit", { headers: { ...headers, "Graven-Body": `${transport.vault}/${upload.name}` }, signal });
+      return unverified(await transport.post("Commit", { headers: { ...headers, "Graven-Body": `${transport.vault}/${upload.name}` }, signal, failed }));
     } finally {
       await upload.discard();
     }
@@ -181,9 +195,10 @@ class Commit {
   }
 }
 
-export async function commit(session: Session, tx: Transaction, signal: Signal): Promise<Receipt> {
+/** `doubt` is called once the transaction may be in the log, whatever error follows. */
+export async function commit(session: Session, tx: Transaction, signal: Signal, doubt = () => {}): Promise<Receipt> {
   try {
-    return await new Commit(session, tx, signal).run();
+    return await new Commit(session, tx, signal, doubt).run();
   } catch (error) {
     if (error instanceof Error && error === signal?.reason && Object.isExtensible(error)) {
       // One signal can end several writes with the same object.

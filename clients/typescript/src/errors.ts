@@ -1,10 +1,12 @@
-import { ProofError } from "./verifier.js";
+import { ProofError, show } from "./verifier.js";
 
 /** The base of all errors of this package. A wrong argument is a TypeError or a RangeError instead. */
 export class GravenError extends Error {
   override name = "GravenError";
   /** The idempotency id, if the request was a write. */
   id?: string;
+  /** After `appendEvents`: whether the events may be stored all the same. */
+  unknown?: boolean;
 
   /** Whether an answer or a file was shown to be false. Any other error accuses nobody. */
   get showsTampering(): boolean {
@@ -104,6 +106,8 @@ export class ServerError extends GravenError {
   reason = "";
   /** The header Graven-Error, which tells apart the errors that share a code. */
   kind = "";
+  /** @internal The words of the header Graven-Refusal. */
+  refusals: string[] = [];
 
   constructor(code: string, message: string, options?: { cause?: unknown }) {
     super(message, options);
@@ -116,6 +120,46 @@ export class ConflictError extends ServerError {
   override name = "ConflictError";
   /** The record that already has the idempotency id, or null if a condition failed. */
   usedBy: number | null = null;
+}
+
+/** A call of `appendEvents` stored nothing, because an earlier one had its idempotency id. */
+export class UsedIdError extends ConflictError {
+  override name = "UsedIdError";
+  /** It is verified that record `usedBy` has other events. Otherwise they could not be compared, because they are erased or the token may not read them. */
+  readonly different: boolean;
+
+  constructor(id: string, usedBy: number | null, different: boolean, options?: { cause?: unknown }) {
+    const used = `the id ${show(id)} was used in record ${usedBy}`;
+    const unread = `${used}, whose events could not be read and compared with these; to repeat a call without the right to read, pass the same time as well as the same id`;
+    const forgotten = `the stream already has a batch with the id ${show(id)} and this time, whose events were not compared with these`;
+    super("failed_precondition", `nothing was stored: ${different ? `${used} for other events; give each call its own id` : usedBy === null ? forgotten : unread}`, options);
+    this.usedBy = usedBy;
+    this.different = different;
+  }
+}
+
+/** It is proven that the searched stream has no events in any hour. Most likely its name is mistyped. */
+export class NoEventsError extends GravenError {
+  override name = "NoEventsError";
+
+  constructor(stream: string) {
+    super(`the stream ${show(stream)} does not exist, or has no events`);
+  }
+}
+
+/** An EventWriter has given up events. `cause` is why it gave up the last of them. */
+export class UndeliveredError extends GravenError {
+  override name = "UndeliveredError";
+  /** How many events were given up. */
+  readonly events: number;
+  /** How many of them may be stored all the same. */
+  readonly maybeStored: number;
+
+  constructor(stream: string, events: number, maybeStored: number, cause: unknown) {
+    super(`stream ${show(stream)}: events were not delivered: ${events}, of which ${maybeStored} may be stored all the same; the last cause: ${messageOf(cause)}`, { cause });
+    this.events = events;
+    this.maybeStored = maybeStored;
+  }
 }
 
 /** The server did not answer within `patience`. A write may have happened: repeat it with the same id. */
@@ -152,13 +196,18 @@ export const isAccessError = (error: unknown): boolean => hasCode(error, "unauth
 
 export const isSignatureError = (error: unknown): error is VerificationError => error instanceof VerificationError && error.code === "signature";
 
+/** Throws an error again, and a refusal of the verifier as a VerificationError. */
+export function rethrowChecked(error: unknown): never {
+  if (!(error instanceof ProofError)) throw error;
+  throw Object.assign(new VerificationError(error.code, error.message), error.line ? { line: error.line } : {});
+}
+
 /** Runs a function of the verifier, and turns its refusal into a VerificationError. */
 export function checked<T>(run: () => T): T {
   try {
     return run();
   } catch (error) {
-    if (!(error instanceof ProofError)) throw error;
-    throw Object.assign(new VerificationError(error.code, error.message), error.line ? { line: error.line } : {});
+    rethrowChecked(error);
   }
 }
 

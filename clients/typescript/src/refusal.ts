@@ -89,6 +89,7 @@ export function refusalOf({ status, headers }: Response, body: Uint8Array): Serv
   if (kind === "the vault was removed") error = new ServerError("removed", error.message);
   error.status = status;
   error.kind = kind;
+  error.refusals = headers.get("Graven-Refusal")?.split(", ") ?? [];
   if (error instanceof UnavailableError) error.retryAfter = Number(headers.get("Retry-After")) || 0;
   return error;
 }

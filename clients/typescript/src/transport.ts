@@ -43,6 +43,8 @@ interface Request {
   headers?: Record<string, string>;
   body?: Uint8Array;
   signal: Signal;
+  /** Gets the error of each attempt, also of one that is repeated. */
+  failed?: (error: unknown) => void;
 }
 
 const tooLong = (limit: number) => new VerificationError("unverified", `the server's answer is longer than ${limit} bytes, this client's limit; ask for less at a time`);
@@ -151,6 +153,7 @@ export class Transport {
       try {
         return await this.#read(await this.send(method, path, request), limit, request.signal);
       } catch (error) {
+        request.failed?.(error);
         await attempts.failed(error);
       }
     }

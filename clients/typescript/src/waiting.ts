@@ -17,7 +17,7 @@ export async function abortable<T>(promise: Promise<T>, signal: Signal): Promise
   }
 }
 
-async function sleep(milliseconds: number, signal: Signal): Promise<void> {
+export async function sleep(milliseconds: number, signal: Signal): Promise<void> {
   let timer;
   try {
     await abortable(new Promise((resolve) => (timer = setTimeout(resolve, milliseconds))), signal);

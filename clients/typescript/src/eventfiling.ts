@@ -1,0 +1,144 @@
+// Sorts the events of one transaction into batches (docs/format.md §54). The batches depend only on the events, the stream's
+// settings, the id and the moment of the call, so a repeated call is the same request. No key depends on the content of an event,
+// because keys outlive an erasure.
+import { chunksOf, concat, utf8 } from "./bytes.js";
+import { type Pending, stamped } from "./eventinput.js";
+import { type Stream, rulesOf, typeOf } from "./eventstream.js";
+import { type Filed, warningsAbout } from "./eventwarnings.js";
+import { LocalClock } from "./eventzone.js";
+import { EventLine, type EventTime, MAX_BATCH, OVERHEAD, SHA256, type TimeRules, bytesOf, rawOf, readTime, spellTime, textOf } from "./verifier.js";
+
+/** Keeps a batch within the default value limit, also when it is encrypted. A longer event is a batch of its own. */
+const BATCH_SIZE = (256 << 10) - OVERHEAD;
+const MAX_SUBJECT = 850;
+/** The lines of a compressed batch are at most so many times longer than its value. */
+const MAX_RATIO = 32;
+const GZIP_HEADER = 10;
+const SECOND = 1_000_000_000n;
+
+export interface Batch {
+  key: string;
+  value: Uint8Array;
+  type: string;
+  /** Its data subject, or "". */
+  subject: string;
+}
+
+/** A batch that is being filled. */
+interface Draft {
+  /** As its key has it. */
+  hour: string;
+  /** They have the offset of its local times. */
+  rules: TimeRules;
+  events: Filed[];
+  size: number;
+  /** What a verifier of the batch would continue after its last line. */
+  lead: EventTime["lead"];
+}
+
+/** Returns the first value of a field that is a string or a number, and can name a data subject. */
+function subjectOf(event: EventLine, field: string): string {
+  let subject = "";
+  event.some(field, (value, isString) => {
+    if ((isString || /^[-\d]/.test(value)) && value.length <= MAX_SUBJECT && textOf(value) !== null) subject = value;
+    return subject !== "";
+  });
+  return subject;
+}
+
+/** Returns the rules with the offset that the stream's zone has for an event. Any offset suits a time that is not local. */
+function withOffset(event: EventLine, rules: TimeRules, clock: LocalClock): TimeRules {
+  const wall = readTime(event, { ...rules, offset: 0n, repeated: true }, null);
+  if (!wall.zoneless) return rules;
+  const { offset, repeated } = clock.offsetOf(Number(wall.time / SECOND), Number(rules.arrived / SECOND));
+  return { ...rules, offset: BigInt(offset) * SECOND, repeated };
+}
+
+function draftsOf(events: Pending[], stream: Stream, arrived: bigint): Draft[] {
+  const [clock, subjectField] = [stream.zone ? new LocalClock(stream.zone) : null, rawOf(stream.subject)];
+  const drafts: Draft[] = [];
+  const open = new Map<string, Draft>();
+  let rules = rulesOf(stream, arrived);
+  for (const pending of events) {
+    const event = stamped(pending, rules);
+    if (clock) rules = withOffset(event, rules, clock);
+    const [read, subject] = [readTime(event, rules, null), subjectField && subjectOf(event, subjectField)];
+    const place = [read.time / (3600n * SECOND), rules.offset, rules.repeated, subject].join();
+    let draft = open.get(place);
+    // No event takes the time of the one before it, so a text that would is the first of another batch.
+    let inDraft = draft?.lead && !event.isJSON ? readTime(event, rules, draft.lead) : read;
+    const alike = inDraft.time === read.time && inDraft.unsure === read.unsure && !inDraft.continued;
+    if (!draft || !alike || draft.size + event.line.length >= BATCH_SIZE) {
+      [draft, inDraft] = [{ hour: spellTime(read.time).slice(0, 13), rules, events: [], size: 0, lead: null }, read];
+      open.set(place, draft);
+      drafts.push(draft);
+    }
+    draft.events.push({ event, read, subject });
+    draft.size += event.line.length + 1;
+    draft.lead = inDraft.lead;
+  }
+  return drafts;
+}
+
+/** Reads the times of a draft as a verifier does if the batch has some version. */
+function timesIn({ events, rules }: Draft, version: number, doubted = 0): EventTime[] {
+  const as = { ...rules, version, doubted };
+  let lead: EventTime["lead"] = null;
+  return events.map(({ event }) => {
+    const read = readTime(event, as, lead);
+    lead = read.lead;
+    return read;
+  });
+}
+
+/** Returns the lowest version that gives the events their times, so that older programs can search them, and the key's notes. */
+function labelOf(draft: Draft, stream: Stream): { version: number; notes: string } {
+  const { rules } = draft;
+  const own = draft.events.map(({ read }) => read);
+  const same = (a: EventTime[], b: EventTime[], ...members: (keyof EventTime)[]) => a.every((read, i) => members.every((name) => read[name] === b[i][name]));
+  let version = Math.min(rules.version, 2);
+  let times = timesIn(draft, version);
+  const needsRules = stream.compress || stream.zone || stream.layout || stream.year;
+  if (rules.version > version && !same(times, own, "time", "untimed")) [version, times] = [rules.version, own];
+  else if (version === 2 && !needsRules && same(times, timesIn(draft, 1), "time", "untimed", "unsure", "zoneless", "continued")) version = 1;
+
+  const count = (all: EventTime[], name: keyof EventTime) => all.filter((read) => read[name]).length;
+  const doubted = version < rules.version || rules.doubted ? count(timesIn(draft, version, 1), "unsure") - count(times, "unsure") : 0;
+  const guesses = `_u${count(times, "untimed")}y${count(times, "unsure")}z${count(times, "zoneless")}`;
+  return { version, notes: [doubted > 0 && `_d${doubted}`, guesses, rules.offset && `o${rules.offset / SECOND}`, rules.repeated && "r"].filter(Boolean).join("") };
+}
+
+/** Returns lines as gzip, or null if that would be too long for a batch. */
+async function compress(lines: Uint8Array): Promise<Uint8Array | null> {
+  const parts = [];
+  for await (const part of chunksOf(new Blob([lines as BlobPart]).stream().pipeThrough(new CompressionStream("gzip")))) parts.push(part);
+  const packed = concat(parts);
+  const emptyBlock = "\0\0\0\xff\xff"; // of DEFLATE; it pads a value that would expand too much
+  const padding = emptyBlock.repeat(Math.max(0, Math.ceil((lines.length / MAX_RATIO - packed.length) / emptyBlock.length)));
+  const value = concat([packed.subarray(0, GZIP_HEADER), bytesOf(padding), packed.subarray(GZIP_HEADER)]);
+  return value.length <= MAX_BATCH ? value : null;
+}
+
+/** Returns ten characters of base32 that tell the keys of one id from those of others. */
+function tagOf(id: string): string {
+  const bits = new DataView(new SHA256().update(utf8(id)).digest().buffer).getBigUint64(0);
+  return Array.from({ length: 10 }, (_, i) => "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"[Number((bits >> BigInt(59 - 5 * i)) & 31n)]).join("");
+}
+
+export async function fileEvents(events: Pending[], stream: Stream, id: string, arrived: bigint): Promise<{ batches: Batch[]; warnings: string[] }> {
+  const drafts = draftsOf(events, stream, arrived);
+  const name = `${spellTime(arrived).replace(/[-:]/g, "")}-${tagOf(id)}`;
+  const batches: Batch[] = [];
+  for (const draft of drafts) {
+    const { version, notes } = labelOf(draft, stream);
+    const lines = bytesOf(draft.events.map(({ event }) => `${event.line}\n`).join(""));
+    const packed = stream.compress ? await compress(lines) : null;
+    batches.push({
+      key: `events/${stream.name}/${draft.hour}/${name}${String(batches.length).padStart(5, "0")}${notes}`,
+      value: packed ?? lines,
+      type: typeOf(stream, version, packed !== null),
+      subject: textOf(draft.events[0].subject) || stream.unattributed,
+    });
+  }
+  return { batches, warnings: warningsAbout(drafts.flatMap((draft) => draft.events), stream) };
+}

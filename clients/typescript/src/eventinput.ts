@@ -1,0 +1,56 @@
+// The events that a caller hands over, and the lines that they become.
+import { utf8 } from "./bytes.js";
+import { checkBytes, checkText } from "./input.js";
+import { EventLine, type TimeRules, quote, rawOf, readTime, show, spellTime } from "./verifier.js";
+
+/** A string or bytes are one line, which is stored as it is. Anything else must become a JSON object with JSON.stringify. */
+export type AuditEvent = string | Uint8Array | object;
+
+/** An event before it is filed. */
+export interface Pending {
+  /** Raw, without a line feed. */
+  line: string;
+  /** Whether it gets a time unless it has one. */
+  isObject: boolean;
+  /** That time in nanoseconds. The default is the moment of the call. */
+  at?: bigint;
+}
+
+const MAX_EVENT = (16 << 20) - 1;
+/** Bounds what a time adds to an object. */
+export const MAX_STAMP = 256;
+
+export const nowInNanos = (): bigint => BigInt(Date.now()) * 1_000_000n;
+
+export function checkStream(name: string): string {
+  if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/.test(checkText(name, "the stream"))) {
+    throw new TypeError(`the stream is ${show(name)}, expected a letter or a digit, and then up to 62 letters, digits, dots, hyphens and underscores`);
+  }
+  return name;
+}
+
+/** Returns what is stored of an event, before any check. */
+export function encodeEvent(event: AuditEvent): Pending {
+  if (typeof event === "string" || ArrayBuffer.isView(event) || event instanceof ArrayBuffer) return { line: rawOf(checkBytes(event, "a line")), isObject: false };
+  // JSON.stringify would store these as {}, and so lose their content.
+  const json = event instanceof Map || event instanceof Set || event instanceof Error || event instanceof Promise ? "" : JSON.stringify(event);
+  if (json?.[0] !== "{") throw new TypeError("an event must be a string, bytes, or a plain object that becomes a JSON object");
+  return { line: rawOf(utf8(json)), isObject: true };
+}
+
+/** Its errors do not quote the event, which may have personal data. */
+export function checkEvent(event: Pending): Pending {
+  const most = MAX_EVENT - (event.isObject ? MAX_STAMP : 0);
+  if (/^[ \t\r\n]*$/.test(event.line)) throw new TypeError("the line is empty or blank");
+  if (event.line.includes("\n")) throw new TypeError("the line has a line feed; pass each line by itself and without its end, or put the text into an object");
+  if (event.line.length > most) throw new RangeError(`the event has ${event.line.length} bytes, but the limit is ${most}`);
+  return event;
+}
+
+/** Returns an event as a stream with some rules stores it. A member of the caller is never replaced or repeated. */
+export function stamped({ line, isObject, at }: Pending, rules: TimeRules): EventLine {
+  const [event, field] = [new EventLine(line), rules.field || "time"];
+  if (!isObject || !event.isJSON || !readTime(event, rules, null).untimed || event.some(field, () => true)) return event;
+  const microseconds = `${spellTime(at ?? rules.arrived).slice(0, 26)}Z`; // every library writes this form
+  return new EventLine(`{${quote(field)}:"${microseconds}"${line === "{}" ? "" : ","}${line.slice(1)}`);
+}

@@ -1,0 +1,234 @@
+// Searches a stream. The client reads and filters the batches itself, so the server cannot leave a match out, and learns only the hours.
+import { Download } from "./download.js";
+import { ErasedError, GravenError, NoEventsError, checked, rethrowChecked } from "./errors.js";
+import { checkStream } from "./eventinput.js";
+import { describeStreams } from "./eventstream.js";
+import { checkInteger, checkText, checkTime } from "./input.js";
+import { ErasureClaim } from "./refusal.js";
+import type { Session } from "./session.js";
+import {
+  type BatchRange, type BatchSource, type Elsewhere, NOT_PROVEN, NewestFirst, type Query, Search, type StoredVersion, type Tally,
+  bytesOf, detached, rawOf, spellTime, stepsOf, subjects, withAliases,
+} from "./verifier.js";
+import { type Version, valuesIn, versionOf } from "./version.js";
+import type { Signal } from "./waiting.js";
+
+const MAX_TERM = 1024;
+const AT_ONCE = 6; // requests for single values
+
+/** All parts must hold. Case counts. */
+export interface SearchEventsOptions {
+  /** The least time of an event. */
+  from?: Date | string;
+  /** All events are earlier than this. */
+  before?: Date | string;
+  /** Conditions of the form FIELD=VALUE or FIELD!=VALUE. A dot in a field leads into an object. */
+  where?: string[];
+  /** Texts that the line must contain, as it is written or with the escapes of JSON replaced. */
+  text?: string[];
+  /** Groups of alternatives, written like `where`. One condition of each group must hold. */
+  any?: string[][];
+  /** The same for `text`. */
+  anyText?: string[][];
+  /** Yield the matches by descending time. Otherwise they come by hour, and then by arrival. */
+  newestFirst?: boolean;
+  /** End after so many matches. The default is all. */
+  limit?: number;
+  signal?: AbortSignal;
+}
+
+export interface EventMatch {
+  /** The event's bytes, without a line feed. */
+  line: Uint8Array;
+  /** The same as text, in which bytes that are not UTF-8 are U+FFFD. */
+  text: string;
+  /** The event's own time, or that of its arrival if it has none: RFC 3339 with nanoseconds. */
+  time: string;
+  /** The record that wrote its batch. */
+  seq: number;
+}
+
+/** What a search has verified. */
+export interface SearchResult {
+  /** What was read. If the search was `limited`, it is incomplete, and `matches` are those that were yielded. */
+  tally: Tally;
+  /** The last record that the search covers. */
+  position: number;
+  /** It stopped at its limit, so more events may match. */
+  limited: boolean;
+  /** The vault's own count of events in other hours that may belong to those of a dated search, or null. */
+  elsewhere: Elsewhere | null;
+  /** Says in sentences what the search proves, what it could not see, and what it does not prove. */
+  verdict: string[];
+}
+
+type Found = { line: string; time: bigint; seq: number };
+
+function checkTerms(terms: string[], what: string, areConditions: boolean): string[] {
+  if (!Array.isArray(terms)) throw new TypeError(`${what} must be a list of strings`);
+  return terms.map((term) => {
+    const { length } = rawOf(checkText(term, `a term of ${what}`));
+    if (length === 0 || length > MAX_TERM) throw new RangeError(`a term of ${what} has ${length} bytes, expected 1 to ${MAX_TERM}`);
+    if (areConditions && !/^(?!!=)[^=]+=/.test(term)) throw new TypeError(`a term of ${what} is not FIELD=VALUE or FIELD!=VALUE`);
+    return term;
+  });
+}
+
+function checkGroups(groups: string[][], what: string, areConditions: boolean): string[][] {
+  if (!Array.isArray(groups) || !groups.every((group) => Array.isArray(group) && group.length > 0)) throw new TypeError(`${what} must be a list of lists that are not empty`);
+  return groups.map((group) => checkTerms(group, what, areConditions));
+}
+
+function queryOf(stream: string, { from, before, where = [], text = [], any = [], anyText = [] }: SearchEventsOptions): Query {
+  const [first, end] = [from, before].map((time) => (time === undefined ? undefined : checkTime(time)));
+  if (first && end && first >= end) throw new RangeError("the search ends before it begins");
+  return {
+    stream: checkStream(stream), from: first, before: end,
+    where: checkTerms(where, "where", true), text: checkTerms(text, "text", false), any: checkGroups(any, "any", true), anyText: checkGroups(anyText, "anyText", false),
+  };
+}
+
+/** The batches of a vault as of one commit. */
+class Source implements BatchSource {
+  /** How many erasures `trustErasures` has accepted. */
+  unprovenErasures = 0;
+  readonly #session: Session;
+  readonly #at: number;
+  readonly #signal: Signal;
+
+  constructor(session: Session, at: number, signal: Signal) {
+    this.#session = session;
+    this.#at = at;
+    this.#signal = signal;
+  }
+
+  async list(range: BatchRange) {
+    return (await this.#session.prove<"list">(subjects.list({ ...range, at: this.#at }), { signal: this.#signal })).result;
+  }
+
+  /** Gets the values with one request. One that the answer lacks is requested by itself, which tells why. */
+  async values(range: BatchRange, entries: StoredVersion[]): Promise<(Uint8Array | null)[]> {
+    const { transport } = this.#session;
+    // With Range, which a POST otherwise ignores, fetch asks for no compression.
+    const headers = entries.every(({ type }) => type.endsWith("; gzip=1")) ? { Range: "bytes=0-" } : undefined;
+    const body = transport.encode({ subject: subjects.list({ ...range, at: this.#at }), values: true });
+    const answer = await transport.post("Prove", { body, headers, signal: this.#signal }).catch((error) => (error instanceof ErasureClaim ? null : Promise.reject(error)));
+    const versions = entries.map(versionOf) as Version[];
+    const values = versions.map(answer ? await valuesIn(this.#session, answer) : () => null);
+    const missing = [...values.keys()].filter((i) => !values[i]);
+    while (missing.length > 0) await Promise.all(missing.splice(0, AT_ONCE).map(async (i) => (values[i] = await this.#value(versions[i]))));
+    return values;
+  }
+
+  async #value(version: Version): Promise<Uint8Array | null> {
+    try {
+      return await Download.ofVersion(this.#session, version).bytes(this.#signal);
+    } catch (error) {
+      if (!(error instanceof ErasedError)) throw error;
+      this.unprovenErasures += Number(!error.proven);
+      return null;
+    }
+  }
+}
+
+/** The matches of a search. It can be iterated once, and sends its first request then. */
+export class EventSearch implements AsyncIterable<EventMatch> {
+  readonly #session: Session;
+  readonly #query: Query;
+  readonly #newestFirst: boolean;
+  readonly #limit: number;
+  readonly #signal: Signal;
+  #started = false;
+  #result: SearchResult | null = null;
+
+  /** @internal */
+  constructor(session: Session, stream: string, options: SearchEventsOptions) {
+    this.#session = session;
+    this.#query = queryOf(stream, options);
+    this.#newestFirst = Boolean(options.newestFirst);
+    this.#limit = options.limit === undefined ? Infinity : checkInteger(options.limit, "limit", 1);
+    this.#signal = options.signal;
+  }
+
+  /** What the search has verified. It exists only once the iteration has ended by itself, without an error. */
+  get result(): SearchResult {
+    if (!this.#result) throw new TypeError("the search has no result, because it has not come to its end; iterate over all its matches, or give it a limit");
+    return this.#result;
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<EventMatch, void> {
+    if (this.#started) throw new TypeError("a search can be iterated only once");
+    this.#started = true;
+    const query = withAliases(this.#query, await this.#listField());
+    const search = checked(() => new Search(query));
+    const { result: whole } = await this.#session.prove<"count">(subjects.count({ prefix: search.keys.prefix }), { signal: this.#signal });
+    const [position, decoder] = [whole.commit.seq, new TextDecoder("utf-8", { ignoreBOM: true })];
+    const source = new Source(this.#session, position, this.#signal);
+    let matches = 0;
+    try {
+      for await (const { line: raw, time, seq } of this.#found(search, source)) {
+        const line = bytesOf(raw);
+        yield { line, text: decoder.decode(line), time: spellTime(time), seq };
+        if (++matches === this.#limit) break;
+      }
+    } catch (error) {
+      rethrowChecked(error);
+    }
+    if (whole.count === 0) throw new NoEventsError(query.stream); // after the list, which tells of deleted batches
+    const [limited, elsewhere] = [matches === this.#limit, search.dated ? await this.#elsewhere() : null];
+    const verdict = this.#verdict(search, position, limited, elsewhere, source.unprovenErasures);
+    this.#result = { tally: { ...search.tally, matches }, position, limited, elsewhere, verdict };
+  }
+
+  async *#found(search: Search, source: Source): AsyncGenerator<Found, void> {
+    let [left, batches] = [this.#limit, 0];
+    let hour = new NewestFirst<Found>(left, () => 1);
+    for await (const { matches, seq, endsHour } of stepsOf(search, source, { reverse: this.#newestFirst, mayStop: left < Infinity })) {
+      this.#signal?.throwIfAborted();
+      for (const { line, time } of matches) {
+        if (this.#newestFirst) hour.add({ line: detached(line), time, seq }, batches);
+        else yield { line, time, seq };
+      }
+      batches++;
+      if (!endsHour) continue;
+      const sorted = hour.sorted();
+      yield* sorted;
+      hour = new NewestFirst<Found>((left -= sorted.length), () => 1);
+    }
+  }
+
+  #verdict(search: Search, position: number, limited: boolean, elsewhere: Elsewhere | null, unproven: number): string[] {
+    const [complete, ...doubts] = search.proven(position, elsewhere);
+    const notProven = `NOT PROVEN: ${NOT_PROVEN}`;
+    if (unproven > 0) doubts.push(`NOT VERIFIED: erasures that only the server claims, which trustErasures has accepted: ${unproven}.`);
+    if (!limited) return [complete, ...doubts, notProven];
+    if (!this.#newestFirst) return [`The search stopped at its limit of ${this.#limit} matches. These events are verified up to record ${position}, but more may match.`, ...doubts, notProven];
+    return [
+      `These are the newest ${this.#limit} matches up to record ${position}, by the hours under which events are filed, and no newer match is left out. Each batch has the hash that the log names.`,
+      ...doubts,
+      "NOT SEARCHED: older events. More of them may match, and one whose time was guessed may be newer than it seems.",
+      notProven,
+    ];
+  }
+
+  /** Returns the stream's list field as the server names it, if a field of the query can begin with one. */
+  async #listField(): Promise<string> {
+    const { stream, where = [], any = [] } = this.#query;
+    if (![...where, ...any.flat()].some((condition) => /^[^=]*\./.test(condition))) return "";
+    const streams = (await describeStreams(this.#session.transport, this.#signal)).messages("streams");
+    return streams.find((said) => said.text("name") === stream)?.text("list") ?? "";
+  }
+
+  /** Without this count the result is verified all the same, and its verdict says NOT COUNTED. */
+  async #elsewhere(): Promise<Elsewhere | null> {
+    const { stream, from, before } = this.#query;
+    try {
+      const answer = await describeStreams(this.#session.transport, this.#signal, { stream, from, before });
+      const [untimed, unsure, zoneless, unexamined] = ["untimed", "unsure", "zoneless", "unexamined"].map((name) => answer.message("elsewhere").integer(name));
+      return answer.has("elsewhere") ? { untimed, unsure, zoneless, unexamined } : null;
+    } catch (error) {
+      if (error instanceof GravenError) return null;
+      throw error;
+    }
+  }
+}

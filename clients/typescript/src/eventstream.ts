@@ -1,0 +1,66 @@
+// How a stream's events must be filed. The server says it, and refuses batches that do not follow it.
+import { UnsupportedError, VerificationError } from "./errors.js";
+import { Message } from "./message.js";
+import type { Transport } from "./transport.js";
+import { type TimeRules, rawOf, show } from "./verifier.js";
+import type { Signal } from "./waiting.js";
+
+/** The newest versions of a stream's declaration and of a batch. */
+const [STREAM_VERSION, BATCH_VERSION] = [2, 3];
+const MAX_DESCRIPTIONS = 16 << 20;
+
+/** The settings of a stream (docs/format.md §54). An empty one is not set. */
+export interface Stream {
+  name: string;
+  /** The fields that have an event's time and its data subject. */
+  time: string;
+  subject: string;
+  version: number;
+  /** The newest version of a batch that the vault takes. */
+  takes: number;
+  zone: string;
+  layout: string;
+  year: string;
+  list: string;
+  compress: boolean;
+  class: string;
+  /** The data subject of events that name none. */
+  unattributed: string;
+}
+
+export async function openStream(transport: Transport, name: string, signal: Signal): Promise<Stream> {
+  const said = Message.parse(await transport.load("POST", `/events/${transport.vault}/${name}`, MAX_DESCRIPTIONS, { signal })).message("stream");
+  const parameters = ["time", "subject", "zone", "layout", "year", "list"].map((setting) => said.text(setting));
+  const [time, subject, zone, layout, year, list] = parameters;
+  const version = said.integer("version") || 1;
+  if (version > STREAM_VERSION) throw new UnsupportedError(`the stream ${show(name)} has version ${version}; upgrade this client`);
+  if (said.text("name") !== name || parameters.some((text) => /["\\\p{Cs}]/u.test(text))) throw new VerificationError("proof", `the answer does not describe the stream ${show(name)}`);
+  const [takes, compress] = [said.integer("takes"), said.flag("compress")];
+  return { name, time, subject, version, takes, zone, layout, year, list, compress, class: said.text("class"), unattributed: said.text("unattributed") };
+}
+
+/** Returns what the server says about the streams that the caller may read. `census` asks for its count of other hours instead. */
+export async function describeStreams(transport: Transport, signal: Signal, census?: object): Promise<Message> {
+  const headers = census && { "Graven-Census": JSON.stringify(census) };
+  return Message.parse(await transport.load("GET", `/events/${transport.vault}`, MAX_DESCRIPTIONS, { headers, signal }));
+}
+
+/**
+ * Returns how a writer reads the times of events. If the vault takes no batches of the newest version, events get the times of the
+ * stream's own version, and are unsure where the newest one differs.
+ */
+export function rulesOf(stream: Pick<Stream, "time" | "version" | "takes" | "zone" | "layout" | "year">, arrived: bigint): TimeRules {
+  const newest = stream.version === STREAM_VERSION && stream.takes >= BATCH_VERSION;
+  const [field, zone, layout] = [stream.time, stream.zone, stream.layout].map((text) => rawOf(text));
+  return { version: newest ? BATCH_VERSION : stream.version, doubted: Number(!newest), field, zone, layout, year: stream.year, arrived, offset: 0n, repeated: false };
+}
+
+/** Returns the rules of a stream without settings. */
+export const defaultRules = (arrived: bigint): TimeRules => rulesOf({ time: "", version: STREAM_VERSION, takes: BATCH_VERSION, zone: "", layout: "", year: "" }, arrived);
+
+/** Returns the media type of a batch. */
+export function typeOf(stream: Stream, version: number, compressed: boolean): string {
+  const names = version === 1 ? (["time", "subject"] as const) : (["time", "subject", "zone", "layout", "year", "list"] as const);
+  const parameters = names.filter((name) => stream[name]).map((name) => `; ${name}="${stream[name]}"`);
+  return `application/vnd.graven.events.v${version}${parameters.join("")}${compressed ? "; gzip=1" : ""}`;
+}
