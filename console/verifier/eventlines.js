@@ -2,7 +2,7 @@
 import { rawOf } from "./bytes.js";
 
 /** @typedef {[name: string, value: string]} Member the name is decoded, and the value is as it is written */
-/** @typedef {(value: string, written: string) => boolean} Test it gets a string without its quotes and escapes, and also with them */
+/** @typedef {(value: string, isString: boolean) => boolean} Test it gets a string without its quotes and escapes */
 
 const MAX_DEPTH = 256;
 /** An event keeps so many members. One with more is read again for each field. */
@@ -157,7 +157,7 @@ function isRepeated(members, i) {
 function someAt(value, rest, test) {
   const field = rest.slice(1);
   /** @param {string} element */
-  const holds = (element) => (rest === "" ? test(contentOf(element), element) : element[0] === "{" && someIn(lastMembers(element, (name) => leadsTo(name, field)), field, test));
+  const holds = (element) => (rest === "" ? test(contentOf(element), element[0] === '"') : element[0] === "{" && someIn(lastMembers(element, (name) => leadsTo(name, field)), field, test));
   if (value[0] !== "[") return holds(value);
   for (let at = after(BETWEEN, value, 0); at < value.length; ) {
     const end = endOfValue(value, at, 0);

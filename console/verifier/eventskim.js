@@ -140,7 +140,7 @@ export function* skim(search, batch, lines) {
   let yielded = yield* skimLines(search, rules, lines, passes);
   if (yielded === null) {
     search.tally.untimed += Number(guesses[1]);
-    search.tally.unsure += Number(guesses[2]);
+    search.tally.unsure += Number(guesses[2]) + rules.doubted;
     search.tally.zoneless += Number(guesses[3]);
     return;
   }
