@@ -7,7 +7,7 @@ import { MAX_BATCH, readBatch } from "./eventbatch.js";
 const MAX_RATIO = 32;
 
 /**
- * Returns the content of one gzip member, or null. It stops soon after the size that the trailer announces.
+ * Returns the content of one gzip member, or null, or throws. It stops soon after the size that the trailer announces.
  * @param {Uint8Array} value
  * @param {Uint8Array} space
  */
@@ -29,12 +29,9 @@ async function gunzip(value, space) {
   for (;;) {
     const next = await reader.read();
     if (next.done) return length === size ? lines : null;
-    if (length + next.value.length > size) break;
-    lines.set(next.value, length);
+    lines.set(next.value, length); // it throws if they are longer than announced, and nothing reads further
     length += next.value.length;
   }
-  await reader.cancel();
-  return null;
 }
 
 /**

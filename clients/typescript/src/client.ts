@@ -1,6 +1,6 @@
 import { type Receipt, commit } from "./commit.js";
 import type { Value } from "./content.js";
-import { type Details, detailsOf } from "./details.js";
+import { type Details, authorshipOf, detailsOf } from "./details.js";
 import { Download } from "./download.js";
 import { ErasedError, checked } from "./errors.js";
 import { type AppendEventsOptions, Appender } from "./eventappend.js";
@@ -205,6 +205,13 @@ export class BaseClient {
     if (!details) return versions;
     for (const version of versions) Object.assign(version, await detailsOf(this.#session, version.seq, { signal, witnesses }));
     return versions;
+  }
+
+  /** Returns who wrote a transaction, when and why. Pass the `seq` of a version or of an event. It needs the rights of `record` and `ops`. */
+  async authorship(seq: number | bigint, options: WitnessOptions = {}): Promise<Details> {
+    const details = await authorshipOf(this.#session, checkInteger(seq, "seq"), checkOptions(options, "witnesses", "signal"));
+    if (!details) throw new RangeError(`record ${seq} is not a transaction`);
+    return details;
   }
 
   /**

@@ -32,10 +32,10 @@ async function readReason(download: Download, stored: Stored, signal: Signal): P
   }
 }
 
-/** Proves the record that wrote a version, and reads its reason. */
-export async function detailsOf(session: Session, seq: number, asking: Asking): Promise<Details> {
+/** Proves the record that wrote a version, and reads its reason. It returns null if the record is not a transaction. */
+export async function authorshipOf(session: Session, seq: number, asking: Asking): Promise<Details | null> {
   const { record } = await session.record(seq, asking);
-  if (record.kind !== "tx" || typeof record.actor !== "string") throw new VerificationError("proof", `record ${seq} is not a transaction`);
+  if (record.kind !== "tx" || typeof record.actor !== "string") return null;
   const details: Details = { time: record.time, actor: record.actor, reason: "", reasonMissing: "" };
   for (const [number, op] of (await session.ops(record, asking.signal)).entries()) {
     const stored = storedOf(op);
@@ -44,5 +44,12 @@ export async function detailsOf(session: Session, seq: number, asking: Asking): 
     details.reason = [details.reason, text].filter(Boolean).join("; ");
     details.reasonMissing ||= missing;
   }
+  return details;
+}
+
+/** Is `authorshipOf` for the record of a proven version. */
+export async function detailsOf(session: Session, seq: number, asking: Asking): Promise<Details> {
+  const details = await authorshipOf(session, seq, asking);
+  if (!details) throw new VerificationError("proof", `record ${seq} is not a transaction`);
   return details;
 }

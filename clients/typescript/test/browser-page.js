@@ -19,6 +19,12 @@ async function visit() {
   }
   seen.conflict = await ledger.put("greeting", "again", { if: { absent: true } }).catch((error) => error.name);
 
+  const writer = ledger.eventWriter("app", { whenFull: "block" });
+  await writer.write({ user: "ann" });
+  await writer.close();
+  await ledger.appendEvents("app", [{ user: "bob", time: "2026-07-01 12:00:00" }]);
+  for await (const { time } of ledger.searchEvents("app", { where: ["user=bob"], newestFirst: true, from: "2026-01-01T00:00:00Z" })) seen.event = time;
+
   const receipts = await Promise.all([open(), open(), open()].map((other, i) => other.put(`tab/${i}`, "1")));
   seen.remembered = (await open().checkpoint()).size === Math.max(...receipts.map(({ checkpoint }) => checkpoint.size));
   seen.blocked = await open(closed, { patience: 0 }).get("greeting").catch((error) => error.message.includes(`--allow-origin ${location.origin}`));

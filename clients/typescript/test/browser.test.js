@@ -29,6 +29,7 @@ test("the client works in Chromium", { ...served, skip: served.skip || missing }
   const origin = `http://127.0.0.1:${site.address().port}`;
   const [server, closed] = await Promise.all([serve(await newStore(), { flags: ["--allow-origin", origin] }), serve(await newStore())]);
   await server.command("retention", "set", "secret", "--encrypt");
+  await server.command("events", "set", "app", "--compress", "--zone", "Europe/Berlin", "--class", "secret", "--subject-field", "user");
   Object.assign(settings, { url: server.url, logKey: server.logKey, closed: closed.url });
 
   const isolated = ["--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1", "--no-proxy-server", "--disable-background-networking", "--disable-component-update"];
@@ -41,5 +42,5 @@ test("the client works in Chromium", { ...served, skip: served.skip || missing }
     return ended;
   });
   const [report] = await Promise.race([once(site, "report"), ended]);
-  assert.deepEqual(report, { value: "hello", proof: "present", large: 300_000, followed: true, conflict: "ConflictError", remembered: true, blocked: true });
+  assert.deepEqual(report, { value: "hello", proof: "present", large: 300_000, followed: true, conflict: "ConflictError", event: "2026-07-01T10:00:00.000000000Z", remembered: true, blocked: true });
 });

@@ -36,9 +36,15 @@ export async function all(items) {
   return list;
 }
 
+/** Returns a fetch that passes the successful answers of one method through a function. */
+export const intercepting = (method, change, send = fetch) => async (url, options) => {
+  const response = await send(url, options);
+  return response.ok && url.endsWith(`/${method}`) ? Response.json(await change(await response.json())) : response;
+};
+
 /** Runs the graven command, and returns its output. */
 export async function run(...args) {
-  const { stdout } = await promisify(execFile)(binary, args, { env: { ...process.env, GRAVEN_TOKEN: token } });
+  const { stdout } = await promisify(execFile)(binary, args, { env: { ...process.env, GRAVEN_TOKEN: token }, maxBuffer: 1 << 26 });
   return stdout.trim();
 }
 

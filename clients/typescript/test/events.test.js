@@ -1,0 +1,185 @@
+// Appending and searching events. The graven command is the independent reader.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { all, intercepting, newFolder, newStore, serve, served } from "./kit.js";
+import graven from "./package.js";
+
+const { NoEventsError, UsedIdError, VerificationError } = graven;
+const server = served.skip ? null : await serve(await newStore());
+const ledger = server?.client();
+
+const stored = async (stream, ...flags) => (await server.command("events", "search", stream, ...flags)).split("\n");
+const found = async (stream, options, client = ledger) => (await all(client.searchEvents(stream, options))).map(({ text }) => text);
+const batchesOf = (stream) => all(ledger.list({ prefix: `events/${stream}/` }));
+const grant = async (name, role, stream) => ({ token: await server.command("grant", name, "--role", role, "--prefix", `events/${stream}/`) });
+
+test("objects and lines are stored with the role append alone", served, async () => {
+  const writer = server.client(await grant("app", "append", "app"));
+  const events = [{ user: "ann" }, {}, { time: "2026-01-02T03:04:05Z", user: "bob" }, { time: "soon" }, '{"user":"raw"}', Uint8Array.of(0xff, 0x41)];
+  const receipt = await writer.appendEvents("app", events, { time: "2026-05-06T07:08:09.123456789Z" });
+  const stamp = '"time":"2026-05-06T07:08:09.123456Z"';
+  const expected = ['{"time":"2026-01-02T03:04:05Z","user":"bob"}', `{${stamp},"user":"ann"}`, `{${stamp}}`, '{"time":"soon"}', '{"user":"raw"}', "\ufffdA"];
+  assert.deepEqual([await stored("app"), await found("app")], [expected, expected]);
+  assert.deepEqual(receipt.warnings.map((text) => text.split(" ", 7).join(" ")), ["1 of 6 events are not JSON", "3 of 6 events count at the", "1 of 6 events are not valid"]);
+  assert.equal((await ledger.authorship(receipt.seq)).actor, "app");
+  await assert.rejects(writer.appendEvents("other", [{}]), { code: "permission_denied", unknown: false });
+
+  for (const wrong of [[""], ["a\nb"], [[1]], [null], [new Map()], [7], "text"]) await assert.rejects(ledger.appendEvents("app", wrong), TypeError);
+  await assert.rejects(ledger.appendEvents("app", []), RangeError);
+  await assert.rejects(ledger.appendEvents("a/b", [{}]), TypeError);
+  await assert.rejects(ledger.authorship(0), RangeError);
+});
+
+test("events are filed as the command files them", served, async () => {
+  const cases = {
+    plain: [[], ['{"time":"2026-03-01T10:00:00Z"}', "2026-03-01T11:00:00 text", '{"CreationTime":"2026-03-01T12:00:00"}', "2026-03-01 13:14:00 GMT+8 short offset",
+      '{"time":"2026-03-01T15:00:00Z","ts":"2026-01-01T00:00:00Z"}', "03/01/2026 9:14:00 p.m. evening", '{"@t":"2026-03-02T01:00:00Z","Time":"2026-03-02T09:00:00Z"}']],
+    zoned: [["--zone", "Europe/Berlin", "--compress"], ["2025-07-01 12:00:00 summer", "2025-10-26 02:50:00 first", "2025-10-26 02:10:00 second", "2026-01-01 12:00:00 winter",
+      "2026-03-29 02:30:00 skipped", '{"time":"2026-04-01T00:00:00Z"}']],
+    fixed: [["--zone", "-03:30", "--time-field", "é", "--time-layout", "%d|%m|%Y %T"], ['{"é":"01|02|2026 23:00:00"}']],
+  };
+  const shape = async (stream) => (await batchesOf(stream)).map(({ keyText, type }) => [keyText.split("/")[2], keyText.replace(/^[^_]*/, ""), type]);
+  for (const [name, [flags, lines]] of Object.entries(cases)) {
+    const file = join(newFolder(), "log");
+    writeFileSync(file, lines.join("\n"));
+    for (const stream of [name, `${name}-go`]) await server.command("events", "set", stream, ...(flags.length > 0 ? flags : ["--time-field", ""]));
+    await server.command("events", "add", `${name}-go`, file);
+    await ledger.appendEvents(name, lines);
+    assert.deepEqual(await shape(name), await shape(`${name}-go`));
+    assert.deepEqual(await stored(name), await stored(`${name}-go`));
+  }
+  assert.deepEqual(new Set((await batchesOf("plain")).map(({ type }) => type.at(-1))), new Set("123"));
+
+  const { warnings } = await ledger.appendEvents("plain", ["Mar  1 10:00:00 no year"]);
+  assert.match(warnings.join("\n"), /without a zone.*\n1 of 1 events have a time that is a guess/);
+  const time = "2026-06-01T10:30:00Z";
+  await ledger.appendEvents("lines", ["2026-06-01T10:00:00Z failed", "  at a frame"], { time });
+  assert.deepEqual((await all(ledger.searchEvents("lines"))).map((match) => match.time.slice(11, 16)), ["10:00", "10:30"]);
+});
+
+test("large, repetitive and many events fit the limits of batches", served, async () => {
+  await server.command("events", "set", "large", "--compress");
+  const events = [{ text: "x".repeat(3_000_000) }, ...Array.from({ length: 3000 }, (_, n) => ({ n, text: crypto.randomUUID().repeat(5) }))];
+  await ledger.appendEvents("large", events);
+  assert.deepEqual(await stored("large", "--count"), ["3001"]);
+  assert.equal((await batchesOf("large")).length, 4);
+  assert.equal((await found("large", { text: ["xxx"] }))[0].length, 3_000_048);
+});
+
+test("each person's events are encrypted by themselves, and a search tells of their erasure", served, async () => {
+  await server.command("retention", "set", "people", "--encrypt");
+  await server.command("events", "set", "people", "--class", "people", "--subject-field", "user", "--compress");
+  const writer = server.client(await grant("people", "append", "people"));
+  const events = [{ user: "ann" }, { user: 17 }, { user: [true, "rené"] }, { nobody: 1 }];
+  const { id, seq, warnings } = await writer.appendEvents("people", events);
+  assert.match(warnings.join("\n"), /1 of 4 events name no data subject.*\n1 of 4 events name several/);
+  assert.equal((await ledger.record(seq)).record.class, "people");
+  assert.equal((await writer.appendEvents("people", events, { id })).replayed, true);
+  await server.command("shred", "--data-subject", "rené");
+  for (const reader of [ledger, server.client(await grant("reader", "read,prove", "people"))]) {
+    const search = reader.searchEvents("people", { where: ["user.x!=ann"] });
+    assert.deepEqual([(await all(search)).length, search.result.tally.erased], [3, 1]);
+    assert.match(search.result.verdict[1], /^ERASED batches/);
+  }
+});
+
+test("events are filed again after a change of the settings", served, async () => {
+  const writer = server.client(await grant("changed", "append", "changed"));
+  await writer.appendEvents("changed", [{ n: 1 }]);
+  await server.command("events", "set", "changed", "--time-field", "at", "--zone", "Asia/Tokyo");
+  await writer.appendEvents("changed", [{ at: "2026-01-01 09:00:00" }, { n: 2 }]);
+  const matches = await all(ledger.searchEvents("changed"));
+  assert.equal(matches[0].time, "2026-01-01T00:00:00.000000000Z");
+  assert.deepEqual(matches.map(({ text }) => Object.keys(JSON.parse(text)).join()), ["at", "time,n", "at,n"]);
+});
+
+test("a repeated call stores nothing, and an id for other events is an error", served, async () => {
+  const [appendOnly, events, time] = [await grant("once", "append", "once"), [{ n: 1 }], new Date()];
+  let lost = 0;
+  const fetch = intercepting("Commit", (answer) => (lost++ < 2 ? Promise.reject(new Error("the answer was lost")) : answer));
+  const writer = server.client({ ...appendOnly, fetch, patience: 0 });
+  await assert.rejects(writer.appendEvents("once", events, { id: "a", time }), { code: "unavailable", id: "a", unknown: true });
+  await assert.rejects(writer.appendEvents("once", events, { id: "a" }), { unknown: true });
+  const { seq, replayed } = await writer.appendEvents("once", events, { id: "a" });
+  assert.equal(replayed, true);
+  await assert.rejects(writer.appendEvents("once", [{ n: 2 }], { id: "a" }), { name: "UsedIdError", usedBy: seq, unknown: false });
+
+  // A new client does not know the time of the first call.
+  assert.equal((await server.client(appendOnly).appendEvents("once", events, { id: "a", time })).seq, seq);
+  await assert.rejects(server.client(appendOnly).appendEvents("once", events, { id: "a" }), { name: "UsedIdError", different: false });
+  const first = await ledger.appendEvents("once", [{ n: 3 }, "text"], { id: "b", time: new Date(Date.now() - 7_200_000) });
+  const again = await server.client().appendEvents("once", [{ n: 3 }, "text"], { id: "b" });
+  assert.deepEqual([again.seq, again.replayed], [first.seq, true]);
+  for (const other of [[{ n: 3 }], [{ n: 4 }, "text"], [{ n: 3 }, "text", "text"]]) {
+    await assert.rejects(server.client().appendEvents("once", other, { id: "b" }), (error) => error instanceof UsedIdError && error.different);
+  }
+  assert.deepEqual(await stored("once", "--count"), ["3"]);
+});
+
+/** 200 hours with three events each. The batches of an hour do not arrive in the order of their times. */
+async function history() {
+  const event = (n) => ({ time: new Date(Date.UTC(2026, 0, 1) + n * 1_200_000).toISOString(), n, user: `u-${n % 5}`, eventName: n % 100 === 0 ? "Delete" : "Get" });
+  for (const first of [2, 0, 1]) await ledger.appendEvents("history", Array.from({ length: 200 }, (_, hour) => event(3 * hour + first)));
+}
+if (server) await history();
+
+test("a search finds what the command finds", served, async () => {
+  const [from, before] = ["2026-01-02T00:10:00Z", "2026-01-03T00:00:00Z"];
+  const dated = ledger.searchEvents("history", { from, before, where: ["user=u-1"], text: ["Get"] });
+  assert.deepEqual((await all(dated)).map(({ text }) => text), await stored("history", "--since", from, "--until", before, "--where", "user=u-1"));
+  assert.deepEqual([dated.result.tally.events, dated.result.limited, dated.result.elsewhere.untimed], [72, false, 0]);
+  assert.match(dated.result.verdict[0], /^14 of the 72 events .* holds only events of its hour\.$/);
+
+  const numbers = async (options) => (await found("history", options)).map((text) => JSON.parse(text).n);
+  assert.deepEqual(await numbers({ any: [["n=7", "n=500"]] }), [7, 500]);
+  assert.deepEqual(await numbers({ anyText: [['"n":7,', "Delete"]], where: ["Records.user=u-0"] }), [0, 100, 200, 300, 400, 500]);
+
+  const limited = ledger.searchEvents("history", { limit: 2 });
+  assert.throws(() => limited.result, TypeError);
+  assert.equal((await all(limited)).length, 2);
+  assert.match(limited.result.verdict[0], /stopped at its limit of 2/);
+  await assert.rejects(found("misspelt"), NoEventsError);
+  for (const wrong of [{ where: ["user"] }, { where: "a=b" }, { any: ["a=b"] }, { any: [[]] }, { since: from }]) assert.throws(() => ledger.searchEvents("history", wrong), TypeError);
+});
+
+test("a search for the newest reads only the hours that it needs", served, async () => {
+  let values = 0;
+  const counting = server.client({ fetch: intercepting("Prove", (answer) => ((values += answer.values?.length ?? 0), answer)) });
+  const search = counting.searchEvents("history", { newestFirst: true, limit: 4 });
+  assert.deepEqual((await all(search)).map(({ text }) => JSON.parse(text).n), [599, 598, 597, 596]);
+  assert.deepEqual([values, search.result.limited], [6, true]);
+  assert.match(search.result.verdict.join("\n"), /^These are the newest 4 matches.*\nNOT SEARCHED: older events/);
+  const every = await found("history", { newestFirst: true });
+  assert.deepEqual(every.map((text) => JSON.parse(text).n), Array.from({ length: 600 }, (_, i) => 599 - i));
+});
+
+test("a server that hides, swaps or withholds a batch is caught", served, async () => {
+  const without = (values) => (answer) => ({ ...answer, values: answer.values && values(answer.values) });
+  const single = (response) => (url, options) => (url.includes("/values/") ? response(url, options) : fetch(url, options));
+  const otherRange = (url, options) => fetch(url, url.endsWith("/Prove") ? { ...options, body: Buffer.from(options.body).toString().replace(/(list:.*)history0/, "$1history/2026-01-05") } : options);
+  const forged = '{"time":"2026-01-09T07:00:00Z"}\n'.padStart(200);
+  const lies = {
+    subject: otherRange,
+    value: intercepting("Prove", without((values) => [btoa(forged), ...values.slice(1)]), single(() => new Response(forged))),
+    proof: intercepting("Prove", without((values) => values.slice(1)), single(() => Response.json({ code: "not_found" }, { status: 404 }))),
+  };
+  for (const newestFirst of [false, true]) {
+    for (const [code, fetch] of Object.entries(lies)) {
+      const search = server.client({ fetch }).searchEvents("history", { newestFirst, limit: 3, text: ["time"] });
+      await assert.rejects(all(search), (error) => error instanceof VerificationError && error.code === code);
+      assert.throws(() => search.result, TypeError);
+    }
+    const stingy = server.client({ fetch: intercepting("Prove", without(() => [])) });
+    assert.deepEqual(await found("history", { newestFirst, limit: 9 }, stingy), await found("history", { newestFirst, limit: 9 }));
+  }
+
+  // Nobody has declared these streams, so the vault takes anything.
+  const put = (stream, line) => ledger.put(`events/${stream}/2026-01-01T05/20260101T050000.000000000Z-A_u0y0z0`, line, { type: "application/vnd.graven.events.v1" });
+  await put("misfiled", '{"time":"2026-01-01T06:00:00Z","user":"ann"}\n');
+  await assert.rejects(found("misfiled", { where: ["user=ann"] }), { name: "VerificationError", message: /misfiled/ });
+  await put("deleted", "text\n");
+  await ledger.delete((await batchesOf("deleted"))[0].key);
+  await assert.rejects(found("deleted"), { name: "VerificationError", message: /was deleted/ });
+});

@@ -1,0 +1,176 @@
+package events
+
+import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"graven/internal/testkit/tally"
+)
+
+// searchCase is a search with what package events makes of it. Lines and Verdict are nil if a batch is misfiled.
+type searchCase struct {
+	Query   Query
+	List    string
+	Batches []batchVector
+
+	Aliases   []string
+	Described string
+	Lines     [][]byte
+	Tally     Tally
+	Verdict   []string
+}
+
+// searchGenerator makes lines and queries from the same few words, so that terms often match, and often nearly do.
+type searchGenerator struct{ *rand.Rand }
+
+// spellingsOfWords has words, each followed by other ways to write it in JSON.
+var spellingsOfWords = [][]string{
+	{"ann", `\u0061nn`, `an\u006E`},
+	{"Ann", `\u0041nn`},
+	{"ren\u00e9", `ren\u00e9`, `ren\u00E9`},
+	{"rene\u0301", `rene\u0301`},
+	{"a/b", `a\/b`, `a\u002fb`},
+	{`"`, `\"`, `\u0022`},
+	{`\u0061nn`, `\\u0061nn`, `\u005cu0061nn`},
+	{"\t", `\t`},
+	{"\U0001F600", `\ud83d\ude00`, `\uD83D\uDE00`},
+	{"\ufffd", `\ud83d`, `\ude00`, "\xff", "ren\xe9", "\xc3"},
+	{"17", `1\u0037`},
+	{""},
+}
+
+func (g searchGenerator) oneOf(list ...string) string { return list[g.IntN(len(list))] }
+
+func (g searchGenerator) word() string { return spellingsOfWords[g.IntN(len(spellingsOfWords))][0] }
+
+func (g searchGenerator) spelling() string {
+	return g.oneOf(spellingsOfWords[g.IntN(len(spellingsOfWords))]...)
+}
+
+func (g searchGenerator) line(withText bool) string {
+	at := fmt.Sprintf("2027-03-01T14:%02d:00%s", g.IntN(60), g.oneOf("Z", "Z", ""))
+	if g.IntN(300) == 0 {
+		at = "2027-03-01T15:00:00Z"
+	}
+	if withText && g.IntN(3) == 0 {
+		return g.oneOf(at+" ", "  at ", `{"user":`, `\`) + g.spelling() + g.oneOf("", "}", `\`, `\u00`)
+	}
+	value := fmt.Sprintf(g.oneOf(`"%s"`, `"%s"`, `"x%s"`, `["y","%s"]`, `{"user":"%s"}`, `[{"user":"%s"}]`, `17,"other":"%s"`), g.spelling())
+	name := g.oneOf("user", "user", `\u0075ser`, "User", "Records", "items", "a.user", "a")
+	when := g.oneOf(`"time":"`+at+`",`, `"time":"`+at+`",`, "", `"time":"`+at+`","ts":"2027-01-01T00:00:00Z",`)
+	return fmt.Sprintf(`%s{%s%s"%s":%s}%s`, g.oneOf("", "", " "), g.oneOf("", "", "\t"), when, name, value, g.oneOf("", "", " \r"))
+}
+
+func (g searchGenerator) batch() batchVector {
+	hour := time.Date(2027, 3, 1, 14, 0, 0, 0, time.UTC)
+	b := Batch{Stream: "app", Hour: hour, Arrived: hour.Add(time.Minute), Rules: Rules{Version: []int{0, Version, BatchVersion}[g.IntN(3)]}}
+	if b.Version < BatchVersion {
+		b.Doubted = uint64(g.IntN(2))
+	}
+	var lines []byte
+	withText := g.IntN(4) == 0
+	for range 1 + g.IntN(6) {
+		lines = append(append(lines, g.line(withText)...), '\n')
+	}
+	count := func(b Batch) (guesses Guesses) {
+		_ = b.Each(lines, func(e *Event) error { // a search reports what is misfiled
+			guesses.Count(e)
+			return nil
+		})
+		return guesses
+	}
+	b.Guesses = count(b)
+	b.Doubted = b.Guesses.Unsure - count(b.WithoutDoubts()).Unsure
+	suffix := "A" + b.Notes()
+	if b.Version == 0 && g.IntN(4) == 0 {
+		suffix = "A"
+	}
+	return batchVector{Key: string(b.Key(suffix)), Type: b.MediaType(b.Settings), Value: lines}
+}
+
+func (g searchGenerator) query() Query {
+	condition := func() string {
+		return g.oneOf("user", "user", "User", "a.user", "Records.user", "items.user", "missing") + g.oneOf("=", "=", "=", "!=") + g.word()
+	}
+	text := func() string { return g.word() + g.oneOf("", "", `"`) }
+	q := Query{Stream: "app"}
+	for range 1 + g.IntN(4)/3 {
+		switch g.IntN(4) {
+		case 0:
+			q.Where = append(q.Where, condition())
+		case 1:
+			q.Text = append(q.Text, text())
+		case 2:
+			q.Any = append(q.Any, []string{condition(), condition()})
+		default:
+			q.AnyText = append(q.AnyText, []string{text(), text()})
+		}
+	}
+	if g.IntN(8) == 0 {
+		q.From = time.Date(2027, 3, 1, 14, 30, 0, 0, time.UTC)
+	}
+	if q.Check() != nil { // a text is empty
+		return g.query()
+	}
+	return q
+}
+
+func (c *searchCase) run(t *testing.T) {
+	q := c.Query
+	for _, field := range q.Fields() {
+		q.AddAlias(field, Unwrapped(field, c.List))
+	}
+	search, err := NewSearch(q)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.Aliases, c.Described = search.Aliases, search.String()
+	scanner, lines := search.NewScanner(new(gzip.Reader)), [][]byte{}
+	for _, b := range c.Batches {
+		err := scanner.Scan(t.Context(), []byte(b.Key), b.Type, b.Value, &c.Tally, func(_ int, e *Event) error {
+			lines = append(lines, fmt.Appendf(nil, "%d %s", e.Time.UnixNano(), e.Line))
+			return nil
+		})
+		if errors.Is(err, ErrMisfiled) {
+			return
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.Lines, c.Verdict = lines, search.Verdict(&c.Tally, 9, nil)
+}
+
+// TestSearchesInJavaScript compares the fast search of JavaScript with its plain scan, and with the fast search of Go.
+func TestSearchesInJavaScript(t *testing.T) {
+	tally.FromCI(t)
+	g := searchGenerator{rand.New(rand.NewPCG(101, 1))}
+	var input bytes.Buffer
+	var skimmed, matched, misfiled int
+	const cases = 6000
+	for range cases {
+		c := searchCase{Query: g.query(), List: g.oneOf("", "items"), Batches: []batchVector{g.batch(), g.batch()}}
+		c.run(t)
+		if strings.ContainsRune(c.Described, '\\') { // the two languages quote some characters differently
+			c.Described = ""
+		}
+		skimmed += min(1, int(c.Tally.Undated))
+		matched += min(1, int(c.Tally.Undated*c.Tally.Matches))
+		if c.Verdict == nil {
+			misfiled++
+		}
+		if err := json.NewEncoder(&input).Encode([]any{json.RawMessage(c.Query.AppendJSON(nil)), c}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if skimmed < cases/3 || matched < cases/10 || misfiled < 10 {
+		t.Errorf("too few cases test the fast search: %d were skimmed, %d of them with a match, and %d were misfiled", skimmed, matched, misfiled)
+	}
+	runNode(t, "testdata/searches.mjs", &input)
+}

@@ -1,0 +1,38 @@
+// Each line of standard input is a query, and a searchCase with what package events has found.
+import assert from "node:assert/strict";
+import { createInterface } from "node:readline";
+import { ProofError, bytesOf } from "../../../console/verifier/bytes.js";
+import { withAliases } from "../../../console/verifier/eventpages.js";
+import { Search, describeSearch } from "../../../console/verifier/events.js";
+import { skim } from "../../../console/verifier/eventskim.js";
+
+/** Returns null if a batch is misfiled. */
+function run(query, batches, scan) {
+  const search = new Search(query);
+  try {
+    const matches = batches.flatMap(({ Key, Type, Value }) => [...scan(search, { key: Key, type: Type, n: 1 }, atob(Value))]);
+    return { lines: matches.map(({ time, line }) => `${time} ${line}`), tally: search.tally, verdict: search.proven(9), met: search.fields.map(({ met }) => met) };
+  } catch (error) {
+    if (error instanceof ProofError) return null;
+    throw error;
+  }
+}
+
+for await (const text of createInterface(process.stdin)) {
+  const [asked, go] = JSON.parse(text);
+  const query = withAliases(asked, go.List);
+  const fast = run(query, go.Batches, (search, batch, lines) => skim(search, batch, bytesOf(lines)));
+  const plain = run(query, go.Batches, (search, batch, lines) => search.scan(batch, lines));
+  try {
+    assert.deepEqual(query.aliases ?? null, go.Aliases);
+    if (go.Described) assert.equal(describeSearch(query), go.Described);
+    assert.deepEqual(fast?.lines ?? null, go.Lines && go.Lines.map(atob));
+    if (fast) assert.deepEqual([fast.tally, fast.verdict], [{ unsure: 0, zoneless: 0, continued: 0, text: 0, undated: 0, ...go.Tally }, go.Verdict.slice(0, -1)]);
+    // Only the plain scan finds a misfiled line that cannot match, and tells every text from an object.
+    const shared = ({ lines, met, tally }) => ({ lines, met, ...tally, continued: 0, text: 0, undated: 0 });
+    if (plain) assert.deepEqual(shared(fast), shared(plain));
+  } catch (error) {
+    console.log(JSON.stringify(query), go.Batches.map(({ Key, Type, Value }) => `${Key} ${Type}\n${atob(Value)}`).join(""), error.message);
+    process.exitCode = 1;
+  }
+}
