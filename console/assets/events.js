@@ -148,15 +148,12 @@ class Run {
     const hasEnough = () => this.mayStop && this.#step?.endsHour && (this.result.found.length >= this.#shown || !this.result.complete);
     if (!this.#ended && !hasEnough()) {
       const draw = this.#incompleteView();
-      for (let due = 0; !this.#ended && !hasEnough(); ) {
+      while (!this.#ended && !hasEnough()) {
         const { value: step } = await this.steps.next();
         if (step) this.result.take((this.#step = step));
         this.#ended = !step || step.last;
-        if (performance.now() < due) continue;
         draw();
-        due = performance.now() + drawEvery;
       }
-      draw();
       this.#elsewhere = this.#read.from || this.#read.before ? await saidElsewhere(this.vault, this.#read) : null;
     }
     fill($('progress'));
@@ -167,13 +164,14 @@ class Run {
   #incompleteView() {
     const rows = h('div', {});
     fill($('result'), h('p', { class: 'doubt', id: 'incomplete' }, 'Incomplete: the search has not finished, so matches may be missing.'), rows);
-    let drawn = 0;
+    let [drawn, due] = [0, 0];
     return () => {
       const { tally } = this.search;
-      const found = this.result.found.slice(0, this.#shown);
+      const count = Math.min(this.result.found.length, this.#shown);
+      if (performance.now() < due && (drawn > 0 || count === 0)) return; // the first matches do not wait
       fill($('progress'), `Read ${number(tally.events)} events so far, with ${matches(tally.matches)}.`);
-      if (found.length > drawn) fill(rows, eventTable(found));
-      drawn = found.length;
+      if (count > drawn) fill(rows, eventTable(this.result.found.slice(0, count)));
+      [drawn, due] = [count, performance.now() + drawEvery];
     };
   }
 

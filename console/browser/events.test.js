@@ -1,10 +1,11 @@
 // The page of events, and its saved proof.
 import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { assertUsableAt } from './accessible.js';
-import { serve, sh, story, tamperWith } from './kit.js';
+import { serve, sh, story, tamperWith, token } from './kit.js';
 
 const vkey = sh('graven init --store audit --origin ledger.example/audit');
 const graven = (words, input) => sh(`graven --store audit ${words}`, input);
@@ -25,11 +26,30 @@ graven('put events/forged/2027-03-01T05/20270301T050000.000000000Z-A - --type ap
 const sparse = Array.from({ length: 50 }, (_, i) => JSON.stringify({ time: new Date(i < 43 ? Date.UTC(2026, 0, 1 + i) : Date.UTC(2026, 2, 1, i - 43)).toISOString(), user: 'ann' }));
 graven('events add sparse -', sparse.join('\n'));
 graven('events set unused --compress');
+// 300 hours with three events each. The batches of an hour do not arrive in the order of their times.
+const trailEvent = (n) => JSON.stringify({ time: new Date(Date.UTC(2026, 0, 1) + n * 1_200_000).toISOString(), n, user: `u-${n % 5}`, ...(n % 10 > 0 && { tags: [`t${n % 3}`, `t${n % 4}`] }) });
+graven('events set trail --compress --list-field items');
+for (const first of [2, 0, 1]) graven('events add trail -', Array.from({ length: 300 }, (_, hour) => trailEvent(3 * hour + first)).join('\n'));
+const expectedCounts = graven('events search trail --where user!=u-1 --count-by tags').split('\n').map((row) => row.split('\t'));
+const prefixToken = graven('grant trail --role read,prove --prefix events/trail/');
 const expected = graven('events search app --where user=u-3');
 const expectedCSV = graven('events search app --where user=u-3 -o csv');
 const server = await serve('audit');
 const secure = { site: server.url.replace('127.0.0.1', 'localhost') }; // only there does the browser offer WebCrypto
 const search = 'events?vault=main&stream=app&from=2027-03-01T00:00&where=user%3Du-3';
+const newest = 'events?vault=main&stream=trail&order=newest';
+const descending = (first, length) => Array.from({ length }, (_, i) => first - i);
+const shownNumbers = async (page) => (await page.locator('#result .event').allTextContents()).map((line) => JSON.parse(line).n);
+
+/** Lets the server's answers with the values of batches, which are protobuf, be changed on their way. */
+const tamperWithValues = (page, change) => page.route('**/graven.v1.LedgerService/Prove', async (route) => {
+  const contentType = route.request().headers()['content-type'];
+  if (contentType !== 'application/proto') return route.fallback();
+  const headers = { Authorization: `Bearer ${token}`, 'Content-Type': contentType };
+  const answer = await fetch(`${server.url}/graven.v1.LedgerService/Prove`, { method: 'POST', headers, body: route.request().postDataBuffer() });
+  const changed = await change(Buffer.from(await answer.arrayBuffer()).toString('latin1'));
+  await route.fulfill({ contentType, body: Buffer.from(changed, 'latin1') }).catch(() => {}); // the page may have gone
+});
 
 story('events are searched, shown as text and saved with their proof', async ({ page, resume, visit, text, calm, picture }) => {
   await resume(secure, vkey);
@@ -105,14 +125,124 @@ story('a search says which events it left out, and offers them', async ({ page, 
   await calm();
 });
 
+story('the newest events come first, from only the hours that they need', async ({ page, resume, visit, text, press, picture }) => {
+  let batches = 0;
+  await tamperWithValues(page, (answer) => {
+    batches += answer.split('\x1f\x8b\x08\x00').length - 1;
+    return answer;
+  });
+  await resume(secure, vkey);
+  await visit(newest);
+  assert.deepEqual(await shownNumbers(page), descending(899, 50));
+  assert.match(await text('#proven.doubt'), /Only the events from 2026-01-12 19:00:00 UTC on were searched\. 51 of the 51 events/);
+  assert.ok(batches >= 51 && batches <= 102, `${batches} batches were fetched`);
+  for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
+  await press('More');
+  assert.deepEqual(await shownNumbers(page), descending(899, 100));
+  assert.match(await text('#proven.doubt'), /from 2026-01-12 02:00:00 UTC on were searched\. 102 of the 102 events/);
+  await picture('events-newest');
+
+  await page.fill('[name=from]', '2026-01-13T00:00');
+  await page.getByRole('button', { name: 'Search all time' }).click();
+  await page.locator('#proven.good', { hasText: 'The whole stream was searched. 900 of the 900 events' }).waitFor();
+  assert.deepEqual([await shownNumbers(page), await page.inputValue('[name=from]')], [descending(899, 50), '']);
+
+  await visit(`${newest}&before=2026-01-01T02:10&where=user!%3Du-0`);
+  assert.deepEqual(await shownNumbers(page), [6, 4, 3, 2, 1]);
+  assert.equal(await page.getByRole('button', { name: 'More' }).count(), 0);
+});
+
+story('a search takes alternatives and both spellings of a field, and counts by a field', async ({ page, resume, visit, text, calm, picture }) => {
+  await resume(secure, vkey);
+  await visit('events?vault=main');
+  await page.fill('#stream', 'trail');
+  await page.fill('[name=where]', 'Records.n=7');
+  for (const condition of ['items.n=500', 'n=800']) {
+    await page.getByRole('button', { name: 'or another condition' }).click();
+    await page.keyboard.type(condition);
+  }
+  await page.fill('[name=text]', 'u-2');
+  await page.getByRole('button', { name: 'or another text' }).click();
+  await page.keyboard.type(':500,');
+  await page.keyboard.press('Enter');
+  await page.locator('#proven.good', { hasText: /whole stream was searched\. 2 of the 900 events.*checked the hour only of events that may match/ }).waitFor();
+  assert.deepEqual(await shownNumbers(page), [500, 7]);
+  assert.deepEqual(await page.locator('[name=where-or]').evaluateAll((all) => all.map(({ value }) => value)), ['items.n=500', 'n=800']);
+  for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
+  await picture('events-alternatives');
+
+  const [download] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Save the proof' }).click()]);
+  mkdirSync('alternatives');
+  sh(`tar -xf ${await download.path()} -C alternatives`);
+  await calm();
+  assert.match(sh(`graven verify alternatives --vkey '${vkey}'`), /matches {4}2\n/);
+
+  for (const field of ['tags', 'items.tags']) {
+    await visit(`${newest}&where=user!%3Du-1&count=${field}`);
+    const rows = await page.locator('#counts tbody tr').evaluateAll((all) => all.map(({ cells }) => Array.from(cells, (cell) => cell.textContent)));
+    assert.deepEqual([...rows, [/\d+/.exec(await text('#without'))[0], '(none)']], expectedCounts);
+  }
+  await assertUsableAt(page, 'events', 1200);
+  await picture('events-counts', true);
+
+  await page.goto(`${pathToFileURL('alternatives')}/index.html`);
+  await page.fill('#key', vkey);
+  await page.setInputFiles('#folder', resolve('alternatives'));
+  await page.locator('body:is([data-state=verified], [data-state=failed])').waitFor();
+  assert.match(await page.locator('body').innerText(), /^Verified as genuine$.*"Records\.n=7" or "items\.n=500" or "n=800".*\(2 events\)/ms);
+});
+
+story('a grant with a prefix can search its stream', async ({ page, resume, visit }) => {
+  await resume(server, vkey, prefixToken);
+  await visit(`${newest}&where=items.n%3D7`);
+  assert.deepEqual(await shownNumbers(page), [7]);
+});
+
+story('matches are shown as they come, and are incomplete until the verdict', async ({ page, resume, visit, text, calm }) => {
+  let [answers, release] = [0, null];
+  const released = new Promise((resolve) => (release = resolve));
+  await tamperWithValues(page, async (answer) => (++answers > 1 ? released.then(() => answer) : answer));
+  await resume(secure, vkey);
+  await visit(newest, () => page.locator('#result .event').first().waitFor());
+  assert.deepEqual([await shownNumbers(page), await page.locator('#proven').count()], [[899, 898, 897], 0]);
+  assert.match(await text('#incomplete'), /^Incomplete/);
+  release();
+  await calm();
+  assert.deepEqual([await page.locator('#proven').count(), await page.locator('#incomplete').count()], [1, 0]);
+});
+
 story('a changed, withheld or misfiled event turns the page red', async ({ page, resume, visit, red, idle, text }) => {
+  const noVerdict = async () => assert.equal(await page.locator('#proven').count(), 0);
   await resume(server, vkey);
   await visit('events?vault=main&stream=app&where=user', idle);
   assert.deepEqual([await text('#alarm'), /FIELD=VALUE/.test(await text('#problem'))], ['', true]);
   await visit('events?vault=main&stream=forged', () => red('misfiled'));
-  await tamperWith(server)(page, 'Get', (answer) => ({ ...answer, value: btoa(atob(answer.value).replace(/^.*\n/, '')) }));
-  await visit(search, () => red('do not match'));
-  await page.unrouteAll();
-  await tamperWith(server)(page, 'Prove', (answer, { subject }, ask) => (subject.includes('"limit":1000') ? ask({ subject: subject.replace('T00/', 'T01/') }) : answer));
-  await visit(search, () => red('the proof is about'));
+
+  for (const path of [search, 'events?vault=main&stream=app&where=user%3Du-3&order=newest']) {
+    // A batch that a page lacks is requested by itself.
+    await tamperWithValues(page, (answer) => answer.replaceAll('"u-3"', '"u-9"'));
+    await visit(path);
+    assert.deepEqual(await page.locator('.event').allTextContents(), (path === search ? expected.split('\n') : expected.split('\n').reverse()).slice(0, 50));
+    await tamperWith(server)(page, 'Get', (answer) => ({ ...answer, value: btoa(atob(answer.value).replace(/^.*\n/, '')) }));
+    await visit(path, () => red('do not match'));
+    await noVerdict();
+    await page.route('**/graven.v1.LedgerService/Get', (route) => route.fulfill({ status: 404, json: { code: 'not_found', message: 'withheld' } }));
+    await visit(path, idle);
+    assert.match(await text('#problem'), /withheld/);
+    await noVerdict();
+    await page.unrouteAll();
+
+    const hidden = (subject) => subject.replace('"to":"events/app0"', '"to":"events/app/2027-03-02T10"');
+    await tamperWith(server)(page, 'Prove', (answer, { subject }, ask) => (/"limit":(1000|64)/.test(subject) ? ask({ subject: hidden(subject) }) : answer));
+    await visit(path, () => red('the proof is about'));
+    await noVerdict();
+    await page.unrouteAll();
+  }
+});
+
+story('the script that measures a search checks its result', async () => {
+  const measure = (matches) => execFileSync(process.execPath, [fileURLToPath(new URL('searchcost.js', import.meta.url)), server.url, token, 'trail', 'user=u-1', matches], { stdio: 'pipe' });
+  const { cpuSeconds, matches, events } = JSON.parse(measure('180'));
+  assert.deepEqual([cpuSeconds > 0, matches, events], [true, 180, 900]);
+  assert.throws(() => measure('181'), /the number of matches/);
 });

@@ -120,8 +120,9 @@ export function story(name, tell) {
   });
 }
 
-/** Lets the server's answers to a method be changed on their way. */
+/** Lets the server's answers in JSON to a method be changed on their way. */
 export const tamperWith = (server) => (page, method, change) => page.route(`**/graven.v1.LedgerService/${method}`, async (route) => {
+  if (route.request().headers()['content-type'] !== 'application/json') return route.fallback();
   const asked = route.request().postDataJSON();
   const ask = async (message) => (await fetch(`${server.url}/graven.v1.LedgerService/${method}`, {
     method: 'POST', body: JSON.stringify({ ...asked, ...message }), headers: { Authorization: `Bearer ${token}`, 'Content-Type': 'application/json' },
