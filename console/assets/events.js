@@ -75,11 +75,13 @@ function csvRow({ line, time: nanos, seq }) {
  */
 function downloads(vault, asked, at, found) {
   const path = `/packages/${vault.name}?${new URLSearchParams({ events: asciiJSON(asked), seq: String(at) })}`;
+  // Only alternatives and aliases need a version that older verifiers refuse.
+  const more = asked.any || asked.anyText || asked.aliases ? { Prefer: 'graven-package-2, graven-package-3, graven-package-4' } : {};
   return [
     h('p', {},
       found && button('Save as JSON Lines', () => save(`${asked.stream}.jsonl`, found.map(({ line }) => bytesOf(`${line}\n`)))),
       found && button('Save as CSV', () => save(`${asked.stream}.csv`, ['time,record,event\r\n', ...found.map(csvRow)])),
-      button('Save the proof', async () => save(`${asked.stream}-proof.tar`, [await (await ask('Proof of the search', null, path)).blob()]))),
+      button('Save the proof', async () => save(`${asked.stream}-proof.tar`, [await (await ask('Proof of the search', null, path, undefined, { more })).blob()]))),
     h('p', { class: 'quiet' }, 'The proof contains all events of these hours, and requires the audit role. Unpack it, and check it with its index.html or with graven verify.'),
   ];
 }

@@ -32,6 +32,9 @@ graven('events set trail --compress --list-field items');
 for (const first of [2, 0, 1]) graven('events add trail -', Array.from({ length: 300 }, (_, hour) => trailEvent(3 * hour + first)).join('\n'));
 const expectedCounts = graven('events search trail --where user!=u-1 --count-by tags').split('\n').map((row) => row.split('\t'));
 const prefixToken = graven('grant trail --role read,prove --prefix events/trail/');
+graven('vault create watched');
+graven('--vault watched events add app -', lines.slice(0, 14).join('\n'));
+graven('--vault watched policy set --reads strict');
 const expected = graven('events search app --where user=u-3');
 const expectedCSV = graven('events search app --where user=u-3 -o csv');
 const server = await serve('audit');
@@ -196,6 +199,14 @@ story('a grant with a prefix can search its stream', async ({ page, resume, visi
   await resume(server, vkey, prefixToken);
   await visit(`${newest}&where=items.n%3D7`);
   assert.deepEqual(await shownNumbers(page), [7]);
+});
+
+story('a vault that records its reads records those of a search', async ({ resume, visit, text }) => {
+  await resume(secure);
+  await visit('events?vault=watched&stream=app&where=user%3Du-3&order=newest');
+  assert.match(await text('#proven'), /2 of the 14 events/);
+  await visit('reads?vault=watched');
+  assert.match(await text('#report'), /Provekeys with the prefix events\/app\/answered/);
 });
 
 story('matches are shown as they come, and are incomplete until the verdict', async ({ page, resume, visit, text, calm }) => {
