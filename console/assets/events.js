@@ -10,7 +10,7 @@ import { BatchSource } from './lib/eventsource.js';
 import { absentStream, describeDates, spanOf, unsearchedView, withDefaultDates } from './lib/eventspan.js';
 import { histogram } from './lib/histogram.js';
 import { button, growing, ifAllowed, query, start } from './lib/page.js';
-import { $, fill, foreign, h, link, number, quiet, recordLink, table, time, visible, word } from './lib/show.js';
+import { $, fill, foreign, h, link, number, recordLink, table, time, visible, word } from './lib/show.js';
 import { openVault } from './lib/vault.js';
 
 /** @import { Step } from '../verifier/eventpages.js' */
@@ -182,12 +182,13 @@ class Run {
     const { found, complete, seconds, counts } = this.result;
     const read = this.#read;
     const [first, ...more] = search.proven(at, this.#elsewhere, Boolean(read.from || read.before));
-    const unsearched = unsearchedView(new Search(read), this.span, this.byDefault);
+    const unsearched = unsearchedView(search, this.span, this.byDefault);
     const hasMore = found.length > this.#shown || (!this.#ended && complete);
     fill($('result'),
       h('h2', {}, `${matches(search.tally.matches)} among `, foreign(describeSearch(read))),
-      h('p', { class: more.length > 0 || this.byDefault || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(read, Boolean(unsearched)), ' ', first, more.map((sentence) => ` ${sentence}`),
+      h('p', { class: more.length > 0 || this.byDefault || !this.#ended ? 'doubt' : 'good', id: 'proven' }, '✓ ', describeDates(read, Boolean(unsearched) || !this.#ended), ' ', first, more.map((sentence) => ` ${sentence}`),
         source.disposed && [' That the disposed blocks held these batches is ', word(), ' here; the saved proof shows it.']),
+      !this.#ended && h('p', { class: 'doubt', id: 'stopped' }, 'The search stopped there, because it had enough matches. Earlier hours may have more. ', complete && 'Select More below the events to read them.'),
       unsearched,
       h('p', { class: 'quiet' }, `Not proven: ${NOT_PROVEN}`),
       seconds.size > 0 && histogram(seconds),
@@ -195,7 +196,7 @@ class Run {
       !complete && h('p', { class: 'problem' }, `Only the ${this.newestFirst ? 'newest' : 'first'} ${number(found.length)} matches fit in this page. Narrow the search, save the proof, or use graven events search.`),
       downloads(vault, read, at, complete ? found : null),
       h('div', { id: 'events' }, eventTable(found.slice(0, this.#shown)),
-        hasMore && h('p', {}, button('More', () => this.#showMore()), found.length < this.#shown + rowsAtOnce && !this.#ended && quiet(' This reads earlier hours.'))));
+        hasMore && h('p', {}, button('More', () => this.#showMore()))));
   }
 
   async #showMore() {

@@ -138,12 +138,13 @@ story('the newest events come first, from only the hours that they need', async 
   await visit(newest);
   assert.deepEqual(await shownNumbers(page), descending(899, 50));
   assert.match(await text('#proven.doubt'), /Only the events from 2026-01-12 19:00:00 UTC on were searched\. 51 of the 51 events/);
+  assert.match(await text('#stopped'), /Earlier hours may have more/);
   assert.ok(batches >= 51 && batches <= 102, `${batches} batches were fetched`);
   for (const width of [380, 1200]) await assertUsableAt(page, 'events', width);
+  await picture('events-newest');
   await press('More');
   assert.deepEqual(await shownNumbers(page), descending(899, 100));
   assert.match(await text('#proven.doubt'), /from 2026-01-12 02:00:00 UTC on were searched\. 102 of the 102 events/);
-  await picture('events-newest');
 
   await page.fill('[name=from]', '2026-01-13T00:00');
   await page.getByRole('button', { name: 'Search all time' }).click();

@@ -111,7 +111,7 @@ class Source implements BatchSource {
     const { transport } = this.#session;
     // With Range, which a POST otherwise ignores, fetch asks for no compression.
     const headers = entries.every(({ type }) => type.endsWith("; gzip=1")) ? { Range: "bytes=0-" } : undefined;
-    const body = transport.encode({ subject: subjects.list({ ...range, at: this.#at }), values: true });
+    const body = transport.encode({ subject: subjects.list({ ...range, at: this.#at }), values: true, knownSize: String(this.#at + 1) });
     const answer = await transport.post("Prove", { body, headers, signal: this.#signal }).catch((error) => (error instanceof ErasureClaim ? null : Promise.reject(error)));
     const versions = entries.map(versionOf) as Version[];
     const values = versions.map(answer ? await valuesIn(this.#session, answer) : () => null);

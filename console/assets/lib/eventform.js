@@ -33,7 +33,7 @@ export function prepareForm() {
   }
   form.order.value = query.stream && query.order !== 'newest' ? '' : 'newest'; // a link without an order means the oldest first
   form.all.value = '1';
-  if (query.all) form.from.value = form.before.value = '';
+  for (const name of query.all ? ['from', 'before'] : []) form[name].value = '';
 }
 
 /** @returns {Query} */

@@ -8,8 +8,8 @@ import { nameIn } from '../../verifier/events.js';
 /** @typedef {{ line: string, time: bigint, seq: number }} Found its line is raw */
 
 const keptBytes = 100e6; // of matches, and again of counted values
-const mostBuckets = 100_000; // of the histogram
-const weigh = (/** @type {{ line: string }} */ { line }) => line.length + 100;
+const mostBuckets = 120_000; // of the histogram; no stream has as many days
+const weigh = (/** @type {Found} */ { line }) => line.length + 100;
 
 /** How many matches have each value of a field. A match counts once for a value, however often it has that. */
 export class Counts {

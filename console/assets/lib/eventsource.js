@@ -20,7 +20,7 @@ async function byStoredForm({ values = [], decrypted = [] }) {
   const found = new Map();
   for (const bytes of values) found.set(`${await fastIdOf(bytes)} ${bytes.length} `, bytes);
   for (const { value: plaintext, valueKey } of hasWebCrypto() ? decrypted : []) {
-    const stored = await encrypt(plaintext, valueKey);
+    const stored = /** @type {Uint8Array<ArrayBuffer>} */ (await encrypt(plaintext, valueKey));
     found.set(`${await fastIdOf(stored)} ${stored.length} ctr1.${hex(rawOf(stored.subarray(8, 24)))}`, plaintext);
   }
   return found;

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { createInterface } from "node:readline";
 import { ProofError, bytesOf } from "../../../console/verifier/bytes.js";
+import { Plan } from "../../../console/verifier/check/plan.js";
 import { withAliases } from "../../../console/verifier/eventpages.js";
 import { Search, describeSearch } from "../../../console/verifier/events.js";
 import { skim } from "../../../console/verifier/eventskim.js";
@@ -16,6 +17,12 @@ function run(query, batches, scan) {
     if (error instanceof ProofError) return null;
     throw error;
   }
+}
+
+for (const extension of [{ any: [["a=b"]] }, { anyText: [["a"]] }, { aliases: ["a=b"] }]) {
+  const planOf = (version) => new Plan(version, { events: { stream: "app", ...extension } }, []);
+  assert.throws(() => planOf(3), /requires version 4/);
+  assert.ok(planOf(4).search);
 }
 
 for await (const text of createInterface(process.stdin)) {
