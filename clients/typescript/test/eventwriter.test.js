@@ -85,6 +85,17 @@ test("an event that the vault refuses does not take others with it", served, asy
   assert.deepEqual([await stored("refused"), reports.map(({ line }) => JSON.parse(line).n)], [[0, 1, 2, 3, 4, 6, 7, 8], [5]]);
 });
 
+test("a batch whose answer was lost is sent again, and stored once", served, async () => {
+  let answers = 0;
+  const { warnings, options } = listening();
+  const fetch = intercepting("Commit", (answer) => (answers++ === 0 ? Promise.reject(new Error("the answer was lost")) : answer));
+  const writer = server.client({ fetch, patience: 0 }).eventWriter("lost", { whenFull: "block", maxDelay: HOUR, ...options });
+  for (const n of upTo(3)) await writer.write({ n });
+  await writer.close();
+  assert.deepEqual([await stored("lost"), answers], [[0, 1, 2], 2]);
+  assert.match(warnings[0], /will be sent again.*the answer was lost/);
+});
+
 test("a writer that gives up says whether the outcome is unknown", served, async () => {
   const giveUp = new AbortController();
   const { reports, options } = listening();
