@@ -103,7 +103,7 @@ function labelOf(draft: Draft, stream: Stream): { version: number; notes: string
   else if (version === 2 && !needsRules && same(times, timesIn(draft, 1), "time", "untimed", "unsure", "zoneless", "continued")) version = 1;
 
   const count = (all: EventTime[], name: keyof EventTime) => all.filter((read) => read[name]).length;
-  const doubted = version < rules.version || rules.doubted ? count(timesIn(draft, version, 1), "unsure") - count(times, "unsure") : 0;
+  const doubted = version < 3 && count(own, "unsure") > 0 ? count(timesIn(draft, version, 1), "unsure") - count(times, "unsure") : 0;
   const guesses = `_u${count(times, "untimed")}y${count(times, "unsure")}z${count(times, "zoneless")}`;
   return { version, notes: [doubted > 0 && `_d${doubted}`, guesses, rules.offset && `o${rules.offset / SECOND}`, rules.repeated && "r"].filter(Boolean).join("") };
 }
