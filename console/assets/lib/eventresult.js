@@ -8,6 +8,7 @@ import { nameIn } from '../../verifier/events.js';
 /** @typedef {{ line: string, time: bigint, seq: number }} Found its line is raw */
 
 const keptBytes = 100e6; // of matches, and again of counted values
+const keptBesideCounts = 10e6; // of matches, because a count often matches the whole stream
 const mostBuckets = 120_000; // of the histogram; no stream has as many days
 const weigh = (/** @type {Found} */ { line }) => line.length + 100;
 
@@ -54,7 +55,7 @@ export class Result {
   /** @type {Map<number, number>} the matches in each bucket, by its first second */
   seconds = new Map();
   #width = 1; // of a bucket, in seconds
-  #room = keptBytes;
+  #room;
   #batches = 0;
   /** @type {NewestFirst<Found> | null} the matches of an hour that has not ended */
   #hour;
@@ -64,6 +65,7 @@ export class Result {
    * @param {Counts | null} counts
    */
   constructor(newestFirst, counts) {
+    this.#room = counts ? keptBesideCounts : keptBytes;
     this.#hour = newestFirst ? new NewestFirst(this.#room, weigh) : null;
     this.counts = counts;
   }
