@@ -14,6 +14,8 @@ import (
 	"strings"
 	"unicode"
 
+	"connectrpc.com/connect"
+
 	"graven/audit/pack"
 	"graven/audit/pack/verify"
 )
@@ -73,6 +75,9 @@ func (c *Client) AuditPackage(ctx context.Context, r PackageRequest, unpack func
 	}
 	verifier := c.memory.verifier.Load().AtLeast(c.memory.newest().Size)
 	files, err := c.downloadPackage(ctx, "/packages/"+url.PathEscape(c.vault)+"?"+r.query(), headers, unpack)
+	if r.Events != nil && r.Events.Extended() && r.Events.Check() == nil && connect.CodeOf(err) == connect.CodeInvalidArgument {
+		return nil, fmt.Errorf("%w: proving a search with alternatives, or by a wrapper's field, requires a server of release 0.5.0: %v", errors.ErrUnsupported, err)
+	}
 	if err != nil {
 		return nil, err
 	}

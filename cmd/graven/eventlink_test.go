@@ -80,3 +80,37 @@ func TestFollowerNamesWhatMayBeMissingBehindALink(t *testing.T) {
 	awaitText(t, f.Process, f.Logged, "no file has the date 20250302")
 	awaitText(t, f.Process, f.Logged, "w2-2025-03-02.log, whose name differs")
 }
+
+// pino-roll and winston also begin a new file when one is full.
+func TestFollowerCatchesUpWithNumberedFilesBehindALink(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	for _, names := range []string{
+		"shop.2025-03-01.9.log shop.2025-03-01.10.log shop.2025-03-02.1.log shop.2025-03-02.2.log shop.2025-03-02.3.log",
+		"shop-2025-03-01.log shop-2025-03-01.1.log shop-2025-03-02.log shop-2025-03-02.1.log shop-2025-03-03.log",
+		"shop.8.log shop.9.log shop.10.log shop.11.log shop.12.log",
+		"shop-008.log shop-009.log shop-010.log shop-011.log shop-012.log",
+	} {
+		t.Run(names, func(t *testing.T) {
+			t.Parallel()
+			f, files := newLinkedLog(t), strings.Fields(names)
+			f.day(files[0])
+			f.start()
+			f.Kill()
+			f.log(logRows("unread", 10, 1))
+			for i, name := range files[:4] {
+				if i > 0 {
+					f.day(name)
+				}
+				f.must(os.Chtimes(f.path(name), time.Time{}, time.Now().Add(time.Duration(i)*time.Second))) // their order
+			}
+			f.write("shop.3.log", logRows("another worker", 10, 1))
+			f.start()
+			f.day(files[4]) // while it runs
+			f.await(f.Process, f.all)
+			if said := f.Logged(); regexp.MustCompile("MISSING|edited|twice").MatchString(said) {
+				t.Error(said)
+			}
+		})
+	}
+}

@@ -164,18 +164,18 @@ class Reading {
    * @param {EventLine} event
    */
   #inRecord(event) {
-    const [body, attributes] = [new Reading(this.rules), new Reading(this.rules)];
+    /** @type {Reading[]} */
+    let [body, attributes] = [];
+    let mentioned = false;
     const inBody = event.some("body", (value, isString) => {
       const content = new EventLine(value);
-      return content.isJSON ? Boolean(body.#ranked(content)) : isString && body.#unnamedText(value.slice(0, TEXT_BYTES));
+      [body, mentioned] = [new Reading(this.rules), !content.isJSON && !/^[<[]?\d/.test(value)];
+      return content.isJSON ? PLAIN_FIELDS.includes(body.#ranked(content) ?? "") : isString && body.#unnamedText(value.slice(0, TEXT_BYTES));
     });
-    let field = "";
-    event.some("attributes", (value, isString) => {
-      field = isString ? "" : (attributes.#ranked(new EventLine(value)) ?? "");
-      return field !== "";
-    });
-    const [own, other] = inBody ? [body.found, field ? attributes.found : null] : [field ? attributes.found : null, PLAIN_FIELDS.includes(field) ? null : this.found];
-    if (own) this.found = { ...own, unsure: own.unsure || contradicts(own, other) };
+    const inAttributes = event.some("attributes", (value, isString) => !isString && PLAIN_FIELDS.includes((attributes = new Reading(this.rules)).#ranked(new EventLine(value)) ?? ""));
+    const other = inAttributes ? attributes.found : null;
+    const own = inBody ? body.found : other;
+    if (own) this.found = { ...own, unsure: own.unsure || (inBody && (contradicts(own, other) || (mentioned && contradicts(own, this.found)))) };
     return own !== null;
   }
 

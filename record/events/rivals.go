@@ -165,25 +165,27 @@ func (m moment) contradicts(other moment) bool {
 
 // inRecord replaces the observed time of a record of OpenTelemetry by a plausible one from its body or its attributes.
 func (r *reading) inRecord(e *Event) (found bool) {
-	body, attributes := reading{batch: r.batch, version3: true}, reading{batch: r.batch, version3: true}
+	var body, attributes reading
+	mentioned := false // the time is somewhere in a text, which may only speak of it
 	inBody := e.visit("body", func(value []byte) bool {
+		body = reading{batch: r.batch, version3: true}
 		content := Event{Line: textOf(value)}
-		if content.IsJSON() {
-			return body.ranked(timeMembers(&content)) >= 0
+		if mentioned = !content.IsJSON() && !beginsWithNumber(content.Line); content.IsJSON() {
+			return body.inPlainField(&content)
 		}
 		return value[0] == '"' && body.unnamedText(content.Line[:min(len(content.Line), textBytes)])
 	})
-	rank := -1
-	e.visit("attributes", func(value []byte) bool {
-		rank = attributes.ranked(timeMembers(&Event{Line: value}))
-		return rank >= 0
+	inAttributes := e.visit("attributes", func(value []byte) bool {
+		attributes = reading{batch: r.batch, version3: true}
+		return attributes.inPlainField(&Event{Line: value})
 	})
 	var disputed bool
 	switch {
 	case inBody:
-		r.moment, disputed = body.moment, rank >= 0 && body.contradicts(attributes.moment)
-	case rank >= 0:
-		r.moment, disputed = attributes.moment, rank >= plainRanks && r.found && attributes.contradicts(r.moment)
+		disputed = inAttributes && body.contradicts(attributes.moment) || mentioned && r.found && body.contradicts(r.moment)
+		r.moment = body.moment
+	case inAttributes:
+		r.moment = attributes.moment
 	default:
 		return false
 	}
@@ -194,6 +196,13 @@ func (r *reading) inRecord(e *Event) (found bool) {
 		r.doubt(Borrowed)
 	}
 	return true
+}
+
+// inPlainField offers the known fields of an object, and reports whether one of the plain ones has given the time. A field such
+// as created_at is more often that of the thing which a message is about.
+func (r *reading) inPlainField(e *Event) bool {
+	rank := r.ranked(timeMembers(e))
+	return rank >= 0 && rank < plainRanks
 }
 
 // Rivals returns the field that gave the time and one that contradicts it, if Assumed is [TwoFields].

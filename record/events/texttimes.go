@@ -255,16 +255,17 @@ func hasClock(line []byte) bool {
 // canContinue reports whether a line without a time may belong to the line before it. One that begins like an event, with a
 // number or with a time that could not be read, does not.
 func canContinue(line []byte) bool {
-	first := byteAt(line, 0)
 	if isIndented(line) {
 		return true
 	}
-	if isOneOf(first, "<[") {
-		first = byteAt(line, 1)
-	}
-	if isDigit(first) || isCEF(line) {
+	if beginsWithNumber(line) || isCEF(line) {
 		return false
 	}
 	found := clock.FindIndex(line[:min(len(line), clockBytes)])
 	return found == nil || isMention(line[:found[0]])
+}
+
+// beginsWithNumber reports whether a line begins with a digit, also after < or [.
+func beginsWithNumber(line []byte) bool {
+	return isDigit(byteAt(line, 0)) || isOneOf(byteAt(line, 0), "<[") && isDigit(byteAt(line, 1))
 }

@@ -239,14 +239,14 @@ func TestAnAttributeDoesNotDateARecord(t *testing.T) {
 		w := newWriter(t, to, new(reports).options(events.Block))
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
-		for _, attribute := range []slog.Attr{slog.Duration("time", 1500*time.Millisecond), slog.Time("timestamp", noon.AddDate(-1, 0, 0)), slog.Any("f", func() {})} {
+		for _, attribute := range []slog.Attr{slog.Duration("time", 1500*time.Millisecond), slog.Time("timestamp", noon.AddDate(-1, 0, 0)), slog.Any("f", func() {}), slog.Time("created_at", noon.AddDate(-1, 0, 0))} {
 			r := slog.NewRecord(noon, slog.LevelInfo, "two\nlines", 0)
 			r.AddAttrs(attribute)
 			must(t, w.Handler(nil).Handle(ended, r))
 		}
 		must(t, w.Close(t.Context()))
 		r, err := to.SearchEvents(t.Context(), events.Query{Stream: "app", From: noon, Before: noon.Add(time.Second)}, events.SearchOptions{}, nil)
-		if err != nil || r.Matches != 3 {
+		if err != nil || r.Matches != 4 || r.Unsure > 0 {
 			t.Errorf("found %+v, %v in %q", r, err, stored(t, s.Vault))
 		}
 	})

@@ -39,7 +39,7 @@ func addCommand(a *cli.App) *cobra.Command {
 			"Events from an open pipe are committed within a second. With --server, a pipe waits while the server is down.\n\n" +
 			"With --follow, keep reading FILE, also after it is renamed or truncated by a rotation. The position is saved\n" +
 			"with each transaction, so the same command resumes after a crash, and reads the rotated files that it has\n" +
-			"missed. If FILE is a link to a file with a date in its path, those include the files of the dates between.\n" +
+			"missed. If FILE is a link, those include the dated or numbered files that it has passed.\n" +
 			"Without --follow, a file that is added twice is stored twice.",
 		Example: "  graven events add app events.jsonl\n  journalctl -f --all -o json | graven events add system -\n" +
 			"  graven events add web /var/log/nginx/access.json --follow --server https://ledger.example.com",

@@ -14,8 +14,9 @@ import (
 var (
 	// dateInPath matches a month, a day or a time, also across folders as in 2027/03/01, or else seconds since 1970.
 	dateInPath = regexp.MustCompile(`(?:^|\D)((?:19|20)\d\d[-./]?[01]\d(?:[-./]?[0-3]\d(?:[-./]?[0-2]\d(?:[-.:]?[0-5]\d(?:[-.:]?[0-5]\d(?:\.\d{3})?)?)?)?)?|1\d{9})\b`)
-	// partNumber is what a logger appends to a day's name once that file is full.
+	// partNumber is what a logger appends to a day's name once that file is full. partOfDay has it before the extension.
 	partNumber = regexp.MustCompile(`\.\d{1,3}$`)
+	partOfDay  = regexp.MustCompile(`((?:19|20)\d\d-?\d\d-?\d\d(?:-\d\d)?)\.\d{1,4}(\.[A-Za-z]\w*)$`)
 	wordByte   = regexp.MustCompile(`[A-Za-z_]`)
 	digitRun   = regexp.MustCompile(`\d+`)
 )
@@ -76,7 +77,7 @@ func seriesOf(link, target string) *series {
 	if err != nil {
 		return nil
 	}
-	path = filepath.ToSlash(path)
+	path = partOfDay.ReplaceAllString(filepath.ToSlash(path), "$1$2")
 	dated, at := datesIn(path), 0
 	if !dated[len(path)-1] {
 		path = partNumber.ReplaceAllString(path, "")
@@ -110,6 +111,9 @@ func (s *series) addPart(name string, dated []bool, isFile bool) {
 	end := regexp.QuoteMeta(name[done:])
 	if isFile {
 		end += `(?:\.\d{1,3})?`
+	}
+	if isFile && done > 0 && dated[done-1] && strings.HasPrefix(name[done:], ".") {
+		end = `(?:\.\d{1,4})?` + end
 	}
 	s.parts = append(s.parts, namePart{regexp.MustCompile(exact + end + "$"), regexp.MustCompile(similar + end + "$")})
 }

@@ -102,7 +102,7 @@ func (f *follower) begin(ctx context.Context) error {
 // round reads what is new in the rotated files, and then the log itself until something is rotated again.
 func (f *follower) round(ctx context.Context) (err error) {
 	c := f.cursor
-	f.target = cmp.Or(linkTarget(f.path), f.target)
+	f.target, f.previous = cmp.Or(linkTarget(f.path), f.target), c.Target
 	if f.listed, err = f.rotated(); err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ type logNames struct {
 	path       string
 	rotatedDir string // a further folder, or empty
 	target     string // if path is a link, where it led at the start of the round
+	previous   string // and where at the end of the last round
 }
 
 // rotated is a file with a name that a rotation gives.
@@ -47,6 +48,7 @@ func (n logNames) rotated() (files []rotated, err error) {
 	if files, err = n.withSeries(files); err != nil {
 		return nil, err
 	}
+	files = n.withPassed(files)
 	slices.SortStableFunc(files, func(a, b rotated) int {
 		if c := a.info.ModTime().Compare(b.info.ModTime()); c != 0 {
 			return c

@@ -117,8 +117,8 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 		if err := bind(ctx, a, v, asked); err != nil {
 			return nil, err
 		}
-		if c := overview.Classes[i]; c.Expires() && !c.Encrypt {
-			a.Talk("warning: class %s is not encrypted, so the space of expired events is freed only after the class is closed", c.Name)
+		if c := overview.Classes[i]; c.Expires() && !c.Encrypt && !c.FreeExpired {
+			a.Talk("warning: class %s is not encrypted, so the space of expired events is freed only after the class is closed, or if it has --free-expired", c.Name)
 		}
 	}
 	settings := *s

@@ -31,7 +31,7 @@ type Event struct {
 	At   time.Time // zero means the moment of the call
 }
 
-// maxStamp bounds what [Event.line] adds: a name of 100 bytes, which JSON may escape, and a time.
+// maxStamp bounds what [Event.line] adds: a name of 100 bytes, which JSON may escape, and a time, or two short names with times.
 const maxStamp = 256
 
 // Encode returns the event for a line or a value. It shares no memory with it. The error matches [events.ErrInvalid].
@@ -106,14 +106,25 @@ func (e *Event) line(rules *events.Batch, scratch *events.Event) []byte {
 		timed = timed && scratch.Time.Equal(at)
 		field = cmp.Or(rules.TimeField, "@timestamp") // it precedes all other fields
 	}
-	if timed || scratch.JSON(field) != nil {
-		return e.Text
+	line := e.Text
+	if !timed && scratch.JSON(field) == nil {
+		line = stamped(line, field, at)
+		rules.Read(scratch, line, events.Lead{})
 	}
+	disputed := e.Kind == LogRecord && scratch.Assumed == events.TwoFields && scratch.Time.Sub(at).Abs() < time.Microsecond
+	if disputed && scratch.JSON("@t") == nil { // no field after that one counts as a time
+		line = stamped(line, "@t", at)
+	}
+	return line
+}
+
+// stamped returns an object with a first member that has a time.
+func stamped(object []byte, field string, at time.Time) []byte {
 	stamp := fmt.Appendf(record.AppendString([]byte("{"), field), `:"%s"`, at.UTC().Format(stampLayout))
-	if e.Text[1] != '}' {
+	if object[1] != '}' {
 		stamp = append(stamp, ',')
 	}
-	return slices.Concat(stamp, e.Text[1:])
+	return slices.Concat(stamp, object[1:])
 }
 
 // Lines returns events as a stream stores them if they arrive at a time.

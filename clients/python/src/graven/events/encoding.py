@@ -40,10 +40,18 @@ class Event(NamedTuple):
         dated, at = batch.read(line, None)[0], batch.arrived if self.at is None else self.at
         timed = not dated.untimed and (self.kind == "value" or dated.nanos == at)
         field = batch.rules.time or (b"time" if self.kind == "value" else b"@timestamp")  # that one precedes all others
-        if timed or has(line.members, field):
-            return line
-        stamp = to_json({field.decode(): spell_time(at)})
-        return Line(stamp if self.text == b"{}" else stamp[:-1] + b"," + self.text[1:])
+        if not timed and not has(line.members, field):
+            line = _stamped(line, field, at)
+            dated = batch.read(line, None)[0]
+        disputed = self.kind == "record" and dated.unsure and dated.nanos == at and not batch.rules.time
+        if disputed and not has(line.members, b"@t"):  # no field after that one counts as a time
+            line = _stamped(line, b"@t", at)
+        return line
+
+
+def _stamped(line: Line, field: bytes, nanos: int) -> Line:
+    stamp = to_json({field.decode(): spell_time(nanos)})
+    return Line(stamp if line.text == b"{}" else stamp[:-1] + b"," + line.text[1:])
 
 
 def spell_time(nanos: int) -> str:

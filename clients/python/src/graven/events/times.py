@@ -245,27 +245,34 @@ class Reading:
                 break
         return chosen
 
-    def _in_body(self, value: bytes) -> bool:
+    def _in_plain_field(self, members: dict[bytes, bytes] | None) -> Moment | None:
+        """Return the time of an object, unless its field, like created_at, may be that of something else."""
+        other = self._another()
+        return other.moment if other._ranked(members) in _RANKED_FIELDS[:9] else None
+
+    def _in_body(self, value: bytes) -> Moment | None:
         text = content(value)
         members = parse_object(text)
         if members is not None:
-            return bool(self._ranked(members))
-        return value.startswith(b'"') and self._unnamed_text(text[:TEXT_BYTES])
+            return self._in_plain_field(members)
+        other = self._another()
+        if not (value.startswith(b'"') and other._unnamed_text(text[:TEXT_BYTES]) and other.moment):
+            return None
+        mentioned = not re.match(rb"[<\[]?\d", text)  # the text may only speak of that time
+        if mentioned and self.moment and other.moment.contradicted_by(self.moment):
+            other._doubt("borrowed")
+        return other.moment
 
     def _in_record(self, members: dict[bytes, bytes]) -> bool:
         """Replace the observed time of a record of OpenTelemetry by a plausible one from its body or attributes."""
-        body, attributes = self._another(), self._another()
-        in_body = any(map(body._in_body, values(members, b"body")))
-        field = next(filter(None, map(attributes._ranked, map(parse_object, values(members, b"attributes")))), b"")
-        other = attributes.moment if field else None
-        if in_body and body.moment:
-            chosen = body.moment
-        elif other:
-            chosen, other = other, None if field in _RANKED_FIELDS[:9] else self.moment
-        else:
+        body = next(filter(None, map(self._in_body, values(members, b"body"))), None)
+        objects = map(parse_object, values(members, b"attributes"))
+        other = next(filter(None, map(self._in_plain_field, objects)), None)
+        chosen = body or other
+        if not chosen:
             return False
         self.moment = chosen._replace(assumed="borrowed") if chosen.assumed == "two_fields" else chosen
-        if other and chosen.contradicted_by(other):
+        if body and other and body.contradicted_by(other):
             self._doubt("borrowed")
         return True
 
