@@ -105,7 +105,7 @@ type Client struct {
 	api    ledgerpbconnect.LedgerServiceClient
 	memory memory
 	shared *sharing
-	events eventMemory
+	events *eventMemory // a pointer keeps Client comparable
 
 	trustErasures bool
 	verified      atomic.Bool // [Client.Update] has succeeded
@@ -122,7 +122,7 @@ func New(o Options) (*Client, error) {
 	if o.Vault == "" {
 		return nil, errors.New("client: a vault name is required")
 	}
-	c := &Client{vault: o.Vault, trustErasures: o.TrustErasures}
+	c := &Client{vault: o.Vault, trustErasures: o.TrustErasures, events: &eventMemory{}}
 	l.memory = &c.memory
 	c.line = l
 	c.shared = newSharing(l, c.memory.advance)

@@ -92,7 +92,7 @@ func (m *eventMemory) firstTime(id string, now time.Time) time.Time {
 type eventVault struct{ c *Client }
 
 func (v eventVault) Open(ctx context.Context, name string, fresh bool) (*events.Stream, error) {
-	m := &v.c.events
+	m := v.c.events
 	m.mu.Lock()
 	known := m.streams[name]
 	m.mu.Unlock()

@@ -19,6 +19,7 @@ type eventScan struct {
 	search    events.Search
 	tally     events.Tally
 	elsewhere *events.Elsewhere
+	absent    bool // the stream has no events in any hour, so its name may be mistyped
 }
 
 // eventScans are those of a statement, by stream.
@@ -56,7 +57,9 @@ func beginEventScan(s *Session, q *events.Query) *eventScan {
 func (scans eventScans) tell(s *Session) {
 	for _, stream := range slices.Sorted(maps.Keys(scans)) {
 		scan := scans[stream]
-		if doubts := scan.search.Doubts(&scan.tally, scan.elsewhere); len(doubts) > 0 {
+		if scan.absent {
+			s.tell("NOTICE", sqlstate.New(sqlstate.Success, "the stream %q does not exist, or has no events", stream))
+		} else if doubts := scan.search.Doubts(&scan.tally, scan.elsewhere); len(doubts) > 0 {
 			s.tell("NOTICE", sqlstate.New(sqlstate.Success, "%s: %s", scan.search.String(), strings.Join(doubts, " ")))
 		}
 	}

@@ -102,8 +102,10 @@ func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*graven.Ent
 			return
 		}
 		r.scans[stream] = beginEventScan(r.session, &q)
+		empty := true
 		for e, err := range r.view.List(graven.Query{From: from, To: to, Deleted: true, Reverse: reverse}) {
 			isStream := true
+			empty = false
 			if err == nil {
 				isStream, err = r.check(&e)
 			}
@@ -111,7 +113,18 @@ func (r *eventReader) batches(stream string, reverse bool) iter.Seq2[*graven.Ent
 				return
 			}
 		}
+		if scan := r.scans[stream]; scan != nil && empty {
+			scan.absent = r.isAbsent(stream)
+		}
 	}
+}
+
+// isAbsent reports whether a stream is known to have no batch in any hour.
+func (r *eventReader) isAbsent(stream string) bool {
+	for range r.view.List(graven.Query{Prefix: []byte(events.KeyPrefix(stream)), Deleted: true, Limit: 1}) {
+		return false
+	}
+	return true
 }
 
 // check returns an error unless an entry is a batch, or its prefix is not that of a stream. Other data may use the prefix.

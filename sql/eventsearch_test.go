@@ -137,3 +137,18 @@ func TestRuledOutEventsKeepTheirNotice(t *testing.T) {
 		}
 	}
 }
+
+func TestAMistypedStreamGetsANotice(t *testing.T) {
+	t.Parallel()
+	k := newKit(t)
+	k.fileEvents("app", `{"time":"2027-03-01T01:00:00Z"}`)
+	for condition, expected := range map[string]string{
+		`stream = 'apq'`: `the stream "apq" does not exist, or has no events`, `stream = 'app' AND time < '2027-01-01'`: "",
+	} {
+		var said string
+		k.Notify = func(_ string, e *sqlstate.Error) { said += e.Message }
+		if k.wants("0", "SELECT count(*) FROM graven.events WHERE "+condition); said != expected {
+			t.Errorf("%s says %q, expected %q", condition, said, expected)
+		}
+	}
+}

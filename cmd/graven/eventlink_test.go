@@ -88,6 +88,8 @@ func TestFollowerCatchesUpWithNumberedFilesBehindALink(t *testing.T) {
 	for _, names := range []string{
 		"shop.2025-03-01.9.log shop.2025-03-01.10.log shop.2025-03-02.1.log shop.2025-03-02.2.log shop.2025-03-02.3.log",
 		"shop-2025-03-01.log shop-2025-03-01.1.log shop-2025-03-02.log shop-2025-03-02.1.log shop-2025-03-03.log",
+		"shop-2025-03-01.log shop-2025-03-01-1.log shop-2025-03-02.log shop-2025-03-02_001.log shop-2025-03-03.log",
+		"shop-01-03-2025.log shop-02-03-2025.log shop-03-03-2025.log shop-04-03-2025.log shop-05-03-2025.log",
 		"shop.8.log shop.9.log shop.10.log shop.11.log shop.12.log",
 		"shop-008.log shop-009.log shop-010.log shop-011.log shop-012.log",
 	} {
@@ -108,7 +110,34 @@ func TestFollowerCatchesUpWithNumberedFilesBehindALink(t *testing.T) {
 			f.start()
 			f.day(files[4]) // while it runs
 			f.await(f.Process, f.all)
-			if said := f.Logged(); regexp.MustCompile("MISSING|edited|twice").MatchString(said) {
+			said := regexp.MustCompile(`.*skipped \S*shop\.3\.log,.*`).ReplaceAllString(f.Logged(), "")
+			if regexp.MustCompile("MISSING|edited|twice").MatchString(said) {
+				t.Error(said)
+			}
+		})
+	}
+}
+
+func TestFollowerNamesTheFilesOfUnknownSeries(t *testing.T) {
+	tally.FromCI(t)
+	t.Parallel()
+	for _, names := range []string{
+		"shop-30-12-2026.log shop-31-12-2026.log shop-01-01-2027.log",
+		"shop-Dec-30.log shop-Dec-31.log shop-Jan-01.log",
+		"shop.log.20261230-111010.922 shop.log.20261231-090000.4000 shop.log.20270102-010101.55",
+	} {
+		t.Run(names, func(t *testing.T) {
+			t.Parallel()
+			f, files := newLinkedLog(t), strings.Fields(names)
+			f.day(files[0])
+			f.start()
+			f.Kill()
+			f.log(logRows("unread", 10, 1))
+			f.must(os.Chtimes(f.write(files[1], logRows("missed", 10, 1)), time.Time{}, time.Now().Add(time.Second))) // after the first run, whatever the clock's tick
+			f.day(files[2])
+			f.start()
+			awaitText(t, f.Process, f.Logged, files[1]+", whose name differs")
+			if said := f.Logged(); strings.Count(said, "warning: skipped") != 1 || regexp.MustCompile("edited|twice").MatchString(said) {
 				t.Error(said)
 			}
 		})

@@ -55,7 +55,7 @@ export function offsetAt(text, at) {
   if (name && valid) return { ...found, read: true, doubt: gap !== "" && !plus && minutes === "" && next === " " };
   if (name) return { ...found, doubt: plus || shaped };
   const usual = separator === ":" || (separator === "" && digits.length % 2 === 0);
-  if (valid && (usual || /^["'\]]?$/.test(next))) return { ...found, read: true };
+  if (valid && (usual || /^["'\]]?$/.test(next))) return { ...found, read: true, doubt: text[at - 1] === " " && minutes === "" && /^ [a-z]/.test(text.slice(end, end + 2)) };
   if (separator === ".") return { ...found, doubt: shaped && digits.length === 2 };
   return { ...found, doubt: shaped && (plus || separator === ":" || digits.length === 1) };
 }

@@ -23,8 +23,8 @@ var (
 
 // AppendOptions are the optional parts of a call that appends events.
 type AppendOptions struct {
-	// ID is the idempotency id; empty means a random one. Give each call to a stream another one. A call that is repeated
-	// with it stores nothing, for as long as the first is among the vault's newest 1,048,576 transactions.
+	// ID is the idempotency id; empty means a random one. Give each call another one, also across streams. A call that
+	// the same actor repeats with it stores nothing, for as long as the first is among the vault's newest 1,048,576 transactions.
 	ID string
 	// Time is the moment of the call, which values without a time get; zero means now. With the same ID, Time and events, a
 	// repeated call is the same request. It then needs no right to read, and stores nothing however late it comes.
@@ -58,7 +58,7 @@ func (e *UsedIDError) Error() string {
 		return fmt.Sprintf("nothing was stored: the stream already has a batch with the id %q and this time, whose events were not compared with these", e.ID)
 	}
 	return fmt.Sprintf("nothing was stored: the id %q was used in record %d, whose events could not be read and compared with these; "+
-		"to repeat a call without the right to read, pass the same time as well as the same id", e.ID, e.Seq)
+		"a new call needs a new id, also in another stream, and a repeated one needs the same time unless the caller may read", e.ID, e.Seq)
 }
 
 // SearchOptions say in which order a search delivers its matches, and how many.

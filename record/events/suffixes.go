@@ -178,7 +178,8 @@ func (m *matcher) probeOffset() (o offsetText) {
 	case o.named:
 		o.doubt = plus || shaped
 	case valid && (separator == ':' || separator == 0 && len(digits)%2 == 0 || p.at == len(p.text) || isOneOf(next, `"']`)):
-		o.read = true
+		beforeWord := next == ' ' && p.peek(1)-'a' < 26
+		o.read, o.doubt = true, m.peek(-1) == ' ' && minutes == nil && beforeWord // it may be a number, as in "-10 points"
 	case separator == '.':
 		o.doubt = shaped && len(digits) == 2
 	default:

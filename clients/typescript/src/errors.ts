@@ -130,7 +130,7 @@ export class UsedIdError extends ConflictError {
 
   constructor(id: string, usedBy: number | null, different: boolean, options?: { cause?: unknown }) {
     const used = `the id ${show(id)} was used in record ${usedBy}`;
-    const unread = `${used}, whose events could not be read and compared with these; to repeat a call without the right to read, pass the same time as well as the same id`;
+    const unread = `${used}, whose events could not be read and compared with these; a new call needs a new id, also in another stream, and a repeated one needs the same time unless the caller may read`;
     const forgotten = `the stream already has a batch with the id ${show(id)} and this time, whose events were not compared with these`;
     super("failed_precondition", `nothing was stored: ${different ? `${used} for other events; give each call its own id` : usedBy === null ? forgotten : unread}`, options);
     this.usedBy = usedBy;

@@ -29,11 +29,18 @@ export function checkStream(name: string): string {
   return name;
 }
 
+/** Keeps the content of the members that JSON.stringify would write as {}. */
+function withContent(_name: string, value: unknown): unknown {
+  if (value instanceof Error) return { ...value, name: value.name, message: value.message, stack: value.stack };
+  if (value instanceof Map) return Object.fromEntries(value);
+  return value instanceof Set ? [...value] : value;
+}
+
 /** Returns what is stored of an event, before any check. */
 export function encodeEvent(event: AuditEvent): Pending {
   if (typeof event === "string" || ArrayBuffer.isView(event) || event instanceof ArrayBuffer) return { line: rawOf(checkBytes(event, "a line")), isObject: false };
   // JSON.stringify would store these as {}, and so lose their content.
-  const json = event instanceof Map || event instanceof Set || event instanceof Error || event instanceof Promise ? "" : JSON.stringify(event);
+  const json = event instanceof Map || event instanceof Set || event instanceof Error || event instanceof Promise ? "" : JSON.stringify(event, withContent);
   if (json?.[0] !== "{") throw new TypeError("an event must be a string, bytes, or a plain object that becomes a JSON object");
   return { line: rawOf(utf8(json)), isObject: true };
 }

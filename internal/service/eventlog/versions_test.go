@@ -77,7 +77,7 @@ func TestTheAdviceAboutDoubtsWorks(t *testing.T) {
 	}{
 		{twoTimes, "--time-field time", "03-02T09", events.Stream{Settings: events.Settings{TimeField: "time"}}},
 		{
-			`{"time":"2026-03-02 14:44:05 UTC+5.5"}`, "--time-layout '%F %T UTC+5.5' --zone +05:30", "03-02T09",
+			`{"time":"2026-03-02 14:44:05 UTC+5.5"}`, "--time-layout '%F %T TEXT' --zone ZONE", "03-02T09",
 			events.Stream{Rules: events.Rules{Layout: "%F %T UTC+5.5", Zone: "+05:30"}},
 		},
 		{`{"time":"2026-03-02 9:14:05?PM Z"}`, "--time-layout '%F %T?%p'", "03-02T21", events.Stream{Rules: events.Rules{Layout: "%F %T?%p"}}},

@@ -16,7 +16,7 @@ var (
 	dateInPath = regexp.MustCompile(`(?:^|\D)((?:19|20)\d\d[-./]?[01]\d(?:[-./]?[0-3]\d(?:[-./]?[0-2]\d(?:[-.:]?[0-5]\d(?:[-.:]?[0-5]\d(?:\.\d{3})?)?)?)?)?|1\d{9})\b`)
 	// partNumber is what a logger appends to a day's name once that file is full. partOfDay has it before the extension.
 	partNumber = regexp.MustCompile(`\.\d{1,3}$`)
-	partOfDay  = regexp.MustCompile(`((?:19|20)\d\d-?\d\d-?\d\d(?:-\d\d)?)\.\d{1,4}(\.[A-Za-z]\w*)$`)
+	partOfDay  = regexp.MustCompile(`((?:19|20)\d\d-?\d\d-?\d\d(?:-\d\d)?)(?:\.\d{1,4}|[-_]\d|[-_]\d{3})(\.[A-Za-z]\w*)$`)
 	wordByte   = regexp.MustCompile(`[A-Za-z_]`)
 	digitRun   = regexp.MustCompile(`\d+`)
 )
@@ -113,7 +113,7 @@ func (s *series) addPart(name string, dated []bool, isFile bool) {
 		end += `(?:\.\d{1,3})?`
 	}
 	if isFile && done > 0 && dated[done-1] && strings.HasPrefix(name[done:], ".") {
-		end = `(?:\.\d{1,4})?` + end
+		end = `(?:\.\d{1,4}|[-_]\d|[-_]\d{3})?` + end
 	}
 	s.parts = append(s.parts, namePart{regexp.MustCompile(exact + end + "$"), regexp.MustCompile(similar + end + "$")})
 }
@@ -195,6 +195,9 @@ func (f *follower) lastDate() string {
 // warnOfUnseenDates says what the logger may have written behind the link while no command was following it.
 func (f *follower) warnOfUnseenDates() error {
 	last := f.lastDate()
+	if before := f.cursor.Target; last == "" && before != "" && f.target != "" && filepath.Dir(before) != filepath.Dir(f.target) {
+		f.app.Talk("warning: %s has moved from %s to %s; if it led to other files in between, their lines are MISSING from the stream", f.path, before, f.target)
+	}
 	if last == "" || f.target == f.cursor.Target {
 		return nil
 	}
@@ -204,7 +207,7 @@ func (f *follower) warnOfUnseenDates() error {
 	for _, file := range files {
 		present[file.date] = present[file.date] || file.exact
 		if !file.exact && file.date >= last && file.info.ModTime().After(f.cursor.Since) {
-			f.app.Talk("warning: skipped %s, whose name differs from that of %s in a number; unless it is another program's log, its lines are MISSING from the stream", file.name, f.target)
+			f.warnOfSkipped(file.name)
 		}
 	}
 	for date := nextDate(last); date != "" && date < s.date; date = nextDate(date) {

@@ -32,6 +32,7 @@ type follower struct {
 	skipped  map[int64]bool // the times of the undecodable files that a warning has named
 	lastLive os.FileInfo    // the file that last had the log's name, or nil
 	deleted  *knownFile     // it was deleted while the last round read it
+	named    []string       // the last files that a warning has called skipped
 }
 
 func followFile(ctx context.Context, s *sink, names logNames, cursorName string) error {
@@ -130,6 +131,7 @@ func (f *follower) round(ctx context.Context) (err error) {
 		}
 	}
 	f.reportLost(files)
+	f.warnOfLookalikes()
 	if c.Target != f.target {
 		c.Target, f.unsaved = f.target, true
 	}

@@ -38,13 +38,9 @@ func passedNames(before, now string) []string {
 	return names
 }
 
-// withPassed adds the files that the link has passed since the last round, unless their dates name them.
+// withPassed adds the files that the link has passed since the last round.
 func (n logNames) withPassed(files []rotated) []rotated {
-	now := linkTarget(n.path)
-	if seriesOf(n.path, now) != nil && seriesOf(n.path, n.previous) != nil {
-		return files
-	}
-	for _, name := range passedNames(n.previous, now) {
+	for _, name := range passedNames(n.previous, linkTarget(n.path)) {
 		info, err := os.Stat(name)
 		if err == nil && info.Mode().IsRegular() && !slices.ContainsFunc(files, func(r rotated) bool { return os.SameFile(r.info, info) }) {
 			files = append(files, rotated{name: name, info: info})

@@ -248,6 +248,11 @@ func (r *searcher) say(verdict []string, t *events.Tally) {
 	} else if t.Matches == 0 && slices.ContainsFunc(slices.Concat(r.search.Where, slices.Concat(r.search.Any...)), func(c string) bool { return strings.Count(c, "=") > 1 || strings.Contains(c, "*") }) {
 		r.app.Talk("note: %s", syntax)
 	}
+	for _, group := range r.search.AnyText {
+		if i := slices.IndexFunc(group[1:], func(text string) bool { return strings.Contains(text, "=") }); i >= 0 && !strings.Contains(group[0], "=") {
+			r.app.Talk("note: --or after --text is a text too, so %q was searched as it is written, and not as a field", group[1+i])
+		}
+	}
 	r.out.sayUnseen()
 	if r.out.repeats > 0 {
 		r.app.Talk("note: --unique left out %s", cli.CountOf(r.out.repeats, "repeat"))

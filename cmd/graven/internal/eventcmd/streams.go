@@ -129,7 +129,8 @@ func set(ctx context.Context, a *cli.App, v target.Ledger, asked *events.Stream,
 	replaceIf(given("year"), &settings.Year, asked.Year)
 	replaceIf(given("list-field"), &settings.List, asked.List)
 	replaceIf(given("compress"), &settings.Compress, asked.Compress)
-	if !settings.Automatic() && settings.Rules != s.Rules && hasEvents(v, s.Name) {
+	changesTimes := !settings.Automatic() && settings.Rules != s.Rules || settings.TimeField != s.TimeField
+	if changesTimes && hasEvents(v, s.Name) {
 		a.Talk("note: the stream's stored events keep their times; to read a file again, add it to a new stream")
 	}
 	if given("subject-field") {

@@ -109,10 +109,10 @@ func (c *Counts) ByReason(s *events.Stream) (list []Warning) {
 	add("zoneless", c.Zoneless, "have a time without a zone, which was read as UTC; if it is local time, name the zone for later events with "+set("--zone ZONE"))
 	add("yearless", c.Yearless, "have a time without a year, which was read as one of the last twelve months; before you add an older log, run "+set("--year YYYY-MM")+" with its first month")
 	add("year_set", c.YearSet, "are dated by the stream's --year "+s.Year+", which is wrong for lines after that period; before live events, run "+set("--year ''"))
-	add("month_first", c.MonthFirst, "have a date that was read with the month first; confirm or correct that with "+set("--time-layout '%m/%d/%Y %T'")+", or %d/%m")
+	add("month_first", c.MonthFirst, "have a date that was read with the month first; confirm that with "+set("--time-layout '%m/%d/%Y %T'")+", or correct it with the layout '%d/%m/%Y %T'")
 	add("two_times", c.TwoTimes, "seem to continue an earlier line, but have a time too, so their date is a guess; if that time is their own, describe it with "+set("--time-layout LAYOUT"))
 	add("unread_zone", c.UnreadZone, "have something like an offset from UTC after their time that could not be read with certainty, so their hour is a guess; "+
-		"write it out in a layout and name the true zone, as in "+set("--time-layout '%F %T UTC+5.5' --zone +05:30"))
+		"put its text into the layout and name the true zone, with "+set("--time-layout '%F %T TEXT' --zone ZONE"))
 	add("unread_half", c.UnreadHalf, "have something like AM or PM after their time that could not be read, so they may be 12 hours off; "+
 		"write out what follows the time in a layout, with %p for AM or PM, as in "+set("--time-layout '%F %T?%p'")+", or log with a 24-hour clock")
 	add("two_fields", c.TwoFields, fmt.Sprintf("have two times that are more than 5 minutes apart, as in the fields %q and %q, so their date is a guess; confirm the first with %s, or name the other",
@@ -150,7 +150,7 @@ func (c *Counts) whyUntimed(s *events.Stream) string {
 	layout := "describe its form with " + set + ` --time-layout LAYOUT"`
 	switch fields := c.candidates.names(); {
 	case len(fields) > 0:
-		text := fmt.Sprintf(`where the stream looks for one, but each has one in the field %q; for later events, run %s --time-field %s"`, fields[0], set, shellWord(fields[0]))
+		text := fmt.Sprintf(`where the stream looks for one, but each has one in the field %q; if that says when the event happened, run for later events %s --time-field %s"`, fields[0], set, shellWord(fields[0]))
 		if len(fields) > 1 {
 			text += "; other fields with a time in each: " + strings.Join(fields[1:], ", ")
 		}

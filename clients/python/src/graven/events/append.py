@@ -161,7 +161,8 @@ class Appender:
                 done = self._commit(call, batches, "")  # some hours may be bound to another class
         except ServerError as error:
             if "write-once" in error.refusals:
-                raise _used_id(call, 0, False, "is in a key of the stream, with this time") from error
+                why = "and this time are already those of a batch, whose events were not compared with these"
+                raise _used_id(call, 0, False, why) from error
             if not (isinstance(error, ConflictError) and error.id):
                 raise
             done = self._compare(call, error.seq)
@@ -186,7 +187,8 @@ class Appender:
         except GravenError as error:
             if error.shows_tampering:
                 raise
-            advice = "to repeat a call without the right to read, pass the same time as well as the same id"
+            advice = "a new call needs a new id, also in another stream, and a repeated one needs the same time"
+            advice += " unless the caller may read"
             why = f"was used in record {seq}, whose events could not be read and compared with these; {advice}"
             raise _used_id(call, seq, False, why) from error
         if not same:

@@ -98,7 +98,8 @@ def _probe_offset(text: bytes, at: int) -> _Offset:
     elif named:
         doubt = plus or shaped
     elif valid and (colon or not separator and len(digits) % 2 == 0 or following in (b"", b'"', b"'", b"]")):
-        read, doubt = True, False
+        before_word = following == b" " and text[found.end() + 1 : found.end() + 2].islower()
+        read, doubt = True, text[at - 1 : at] == b" " and not minutes and before_word  # as in "-10 points"
     elif separator == b".":
         doubt = shaped and len(digits) == 2
     else:
