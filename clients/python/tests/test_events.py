@@ -113,7 +113,7 @@ class AppendTest(EventTest):
             ledger.append_events(self.stream, events)
         proxy.after = lambda request, body: body
         self.assertTrue(ledger.append_events(self.stream, events, id=lost.exception.id).replayed)
-        with self.assertRaisesRegex(UsedIdError, "pass the same time"):
+        with self.assertRaisesRegex(UsedIdError, "needs the same time"):
             self.store.client(token=token).append_events(self.stream, events, id=lost.exception.id)
 
         calls = [self.store.client(token=token).append_events(self.stream, events, id="1", time=NOON) for _ in range(2)]

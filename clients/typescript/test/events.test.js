@@ -183,3 +183,9 @@ test("a server that hides, swaps or withholds a batch is caught", served, async 
   await ledger.delete((await batchesOf("deleted"))[0].key);
   await assert.rejects(found("deleted"), { name: "VerificationError", message: /was deleted/ });
 });
+
+test("errors, maps and sets within an event keep their content", served, async () => {
+  await ledger.appendEvents("members", [{ error: new TypeError("denied"), roles: new Map([["ann", new Set(["read"])]]) }]);
+  const { error, roles } = JSON.parse((await stored("members"))[0]);
+  assert.deepEqual([error.name, error.message, roles], ["TypeError", "denied", { ann: ["read"] }]);
+});

@@ -111,7 +111,7 @@ func (e *Event) line(rules *events.Batch, scratch *events.Event) []byte {
 		line = stamped(line, field, at)
 		rules.Read(scratch, line, events.Lead{})
 	}
-	disputed := e.Kind == LogRecord && scratch.Assumed == events.TwoFields && scratch.Time.Sub(at).Abs() < time.Microsecond
+	disputed := e.Kind == LogRecord && rules.TimeField == "" && scratch.Unsure && scratch.Time.Sub(at).Abs() < time.Microsecond
 	if disputed && scratch.JSON("@t") == nil { // no field after that one counts as a time
 		line = stamped(line, "@t", at)
 	}
@@ -132,6 +132,8 @@ func Lines(s *events.Stream, list []Event, arrived time.Time) [][]byte {
 	rules := events.Batch{Arrived: arrived.UTC(), Settings: s.Settings, Rules: s.Rules}
 	if s.Version == events.Version && s.Takes >= events.BatchVersion {
 		rules.Version = events.BatchVersion
+	} else {
+		rules.Doubted = 1 // so that events get the doubts that their filer will count
 	}
 	lines := make([][]byte, len(list))
 	var scratch events.Event

@@ -43,7 +43,7 @@ class Event(NamedTuple):
         if not timed and not has(line.members, field):
             line = _stamped(line, field, at)
             dated = batch.read(line, None)[0]
-        disputed = self.kind == "record" and dated.unsure and dated.nanos == at and not batch.rules.time
+        disputed = self.kind == "record" and not batch.rules.time and dated.unsure and abs(dated.nanos - at) < 1000
         if disputed and not has(line.members, b"@t"):  # no field after that one counts as a time
             line = _stamped(line, b"@t", at)
         return line
