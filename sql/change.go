@@ -177,10 +177,15 @@ func (b *planner) list(items []syntax.Item, s *bind.Scope) (text string, columns
 	if err != nil {
 		return "", nil, err
 	}
+	values := make([]syntax.Expr, len(all))
+	for i, it := range all {
+		values[i] = it.Expr
+	}
+	values = b.ReadFirst(values, s)
 	for i, it := range all {
 		n := it.Node
 		if n == nil {
-			if n, err = b.Expr(it.Expr, s); err != nil {
+			if n, err = b.Expr(values[i], s); err != nil {
 				return "", nil, err
 			}
 		}

@@ -405,6 +405,9 @@ func (s *Session) execute(ctx context.Context, st *syntax.Execute, text string, 
 	args := make([]any, len(st.Args))
 	for i, x := range st.Args {
 		n, err := b.Expr(x, &bind.Scope{NoAggs: "EXECUTE parameters", NoWindows: "EXECUTE parameters"})
+		if c, is := x.(*syntax.Const); err == nil && is && c.Kind == syntax.StringConst {
+			err = p.CheckText(i, c.Text)
+		}
 		if err == nil && i < len(p.declared) && p.declared[i].Kind == types.Unresolved {
 			n, err = b.Cast(n, p.declared[i], builtin.Assigned) // it checks the constraints of a domain
 		}
@@ -487,7 +490,7 @@ func (p *Prepared) preparePortal() error {
 		if err != nil {
 			return err
 		}
-		p.params = slices.Clone(q.Params())
+		p.params, p.earlier = slices.Clone(q.Params()), q.earlier
 		return q.Close()
 	case *syntax.Fetch:
 		c, err := s.cursorNamed(st.Name)

@@ -91,7 +91,7 @@ func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	if ok && st.Query.With == nil && st.Query.Order == nil && st.Query.Limit == nil && st.Query.Offset == nil {
 		return b.newValues(c, v, count)
 	}
-	text, columns, err := b.Query(st.Query, nil)
+	text, columns, err := b.Query(st.Query, b.Open(nil))
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func (b *planner) newRows(c *change, st *syntax.Insert) error {
 	}
 	items := ""
 	for i, a := range columns {
-		n := bind.Native(a.Typ, a.Text)
+		n := a.Value()
 		n.At = st.Table.At
 		how := builtin.Assigned
 		if a.Loose {
@@ -131,7 +131,7 @@ func (b *planner) newValues(c *change, v *syntax.Values, count func(int) error) 
 	}
 	for _, row := range v.Rows {
 		var out []*bind.Node
-		for i, x := range row {
+		for i, x := range b.ReadFirst(row, &bind.Scope{}) {
 			column := &c.table.Columns[c.targets[i]]
 			if _, is := x.(*syntax.Default); is {
 				out = append(out, nil)
@@ -144,7 +144,7 @@ func (b *planner) newValues(c *change, v *syntax.Values, count func(int) error) 
 			if n, err = b.assign(n, column, builtin.Assigned); err != nil {
 				return err
 			}
-			if !n.Settled() {
+			if !n.Settled() && !b.Inferring() {
 				return b.computedValues(c, v)
 			}
 			out = append(out, n)

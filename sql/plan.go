@@ -34,6 +34,9 @@ func (p *plan) close(c *engine.Conn) error {
 
 // plan gives a query to the engine.
 func (b *planner) plan(text string, columns []*bind.Attribute) (*plan, error) {
+	if b.Inferring() {
+		return &plan{}, nil
+	}
 	stmt, err := b.session.conn.PrepareContext(b.session.planning.context(), text)
 	if err != nil {
 		return nil, engineError(err, text)

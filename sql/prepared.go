@@ -33,6 +33,7 @@ type Prepared struct {
 	parsed   syntax.Parsed
 	given    []types.Type // of parameters, as the client has said
 	declared []types.Type // of parameters, as PREPARE has named them
+	earlier  *bind.Typing // nil unless PostgreSQL's rules refuse its parameters, see bindTyping
 	created  time.Time
 	runs     int64
 	// feed, if set, inserts a batch of a COPY in place of the statement's one row, and returns the number of rows.
@@ -130,7 +131,7 @@ func (p *Prepared) Close() error {
 	return errors.Join(errs...)
 }
 
-func (p *Prepared) prepare() (err error) {
+func (p *Prepared) prepare() error {
 	s := p.session
 	switch st := p.parsed.Statement.(type) {
 	case *syntax.Show:
@@ -160,6 +161,18 @@ func (p *Prepared) prepare() (err error) {
 	if err := p.Close(); err != nil {
 		return err
 	}
+	params := make([]types.Type, max(len(p.given), p.parsed.Params))
+	for i, t := range p.given {
+		if params[i], err = s.currentType(c, t); err != nil {
+			return err
+		}
+	}
+	return p.bindTyping(c, params)
+}
+
+// bind checks and plans the statement. It fills in the params of kind Unknown; typing is nil if there are none.
+func (p *Prepared) bind(c *tables.Catalog, params []types.Type, typing *bind.Typing) (err error) {
+	s := p.session
 	made := s.conn.Made()
 	defer func() {
 		if err != nil {
@@ -175,15 +188,7 @@ func (p *Prepared) prepare() (err error) {
 	if _, explains := p.parsed.Statement.(*syntax.Explain); s.db.opts.ReadCommitted && !explains {
 		b.locked = &lockedRows{}
 	}
-	b.Params = append(make([]types.Type, 0, p.parsed.Params), p.given...)
-	for i, t := range b.Params {
-		if b.Params[i], err = s.currentType(c, t); err != nil {
-			return err
-		}
-	}
-	for len(b.Params) < p.parsed.Params {
-		b.Params = append(b.Params, types.Type{})
-	}
+	b.Params, b.Typing = params, typing
 	switch st := p.parsed.Statement.(type) {
 	case *syntax.Query:
 		b.lookups = lookupsOf(st)
@@ -287,6 +292,9 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	if args, err = s.registeredArgs(p.params, args); err != nil {
 		return "", err
 	}
+	if err := p.checkArgs(args); err != nil {
+		return "", err
+	}
 	if tag, done, err := s.control(ctx, p.parsed.Statement, give); done {
 		return tag, err
 	}
@@ -380,6 +388,7 @@ func (p *Prepared) known(args []any) *planner {
 	s := p.session
 	b := s.planner(p.catalog, p.parsed.Text)
 	b.Params, b.args = slices.Clone(p.params), append([]any{}, args...)
+	b.Typing = p.earlier
 	if p.forRows {
 		b.locked = &lockedRows{}
 	}

@@ -32,6 +32,9 @@ func (r *rules) close(c *engine.Conn) error {
 
 // tableRules reads the rules of a table.
 func (b *planner) tableRules(t *tables.Table) (*rules, error) {
+	if b.Inferring() {
+		return nil, nil
+	}
 	t = withDomains(b.Catalog, t)
 	r := &rules{table: t, defaults: make([]*bind.Node, len(t.Columns))}
 	late := b.sub()

@@ -18,7 +18,7 @@ type search struct {
 	from      []syntax.From // the table to change, then the others
 	where     syntax.Expr
 	set       []syntax.Assign
-	returning bool
+	returning []syntax.Item
 
 	binder  planner // as it was for the statement
 	sources []rowSource
@@ -51,6 +51,11 @@ func (b *planner) found(c *change, q *search, pinned []*bind.Common) error {
 	if err != nil {
 		return err
 	}
+	if b.Inferring() { // PostgreSQL reads RETURNING before SET
+		if _, _, err := b.list(q.returning, s); err != nil {
+			return err
+		}
+	}
 	if q.set != nil {
 		s.NoAggs, s.NoWindows = "UPDATE", "UPDATE"
 		text, list, targets, err := b.assignments(c.table, q.set, s)
@@ -68,7 +73,7 @@ func (b *planner) found(c *change, q *search, pinned []*bind.Common) error {
 		}
 		items, columns, c.joined = append(items, b.Emit(n)), append(columns, &bind.Attribute{Typ: n.Typ}), i
 	}
-	if q.returning {
+	if q.returning != nil {
 		shown := 0
 		for _, r := range s.Relations {
 			for _, a := range r.Columns {
@@ -127,7 +132,7 @@ func (b *planner) update(st *syntax.Update) (*change, error) {
 		return nil, err
 	}
 	c := &change{verb: "UPDATE", table: t}
-	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.From, where: st.Where, set: st.Set, returning: st.Returning != nil}); err != nil {
+	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.From, where: st.Where, set: st.Set, returning: st.Returning}); err != nil {
 		return nil, err
 	}
 	if c.rules, err = b.tableRules(t); err != nil {
@@ -139,6 +144,11 @@ func (b *planner) update(st *syntax.Update) (*change, error) {
 // assignments writes the new values of a SET.
 func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *bind.Scope) (text string, columns []*bind.Attribute, targets []int, err error) {
 	var texts []string
+	values := make([]syntax.Expr, len(list))
+	for i, a := range list {
+		values[i] = a.Value
+	}
+	values = b.ReadFirst(values, s)
 	for i, a := range list {
 		column := t.Column(a.Column)
 		if column == nil {
@@ -148,7 +158,7 @@ func (b *planner) assignments(t *tables.Table, list []syntax.Assign, s *bind.Sco
 		if slices.ContainsFunc(list[:i], func(o syntax.Assign) bool { return o.Column == a.Column }) {
 			return "", nil, nil, b.Wrong(a.At, sqlstate.Syntax, "multiple assignments to same column %q", a.Column)
 		}
-		value := a.Value
+		value := values[i]
 		_, is := value.(*syntax.Default)
 		switch {
 		case is && column.Computed != "":
@@ -270,7 +280,7 @@ func (b *planner) delete(st *syntax.Delete) (*change, error) {
 		return nil, err
 	}
 	c := &change{verb: "DELETE", table: t, byKey: selectsByKey(t, st)}
-	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.Using, where: st.Where, returning: st.Returning != nil}); err != nil {
+	if err := b.searching(c, st.Table, st.Alias, &search{with: st.With, from: st.Using, where: st.Where, returning: st.Returning}); err != nil {
 		return nil, err
 	}
 	return c, b.returningPlan(c, st.Returning)

@@ -281,7 +281,7 @@ func (p *parser) primary() Expr {
 		if err != nil || n < 1 || n > 65535 {
 			panic(wrongAt(p.text, t.at, sqlstate.UndefinedParameter, "there is no parameter $%s", t.text))
 		}
-		p.params = max(p.params, n)
+		p.noteParam(n, t.at)
 		return &Param{n, t.at}
 	case punctuation:
 		if t.text == "(" {

@@ -24,6 +24,9 @@ func (p *parser) items() (list []Item) {
 			}
 		default:
 			it.Expr = p.expr()
+			if _, bare := it.Expr.(*Param); bare {
+				p.needsInference = true
+			}
 			if p.takes("as") {
 				it.Alias = p.label()
 			} else if t := p.peek(); t.kind == quoted || t.kind == word && !reserved[t.text] && !joining[t.text] {

@@ -15,6 +15,9 @@ type Parsed struct {
 	Statement Statement
 	Text      string
 	Params    int // the greatest N of a $N in it
+	// NeedsInference is set if the type of a parameter may depend on more than the expression around it: the parameter
+	// is used several times, or is a whole output column.
+	NeedsInference bool
 }
 
 // maxDepth bounds how deep expressions and queries may lie in each other.
@@ -70,11 +73,12 @@ func Parse(text string) (list []Parsed, err error) {
 		}
 		from := p.peek().at
 		p.params, first = 0, p.at
+		p.usedParams, p.needsInference = nil, false
 		s := p.statement()
 		if t := p.peek(); t.kind != end && !p.is(";") {
 			p.fail(t)
 		}
-		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params})
+		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params, p.needsInference})
 	}
 }
 
@@ -102,6 +106,9 @@ type parser struct {
 	depth  int
 	height int // how many operators lie in each other in the expression that is read
 	params int
+
+	usedParams     map[int]int // where each parameter is first used
+	needsInference bool
 }
 
 func (p *parser) peek() token { return p.tokens[p.at] }
@@ -359,3 +366,16 @@ func ReservedWords() []string { return slices.Sorted(maps.Keys(reserved)) }
 
 // Reserved reports whether a word is a name only in quotes.
 func Reserved(word string) bool { return reserved[word] }
+
+// noteParam records a use of $n.
+func (p *parser) noteParam(n, at int) {
+	p.params = max(p.params, n)
+	if p.usedParams == nil {
+		p.usedParams = map[int]int{}
+	}
+	if first, used := p.usedParams[n]; !used {
+		p.usedParams[n] = at
+	} else if first != at { // the parser may read a token again
+		p.needsInference = true
+	}
+}

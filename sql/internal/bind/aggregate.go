@@ -111,6 +111,7 @@ func (b *Binder) aggregate(x *syntax.Call, s *Scope) (*Node, error) {
 	if x.Over != nil {
 		inputs.step = &st.windowInputs
 	}
+	in = b.ReadFirst(in, within)
 	if err := inputs.where(x.Filter); err != nil {
 		return nil, err
 	}

@@ -88,6 +88,8 @@ func (b *Binder) quantify(op string, all bool, l, r *Node, at int) (*Node, error
 		t := types.ArrayOf(l.Typ.Plain())
 		if l.Typ.Kind == types.Unknown {
 			t = types.ArrayOf(types.Of(types.Text))
+		} else if b.typesAny(r) {
+			t = types.ArrayOf(operatorType(l.Typ))
 		}
 		var err error
 		if r, err = b.Cast(r, t, builtin.Implicitly); err != nil {

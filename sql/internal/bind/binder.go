@@ -23,6 +23,7 @@ type Binder struct {
 	text     string // of the statement, for the places of errors
 	Catalog  *tables.Catalog
 	Params   []types.Type // of kind Unknown: not known yet
+	Typing   *Typing      // nil: all parameters have declared types
 
 	Relations int              // so many have a name in the engine
 	calls     map[string]int64 // functions that were given to the engine, by what they compute
@@ -104,6 +105,9 @@ type Attribute struct {
 	Sorted   string
 	computed bool // it is an expression in a subquery that the engine may merge into the query around it
 	Database bool // a system table has the name of a database in it
+
+	passed  int   // the number of the parameter that it is; 0: none
+	untyped *Node // the parameter that it is, while that has no type, see [Binder.Open]
 }
 
 // Scope is where names are looked up.
@@ -139,6 +143,7 @@ type Scope struct {
 	recursion *recursion // the query whose recursive term the SELECT is; nil: none
 
 	condition syntax.Expr // the whole WHERE or ON, if filter is true
+	open      bool        // see [Binder.Open]
 }
 
 // visible is a column of a FROM: that of a table, or what USING and NATURAL have made of two.
@@ -223,7 +228,7 @@ func (b *Binder) check(x syntax.Expr, s *Scope) (*Node, error) {
 		for len(b.Params) < x.N {
 			b.Params = append(b.Params, types.Type{})
 		}
-		return &Node{Typ: b.Params[x.N-1], Param: x.N, Key: "$" + itoa(x.N), At: x.At}, nil
+		return b.param(x.N, x.At), nil
 	case *syntax.Column:
 		return b.column(x.Name, s)
 	case *syntax.Unary:
@@ -251,11 +256,7 @@ func (b *Binder) check(x syntax.Expr, s *Scope) (*Node, error) {
 	case *syntax.Array:
 		return b.array(x, s)
 	case *syntax.Cast:
-		n, err := b.Expr(x.X, s)
-		if err != nil {
-			return nil, err
-		}
-		return b.Cast(n, x.Type, builtin.Explicitly)
+		return b.writtenCast(x, s)
 	case *syntax.Case:
 		return b.cases(x, s)
 	case *syntax.Subscript:
@@ -371,6 +372,7 @@ func (b *Binder) is(x *syntax.Is, s *Scope) (*Node, error) {
 		return b.nullRow(n, not)
 	}
 	if x.What == "null" {
+		b.leaveUntyped(n)
 		return Native(boolean, "("+b.Emit(n)+" IS "+not+"NULL)", n), nil
 	}
 	if n, err = b.Boolean(n, "IS "+strings.ToUpper(x.What)); err != nil {
@@ -426,7 +428,7 @@ func (b *Binder) cases(x *syntax.Case, s *Scope) (*Node, error) {
 		return b.branches(x, x.X, s)
 	}
 	n, err := b.Expr(x.X, s)
-	if err == nil && n.IsConst {
+	if err == nil && (n.IsConst || b.typesAny(n)) {
 		n, err = b.typed(n)
 	}
 	if err != nil {

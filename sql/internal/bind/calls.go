@@ -64,6 +64,10 @@ func (b *Binder) call(x *syntax.Call, s *Scope) (*Node, error) {
 			return nil, b.Wrong(x.At, sqlstate.Syntax, "%s requires at least one argument", strings.ToUpper(name))
 		}
 		return b.choose(name, args, x.At)
+	case "text":
+		if len(args) == 1 && args[0].Param > 0 && (b.typesAny(args[0]) || args[0].Typ == types.Of(types.Text)) {
+			return b.typed(args[0])
+		}
 	case "like_escape", "ilike_escape":
 		if len(args) == 3 {
 			args[0] = b.matchedText(args[0])
@@ -87,12 +91,17 @@ func (b *Binder) call(x *syntax.Call, s *Scope) (*Node, error) {
 
 // nullIf is NULLIF. Its type is that of the left operand of the = operator that compares the two.
 func (b *Binder) nullIf(value, other *Node, at int) (*Node, error) {
+	if b.typesAny(value) && other.Typ.Plain() == types.Of(types.Padded) { // the result has its trailing spaces
+		value = b.fix(value, pgfmt.SelfPadded(other.Typ))
+	}
 	same, err := b.leftToRight("=", value, other, at)
 	if err != nil {
 		return nil, err
 	}
+	other = b.current(other)
 	from, to := value.Typ, other.Typ
-	if from.Kind == types.Unknown || from.Kind == types.Varchar || from.Kind == types.Padded && to.Kind == types.Text || from.IsInteger() && to.IsNumber() && !to.IsInteger() || from.Kind == types.Numeric && to.IsNumber() {
+	asInet := from.Kind == types.CIDR && (value.Param > 0 || other.Param > 0)
+	if asInet || from.Kind == types.Unknown || from.Kind == types.Varchar || from.Kind == types.Padded && to.Kind == types.Text || from.IsInteger() && to.IsNumber() && !to.IsInteger() || from.Kind == types.Numeric && to.IsNumber() {
 		if value, _, err = b.Match("=", value, other, at); err != nil {
 			return nil, err
 		}
@@ -197,6 +206,8 @@ func (b *Binder) AggregateText(x *syntax.Call, name string, args []*Node) (strin
 		kind := types.Text
 		if strings.HasPrefix(name, "bool_") || name == "every" {
 			kind = types.Bool
+		} else if b.typesAny(a) && (builtin.Regressions[name] != nil || builtin.Spreads[name] != nil) {
+			kind = types.Float8
 		}
 		if a, err = b.Cast(a, types.Of(kind), builtin.Implicitly); err != nil {
 			return "", bigint, err

@@ -9,6 +9,7 @@ import (
 	"graven/sql/internal/datetime"
 	"graven/sql/internal/pgfmt"
 	"graven/sql/sqlstate"
+	"graven/sql/syntax"
 	"graven/sql/types"
 )
 
@@ -18,6 +19,7 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 	if to.Kind == types.Unresolved {
 		return b.resolver.CastToUserType(n, to, how)
 	}
+	b.noteUse(n, to)
 	if from.Kind != types.Unknown && from.Plain() != to.Plain() && builtin.IsStableCast(from, to) {
 		b.Env.Uses("cast from "+from.Plain().String()+" to "+to.Plain().String(), false, from, to)
 	}
@@ -29,12 +31,8 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 	}
 	keepsLength := how == builtin.Explicitly && to.Kind == types.Padded && from.Plain() == to && (!to.Array || !b.EarlierTypes)
 	switch {
-	case n.Param > 0 && from.Kind == types.Unknown:
-		if b.Params[n.Param-1].Kind == types.Unknown {
-			b.Params[n.Param-1] = operandType(to)
-		}
-		n = &Node{Typ: b.Params[n.Param-1], Param: n.Param, Key: n.Key, At: n.At}
-		return b.Cast(n, to, how)
+	case n.isUntyped():
+		return b.Cast(b.fix(n, to), to, how)
 	case n.isNull():
 		return Constant(to, nil), nil
 	case n.IsConst && from.Kind == types.Unknown:
@@ -75,6 +73,44 @@ func (b *Binder) Cast(n *Node, to types.Type, how int) (*Node, error) {
 		return &same, nil
 	}
 	return b.convert(n, to, how)
+}
+
+// writtenCast checks a cast that the statement has.
+func (b *Binder) writtenCast(x *syntax.Cast, s *Scope) (*Node, error) {
+	n, err := b.castOperand(x, s)
+	if err == nil {
+		n, err = b.Cast(n, x.Type, builtin.Explicitly)
+	}
+	if err != nil || n.parameter() == 0 {
+		return n, err
+	}
+	cast := *n
+	cast.isCast = true
+	return &cast, nil
+}
+
+// castOperand checks what a cast converts. In ARRAY[$1]::date[], the cast gives the parameter its type.
+func (b *Binder) castOperand(x *syntax.Cast, s *Scope) (*Node, error) {
+	array, is := x.X.(*syntax.Array)
+	if !is || !x.Type.Array || b.Typing != nil && b.Typing.Earlier || !slices.ContainsFunc(array.List, isParam) {
+		return b.Expr(x.X, s)
+	}
+	list, err := b.Exprs(array.List, s)
+	if err != nil {
+		return nil, err
+	}
+	to := x.Type
+	if !slices.ContainsFunc(list, func(n *Node) bool { return n.Typ.Array }) {
+		to = to.Elem()
+	}
+	typed := &syntax.Array{At: array.At}
+	for _, n := range list {
+		if n, err = b.Cast(n, to, builtin.Explicitly); err != nil {
+			return nil, err
+		}
+		typed.List = append(typed.List, checked{n})
+	}
+	return b.array(typed, s)
 }
 
 // convert is a cast that changes values.

@@ -307,6 +307,9 @@ func (b *Binder) grouping(x *syntax.Call, s *Scope) (*Node, error) {
 		if err != nil {
 			return nil, err
 		}
+		if b.Inferring() { // the groups are not known yet
+			continue
+		}
 		i := slices.IndexFunc(s.groups, func(g group) bool { return g.Key == n.Key || g.written != nil && b.same(g.written, a) })
 		if i < 0 || !s.grouped || s.inside {
 			return nil, b.Wrong(x.At, sqlstate.Grouping, "arguments to GROUPING must be grouping expressions of the associated query level")

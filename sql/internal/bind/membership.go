@@ -15,6 +15,9 @@ import (
 
 func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 	not := map[bool]string{true: "NOT "}[x.Not]
+	if x.Query != nil && b.Inferring() {
+		return b.inferSublink("=", x.X, x.Query, s, x.At)
+	}
 	if x.Query != nil {
 		return b.inQuery(x, s, not)
 	}
@@ -30,6 +33,9 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 	}
 	list, err := b.Exprs(x.List, s)
 	if err != nil {
+		return nil, err
+	}
+	if n, err = b.typeMembers(n, list, x, s); err != nil {
 		return nil, err
 	}
 	t, err := b.commonUnpadded("IN", append([]*Node{n}, list...))
@@ -60,6 +66,23 @@ func (b *Binder) in(x *syntax.In, s *Scope) (*Node, error) {
 		text = b.listBounded(text, column, list)
 	}
 	return Native(types.Of(types.Bool), text, append(list, n)...), nil
+}
+
+// typeMembers gives types to the untyped parameters of an IN that do not get the common type of its items. It returns the
+// left operand, and updates list.
+func (b *Binder) typeMembers(n *Node, list []*Node, x *syntax.In, s *Scope) (*Node, error) {
+	varies := func(e *Node) bool { return b.varies(e, s) }
+	byParts := b.typesAny(list...) && (len(list) == 1 || slices.ContainsFunc(list, varies))
+	if !byParts && !b.typesAny(n) {
+		return n, nil
+	}
+	if _, err := b.inByParts(n, slices.Clone(list), x, s); err != nil {
+		return nil, err
+	}
+	for i, e := range list {
+		list[i] = b.current(e)
+	}
+	return b.current(n), nil
 }
 
 // needsParts reports whether PostgreSQL compares an item of IN on its own, in a type that can give another result than
@@ -159,6 +182,9 @@ func (b *Binder) exists(q *syntax.Query, s *Scope) (*Node, error) {
 }
 
 func (b *Binder) quantified(x *syntax.Quantified, s *Scope) (*Node, error) {
+	if x.Query != nil && b.Inferring() {
+		return b.inferSublink(x.Op, x.L, x.Query, s, x.At)
+	}
 	if x.Query != nil {
 		if x.Op == "=" && !x.All || x.Op == "<>" && x.All {
 			return b.in(&syntax.In{X: x.L, Query: x.Query, Not: x.All, At: x.At}, s)
@@ -280,5 +306,6 @@ func (b *Binder) scalar(query *syntax.Query, s *Scope, at int) (*Node, error) {
 	}
 	n := q.in(q.Columns[0].Typ, "(SELECT single("+q.Columns[0].Text+") FROM ("+q.Text+"))")
 	n.single, n.At = q.constant, at
+	n.passed = q.Columns[0].passed
 	return n, nil
 }

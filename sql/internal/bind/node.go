@@ -41,6 +41,10 @@ type Node struct {
 	whole   *Relation    // of a whole row whose fields may have other names than the columns
 	At      int          // in the statement, for errors
 
+	isCast  bool // it is written as a cast, so further conversions are no uses of the parameter in it
+	passed  int  // the number of the parameter that it is, if a subquery has returned that
+	guessed bool // it is computed from a parameter that [Binder.noteGuess] has noted
+
 	Volatile  bool    // it must be evaluated exactly once for each row, see volatile.go
 	single    bool    // a scalar subquery that is volatile, but runs only once
 	lookup    bool    // a column compared with the result of such a query: an index may be searched for that
@@ -89,6 +93,7 @@ func Native(t types.Type, text string, over ...*Node) *Node {
 	n := &Node{Typ: t, Text: text, Key: text}
 	for _, o := range over {
 		n.Cols, n.far, n.Volatile = append(n.Cols, o.Cols...), n.far || o.far, n.Volatile || o.Volatile
+		n.guessed = n.guessed || o.guessed
 	}
 	return n
 }
@@ -107,6 +112,7 @@ func Apply(name string, t types.Type, do builtin.Function, args ...*Node) *Node 
 		keys[i] = a.Typ.String() + " " + a.Key
 		n.Cols = append(n.Cols, a.Cols...)
 		n.Wild, n.far, n.Volatile = n.Wild || a.Wild, n.far || a.far, n.Volatile || a.Volatile
+		n.guessed = n.guessed || a.guessed
 	}
 	n.Key = name + ":" + t.String() + "(" + strings.Join(keys, ",") + ")"
 	return n

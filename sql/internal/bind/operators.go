@@ -133,6 +133,9 @@ func (b *Binder) Match(op string, l, r *Node, at int) (*Node, *Node, error) {
 	if !ok {
 		return nil, nil, b.noOperator(op, l, r, at)
 	}
+	if b.typesAny(l, r) {
+		t = operatorType(t)
+	}
 	l, err := b.Cast(l, t.Plain(), builtin.Implicitly)
 	if err != nil {
 		return nil, nil, err
@@ -149,6 +152,11 @@ func (b *Binder) noOperator(op string, l, r *Node, at int) error {
 
 // operate checks an operator that computes something.
 func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
+	if op == "^" && b.typesAny(l, r) { // it has no form for integers, which a parameter beside one could take
+		if f := preferred(builtin.Operators()[op], []*Node{l, r}); f != nil {
+			return b.applied(op, f, []*Node{l, r})
+		}
+	}
 	if l.Typ.Kind == types.Unknown && r.Typ.Kind == types.Unknown && strings.Contains("+-*/%^", op) {
 		return nil, b.Wrong(at, sqlstate.AmbiguousFunction, "operator is not unique: unknown %s unknown", op)
 	}
@@ -180,7 +188,7 @@ func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
 	}
 	f := Alike(builtin.Operators()[op], l.Typ, r.Typ)
 	if f == nil {
-		f = Pick(builtin.Operators()[op], []*Node{l, r})
+		f = b.pick(builtin.Operators()[op], []*Node{l, r})
 	}
 	if f == nil {
 		return nil, b.noOperator(op, l, r, at)
@@ -188,6 +196,9 @@ func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
 	n, err := b.applied(op, f, []*Node{l, r})
 	if err == nil {
 		n.At, n.op = at, op
+		if n.guessed && op == "/" && n.Typ.IsInteger() {
+			n.Do = exactDivision(n.Do)
+		}
 	}
 	return n, err
 }
@@ -240,10 +251,12 @@ func (b *Binder) unary(op string, x *Node, at int) (*Node, error) {
 		}
 		op = "sqrt"
 	}
-	f := Pick(b.host.Functions()[op], []*Node{x})
+	list := b.host.Functions()[op]
+	f := b.pick(list, []*Node{x})
 	if f == nil {
 		return nil, b.Wrong(at, sqlstate.UndefinedFunction, "operator does not exist: %s %s", op, x.Typ.Plain())
 	}
+	b.noteGuess(list, f, []*Node{x})
 	return b.applied(op, f, []*Node{x})
 }
 

@@ -1,6 +1,7 @@
 package bind
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -36,6 +37,10 @@ func (b *Binder) query(q *syntax.Query, outer *Scope) (text string, columns []*A
 	with, err := b.With(q, s)
 	if err != nil {
 		return "", nil, err
+	}
+	if b.Inferring() {
+		columns, err = b.inferQuery(q, s)
+		return noText, columns, err
 	}
 	limit, offset, far, err := b.limits(q, s.outside())
 	if err != nil {
@@ -313,11 +318,11 @@ func (b *Binder) besideLiteral(t types.Type, length int) types.Type {
 
 // combined writes a UNION, INTERSECT or EXCEPT.
 func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, error) {
-	first, err := b.Subquery(op.Left, s)
+	first, err := b.Subquery(op.Left, b.Open(s))
 	if err != nil {
 		return "", nil, err
 	}
-	second, err := b.Subquery(op.Right, s)
+	second, err := b.Subquery(op.Right, b.Open(s))
 	if err != nil {
 		return "", nil, err
 	}
@@ -329,7 +334,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 	var columns []*Attribute
 	var ls, rs []string
 	for i := range lc {
-		l, r := Native(lc[i].Typ, lc[i].Text), Native(rc[i].Typ, rc[i].Text)
+		l, r := lc[i].Value(), rc[i].Value()
 		l.At, r.At = op.At, op.At
 		pin := b.View.combined(op, lc[i].pin, rc[i].pin)
 		var known []*Node // a literal takes the type of the other side
@@ -359,6 +364,7 @@ func (b *Binder) combined(op *syntax.SetOp, s *Scope) (string, []*Attribute, err
 			}
 		}
 		c := &Attribute{Name: lc[i].Name, Typ: t, Text: "c" + itoa(i+1), Loose: lc[i].Loose && rc[i].Loose, pin: pin}
+		c.passed = cmp.Or(l.parameter(), r.parameter())
 		if c.Loose {
 			c.length = length
 		}

@@ -51,7 +51,7 @@ func (b *Binder) recursive(w *Common, c syntax.CTE, outer *Scope) (before []stri
 	}
 	first := columnList(list) + " FROM (" + seed.Text + ")"
 	right := unwrapped(op.Right)
-	if !b.byRow(right, c.Name) {
+	if b.Inferring() || !b.byRow(right, c.Name) {
 		rounds, text, err := b.byRound(r, w, first, op, s)
 		return append(before, rounds), text, err
 	}
@@ -169,7 +169,7 @@ func (b *Binder) byRound(r *recursion, w *Common, first string, op *syntax.SetOp
 		return "", "", err
 	}
 	s.With = append(s.With, &self)
-	step, err := b.Subquery(op.Right, s)
+	step, err := b.Subquery(op.Right, b.Open(s))
 	if err != nil {
 		return "", "", err
 	}
@@ -178,7 +178,7 @@ func (b *Binder) byRound(r *recursion, w *Common, first string, op *syntax.SetOp
 	}
 	var list []string
 	for i, a := range step.Columns {
-		n, err := r.fit(b, i, Native(a.Typ, a.Text), a.Loose)
+		n, err := r.fit(b, i, a.Value(), a.Loose)
 		if err != nil {
 			return "", "", err
 		}

@@ -82,6 +82,7 @@ func (b *Binder) converted(f *builtin.Overload, args []*Node) ([]*Node, error) {
 		switch {
 		case asText:
 			if f.Shown && a.Typ.Kind != types.Unknown {
+				b.noteUse(a, types.Of(types.Text))
 				a = shown(a)
 			}
 			a, err = b.Cast(a, types.Type{Kind: types.Text, Array: want.Array}, builtin.Assigned)
@@ -129,10 +130,12 @@ func (b *Binder) function(name string, args []*Node, at int) (*Node, error) {
 	if n, err := b.enumFunction(name, args); n != nil || err != nil {
 		return n, err
 	}
-	f := Pick(b.overloads(b.host.Functions(), name, args), args)
+	list := b.overloads(b.host.Functions(), name, args)
+	f := b.pick(list, args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}
+	b.noteGuess(list, f, args)
 	n, err := b.applied(name, f, args)
 	if err == nil {
 		n.At = at

@@ -140,6 +140,11 @@ type rowGroup struct {
 // rowIn is (a, b) IN ((1, 2), (3, 4)). Many rows of constants or parameters become a query.
 func (b *Binder) rowIn(x *syntax.In, l *syntax.Row, s *Scope) (*Node, error) {
 	many := b.host.Switches().Threshold(32)
+	if b.Inferring() {
+		in := *x
+		l, in.List = &syntax.Row{List: b.ReadFirst(l.List, s)}, b.ReadFirst(x.List, s)
+		x = &in
+	}
 	var groups []*rowGroup
 	byKey := map[string]*rowGroup{}
 	for _, e := range x.List {

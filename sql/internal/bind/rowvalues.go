@@ -92,6 +92,7 @@ func (b *Binder) wholeRow(name syntax.Name, s *Scope) (*Node, error) {
 func (a *Attribute) node(at int) *Node {
 	n := Native(a.Typ, a.Text)
 	n.Cols, n.At, n.fields = []*Attribute{a}, at, a.fields
+	n.passed = a.passed
 	return n
 }
 
@@ -188,6 +189,9 @@ func (b *Binder) binaryExpr(x *syntax.Binary, s *Scope) (*Node, error) {
 		case *syntax.Row:
 			return b.rows(x.Op, l.List, r.List, s, x.At)
 		case *syntax.Scalar:
+			if b.Inferring() {
+				return b.inferSublink(x.Op, l, r.Query, s, x.At)
+			}
 			return b.rowQuery(x.Op, l, r, s, x.At)
 		}
 	}
@@ -228,6 +232,7 @@ func (b *Binder) rows(op string, l, r []syntax.Expr, s *Scope, at int) (*Node, e
 	if len(l) == 0 {
 		return nil, b.Wrong(at, sqlstate.FeatureNotSupported, "cannot compare rows of zero length")
 	}
+	l, r = b.ReadFirst(l, s), b.ReadFirst(r, s)
 	switch op {
 	case "=", "<>":
 		n, err := b.pairs("=", "and", l, r, s, at)

@@ -17,28 +17,11 @@ const maxOutputs = 1664
 
 // selection writes a SELECT with its order.
 func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (string, []*Attribute, error) {
-	if sel.Into != nil {
-		return "", nil, b.Wrong(sel.Into.At, sqlstate.Syntax, "SELECT ... INTO is not allowed here")
-	}
-	s.windows, s.query = sel.Windows, &syntax.Query{Body: sel, Order: order}
-	s.mentions = func(name string) (found bool) {
-		syntax.Walk(s.query, func(x any) bool {
-			c, ok := x.(*syntax.Column)
-			found = found || ok && c.Schema == "" && c.Name.Name == name
-			return !found
-		})
-		return found
-	}
-	if err := b.namedWindows(sel); err != nil {
+	err := b.fromClause(sel, order, s)
+	if err != nil {
 		return "", nil, err
 	}
-	st := &steps{name: b.relationName()}
-	st.first = b.Relations + 1
-	var err error
-	if st.from, err = b.From(b.resolver.States(sel.From, s), s); err != nil {
-		return "", nil, err
-	}
-	st.last, s.steps, s.ordered = b.Relations, st, order != nil
+	st := s.steps
 	if st.where, err = b.Where(sel.Where, s); err != nil {
 		return "", nil, err
 	}
@@ -49,8 +32,8 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 	if r.items, err = b.Expand(sel.Items, s); err != nil {
 		return "", nil, err
 	}
-	if max(len(r.items), len(order), len(sel.Group), len(sel.DistinctOn)) > maxOutputs {
-		return "", nil, b.Wrong(sel.At, sqlstate.TooManyColumns, "target lists can have at most %d entries", maxOutputs)
+	if err := b.checkOutputs(sel, r.items, order); err != nil {
+		return "", nil, err
 	}
 	if st.group, err = b.groupBy(sel, r.items, order, s); err != nil {
 		return "", nil, err
@@ -90,6 +73,40 @@ func (b *Binder) selection(sel *syntax.Select, order []syntax.Order, s *Scope) (
 	return text, r.columns, err
 }
 
+func (b *Binder) checkOutputs(sel *syntax.Select, items []Output, order []syntax.Order) error {
+	if max(len(items), len(order), len(sel.Group), len(sel.DistinctOn)) > maxOutputs {
+		return b.Wrong(sel.At, sqlstate.TooManyColumns, "target lists can have at most %d entries", maxOutputs)
+	}
+	return nil
+}
+
+// fromClause checks the FROM of a SELECT, and makes s its scope.
+func (b *Binder) fromClause(sel *syntax.Select, order []syntax.Order, s *Scope) error {
+	if sel.Into != nil {
+		return b.Wrong(sel.Into.At, sqlstate.Syntax, "SELECT ... INTO is not allowed here")
+	}
+	s.windows, s.query = sel.Windows, &syntax.Query{Body: sel, Order: order}
+	s.mentions = func(name string) (found bool) {
+		syntax.Walk(s.query, func(x any) bool {
+			c, ok := x.(*syntax.Column)
+			found = found || ok && c.Schema == "" && c.Name.Name == name
+			return !found
+		})
+		return found
+	}
+	if err := b.namedWindows(sel); err != nil {
+		return err
+	}
+	st := &steps{name: b.relationName()}
+	st.first = b.Relations + 1
+	var err error
+	if st.from, err = b.From(b.resolver.States(sel.From, s), s); err != nil {
+		return err
+	}
+	st.last, s.steps, s.ordered = b.Relations, st, order != nil
+	return nil
+}
+
 // Where writes the WHERE clause for the FROM clause of a scope. x may be nil.
 func (b *Binder) Where(x syntax.Expr, s *Scope) (string, error) {
 	if x == nil {
@@ -98,6 +115,9 @@ func (b *Binder) Where(x syntax.Expr, s *Scope) (string, error) {
 	n, err := b.Condition(x, s, "WHERE")
 	if err != nil {
 		return "", err
+	}
+	if b.Inferring() {
+		return "", nil
 	}
 	indexed, err := b.indexConditions(x, s)
 	s.joins.computedIndex = indexed != ""
@@ -124,7 +144,7 @@ func (b *Binder) outputColumn(r *result, i int, s *Scope) (err error) {
 	if err != nil {
 		return err
 	}
-	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose}
+	c := &Attribute{Name: it.Name(), Typ: n.Typ, Text: "c" + itoa(i+1), Loose: loose, passed: n.parameter()}
 	if text, _ := n.Value.(string); loose {
 		c.length = utf8.RuneCountInString(text)
 	}

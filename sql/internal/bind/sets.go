@@ -96,7 +96,7 @@ func (b *Binder) recordCall(f *syntax.FuncRef, is, many bool, s *Scope) ([]*setC
 
 // setCall finds the function.
 func (b *Binder) setCall(name string, args []*Node, at int) (*setCall, error) {
-	f := Pick(b.overloads(b.host.SetFunctions(), name, args), args)
+	f := b.pick(b.overloads(b.host.SetFunctions(), name, args), args)
 	if f == nil {
 		return nil, b.noFunction(name, args, at)
 	}

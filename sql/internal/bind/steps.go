@@ -14,6 +14,8 @@ import (
 // to these values. When the whole SELECT is checked, [binder.write] puts each value in the step in which PostgreSQL
 // computes it.
 type steps struct {
+	unvisited []*syntax.Window // of the calls so far, see [Binder.inferWindows]
+
 	name        string // the relation that the references name
 	first, last int    // numbers of the relations in FROM
 	count       int    // references made so far

@@ -197,6 +197,15 @@ func (b *Binder) namedWindows(sel *syntax.Select) error {
 
 // over writes the window of a function. moving reports whether rows leave its frame.
 func (b *Binder) over(w *syntax.Window, s *Scope, at int) (text string, nodes []*Node, moving bool, err error) {
+	if b.Inferring() {
+		s.steps.unvisited = append(s.steps.unvisited, w)
+		return " OVER ()", nil, false, nil
+	}
+	return b.window(w, s, at)
+}
+
+// window is over without regard to the order in which parameters get their types.
+func (b *Binder) window(w *syntax.Window, s *Scope, at int) (text string, nodes []*Node, moving bool, err error) {
 	if w, err = b.resolved(w, w.Name, s.windows, at); err != nil {
 		return "", nil, false, err
 	}

@@ -1,0 +1,102 @@
+package sql
+
+import (
+	"fmt"
+	"testing"
+
+	"graven/sql/sqlstate"
+	"graven/sql/types"
+)
+
+func parameterKit(t *testing.T) *kit {
+	k := newKit(t)
+	k.must(`CREATE TABLE bills (id int PRIMARY KEY, due date, sent timestamptz, amount numeric(10,2), label text, code varchar(9));
+		INSERT INTO bills (id, due) VALUES (8, '2026-02-01')`)
+	return k
+}
+
+// The expected types are those that PostgreSQL 15 describes.
+func TestParameterTypes(t *testing.T) {
+	k := parameterKit(t)
+	const tz = "timestamp with time zone"
+	for text, want := range map[string]string{
+		`SELECT $1::timestamptz FROM bills WHERE due < $1`:                                      tz,
+		`SELECT $1::timestamptz FROM bills a JOIN bills b ON a.due < $1`:                        "date",
+		`SELECT id FROM bills GROUP BY id, due < $1 HAVING sent < $1`:                           tz,
+		`SELECT id FROM bills GROUP BY id, due < $1 ORDER BY sent < $1`:                         tz,
+		`SELECT id FROM bills WHERE amount < $1 LIMIT $1`:                                       "numeric",
+		`SELECT rank() OVER (ORDER BY due < $1) FROM bills WHERE sent < $1`:                     tz,
+		`SELECT $1::date IN (SELECT $1::timestamptz)`:                                           tz,
+		`UPDATE bills SET due = $1 RETURNING $1::timestamptz`:                                   tz,
+		`UPDATE bills SET sent = $1 WHERE due < $1`:                                             "date",
+		`INSERT INTO bills (id, due) SELECT $1, $2`:                                             "integer date",
+		`INSERT INTO bills (id) SELECT $1 WHERE NOT EXISTS (SELECT FROM bills WHERE id = $1)`:   "integer",
+		`SELECT $1, id FROM bills UNION SELECT due, $2 FROM bills`:                              "date integer",
+		`SELECT $1 UNION SELECT $2`:                                                             "text text",
+		`SELECT abs($1), $2 ^ 2, power($3, 2), mod($4, 3)`:                                      "double precision double precision double precision integer",
+		`SELECT pg_relation_size($1), array_cat($2, $3), ARRAY[$4]::date[]`:                     "regclass text[] text[] date",
+		`SELECT id FROM bills WHERE due IN ($1, sent) AND code = ANY ($2) AND code IN ($3, $4)`: "date text[] character varying character varying",
+	} {
+		p := k.prepared(text)
+		if p == nil {
+			t.Errorf("%s is refused", text)
+		} else if got := fmt.Sprint(p.Params()); got != "["+want+"]" {
+			t.Errorf("%s\nhas parameters %s, expected [%s]", text, got, want)
+		}
+	}
+}
+
+func TestParametersKeepTheirValues(t *testing.T) {
+	k := parameterKit(t)
+	k.wants("2026-03-02 14:45:00+00", `INSERT INTO bills (id, sent) SELECT 1, $1::timestamptz FROM bills WHERE due < $1 RETURNING sent`, "2026-03-02 14:45+00")
+	k.wants("0008", `INSERT INTO bills (id, label) SELECT 2, $1::text FROM bills WHERE id = $1::int RETURNING label`, "0008")
+	k.wants("19.99", `INSERT INTO bills (id, amount) VALUES (3, abs($1) / 100) RETURNING amount`, "-1999")
+}
+
+// Stored definitions have quoted literals, so these must resolve as they did.
+func TestLiteralsIgnorePreferredTypes(t *testing.T) {
+	parameterKit(t).wants("smallint", `SELECT pg_typeof(abs('-1999'))`)
+}
+
+// PostgreSQL refuses these statements. They work for a value that no use changes.
+func TestInconsistentParameters(t *testing.T) {
+	for _, c := range []struct{ text, harmless, changed string }{
+		{`INSERT INTO bills (id, label) VALUES ($1, $1)`, "7", "0009"},
+		{`INSERT INTO bills (id, due, sent) VALUES (1, $1, $1)`, "2026-03-02", "2026-03-02 14:45"},
+		{`INSERT INTO bills (id, sent) SELECT 1, $1 FROM bills WHERE due < $1`, "2026-03-02", "2026-03-02 14:45"},
+		{`INSERT INTO bills (id, sent) SELECT 1, v FROM (SELECT $1 AS v FROM bills WHERE due < $1) x`, "2026-03-02", "2026-03-02 14:45"},
+		{`INSERT INTO bills (id, label) SELECT 1, (SELECT $1) FROM bills WHERE id = $1`, "8", "0008"},
+		{`SELECT id FROM bills WHERE $1 IS NULL OR due < $1 AND sent < $1`, "2026-03-02", "2026-03-02 14:45"},
+		{`UPDATE bills SET due = $1, sent = $1`, "2026-03-02", "2026-03-02 14:45"},
+		{`SELECT $1::text FROM bills WHERE id = $1`, "8", "0008"},
+		{`SELECT id FROM bills WHERE (due, sent) = ($1, $1)`, "2026-03-02", "2026-03-02 14:45"},
+		{`SELECT round(abs($1) / 100, 2)`, "-1900", "-1999"},
+	} {
+		k := parameterKit(t)
+		k.must("PREPARE s AS " + c.text)
+		k.fails("42P08", "EXECUTE s('"+c.changed+"')")
+		k.must("EXECUTE s('" + c.harmless + "')")
+		k.must("CREATE TABLE other (id int)") // the statement is bound again
+		k.fails("42P08", "EXECUTE s('"+c.changed+"')")
+	}
+}
+
+// A cast of a cast is asked for, whatever the statement does with its other parameters.
+func TestCastsBesideInconsistentParameter(t *testing.T) {
+	k := parameterKit(t)
+	k.must(`PREPARE s AS SELECT $2::numeric::int FROM bills WHERE $1 IS NULL OR id = $1`)
+	k.wants("2", `EXECUTE s('8', '1.5')`)
+}
+
+func TestInconsistentParameterWithoutText(t *testing.T) {
+	p := parameterKit(t).prepared(`INSERT INTO bills (amount, id) VALUES ($1, $1)`)
+	for text, want := range map[string]string{"5.0": "", "6.5": "42P08"} {
+		v, err := types.Parse(p.Params()[0], text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := p.Run(t.Context(), []any{v}, nil); (err == nil) != (want == "") || err != nil && sqlstate.Of(err) != want {
+			t.Errorf("%s ends with %v, expected code %q", text, err, want)
+		}
+	}
+}
