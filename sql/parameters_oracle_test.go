@@ -52,9 +52,6 @@ func TestParametersAsPostgreSQL(t *testing.T) {
 			text, runs = r.generator.Call(call.Signature), call.pure
 		}
 		cause, example := r.compare(text, runs)
-		if os.Getenv("DUMP") != "" && (strings.HasPrefix(cause, wrongOutcome) || strings.Contains(cause, "other rows")) {
-			fmt.Println("##", cause, example)
-		}
 		if counts[cause]++; counts[cause] == 1 || len(example) < len(examples[cause]) {
 			examples[cause] = example
 		}

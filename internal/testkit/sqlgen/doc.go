@@ -4,7 +4,9 @@
 // can be made smaller by [Node.Shrink]. For PostgreSQL the script also keeps the versions of all rows in ordinary
 // tables (past.go), so that histories, differences and periods have an oracle too.
 //
-// Every statement has one right answer, up to the order of unsorted rows and the choice among equal values such as
+// [Parameters] generates single statements whose parameters have no declared type, over a fixed schema.
+//
+// Every statement of a script has one right answer, up to the order of unsorted rows and the choice among equal values such as
 // 1.5 and 1.50. A few statements are invalid. The package uses no code of Graven's SQL.
 //
 //	for _, step := range sqlgen.Script(seed, 100) {

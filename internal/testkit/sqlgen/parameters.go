@@ -14,7 +14,7 @@ import (
 const ParameterSchema = `
 CREATE TYPE mood AS ENUM ('low', 'high');
 CREATE TABLE p (id int PRIMARY KEY, i2 smallint, i4 int, i8 bigint, n numeric(10,2), f4 real, f8 float8, tx text, vc varchar(30),
-	ch char(6), d date, ts timestamp, tz timestamptz, b boolean, u uuid, e mood, ip inet, net cidr);
+	ch char(6), d date, ts timestamp(0), tz timestamptz, b boolean, u uuid, e mood, ip inet, net cidr);
 INSERT INTO p VALUES
 	(1, 2, 8, 8, 1.5, 1.5, 0.1, '0008', 'ab', 'ab', '2026-03-02', '2026-03-02 10:00', '2026-03-02 12:45+00', true, NULL, 'low', '10.0.0.1', '10.0.0.0/8'),
 	(2, 8, -1999, 50000, 8, 0.1, 2, 'ab ', '8', '8', '2026-02-01', '2026-03-02 14:45', '2026-03-02 00:00+00', false,
@@ -35,7 +35,7 @@ var parameterValues = map[string][]string{
 	"character varying":           {"0008", "ab", "ab "},
 	"character":                   {"8", "ab", "ab "},
 	"date":                        {"2026-03-02", "2026-03-02 14:45+02"},
-	"timestamp without time zone": {"2026-03-02", "2026-03-02 14:45", "2026-03-02 14:45+02"},
+	"timestamp without time zone": {"2026-03-02", "2026-03-02 14:45", "2026-03-02 14:45:00.4", "2026-03-02 14:45+02"},
 	"timestamp with time zone":    {"2026-03-02", "2026-03-02 14:45", "2026-03-02 14:45+02"},
 	"time without time zone":      {"14:45", "01:00:30"},
 	"interval":                    {"1 day", "02:30", "8"},
@@ -51,6 +51,12 @@ var parameterValues = map[string][]string{
 
 // unlimited names the types whose usual name means a length of 1.
 var unlimited = map[string]string{"character": "bpchar", "character[]": "bpchar[]"}
+
+// limited has types with a length or a precision, which must not apply to a parameter beside such a value.
+var limited = map[string]string{
+	"numeric": "numeric(6,1)", "numeric[]": "numeric(6,1)[]", "text": "varchar(3)", "character": "char(4)",
+	"timestamp without time zone": "timestamp(0)", "interval": "interval hour",
+}
 
 // Signature is one overload of a function or an operator. An empty name of a type stands for any type.
 type Signature struct {
@@ -72,8 +78,8 @@ type columnGroup struct{ columns, casts, expressions []string }
 
 var columnGroups = []columnGroup{
 	{[]string{"i2", "i4", "i8", "n", "f4", "f8"}, []string{"smallint", "int", "bigint", "numeric", "numeric(6,1)", "real", "float8"},
-		[]string{"abs(?)", "abs(?) / 4", "(? + @)", "(@ * ?)", "(? / 2)", "round(?)", "round(?, 1)", "ceil(?)", "sign(?)", "(? ^ 2)", "mod(?, 3)", "(?::text)::numeric"}},
-	{[]string{"d", "ts", "tz"}, []string{"date", "timestamp", "timestamptz"},
+		[]string{"abs(?)", "abs(?) / 4", "(? + @)", "(@ * ?)", "(? / 2)", "(? - @)", "(@ / ?)", "round(?)", "round(?, 1)", "ceil(?)", "sign(?)", "(? ^ 2)", "mod(?, 3)", "(?::text)::numeric"}},
+	{[]string{"d", "ts", "tz"}, []string{"date", "timestamp", "timestamp(0)", "timestamptz"},
 		[]string{"(?::timestamp + interval '1 hour')", "date_trunc('hour', ?::timestamptz)", "(?::text)::timestamptz", "(? AT TIME ZONE 'UTC')"}},
 	{[]string{"tx", "vc", "ch"}, []string{"text", "varchar", "varchar(3)", "char(4)"}, []string{"upper(?)", "(? || 'x')", "(@ || ?)", "trim(?)"}},
 	{[]string{"b"}, []string{"boolean"}, []string{"(NOT ?)", "(? AND @)"}},
@@ -105,7 +111,7 @@ var parameterTemplates = map[string][]string{
 		"SELECT count(<value>) FILTER (WHERE <test>), count(DISTINCT <value>) FROM p",
 		"SELECT DISTINCT p.id, <value> FROM p<where>",
 		"SELECT DISTINCT ON (p.id, <value>) <value> FROM p<where>",
-		"SELECT <value>, count(*) OVER x FROM p<where> WINDOW x AS (ORDER BY <value>, p.id ROWS $9 PRECEDING)",
+		"SELECT <value>, count(*) OVER x FROM p<where> WINDOW x AS (ORDER BY <value>, p.id ROWS $99 PRECEDING)",
 		"SELECT <item>, x.v FROM p JOIN (SELECT <free> AS v) x ON <test><where>",
 		"SELECT <item>, x.v FROM p, LATERAL (SELECT <value> AS v) x<where>",
 		"SELECT <item>, x.v FROM p, (VALUES (<free>), (<free>)) x(v)<where>",
@@ -149,6 +155,9 @@ func (g *Parameters) Statement() string {
 	g.group, g.count = columnGroups[g.random.IntN(len(columnGroups))], 1+g.random.IntN(4)
 	if g.random.IntN(3) > 0 { // these have several types each
 		g.group = columnGroups[g.random.IntN(3)]
+	}
+	if g.random.IntN(4) == 0 { // few are used twice
+		g.count = 50
 	}
 	targets := slices.Clone(g.group.columns)
 	g.random.Shuffle(len(targets), func(i, j int) { targets[i], targets[j] = targets[j], targets[i] })
@@ -208,6 +217,8 @@ func (g *Parameters) Call(f Signature) string {
 			args[i] = "$" + strconv.Itoa(1+certain)
 		case choice == 3:
 			args[i] = "'" + g.Value(typ) + "'"
+		case choice == 5 && limited[typ] != "":
+			args[i] = fmt.Sprintf("'%s'::%s", g.Value(typ), limited[typ])
 		case choice == 4 && parameterValues[typ] != nil:
 			typ = g.oneOf("smallint", "integer", "bigint", "numeric", "real", "character varying", "date")
 			fallthrough

@@ -106,8 +106,8 @@ type Attribute struct {
 	computed bool // it is an expression in a subquery that the engine may merge into the query around it
 	Database bool // a system table has the name of a database in it
 
-	passed  int   // the number of the parameter that it is; 0: none
-	untyped *Node // the parameter that it is, while that has no type, see [Binder.Open]
+	passed  uint16 // the number of the parameter that it is; 0: none
+	untyped *Node  // the parameter that it is, while that has no type, see [Binder.Open]
 }
 
 // Scope is where names are looked up.

@@ -32,18 +32,17 @@ type Node struct {
 	Text    string
 	Do      builtin.Function
 	args    []*Node
-	Lenient bool // do wants to see NULL; otherwise NULL in is NULL out
-	Wild    bool // each call may give another value
+	Lenient bool   // do wants to see NULL; otherwise NULL in is NULL out
+	Wild    bool   // each call may give another value
+	isCast  bool   // it is written as a cast, so further conversions are no uses of the parameter in it
+	guessed bool   // it is computed from a parameter that [Binder.noteGuess] has noted
+	passed  uint16 // the number of the parameter that it is, if a subquery has returned that
 	Key     string
 	Cols    []*Attribute // those of the query that it stands in, outside of aggregates
 	far     bool         // there are columns of a query around that one in it
 	fields  []*Attribute // of a row: what it is made of
 	whole   *Relation    // of a whole row whose fields may have other names than the columns
 	At      int          // in the statement, for errors
-
-	isCast  bool // it is written as a cast, so further conversions are no uses of the parameter in it
-	passed  int  // the number of the parameter that it is, if a subquery has returned that
-	guessed bool // it is computed from a parameter that [Binder.noteGuess] has noted
 
 	Volatile  bool    // it must be evaluated exactly once for each row, see volatile.go
 	single    bool    // a scalar subquery that is volatile, but runs only once

@@ -40,11 +40,11 @@ func NewTyping(declared []types.Type) *Typing {
 func (n *Node) isUntyped() bool { return n.Param > 0 && n.Typ.Kind == types.Unknown }
 
 // parameter returns the number of the parameter whose value a node has, or 0.
-func (n *Node) parameter() int {
+func (n *Node) parameter() uint16 {
 	if n.isCast {
 		return 0
 	}
-	return max(n.Param, n.passed)
+	return max(uint16(n.Param), n.passed)
 }
 
 // param returns the node of a parameter, with the type that it has so far.
@@ -62,7 +62,7 @@ func (b *Binder) typesAny(nodes ...*Node) bool {
 func (b *Binder) fix(n *Node, to types.Type) *Node {
 	has := &b.Params[n.Param-1]
 	switch {
-	case has.Kind == types.Unknown && b.Inferring() && to.Plain() == types.Of(types.Padded):
+	case has.Kind == types.Unknown && b.Inferring() && to.Kind == types.Padded:
 		*has = pgfmt.SelfPadded(to) // another use may show its trailing spaces
 	case has.Kind == types.Unknown:
 		*has = operandType(to)
@@ -95,7 +95,7 @@ func (b *Binder) current(n *Node) *Node {
 
 // noteUse records that a node is used as a value of some type, if it is a parameter without a declared type.
 func (b *Binder) noteUse(n *Node, as types.Type) {
-	t, i := b.Typing, n.parameter()-1
+	t, i := b.Typing, int(n.parameter())-1
 	if t == nil || !t.Inferring && !t.Earlier || i < 0 || i >= len(t.declared) || t.declared[i].Kind != types.Unknown {
 		return
 	}
