@@ -188,12 +188,13 @@ func (r *parameterTrial) compare(text string, runs bool) (cause, example string)
 }
 
 var (
-	// knownTypes finds the differences that literals have too.
+	// knownTypes finds the described types that differ without changing a value.
 	knownTypes = regexp.MustCompile(strings.Join([]string{
 		`type text(\[\])? instead of (name|"char"|unknown)`, // unknown is a type that Graven does not have, such as aclitem
 		`type text(\[\])? instead of character varying.*"array_`,
 		`column of type text\[\] instead of character varying`, // of ||
 		`column of type cidr instead of inet`,                  // of nullif
+		`parameter of type cidr\[\] instead of inet`,           // of ANY
 		`"pg_partition_tree"`,                                  // it takes an oid
 	}, "|"))
 	transcendental = regexp.MustCompile(`\^|"(pow|power|exp|ln|log|log10|sin|cos|tan|atan)"`)

@@ -2,6 +2,7 @@ package sql
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"graven/sql/sqlstate"
@@ -52,6 +53,22 @@ func TestParametersKeepTheirValues(t *testing.T) {
 	k.wants("0008", `INSERT INTO bills (id, label) SELECT 2, $1::text FROM bills WHERE id = $1::int RETURNING label`, "0008")
 	k.wants("107.50000", `SELECT 100::numeric(10,2) * $1`, "1.075")
 	k.wants("19.99", `INSERT INTO bills (id, amount) VALUES (3, abs($1) / 100) RETURNING amount`, "-1999")
+}
+
+// A parameter beside a cidr is an inet, as in PostgreSQL. The column's index must still serve.
+func TestParameterBesideCIDR(t *testing.T) {
+	k := newKit(t)
+	k.must(`CREATE TABLE nets (net cidr PRIMARY KEY); INSERT INTO nets VALUES ('9.0.0.0/8'), ('10.0.0.0/8'), ('10.0.0.0/16'), ('10.0.0.1/32')`)
+	for condition, want := range map[string][2]string{
+		"= $1": {"1", "0"}, "IN ($1)": {"1", "0"}, "< $1": {"1", "2"}, "<= $1": {"2", "2"}, "> $1": {"2", "2"}, ">= $1": {"3", "2"},
+	} {
+		query := "SELECT count(*) FROM nets WHERE net " + condition
+		k.wants(want[0], query, "10.0.0.0/8")
+		k.wants(want[1], query, "10.0.0.1/8")
+		if plan := fmt.Sprint(k.must("EXPLAIN "+query, "10.0.0.0/8")); !strings.Contains(plan, "by the primary key") {
+			t.Errorf("%s has the plan %s", query, plan)
+		}
+	}
 }
 
 // Stored definitions have quoted literals, so these must resolve as they did.

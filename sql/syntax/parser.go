@@ -73,7 +73,7 @@ func Parse(text string) (list []Parsed, err error) {
 		}
 		from := p.peek().at
 		p.params, first = 0, p.at
-		p.usedParams, p.needsInference = nil, false
+		p.usedParams, p.needsInference = 0, false
 		s := p.statement()
 		if t := p.peek(); t.kind != end && !p.is(";") {
 			p.fail(t)
@@ -107,7 +107,8 @@ type parser struct {
 	height int // how many operators lie in each other in the expression that is read
 	params int
 
-	usedParams     map[int]int // where each parameter is first used
+	usedParams     uint64 // bit N is set for $N
+	afterParam     int    // an offset after the start of the last one
 	needsInference bool
 }
 
@@ -367,15 +368,13 @@ func ReservedWords() []string { return slices.Sorted(maps.Keys(reserved)) }
 // Reserved reports whether a word is a name only in quotes.
 func Reserved(word string) bool { return reserved[word] }
 
-// noteParam records a use of $n.
+// noteParam records a use of $n. Beyond $63, any that is out of order counts as repeated.
 func (p *parser) noteParam(n, at int) {
-	p.params = max(p.params, n)
-	if p.usedParams == nil {
-		p.usedParams = map[int]int{}
-	}
-	if first, used := p.usedParams[n]; !used {
-		p.usedParams[n] = at
-	} else if first != at { // the parser may read a token again
+	bit := uint64(1) << n
+	repeated := p.usedParams&bit != 0 || bit == 0 && n <= p.params
+	if repeated && at >= p.afterParam { // the parser may read a token again
 		p.needsInference = true
 	}
+	p.params, p.afterParam = max(p.params, n), max(p.afterParam, at+1)
+	p.usedParams |= bit
 }

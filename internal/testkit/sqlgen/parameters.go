@@ -77,10 +77,16 @@ type Parameters struct {
 type columnGroup struct{ columns, casts, expressions []string }
 
 var columnGroups = []columnGroup{
-	{[]string{"i2", "i4", "i8", "n", "f4", "f8"}, []string{"smallint", "int", "bigint", "numeric", "numeric(6,1)", "real", "float8"},
-		[]string{"abs(?)", "abs(?) / 4", "(? + @)", "(@ * ?)", "(? / 2)", "(? - @)", "(@ / ?)", "round(?)", "round(?, 1)", "ceil(?)", "sign(?)", "(? ^ 2)", "mod(?, 3)", "(?::text)::numeric"}},
-	{[]string{"d", "ts", "tz"}, []string{"date", "timestamp", "timestamp(0)", "timestamptz"},
-		[]string{"(?::timestamp + interval '1 hour')", "date_trunc('hour', ?::timestamptz)", "(?::text)::timestamptz", "(? AT TIME ZONE 'UTC')"}},
+	{
+		[]string{"i2", "i4", "i8", "n", "f4", "f8"},
+		[]string{"smallint", "int", "bigint", "numeric", "numeric(6,1)", "real", "float8"},
+		[]string{"abs(?)", "abs(?) / 4", "(? + @)", "(@ * ?)", "(? / 2)", "(? - @)", "(@ / ?)", "round(?)", "round(?, 1)", "ceil(?)", "sign(?)", "(? ^ 2)", "mod(?, 3)", "(?::text)::numeric"},
+	},
+	{
+		[]string{"d", "ts", "tz"},
+		[]string{"date", "timestamp", "timestamp(0)", "timestamptz"},
+		[]string{"(?::timestamp + interval '1 hour')", "date_trunc('hour', ?::timestamptz)", "(?::text)::timestamptz", "(? AT TIME ZONE 'UTC')"},
+	},
 	{[]string{"tx", "vc", "ch"}, []string{"text", "varchar", "varchar(3)", "char(4)"}, []string{"upper(?)", "(? || 'x')", "(@ || ?)", "trim(?)"}},
 	{[]string{"b"}, []string{"boolean"}, []string{"(NOT ?)", "(? AND @)"}},
 	{[]string{"u"}, []string{"uuid"}, []string{"(?::text)::uuid"}},
@@ -92,14 +98,20 @@ var columnGroups = []columnGroup{
 // a column without a table, which differs from the one before. <free> has no columns.
 var parameterTemplates = map[string][]string{
 	"free": {"?", "?", "?::<type>", "?::<type>"},
-	"value": {"<free>", "<free>", "<free>", "<expression>", "<expression>", "@", "coalesce(?, @)", "coalesce(@, <value>)", "greatest(?, @, ?)", "nullif(@, ?)",
+	"value": {
+		"<free>", "<free>", "<free>", "<expression>", "<expression>", "@", "coalesce(?, @)", "coalesce(@, <value>)", "greatest(?, @, ?)", "nullif(@, ?)",
 		"nullif(?, @)", "CASE WHEN <test> THEN <value> ELSE @ END", "CASE @ WHEN ? THEN @ ELSE ? END", "CASE ? WHEN @ THEN @ END", "(SELECT <free>)", "(ARRAY[?, @])[1]",
-		"(ARRAY[?, ?]::<type>[])[2]"},
-	"item": {"<value>", "<value>", "<value>", "<value>", "?::text", "<test>", "concat(?, 'x')", "lag(@, 1, ?) OVER (ORDER BY p.id)",
-		"count(*) OVER (PARTITION BY <value>)", "count(*) FILTER (WHERE <test>) OVER ()"},
-	"test": {"@ = ?", "@ < ?", "? <= @", "@ <> <value>", "@ >= <value>", "@ BETWEEN ? AND ?", "? BETWEEN @ AND @", "@ IN (?)", "@ IN (?, ?)", "@ NOT IN (?, @)", "? IN (@, @)",
+		"(ARRAY[?, ?]::<type>[])[2]",
+	},
+	"item": {
+		"<value>", "<value>", "<value>", "<value>", "?::text", "<test>", "concat(?, 'x')", "lag(@, 1, ?) OVER (ORDER BY p.id)",
+		"count(*) OVER (PARTITION BY <value>)", "count(*) FILTER (WHERE <test>) OVER ()",
+	},
+	"test": {
+		"@ = ?", "@ < ?", "? <= @", "@ <> <value>", "@ >= <value>", "@ BETWEEN ? AND ?", "? BETWEEN @ AND @", "@ IN (?)", "@ IN (?, ?)", "@ NOT IN (?, @)", "? IN (@, @)",
 		"@ IS DISTINCT FROM ?", "(<test> OR <test>)", "(<test> AND <test>)", "(? IS NULL OR @ = ?)", "(@, @) = (?, ?)", "(@, @) < (?, ?)", "(@, @) IN ((?, ?), (?, ?))",
-		"<free> IN (SELECT <value> FROM p)", "<free> < ANY (SELECT @ FROM p WHERE <test>)", "@ = ANY (?)", "@ = ANY (ARRAY[<free>])", "EXISTS (SELECT <value> FROM p WHERE <test>)"},
+		"<free> IN (SELECT <value> FROM p)", "<free> < ANY (SELECT @ FROM p WHERE <test>)", "@ = ANY (?)", "@ = ANY (ARRAY[<free>])", "EXISTS (SELECT <value> FROM p WHERE <test>)",
+	},
 	"where": {"", " WHERE <test>", " WHERE <test>"},
 	"statement": {
 		"SELECT p.id, <item> FROM p<where>",

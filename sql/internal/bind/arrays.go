@@ -88,7 +88,7 @@ func (b *Binder) quantify(op string, all bool, l, r *Node, at int) (*Node, error
 		t := types.ArrayOf(l.Typ.Plain())
 		if l.Typ.Kind == types.Unknown {
 			t = types.ArrayOf(types.Of(types.Text))
-		} else if b.typesAny(r) {
+		} else if b.typesAny(r) && (l.Typ.Kind != types.CIDR || b.Inferring()) { // no index on a cidr serves an inet[]
 			t = types.ArrayOf(operatorType(l.Typ))
 		}
 		var err error

@@ -98,6 +98,8 @@ func (b *Binder) castBounds(op string, column, value *Node) (list []string) {
 	switch {
 	case from.Array || to.Array:
 		return nil
+	case from.Kind == types.CIDR && to.Kind == types.Inet:
+		return b.networkBound(op, column, value)
 	case from.IsInteger() && (to.Kind == types.Numeric || to.Kind == types.Float8):
 		bound = func(_ *builtin.Env, v any, sign int64) int64 { return integerBound(v, sign) }
 	case from.Kind == types.Date && (to.Kind == types.Timestamp || to.Kind == types.TimestampTZ), from.Kind == types.Timestamp && to.Kind == types.TimestampTZ:
@@ -123,6 +125,15 @@ func (b *Binder) castBounds(op string, column, value *Node) (list []string) {
 		add("<=", 1)
 	}
 	return list
+}
+
+// networkBound is castBounds for a cidr and an inet. No cidr sorts between an address and its network.
+func (b *Binder) networkBound(op string, column, address *Node) []string {
+	network, err := b.convert(address, types.Of(types.CIDR), builtin.Explicitly)
+	if err != nil || !b.take(fastpath.CastBounds) {
+		return nil
+	}
+	return []string{column.Text + " " + strings.TrimSuffix(op, "=") + "= " + b.Emit(network)}
 }
 
 // integerBound rounds a number down. For a float that several integers are cast to, it is beyond them by sign.
