@@ -52,6 +52,7 @@ func TestParametersKeepTheirValues(t *testing.T) {
 	k.wants("2026-03-02 14:45:00+00", `INSERT INTO bills (id, sent) SELECT 1, $1::timestamptz FROM bills WHERE due < $1 RETURNING sent`, "2026-03-02 14:45+00")
 	k.wants("0008", `INSERT INTO bills (id, label) SELECT 2, $1::text FROM bills WHERE id = $1::int RETURNING label`, "0008")
 	k.wants("107.50000", `SELECT 100::numeric(10,2) * $1`, "1.075")
+	k.wants("ab ", `SELECT nullif($1::varchar, 'x'::char(4))`, "ab ")
 	k.wants("19.99", `INSERT INTO bills (id, amount) VALUES (3, abs($1) / 100) RETURNING amount`, "-1999")
 }
 

@@ -91,8 +91,12 @@ func (b *Binder) call(x *syntax.Call, s *Scope) (*Node, error) {
 
 // nullIf is NULLIF. Its type is that of the left operand of the = operator that compares the two.
 func (b *Binder) nullIf(value, other *Node, at int) (*Node, error) {
-	if b.typesAny(value) && other.Typ.Plain() == types.Of(types.Padded) { // the result has its trailing spaces
-		value = b.fix(value, pgfmt.SelfPadded(other.Typ))
+	becomesPadded := b.typesAny(value) || value.Param > 0 && value.Typ == types.Of(types.Varchar)
+	if becomesPadded && other.Typ.Plain() == types.Of(types.Padded) { // the result has its trailing spaces
+		var err error
+		if value, err = b.Cast(value, pgfmt.SelfPadded(other.Typ), builtin.Implicitly); err != nil {
+			return nil, err
+		}
 	}
 	same, err := b.leftToRight("=", value, other, at)
 	if err != nil {
