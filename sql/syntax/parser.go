@@ -15,6 +15,9 @@ type Parsed struct {
 	Statement Statement
 	Text      string
 	Params    int // the greatest N of a $N in it
+	// NeedsInference is set if the type of a parameter may depend on more than the expression around it: the parameter
+	// is used several times, or is a whole output column.
+	NeedsInference bool
 }
 
 // maxDepth bounds how deep expressions and queries may lie in each other.
@@ -70,11 +73,12 @@ func Parse(text string) (list []Parsed, err error) {
 		}
 		from := p.peek().at
 		p.params, first = 0, p.at
+		p.usedParams, p.needsInference = 0, false
 		s := p.statement()
 		if t := p.peek(); t.kind != end && !p.is(";") {
 			p.fail(t)
 		}
-		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params})
+		list = append(list, Parsed{s, strings.TrimSpace(text[from:p.peek().at]), p.params, p.needsInference})
 	}
 }
 
@@ -102,6 +106,10 @@ type parser struct {
 	depth  int
 	height int // how many operators lie in each other in the expression that is read
 	params int
+
+	usedParams     uint64 // bit N is set for $N
+	afterParam     int    // an offset after the start of the last one
+	needsInference bool
 }
 
 func (p *parser) peek() token { return p.tokens[p.at] }
@@ -359,3 +367,14 @@ func ReservedWords() []string { return slices.Sorted(maps.Keys(reserved)) }
 
 // Reserved reports whether a word is a name only in quotes.
 func Reserved(word string) bool { return reserved[word] }
+
+// noteParam records a use of $n. Beyond $63, any that is out of order counts as repeated.
+func (p *parser) noteParam(n, at int) {
+	bit := uint64(1) << n
+	repeated := p.usedParams&bit != 0 || bit == 0 && n <= p.params
+	if repeated && at >= p.afterParam { // the parser may read a token again
+		p.needsInference = true
+	}
+	p.params, p.afterParam = max(p.params, n), max(p.afterParam, at+1)
+	p.usedParams |= bit
+}

@@ -32,8 +32,11 @@ type Node struct {
 	Text    string
 	Do      builtin.Function
 	args    []*Node
-	Lenient bool // do wants to see NULL; otherwise NULL in is NULL out
-	Wild    bool // each call may give another value
+	Lenient bool   // do wants to see NULL; otherwise NULL in is NULL out
+	Wild    bool   // each call may give another value
+	isCast  bool   // it is written as a cast, so further conversions are no uses of the parameter in it
+	guessed bool   // it is computed from a parameter that [Binder.noteGuess] has noted
+	passed  uint16 // the number of the parameter that it is, if a subquery has returned that
 	Key     string
 	Cols    []*Attribute // those of the query that it stands in, outside of aggregates
 	far     bool         // there are columns of a query around that one in it
@@ -89,6 +92,7 @@ func Native(t types.Type, text string, over ...*Node) *Node {
 	n := &Node{Typ: t, Text: text, Key: text}
 	for _, o := range over {
 		n.Cols, n.far, n.Volatile = append(n.Cols, o.Cols...), n.far || o.far, n.Volatile || o.Volatile
+		n.guessed = n.guessed || o.guessed
 	}
 	return n
 }
@@ -107,6 +111,7 @@ func Apply(name string, t types.Type, do builtin.Function, args ...*Node) *Node 
 		keys[i] = a.Typ.String() + " " + a.Key
 		n.Cols = append(n.Cols, a.Cols...)
 		n.Wild, n.far, n.Volatile = n.Wild || a.Wild, n.far || a.far, n.Volatile || a.Volatile
+		n.guessed = n.guessed || a.guessed
 	}
 	n.Key = name + ":" + t.String() + "(" + strings.Join(keys, ",") + ")"
 	return n
