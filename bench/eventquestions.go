@@ -46,16 +46,26 @@ func openSpreadEvents(ctx context.Context, dir string, n uint64) (*spreadEvents,
 		return nil, err
 	}
 	s := &spreadEvents{p, n}
-	if err = p.setUpSubjects(ctx, false); err == nil {
-		err = eachPiece(eventLoaders, n, eventBatch, func(from, to uint64) error { return p.post(s.lines(from, to))(ctx) })
-	}
-	if err == nil {
-		err = p.stop(ctx)
-	}
-	if err != nil {
+	if err := s.fill(ctx); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
 	return s, nil
+}
+
+// fill sends the last event after a restart. A block that has filled just before a stop gets its record with the next write, and
+// until then every command hashes that block when it opens the store.
+func (s *spreadEvents) fill(ctx context.Context) error {
+	if err := s.setUpSubjects(ctx, false); err != nil {
+		return err
+	}
+	err := eachPiece(eventLoaders, s.n-1, eventBatch, func(from, to uint64) error { return s.post(s.lines(from, to))(ctx) })
+	if err := errors.Join(err, s.stop(ctx)); err != nil {
+		return err
+	}
+	if err := s.restart(ctx); err != nil {
+		return err
+	}
+	return errors.Join(s.post(s.lines(s.n-1, s.n))(ctx), s.stop(ctx))
 }
 
 // question is a command with the lines that it must print, in sorted order.

@@ -292,7 +292,7 @@ func (c *conn) ask(ctx context.Context, st sql.Statement, args []driver.NamedVal
 	if err != nil {
 		return nil, err
 	}
-	in, err := parameters(c.session, p.Params(), args)
+	in, err := parameters(c.session, p, args)
 	if err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
@@ -315,7 +315,8 @@ func (c *conn) ask(ctx context.Context, st sql.Statement, args []driver.NamedVal
 }
 
 // parameters makes values of the types that a statement wants, as pgx would for a server.
-func parameters(s *sql.Session, kinds []types.Type, args []driver.NamedValue) ([]any, error) {
+func parameters(s *sql.Session, p *sql.Prepared, args []driver.NamedValue) ([]any, error) {
+	kinds := p.Params()
 	if len(args) != len(kinds) {
 		return nil, fmt.Errorf("sqldriver: the statement has %d parameters, but %d were given", len(kinds), len(args))
 	}
@@ -323,6 +324,9 @@ func parameters(s *sql.Session, kinds []types.Type, args []driver.NamedValue) ([
 	out := make([]any, len(args))
 	for i, a := range args {
 		text, err := m.Encode(kinds[i].OID(), pgtype.TextFormatCode, a.Value, nil)
+		if err == nil && text != nil {
+			err = p.CheckText(i, string(text))
+		}
 		if err == nil && text != nil {
 			out[i], err = s.ParseValue(kinds[i], string(text))
 		}
