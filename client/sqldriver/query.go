@@ -16,7 +16,6 @@ import (
 	"graven/sql"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
-	"graven/sql/types"
 )
 
 var errBusy = errors.New("sqldriver: the rows of the previous query are still open; close them first")
