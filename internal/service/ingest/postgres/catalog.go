@@ -17,6 +17,7 @@ type catalogFacts struct {
 	Partitioned bool
 	Tree        []uint32    // the OIDs of the table and its partitions
 	Ancestors   [][2]string // the schemas and names of the tables of which it is a partition
+	Children    []string    // the tables that inherit from it, and are not partitions
 	Filter      string
 	Identity    string             // pg_class.relreplident
 	PartialKey  bool               // only a part of the key is published
@@ -64,6 +65,7 @@ SELECT json_build_object(
 	'Partitioned', c.relkind = 'p', 'Filter', p.rowfilter, 'Identity', c.relreplident, 'Tree', tree.oids::int8[],
 	'Ancestors', (SELECT json_agg(ARRAY[s.nspname, a.relname]) FROM pg_class a JOIN pg_namespace s ON s.oid = a.relnamespace
 		WHERE c.relispartition AND a.oid = ANY (ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid))) AND a.oid <> c.oid),
+	'Children', (SELECT json_agg(inhrelid::regclass::text ORDER BY inhrelid) FROM pg_inherits WHERE inhparent = c.oid AND c.relkind <> 'p'),
 	'Generated', (SELECT json_agg(attname ORDER BY attnum) FROM pg_attribute WHERE attrelid = c.oid AND attgenerated <> '' AND NOT attisdropped
 		AND NOT (v.generated AND attname = ANY (p.attnames))),
 	'Implicit', NOT EXISTS (SELECT FROM pg_publication_rel WHERE prpubid = b.oid AND prrelid = c.oid),

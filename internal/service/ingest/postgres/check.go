@@ -28,6 +28,7 @@ func (in *ingester) checkTables(ctx context.Context, at point) error {
 	if err != nil {
 		return err
 	}
+	in.warnOfInheritance(published)
 	compares := in.CompareEvery > 0 && at.time.Sub(in.state.compared.time) >= in.CompareEvery
 	// The gaps come first, because a snapshot waits for the source's open transactions.
 	p := in.state.plan(stepState)

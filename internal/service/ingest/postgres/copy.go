@@ -106,6 +106,7 @@ func (in *ingester) defineTables(ctx context.Context, snap *snapshot) (unpublish
 	if err := in.checkPartitions(ctx, snap.tables...); err != nil {
 		return nil, err
 	}
+	in.warnOfInheritance(snap.tables)
 	for _, source := range snap.tables {
 		if err := in.inheritErasures(ctx, source); err != nil {
 			return nil, err

@@ -86,6 +86,7 @@ type ingester struct {
 
 	unencrypted map[uint32]bool     // by OID: the tables that the present batch has found so
 	enums       map[string][]string // the labels of the ledger's enums, by their quoted names
+	parents     map[uint32]string   // by OID: the last warning about the children of a table
 	indexes     rowIndexes
 
 	src      *source
