@@ -154,7 +154,7 @@ class Reading {
     for (let field = chosen; this.found && field && field !== "@t"; ) {
       const rival = new Reading(this.rules);
       field = rival.#firstField(event, RANKED_FIELDS.slice(RANKED_FIELDS.indexOf(field) + 1));
-      if (field && !START_FIELDS.includes(field) && contradicts(this.found, rival.found)) this.found.unsure = true;
+      if (field && !START_FIELDS.includes(field)) this.#doubt(rival.found);
     }
     return chosen;
   }
@@ -164,19 +164,29 @@ class Reading {
    * @param {EventLine} event
    */
   #inRecord(event) {
-    /** @type {Reading[]} */
-    let [body, attributes] = [];
-    let mentioned = false;
-    const inBody = event.some("body", (value, isString) => {
-      const content = new EventLine(value);
-      [body, mentioned] = [new Reading(this.rules), !content.isJSON && !/^[<[]?\d/.test(value)];
-      return content.isJSON ? PLAIN_FIELDS.includes(body.#ranked(content) ?? "") : isString && body.#unnamedText(value.slice(0, TEXT_BYTES));
+    const [other, own] = ["attributes", "body"].map((field) => {
+      const reading = new Reading(this.rules);
+      const plausible = event.some(field, (value, isString) => {
+        const event = new EventLine(value);
+        reading.found = null;
+        if (isString && field !== "body") return false;
+        if (event.isJSON) return PLAIN_FIELDS.includes(reading.#ranked(event) ?? "");
+        return isString && reading.#unnamedText(value.slice(0, TEXT_BYTES)) && (/^[<[]?\d/.test(value) || reading.#doubt(this.found)); // a text may only speak of a time
+      });
+      return plausible ? reading.found : null;
     });
-    const inAttributes = event.some("attributes", (value, isString) => !isString && PLAIN_FIELDS.includes((attributes = new Reading(this.rules)).#ranked(new EventLine(value)) ?? ""));
-    const other = inAttributes ? attributes.found : null;
-    const own = inBody ? body.found : other;
-    if (own) this.found = { ...own, unsure: own.unsure || (inBody && (contradicts(own, other) || (mentioned && contradicts(own, this.found)))) };
-    return own !== null;
+    if (!own && !other) return false;
+    this.found = own ?? other;
+    return this.#doubt(other);
+  }
+
+  /**
+   * Makes the time unsure if another contradicts it, and returns true.
+   * @param {Offer | null} other
+   */
+  #doubt(other) {
+    if (this.found && contradicts(this.found, other)) this.found.unsure = true;
+    return true;
   }
 
   /** @param {string} line */

@@ -150,7 +150,7 @@ func (c *Counts) whyUntimed(s *events.Stream) string {
 	layout := "describe its form with " + set + ` --time-layout LAYOUT"`
 	switch fields := c.candidates.names(); {
 	case len(fields) > 0:
-		text := fmt.Sprintf(`where the stream looks for one, but each has one in the field %q; if that says when the event happened, run for later events %s --time-field %s"`, fields[0], set, shellWord(fields[0]))
+		text := fmt.Sprintf(`where the stream looks for one, but each has one in the field %q; if that says when the event happened, then for later events, run %s --time-field %s"`, fields[0], set, shellWord(fields[0]))
 		if len(fields) > 1 {
 			text += "; other fields with a time in each: " + strings.Join(fields[1:], ", ")
 		}
