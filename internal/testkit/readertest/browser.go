@@ -48,7 +48,7 @@ func startBrowser(t *testing.T, b *Bench) *browser {
 		t.Skip("it needs Node.js with npm, and chromium, or GRAVEN_CHROMIUM to name one")
 	}
 	dir := t.TempDir()
-	for _, name := range []string{"package.json", "package-lock.json", "launch.js", "reader.js"} {
+	for _, name := range []string{"package.json", "package-lock.json", "flags.js", "launch.js", "reader.js"} {
 		write(t, filepath.Join(dir, name), read(t, filepath.Join(b.root, "console", "browser", name)))
 	}
 	install := exec.Command("npm", "ci", "--silent", "--no-audit", "--ignore-scripts")
