@@ -9,8 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/kballard/go-shellquote"
 )
 
 // varying matches what may differ between the names of one log's files.
@@ -62,5 +60,5 @@ func (f *follower) warnOfSkipped(name string) {
 	}
 	f.named = append(f.named[max(0, len(f.named)-maxKnown):], name)
 	f.app.Talk("warning: skipped %s, whose name differs from that of %s in a date or a number; unless it is another program's log, its lines are MISSING from the stream, "+
-		"and you can add them with: graven events add %s %s", name, f.target, f.stream.Name, shellquote.Join(name))
+		"so add that file once without --follow", name, f.target)
 }

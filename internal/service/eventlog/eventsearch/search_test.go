@@ -302,3 +302,20 @@ func FuzzBothGunzipsAgree(f *testing.F) {
 		}
 	})
 }
+
+func TestARecentFieldIsFoundWithoutTheOldHours(t *testing.T) {
+	t.Parallel()
+	from := &memory{}
+	lines := []string{fmt.Sprintf(`{"time":%d,"data":{"user":"ann"}}`, firstHour.Unix())}
+	for hour := range int64(500) {
+		lines = append(lines, fmt.Sprintf(`{"time":%d}`, firstHour.Unix()-3600*(hour+1)))
+	}
+	from.file(false, lines...)
+	q := &events.Query{Stream: "app"}
+	if has, err := HasField(t.Context(), from, q, "data.user"); !has || err != nil || from.read.Load() > 1 {
+		t.Errorf("found: %t after %d batches: %v", has, from.read.Load(), err)
+	}
+	if has, err := HasField(t.Context(), from, q, "user"); has || err != nil {
+		t.Errorf("a field that no event has is found: %t, %v", has, err)
+	}
+}
