@@ -258,6 +258,12 @@ func (d *definer) afterDrop(t *tables.Table, cascade bool) error {
 	if err := d.supported(t, cascade); err != nil {
 		return err
 	}
+	if len(t.Indexes) == before {
+		return nil
+	}
+	if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
+		return err
+	}
 	return d.fillFrom(t, before)
 }
 

@@ -4,9 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"graven"
 	"graven/sql/internal/bind"
-	"graven/sql/internal/lineage"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 )
@@ -19,13 +17,7 @@ func (d *alteration) rewrites(t *tables.Table) bool {
 // finish saves the new definition and makes the rows agree with it. It reads them only if they might not.
 func (d *alteration) finish(t *tables.Table) (err error) {
 	d.markSparse(t)
-	rewrite := d.rewrites(t)
-	if !rewrite {
-		if rewrite, err = d.tooManyEntries(d.was, t); err != nil {
-			return err
-		}
-	}
-	if rewrite {
+	if d.rewrites(t) {
 		if err = d.rewrite(t); err == nil && d.boundEncrypted && reencrypts(d.was, t) {
 			err = d.reader.Abandon(d.was) // the transaction's earlier rows must not be stored as they were
 		}
@@ -43,31 +35,6 @@ func (d *alteration) finish(t *tables.Table) (err error) {
 		}
 	}
 	return nil
-}
-
-// tooManyEntries reports whether the entries of the indexes that t has added to was would not fit into one record. The table must then be
-// rewritten, because only writes under a new number can span many records.
-func (d *definer) tooManyEntries(was, t *tables.Table) (bool, error) {
-	budget := d.session.db.limits.Keys / 2 // the rest is for the other statements of the transaction
-	indexes := 0
-	for _, x := range t.Indexes {
-		if x.Number > was.Last && !x.Unbuilt && !x.Sparse {
-			indexes++
-		}
-	}
-	if indexes == 0 || t.AppendOnly || d.reader.Owns(t.RowPrefix(0)) {
-		return false, nil
-	}
-	entries, rows := len(d.reader.Writes), lineage.AllRows(was)
-	if entries += indexes * len(d.reader.Own(rows.From, rows.To)); entries >= budget {
-		return true, nil
-	}
-	for _, err := range d.reader.View.List(graven.Query{From: rows.From, To: rows.To, Limit: budget}) {
-		if entries += indexes; entries >= budget || err != nil {
-			return true, tables.LedgerError(err)
-		}
-	}
-	return false, nil
 }
 
 // keepRows saves a definition under which the stored rows stay as they are.

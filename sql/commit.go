@@ -89,7 +89,7 @@ func (s *Session) recordInPlace(ctx context.Context, r *tables.Reader) error {
 // recordWith adds the writes of a reader to tx, and commits it.
 func (s *Session) recordWith(ctx context.Context, r *tables.Reader, tx *graven.Tx) error {
 	err := r.AddTo(ctx, tx, outlet{s}.Stage)
-	if r.Reserved() > 0 {
+	if r.WritesEarly() {
 		s.largeTries++
 	}
 	if err != nil || tx.Len() == 0 {

@@ -62,7 +62,7 @@ func (w *writer) owe(child *tables.Table, f tables.ForeignKey, of *tables.Table,
 // postpone puts off a foreign key of a row that was written. A large transaction keeps only the rows that break it now.
 // If it takes away a row that they refer to, that is put off in turn.
 func (w *writer) postpone(a touched, f tables.ForeignKey) error {
-	if w.reader.Reserved() > 0 {
+	if w.reader.WritesEarly() {
 		if err := w.refers(a, f); sqlstate.Of(err) != sqlstate.ForeignKeyViolation {
 			return err
 		}

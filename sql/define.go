@@ -462,23 +462,3 @@ func (d *definer) verify(t *tables.Table) error {
 	}
 	return r.close(d.session.conn)
 }
-
-// fill makes the entries of a new index.
-func (d *definer) fill(t *tables.Table, x *tables.Index) error {
-	if err := checkEncryption(t); err != nil {
-		return err
-	}
-	return d.reader.Each(t, d.unindexed, func(key []byte, row []any) error {
-		at, text, err := d.session.entry(d.catalog, t, x, row, key)
-		if err != nil || at == nil {
-			return err
-		}
-		if _, there, err := d.reader.Get(at); err != nil || there {
-			if err != nil {
-				return err
-			}
-			return d.session.duplicate(d.catalog, t, x, row, true)
-		}
-		return d.reader.Put(at, text, false)
-	})
-}

@@ -2,7 +2,6 @@ package sql
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -62,14 +61,10 @@ func (d *definer) createIndex(st *syntax.CreateIndex, later bool) error {
 	case !later && d.session.txn == nil && !t.Temporary() && d.tooLargeToFill(t):
 		return tables.TooMany() // the caller builds it in many transactions
 	case !later:
-		if d.session.txn != nil && !t.Temporary() { // outside of a transaction, buildIndex takes over at the limit
-			if large, err := d.tooManyEntries(old, t); err != nil || large {
-				return errors.Join(err, onlyIf(err == nil, func() error { return d.carry(t) }))
-			}
-		}
-		if err := d.fill(t, &t.Indexes[len(t.Indexes)-1]); err != nil {
+		if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
 			return err
 		}
+		return d.fill(t, &t.Indexes[len(t.Indexes)-1])
 	}
 	return d.save(tables.TablePrefix, t.Name, t)
 }

@@ -173,7 +173,7 @@ func (p *Prepared) start(ctx context.Context) (err error) {
 		}
 		again = again && s.db.ledger.View().Seq() != s.snapshot.Seq() // the previous holder may have committed
 	}
-	if s.settings[singleRecord] == "on" && s.statement.Reserved() == 0 {
+	if s.settings[singleRecord] == "on" && !s.statement.WritesEarly() {
 		s.statement.Outlet = nil
 	}
 	if s.txn != nil {

@@ -34,19 +34,28 @@ func (o outlet) Commit(ctx context.Context, tx *graven.Tx) (uint64, error) {
 
 // skipReserved keeps a transaction from using a number again that it has reserved before ROLLBACK TO.
 func (s *Session) skipReserved() error {
-	reserved := s.txn.reader.Reserved()
-	if reserved == 0 {
+	r := s.txn.reader
+	if !r.WritesEarly() {
 		return nil
 	}
 	c, err := s.txn.catalog, error(nil)
 	if c == nil {
-		c, err = s.catalogAt(s.txn.reader.View)
+		if c, err = s.catalogAt(r.View); err != nil {
+			return err
+		}
 	}
-	if err == nil && c.Last < reserved {
-		s.txn.catalog = c.Clone()
-		s.txn.catalog.Last = reserved
+	if c.Last < r.Reserved() {
+		c = c.Clone()
+		c.Last, s.txn.catalog = r.Reserved(), c
 	}
-	return err
+	for number, last := range r.ReservedIndexes() {
+		if t := c.TableNumbered(number); t != nil && t.Number == number && t.Last < last {
+			c, t = c.Clone(), t.Clone()
+			t.Last, s.txn.catalog = last, c
+			c.Add(t)
+		}
+	}
+	return nil
 }
 
 // makeSpace returns the definition under which to insert a row into t. When the transaction is about to outgrow one
@@ -66,22 +75,11 @@ func (w *writer) makeSpace(t *tables.Table) (*tables.Table, error) {
 		r.Large = t.Number
 		return t, err
 	}
-	s, renewed := w.session, t.Clone()
-	err := s.guarded(w.ctx, r, nil, func() error {
-		d, end, err := s.definer(w.ctx, r)
-		defer end()
-		if err != nil {
-			return err
-		}
-		if err := d.carry(renewed); err != nil {
-			return err
-		}
-		w.catalog = d.catalog
-		return r.Abandon(t)
-	})
+	renewed, catalog, err := w.session.renew(w.ctx, r, t)
 	if err != nil {
 		return nil, err
 	}
+	w.catalog = catalog
 	w.renewed = map[*tables.Table]*tables.Table{t: renewed}
 	for _, list := range [][]touched{w.added, w.gone} {
 		for i := range list {
@@ -90,7 +88,26 @@ func (w *writer) makeSpace(t *tables.Table) (*tables.Table, error) {
 			}
 		}
 	}
-	return renewed, s.refresh()
+	return renewed, w.session.refresh()
+}
+
+// renew copies a table to a new number, with what the transaction has written to it. It returns the new definition, and
+// the catalogue that has it.
+func (s *Session) renew(ctx context.Context, r *tables.Reader, t *tables.Table) (renewed *tables.Table, c *tables.Catalog, err error) {
+	renewed = t.Clone()
+	err = s.guarded(ctx, r, nil, func() error {
+		d, end, err := s.definer(ctx, r)
+		defer end()
+		if err != nil {
+			return err
+		}
+		if err := d.carry(renewed); err != nil {
+			return err
+		}
+		c = d.catalog
+		return r.Abandon(t)
+	})
+	return renewed, c, err
 }
 
 // small reports whether copying the committed rows of a table costs no more than what the transaction has written so far.

@@ -36,7 +36,7 @@ func (c *counting) Commit(ctx context.Context, tx *graven.Tx) (*graven.Receipt, 
 func (k *kit) cramped(readCommitted bool) (*kit, *counting) {
 	l := &counting{Vault: Vault{k.vault}}
 	small := k.reopened(l, readCommitted)
-	small.db.limits = tables.Limits{Keys: 40, Bytes: 1 << 20, BatchKeys: 16, BatchBytes: 4 << 10}
+	small.db.limits = tables.Limits{Keys: 40, Bytes: 1 << 20, BatchKeys: 16, BatchBytes: 4 << 10, SortBytes: 2 << 10}
 	return small, l
 }
 

@@ -312,10 +312,13 @@ func (p *Prepared) Run(ctx context.Context, args []any, give func(row []any) err
 	}
 	switch p.parsed.Statement.(type) {
 	case *syntax.Query, *syntax.Explain: // rows that were given cannot be taken back
+		if p.change != nil {
+			return p.performWithSpace(ctx, args, give)
+		}
 		return p.perform(ctx, args, give)
 	}
 	err = s.Retry(func() (err error) {
-		tag, err = p.perform(ctx, args, give)
+		tag, err = p.performWithSpace(ctx, args, give)
 		return err
 	})
 	return tag, err

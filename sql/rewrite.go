@@ -5,9 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"graven"
 	"graven/sql/internal/bind"
 	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
+	"graven/sql/sqlstate"
 )
 
 // A batch of rows ends at one of these limits, so that the memory for a pass over a table does not depend on its size.
@@ -74,6 +76,9 @@ func (d *definer) copyRows(was, t *tables.Table, convert func(rows [][]any) ([][
 		return err
 	}
 	oldPrefix := len(was.RowPrefix(0))
+	if err := d.tellRewrite(was); err != nil {
+		return err
+	}
 	return d.inBatches(was, d.dropErased, func(keys [][]byte, rows [][]any) error {
 		rows, err := convert(rows)
 		if err != nil {
@@ -93,6 +98,24 @@ func (d *definer) copyRows(was, t *tables.Table, convert func(rows [][]any) ([][
 		d.added = nil // the caller checks the foreign keys that may be affected
 		return nil
 	})
+}
+
+// tellRewrite says that the statement records a large table again. The rows that the transaction still holds in memory
+// do not count, because they are recorded only once.
+func (d *definer) tellRewrite(t *tables.Table) error {
+	large, rows := d.session.db.limits.Keys/10, 0
+	for _, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0), Limit: large}) {
+		if err != nil {
+			return tables.LedgerError(err)
+		}
+		rows++
+	}
+	if rows == large && !t.Temporary() {
+		e := sqlstate.New(sqlstate.Success, "this statement rewrites table %q, so the ledger records all its rows and index entries again", t.Name)
+		e.Detail = "The earlier copy stays in the history, and keeps its disk space."
+		d.session.tell("NOTICE", e)
+	}
+	return nil
 }
 
 // rewrite writes all rows again as the statement makes them, and checks them against the constraints of t.

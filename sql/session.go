@@ -79,6 +79,7 @@ type transaction struct {
 	savepoints []savepoint
 	catalog    *tables.Catalog // nil: as the ledger has it
 	base       *tables.Catalog // the committed one that catalog was derived from
+	indexed    []int64         // the numbers of the tables for which it has filled an index, see outgrown.go
 	before     configured
 	level      string // of isolation
 	pinned     bool   // its snapshot and its level are fixed

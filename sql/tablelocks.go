@@ -183,7 +183,7 @@ func (s *Session) lockDefinition(ctx context.Context, r *tables.Reader, c *table
 	}
 	outcome, err := s.lockTable(ctx, tableLock{tables.CatalogKey, locks.Exclusive}, false)
 	// An older snapshot differs by the transaction's own reservation, so there the commit's condition has to decide.
-	if err == nil && outcome == locks.Acquired && (floats(s.level()) || r.Reserved() == 0) {
+	if err == nil && outcome == locks.Acquired && (floats(s.level()) || !r.WritesEarly()) {
 		err = s.unchanged([]byte(tables.CatalogKey), s.db.view())
 	}
 	if err == nil && acquired && r.Exact {

@@ -52,7 +52,7 @@ func (w *writer) uses(t *tables.Table) error {
 	}
 	key := tables.DocKey(tables.TablePrefix, t.Name)
 	it, there, err := w.reader.Note(key)
-	if err == nil && it.Own == nil {
+	if err == nil && it.Own == nil && w.reader.ReservedIndexes()[t.Number] == 0 { // else the change may be its own reservation
 		err = w.session.unchanged(key, w.reader.View)
 	}
 	if err == nil && !there {

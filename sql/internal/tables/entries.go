@@ -42,7 +42,8 @@ func (l *IndexEntries) At(i int) (key, value []byte) {
 
 func (l *IndexEntries) keyOf(e packedEntry) []byte { return l.bytes[e.at:][:e.key:e.key] }
 
-func (l *IndexEntries) add(key, value []byte) {
+// Add copies an entry to the list.
+func (l *IndexEntries) Add(key, value []byte) {
 	var head [8]byte
 	copy(head[:], key[l.prefix:])
 	l.list = append(l.list, packedEntry{binary.BigEndian.Uint64(head[:]), uint32(len(l.bytes)), uint16(len(key)), uint16(len(value))})
@@ -98,7 +99,7 @@ func (t *Table) MissingEntries(w *graven.View, x *Index, rows []graven.Entry, be
 				return nil
 			}
 		}
-		l.add(key, value)
+		l.Add(key, value)
 		return nil
 	})
 	return l, err

@@ -130,7 +130,7 @@ func (r *Reader) land(left int) error {
 			}
 			if index := IndexOf(k.key); i+1 == len(f.batch) || IndexOf(f.batch[i+1].key) != index {
 				greatest[index] = max(greatest[index], k.key)
-				e.changed[numberOf(k.key)] = max(e.changed[numberOf(k.key)], f.seq)
+				e.changed[index] = max(e.changed[index], f.seq)
 			}
 		}
 		e.greatest, e.ahead = greatest, r.Outlet.Newest().In(record.SpaceSQL)

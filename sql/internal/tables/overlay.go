@@ -2,24 +2,12 @@ package tables
 
 import (
 	"iter"
-	"slices"
 	"strings"
 
 	"graven"
 	"graven/record"
 	"graven/sql/types"
 )
-
-// numberRange is the table numbers from first to last.
-type numberRange struct{ first, last int64 }
-
-func (r numberRange) has(n int64) bool { return r.first <= n && n <= r.last && !temporaryNumber(n) }
-
-type numberRanges []numberRange
-
-func (list numberRanges) has(n int64) bool {
-	return slices.ContainsFunc(list, func(r numberRange) bool { return r.has(n) })
-}
 
 // numberOf returns the table number with which a key begins, or 0 if it begins with no positive number.
 func numberOf[K string | []byte](key K) (n int64) {
@@ -46,12 +34,12 @@ func IndexOf(key string) string {
 
 // written describes the early writes that are in the ledger. Its parts are replaced, never changed, so a copy stays valid.
 type written struct {
-	reserved numberRanges
+	reserved reservations
 	ahead    View              // a position that has them all; nil: there are none
 	greatest map[string]string // the greatest key of each index, which saves ascending keys their lookups
 }
 
-// overlay reads a transaction's reserved tables after its early writes, and all other keys at the transaction's position.
+// overlay reads a transaction's reserved tables and indexes after its early writes, and all other keys at the transaction's position.
 type overlay struct {
 	View
 	written
@@ -76,14 +64,14 @@ func (r *Reader) ahead() View {
 }
 
 func (o *overlay) of(key []byte) View {
-	if o.reserved.has(numberOf(key)) {
+	if holds(o.reserved, key) {
 		return o.ahead
 	}
 	return o.View
 }
 
 func (o *overlay) Get(key []byte) (graven.Entry, error) {
-	if !o.reserved.has(numberOf(key)) {
+	if !holds(o.reserved, key) {
 		return o.View.Get(key)
 	}
 	if k := string(key); k > o.greatest[IndexOf(k)] {
@@ -92,7 +80,7 @@ func (o *overlay) Get(key []byte) (graven.Entry, error) {
 	return o.ahead.Get(key)
 }
 
-// List relies on every range being within one table or within the catalogue.
+// List relies on every range being within one index or within the catalogue.
 func (o *overlay) List(q graven.Query) iter.Seq2[graven.Entry, error] {
 	if len(q.Prefix) > 0 {
 		return o.of(q.Prefix).List(q)

@@ -79,12 +79,13 @@ func (h *Held) Add(row []any) error {
 		}
 	}
 	if *h > MaxWrites {
-		return tooMuch
+		return ErrTooMuch
 	}
 	return nil
 }
 
-var tooMuch = sqlstate.New(sqlstate.LimitExceeded, "the transaction would write more than %d bytes; split it into smaller transactions", MaxWrites)
+// ErrTooMuch is the error for a transaction that exceeds [MaxWrites].
+var ErrTooMuch = sqlstate.New(sqlstate.LimitExceeded, "the transaction would write more than %d bytes; split it into smaller transactions", MaxWrites)
 
 // sizeOf is about what a write takes.
 func sizeOf(key string, w *Write) int {
@@ -248,7 +249,7 @@ func (r *Reader) Put(key, text []byte, deleted bool) error {
 
 func (r *Reader) put(key []byte, w *Write) error {
 	if r.Size+r.undoes > MaxWrites {
-		return tooMuch
+		return ErrTooMuch
 	}
 	if r.Guard != nil {
 		if err := cmp.Or(r.refused, r.Guard(key)); err != nil {

@@ -24,7 +24,7 @@ func (r *Reader) Redefined() []string {
 // The transaction cannot commit then, and the two changes may contradict each other.
 func (r *Reader) Overtaken() bool {
 	e, err := r.View.Get([]byte(CatalogKey))
-	return err == nil && r.Writes[CatalogKey] != nil && e.Seq > r.catalogVersion()
+	return err == nil && r.Writes[CatalogKey] != nil && e.Seq > r.required(CatalogKey)
 }
 
 // Updated returns what [ReadCatalog] would for r, which differs from the source of c at most in some keys.
