@@ -182,11 +182,18 @@ func (w *View) ValueOf(op *record.Op) (*Value, error) {
 // ReadValues calls fn with the value of each entry in turn, and stops at the first error. It verifies values as
 // [Value.Bytes] does, but reads those that were written together at once. fn must not change or keep the value.
 func (w *View) ReadValues(entries []Entry, fn func(i int, value []byte) error) error {
-	list := make([]ledger.Entry, len(entries))
-	for i := range entries {
-		list[i] = entries[i].engine()
+	const step = 512 // entries, so that their copy stays in the processor's cache
+	list := make([]ledger.Entry, min(len(entries), step))
+	for from := 0; from < len(entries); from += step {
+		some := entries[from:min(from+step, len(entries))]
+		for i := range some {
+			list[i] = some[i].engine()
+		}
+		if err := w.engine().ReadValues(list[:len(some)], func(i int, value []byte) error { return fn(from+i, value) }); err != nil {
+			return public(err)
+		}
 	}
-	return public(w.engine().ReadValues(list, fn))
+	return nil
 }
 
 // Size returns the length of the value in bytes.

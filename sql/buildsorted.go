@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 
 	"graven"
 	"graven/record"
@@ -56,6 +57,10 @@ type sortedBuild struct {
 	defined graven.Entry // the table's definition
 	rows    tables.Span
 	entries *tables.IndexEntries
+
+	// unchanged is a record up to which the rows are known to be as they were read. Each commit proves that for its own
+	// record, so the next one need not search the older segments of the ledger's index again.
+	unchanged atomic.Uint64
 }
 
 // fillSorted commits the entries of one slice of rows, from a key on, and returns the key at which
@@ -117,6 +122,7 @@ func (b *sortedBuild) read(ctx context.Context, began uint64) error {
 func (b *sortedBuild) commit(ctx context.Context) (first error) {
 	var mu sync.Mutex // guards next, first and the session
 	next := 0
+	b.unchanged.Store(b.view.Seq())
 	take := func() (from, to int) {
 		mu.Lock()
 		defer mu.Unlock()
@@ -131,6 +137,7 @@ func (b *sortedBuild) commit(ctx context.Context) (first error) {
 			for from, to := take(); from < to; from, to = take() {
 				seq, err := b.commitSome(ctx, from, to)
 				mu.Lock()
+				b.unchanged.Store(max(b.unchanged.Load(), seq))
 				if b.session.written = max(b.session.written, seq); first == nil {
 					first = err
 				}
@@ -148,7 +155,7 @@ func (b *sortedBuild) commitSome(ctx context.Context, from, to int) (seq uint64,
 	tx := &graven.Tx{Actor: b.session.actor}
 	tx.Grow(2 + to - from)
 	tx.In(record.SpaceSQL)
-	tx.RequireUnchanged(b.rows.From, b.rows.To, b.view.Seq())
+	tx.RequireUnchanged(b.rows.From, b.rows.To, b.unchanged.Load())
 	tx.Require(b.defined.Key, record.Cond{Kind: record.AtSeq, Seq: b.defined.Seq})
 	empty, absent := graven.Bytes(nil), graven.PutOptions{If: &record.Cond{Kind: record.Absent}}
 	for i := from; i < to; i++ {

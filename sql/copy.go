@@ -29,6 +29,7 @@ type CopyIn struct {
 
 	orphans    []copyOrphan
 	orphanSize tables.Held
+	lastBatch  int // how many rows readBatch has read last; it belongs to the goroutine that reads
 
 	failedLine   int
 	failedColumn string

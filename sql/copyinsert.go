@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"graven/sql/internal/bind"
+	"graven/sql/internal/builtin"
 	"graven/sql/internal/tables"
 	"graven/sql/sqlstate"
 	"graven/sql/syntax"
@@ -46,8 +47,9 @@ func (c *CopyIn) insertBatch(ctx context.Context, batch []copyRow, last bool) (n
 func (c *CopyIn) store(ch *change, w *writer, batch []copyRow, last bool) (int, error) {
 	rows, from := make([][]any, 0, len(batch)), make([]*copyRow, 0, len(batch))
 	var failure error
+	env := w.session.env()
 	for i := range batch {
-		row, err := c.fill(ch, w, &batch[i])
+		row, err := c.fill(ch, w, env, &batch[i])
 		if failure = err; err != nil {
 			break
 		}
@@ -77,6 +79,7 @@ func (c *CopyIn) store(ch *change, w *writer, batch []copyRow, last bool) (int, 
 	if err := w.reserveRows(ch.table, rows, nil); err != nil {
 		return 0, err
 	}
+	w.added = slices.Grow(w.added, len(rows))
 	for i, row := range rows {
 		if err := w.add(ch.table, row); err != nil {
 			return 0, c.where(err, from[i], "", "") // PostgreSQL has forgotten the text by then
@@ -99,14 +102,13 @@ func selected[T any](list []T, keep []bool) []T {
 }
 
 // fill converts the values of a row, and gives the other columns their defaults.
-func (c *CopyIn) fill(ch *change, w *writer, row *copyRow) (filled []any, err error) {
+func (c *CopyIn) fill(ch *change, w *writer, env *builtin.Env, row *copyRow) (filled []any, err error) {
 	if row.Err != nil {
 		return nil, c.where(row.Err, row, "", row.Text)
 	}
 	if row.args == nil {
 		row.args = make([]any, len(c.types))
 	}
-	env := w.session.env()
 	values := make([]any, len(c.types))
 	for i, name := range c.columns {
 		if i == len(row.Values) {

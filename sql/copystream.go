@@ -108,6 +108,8 @@ func (c *CopyIn) loadBatch(ctx context.Context, timeout time.Duration, batch []c
 
 // readBatch reads the next rows. A row that cannot be read is the last one, and carries the error.
 func (c *CopyIn) readBatch(reader *copyfmt.Reader) (batch []copyRow, last bool) {
+	batch = make([]copyRow, 0, c.lastBatch)
+	defer func() { c.lastBatch = len(batch) }()
 	for size := 0; len(batch) < c.batch && size < copyBatchBytes; {
 		read, err := reader.Read()
 		if errors.Is(err, io.EOF) {

@@ -101,13 +101,27 @@ func (s *Session) renew(ctx context.Context, r *tables.Reader, t *tables.Table) 
 		if err != nil {
 			return err
 		}
-		if err := d.carry(renewed); err != nil {
-			return err
-		}
 		c = d.catalog
-		return r.Abandon(t)
+		return d.moveRows(t, renewed)
 	})
 	return renewed, c, err
+}
+
+// moveRows gives renewed, a copy of the definition t, a new number and the rows of t. It drops the writes under the old number.
+func (d *definer) moveRows(t, renewed *tables.Table) error {
+	if err := d.renumberAndSave(renewed); err != nil { // the reader may move while it waits for the table's lock
+		return err
+	}
+	for _, err := range d.reader.View.List(graven.Query{Prefix: t.RowPrefix(0), Limit: 1}) {
+		if err != nil {
+			return tables.LedgerError(err)
+		}
+		if err := d.streamRows(t, renewed, func(rows [][]any) ([][]any, error) { return rows, nil }); err != nil {
+			return err
+		}
+		return d.reader.Abandon(t)
+	}
+	return d.reader.Transfer(t, renewed.Number)
 }
 
 // small reports whether copying the committed rows of a table costs no more than what the transaction has written so far.

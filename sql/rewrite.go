@@ -60,21 +60,17 @@ func (d *definer) inBatches(t *tables.Table, erased tables.LeaveOut, do func(key
 	return nil
 }
 
-// carry gives a table a new number, saves it, and writes its rows and all index entries again without changing any
-// value. t must be a copy of the definition in the catalogue.
-func (d *definer) carry(t *tables.Table) error {
-	return d.copyRows(t.Clone(), t, func(rows [][]any) ([][]any, error) { return rows, nil })
-}
-
-// copyRows gives t a new number, saves it, and streams the rows of was to it. convert turns a batch of rows of was into
-// rows of t. A row keeps its id if neither definition has a primary key.
-func (d *definer) copyRows(was, t *tables.Table, convert func(rows [][]any) ([][]any, error)) error {
+// renumberAndSave gives t a new number, and saves it. t must be a copy of the definition in the catalogue.
+func (d *definer) renumberAndSave(t *tables.Table) error {
 	if err := d.renumber(t); err != nil {
 		return err
 	}
-	if err := d.save(tables.TablePrefix, t.Name, t); err != nil {
-		return err
-	}
+	return d.save(tables.TablePrefix, t.Name, t)
+}
+
+// streamRows writes the rows of was to t, which has a new number. convert turns a batch of rows of was into rows of t.
+// A row keeps its id if neither definition has a primary key.
+func (d *definer) streamRows(was, t *tables.Table, convert func(rows [][]any) ([][]any, error)) error {
 	oldPrefix := len(was.RowPrefix(0))
 	if err := d.tellRewrite(was); err != nil {
 		return err
@@ -145,7 +141,10 @@ func (d *alteration) rewrite(t *tables.Table) (err error) {
 			given, sources = append(given, i), append(sources, d.was.Place(c.Number))
 		}
 	}
-	return d.copyRows(d.was, t, func(batch [][]any) (rows [][]any, err error) {
+	if err := d.renumberAndSave(t); err != nil {
+		return err
+	}
+	return d.streamRows(d.was, t, func(batch [][]any) (rows [][]any, err error) {
 		values := make([]any, len(given))
 		for _, before := range batch {
 			for i, at := range sources {

@@ -74,8 +74,10 @@ func appendTime(key []byte, t Type, v int64) []byte {
 // number the letter is a capital from the other end, and each digit is what is missing to 9: -42 is Y57.
 func appendInt(key []byte, n int64) []byte {
 	if n >= 0 {
-		digits := strconv.FormatInt(n, 10)
-		return append(append(key, byte('a'+len(digits)-1)), digits...)
+		letter := len(key)
+		key = strconv.AppendInt(append(key, 0), n, 10)
+		key[letter] = byte('a' + len(key) - letter - 2)
+		return key
 	}
 	digits := strings.TrimPrefix(strconv.FormatInt(n, 10), "-")
 	return append(append(key, byte('Z'-len(digits)+1)), nines(digits)...)

@@ -10,7 +10,6 @@ import (
 	"graven/internal/storage/block"
 	"graven/internal/storage/flaw"
 	"graven/internal/storage/index"
-	"graven/merkle"
 	"graven/record"
 	"graven/record/encryption"
 	"graven/record/retention"
@@ -225,11 +224,3 @@ func (l *Ledger) OpsOf(line []byte, seq uint64, tx *record.Tx) (ops []record.Op,
 	return ops, lines, nil
 }
 
-// DigestsOf are the RFC 6962 leaf hashes of op lines.
-func DigestsOf(lines [][]byte) []merkle.Hash {
-	digests := make([]merkle.Hash, len(lines))
-	for i, line := range lines {
-		digests[i] = record.OpDigest(line)
-	}
-	return digests
-}

@@ -27,7 +27,7 @@ func (c *committer) finishLines(r *Request, chain []rules.Link) opLines {
 	if size := uint64(len(joined)); size > c.ledger.Genesis.OpLines {
 		content := Bytes(joined)
 		l.artifact = content.artifact()
-		l.wide = &record.Wide{Lines: content.id, Size: size, Count: uint64(len(full)), Root: merkle.RootOf(l.digests)}
+		l.wide = &record.Wide{Lines: content.id, Size: size, Count: uint64(len(full)), Root: ledger.RootOfDigests(l.digests)}
 	}
 	return l
 }

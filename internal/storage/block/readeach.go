@@ -2,7 +2,9 @@ package block
 
 import (
 	"slices"
+	"sync"
 
+	"graven/internal/storage/hashpair"
 	"graven/record"
 )
 
@@ -26,25 +28,41 @@ const (
 // If ok is true, b has been hashed and is valid until fn returns. If not, the artifact is
 // empty, large, or not intact at that place. [Store.Read] then finds it or reports the damage.
 func (s *Store) ReadEach(list []Wanted, fn func(i int, b []byte, ok bool) error) error {
-	var buf []byte
+	room := readRooms.Get().(*readRoom)
+	defer readRooms.Put(room)
 	for i := 0; i < len(list); {
 		n, size := stretch(list[i:])
-		start := list[i].Ref
-		buf = slices.Grow(buf[:0], size)[:size]
-		read := size > 0 && s.readStretch(start, buf)
-		for end := i + n; i < end; i++ {
+		some, start := list[i:i+n], list[i].Ref
+		room.bytes, room.ids = slices.Grow(room.bytes[:0], size)[:size], slices.Grow(room.ids[:0], n)[:n]
+		artifact := func(k int) []byte {
+			ref := some[k].Ref
+			return room.bytes[ref.off-start.off:][:ref.size:ref.size]
+		}
+		read := size > 0 && s.readStretch(start, room.bytes)
+		if read {
+			hashpair.Sums(room.ids, nil, artifact)
+		}
+		for k := range some {
 			var b []byte
-			w := &list[i]
 			if read {
-				b = buf[w.Ref.off-start.off:][:w.Ref.size:w.Ref.size]
+				b = artifact(k)
 			}
-			if err := fn(i, b, read && record.IDOf(b) == w.ID); err != nil {
+			if err := fn(i+k, b, read && room.ids[k] == some[k].ID); err != nil {
 				return err
 			}
 		}
+		i += n
 	}
 	return nil
 }
+
+// readRoom is the memory of one call of ReadEach.
+type readRoom struct {
+	bytes []byte
+	ids   []record.ID
+}
+
+var readRooms = sync.Pool{New: func() any { return new(readRoom) }}
 
 // stretch returns how many artifacts at the start of a list one read covers, at least one, and
 // the length of that read. A length of 0 means that the first one is not to be read this way.

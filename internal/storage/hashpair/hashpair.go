@@ -4,8 +4,9 @@
 // Each SHA-256 instruction depends on the one before, so one hash leaves most of the processor's SHA unit idle, and a
 // second one costs little if their instructions alternate.
 //
-// The hashes remain those of [crypto/sha256], which buffers and pads them. This package only applies the compression
-// function of FIPS 180-4, section 6.2.2, to whole blocks of their marshaled state. It does so on amd64 processors with
+// The hashes of [Write] remain those of [crypto/sha256], which buffers and pads them. This package only applies the
+// compression function of FIPS 180-4, section 6.2.2, to whole blocks of their marshaled state. [Sums] pads short messages
+// itself. Both pair the hashes on amd64 processors with
 // the SHA extensions, except in FIPS 140 mode and with the build tag purego. Otherwise it writes to each hash by itself,
 // and for a large write in two goroutines.
 package hashpair

@@ -44,7 +44,7 @@ func (x *Index) MayArtifact(id record.ID) bool {
 	return false
 }
 
-// MarkArtifacts sets may[i] if MayArtifact is true for ids[i]. It goes through one segment's
+// MarkArtifacts sets may[i] if Artifact may yield anything for ids[i]. It goes through one segment's
 // filters at a time, which then stay in the processor's cache.
 func (x *Index) MarkArtifacts(ids []record.ID, may []bool) {
 	s, err := x.acquire()
@@ -59,9 +59,11 @@ func (x *Index) MarkArtifacts(ids []record.ID, may []bool) {
 	for i := range ids {
 		hashes[i] = segment.HashOf(ids[i][:])
 	}
+	var prober segment.Prober
 	for _, g := range s.segs {
 		for i, h := range hashes {
-			if found, err := g.shards[shardOf(ids[i], x.opts.ShardBits)].May(h); found || err != nil {
+			f := g.shards[shardOf(ids[i], x.opts.ShardBits)]
+			if found, err := f.May(h); err != nil || found && !may[i] && !prober.Lacks(f.Reader, ids[i][:]) {
 				may[i] = true
 			}
 		}

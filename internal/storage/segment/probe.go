@@ -1,6 +1,12 @@
 package segment
 
-import "graven/internal/cache"
+import (
+	"bytes"
+	"math"
+	"slices"
+
+	"graven/internal/cache"
+)
 
 // Probe returns an iterator for a key that is probably absent although the filter passed it.
 // Pages of rows that it reads enter the cache only through [Iter.Keep], so that the false
@@ -19,4 +25,43 @@ func (r *Reader) peek(at place) (*page, error) {
 		return p.(*page), nil
 	}
 	return r.load(at, 0)
+}
+
+// Prober tells the false positives of filters from keys that are there, without the memory that a parsed page takes.
+// The zero value is ready. It is for one goroutine.
+type Prober struct {
+	page, key []byte
+}
+
+// Lacks reports whether a file certainly has no row whose key begins with prefix. After any problem it returns false,
+// and an iterator then reports the problem.
+func (p *Prober) Lacks(r *Reader, prefix []byte) bool {
+	at := r.foot.root
+	for height := r.foot.height; height > 0; height-- {
+		above, err := r.page(at, height)
+		if err != nil {
+			return false
+		}
+		i := max(above.search(prefix, math.MaxUint64).i-1, 0)
+		_, _, _, value, _ := above.row(above.offset(i))
+		if at, err = r.below(at, value); err != nil {
+			return false
+		}
+	}
+	p.page = slices.Grow(p.page[:0], at.size+sumSize)[:at.size+sumSize]
+	if r.foot.rows == 0 || r.readChecked(at, p.page) != nil || at.size == 0 || p.page[0] != 0 {
+		return false
+	}
+	data := p.page[:at.size]
+	_, off, _ := number(data, 1)
+	for p.key = p.key[:0]; off < len(data); {
+		shared, rest, _, _, next, err := checkRow(data, off)
+		if err != nil || shared > len(p.key) {
+			return false
+		}
+		if p.key, off = append(p.key[:shared], rest...), next; bytes.Compare(p.key, prefix) >= 0 {
+			return !bytes.HasPrefix(p.key, prefix)
+		}
+	}
+	return false // the next page may begin with it
 }

@@ -31,3 +31,23 @@ func TestProbeCachesOnlyWhatIsKept(t *testing.T) {
 		t.Errorf("%d pages are cached after Keep, want %d", c.Len(), tree+1)
 	}
 }
+
+func TestProberNeverDeniesAKey(t *testing.T) {
+	rows := randomRows(20_000, 32, 5)
+	r := opened(t, made(t, testHeader, rows, 0), testHeader, 0)
+	var prober Prober
+	unsure := 0
+	for _, row := range rows {
+		if prober.Lacks(r, row.Key) || prober.Lacks(r, row.Key[:20]) {
+			t.Fatalf("the key %x is said to be absent", row.Key)
+		}
+		absent := append([]byte(nil), row.Key...)
+		absent[31] ^= 1
+		if !prober.Lacks(r, absent) {
+			unsure++
+		}
+	}
+	if unsure > len(rows)/20 { // only a key after the last row of a page is left open
+		t.Errorf("%d of %d absent keys are left open", unsure, len(rows))
+	}
+}

@@ -113,20 +113,28 @@ func (r *Reader) page(at place, height int) (*page, error) {
 	return p, err
 }
 
-// load reads and checks a page.
-func (r *Reader) load(at place, height int) (*page, error) {
-	data := make([]byte, at.size+sumSize)
+// readChecked reads a page and its checksum into data, which has exactly their length, and compares them.
+func (r *Reader) readChecked(at place, data []byte) error {
 	n, err := r.file.ReadAt(data, at.off)
 	if n < len(data) {
 		if err != nil && !errors.Is(err, io.EOF) {
-			return nil, fmt.Errorf("reading %s at byte %d: %w", r.name, at.off, err)
+			return fmt.Errorf("reading %s at byte %d: %w", r.name, at.off, err)
 		}
-		return nil, r.damage(at.off+int64(n), fmt.Sprintf("a page up to byte %d", at.end()), "the end of the file")
+		return r.damage(at.off+int64(n), fmt.Sprintf("a page up to byte %d", at.end()), "the end of the file")
 	}
-	data, stored := data[:at.size:at.size], data[at.size:]
-	if want, got := binary.BigEndian.Uint64(stored), r.seed.sum(at.off, data); want != got {
-		return nil, r.damage(at.off, fmt.Sprintf("a page with checksum %016x", want), fmt.Sprintf("%016x", got))
+	if want, got := binary.BigEndian.Uint64(data[at.size:]), r.seed.sum(at.off, data[:at.size]); want != got {
+		return r.damage(at.off, fmt.Sprintf("a page with checksum %016x", want), fmt.Sprintf("%016x", got))
 	}
+	return nil
+}
+
+// load reads and checks a page.
+func (r *Reader) load(at place, height int) (*page, error) {
+	data := make([]byte, at.size+sumSize)
+	if err := r.readChecked(at, data); err != nil {
+		return nil, err
+	}
+	data = data[:at.size:at.size]
 	if height == filterHeight {
 		return &page{data: data}, nil
 	}

@@ -92,7 +92,12 @@ func (r *Reader) Relieve() error {
 	if err := r.reserve(); err != nil {
 		return err
 	}
-	return r.drain()
+	before := len(r.Writes)
+	if err := r.drain(); err != nil || len(r.Writes) > before/2 {
+		return err
+	}
+	r.Writes = maps.Collect(maps.All(r.Writes)) // a map never shrinks, and a large one misses the processor's cache
+	return nil
 }
 
 // forgetOwned drops the conditions on reserved tables, which the transaction's own early writes would break.
@@ -105,7 +110,7 @@ func (r *Reader) forgetOwned() {
 // requeue makes all writes to reserved tables that are in memory pending.
 func (r *Reader) requeue() {
 	e := r.early
-	e.pending, e.bytes, e.overlaps = nil, 0, true
+	e.pending, e.bytes, e.overlaps, r.orderUsed = nil, 0, true, false
 	for key, w := range r.Writes {
 		if e.owns(key) {
 			e.pending, e.bytes = append(e.pending, keyed{key, w}), e.bytes+sizeOf(key, w)

@@ -1,6 +1,7 @@
 package tables
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -83,7 +84,8 @@ func (t *Table) SubjectOf(row []any) (string, error) {
 
 // PutRow writes a row. Every row must be written this way, because [Reader.Put] does not encrypt.
 func (r *Reader) PutRow(t *Table, key []byte, row []any) (err error) {
-	w := Write{Text: t.EncodeRow(row)}
+	r.encoded = t.appendRow(r.encoded[:0], row)
+	w := Write{Text: bytes.Clone(r.encoded)}
 	if t.Encrypted() {
 		if w.secret, err = t.secretOf(row); err != nil {
 			return err

@@ -80,7 +80,10 @@ func (n *notes) unnote(keys, spans int) {
 // Depend makes the commit require that a key is still at the version of record seq, or absent if seq is 0. The first
 // version that was named for a key counts, because earlier writes may rest on it.
 func (r *Reader) Depend(key []byte, seq uint64) {
-	if _, known := r.Points[string(key)]; known || r.Owns(key) || IsTemporary(key) {
+	if r.Owns(key) || IsTemporary(key) {
+		return
+	}
+	if _, known := r.Points[string(key)]; known {
 		return
 	}
 	if r.Exact {
@@ -155,6 +158,30 @@ func (r *Reader) Abandon(t *Table) error {
 		}
 	}
 	return nil
+}
+
+// Transfer is [Reader.Abandon] for a table that has no committed rows. It moves the transaction's rows and index entries
+// to the table's new number as they are, which is much cheaper than computing them again.
+func (r *Reader) Transfer(t *Table, number int64) error {
+	from, to := tablePrefix(t.Number), tablePrefix(number)
+	var moved []keyed
+	for key, w := range r.Writes {
+		if rest, ok := strings.CutPrefix(key, from); ok && !w.Deleted && !isCopyMark(key) {
+			moved = append(moved, keyed{to + rest, &Write{Text: w.Text, secret: w.secret, fresh: true}})
+		}
+	}
+	r.dropOrder()
+	if err := r.Abandon(t); err != nil {
+		return err
+	}
+	for _, k := range moved {
+		if len(k.key) > MaxKey { // the new number has more digits
+			return KeyTooLong("table", t.Name, []byte(k.key))
+		}
+		r.remember(k.key, nil)
+		r.set(k.key, k.write)
+	}
+	return r.Relieve()
 }
 
 // requireExactly is require for a reader that has moved.

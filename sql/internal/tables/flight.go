@@ -32,13 +32,17 @@ type flight struct {
 // send starts records for all pending writes.
 func (r *Reader) send() error {
 	e, l := r.early, r.limits()
+	if !r.orderUsed {
+		r.dropOrder()
+	}
+	r.orderUsed = false
 	if e.overlaps { // records in flight can pass each other
 		if err := r.land(0); err != nil {
 			return err
 		}
 	}
 	pending := slices.DeleteFunc(e.pending, func(k keyed) bool { return r.Writes[k.key] != k.write })
-	e.pending, e.bytes, e.overlaps = nil, 0, false
+	e.pending, e.bytes, e.overlaps = make([]keyed, 0, min(len(pending), l.BatchKeys)), 0, false
 	for len(pending) > 0 {
 		n := 0
 		for size := 0; n < len(pending) && n < l.BatchKeys && size < l.BatchBytes; n++ {

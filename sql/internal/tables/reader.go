@@ -25,6 +25,8 @@ type Reader struct {
 	undoes int               // size of undo, in bytes
 	marks  []mark
 
+	orderUsed bool // order was needed since the last early record
+
 	temporary int // how many of Writes belong to temporary objects
 	Changes   int // how often writes has changed
 	sharers   int // frozen readers that have the same order
@@ -47,6 +49,7 @@ type Reader struct {
 	Filled map[int64]*Table   // by number: the permanent tables that it has defined or put rows into
 	Admit  func(*Table) error // refuses a table that must take no rows; may be nil
 
+	encoded []byte // the buffer of PutRow
 	special bool // it has put a row that needs specialVersion
 
 	*notes

@@ -2,6 +2,8 @@ package tables
 
 import (
 	"bytes"
+	"slices"
+	"strconv"
 	"strings"
 
 	"graven/internal/format/errreason"
@@ -15,8 +17,12 @@ import (
 
 // EncodeRow writes the document of a row, whose values stand in the order of the table's columns.
 func (t *Table) EncodeRow(values []any) []byte {
-	var room [256]byte // most rows fit, and are then allocated once, with their exact size
-	b := append(room[:0], '{')
+	return t.appendRow(make([]byte, 0, 256), values)
+}
+
+// appendRow is EncodeRow into a buffer, which must be empty.
+func (t *Table) appendRow(b []byte, values []any) []byte {
+	b = append(b, '{')
 	for i := range t.Columns {
 		c := &t.Columns[i]
 		if values[i] == nil && c.Missing == nil {
@@ -28,11 +34,13 @@ func (t *Table) EncodeRow(values []any) []byte {
 		b = append(record.AppendString(b, c.Member), ':')
 		if values[i] == nil {
 			b = append(b, "null"...) // or it would be taken for a row from before the column
+		} else if n, is := values[i].(int64); is && c.Typ.IsInteger() {
+			b = append(strconv.AppendInt(append(b, '"'), n, 10), '"')
 		} else {
 			b = record.AppendString(b, StoredText(c.Typ, values[i]))
 		}
 	}
-	return bytes.Clone(append(b, '}'))
+	return append(b, '}')
 }
 
 // StoredText is a value as documents have it: as it is shown, but for the spaces behind character(n).
@@ -168,18 +176,23 @@ func (s *scanner) escape() rune {
 	return rune(high<<4 | low)
 }
 
+// rowsIndex follows the table's number in the key of a row: it is the index 0.
+const rowsIndex = "a0 "
+
 // RowKey is the key of a row with these values, in the order of the table's columns. A table without a primary
 // key has ids, which whoever inserts a row draws.
 func (t *Table) RowKey(values []any, id func() (types.UUID, error)) ([]byte, error) {
-	key := t.RowPrefix(0)
-	if len(t.Primary) == 0 {
+	const usualKey = 32 // bytes, so that most keys are allocated once
+	key, _ := types.AppendKey(make([]byte, 0, usualKey), types.Of(types.Int8), t.Number)
+	if key = append(key, rowsIndex...); len(t.Primary) == 0 {
 		u, err := id()
 		if err != nil {
 			return nil, err
 		}
 		return types.AppendKey(key, types.Of(types.UUIDs), u)
 	}
-	return t.AppendValues(key, t.Primary, values)
+	key, err := t.AppendValues(key, t.Primary, values)
+	return slices.Clip(key), err
 }
 
 // Belongs refuses a row that stands under the key of another one: it would be found by one value, and have another.

@@ -17,7 +17,15 @@ func (r *Reader) ordered() *writeOrder {
 			r.order.replace(key, nil, w)
 		}
 	}
+	r.orderUsed = true
 	return r.order
+}
+
+// dropOrder stops keeping the order of the writes until it is needed again.
+func (r *Reader) dropOrder() {
+	if r.sharers == 0 {
+		r.order = nil
+	}
 }
 
 func (o *writeOrder) clone() *writeOrder { return &writeOrder{o.live.clone(), o.deleted.clone()} }
