@@ -117,11 +117,7 @@ func indexReads(x tables.Index, c *tables.Column) bool {
 
 func renameInIndexes(t *tables.Table, from, to string) {
 	for i := range t.Indexes {
-		x := &t.Indexes[i]
-		x.Keys, x.Where = slices.Clone(x.Keys), renamedIn(x.Where, from, to)
-		for j := range x.Keys {
-			x.Keys[j].Expr = renamedIn(x.Keys[j].Expr, from, to)
-		}
+		editIndex(&t.Indexes[i], func(text string) string { return renamedIn(text, from, to) })
 	}
 }
 
@@ -181,6 +177,7 @@ func (d *alteration) retype(t *tables.Table, column *tables.Column, c syntax.Cha
 		d.using[column.Number], column.Missing = using, nil
 	}
 	d.typed = append(d.typed, column.Number)
+	d.keepLiterals(t, column, to)
 	stored := column.Type
 	column.SetType(to, c.Def.Domain)
 	if !appendonly.Widens(stored, column.Type, slices.Contains(t.Primary, column.Number)) {

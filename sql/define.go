@@ -365,7 +365,7 @@ func (d *definer) addRule(t *tables.Table, k syntax.Constraint) error {
 		return sqlstate.New(sqlstate.DuplicateObject, "constraint %q for relation %q already exists", name, t.Name)
 	}
 	if k.Kind == "check" {
-		t.Checks = append(t.Checks, tables.Check{Name: name, Expr: k.Check, NotValid: k.NotValid})
+		t.Checks = append(t.Checks, tables.Check{Name: name, Expr: d.session.withExactLiterals(d.catalog, t, k.Check), NotValid: k.NotValid})
 		return nil
 	}
 	if k.Kind != "foreign" && (t.HasIndex(name) || d.freeIndex(t, name) != nil) {

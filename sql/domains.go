@@ -23,6 +23,11 @@ func cloneDomain(m *tables.Domain) *tables.Domain {
 	return &own
 }
 
+// valueTable returns the table that the checks of a domain with a base type are about.
+func valueTable(base types.Type) *tables.Table {
+	return &tables.Table{Columns: []tables.Column{{Name: "value", Typ: base}}}
+}
+
 func (d *definer) createDomain(st *syntax.CreateDomain) error {
 	name, err := d.newTypeName(st.Name)
 	if err != nil {
@@ -68,6 +73,7 @@ func (d *definer) addDomainCheck(m *tables.Domain, k syntax.Constraint) error {
 	if err == nil {
 		err = d.session.pinDomainText(d.catalog, m, &text, false)
 	}
+	text = d.session.withExactLiterals(d.catalog, valueTable(m.Typ), text)
 	m.Checks = append(m.Checks, tables.Check{Name: cmp.Or(k.Name, chooseName(d.catalog.Local(m.Name), "", "check", taken)), Expr: text})
 	return err
 }
@@ -172,12 +178,11 @@ func (b *planner) CastToUserType(n *bind.Node, to types.Type, how int) (*bind.No
 	if n, err = b.Cast(n, t, how); err != nil || m == nil || b.Late || !m.NotNull && len(m.Checks) == 0 {
 		return n, err
 	}
-	value := &tables.Table{Columns: []tables.Column{{Name: "value", Typ: t}}}
 	var texts []string
 	for _, k := range m.Checks {
 		texts = append(texts, k.Expr)
 	}
-	checks, err := b.rowProgram(value, texts)
+	checks, err := b.rowProgram(valueTable(t), texts)
 	if err != nil {
 		return nil, err
 	}

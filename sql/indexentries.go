@@ -30,6 +30,7 @@ func (s *Session) compileIndex(c *tables.Catalog, t *tables.Table, x *tables.Ind
 	b := s.planner(c, "")
 	b.ReadStored(true)
 	b.EarlierTypes, b.Env.EarlierRegexps = !x.PostgresTypes, bind.HasEarlierRegexps(x)
+	b.RoundsLiterals = true
 	p, err := b.rowProgram(t, texts)
 	if err != nil {
 		return nil, err
@@ -175,8 +176,23 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 		return nil, r.err
 	}
 	target := tables.Index{Keys: keys, Where: where, PostgresTypes: true}
-	if _, err := b.IndexMeaning(&target, s); err != nil {
+	if _, err := b.TargetMeaning(&target, s); err != nil {
 		return nil, err
+	}
+	for _, byOwnRules := range []bool{false, true} {
+		if x, err := b.matchingIndex(t, target, s, byOwnRules); x != nil || err != nil {
+			return x, err
+		}
+	}
+	return nil, b.Wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+}
+
+// matchingIndex returns the unique index that a conflict target describes, or nil. With byOwnRules, the target is read
+// by the rules of each index, so that it still names one that keeps an earlier rule.
+func (b *planner) matchingIndex(t *tables.Table, target tables.Index, s *bind.Scope, byOwnRules bool) (*tables.Index, error) {
+	meaning := b.TargetMeaning
+	if byOwnRules {
+		meaning = b.IndexMeaning
 	}
 	for i := range t.Indexes {
 		x := &t.Indexes[i]
@@ -188,7 +204,7 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 			return nil, err
 		}
 		target.PostgresTypes = x.PostgresTypes
-		given, err := b.IndexMeaning(&target, s)
+		given, err := meaning(&target, s)
 		if err != nil { // it is valid only in the other types
 			continue
 		}
@@ -196,5 +212,5 @@ func (b *planner) computedArbiter(t *tables.Table, st *syntax.Conflict) (*tables
 			return x, nil
 		}
 	}
-	return nil, b.Wrong(st.At, sqlstate.BadColumnReference, "there is no unique or exclusion constraint matching the ON CONFLICT specification")
+	return nil, nil
 }

@@ -70,10 +70,7 @@ func (b *planner) tableRules(t *tables.Table) (*rules, error) {
 	var texts []string
 	var columns []*bind.Attribute
 	for _, k := range t.Checks {
-		n, err := in.standing(k.Expr, s)
-		if err == nil {
-			n, err = in.Boolean(n, "CHECK")
-		}
+		n, err := in.storedCheck(k.Expr, s)
 		if err != nil {
 			return nil, err
 		}

@@ -37,6 +37,9 @@ type Binder struct {
 	FellBack     bool // a whole query was bound under these rules because it is invalid otherwise
 	retyped      int  // the expressions so far whose value may depend on that
 
+	RoundsLiterals  bool                   // quoted literals are rounded as in release 0.4.0, see literalscale.go
+	NumericLiterals map[int]NumericLiteral // collects those that this rule is about, by their offsets; nil: nobody asks
+
 	Shown map[string]Shown // for EXPLAIN, by the engine's name of each relation; nil: nobody asks
 
 	budget    budget

@@ -92,7 +92,15 @@ type indexMeaning struct {
 	Conditions []string // the keys of the conjuncts of its WHERE
 }
 
-func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (m indexMeaning, err error) {
+// IndexMeaning binds an index by the rules that compute its entries.
+func (b *Binder) IndexMeaning(x *tables.Index, s *Scope) (indexMeaning, error) {
+	defer func(before bool) { b.RoundsLiterals = before }(b.RoundsLiterals)
+	b.RoundsLiterals = true
+	return b.TargetMeaning(x, s)
+}
+
+// TargetMeaning binds the expressions of an index as a statement means them, in the types of that index.
+func (b *Binder) TargetMeaning(x *tables.Index, s *Scope) (m indexMeaning, err error) {
 	defer func(before bool) { b.EarlierTypes = before }(b.EarlierTypes)
 	b.EarlierTypes = !x.PostgresTypes
 	for _, k := range x.Keys {

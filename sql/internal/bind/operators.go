@@ -161,11 +161,11 @@ func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
 		return nil, b.Wrong(at, sqlstate.AmbiguousFunction, "operator is not unique: unknown %s unknown", op)
 	}
 	if l.Typ.Kind == types.Unknown && r.Typ.Kind != types.Unknown && builtin.Operators()[op] != nil && r.Typ.IsNumber() && strings.Contains("+-*/%^", op) {
-		if l2, err := b.Cast(l, l.beside(r), builtin.Implicitly); err == nil {
+		if l2, err := b.beside(l, r); err == nil {
 			l = l2
 		}
 	} else if r.Typ.Kind == types.Unknown && l.Typ.IsNumber() && strings.Contains("+-*/%^", op) {
-		r2, err := b.Cast(r, r.beside(l), builtin.Implicitly)
+		r2, err := b.beside(r, l)
 		if err != nil {
 			return nil, err
 		}
@@ -201,15 +201,6 @@ func (b *Binder) operate(op string, l, r *Node, at int) (*Node, error) {
 		}
 	}
 	return n, err
-}
-
-// beside returns the type of an operand without one, in arithmetic with a number. The number's scale must not round a
-// parameter.
-func (n *Node) beside(number *Node) types.Type {
-	if n.Param > 0 {
-		return number.Typ.Plain()
-	}
-	return number.Typ
 }
 
 // Alike finds the operator for two values of one type, which a quoted literal beside such a value is taken for.
